@@ -14,7 +14,7 @@ python_ready() {
     "$cache/venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$cache/venv" || return 1
     "$cache/venv/bin/pip" install -q --disable-pip-version-check -r "$here/python/requirements.txt"
 }
-# Copies the folder $1 and installs its packages there. No scripts: Prisma's would fetch engines that are not used.
+# Copies the directory $1 and installs its packages there. No scripts: Prisma's would fetch engines that are not used.
 node_ready() {
     cp -R "$here/$1" "$cache/" &&
         (cd "$cache/$1" && npm install --loglevel=error --include=dev --ignore-scripts --no-audit --no-fund)

@@ -1,4 +1,4 @@
-# Cases of alerts.yaml, for `promtool test rules`. Each asks for all alerts that fire, so one too many fails too.
+# Cases of alerts.yaml, for `promtool test rules`. Each lists all alerts that fire, so one too many fails too.
 rule_files: [alerts.yaml]
 evaluation_interval: 1m
 

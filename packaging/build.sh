@@ -1,5 +1,5 @@
 #!/bin/sh
-# Packs the binary $1 into the folder $2, for the machine that this runs on. `make package` calls it.
+# Packs the binary $1 into the directory $2, for the machine that this runs on. `make package` calls it.
 #
 #   phantomdb-VERSION-linux-MACHINE.tar.gz   the stripped binary, man pages, completions, unit and configuration, monitoring/, licences
 #   phantomdb_VERSION_ARCHITECTURE.deb       the same, with the scripts of debian/

@@ -14,7 +14,7 @@ Package = dict[str, Any]
 
 ROOT = Path(__file__).resolve().parents[1]
 NOTICE = re.compile(r"(licen[cs]e|copying|copyright|notice|unlicense)(?!.*\.(rs|c|h|py)$)", re.IGNORECASE)
-# Folders of a crate, or of the C library in it, of which nothing is compiled.
+# Directories of a crate, or of the C library in it, of which nothing is compiled.
 UNUSED = {"assets", "contrib", "examples", "programs", "tests"}
 HEAD = """\
 PhantomDB contains Rust's standard library (MIT OR Apache-2.0, copyright The Rust Project Developers) and the crates below, whose

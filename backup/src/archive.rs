@@ -2,9 +2,10 @@
 //!
 //! `archive/<start>-<parent>-<from>-<base>/<to>-<from>-<n>[-last]`, timestamps in 16 hexadecimal digits, 0 for none.
 //!
-//! The folder is a stint: what one leader has written. It goes on from its parent, the stint that the cluster remembered, at
-//! the `from` up to which it remembered that one to be complete. What the parent has beyond that counts only for who
-//! follows the parent. So a data directory that was copied, or set back, continues its own history and spoils no other.
+//! The directory is an archive epoch: what one leader has written. It continues from its parent, the epoch that the cluster
+//! remembered, at the `from` up to which it remembered that one to be complete. What the parent has beyond that counts only for
+//! a restore that follows the parent. So a data directory that was copied, or set back, continues its own history and spoils no
+//! other.
 //!
 //! A segment has the versions above its `from` and up to its `to`, in sorted export files that are numbered from 0. It
 //! counts when its last file is there. Segments may overlap: `compact` merges small ones, and `read` follows that.
@@ -24,7 +25,7 @@ const LAST: &str = "-last";
 /// See the module.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Stint {
-    /// It is above all that its ancestors have written, and names the stint.
+    /// It is above all that its ancestors have written, and names the epoch.
     pub(crate) start: Ts,
     pub(crate) parent: Option<Ts>,
     pub(crate) from: Ts,

@@ -1,4 +1,4 @@
-//! What a repository holds: its owner, its manifests, and the names in its archive.
+//! The contents of a repository: its owner, its manifests, and the names in its archive.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ pub struct Contents {
     pub(crate) archive: Vec<Listed>,
 }
 
-/// A stint with its complete segments.
+/// An epoch with its complete segments.
 pub(crate) struct Written {
     pub(crate) stint: Stint,
     /// By their last files, ascending; without those that another one covers.
@@ -104,7 +104,7 @@ impl Contents {
         self.backups.iter().filter_map(|backup| backup.cluster)
     }
 
-    /// Whether there are backups of several clusters, and no owner tells which of them belong here.
+    /// Whether there are backups of several clusters, and no owner determines which of them belong here.
     pub(crate) fn is_ambiguous(&self) -> bool {
         self.owner().is_none() && !self.clusters().is_sorted_by(|one, next| one == next)
     }

@@ -1,4 +1,4 @@
-//! What is around the body of every file of a repository. Integers are little-endian.
+//! The envelope around the body of every file of a repository. Integers are little-endian.
 //!
 //! | part | bytes | meaning |
 //! |---|---|---|
@@ -10,7 +10,7 @@
 //! | body | | with a cipher encrypted, its tag behind it; the tag also covers all before the body, then the file's name |
 //! | checksum | 16 | XXH3-128 of all before, seeded with the XXH3-64 of the file's name |
 //!
-//! So a file holds only under its own name, and damage is told from a wrong key.
+//! So a file holds only under its own name, and damage is distinguished from a wrong key.
 
 use std::num::NonZeroU32;
 

@@ -1,10 +1,10 @@
-//! What can go wrong with a backup. Messages name the file or the location.
+//! Backup errors. Messages name the file or the location.
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// What was asked for cannot be meant: a location, a passphrase that does not fit, a moment that no file holds.
+    /// The request is invalid: a bad location, a wrong passphrase, or a point in time that no file covers.
     #[error("{0}")]
     Wrong(String),
     /// A schedule's name or location is another one's.
@@ -13,7 +13,7 @@ pub enum Error {
     /// Another cluster owns the location.
     #[error("the backups at {location} belong to {owner}")]
     NotOwner { location: String, owner: String },
-    /// The object store has refused, or cannot be reached.
+    /// The object store rejected the request, or is unreachable.
     #[error("could not {op} \"{file}\": {source}")]
     Store { op: &'static str, file: String, source: Box<object_store::Error> },
     #[error("backup file \"{file}\" is missing")]

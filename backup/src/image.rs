@@ -1,5 +1,5 @@
-//! The rows of one moment, read from the files of its plan: the backups (`stored`) and the archive's segments (`runs`), laid
-//! over each other (`merge`).
+//! The snapshot for a point-in-time restore, read from the files of its plan: the backups (`stored`) and the archive's segments
+//! (`runs`), laid over each other (`merge`).
 
 mod merge;
 mod runs;
@@ -22,7 +22,7 @@ use stored::Stored;
 const LOAD_BYTES: usize = 128 << 20;
 
 /// The records by which the layer above gives a span of keys up. The span is erased later, which leaves no version in the
-/// archive: what it held then is no part of an image.
+/// archive: what it held then is no part of a snapshot.
 pub struct GivenUp {
     pub records: Span,
     /// The span that a key and its row name.
@@ -110,7 +110,7 @@ impl Image {
         Ok(())
     }
 
-    /// Puts all rows into a new store whose oracle is above `ts`; nobody can look back behind that. Answers how many.
+    /// Puts all rows into a new store whose oracle is above `ts`; nobody can look back behind that. Returns how many.
     pub fn load(&self, work: &Work, db: &Arc<TxnDb>) -> Result<u64> {
         let (mut rows, mut count) = (self.rows(txn::lasting()), 0);
         let mut more = rows.advance(work);

@@ -1,19 +1,19 @@
-//! Copies of the store elsewhere, and the way back. It knows keys and versions, and no SQL.
+//! Backups, continuous archiving and point-in-time restore. The crate knows keys and versions, and no SQL.
 //!
-//! The way out, on the node that leads (`service`):
+//! Backup, on the leader (`service`):
 //! 1. A backup reads the rows of one timestamp and writes them as sorted export files (`take`); an incremental one only
 //!    what differs from its parent. Its `manifest` comes last, and makes it count.
 //! 2. The `archive` has every version that was committed, in segments of about a second, which are merged later.
-//! 3. Each file gets a checksum, and perhaps encryption (`envelope`), and goes to a `repository`: a folder or a part of an
+//! 3. Each file gets a checksum, and perhaps encryption (`envelope`), and goes to a `repository`: a directory or a part of an
 //!    object store (`store`). What the cluster has sent where, it remembers in its own `state`. A repository has
 //!    one `owner`: the cluster that may write to it.
 //!
-//! The way back, anywhere:
-//! 1. `contents` lists what a repository has, and `plan` chooses the files for one moment.
-//! 2. An `image` merges them into the rows of that moment.
+//! Restore, on any machine:
+//! 1. `contents` lists what a repository has, and `plan` chooses the files for one point in time.
+//! 2. An `image` merges them into the rows of that point in time.
 //! 3. A `restore` does both, and again with an older backup if one turns out to be damaged.
 //!
-//! `verify` reads and merges everything; `prune` removes what no moment of the last days needs.
+//! `verify` reads and merges everything; `prune` removes what no point in time of the last days needs.
 //!
 //! All but `service` blocks, and runs on threads that may (`work`).
 

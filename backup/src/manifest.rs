@@ -1,4 +1,4 @@
-//! What a backup consists of: JSON of `Manifest`. Keys are hexadecimal, timestamps numbers.
+//! The manifest of a backup: JSON of `Manifest`. Keys are hexadecimal, timestamps numbers.
 
 use std::fmt;
 
@@ -26,7 +26,7 @@ pub struct Manifest {
     pub parent: Option<BackupId>,
     /// The name of the one database that it holds; `None`: all.
     pub database: Option<String>,
-    /// The start of the stint of the archive in which it was taken.
+    /// The start of the epoch of the archive in which it was taken.
     pub(crate) stint: Option<u64>,
     /// Of the program that wrote it.
     pub version: String,

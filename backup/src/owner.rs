@@ -33,7 +33,7 @@ pub enum Claim {
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Owner {
-    /// Tells the file from that of another repository.
+    /// Distinguishes the file from that of another repository.
     repository: Hex,
     pub(crate) cluster: ClusterId,
     /// Their backups belong here too.

@@ -1,7 +1,7 @@
-//! Which files hold the state of one moment: a chain of backups, and the segments that lead on from the last of them.
+//! Plans a point-in-time restore by choosing its files: a chain of backups, and the segments that lead on from the last of them.
 //!
-//! A history is a stint with its ancestors (`archive`). A backup belongs to it if it was taken in one of these stints and
-//! the next one remembered it, or a later backup. Nothing here reads a file.
+//! A history is an epoch with its ancestors (`archive`). A backup belongs to it if it was taken in one of these epochs and the
+//! next one remembered it, or a later backup. Nothing here reads a file.
 
 use storage::Ts;
 
@@ -17,7 +17,7 @@ const MOST_TOLD: usize = 5;
 #[derive(Clone, Debug, Default)]
 pub struct Moment {
     pub at: Option<Ts>,
-    /// The backup to begin with; one that is later than `at` only tells whose history is meant. Without `at`: that one alone.
+    /// The backup to begin with; one that is later than `at` only selects the history. Without `at`: that one alone.
     pub backup: Option<BackupId>,
     /// Backups of only the database with this name serve too.
     pub database: Option<String>,
@@ -42,7 +42,7 @@ impl Plan {
     }
 }
 
-/// The oldest stint first.
+/// The oldest epoch first.
 struct History<'c>(Vec<&'c Written>);
 
 impl<'c> History<'c> {
@@ -50,7 +50,7 @@ impl<'c> History<'c> {
         self.0.last().expect("a history has a stint")
     }
 
-    /// Each stint with the next one.
+    /// Each epoch with the next one.
     fn steps(&self) -> impl Iterator<Item = (&'c Written, Option<&'c Written>)> {
         self.0.iter().enumerate().map(|(at, written)| (*written, self.0.get(at + 1).copied()))
     }
@@ -64,7 +64,7 @@ impl<'c> History<'c> {
             })
     }
 
-    /// The stints that lead on from `ts` without a gap, each with the span `(from, to]` that counts.
+    /// The epochs that lead on from `ts` without a gap, each with the span `(from, to]` that counts.
     fn from(&self, mut ts: Ts) -> Vec<(&'c Written, Ts, Ts)> {
         let mut way = vec![];
         for (own, next) in self.steps() {
@@ -104,7 +104,7 @@ impl<'c> History<'c> {
     }
 }
 
-/// In one cluster no stint writes after a later one has started.
+/// In one cluster no epoch writes after a later one has started.
 fn are_rivals(earlier: &Written, later: &Written, ts: Ts) -> bool {
     let start = later.stint.start;
     earlier.stint.start < start && start < earlier.end() && start <= ts
@@ -193,7 +193,7 @@ impl Contents {
         spans
     }
 
-    /// Of the archive, if that tells which state is the newest.
+    /// Of the archive, if that determines which state is the newest.
     fn end(&self) -> Result<Ts> {
         // Such a backup is whole, and probably the newest.
         if let Some(error) = self.unreadable.iter().find(|error| matches!(error, Error::Newer { .. })) {
@@ -219,7 +219,7 @@ impl Contents {
             Some((history, *sound.or_else(|| backups.iter().rfind(leads))?))
         });
         let ways: Vec<_> = ways.collect();
-        // The stint that ran then has commits that a later one has lost, if its directory was set back.
+        // The epoch that ran then has commits that a later one has lost, if its directory was set back.
         let ran_then = ways.iter().rfind(|(history, _)| history.last().stint.start <= ts);
         let Some((history, backup)) = ran_then.or(ways.first()) else { return Ok(None) };
         if ways.iter().any(|(other, _)| history.rivals(other, ts)) {
@@ -231,7 +231,7 @@ impl Contents {
         Ok(Some(Plan { ts, backups: self.chain(backup)?, changes: history.changes(backup.ts, ts) }))
     }
 
-    /// One for each stint, by start.
+    /// One for each epoch, by start.
     fn histories(&self) -> Vec<History<'_>> {
         let parent = |child: &&Written| {
             self.stints.get(&child.stint.parent.filter(|start| *start < child.stint.start)?)

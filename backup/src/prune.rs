@@ -1,4 +1,4 @@
-//! Removing what no moment since a horizon needs. The newest whole backup always stays, of the cluster and of each
+//! Removing what no point in time since a horizon needs. The newest whole backup always stays, of the cluster and of each
 //! database: nothing is removed before the backup that replaces it has been read.
 //!
 //! Manifests go first, the newest first: whenever it is interrupted, what is listed can be restored.
@@ -79,8 +79,8 @@ fn check_replacements(work: &Work, repository: &Repository, contents: &Contents,
     Ok(())
 }
 
-/// The files of the archive up to a timestamp, each with its end. The stint of a later backup keeps its last segment, by which
-/// `verify` tells an archive that has ended from one that is lost.
+/// The files of the archive up to a timestamp, each with its end. The epoch of a later backup keeps its last segment, by which
+/// `verify` distinguishes an archive that has ended from one that is lost.
 fn expired_segments(contents: &Contents, until: Ts) -> Vec<(&Listed, Ts)> {
     let stints =
         contents.backups.iter().filter(|backup| backup.ts >= until).filter_map(|backup| backup.stint);

@@ -51,7 +51,7 @@ pub trait Features: Send + Sync {
 
 #[derive(Serialize, Deserialize)]
 struct Marker {
-    /// Random: the salt of the key, and what tells the repository from a later one at its location.
+    /// Random: the salt of the key, and what distinguishes the repository from a later one at its location.
     id: Hex,
     encryption: Option<Encryption>,
 }
@@ -117,7 +117,7 @@ impl Repository {
         Ok(marker(work, &self.store)?.ok_or_else(|| no_backups(&self.store))?.id == self.id)
     }
 
-    /// Answers the bytes of the file.
+    /// Returns the bytes of the file.
     pub(crate) fn put(&self, work: &Work, name: &str, body: &[u8]) -> Result<u64> {
         let mut features = self.features_read.lock().clone();
         features.extend(self.features.in_use());

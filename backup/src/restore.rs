@@ -1,4 +1,4 @@
-//! One restore: the plan for its moment, and the next best one whenever a backup turns out to be damaged.
+//! One restore: the plan for its point in time, and the next best one whenever a backup turns out to be damaged.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -26,7 +26,7 @@ impl Restore {
         &self.plan
     }
 
-    /// The image of the plan, or of the first fallback that opens. Damage may still show when its rows are read.
+    /// The snapshot of the plan, or of the first fallback that opens. Damage may still show when its rows are read.
     pub fn open(&mut self, work: &Work, given_up: &GivenUp, scratch: &Path) -> Result<Image> {
         loop {
             match Image::open(work, self.repository.clone(), &self.plan, given_up, scratch) {
@@ -36,7 +36,7 @@ impl Restore {
         }
     }
 
-    /// Plans again without the backup that an image's error is about. Fails if the error is of another kind, or no other
+    /// Plans again without the backup that a snapshot's error is about. Fails if the error is of another kind, or no other
     /// backup serves.
     pub fn fall_back(&mut self, error: Error) -> Result<()> {
         self.contents.mark_damaged(&self.repository, error)?;
@@ -49,7 +49,7 @@ impl Restore {
         self.contents.backups.len() > 1 && (self.moment.backup.is_none() || self.moment.at.is_some())
     }
 
-    /// What the user must be told: the backups that the plan skips, and whether that loses commits.
+    /// Warnings for the user: the backups that the plan skips, and whether that loses commits.
     pub fn warnings(&self) -> Vec<String> {
         let (Restore { contents, moment, plan, .. }, mut warnings) = (self, vec![]);
         if moment.backup.is_some() && moment.at.is_none() {

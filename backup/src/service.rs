@@ -1,4 +1,4 @@
-//! The backups of one lease: those that are asked for (`order`), and those of each `schedule`, with its `archiver`.
+//! The backups of one lease: those that are requested (`order`), and those of each `schedule`, with its `archiver`.
 
 mod archiver;
 mod order;
@@ -48,7 +48,7 @@ struct Run {
 
 #[derive(Default)]
 struct Now {
-    /// The start of this lease's stint, and where its history has begun.
+    /// The start of this lease's epoch, and where its history has begun.
     stint: Option<(Ts, Ts)>,
     archived_until: Option<Ts>,
     /// Somebody waits for the archive to come this far.
@@ -70,7 +70,7 @@ pub struct ScheduleStatus {
 }
 
 impl Service {
-    /// To be called before garbage collection has its first turn: from here on it waits for the archives.
+    /// To be called before garbage collection first runs: from here on it waits for the archives.
     pub async fn open(db: Arc<TxnDb>, features: Arc<dyn Features>) -> Result<Arc<Service>> {
         let state = Remembered::load(&db).await?;
         let (runs, turns, running, stopping) = Default::default();

@@ -1,4 +1,4 @@
-//! What the cluster remembers of its backups: rows of JSON under `table prefix (sid 7, index 0) · one byte`.
+//! The cluster's stored backup state: rows of JSON under `table prefix (sid 7, index 0) · one byte`.
 //!
 //! | byte | row |
 //! |---|---|
@@ -6,7 +6,7 @@
 //! | 1 | `ClusterId`, from the first backup on |
 //! | 2 | `Origin`, in a cluster that was restored |
 //!
-//! They are in no backup. So a restored cluster writes nowhere until it is told to, and begins with a full backup. And a
+//! They are in no backup. So a restored cluster writes nowhere until it is instructed to, and begins with a full backup. And a
 //! parent is always a backup of the cluster's own past, also in a data directory that was copied.
 
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(crate) struct State {
     last: Vec<Last>,
 }
 
-/// Backups of the whole cluster, again and again.
+/// A recurring backup of the whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schedule {
     pub id: u32,
@@ -213,6 +213,6 @@ pub(crate) fn import_origin(db: &Arc<TxnDb>, origin: &Origin, ts: Ts) -> Result<
 pub(crate) fn everything_else() -> Vec<Span> {
     let (all, own) = (txn::lasting(), table_prefix(SID, 0));
     let hi = prefix_end(&own);
-    // Without the index number, a zero: a bound that ends in one stands for the end of a key.
+    // Without the index number, a zero: a bound that ends in one represents the end of a key.
     vec![Span { lo: all.lo, hi: own[..own.len() - 1].to_vec() }, Span { lo: hi, hi: all.hi }]
 }

@@ -17,7 +17,7 @@ use storage::Ts;
 
 use crate::{Error, Result, Work};
 
-/// Retries of a write that the object store answers with a conflict. The backoff doubles: three seconds in all.
+/// Retries of a write that the object store rejects with a conflict. The backoff doubles: three seconds in all.
 const MAX_CONFLICT_RETRIES: u32 = 6;
 const CONFLICT_BACKOFF: Duration = Duration::from_millis(50);
 
@@ -73,7 +73,7 @@ impl Store {
         }
     }
 
-    /// `None` for each that is not there. An object store is asked for all of them at once.
+    /// `None` for each that is not there. An object store gets the requests for all of them at once.
     pub(crate) fn get(&self, work: &Work, files: &[&str]) -> Result<Vec<Option<Vec<u8>>>> {
         work.check()?;
         let bucket = match &self.kind {
@@ -91,7 +91,7 @@ impl Store {
         work.wait(futures::future::try_join_all(files.iter().map(get)))
     }
 
-    /// All files below a folder, in any order.
+    /// All files below a directory, in any order.
     pub(crate) fn list(&self, work: &Work, folder: &str) -> Result<Vec<Listed>> {
         work.check()?;
         match &self.kind {

@@ -1,4 +1,5 @@
-//! Taking a backup: the rows of one timestamp, as versions, in `parts` that are made of `chunk`s. It gives way (`pace`).
+//! Taking a backup: the rows of one timestamp, as versions, in `parts` that are made of `chunk`s. The backup is throttled
+//! (`pace`).
 //!
 //! An incremental backup reads all rows too, and writes those that are newer than its parent. Rows that are gone have left
 //! no trace, once garbage collection has passed. So each chunk of the parent is compared by the sum of its keys:
@@ -6,7 +7,7 @@
 //! - all rows together have its keys: rows were only changed;
 //! - otherwise some may be gone, and the chunk is written whole.
 //!
-//! That asks nothing of the time between two backups: no history is kept for it, and any node can take the next one.
+//! That requires nothing of the time between two backups: no history is kept for it, and any node can take the next one.
 
 pub(crate) mod chunk;
 mod pace;

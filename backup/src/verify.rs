@@ -91,7 +91,7 @@ fn merge_faults(
 }
 
 impl Verified {
-    /// A store that does not answer ends it all.
+    /// An unresponsive store aborts the verification.
     fn note(&mut self, entries: Result<u64>) -> Result<()> {
         self.files += 1;
         match entries {

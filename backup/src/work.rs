@@ -1,4 +1,4 @@
-//! Work that blocks, on behalf of a future: it is told when that is dropped.
+//! Blocking work for a future. The work is notified when the future is dropped.
 
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;

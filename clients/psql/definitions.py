@@ -27,7 +27,7 @@ EXPRESSIONS_PER_DUMP = 500
 EXPRESSIONS_PER_TABLE = 20
 # Of one restore: the later ones mostly follow from the first.
 MAX_ERRORS = 10
-# What has other values in another database or at another moment.
+# Expressions whose values depend on the database or the time.
 UNSTABLE = re.compile(
     r"(?i)\b(random|now|nextval|currval|current_(time|data|cat)\w*|localtime\w*|\w+_timestamp|(table)?oid|ctid|xmin|pg_\w+"
     r"|information_schema|\w*uuid\w*\(|bernoulli \(+[1-9]\d*)\b"
@@ -128,7 +128,7 @@ def round_trip(fill: Callable[[Session], Iterator[str]], servers: dict[str, str]
         yield from (f"{label}: {' '.join(error.split())}" for error in errors.split("ERROR:")[1:][:MAX_ERRORS])
         for name, (value, definition) in expected.items():
             restored, _ = found.get(name, ("nothing", ""))
-            # An unsupported feature has no answer here. An error of the restore has told of what it lost.
+            # An unsupported feature has no result here. The restore has already reported an error for what it lost.
             if restored != value and value != "error 0A000" and not (errors and restored in ("nothing", "[]")):
                 yield f"{label}: {name} gives {restored[:300]} instead of {value[:300]}: {definition}"
 

@@ -58,7 +58,7 @@ def restore(base, text):
 
 def main():
     bases = [screens.split(url)[0] for url in sys.argv[1:3]]
-    # The roles are made anew: nothing of an earlier copy may need them.
+    # The roles are recreated: nothing of an earlier copy may need them.
     screens.psql(f"{bases[0]}/postgres", "-c", f"drop database if exists {COPY}")
     made = screens.make(bases[0]) + screens.psql(f"{bases[0]}/{screens.DATABASE}", "-t", "-c", ROWS)
     if "ERROR" in made:

@@ -1,10 +1,9 @@
 //! Measures the threads of the commit loop: 400-byte batches, proposed by 1, 8 and 32 tasks, on the
 //! real log and RocksDB. `cargo run --release --workspace --example commit_loop -- DIR [SECONDS]`
 //!
-//! `node` is the shipped node (raft included, one loop thread). The others are the same parts without
-//! raft, so that they differ in their threads alone: `one` syncs and applies on one thread, `apply`
-//! hands synced batches to a thread that applies and answers, `three` has a thread before these two
-//! that only gathers and encodes.
+//! `node` is the shipped node (raft included, one loop thread). The others are the same parts without raft, so that they differ
+//! in their threads alone: `one` syncs and applies on one thread, `apply` hands synced batches to a thread that applies and
+//! replies, `three` has a thread before these two that only gathers and encodes.
 #![expect(clippy::print_stdout, reason = "a measurement prints its figures")]
 
 use std::path::Path;
@@ -25,7 +24,7 @@ const PROPOSERS: [usize; 3] = [1, 8, 32];
 const ROUNDS: usize = 7;
 /// Ticks of /proc/self/stat a second.
 const TICKS: f64 = 100.0;
-/// Turns on their way between two threads.
+/// Batches in flight between two threads.
 const DEPTH: usize = 2;
 
 type Request = (WriteBatch, oneshot::Sender<()>);

@@ -1,4 +1,4 @@
-//! What a raft entry carries.
+//! The commands in raft entries.
 //!
 //! | version | then | effect |
 //! |---|---|---|

@@ -1,4 +1,4 @@
-//! What a range is: its span, its replicas and their epochs. Replicated state of its own group.
+//! The descriptor of a range: its span, its replicas and their epochs. Replicated state of its own group.
 //!
 //! Format, integers are LEB128 varints:
 //!
@@ -102,12 +102,12 @@ impl Descriptor {
         self.replicas.iter().filter(|replica| roles.contains(&replica.role)).map(|r| r.node).collect()
     }
 
-    /// The voters, once a change that is under way has ended.
+    /// The voters, once a change that is in progress has ended.
     pub fn voters(&self) -> Vec<NodeId> {
         self.nodes(&[Role::Voter, Role::Incoming])
     }
 
-    /// The voters before the change that is under way; none if there is none.
+    /// The voters before the change that is in progress; none if there is none.
     pub(crate) fn former_voters(&self) -> Vec<NodeId> {
         if self.is_joint() { self.nodes(&[Role::Voter, Role::Outgoing]) } else { vec![] }
     }

@@ -1,20 +1,19 @@
 //! The loop of a node as a machine: fed with events, advanced step by step, no thread of its own.
 //!
-//! One turn: events are stepped into their groups, what the groups want written is appended to the
-//! log (`append`), made durable by one sync for all groups, reported back; what became committed is
-//! applied to the engine as one batch (`apply`), and whoever waited is answered. `split` makes two ranges of one, `cut`
-//! lets old entries go, sooner when the `disk` fills up. `open` brings a node back: engine, log and groups are compared and
-//! the log replayed.
+//! One iteration: events are stepped into their groups, what the groups want written is appended to the log (`append`), made
+//! durable by one sync for all groups, reported back; what became committed is applied to the engine as one batch (`apply`),
+//! and the waiters get their replies. `split` makes two ranges of one, `cut` lets old entries go, sooner when the `disk` fills
+//! up. `open` brings a node back: engine, log and groups are compared and the log replayed.
 //!
 //! With other nodes: `elect` wins the meta group and then all others, `office` begins and ends the lease. The leader looks
 //! after its followers (`follow_up`, `catch_up`) and who they are (`replicas`), and gives up when its entries do not reach them
 //! (`starve`); they take snapshots in (`install`). While nothing happens no timer looks at a range (`rest`). `recover` is
 //! for when most nodes are lost.
 //!
-//! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler told ->
-//! proposer answered; and for dropping log entries: engine durable -> log cut. An error of `advance` leaves memory and
-//! disk at odds: the caller ends the process and starts again from the disk. The one exception is a full
-//! device under the engine (see [`Driver::advance`]).
+//! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler notified ->
+//! proposer acknowledged; and for dropping log entries: engine durable -> log cut. An error of `advance` leaves memory and disk
+//! at odds: the caller ends the process and starts again from the disk. The one exception is a full device under the engine
+//! (see [`Driver::advance`]).
 //!
 //! The threads of a node (`crate::Node`) and the simulator both run this very machine.
 
@@ -60,7 +59,7 @@ pub use install::covers;
 use office::Office;
 pub use recover::Recovery;
 
-/// What happens to a driver from outside. `W` is what stands for somebody who waits.
+/// What happens to a driver from outside. `W` identifies a waiter.
 pub enum Event<W> {
     /// `term` names the lease under which the batch was validated.
     Propose {
@@ -86,12 +85,12 @@ pub enum Event<W> {
     Frames(NodeId, Vec<Frame>),
     /// The node ends its lease and names a successor, if there can be one.
     HandOver,
-    /// Answered when this node has applied as far as these marks of another one, and the handler has heard of it.
+    /// Completes when this node has reached these applied indexes of another node, and the handler has been notified.
     Reach {
         marks: Marks,
         waiter: W,
     },
-    /// A snapshot lies in the inbox. Refused when it would take back what this node has applied.
+    /// A snapshot lies in the inbox. Rejected when it would take back what this node has applied.
     Install {
         marks: Marks,
         waiter: W,
@@ -121,9 +120,9 @@ pub enum Step {
     Appended,
     /// Everything appended is durable.
     Synced,
-    /// The engine holds what became committed; answers wait to be taken.
+    /// The engine holds what became committed; replies wait to be taken.
     Applied,
-    /// The device is full: what was to be appended is refused, nothing of it is in the log.
+    /// The device is full: what was to be appended is rejected, nothing of it is in the log.
     Refused,
     /// Nothing is left to do.
     Idle,
@@ -136,7 +135,7 @@ pub enum PlantedBug {
     IndexApartFromData,
     /// The log is cut to what is applied instead of what the engine holds durably.
     CutToApplied,
-    /// Proposers are answered when their entry is appended.
+    /// Proposers are acknowledged when their entry is appended.
     AnswerBeforeSync,
     /// Votes and acknowledgements leave before the sync.
     AckBeforeSync,
@@ -144,7 +143,7 @@ pub enum PlantedBug {
     FilesByName,
     /// A proposal is taken whichever lease it was validated under.
     TermUnchecked,
-    /// A lease stays valid without promises.
+    /// A lease stays valid without acknowledgements.
     LeaseNeverLapses,
     /// A node votes at once after its start.
     RestartForgetsPromise,
@@ -160,7 +159,7 @@ pub enum PlantedBug {
 
 /// What a driver is made of.
 pub struct Parts {
-    /// Node 1 founds a cluster on an empty disk; any other is blank there, and waits for a snapshot.
+    /// Node 1 bootstraps a cluster on an empty disk; any other is blank there, and waits for a snapshot.
     pub node: NodeId,
     pub engine: Arc<AnyEngine>,
     pub log: RaftLog,
@@ -196,8 +195,8 @@ pub struct Shared {
 
 impl Shared {
     /// Whether `node`, this one, has its place, so that another node may be stopped: it has caught up, and has its vote in
-    /// every range or is not about to get one. The first three nodes wait for each other: until they vote the cluster would
-    /// not survive its founder.
+    /// every range or is not about to get one. The first three nodes wait for each other: until they vote the cluster would not
+    /// survive its first node.
     pub fn is_settled(&self, node: NodeId) -> bool {
         let Some(voters) = self.ranges.get(META).map(|meta| meta.nodes(&[Role::Voter])) else { return false };
         let votes = self.ranges.all().values().all(|range| range.nodes(&[Role::Voter]).contains(&node));
@@ -220,7 +219,7 @@ pub struct Driver<W> {
     groups: BTreeMap<RangeId, Group<W>>,
     office: Office,
     timers: elect::Timers,
-    /// Snapshots on their way to followers, or just arrived there.
+    /// Snapshots in transit to followers, or just arrived there.
     transfers: BTreeMap<NodeId, follow_up::Transfer>,
     catch_up: catch_up::CatchUp,
     hunger: starve::Hunger,
@@ -229,7 +228,7 @@ pub struct Driver<W> {
     rest: rest::Rest,
     work: Work<W>,
     answers: Vec<(W, Result<Applied, ProposeError>)>,
-    /// Set while the log's device is full: proposals are refused until then.
+    /// Set while the log's device is full: proposals are rejected until then.
     full_until: Option<Duration>,
     applied_bytes: u64,
     planted: Option<PlantedBug>,
@@ -335,12 +334,12 @@ impl<W> Driver<W> {
         }
     }
 
-    /// Takes the answers that are due.
+    /// Takes the replies that are due.
     pub fn take_answers(&mut self) -> Vec<(W, Result<Applied, ProposeError>)> {
         std::mem::take(&mut self.answers)
     }
 
-    /// Bytes applied since this was asked last.
+    /// Bytes applied since this was last called.
     pub fn take_applied_bytes(&mut self) -> u64 {
         std::mem::take(&mut self.applied_bytes)
     }

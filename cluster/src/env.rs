@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// What a node asks of the machine it runs on. A simulator answers with virtual time.
+/// What a node needs from the machine it runs on. A simulator supplies virtual time.
 pub trait Env: Send + Sync + 'static {
     /// Time since an arbitrary point that never moves: for durations.
     fn mono(&self) -> Duration;
@@ -22,7 +22,7 @@ impl Default for SystemEnv {
     }
 }
 
-/// `Instant` stands still while the machine sleeps, and a lease would outlast its promises.
+/// `Instant` stands still while the machine sleeps, and a lease would outlast its acknowledgements.
 fn since_boot() -> Duration {
     #[cfg(target_os = "linux")]
     const CLOCK: libc::clockid_t = libc::CLOCK_BOOTTIME;

@@ -1,4 +1,4 @@
-//! What can go wrong in a node, by who has to act.
+//! The errors of a node, by who has to act.
 
 use storage::engine::RangeId;
 
@@ -12,7 +12,7 @@ pub enum Error {
     /// The log could not be made durable: the process must end.
     #[error(transparent)]
     Sync(#[from] storage::log::SyncFailed),
-    /// The raft library refused its own stored state.
+    /// The raft library rejected its own stored state.
     #[error("raft group {}: {what}", range.0)]
     Raft { range: RangeId, what: String },
     /// Log and engine of a range do not belong together.
@@ -44,7 +44,7 @@ pub enum Error {
         #[source]
         source: std::io::Error,
     },
-    /// This node does not lead the group that answers this, or not yet.
+    /// This node does not lead the group that serves this request, or not yet.
     #[error("range is not ready")]
     NotReady,
     /// The limit of the timestamp oracle could not be moved on for a long time: the disk hangs.
@@ -52,7 +52,7 @@ pub enum Error {
     TimestampsExhausted,
     #[error("node is shutting down")]
     ShuttingDown,
-    /// A proposal of the node's own (an id allocation) was refused.
+    /// A proposal of the node's own (an id allocation) was rejected.
     #[error(transparent)]
     Propose(#[from] ProposeError),
 }
@@ -76,7 +76,7 @@ pub enum ProposeError {
     /// This node does not lead the range, or not yet.
     #[error("not the leader of the range")]
     NotLeader,
-    /// The lease under which the batch was validated is over: it must not be offered again.
+    /// The lease under which the batch was validated is over: it must not be retried.
     #[error("this node has lost the lead")]
     LeadLost,
     /// The batch names files, which only this node has, and the range has other replicas.
@@ -99,7 +99,7 @@ pub enum ProposeError {
     DiskFull,
     #[error("node is shutting down")]
     ShuttingDown,
-    /// The node stopped or lost the lead while the batch was on its way: it may be applied or not.
+    /// The node stopped or lost leadership while the batch was in flight: it may be applied or not.
     #[error("outcome of the proposal is unknown")]
     Unknown,
 }

@@ -1,9 +1,9 @@
 //! One raft group on this node: the raft state machine, and who waits for its entries.
 //!
-//! A group is a pure machine. Proposals, messages and `campaign` step it; `collect` moves what it wants done
-//! (entries to write, hard state, committed entries, messages) into the driver's task; `persisted` and
-//! `applied` tell it that the driver has done so. It is never ticked: the driver says when to stand for election
-//! (`ballot`) and when to look after followers (`followers`), and a group that nobody speaks to costs nothing.
+//! A group is a pure machine. Proposals, messages and `campaign` step it; `collect` moves what it wants done (entries to write,
+//! hard state, committed entries, messages) into the driver's task; `persisted` and `applied` notify it that the driver has
+//! done so. It is never ticked: the driver says when to campaign (`ballot`) and when to look after followers (`followers`), and
+//! a group that nobody speaks to costs nothing.
 
 mod ballot;
 mod followers;
@@ -58,7 +58,7 @@ pub(crate) struct Waiting<W> {
 pub(crate) enum Lead {
     /// Not leader, or the first entry of the term is not applied yet.
     None,
-    /// Everything before this lead is applied.
+    /// Everything before this leader's term is applied.
     Begun,
     /// It takes the proposals of the node's lease.
     Served,
@@ -73,7 +73,7 @@ pub(crate) struct Group<W> {
     /// The driver has the group on its list of those with something to do.
     pub(crate) queued: bool,
     raw: RawNode<GroupLog>,
-    /// A split is on its way: whoever names keys has to look again where they are.
+    /// A split is in flight: whoever names keys has to look again where they are.
     splitting: bool,
     waiting: VecDeque<Waiting<W>>,
     /// Newest ready that is written and not yet reported as persisted, and its term.
@@ -245,7 +245,7 @@ impl<W> Group<W> {
         self.raw.has_ready()
     }
 
-    /// Gives up everyone who waits, each with the index of its entry: the lead is gone.
+    /// Removes all waiters, each with the index of its entry: leadership is gone.
     pub(crate) fn abandon(&mut self) -> Vec<(u64, Origin<W>)> {
         self.splitting = false;
         self.waiting.drain(..).map(|w| (w.index, w.origin)).collect()
@@ -257,7 +257,7 @@ impl<W> Group<W> {
         self.raw.mut_store().forget_to(index);
     }
 
-    /// Whether `entry` is the one raft made when this lead began.
+    /// Whether `entry` is the one raft made when this node became leader.
     pub(crate) fn begins_lead(&self, entry: &Entry) -> bool {
         let is_empty = entry.entry_type == EntryType::EntryNormal && entry.data.is_empty();
         is_empty && self.leads() && entry.term == self.raw.raft.term
@@ -268,7 +268,7 @@ impl<W> Group<W> {
         self.raw.mut_store().set_truncated(truncated);
     }
 
-    /// The clients among those who wait, who are then forgotten: for a planted fault.
+    /// The clients among those who wait, who are then forgotten: for an injected bug.
     pub(crate) fn take_clients(&mut self) -> Vec<(u64, W)> {
         let mut clients = vec![];
         for waiting in std::mem::take(&mut self.waiting) {

@@ -1,4 +1,4 @@
-//! The way up: what the layer above learns from the loop.
+//! Callbacks from the loop to the layer above.
 
 use storage::engine::{RangeId, WriteBatch};
 

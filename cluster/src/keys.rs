@@ -7,7 +7,7 @@
 //! | `0x02 · 1 u64 BE · 0x10` | limit of the timestamp oracle, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x11 · name` | next id of an allocator, u64 BE |
 //! | `0x02 · 1 u64 BE · 0x12 · node u64 BE` | a node (`members`) |
-//! | `0x02 · 1 u64 BE · 0x13` | the stored forms that every member must know (`members`) |
+//! | `0x02 · 1 u64 BE · 0x13` | the format features that every member must know (`members`) |
 //!
 //! Each is stored as the one version at `Ts::ZERO` (`storage::mvcc`), written in place: replicated
 //! state that is not multi-version, under a key that engines can treat like any other.

@@ -1,4 +1,4 @@
-//! How long something took, counted in buckets: written by any thread, without a lock.
+//! Latency histograms: written by any thread, without a lock.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;

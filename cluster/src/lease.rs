@@ -1,4 +1,4 @@
-//! The right to serve all ranges, for one term; and the seat, which tells every node who has it.
+//! The lease, which is the right to serve all ranges for one term, and the leaseholder as each node knows it.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -33,8 +33,8 @@ impl Seat {
     }
 }
 
-/// A term of this node. It is *valid* while a majority's promises run: no other node has served since it began. It may
-/// lapse and be valid again, which proves the same. Once it is *over* it stays so.
+/// A term of this node. It is *valid* while a majority's acknowledgements have not expired: no other node has served since it
+/// began. It may lapse and be valid again, which proves the same. Once it is *over* it stays so.
 pub struct Lease {
     term: Term,
     floor: Ts,
@@ -46,7 +46,7 @@ pub struct Lease {
     ended: Notify,
 }
 
-/// A node that is the only voter needs nobody's promise.
+/// A node that is the only voter needs no lease acknowledgement.
 const FOREVER: u64 = u64::MAX;
 
 impl Lease {
@@ -64,7 +64,7 @@ impl Lease {
         self.floor
     }
 
-    /// Whether what was read before this call may be told to a client.
+    /// Whether what was read before this call may be returned to a client.
     pub fn is_valid(&self) -> bool {
         let until = self.until.load(SeqCst);
         until == FOREVER || nanos(self.env.mono()) < until
@@ -74,7 +74,7 @@ impl Lease {
         self.over.load(SeqCst)
     }
 
-    /// How long it is valid if no promise is renewed; `None`: it needs none.
+    /// How long it is valid if no lease acknowledgement is renewed; `None`: it needs none.
     pub fn remaining(&self) -> Option<Duration> {
         let until = self.until.load(SeqCst);
         (until != FOREVER).then(|| Duration::from_nanos(until).saturating_sub(self.env.mono()))

@@ -1,26 +1,25 @@
 //! Ranges, their raft groups, and the node that runs them. No SQL, no transactions.
 //!
-//! The way of one batch through the cluster:
-//! 1. `Leader::propose` (`node::leader`) puts it into the mailbox (`node::mailbox`) and answers a future; the
+//! The path of one batch through the cluster:
+//! 1. `Leader::propose` (`node::leader`) puts it into the mailbox (`node::mailbox`) and returns a future; the
 //!    caller never waits for a disk.
-//! 2. The loop thread (`node::threads`) takes everything that has come since its last turn and feeds
+//! 2. The loop thread (`node::threads`) takes everything that has come since its last iteration and feeds
 //!    it to the [`driver::Driver`], the machine that the simulator drives as well.
 //! 3. The range's raft group (`group`) gives the batch its place in the log; one append and one sync
-//!    make this turn's entries of all groups durable (`driver::append`). Meanwhile they travel (`transport`, `net`) to the
+//!    make this iteration's entries of all groups durable (`driver::append`). Meanwhile they travel (`transport`, `net`) to the
 //!    other nodes, whose loops do the same and acknowledge after their sync.
 //! 4. What a majority holds is applied to the engine as one batch, together with the applied index
 //!    (`driver::apply`); then the [`RangeHandler`] hears of it; then the proposer wakes.
 //! 5. The checkpoint thread (`node::checkpoint`) makes the engine durable now and then; only up to
 //!    there is the log cut. A node that lacks what was cut gets a `snapshot`. A `reserve` keeps room for all that.
 //!
-//! Every node holds every range, and one node leads them all under one `lease`, which rests on the promises of the others
-//! (`liveness`). `members` are the nodes, `placement` says which of them vote.
+//! Every node holds every range, and one node leads them all under one `lease`, which depends on the acknowledgements of the
+//! others (`liveness`). `members` are the nodes, `placement` says which of them vote.
 //!
-//! Range 1 is the meta group: members, id allocators (`node::ids`) and the limit of the
-//! timestamp oracle (`tso`). Range 2 is the first range of tables. What belongs to a range itself is
-//! replicated under `keys`; its `descriptor` tells its span and replicas. `ranges` finds the range of a key;
-//! ranges of tables split (`driver::split`, at a key that `split` chooses). `env` is the clock, `limits` every bound.
-//! `metrics` and `latency` count what has happened.
+//! Range 1 is the meta group: members, id allocators (`node::ids`) and the limit of the timestamp oracle (`tso`). Range 2 is
+//! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its span and
+//! replicas. `ranges` finds the range of a key; ranges of tables split (`driver::split`, at a key that `split` chooses). `env`
+//! is the clock, `limits` every bound. `metrics` and `latency` count what has happened.
 //! `version` identifies the build.
 //!
 //! Locks, in order: the liveness, the log (loop thread only), mailbox and queues of `net`. None is held across a wait.
@@ -75,7 +74,7 @@ impl NodeId {
     pub const FOUNDER: NodeId = NodeId(1);
 }
 
-/// Where a batch stands in the log of its range. The engine holds it.
+/// The position of a batch in the log of its range. The engine holds the batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Applied {
     pub range: RangeId,

@@ -5,12 +5,12 @@ use std::time::Duration;
 /// Bytes of one proposed batch: above the largest row, which has to reach the followers. Large transactions spill and
 /// commit by reference.
 pub const MAX_BATCH_BYTES: usize = 65 << 20;
-/// Bytes of batches proposed and not yet applied, a node. Above it proposals are refused; a single
-/// batch is always let in when nothing else waits.
+/// Bytes of batches proposed and not yet applied, a node. Above it proposals are rejected; a single batch is always let in when
+/// nothing else waits.
 pub const MAX_QUEUED_BYTES: usize = 32 << 20;
-/// Events taken from the mailbox in one turn: bounds the latency of the first one.
+/// Events taken from the mailbox in one iteration: bounds the latency of the first one.
 pub const MAX_TURN_EVENTS: usize = 4096;
-/// Bytes of proposals taken in one turn: bounds the log record and the engine batch.
+/// Bytes of proposals taken in one iteration: bounds the log record and the engine batch.
 pub const MAX_TURN_BYTES: usize = 8 << 20;
 /// Committed entries handed out at once: bounds the memory of one engine batch.
 pub const MAX_COMMITTED_BYTES: u64 = 8 << 20;
@@ -28,9 +28,9 @@ pub const TSO_AHEAD: Duration = Duration::from_secs(2);
 pub const TSO_ROOM: Duration = Duration::from_millis(100);
 /// How long a caller waits for a timestamp while the limit cannot be moved on.
 pub const TSO_PATIENCE: Duration = Duration::from_secs(10);
-/// Pause before an engine that reports a full device is tried again.
+/// Pause before an engine that reports a full device is retried.
 pub const ENGINE_FULL_PAUSE: Duration = Duration::from_millis(200);
-/// How long proposals are refused after the log's device was full, before it is tried again.
+/// How long proposals are rejected after the log's device was full, before it is retried.
 pub const LOG_FULL_PAUSE: Duration = Duration::from_millis(200);
 /// How often the free space of the disk is measured at least, while anything happens.
 pub const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -38,8 +38,8 @@ pub const DISK_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 pub const LOW_DISK_CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a leader's disk is low before it transfers its leadership: releasing log may be enough.
 pub const LOW_DISK_TRANSFER_DELAY: Duration = Duration::from_secs(1);
-/// How long it keeps log for a live follower that has fallen behind: above the 5 s that RocksDB stops for when a compaction
-/// has filled the disk for a moment.
+/// How long it keeps log for a live follower that has fallen behind: above the 5 s that RocksDB stops for when a compaction has
+/// filled the disk briefly.
 pub const LOW_DISK_KEEP_LOG_FOR: Duration = Duration::from_secs(15);
 /// A full disk is logged so often at most.
 pub const TELL_FULL_EVERY: Duration = Duration::from_secs(10);
@@ -48,38 +48,38 @@ pub const SEAL_AFTER: Duration = Duration::from_millis(20);
 
 /// How often loop and liveness of a node with a network look at the clock: the grain of all times below.
 pub const TICK: Duration = Duration::from_millis(20);
-/// How often a leader asks for promises, and looks after followers that are behind.
+/// How often a leader requests lease acknowledgements, and looks after followers that are behind.
 pub const BEAT_EVERY: Duration = Duration::from_millis(100);
-/// How long a node that has answered a beat votes for nobody: what a failover takes at least.
+/// How long a node that has acknowledged a heartbeat votes for nobody: what a failover takes at least.
 pub const PROMISE: Duration = Duration::from_millis(500);
 /// How long the leader relies on that: seven eighths, for clocks that differ in rate.
 pub const PROMISE_COUNTED: Duration = Duration::from_micros(437_500);
 /// A leader whose lease has not been valid for so long gives up. Until then its clients wait.
 pub const LAPSE: Duration = Duration::from_secs(1);
-/// A leader whose disk has not answered for so long stops beating.
+/// A leader whose disk has not responded for so long stops sending heartbeats.
 pub const SYNC_STALL: Duration = Duration::from_millis(250);
-/// A node whose loop has been in one turn for so long counts as dead: above what the engine stalls under load.
+/// A node whose loop has been in one iteration for so long counts as dead: above what the engine stalls under load.
 pub const TURN_STALL: Duration = Duration::from_secs(10);
 /// A node that has not been heard for so long is not live.
 pub const SILENCE: Duration = Duration::from_secs(1);
-/// A connection that has shown no sign of carrying what is sent for so long is made anew.
+/// A connection that has shown no sign of carrying what is sent for so long is recreated.
 pub const SILENT_LINK: Duration = Duration::from_secs(2);
 /// The same for one that carries clients, whose transactions end with it.
 pub const SILENT_CLIENT_LINK: Duration = Duration::from_secs(8);
-/// A leader gives up when voters that it needs have answered its beats and taken none of its entries for so long: above
-/// `SILENT_LINK`, since a new connection may help.
+/// A leader gives up when voters that it needs have acknowledged its heartbeats and taken none of its entries for so long:
+/// above `SILENT_LINK`, since a new connection may help.
 pub const STARVED_FOR: Duration = Duration::from_secs(3);
 /// It waits a second longer for each so many bytes that are not committed: a slow link is not a broken one.
 pub const SLOWEST_LINK_BYTES: usize = 1 << 20;
-/// A disk counts as full for so long after it has refused something: above the pauses before it is tried again.
+/// A disk counts as full for so long after it has rejected something: above the pauses before it is retried.
 pub const FULL_FOR: Duration = Duration::from_secs(1);
 /// Time between the candidacies of two ranks: above what an election takes.
 pub const RANK_DELAY: Duration = Duration::from_millis(80);
-/// Pause before a candidate that nobody has answered asks again. Asking writes nothing.
+/// Pause before a candidate retries a pre-vote that got no response. A pre-vote writes nothing.
 pub const ASK_AGAIN: Duration = Duration::from_millis(40);
 /// How long a node that has voted leaves the election alone; doubled with each that fails, up to three times.
 pub const ELECTION: Duration = Duration::from_millis(250);
-/// How much later a node stands that had better not lead: it drains, or has just given up.
+/// How much later a node campaigns that had better not lead: it drains, or has just given up.
 pub const RELUCTANCE: Duration = Duration::from_millis(600);
 /// For how long a node that has given up is reluctant.
 pub const RELUCTANT_FOR: Duration = Duration::from_secs(5);
@@ -91,7 +91,7 @@ pub const HAND_OVER_LIMIT: Duration = Duration::from_millis(500);
 pub const SNAPSHOT_PAUSE: Duration = Duration::from_millis(500);
 /// Bytes of one piece of a snapshot, in memory and on the wire.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
-/// How long somebody waits for a node to have applied up to given marks.
+/// Timeout of a wait for a node to reach given applied indexes.
 pub const REACH_LIMIT: Duration = Duration::from_secs(2);
 /// A follower is in sync while it holds what was committed so many heartbeats ago: about what a commit would wait for it.
 pub const IN_SYNC_HEARTBEATS: usize = 3;
@@ -99,11 +99,11 @@ pub const IN_SYNC_HEARTBEATS: usize = 3;
 pub const CAUGHT_UP_FOR: Duration = Duration::from_secs(1);
 /// Entries travel in messages of about this size, so that a follower on a slow link keeps acknowledging them.
 pub const APPEND_MESSAGE_BYTES: usize = 256 << 10;
-/// Bytes of log that are kept for a follower that lives. For one that does not, the log's own size is the bound.
+/// Bytes of log that are retained for a live follower. For a dead one, the log's own size is the bound.
 pub const MAX_KEPT_BYTES: u64 = 4 << 30;
 /// Bytes of frames that wait to go to one node, and that wait for this node's loop: three of the largest entries.
 pub const MAX_FRAME_QUEUE_BYTES: usize = 3 * MAX_BATCH_BYTES;
 /// Nodes of a cluster, without the removed ones.
 pub const MAX_MEMBERS: usize = 32;
-/// A voter that has not been heard for so long loses its vote to a spare node, unless the node is told otherwise.
+/// A voter that has not been heard for so long loses its vote to a spare node, unless the node is configured otherwise.
 pub const REPLACE_AFTER: Duration = Duration::from_secs(60);

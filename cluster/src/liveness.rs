@@ -1,18 +1,18 @@
-//! Promises between nodes: what makes a lease valid, and what tells followers that their leader is gone.
+//! Heartbeats and lease acknowledgements: they make a lease valid, and let followers detect that their leader is gone.
 //!
-//! The leader of the meta group sends a beat to every node. Who answers promises not to vote in the meta group, not even
-//! for itself, for [`PROMISE`] from its own receipt. The leader counts each promise from its own sending, and for less than
-//! was given: clocks may differ in rate by an eighth. Only durations of monotonic clocks count.
+//! The leader of the meta group sends a heartbeat to every node. A node that acknowledges it does not vote in the meta group,
+//! not even for itself, for [`PROMISE`] after receiving it. The leader counts each lease acknowledgement from when it sent the
+//! heartbeat, and for a shorter time: clocks may differ in rate by an eighth. Only durations of monotonic clocks count.
 //!
 //! Why two leases are never valid at once: a new leader needs the votes of a majority, which shares a node with the one that
-//! the old lease counts. That node votes only when its promise has run out, or was given back by a leader that had ended its
-//! lease before. After a restart it waits out the promise that it may have given. Having voted it promises nothing to older
-//! terms.
+//! the old lease counts. That node votes only when its lease acknowledgement has expired, or was released by a leader that had
+//! ended its lease before. After a restart it waits out the lease acknowledgement that it may have given. Having voted it
+//! acknowledges no lease of an older term.
 //!
-//! This machine runs beside the loop, so that a loop that applies a large batch keeps its lease. It stops beating when the
-//! loop waits for its disk for too long: the others then elect another leader.
+//! This machine runs beside the loop, so that a loop that applies a large batch keeps its lease. It stops sending heartbeats
+//! when the loop waits for its disk for too long: the others then elect another leader.
 //!
-//! One lock, held for moments; a [`Ballot`] holds it while raft casts a vote.
+//! One lock, held briefly; a [`Ballot`] holds it while raft casts a vote.
 
 mod lead;
 
@@ -34,7 +34,7 @@ use crate::{Env, Lease, NodeId, Seat, Term};
 use lead::Lead;
 pub(crate) use lead::Quorum;
 
-/// A complaint comes with every beat while it holds; some may be lost.
+/// A trouble report comes with every heartbeat while it holds; some may be lost.
 const TROUBLE_FOR: Duration = BEAT_EVERY.saturating_mul(5);
 /// A heartbeat that comes sooner after a start may speak of a time before it, when the node had missed nothing yet.
 const IN_SYNC_DELAY: Duration = BEAT_EVERY.saturating_mul(IN_SYNC_HEARTBEATS as u32 + 2);
@@ -55,11 +55,11 @@ pub struct Liveness {
 
 #[derive(Default)]
 struct State {
-    /// Nothing is promised to terms below it: this node has voted in it, or the leader before it has left.
+    /// No lease of a lower term is acknowledged: this node has voted in it, or the leader before it has left.
     least_term: u64,
     promise: Promise,
     lead: Option<Lead>,
-    /// Whom a leader beats.
+    /// The nodes to which a leader sends heartbeats.
     peers: Vec<NodeId>,
     /// This node holds no range yet.
     is_blank: bool,
@@ -77,7 +77,7 @@ struct State {
     caught_up_until: Duration,
 }
 
-/// The last promise, which may have run out.
+/// The last lease acknowledgement, which may have expired.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Promise {
     /// `None`: to whoever led before this process began.
@@ -85,11 +85,11 @@ pub(crate) struct Promise {
     pub(crate) until: Duration,
     term: u64,
     pub(crate) serves: Option<Term>,
-    /// Whom the leader named when it gave the promise back.
+    /// The successor that the leader named when it released the lease.
     pub(crate) successor: Option<NodeId>,
 }
 
-/// The last pulse of another node.
+/// The last heartbeat of another node.
 #[derive(Clone, Copy, Debug)]
 pub struct Heard {
     /// By this node's monotonic clock.
@@ -99,7 +99,7 @@ pub struct Heard {
     pub clock_offset_millis: i64,
 }
 
-/// Leave to vote in the meta group: nothing is promised while it is held.
+/// Permission to vote in the meta group: no lease is acknowledged while it is held.
 pub(crate) struct Ballot<'l>(MutexGuard<'l, State>);
 
 impl Ballot<'_> {
@@ -161,7 +161,7 @@ impl Liveness {
         state.lead.as_ref().and_then(Lead::lease).is_some() || self.env.mono() < state.caught_up_until
     }
 
-    /// Beats, and notices what has run out. To be called every [`TICK`](crate::limits::TICK).
+    /// Sends heartbeats and handles expired timers. To be called every [`TICK`](crate::limits::TICK).
     pub fn tick(&self) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
         self.beat(&mut state, now);
@@ -210,12 +210,12 @@ impl Liveness {
         self.publish(&state, now);
     }
 
-    /// The loop begins to wait for its disk, or has the answer.
+    /// The loop begins to wait for its disk, or has finished waiting.
     pub fn waits_for_disk(&self, since: Option<Duration>) {
         self.disk_stalls_at.store(since.map_or(u64::MAX, |since| nanos(since + SYNC_STALL)), SeqCst);
     }
 
-    /// The loop begins a turn, or has ended it.
+    /// The loop begins an iteration, or has ended it.
     pub fn turns(&self, since: Option<Duration>) {
         self.turn_stalls_at.store(since.map_or(u64::MAX, |since| nanos(since + TURN_STALL)), SeqCst);
     }
@@ -252,14 +252,14 @@ impl Liveness {
         self.state.lock().promise
     }
 
-    /// `None`: this node has promised not to vote, or counts itself for its own lease.
+    /// `None`: this node is bound by a lease acknowledgement, or counts itself for its own lease.
     pub(crate) fn ballot(&self) -> Option<Ballot<'_>> {
         let state = self.state.lock();
         let is_free = state.lead.is_none() && state.promise.until <= self.env.mono();
         is_free.then_some(Ballot(state))
     }
 
-    /// Gives a promise, if this node may.
+    /// Acknowledges the lease, if this node may.
     fn support(&self, state: &mut State, promise: Promise, sent: Duration, now: Duration) {
         let Promise { to: Some(leader), term, .. } = promise else { return };
         let own_term = state.lead.as_ref().map_or(0, Lead::term);
@@ -276,7 +276,7 @@ impl Liveness {
     }
 
     fn own_trouble(&self, state: &State, now: Duration) -> Option<Trouble> {
-        // A turn counts as long when a wait for the disk would.
+        // An iteration counts as long when a wait for the disk would.
         let is_busy = self.disk_stalls_at.load(SeqCst) <= nanos(now)
             || self.turn_stalls_at.load(SeqCst) <= nanos(now + TURN_STALL - SYNC_STALL);
         let full = (now < state.full_until).then_some(Trouble::DiskFull);

@@ -1,7 +1,7 @@
 //! The nodes of the cluster: records of the meta group (`keys`), and the copy that each node keeps in memory.
 //!
-//! A record is the JSON of a [`Member`]. An empty one stands for a node that has never had a network. Beside them
-//! lie the names of the stored forms that the data has, as a JSON array.
+//! A record is the JSON of a [`Member`]. An empty one represents a node that has never had a network. Beside them lie the names
+//! of the format features that the data has, as a JSON array.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -36,11 +36,11 @@ pub struct Profile {
     pub locality: Locality,
     /// Of its program.
     pub version: String,
-    /// Names of the stored forms that its program can read. Nothing is written that a member does not know.
+    /// Names of the format features that its program can read. Nothing is written that a member does not know.
     pub knows: Vec<String>,
 }
 
-/// Tells the starts of a node apart, and so its data directory from an older copy of it.
+/// Distinguishes the starts of a node, and so its data directory from an older copy of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Start {
     pub count: u64,
@@ -59,7 +59,7 @@ impl Start {
 #[serde(rename_all = "lowercase")]
 pub enum MemberState {
     Active,
-    /// Takes no new clients and hands the lead over, until it starts again. It keeps its vote.
+    /// Takes no new clients and transfers leadership, until it starts again. It keeps its vote.
     Draining,
     /// As draining; its vote goes to another node, then it leaves all ranges.
     Decommissioning,
@@ -83,7 +83,7 @@ impl MemberState {
     }
 }
 
-/// What fails together. Empty: not told.
+/// What fails together. Empty: not configured.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Locality {
@@ -155,7 +155,7 @@ pub struct Members {
     forms: ArcSwap<BTreeSet<String>>,
 }
 
-/// Adds the names of all stored forms to a batch for the meta group.
+/// Adds the names of all format features to a batch for the meta group.
 pub(crate) fn put_forms(batch: &mut WriteBatch, forms: &BTreeSet<String>) {
     keys::put(batch, keys::forms(), &serde_json::to_vec(forms).expect("texts are JSON"));
 }
@@ -175,7 +175,7 @@ impl Members {
         self.records.load().values().filter(|member| member.state != MemberState::Removed).cloned().collect()
     }
 
-    /// The stored forms that the data may have: a member must know them.
+    /// The format features that the data may have: a member must know them.
     pub fn forms(&self) -> Arc<BTreeSet<String>> {
         self.forms.load_full()
     }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 /// What the loop has done since the node started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeMetrics {
-    /// Turns that did something.
+    /// Iterations that did something.
     pub turns: u64,
     /// `fdatasync` calls on the log.
     pub fsyncs: u64,
@@ -16,11 +16,11 @@ pub struct NodeMetrics {
     pub batches: u64,
     /// Bytes of those batches.
     pub bytes: u64,
-    /// Proposals refused: overload, a full device, no lead.
+    /// Proposals rejected: overload, a full device, no leadership.
     pub refused: u64,
     /// Engine checkpoints.
     pub checkpoints: u64,
-    /// Times of the loop, nanoseconds: whole turns, and the parts spent in sync and in apply.
+    /// Times of the loop, nanoseconds: whole iterations, and the parts spent in sync and in apply.
     pub turn_nanos: u64,
     pub sync_nanos: u64,
     pub apply_nanos: u64,

@@ -2,13 +2,13 @@
 //!
 //! - A node finds its cluster (`join`, `bootstrap`) and keeps who it is in its data directory (`identity`, `tls`).
 //! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in, by its `gate`.
-//! - Towards each other node there is one for pulses and one for frames (`peers`, in the bytes of `wire`), so that a promise
-//!   never waits behind data; each is made anew when no `receipt` comes. A snapshot has one of its own (`transfer`), and so has
+//! - Towards each other node there is one for heartbeats and one for frames (`peers`, in the bytes of `wire`), so that a lease acknowledgement
+//!   never waits behind data; each is recreated when no `receipt` comes. A snapshot has one of its own (`transfer`), and so has
 //!   each client that is handed on.
-//! - A `request` is one question of a node or an operator; the leader answers it (`admin`). `upkeep` is what every node does
+//! - A `request` comes from a node or an operator; the leader handles it (`admin`). `upkeep` is what every node does
 //!   by itself. `forms` keeps nodes of different versions from data that they cannot read.
 //!
-//! Two threads: `pulse` has the pulses and their timer and nothing else, `rpc` has all the rest.
+//! Two threads: `pulse` has the heartbeats and their timer and nothing else, `rpc` has all the rest.
 
 mod admin;
 mod bootstrap;
@@ -62,7 +62,7 @@ pub trait Host: Send + Sync + 'static {
     fn client(&self, link: Link);
     /// The leader has statements to run here.
     fn query(&self, link: Link);
-    /// The stored forms that this node's directory names: a founder may have had them before its cluster.
+    /// The format features that this node's directory names: the first node may have had them before its cluster.
     fn needs(&self) -> Vec<String>;
 }
 
@@ -77,7 +77,7 @@ pub struct NetMetrics {
 pub struct Net {
     identity: Identity,
     profile: Profile,
-    /// Where to ask when no member is known.
+    /// The addresses to contact when no member is known.
     hints: Vec<String>,
     inbox: Inbox,
     env: Arc<dyn Env>,
@@ -200,7 +200,7 @@ impl Net {
         dialed
     }
 
-    /// Only members can say what counts here: these refusals come over authenticated connections.
+    /// Only members can say what counts here: these rejections come over authenticated connections.
     fn heed(&self, refusal: &Refusal) {
         if matches!(refusal, Refusal::Removed { .. } | Refusal::Stale { .. } | Refusal::TooOld { .. }) {
             self.expelled.send_replace(Some(refusal.clone()));

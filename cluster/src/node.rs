@@ -74,7 +74,7 @@ pub struct Node {
     threads: Mutex<Option<threads::Threads>>,
 }
 
-/// The handler of now: the layer above is made anew when the node's part changes.
+/// The current handler: the layer above is recreated when the node's role changes.
 struct Switch(ArcSwap<Arc<dyn RangeHandler>>);
 
 impl RangeHandler for Switch {
@@ -211,8 +211,8 @@ impl Node {
         Proposal(State::Waiting(receiver))
     }
 
-    /// Answers what has been proposed, makes engine and log durable and stops the threads. Later
-    /// proposals are refused. Blocks; a second call does nothing.
+    /// Completes pending proposals, makes engine and log durable and stops the threads. Later proposals are rejected. Blocks; a
+    /// second call does nothing.
     pub fn shutdown(&self) -> Result<()> {
         self.stop(mailbox::Ending::Clean)?;
         // Everything is durable: a long rewriting of files need not be waited for.
@@ -270,7 +270,7 @@ impl Future for Proposal {
     }
 }
 
-/// The error of a start or a turn that found the log's device full.
+/// The error of a start or an iteration that found the log's device full.
 fn device_full() -> Error {
     Error::Propose(ProposeError::DiskFull)
 }

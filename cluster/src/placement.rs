@@ -1,4 +1,4 @@
-//! Which nodes vote. Pure: a picture of the cluster goes in, a set of nodes comes out; `driver::replicas` gets there.
+//! Voter placement. Pure: a picture of the cluster goes in, a set of nodes comes out; `driver::replicas` gets there.
 //!
 //! Every node holds every range. Of one or two nodes one votes, of three or four three, of more five: an even number
 //! survives no more failures than the odd one below it. The others are spare.
@@ -14,9 +14,9 @@ const MOST_VOTERS: usize = 5;
 /// How a node is, as its leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Health {
-    /// Answers, and holds nearly all of the log.
+    /// Responds, and holds nearly all of the log.
     CaughtUp,
-    /// Answers, and is behind.
+    /// Responds, and is behind.
     Behind,
     Silent,
     /// Silent for so long that it is replaced.
@@ -44,7 +44,7 @@ impl Candidate {
 pub(crate) fn voters(nodes: &[Candidate], leader: NodeId) -> BTreeSet<NodeId> {
     let count = |which: fn(&Candidate) -> bool| nodes.iter().filter(|node| which(node)).count();
     let odd = |n: usize| (n.saturating_sub(1) & !1 | 1).min(MOST_VOTERS);
-    // Deaths do not shrink the set: a majority of fewer disks would promise less.
+    // Deaths do not shrink the set: a majority of fewer disks would guarantee less.
     let size = odd(count(Candidate::is_fit)).max(count(|node| node.votes)).min(odd(count(|node| node.stays)));
     let mut chosen: Vec<&Candidate> = nodes.iter().filter(|node| node.id == leader).collect();
     while chosen.len() < size {

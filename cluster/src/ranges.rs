@@ -14,8 +14,8 @@ use crate::Descriptor;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Route {
     pub range: RangeId,
-    /// The version of the span in which the proposer found its keys; a range that has split meanwhile
-    /// refuses. `None`: the keys belong to the range itself, and no split moves them.
+    /// The version of the span in which the proposer found its keys; a range that has split meanwhile rejects the proposal.
+    /// `None`: the keys belong to the range itself, and no split moves them.
     pub version: Option<u64>,
 }
 

@@ -1,4 +1,4 @@
-//! The whole engine of one node on its way to another: for a node that is new, or too far behind for the log.
+//! The whole engine of one node in transit to another: for a node that is new, or too far behind for the log.
 //!
 //! All ranges travel together, from one snapshot of the engine, so that splits need no care: the spans tile the keys on
 //! both sides. The leader reads chunks (`Export`), the other node writes them to sorted export files in its [`Inbox`]
@@ -31,10 +31,10 @@ pub type Marks = Vec<(RangeId, ApplyState)>;
 const SPACES: [(Space, &str); 2] = [(Space::Data, "data.kvf"), (Space::Intent, "intent.kvf")];
 const MARKS: &str = "MARKS";
 
-/// An engine as it was at one moment. It holds the engine's files until dropped.
+/// An engine as it was at one point in time. It holds the engine's files until dropped.
 pub struct Export {
     pub marks: Marks,
-    /// The spaces that are left, the next one last; each cursor stands at an entry.
+    /// The spaces that are left, the next one last; each cursor is positioned at an entry.
     cursors: Vec<(Space, AnyIter)>,
 }
 
@@ -67,7 +67,7 @@ impl Export {
     }
 }
 
-/// The directory in which a snapshot arrives. One at a time: from `receive` until the loop has answered.
+/// The directory in which a snapshot arrives. One at a time: from `receive` until the loop has replied.
 #[derive(Clone)]
 pub struct Inbox {
     pub vfs: Arc<dyn Vfs>,

@@ -1,4 +1,4 @@
-//! Where a range that has grown too large is cut: about in the middle of its bytes.
+//! Chooses the split key of a range that has grown too large: about in the middle of its bytes.
 //!
 //! The engine estimates the bytes of any span, so the middle is found by halving the key space between the
 //! bounds, read as fractions, until the two sides weigh about the same; the first real key there is the cut.
@@ -44,7 +44,7 @@ struct Search<'e> {
 }
 
 impl Search<'_> {
-    /// Halves a window around the middle as far as its digits tell keys apart; answers what is left of it.
+    /// Halves a window around the middle as far as its digits tell keys apart; returns what is left of it.
     fn halve(&mut self, window: &Span) -> Result<Span> {
         let ((common, mut low, mut high), mut rest) = (digits(window), window.clone());
         while high - low > 1 {

@@ -1,4 +1,4 @@
-//! What nodes say to each other, and the door through which it leaves. `net` is the real one; the simulator has another.
+//! The messages between nodes, and the transport that sends them. `net` is the real one; the simulator has another.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use storage::engine::RangeId;
 use crate::snapshot::Export;
 use crate::{NodeId, Term};
 
-/// How far a leader had applied each range at one moment of its lease.
+/// How far a leader had applied each range at one instant of its lease.
 pub type Line = Vec<(RangeId, u64)>;
 
 /// What one loop says to another.
@@ -44,8 +44,8 @@ impl Frame {
 /// What the `liveness` of one node says to another's. Terms are the meta group's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pulse {
-    /// Asks for a promise; `sent` is the leader's monotonic clock. A spare node has no vote, and is not about to get one.
-    /// `is_in_sync`: the receiver holds all but the last moment's commits.
+    /// Requests a lease acknowledgement; `sent` is the leader's monotonic clock. A spare node has no vote, and is not about to
+    /// get one. `is_in_sync`: the receiver holds all but the most recent commits.
     Beat {
         term: u64,
         sent: Duration,
@@ -54,18 +54,18 @@ pub enum Pulse {
         is_in_sync: bool,
         wall_millis: u64,
     },
-    /// The promise that a beat asked for. A blank node holds no range yet.
+    /// The lease acknowledgement that a heartbeat requested. A blank node holds no range yet.
     Support { term: u64, sent: Duration, is_blank: bool, wall_millis: u64 },
     /// The leader has ended its lease.
     Release { term: u64, successor: Option<NodeId> },
-    /// Answers a beat, with or without a promise: why the node takes no entries now.
+    /// Replies to a heartbeat, with or without a lease acknowledgement: why the node takes no entries now.
     Trouble(Trouble),
 }
 
 /// What keeps a node from taking entries that reach it, or soon will; the worst comes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Trouble {
-    /// Its loop waits for the disk, or is in a long turn.
+    /// Its loop waits for the disk, or is in a long iteration.
     Busy,
     /// It writes into its reserve.
     DiskLow,
@@ -86,7 +86,7 @@ pub struct Full;
 /// Never waits. Anything may be lost, repeated or overtaken.
 pub trait Transport: Send + Sync + 'static {
     fn pulse(&self, to: NodeId, pulse: Pulse);
-    /// All that one turn has for a node.
+    /// All that one iteration has for a node.
     fn send(&self, to: NodeId, frames: Vec<Frame>) -> Result<(), Full>;
     /// However it ends, [`Event::SnapshotSent`](crate::driver::Event::SnapshotSent) has to follow.
     fn send_snapshot(&self, to: NodeId, export: Export);

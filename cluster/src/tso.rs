@@ -5,8 +5,8 @@
 //! The wall clock only moves the physical part along while the limit leaves room. When little room
 //! is left the oracle asks the loop once for a higher limit; at the limit callers wait.
 //!
-//! An idle node stores no limits: after a pause the first values follow the last one given (the
-//! physical part lags) until the limit that they ask for is stored, a moment later.
+//! An idle node stores no limits: after a pause the first values follow the last one given (the physical part lags) until the
+//! limit that they request is stored, shortly afterwards.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -28,7 +28,7 @@ pub struct Tso {
     last: AtomicU64,
     /// Values stay below it; zero while this node may give out none.
     limit: AtomicU64,
-    /// A higher limit has been asked for and is on its way.
+    /// A higher limit has been requested and is in flight.
     asked: AtomicBool,
     ask: Box<dyn Fn() + Send + Sync>,
     waiting: Mutex<()>,
@@ -59,8 +59,8 @@ impl Tso {
         Ts::from_millis(self.env.wall_millis())
     }
 
-    /// A timestamp above every one given out before. Waits (on the calling thread) only when the limit
-    /// is reached, which takes a log that has not answered for about two seconds.
+    /// A timestamp above every one given out before. Waits (on the calling thread) only when the limit is reached, which takes
+    /// a log that has not responded for about two seconds.
     pub fn next(&self) -> Result<Ts> {
         if let Some(ts) = self.try_next()? {
             return Ok(ts);
@@ -100,15 +100,14 @@ impl Tso {
         }
     }
 
-    /// The limit to store next: ahead of the clock, and with some room above what was given out. The
-    /// room is small, so that restarts in a row do not drive the physical part away from the clock.
-    /// Never below the limit that is in force, or a restart would begin below what was given out: the
-    /// clock may have gone back since the limit was asked for.
+    /// The limit to store next: ahead of the clock, and with some room above what was given out. The room is small, so that
+    /// restarts in a row do not drive the physical part away from the clock. Never below the limit that is in force, or a
+    /// restart would begin below what was given out: the clock may have gone back since the limit was requested.
     pub fn wanted_limit(&self) -> Ts {
         self.limit_above(self.last.load(SeqCst)).max(Ts(self.limit.load(SeqCst)))
     }
 
-    /// The first limit of a lead that found `stored`.
+    /// The first limit of a new leader that found `stored`.
     pub(crate) fn first_limit(&self, stored: Ts) -> Ts {
         self.limit_above(stored.0)
     }
@@ -118,7 +117,7 @@ impl Tso {
         Ts(clock.max(given.saturating_add(span(TSO_ROOM))))
     }
 
-    /// Begins after a restart or a new lead: every value below `stored` may have been given out.
+    /// Begins after a restart or a leader change: every value below `stored` may have been given out.
     pub(crate) fn open(&self, stored: Ts, limit: Ts) {
         self.last.fetch_max(stored.prev().0, SeqCst);
         self.raise(limit);
@@ -132,7 +131,7 @@ impl Tso {
         self.raised.notify_all();
     }
 
-    /// A limit that was asked for will not come; the next caller asks again.
+    /// A limit that was requested will not come; the next caller repeats the request.
     pub(crate) fn refused(&self) {
         self.asked.store(false, SeqCst);
     }
@@ -158,7 +157,7 @@ fn following(last: u64, limit: u64, wall: u64) -> u64 {
     if wall.saturating_add(span(TSO_ROOM)) < limit { next.max(wall) } else { next }
 }
 
-/// Time between the clock and the limit at which a higher one is asked for.
+/// Time between the clock and the limit at which a higher one is requested.
 fn reserve() -> u64 {
     span(TSO_AHEAD / 2)
 }

@@ -1,4 +1,4 @@
-//! kill -9 of a process with a node in it, again and again: every answered command is there.
+//! kill -9 of a process with a node in it, repeatedly: every acknowledged command is there.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;
@@ -15,7 +15,7 @@ use storage::vfs::RealVfs;
 
 const CHILD: &str = "PHANTOM_TEST_KILL_DIR";
 const ROUNDS: u64 = 30;
-/// Proposals on their way at once.
+/// Proposals in flight at once.
 const WIDTH: u64 = 16;
 
 fn start(dir: &Path) -> Leader {
@@ -46,7 +46,7 @@ fn newest(node: &Node) -> u64 {
     value.map_or(0, |v| u64::from_be_bytes(v[..].try_into().unwrap()))
 }
 
-/// The other half of the test below: writes and tells what was answered, until it is killed.
+/// The other half of the test below: writes and prints what was acknowledged, until it is killed.
 #[test]
 fn child_writes_until_killed() {
     let Some(dir) = std::env::var_os(CHILD) else { return };
@@ -73,7 +73,7 @@ fn spawn(dir: &Path) -> Child {
         .unwrap()
 }
 
-/// Reads answers until `enough` have come, kills, and reads on to the end.
+/// Reads acknowledgements until `enough` have come, kills, and reads on to the end.
 fn kill_after(mut child: Child, enough: u64) -> u64 {
     let mut answered = 0;
     let lines = BufReader::new(child.stderr.take().unwrap()).lines();

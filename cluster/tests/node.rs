@@ -1,4 +1,4 @@
-//! A node with its real threads on real files: propose, restart, refuse.
+//! A node with its real threads on real files: propose, restart, reject.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -43,7 +43,7 @@ service:
   port: 5432
   annotations: {}
 
-# A volume for each node. Kubernetes refuses to change these after the installation.
+# A volume for each node. Kubernetes rejects changes to these after the installation.
 storage:
   size: 20Gi
   # Empty: the default class.

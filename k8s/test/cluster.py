@@ -19,7 +19,7 @@ class Cluster:
         self.psql(nodes[-1], "CREATE TABLE numbers (n int PRIMARY KEY)")
 
     def start_all(self) -> None:
-        # The founder last: Kubernetes and Docker promise no order.
+        # Node 1 starts last: Kubernetes and Docker guarantee no order.
         for node in reversed(self.nodes):
             node.start()
         for node in self.nodes:

@@ -159,7 +159,7 @@ class Network:
         self.binary = binary
         self.folder = folder
         self.addresses = {container.host: f"{prefix}.{number}" for number, container in enumerate(containers, 1)}
-        # A headless Service's name resolves to all its pods. Here it stands for the first.
+        # A headless Service's name resolves to all its pods. Here it represents the first.
         first = containers[0].host
         if "." in first:
             self.addresses[first.split(".", 1)[1]] = self.addresses[first]

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tempfile::{NamedTempFile, TempDir};
 use tokio_postgres::{Client, Config, NoTls};
 
-/// Far above what anything here takes: a server that does not answer fails the test instead of holding it up.
+/// Far above what anything here takes: a server that does not respond fails the test instead of holding it up.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 pub struct Server {
@@ -101,7 +101,7 @@ impl Server {
         tokio::time::timeout(PATIENCE, connect(&self.login())).await.expect("a login is answered").unwrap()
     }
 
-    /// A page's answer, with its headers.
+    /// An HTTP response, with its headers.
     pub fn page(&self, path: &str) -> String {
         crate::http::get(self.http, path, PATIENCE).expect("the server responds")
     }
@@ -118,7 +118,7 @@ impl Drop for Server {
     }
 }
 
-/// What stands before the `options` of a start: ports that the system chooses, unless they name one.
+/// What comes before the `options` of a start: ports that the system chooses, unless they name one.
 pub fn start_words(options: &[&str]) -> Vec<&'static str> {
     let usual = [["--sql-addr", "127.0.0.1:0"], ["--http-addr", "127.0.0.1:0"], ["--memory", "256MiB"]];
     ["start"]
@@ -155,7 +155,7 @@ pub async fn value(client: &Client, query: &str) -> String {
     row.unwrap_or_default()
 }
 
-/// Asks again until there is an answer.
+/// Polls until there is a result.
 pub async fn comes<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
     let began = Instant::now();
     loop {

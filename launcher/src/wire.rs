@@ -25,7 +25,7 @@ pub enum WireError {
     /// The socket failed or was closed; the outcome of a running statement is unknown.
     #[error("connection: {0}")]
     Io(#[from] io::Error),
-    /// The server answered with an ErrorResponse.
+    /// The server responded with an ErrorResponse.
     #[error("{0}")]
     Db(Box<DbError>),
     /// The server sent something that the protocol does not allow here.
@@ -43,12 +43,12 @@ impl WireError {
     }
 }
 
-/// The answer to one statement.
+/// The result of one statement.
 #[derive(Debug, Default, Clone)]
 pub struct Answer {
     /// Columns, if the statement returns rows.
     pub columns: Option<Vec<Column>>,
-    /// Values in text form.
+    /// Values in text format.
     pub rows: Vec<Vec<Option<String>>>,
     /// The command tag; empty for an empty query.
     pub tag: String,
@@ -152,7 +152,7 @@ impl Wire {
         Ok(Some(Message { tag: whole[0], body: whole[5..].to_vec() }))
     }
 
-    /// Runs a Query message and returns the answer of every statement in it, or the first error.
+    /// Runs a Query message and returns the result of every statement in it, or the first error.
     pub fn simple(&mut self, sql: &str) -> Result<Vec<Answer>, WireError> {
         self.send(&frontend::query(sql))?;
         self.results()
@@ -185,7 +185,7 @@ impl Wire {
                 }
                 b'I' => done.push(std::mem::take(&mut current)),
                 b'E' if error.is_none() => error = Some(message.error()?),
-                // COPY is not for this path: refuse its data so that the statement ends with an error.
+                // COPY is not for this path: reject its data so that the statement ends with an error.
                 b'G' => self.send(&frontend::copy_fail("not supported by this client"))?,
                 b'Z' => break,
                 _ => {}

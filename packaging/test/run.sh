@@ -1,6 +1,6 @@
 #!/bin/sh
-# Tests the packages that build.sh has made of the binary $1 in the folder $2: boots a fresh Debian root under systemd-nspawn,
-# with a network of its own, and runs inside.sh there. `make test-package` calls this. It needs root.
+# Tests the packages that build.sh has made of the binary $1 in the directory $2: boots a fresh Debian root under
+# systemd-nspawn, with a network of its own, and runs inside.sh there. `make test-package` calls this. It needs root.
 #
 # $3 is the version to upgrade from, a .deb or a binary; without it, the same binary under a lower number.
 set -eu

@@ -1,5 +1,5 @@
-//! Who may come in (`docs/access.md`): rules in the form of PostgreSQL's `pg_hba.conf`. Nothing here talks to a client; that
-//! is `pgwire::auth`.
+//! Client access control (`docs/access.md`): rules in the format of PostgreSQL's `pg_hba.conf`. Nothing here talks to a client;
+//! that is `pgwire::auth`.
 //!
 //! `file` reads the rules: `fields` cuts the text into lines and words, `parse` makes a `rule` of each line. The node that takes
 //! a connection picks the rules that may be the client's, and hands them to the leader with it. The leader, which knows the

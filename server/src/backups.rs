@@ -1,5 +1,5 @@
-//! Backups as SQL asks for them, done by the crate `backup`; RESTORE reads an `image`. The command line: `commands` looks
-//! after a location, `client` asks a server for a backup, `restore` makes a data directory.
+//! Backups as SQL requests them, done by the crate `backup`; RESTORE reads an `image`. The command line: `commands` looks after
+//! a location, `client` asks a server for a backup, `restore` makes a data directory.
 
 mod client;
 pub mod commands;

@@ -24,7 +24,7 @@ use std::time::Duration;
 pub enum Authentication {
     /// SCRAM-SHA-256.
     Password,
-    /// Nobody is asked (`--insecure`).
+    /// No client is authenticated (`--insecure`).
     Trust,
 }
 

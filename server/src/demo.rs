@@ -67,7 +67,7 @@ const PRODUCTS: [(&str, &str, usize); 16] = [
     ("Kite", "games", 1990),
 ];
 
-/// Creates the tables and fills them; the answer says what there is.
+/// Creates the tables and fills them; the result says what there is.
 pub async fn load(server: &Server) -> Result<String, StartError> {
     let items = order_items();
     let statements = TABLES.map(str::to_owned).into_iter().chain([

@@ -5,19 +5,19 @@
 pub(crate) const LOGINS: usize = 64;
 /// The log, the HTTP port, event queues, files of large sorts, calls of sagas.
 const OTHERS: usize = 192;
-/// Fewer make the engine open its files again and again.
+/// Fewer make the engine open its files repeatedly.
 const LEAST_ENGINE: usize = 128;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Shares {
-    /// Sessions of clients: what was asked for, or fewer.
+    /// Sessions of clients: what was requested, or fewer.
     pub sessions: usize,
     /// Files that the row engine keeps open.
     pub engine: usize,
 }
 
 impl Shares {
-    /// The shares of a process that may have `limit` open files and is asked for so many sessions.
+    /// The shares of a process that may have `limit` open files and is configured for so many sessions.
     pub(crate) fn of(limit: usize, sessions: usize) -> Shares {
         // Where everything is scarce, half of it is for the clients.
         let left = limit.saturating_sub(LOGINS + OTHERS + LEAST_ENGINE).max(limit / 2);

@@ -7,10 +7,10 @@
 //! - `program`: runs a command; `main` calls it.
 //! - `config`: flags over environment over a TOML file over defaults, as one checked value.
 //! - `demo`: the sample data of `phantomdb demo`. `inside`: statements that the server runs for itself.
-//! - `machine`: what the operating system gives to the process, `descriptors`: who gets its open files.
+//! - `machine`: what the operating system gives to the process, `descriptors`: how its open files are shared.
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
 //!   as it leads. `password`: the one of `postgres` on the first start.
-//! - `operate`: the commands that ask a cluster or change its members. `recover`: the one for when most of them are lost.
+//! - `operate`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
 //! - `store`: which builds may open a data directory.
 //! - `pgwire`: a task a connection: startup, authentication, the session loop, rows to bytes.
 //! - `proxy`: forwards clients to the leader and migrates their sessions.

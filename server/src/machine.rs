@@ -1,10 +1,10 @@
-//! What the machine gives to this process: memory, within the limits of its control groups, and open files.
+//! The resources of this process: memory, within the limits of its control groups, and open files.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Memory of a machine that does not tell.
+/// The memory assumed when the machine does not report its own.
 const UNKNOWN_MEMORY: u64 = 4 << 30;
 
 /// Bytes of memory: the machine's, or less if the process is in a container that has less.

@@ -1,4 +1,4 @@
-//! What the program tells of its command line in the forms of other tools: completions for shells, and man pages.
+//! Describes the command line in the formats of other tools: completions for shells, and man pages.
 
 use crate::cli::Cli;
 use clap::CommandFactory;

@@ -1,6 +1,6 @@
 //! `/metrics`: what every layer counts, written to a `page`; `backups` has those of schedules.
 //!
-//! `docs/metrics.md` and the folder `monitoring` are made from this page, by `tests/reference.rs`.
+//! `docs/metrics.md` and the directory `monitoring` are made from this page, by `tests/reference.rs`.
 
 mod backups;
 mod page;
@@ -13,8 +13,8 @@ pub(crate) use page::CONTENT_TYPE;
 use page::Page;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The page as it is now. What the upper half counts is there on the leader, and begins anew with each lease. Asks the file
-/// system, which may take its time.
+/// The page as it is now. The counters of the leader services exist on the leader, and restart with each lease. Queries the
+/// file system, which may take its time.
 pub(crate) fn page(shared: &Shared) -> String {
     let (mut page, node) = (Page::default(), &shared.role.node.cluster);
     if let Some(leading) = shared.role.leading() {
@@ -50,7 +50,7 @@ fn schedules(page: &mut Page, leading: &Leading) {
     backups::write(page, &schedules, running, leading.sql.db.clock());
 }
 
-/// What the system does not tell has no sample.
+/// A value that the system does not report has no sample.
 fn process(page: &mut Page, role: &Role) {
     let disk = storage::vfs::Room::at(&role.config.data_dir).ok();
     let help = "Bytes that can still be written to the file system of the data directory";

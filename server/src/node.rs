@@ -1,5 +1,5 @@
-//! The lower half of a node, which lives as long as the process: a data directory, its log and engine, its ranges, and its
-//! place in a cluster. What runs on top of it depends on its `role`.
+//! The node, which lives as long as the process: a data directory, its log and engine, its ranges, and its place in a cluster.
+//! What runs on top of it depends on its `role`.
 //!
 //! | File in the data directory | What |
 //! |---|---|
@@ -48,7 +48,7 @@ pub(crate) struct Node {
     lock: parking_lot::Mutex<Option<DirLock>>,
 }
 
-/// The ports that a node of a cluster tells the others of.
+/// The ports that a node of a cluster advertises.
 pub(crate) struct Ports<'p> {
     pub(crate) rpc: &'p TcpListener,
     pub(crate) sql: SocketAddr,
@@ -131,7 +131,7 @@ async fn enter(
     Net::new(identity, &entrance, inbox(dir))
 }
 
-/// `None`: the file system does not tell its size.
+/// `None`: the file system does not report its size.
 fn reserve(dir: &Path, engine: &HybridOptions) -> storage::Result<Option<ReserveOptions>> {
     let wanted = engine.lsm.write_buffer_bytes.clamp(*RESERVE_BYTES.start(), *RESERVE_BYTES.end()) as u64;
     let bytes = wanted.min(RealVfs.room(dir)?.total / MAX_RESERVE_PART);
@@ -150,8 +150,8 @@ pub(crate) fn open_storage(dir: &Path, engine: &HybridOptions) -> Result<(Arc<An
     Ok((Arc::new(AnyEngine::from(engine)), log))
 }
 
-/// The node's memory: the engine's part, and one that all others share. Nothing else of size is held: what does
-/// not fit spills to the disk or is refused with 53200.
+/// The node's memory: the engine's part, and one that all others share. Nothing else of size is held: what does not fit spills
+/// to the disk or is rejected with 53200.
 pub(crate) struct Budget {
     /// Running queries, the columns that they keep, the rows that were read or written last, and open transactions.
     pub(crate) shared: usize,

@@ -1,6 +1,6 @@
 //! `phantomdb node` and `phantomdb cluster`: an operator's questions and orders, through the rpc port of any node.
 //!
-//! An order is a state in the cluster's records. The command waits for what follows from it, but need not: interrupted, the
+//! A request is a state in the cluster's records. The command waits for what follows from it, but need not: interrupted, the
 //! cluster goes on, and the same command waits again.
 
 use crate::cli::{ClusterCommand, NodeCommand, OneNode, Show, Target};
@@ -14,7 +14,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 const ASK_EVERY: Duration = Duration::from_millis(100);
-/// How long an order waits for a leader, and for a node that answers.
+/// How long a request waits for a leader, and for a node that responds.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// When a command says what it is waiting for.
 const TELL_AFTER: Duration = Duration::from_secs(10);
@@ -64,7 +64,7 @@ async fn ask(show: &Show) -> Result<Status, StartError> {
     patiently(&operator, async || operator.status().await).await
 }
 
-/// Asks again while the answer is "later", as it is during a failover.
+/// Retries while the response is "later", as it is during a failover.
 async fn patiently<T>(
     operator: &Operator,
     ask: impl AsyncFn() -> Result<T, NetError>,
@@ -89,7 +89,7 @@ async fn order(node: &OneNode, state: MemberState, done: &str) -> Result<(), Sta
                 heard_at = status.leader.map_or(heard_at, |_| Instant::now());
                 others = status.nodes.into_iter().filter(|n| n.state.stays()).map(|n| n.address).collect();
             }
-            // The node that was asked may be the one that leaves.
+            // The contacted node may be the one that leaves.
             Err(_) => operator.address = others.pop().unwrap_or(operator.address),
         }
         if heard_at.elapsed() > PATIENCE {

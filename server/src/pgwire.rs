@@ -16,7 +16,7 @@
 //! - the loop: the crate's handlers answer each message with a write of its own, five a statement, and
 //!   hold a whole result in memory before its first row goes out;
 //! - `decode`: it checks every count before it allocates, and words its errors as PostgreSQL does;
-//! - `scram`: the crate asks for the password's verifier through its own traits, which know nothing of roles
+//! - `scram`: the crate requests the password's verifier through its own traits, which know nothing of roles
 //!   that must look as if they existed.
 
 mod admit;

@@ -11,7 +11,7 @@ use std::time::Duration;
 /// Threads for statements that compute at the same time (`sql::resources::aside`), and for reads of the disk. Each session may need
 /// one, and none may wait for another's.
 const MOST_THREADS: usize = 300_000;
-/// How long the end waits for such threads: one may hang on a mounted folder of backups.
+/// How long the end waits for such threads: one may hang on a mounted directory of backups.
 const LAST_THREADS: Duration = Duration::from_secs(10);
 
 /// Runs the command on the command line, then exits the process.
@@ -78,7 +78,7 @@ fn demo(demo: Demo) -> Result<(), String> {
     if options.config.is_none() {
         any_free_port(&mut options.sql_addr, "127.0.0.1:5432");
         any_free_port(&mut options.http_addr, "127.0.0.1:8080");
-        // The definitions of the sample data would fill the first screen.
+        // The DDL of the sample data would fill the first screen.
         options.log.get_or_insert_with(|| "info,audit=off".to_owned());
     }
     let result = match demo.nodes {
@@ -91,7 +91,7 @@ fn demo(demo: Demo) -> Result<(), String> {
     removed.map_err(|error| format!("cannot remove {}: {error}", path.display()))
 }
 
-/// Another port when the usual one is taken and nobody asked for it.
+/// Another port when the usual one is taken and nobody requested it.
 fn any_free_port(address: &mut Option<String>, usual: &str) {
     if address.is_none() && std::net::TcpListener::bind(usual).is_err() {
         *address = Some("127.0.0.1:0".to_owned());

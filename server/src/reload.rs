@@ -19,7 +19,7 @@ impl Server {
         self.shared.role.leading().inspect(|leading| leading.sql.system.reload());
     }
 
-    /// What is wrong stands in the log: nobody waits for an answer.
+    /// Errors go to the log: nobody waits for a response.
     pub(crate) fn reload(&mut self, options: Options) {
         tracing::info!("reading the configuration again");
         if let Err(error) = self.try_reload(options) {

@@ -1,9 +1,9 @@
-//! What runs on top of a node, by who has the lease: the upper half of the database (`leading`), or a reader for the node that
-//! has it (`following`). One task follows the seat, makes the one and drops the other, and tells everybody where clients are
-//! served. `view` is what SQL sees of the cluster.
+//! What runs on top of a node, by who has the lease: the leader services (`leading`), or a reader for the node that has it
+//! (`following`). One task watches the leaseholder, makes the one and drops the other, and publishes where clients are served.
+//! `view` is what SQL sees of the cluster.
 //!
-//! A leader that is to go, because it drains or its process ends, first lets its sessions come to rest and move, and then
-//! hands the lease over (`drain`). `resumption` says which sessions the next leader takes.
+//! A leader that is to go, because it drains or its process ends, first lets its sessions become idle and migrate, and then
+//! transfers the lease (`drain`). `resumption` says which sessions the next leader takes.
 
 mod drain;
 mod following;
@@ -26,7 +26,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
-/// How often a leader looks whether it has been told to go.
+/// How often a leader checks whether it has been instructed to step down.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Above what the hand-over of a lease takes.
 const HAND_OVER_PATIENCE: Duration = Duration::from_secs(2);
@@ -135,7 +135,7 @@ impl Role {
         cluster.members().all().get(&cluster.id()).is_some_and(|member| member.state != MemberState::Active)
     }
 
-    /// Follows the seat until the process is to end. The error says why the node cannot go on.
+    /// Watches the leaseholder until the process is to end. The error says why the node cannot go on.
     pub(crate) async fn run(self: Arc<Role>) -> Result<(), String> {
         while !self.is_closing() {
             match self.node.cluster.leader() {
@@ -159,7 +159,7 @@ impl Role {
         self.see_to(following.stop()).await
     }
 
-    /// Tells where the leader is, until it is here.
+    /// Reports where the leader is, until it is here.
     async fn tell_seat(&self) {
         let mut seat = self.node.cluster.seat();
         loop {
@@ -178,7 +178,7 @@ impl Role {
         }
     }
 
-    /// For one lease. Its upper half is made once: work that the first one had begun would meet the second one's.
+    /// For one lease. The leader services start once: work that the first instance had begun would meet the second one's.
     async fn lead(self: &Arc<Role>, leader: Leader) -> Result<(), String> {
         if let Some(net) = &self.node.net {
             net.check_own_forms(leader.members()).map_err(|refusal| refusal.to_string())?;
@@ -250,7 +250,7 @@ impl Role {
     }
 }
 
-/// Whether another voter lives that has not been told to go.
+/// Whether there is another live voter that has not been instructed to leave.
 fn has_successor(leader: &Leader) -> bool {
     let voters = leader.ranges().get(cluster::keys::META).map(|meta| meta.voters()).unwrap_or_default();
     let is_active = |id| leader.members().get(id).is_some_and(|member| member.state == MemberState::Active);

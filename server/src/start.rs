@@ -58,7 +58,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts everything; the ports answer when it returns, and a node that needs no other has the lease. Statements that take
+    /// Starts everything; the ports respond when it returns, and a node that needs no other has the lease. Statements that take
     /// long run on the runtime that this is called on, which needs several threads.
     ///
     /// Boxed: the code of a future is compiled by each crate that awaits it, and this one has all of a server's.
@@ -328,7 +328,7 @@ async fn run_with(
     served.and(down)
 }
 
-/// Tells systemd, if it has started this process and wants to know.
+/// Notifies systemd, if it has started this process and wants to know.
 fn notify(state: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(state) {
         tracing::warn!(%error, "the service manager cannot be reached at NOTIFY_SOCKET");

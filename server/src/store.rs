@@ -1,4 +1,4 @@
-//! What a data directory says of itself before anything in it is opened.
+//! The metadata of a data directory, read before anything in it is opened.
 //!
 //! | File | Content |
 //! |---|---|
@@ -9,7 +9,7 @@
 //! Builds that read format 1 alone do not look at `FEATURES`, and cannot read the versions that rows leave when their key
 //! changes. So a directory becomes format 2 when it is opened; nothing else in it has to change for that.
 //!
-//! Each file is replaced as a whole, before the record that needs it. A crash in between leaves a directory that asks for more
+//! Each file is replaced as a whole, before the record that needs it. A crash in between leaves a directory that requires more
 //! than it needs.
 
 use parking_lot::Mutex;
@@ -51,7 +51,7 @@ struct State {
 }
 
 impl Store {
-    /// Refuses what a newer version wrote, and what is no data directory.
+    /// Rejects what a newer version wrote, and what is no data directory.
     pub(crate) fn open(dir: &Path) -> Result<Store, String> {
         if read(&dir.join(RESTORING))?.is_some() {
             return Err(format!("the restore into {} has not ended: run it again", dir.display()));

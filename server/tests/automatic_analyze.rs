@@ -20,7 +20,7 @@ async fn analyzed(client: &Client, table: &str, times: u32) {
     until(client, &count, &times.to_string()).await;
 }
 
-/// By how many times the estimate of the rows that pass a condition is off, in either direction.
+/// By how many times the estimate of the rows that pass a predicate is off, in either direction.
 async fn q_error(client: &Client, table: &str, condition: &str) -> f64 {
     let shown = ask(client, &format!("explain select * from {table} where {condition}")).await.unwrap();
     let scan = shown.iter().find(|line| line.contains("Scan")).unwrap();
@@ -69,7 +69,7 @@ async fn a_loaded_table_gets_estimates_that_are_near() {
         let off = q_error(&client, "sale", condition).await;
         assert!(off <= 2.0, "{condition}: {off}");
     }
-    // Without the dependency the two conditions count as independent.
+    // Without the dependency the two predicates count as independent.
     ask(&client, "drop statistics place").await.unwrap();
     assert!(q_error(&client, "sale", "city = 77 and land = 7").await > 10.0);
     drop(client);
@@ -96,7 +96,7 @@ async fn settings_and_options_say_which_tables_are_due() {
     }
     analyzed(&client, "usual", 1).await;
     analyzed(&client, "eager", 1).await;
-    // Not more than 50 and a tenth of 400. `eager` tells that the rounds have gone on.
+    // Not more than 50 and a tenth of 400. `eager` shows that the rounds have gone on.
     client.batch_execute(&[fill("usual", 90), fill("eager", 1)].join(";")).await.unwrap();
     analyzed(&client, "eager", 2).await;
     let all = "select relname, reltuples from pg_class where relkind = 'r' and oid >= 16384 order by 1";

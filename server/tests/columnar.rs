@@ -1,4 +1,4 @@
-//! Columnar copies: the same answers as the rows give, and that they are really read.
+//! Columnar copies: the same results as the rows give, and that they are really read.
 
 use crate::support::{self, ask, one};
 use server::config::Options;
@@ -228,7 +228,7 @@ async fn the_ends_of_an_order_are_found_in_few_segments_also_when_they_change() 
     run(&client, "analyze t").await;
     let ends = "select min(up), max(up), max(late) from t";
     let last = "select up from t where up % 7 <> 0 order by up desc nulls last limit 2";
-    // Each processor begins with a segment of its own.
+    // Each CPU begins with a segment of its own.
     let few = 4 + 2 * std::thread::available_parallelism().unwrap().get();
     for (change, of_ends, of_last) in [
         ("select", "1|60000|60000", ["60000", "59999"]),

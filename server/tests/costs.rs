@@ -1,5 +1,5 @@
-//! Ways to rows and executors that are chosen by cost, for the values of each execution. The counters of the indexes and
-//! EXPLAIN tell which were taken.
+//! Access paths and executors that are chosen by cost, for the values of each execution. The counters of the indexes and
+//! EXPLAIN show which were taken.
 
 use crate::support::{self, ask, one};
 use server::start::Server;
@@ -26,7 +26,7 @@ async fn plan(client: &Client, sql: &str) -> String {
     ask(client, &format!("explain (costs off) {sql}")).await.unwrap().join("\n")
 }
 
-/// The answer, and the indexes that gave rows for it with their numbers.
+/// The result, and the indexes that gave rows for it with their numbers.
 async fn through(client: &Client, sql: &str) -> (Vec<String>, String) {
     ask(client, "select pg_stat_reset()").await.unwrap();
     let answer = ask(client, sql).await.unwrap();

@@ -1,4 +1,4 @@
-//! What waits for the end of a transaction has its place in the node's memory, or is refused.
+//! What waits for the end of a transaction has its place in the node's memory, or is rejected.
 
 use crate::support;
 use server::config::Options;

@@ -1,4 +1,4 @@
-//! What a query reads of a partitioned table, by the counters of its partitions and by EXPLAIN; and the past of one.
+//! What a query reads of a partitioned table, by the counters of its partitions and by EXPLAIN; and AS OF reads of one.
 
 use crate::support::{ask, connect, one, options, start};
 use tokio_postgres::Client;
@@ -16,7 +16,7 @@ async fn fill(client: &Client) {
     client.batch_execute("insert into day select k, k from generate_series(0, 99) k").await.unwrap();
 }
 
-/// The answer of a query, and the digits of the partitions that it has read.
+/// The result of a query, and the digits of the partitions that it has read.
 async fn read(client: &Client, query: &str) -> (String, String) {
     client.batch_execute("select pg_stat_reset()").await.unwrap();
     let answer = ask(client, query).await.unwrap().join(" ");

@@ -1,4 +1,4 @@
-//! Settings that a session begins with get the checks of SET, for the role that gave them. The answers are those of PostgreSQL 15.
+//! Settings that a session begins with get the checks of SET, for the role that gave them. The results are those of PostgreSQL 15.
 
 use crate::support;
 use server::start::Server;
@@ -41,7 +41,7 @@ impl World {
         world
     }
 
-    /// A session with start-up options, or the error that refused it.
+    /// A session with start-up options, or the error that rejected it.
     async fn guest(&self, role: &str, database: &str, options: &str) -> Result<Guest, String> {
         let mut config = Config::new();
         config
@@ -85,7 +85,7 @@ impl Guest {
         row.unwrap_or_default()
     }
 
-    /// What the server has told beside its answers, until now.
+    /// The warnings that the server has sent so far.
     fn told(&self) -> Vec<String> {
         std::mem::take(&mut *self.warnings.lock().unwrap())
     }

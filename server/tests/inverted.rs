@@ -1,4 +1,4 @@
-//! GIN indexes give the answers of a scan, whatever has written their table, and are read (`docs/indexes.md`).
+//! GIN indexes give the results of a scan, whatever has written their table, and are read (`docs/indexes.md`).
 
 mod made_up;
 
@@ -33,7 +33,7 @@ async fn named_by(client: &Client, index: &str) -> usize {
     one(client, &sum).await.parse().unwrap()
 }
 
-/// Asks each index some conditions. No index serves `IS TRUE`.
+/// Queries each index with some predicates. No index serves `IS TRUE`.
 async fn compare(client: &Client, made_up: &mut MadeUp, each: usize) {
     for index in 0..INDEXES.len() {
         for turn in 0..each {

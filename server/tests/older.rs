@@ -1,5 +1,5 @@
-//! Data directories of earlier builds, kept in `older/` with what those builds answered (`make.sh` tells how). This one
-//! opens them whole and answers the same. So it does with their backups (`make-backup.sh`).
+//! Data directories of earlier builds, kept in `older/` with what those builds returned (`make.sh` shows how). This one opens
+//! them whole and returns the same. So it does with their backups (`make-backup.sh`).
 
 mod bindings;
 mod gin;
@@ -16,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
-/// A question and its answer as `psql -Ate` writes them.
+/// A query and its result as `psql -Ate` writes them.
 async fn ask(client: &Client, question: &str) -> String {
     let mut text = format!("{question}\n");
     match client.simple_query(question).await {

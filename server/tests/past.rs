@@ -1,4 +1,4 @@
-//! Snapshots that are not of now: exported ones, and the past.
+//! Historical snapshots: exported ones, and AS OF SYSTEM TIME.
 
 use crate::support::{ask, connect, one, options, start};
 

@@ -1,4 +1,4 @@
-//! The ways that queries take, as EXPLAIN tells them: by work, not by time.
+//! The access paths that queries take, as EXPLAIN shows them: by work, not by time.
 
 use crate::support::{self, ask};
 use server::config::Options;

@@ -1,4 +1,4 @@
-//! Large queries give way to transactions, as the system sees it.
+//! Large queries yield to transactions, as the system sees it.
 
 #![cfg(target_os = "linux")]
 

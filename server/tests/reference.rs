@@ -90,7 +90,7 @@ fn usage(option: &Arg) -> String {
     format!("`--{name}{}`", value.replace('|', "\\|"))
 }
 
-/// The help text, and the default that stands at its end.
+/// The help text, and the default at its end.
 fn meaning(option: &Arg) -> (String, String) {
     let help = option.get_help().map(ToString::to_string).unwrap_or_default();
     match help.strip_suffix(']').and_then(|help| help.split_once(" [default: ")) {

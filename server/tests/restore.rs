@@ -20,7 +20,7 @@ struct Site {
     _dir: TempDir,
 }
 
-/// A folder for backups.
+/// A directory for backups.
 struct Shelf(TempDir);
 
 /// A client that keeps its notices.

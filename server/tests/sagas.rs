@@ -24,9 +24,9 @@ const PATIENCE: Duration = Duration::from_secs(120);
 struct FarSide {
     /// Deliveries by path and key.
     heard: Mutex<HashMap<(String, String), u32>>,
-    /// Paths that are refused.
+    /// Paths that are rejected.
     refused: Mutex<Vec<String>>,
-    /// Slow answers that have gone out.
+    /// Slow responses that have gone out.
     answered: AtomicU32,
 }
 
@@ -40,7 +40,7 @@ impl FarSide {
         (far, url)
     }
 
-    /// How many things were done under a path, and how often that was asked for.
+    /// How many things were done under a path, and how often that was requested.
     fn done(&self, path: &str) -> (usize, u32) {
         let heard = self.heard.lock().unwrap();
         let of_path = heard.iter().filter(|((known, _), _)| known == path);
@@ -91,7 +91,7 @@ async fn start(dir: &std::path::Path, saga_urls: String) -> (Server, Client) {
     (server, client)
 }
 
-/// Waits until a query answers that.
+/// Waits until a query returns that.
 pub(crate) async fn becomes(client: &Client, sql: &str, wanted: &str) {
     let end = Instant::now() + PATIENCE;
     loop {
@@ -257,7 +257,7 @@ async fn who_has_lost_a_saga_writes_nothing_more() {
     while far.answered.load(Ordering::Relaxed) == 0 {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    // What comes after the answer has had its time when this one is through.
+    // What comes after the response has had its time when this one is through.
     let quick = one(&client, "select saga_start('quick')").await;
     ends(&client, &quick, "completed").await;
     let state = format!("select state from pg_saga_steps where saga = {saga}");

@@ -1,4 +1,4 @@
-//! Definitions that change while other sessions use the table.
+//! Schema changes while other sessions use the table.
 
 use crate::support::{connect, one, options, start};
 use server::start::Server;
@@ -10,7 +10,7 @@ use tokio_postgres::Client;
 
 const CHANGES: i32 = 20;
 
-/// Inserts and reads back until told to stop; the number of rows.
+/// Inserts and reads back until instructed to stop; the number of rows.
 async fn write(client: Client, stop: Arc<AtomicBool>) -> i32 {
     let insert = client.prepare("insert into t (id) values ($1)").await.unwrap();
     let select = client.prepare("select id from t where id = $1").await.unwrap();

@@ -1,5 +1,5 @@
-//! The counters of statements and databases, where a test needs a server to itself or the protocol's own messages. What PostgreSQL
-//! answers alike stands in the suites `extensions/pg_stat_statements.slt` and `catalog/counters.slt`.
+//! The counters of statements and databases, where a test needs a server to itself or the protocol's own messages. Behaviour
+//! shared with PostgreSQL is in the suites `extensions/pg_stat_statements.slt` and `catalog/counters.slt`.
 
 use crate::support::{self, ask, one};
 use bytes::Bytes;

@@ -1,4 +1,4 @@
-//! A server in this process, and what its clients ask it.
+//! A server in this process, and helpers to query it.
 
 use server::config::Options;
 use server::start::Server;
@@ -35,7 +35,7 @@ pub(crate) async fn connect_to(server: &Server, database: &str) -> Client {
     client
 }
 
-/// The rows of the answer, columns with bars in between; an error as `CODE message`.
+/// The rows of the result, columns with bars in between; an error as `CODE message`.
 pub(crate) async fn ask(client: &Client, sql: &str) -> Result<Vec<String>, String> {
     let messages = client.simple_query(sql).await.map_err(|error| {
         let error = error.as_db_error().expect("the server answers");
@@ -51,12 +51,12 @@ pub(crate) async fn ask(client: &Client, sql: &str) -> Result<Vec<String>, Strin
     Ok(rows.collect())
 }
 
-/// The last row of the answer.
+/// The last row of the result.
 pub(crate) async fn one(client: &Client, sql: &str) -> String {
     ask(client, sql).await.unwrap().pop().unwrap()
 }
 
-/// The answer to `GET /metrics`.
+/// The response to `GET /metrics`.
 pub(crate) async fn metrics(server: &Server) -> String {
     let mut stream = TcpStream::connect(server.http_addr).await.unwrap();
     stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").await.unwrap();

@@ -1,6 +1,6 @@
 //! COPY: rows of a table or query to the client, and from the client into a table.
 //!
-//! The way of a COPY, as the session's loop drives it:
+//! The path of a COPY, as the session's loop drives it:
 //! 1. `plan_copy` checks the options (`options`), finds the table or plans the query (`plan`).
 //!    `CopyPlan` says the direction, and for CopyInResponse / CopyOutResponse the number of columns
 //!    and their one format code.
@@ -13,8 +13,8 @@
 //! 3. Out: `CopyOut::new(plan)`, then `next` until `CopyStep::Done`. Every call appends whole
 //!    messages to a `CopyRows`: PostgreSQL sends one CopyData a row. `encode` and `binary` write them.
 //!
-//! Both ends answer the number of rows for the command tag `COPY n`. Dropping either half abandons the
-//! statement; the rows of an abandoned `CopyIn` go away with its transaction.
+//! Both ends return the number of rows for the command tag `COPY n`. Dropping either half abandons the statement; the rows of
+//! an abandoned `CopyIn` go away with its transaction.
 //!
 //! Source: PostgreSQL 15 documentation, COPY.
 

@@ -1,9 +1,9 @@
 //! Hands a plan to what runs it. `start` makes an `Execution`; `Execution::run` goes on until the sink is full, `max_rows` are out,
 //! or the statement is done.
 //!
-//! - `function`, `procedure`: calls of the user's functions, and CALL. `definition`: statements without a plan.
+//! - `function`, `procedure`: calls of user-defined functions, and CALL. `definition`: statements without a plan.
 //! - `utility`: those of the session that functions can run too.
-//! - `runner`: the same for statements inside of statements.
+//! - `runner`: the same for statements inside statements.
 
 mod definition;
 mod function;
@@ -70,8 +70,7 @@ pub fn start(plan: &Arc<Plan>, params: Vec<Datum>) -> Execution {
     Execution { plan: plan.clone(), params, state, begun: false }
 }
 
-/// Runs a plan that memory alone can answer, at once. `None`: nothing has happened, the plan takes the way
-/// of `start`.
+/// Runs a plan that can be served from memory, at once. `None`: nothing has happened, the plan takes the path of `start`.
 pub fn run_now(
     plan: &Plan,
     params: &[Datum],
@@ -87,7 +86,7 @@ pub fn run_now(
 }
 
 impl State {
-    /// Whether nothing is done that a second run would do again; to be asked after the first call.
+    /// Whether nothing is done that a second run would do again; to be called after the first call.
     fn is_untouched(&self) -> bool {
         match self {
             State::Select(state) => state.sent() == 0,
@@ -171,7 +170,7 @@ impl Execution {
             (State::Procedure, PlanKind::Procedure(call)) => {
                 Box::pin(procedure::run(plan, call, params, cx, sink))
             }
-            // PostgreSQL's answer to Execute on a portal that has ended: nothing more.
+            // PostgreSQL's response to Execute on a portal that has ended: nothing more.
             _ => Box::pin(ready(Ok(Progress::Done(finished_tag(&plan.kind))))),
         }
     }

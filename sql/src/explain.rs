@@ -1,7 +1,7 @@
 //! EXPLAIN: a statement's plan as PostgreSQL shows plans.
 //!
-//! A plan of either executor becomes a tree (`plan::explain`): `row` and `nested` for the row executor and for changes, with `family`,
-//! `exec::batch::explain` for the rest. `text` and `document` print it, `run` answers the statement, and with
+//! A plan of either executor becomes a tree (`plan::explain`): `row` and `nested` for the row executor and for changes, with
+//! `family`, `exec::batch::explain` for the rest. `text` and `document` print it, `run` executes the statement, and with
 //! ANALYZE runs the plan first. `creation`: statements that make a table of a query.
 
 mod creation;

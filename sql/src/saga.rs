@@ -1,6 +1,6 @@
 //! Sagas: work in several transactions and systems that happens as a whole, or is taken back.
 //!
-//! The way of a saga:
+//! The path of a saga:
 //! 1. CREATE SAGA (`define`) reads and plans the statements of its steps (`definition`) and keeps them in the tables of
 //!    `store`. Its schema, owner and privileges are in the catalog (`ddl::saga`).
 //! 2. `saga_start` (`functions`) adds a row in its caller's transaction; the commit rings the bell.

@@ -1,6 +1,6 @@
 //! Drives the sagas of a node: takes up those that are due, each in a task of its own, until they end or have to wait.
 //!
-//! Nothing is kept here that the tables do not have. A saga belongs to the node's start that took it up (`owner`); a new
+//! Nothing is stored here that the tables do not have. A saga belongs to the node's start that took it up (`owner`); a new
 //! start frees those of the starts before it. The bell rings when a transaction that started sagas has committed.
 
 mod pool;
@@ -184,7 +184,7 @@ impl Runner {
                             self.sagas.ring();
                             break;
                         }
-                        // A person has stepped in: the log tells what is due now.
+                        // A person has stepped in: the log shows what is due now.
                         Ok(false) => continue,
                         Err(error) => {
                             tracing::warn!(%error, saga, "a saga was not left");
@@ -282,7 +282,7 @@ fn done(is_ours: bool) -> Answer {
     if is_ours { Answer::Done } else { Answer::NotOurs }
 }
 
-/// What the runner asks of the tables.
+/// The runner's queries on the tables.
 enum Question {
     FreeOrphans,
     /// So many that are due.

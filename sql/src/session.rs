@@ -1,6 +1,6 @@
 //! What one connection keeps: settings, transaction, portals, prepared statements.
 //!
-//! The front end (the server's pgwire loop) calls a `Session` and writes what it answers:
+//! The front end (the server's pgwire loop) calls a `Session` and writes what it returns:
 //! - simple query: `batch` splits the text, then per statement `open` → `run` until done → `finish`;
 //!   `end_batch` commits what is left.
 //! - extended query: `parse`, `bind`, `describe_…`, `run` with a portal, `close_…`, `sync`.
@@ -19,7 +19,7 @@
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about;
 //!   `serializable`: failing before the commit.
 //! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `meter`: what is counted.
-//! - `utility`: statements that the session answers itself, with `databases` and `past` (older snapshots).
+//! - `utility`: statements that the session executes itself, with `databases` and `past` (older snapshots).
 
 mod alone;
 mod call;

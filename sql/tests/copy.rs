@@ -272,7 +272,7 @@ fn rows_come_back_in_every_format_and_cut() {
     });
 }
 
-/// Answers of PostgreSQL 15.
+/// Results of PostgreSQL 15.
 #[test]
 fn errors_name_line_and_column() {
     run(async {
@@ -352,7 +352,7 @@ fn forced_nulls() {
     });
 }
 
-/// Answers of PostgreSQL 15.
+/// Results of PostgreSQL 15.
 #[test]
 fn defaults_checks_generated_columns_and_where() {
     run(async {
@@ -382,8 +382,8 @@ fn defaults_checks_generated_columns_and_where() {
     });
 }
 
-/// Rows a second of one client; the figure is printed, the rows are counted.
-#[expect(clippy::print_stdout, reason = "a measurement prints its figures")]
+/// Rows a second of one client; the rate is printed, the rows are counted.
+#[expect(clippy::print_stdout, reason = "a measurement prints its results")]
 #[test]
 fn lineitem_comes_in_fast() {
     run(async {

@@ -1,4 +1,4 @@
-//! What a full disk refuses can be done again when there is room.
+//! A statement that fails on a full disk can be retried once there is space.
 
 use crate::support::start;
 use sql::shared::{Finisher, PreparedInfo};

@@ -1,4 +1,4 @@
-//! Sessions that go on elsewhere, by their images.
+//! Session migration by serialized state.
 
 use crate::support::{CLIENT, Client, sessions, start};
 use sql::Result;

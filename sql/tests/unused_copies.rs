@@ -1,4 +1,4 @@
-//! A columnar copy that the database has made by itself goes when nobody reads it.
+//! An automatic columnar copy is dropped when no query reads it.
 
 use crate::support::{Client, options, sessions, store_with};
 use sql::shared::Alone;

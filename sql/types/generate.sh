@@ -1,7 +1,6 @@
 #!/bin/bash
-# Writes sql/types/src/registry/data/*.tsv from the catalogs of a fresh PostgreSQL 15 cluster.
-# Development time only: the output is checked in. Needs the server binaries of PostgreSQL 15
-# (PGBIN) and must not run as root (initdb refuses it).
+# Writes sql/types/src/registry/data/*.tsv from the catalogs of a fresh PostgreSQL 15 cluster. Development time only: the
+# output is checked in. Needs the server binaries of PostgreSQL 15 (PGBIN) and must not run as root (initdb rejects it).
 set -euo pipefail
 PGBIN=${PGBIN:-/usr/lib/postgresql/15/bin}
 HERE=$(cd "$(dirname "$0")" && pwd)

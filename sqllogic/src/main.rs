@@ -28,7 +28,7 @@ struct Options {
     /// The messages that carry statements.
     #[arg(long, value_enum, default_value = "both")]
     protocol: ProtocolChoice,
-    /// Write the server's answers into the files instead of comparing (for PostgreSQL 15, the judge).
+    /// Write the server's results into the files instead of comparing (for PostgreSQL 15, the reference).
     #[arg(long)]
     r#override: bool,
     /// Suite files, or directories with `.slt` files.

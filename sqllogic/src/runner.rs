@@ -5,7 +5,7 @@ use std::time::Duration;
 use launcher::wire::{Answer, Column, Target, Wire, WireError};
 use sqllogictest::{ColumnType, DB, DBOutput};
 
-/// The longest that one statement of a suite may take.
+/// Timeout for one statement of a suite.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What `version()` of PhantomDB contains.
@@ -68,7 +68,7 @@ impl DB for Client {
         Ok(DBOutput::Rows { types: columns.iter().map(Kind::of).collect(), rows })
     }
 
-    /// `skipif phantomdb` marks what answers 0A000 here and is judged on PostgreSQL all the same.
+    /// `skipif phantomdb` marks what fails with 0A000 here and is checked on PostgreSQL all the same.
     fn engine_name(&self) -> &str {
         self.engine
     }
@@ -92,7 +92,7 @@ fn shown(value: Option<String>) -> String {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Kind(char);
 
-/// Type OID and letter. Small integers and names have letters of their own, so that they are told apart.
+/// Type OID and letter. Small integers and names have letters of their own, so that they are distinguished.
 const KINDS: [(u32, char); 24] = [
     (16, 'B'),   // bool
     (17, 'Y'),   // bytea

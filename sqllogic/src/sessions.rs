@@ -1,7 +1,7 @@
-//! Scripts of several sessions: who waits for whom, and what each is answered.
+//! Scripts of several sessions: who waits for whom, and what each receives.
 //!
 //! ```text
-//! ## a lost update is refused
+//! ## a lost update is rejected
 //! setup> CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 10)
 //! a> BEGIN ISOLATION LEVEL REPEATABLE READ
 //! BEGIN
@@ -16,13 +16,13 @@
 //! - `##` begins a scene, with a schema and sessions of its own. `#` comments.
 //! - `name> SQL` sends a statement on the session of that name. The lines below are everything that
 //!   happens until nobody moves any more: rows, command tag or error; `waits` for a statement that is
-//!   blocked; `name:` in front of what a session answers that was blocked before.
-//! - `name+> SQL` goes on only when the statement is answered: for waits that end by themselves.
-//! - Lines with `~` are what PhantomDB answers in place of the others: each such place has its reason in
+//!   blocked; `name:` in front of what a session returns that was blocked before.
+//! - `name+> SQL` goes on only when the statement has finished: for waits that end by themselves.
+//! - Lines with `~` are what PhantomDB returns in place of the others: each such place has its reason in
 //!   a comment and in `docs/isolation.md`.
 //!
-//! Nothing here is timed: the server is asked who is blocked (`pg_blocking_pids`). [`script`] reads and
-//! writes the files, [`client`] holds the sessions, [`answer`] turns what comes into lines.
+//! Nothing here is timed: the server is polled for blocked sessions (`pg_blocking_pids`). [`script`] reads and writes the
+//! files, [`client`] holds the sessions, [`answer`] turns what comes into lines.
 
 pub mod answer;
 pub mod client;

@@ -12,12 +12,12 @@ use sqllogictest::{Runner, strict_column_validator};
 use crate::runner::{Client, Protocol};
 use crate::sessions;
 
-/// What to do with the answers.
+/// What to do with the results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     /// Compare with the file.
     Check,
-    /// Write them into the file: the server is the judge (PostgreSQL 15).
+    /// Write them into the file: the server is the reference (PostgreSQL 15).
     Override,
 }
 

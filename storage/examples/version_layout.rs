@@ -1,6 +1,5 @@
-//! Measures two layouts of versions in RocksDB: `key ‖ !ts` in one column family against the newest
-//! version under the plain key with older ones in a history family. Figures stand in
-//! docs/decisions/001-versions-in-the-lsm.md.
+//! Measures two layouts of versions in RocksDB: `key ‖ !ts` in one column family against the newest version under the plain key
+//! with older ones in a history column family. The results are in docs/decisions/001-versions-in-the-lsm.md.
 //!
 //! `cargo run --release --example version_layout [rows] [operations]`
 
@@ -137,7 +136,7 @@ fn seek_options(prefix: bool) -> ReadOptions {
     options
 }
 
-/// `key ‖ !ts` in one family.
+/// `key ‖ !ts` in one column family.
 fn suffix_layout(rows: u64, operations: u64) -> Outcome<()> {
     let dir = tempfile::tempdir()?;
     let db = open(dir.path(), &[("data", true)])?;

@@ -7,12 +7,11 @@
 //!    what a crash right now would leave, and gates the truncation of the raft log.
 //! 4. Readers never block the writer; a snapshot is consistent over both spaces and the apply state.
 //!
-//! Much data goes in by files (`stage`, then a batch that names them), past memory and log. Such a file is
-//! in the engine for good when its batch is applied, ahead of what rule 2 speaks of: after a crash its
-//! entries may be there before its batch is applied again, which adds the same entries once more. So the
-//! engine keeps a staged file until the apply state behind it is durable. A snapshot from before may show
-//! them, too, rule 4 notwithstanding: who loads keeps them out of sight by what the entries say themselves, a
-//! version's timestamp or the transaction that a key belongs to.
+//! Much data goes in by files (`stage`, then a batch that names them), bypassing memory and log. Such a file is in the engine
+//! for good when its batch is applied, ahead of what rule 2 speaks of: after a crash its entries may be there before its batch
+//! is applied again, which adds the same entries once more. So the engine keeps a staged file until the apply state behind it
+//! is durable. A snapshot from before may show them, too, rule 4 notwithstanding: whoever loads keeps them out of sight by what
+//! the entries say themselves, a version's timestamp or the transaction that a key belongs to.
 
 pub mod any;
 pub mod batch;
@@ -54,7 +53,7 @@ pub struct ApplyState {
 pub enum ReadMode {
     /// Wait for the disk.
     Block,
-    /// Answer `Error::WouldBlock` instead of waiting.
+    /// Return `Error::WouldBlock` instead of waiting.
     CacheOnly,
 }
 
@@ -108,11 +107,10 @@ pub trait Engine: Send + Sync + 'static {
 
     /// Ranges that survived the restart.
     fn ranges(&self) -> Result<Vec<(RangeId, ApplyState)>>;
-    /// Applies the batches of one turn of the apply loop as one atom: every range's effects and
-    /// its new apply state.
+    /// Applies the batches of one iteration of the apply loop as one atom: every range's effects and its new apply state.
     fn apply(&self, turn: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()>;
-    /// Applies a batch that no log holds: after a crash it may be there or not, whatever came after it. For what means
-    /// nothing then. Nothing has happened when `ReadMode::CacheOnly` made it answer `Error::WouldBlock`.
+    /// Applies a batch that no log holds: after a crash it may be there or not, whatever came after it. For what means nothing
+    /// then. Nothing has happened when `ReadMode::CacheOnly` made it return `Error::WouldBlock`.
     fn apply_unlogged(&self, batch: &WriteBatch, mode: ReadMode) -> Result<()>;
     /// A view of everything applied so far. Cheap; hold it for seconds at most.
     fn snapshot(&self) -> Self::Snap;
@@ -128,12 +126,12 @@ pub trait Engine: Send + Sync + 'static {
     fn unstage(&self, only: Option<&str>) -> Result<()>;
     /// Estimated bytes in a span of the data space.
     fn approx_bytes(&self, span: &Span) -> Result<u64>;
-    /// From now on versions that no reader at or above `safe_point` can see may go, when the engine
-    /// rewrites its files. A delete marker goes only together with all older versions of its key: by the log (`Op::Purge`),
-    /// or in an engine that has them side by side.
+    /// From now on versions that no reader at or above `safe_point` can see may go, when the engine rewrites its files. A
+    /// tombstone goes only together with all older versions of its key: by the log (`Op::Purge`), or in an engine that has them
+    /// side by side.
     fn set_gc_safe_point(&self, safe_point: Ts);
-    /// The same for the keys of `is_in_btree`, in an engine that keeps them apart. Their delete markers go too, so no
-    /// version at or below `safe_point` may be still to come.
+    /// The same for the keys of `is_in_btree`, in an engine that keeps them apart. Their tombstones go too, so no version at or
+    /// below `safe_point` may be still to come.
     fn set_btree_safe_point(&self, _safe_point: Ts) {}
     /// Gives back the disk space of a span that a batch has removed: at once where files hold nothing else, otherwise
     /// when it is worth rewriting what lies beside it. Snapshots from before that batch keep their rows, and delay this.
@@ -161,8 +159,8 @@ pub trait Snapshot: Clone + Send + Sync + 'static {
     fn get(&self, space: Space, key: &[u8], mode: ReadMode) -> Result<Option<Value>>;
     /// The newest version of `user_key` with a timestamp at or below `ts`: the hot call.
     fn get_le_ts(&self, user_key: &[u8], ts: Ts, mode: ReadMode) -> Result<Option<(Ts, Value)>>;
-    /// An iterator bounded by `span` of full engine keys (with version suffix in `Space::Data`). With
-    /// `ReadMode::CacheOnly` any of its steps may answer `Error::WouldBlock`; it is of no use then.
+    /// An iterator bounded by `span` of full engine keys (with version suffix in `Space::Data`). With `ReadMode::CacheOnly` any
+    /// of its steps may return `Error::WouldBlock`; it is of no use then.
     fn iter(&self, space: Space, span: &Span, mode: ReadMode) -> Result<Self::Iter>;
     /// The apply state of a range in this view.
     fn state(&self, range: RangeId) -> Result<Option<ApplyState>>;

@@ -1,4 +1,4 @@
-//! What can go wrong below: who has to act is told by the variant.
+//! What can go wrong below: the variant says who has to act.
 
 use std::path::PathBuf;
 
@@ -6,7 +6,7 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The operating system refused; `op` says what was tried on which file.
+    /// A system call failed; `op` says what was tried on which file.
     #[error("could not {op} file \"{}\": {source}", path.display())]
     Io {
         op: &'static str,
@@ -14,7 +14,7 @@ pub enum Error {
         #[source]
         source: std::io::Error,
     },
-    /// The device is full. Callers refuse new work with SQLSTATE 53100.
+    /// The device is full. Callers reject new work with SQLSTATE 53100.
     #[error("no space left on device: could not {op} file \"{}\"", path.display())]
     DiskFull { op: &'static str, path: PathBuf },
     /// Bytes that were durable no longer read back as they were written.

@@ -1,6 +1,6 @@
 //! Bytes on disk: the raft log, the row engines, keys and rows. No SQL, no transactions, no network.
 //!
-//! The way of one committed write through this crate:
+//! The path of one committed write through this crate:
 //! 1. `log` appends the raft entry that carries the write's effects and makes it durable: the only
 //!    write-ahead log there is.
 //! 2. `engine` applies those effects, with the applied index, as one atomic batch (`engine::batch`);

@@ -1,11 +1,10 @@
 //! The raft log of all groups of a node: the only write-ahead log there is.
 //!
-//! The way of a write: [`RaftLog::append`] encodes a [`LogBatch`] as one record into memory,
-//! [`RaftLog::sync`] writes all waiting records and makes them durable with one `fdatasync` for all
-//! groups. Later [`RaftLog::compact`] lets go of entries that the engine holds durably; a segment
-//! in which no group has a live entry is deleted, oldest first.
-//! `batch` is what callers hand in, `format` the bytes, `index` what is known in memory (entry
-//! positions, states, cached tail), `segment` one file, `recover` the opening, `writer` the rest.
+//! The path of a write: [`RaftLog::append`] encodes a [`LogBatch`] as one record into memory, [`RaftLog::sync`] writes all
+//! waiting records and makes them durable with one `fdatasync` for all groups. Later [`RaftLog::compact`] lets go of entries
+//! that the engine holds durably; a segment in which no group has a live entry is deleted, oldest first. `batch` is what
+//! callers hand in, `format` the bytes, `index` what is known in memory (entry positions, states, cached tail), `segment` one
+//! file, `recover` the opening, `writer` the rest.
 //!
 //! # Format, version 1 (integers little-endian; `v` is an LEB128 varint)
 //!
@@ -48,13 +47,11 @@
 //!
 //! # Torn tail or corruption
 //!
-//! One record is one batch, atomic over its groups. All segments but the newest are wholly durable:
-//! a bad record there is corruption. In the newest, a bad record is corruption when some valid
-//! record behind it says that it was durable; else it is the torn tail of the last, unacknowledged
-//! write, and is left out: a new segment begins after it. [`RaftLog::seal`], called once a node falls
-//! idle, says so for the last batch. A newest segment without a valid first record was being made
-//! when the power failed, and is made anew. Corruption is an error with file and offset; nothing is
-//! repaired silently.
+//! One record is one batch, atomic over its groups. All segments but the newest are wholly durable: a bad record there is
+//! corruption. In the newest, a bad record is corruption when some valid record behind it says that it was durable; else it is
+//! the torn tail of the last, unacknowledged write, and is left out: a new segment begins after it. [`RaftLog::seal`], called
+//! once a node falls idle, says so for the last batch. A newest segment without a valid first record was being made when the
+//! power failed, and is recreated. Corruption is an error with file and offset; nothing is repaired silently.
 
 mod batch;
 mod format;

@@ -1,10 +1,10 @@
 //! Versioned keys: `user key ‖ !ts` (8 bytes, big-endian), so that the newest version sorts first.
 //!
-//! The value of a version: `kind u8 · transaction tag u64 (little-endian) · row bytes`; kind 1 is a
-//! put, kind 2 a delete marker (no row bytes). The tag lets a re-sent commit recognise itself.
+//! The value of a version: `kind u8 · transaction tag u64 (little-endian) · row bytes`; kind 1 is a put, kind 2 a tombstone (no
+//! row bytes). The tag lets a re-sent commit recognise itself.
 //!
-//! Kinds 3 (delete marker) and 4 (put) tell where rows have gone that were under the key: behind the tag comes `length
-//! u32 (little-endian) · bytes`, a list that `txn/src/departures.rs` defines.
+//! Kinds 3 (tombstone) and 4 (put) tell where rows have gone that were under the key: behind the tag comes `length u32
+//! (little-endian) · bytes`, a list that `txn/src/departures.rs` defines.
 
 use crate::engine::Span;
 use crate::{Error, Result, Ts};
@@ -27,7 +27,7 @@ pub struct TxnTag(pub u64);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Version<'a> {
     pub tag: TxnTag,
-    /// `None` for a delete marker.
+    /// `None` for a tombstone.
     pub row: Option<&'a [u8]>,
 }
 

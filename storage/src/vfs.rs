@@ -1,14 +1,13 @@
 //! The door to files: everything but RocksDB's own access goes through [`Vfs`].
 //!
-//! `real` is the operating system; `sim` keeps files in memory and loses, tears and refuses what a
-//! real disk may lose, tear and refuse, repeatable from a seed. `memory` is one file on its way to or from elsewhere.
-//! `room` is what a disk has left.
+//! `real` is the operating system; `sim` keeps files in memory and loses, tears and rejects what a real disk may lose, tear and
+//! reject, repeatable from a seed. `memory` is one file in transit to or from elsewhere. `room` is what a disk has left.
 //!
 //! What callers may rely on, in both:
 //! 1. Written bytes are durable after [`VfsFile::sync_data`] returned `Ok`, nothing before.
 //! 2. A name (created, renamed, removed) is durable after [`Vfs::sync_dir`] of its directory.
 //! 3. After a failed `sync_data` nothing is known about the file's unsynced bytes, and a later
-//!    success says nothing about them: the caller must give up, not try again.
+//!    success says nothing about them: the caller must give up, not retry.
 
 mod memory;
 mod real;
@@ -57,8 +56,8 @@ pub trait VfsFile: Send + Sync {
     fn write_at(&self, offset: u64, data: &[u8]) -> Result<()>;
     /// Cuts the file, or grows it with zeros.
     fn set_len(&self, len: u64) -> Result<()>;
-    /// Grows the file to `len` with its space reserved: later writes below `len` do not meet
-    /// [`Error::DiskFull`] on file systems that can promise this. Never cuts.
+    /// Grows the file to `len` with its space reserved: later writes below `len` do not meet [`Error::DiskFull`] on file
+    /// systems that can guarantee this. Never cuts.
     fn allocate(&self, len: u64) -> Result<()>;
     /// Gives the space of bytes that nobody needs back to the file system, where that can punch holes. They may read as
     /// zeros afterwards.

@@ -21,7 +21,7 @@ const WHOLE: Span = Span { lo: vec![], hi: vec![] };
 
 type Entries = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// The tree writes pages between its checkpoints. The LSM flushes only when it is told to, so its files can be copied.
+/// The tree writes pages between its checkpoints. The LSM flushes only when it is instructed to, so its files can be copied.
 fn open(dir: &Path) -> storage::Result<HybridEngine> {
     let btree = BtreeOptions { cache_bytes: 16 << 10, dirty_bytes: 4 << 10, page_bytes: 512 };
     HybridEngine::open(dir, &HybridOptions { lsm: LsmOptions::within(96 << 20), btree })
@@ -155,7 +155,7 @@ impl Run {
         self.history.push(self.model.snapshot());
     }
 
-    /// Goes on with what lies in `dir`: a prefix of the log, which brings the rest. Answers how long the prefix was.
+    /// Goes on with what lies in `dir`: a prefix of the log, which brings the rest. Returns how long the prefix was.
     fn recover(&mut self, dir: PathBuf) -> usize {
         (self.engine, self.dir) = (open(&dir).unwrap(), dir);
         let held = self.engine.ranges().unwrap().first().map_or(0, |(_, state)| state.applied as usize);

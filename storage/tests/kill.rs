@@ -1,6 +1,5 @@
-//! kill -9 of a process that writes through an engine on disk: what is left is a prefix of its
-//! turns, in both spaces and with the apply state of that prefix, and no older than what `persisted`
-//! had answered.
+//! kill -9 of a process that writes through an engine on disk: what is left is a prefix of its iterations, in both spaces and
+//! with the apply state of that prefix, and no older than what `persisted` had returned.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader, Write};
@@ -15,7 +14,7 @@ use storage::engine::{ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Spa
 use storage::vfs::RealVfs;
 
 const RANGE: RangeId = RangeId(2);
-/// Unless `PHANTOM_ROUNDS` asks for more.
+/// Unless `PHANTOM_ROUNDS` requests more.
 const ROUNDS: u32 = 8;
 /// Tells the child its directory.
 const DIRECTORY: &str = "PHANTOMDB_KILL_TEST_DIRECTORY";
@@ -38,7 +37,7 @@ fn btree(dir: &Path) -> BtreeEngine {
     engine
 }
 
-/// The effects of turn `i`.
+/// The effects of iteration `i`.
 fn turn(i: u64) -> WriteBatch {
     let mut batch = WriteBatch::new();
     batch.put(Space::Data, &(i % 97).to_be_bytes(), &i.to_be_bytes().repeat(20));
@@ -52,7 +51,7 @@ fn turn(i: u64) -> WriteBatch {
 
 type Contents = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// Both spaces after turn `i`.
+/// Both spaces after iteration `i`.
 fn expected(i: u64) -> [Contents; 2] {
     let mut spaces = [Contents::new(), Contents::new()];
     for j in i.saturating_sub(2_000) + 1..=i {
@@ -99,7 +98,7 @@ fn btree_child() {
     child(btree);
 }
 
-/// Writes until it is killed, and tells on its output what it believes to be durable.
+/// Writes until it is killed, and prints what it believes to be durable.
 fn child<E: Engine>(open: fn(&Path) -> E) {
     let Some(dir) = std::env::var_os(DIRECTORY) else { return };
     let engine = open(Path::new(&dir));
@@ -142,7 +141,7 @@ fn a_killed_process_leaves_a_prefix<E: Engine>(child: &str, open: fn(&Path) -> E
     }
 }
 
-/// Kills the child after `lines` lines; answers the last durable turn it told of.
+/// Kills the child after `lines` lines; returns the last durable iteration it printed.
 fn run_and_kill(test: &str, dir: &Path, lines: usize) -> u64 {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", test, "--nocapture"]).env(DIRECTORY, dir).stdout(Stdio::piped());

@@ -1,9 +1,8 @@
 //! The raft log against a model of it, with the power failing at every write and sync.
 //!
-//! A case is a seed: a script of batches, syncs, compactions and reopenings, run once to count its
-//! crash points, then run again with a crash at one of them. After the crash the log must open with
-//! all that was synced before, nothing that was never appended, whole batches only, and go on
-//! working. Other cases flip bits in durable data, which every open must refuse.
+//! A case is a seed: a script of batches, syncs, compactions and reopenings, run once to count its crash points, then run again
+//! with a crash at one of them. After the crash the log must open with all that was synced before, nothing that was never
+//! appended, whole batches only, and go on working. Other cases flip bits in durable data, which every open must reject.
 //!
 //! `PHANTOM_CASES` sets the number of cases (2,000 without it; 100,000 in the long run), each case
 //! one crash or one flip; `PHANTOM_SEED` runs a single seed. Coverage is printed at the end.

@@ -1,24 +1,24 @@
-//! Commits whose keys lie in several ranges: every range gets its part in the same raft round, and the parts
-//! count together or not at all.
+//! Parallel commit, for transactions whose keys lie in several ranges: every range gets its part in the same raft round, and
+//! the parts count together or not at all.
 //!
-//! One part is the anchor. Its batch holds versions and the commit's record; every other batch holds versions
-//! and one lock, the witness that this part is there. Batches are atomic, so one witness a part is enough.
+//! One part is the primary. Its batch holds versions and the commit's record; every other batch holds versions and one lock,
+//! the intent, which proves that this part is there. Batches are atomic, so one intent per part is enough.
 //!
 //! | entry | space | key | value |
 //! |---|---|---|---|
 //! | record | `Data`, at `Ts::ZERO` | `0x02 · anchor range · 0x83 · commit timestamp u64 BE` | see `record` |
 //! | lock | `Intent` | `first user key of the part · !commit timestamp u64 BE` | see `record` |
 //!
-//! **The one rule:** a commit has happened if and only if its record says "committed", or says "staged" and every
-//! witness that it names is there.
+//! **The one rule:** a commit has happened if and only if its record says "committed", or says "staged" and every intent that
+//! it names is there.
 //!
 //! 1. All batches are proposed at once (`commit`). Readers at or above the timestamp wait meanwhile, as for any
 //!    commit; what is applied early is no news to anybody, since the slot is divided.
-//! 2. When the last one is applied the client is answered. Nobody had to be asked a second time.
+//! 2. When the last one is applied the commit is acknowledged, without a second round trip.
 //! 3. Later, many commits together (`resolve`): records become "committed", then the locks go, then the
-//!    records. In this order, or a crash would find a staged record without its witnesses.
-//! 4. If a part cannot be had, the others are taken back. The record goes last: only it names the anchor's keys, and
-//!    without the witness that is missing it says all the time that nothing has happened.
+//!    records. In this order, or a crash would find a staged record without its intents.
+//! 4. If a part cannot be had, the others are taken back. The record goes last: only it names the primary's keys, and
+//!    without the intent that is missing it says all the time that nothing has happened.
 //! 5. After a restart whoever serves the ranges goes by the rule: `recover` takes back what commits that have not
 //!    happened have written, before anybody can read it.
 //!
@@ -57,7 +57,7 @@ const TAKE_BACK_PAUSE: std::time::Duration = std::time::Duration::from_millis(20
 /// The positions of a commit's keys, by range.
 type Parts = Vec<(Route, Range<usize>)>;
 
-/// A commit across ranges as its traces on the disk name it.
+/// A parallel commit as its record and intents on the disk name it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Traces {
     anchor: RangeId,
@@ -117,7 +117,7 @@ fn abandon(commit: &Stamped) {
     }
 }
 
-/// What the commit will leave behind if its keys lie so. The anchor has no lock: its record is there.
+/// What the commit will leave behind if its keys lie so. The primary has no lock: its record is there.
 fn traces(commit: &Stamped, parts: &Parts) -> Traces {
     let witnesses = parts[1..].iter().map(|(_, part)| commit.work.keys[part.start].clone());
     Traces { anchor: parts[0].0.range, ts: commit.ts, witnesses: witnesses.collect() }
@@ -130,7 +130,7 @@ fn spread(commit: &Stamped) -> Result<Parts> {
     })
 }
 
-/// Step 1: every part on its way at once. All outcomes are known when it returns.
+/// Step 1: every part in flight at once. All outcomes are known when it returns.
 async fn prewrite(commit: &Stamped, parts: &Parts, traces: &Traces) -> Result<(), Refused> {
     let backend = &commit.db.backend;
     let batch = |at: usize| -> (Route, WriteBatch) {
@@ -155,7 +155,7 @@ async fn prewrite(commit: &Stamped, parts: &Parts, traces: &Traces) -> Result<()
             proposed = backend.propose(route, batch);
         };
         outcome = match (outcome, answer) {
-            // That the node stops weighs most, then that a part was refused for good.
+            // That the node stops weighs most, then that a part was rejected for good.
             (Err(Refused::Unknown(error)), _) | (_, Err(Refused::Unknown(error))) => {
                 Err(Refused::Unknown(error))
             }

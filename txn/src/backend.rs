@@ -1,4 +1,4 @@
-//! What transactions ask of the node below: timestamps, snapshots, proposals.
+//! What transactions need from the node below: timestamps, snapshots, proposals.
 //!
 //! `node` is the real one. The tests have another that holds proposals back, reorders and loses them
 //! at will, so that every interleaving of a commit can be produced without a thread.
@@ -16,23 +16,23 @@ use storage::engine::{AnyEngine, AnySnapshot, Engine as _, Span, WriteBatch};
 
 use crate::{Error, Result};
 
-/// How long a full queue, or a range that is changing, is given before a batch is offered again.
+/// How long a full queue, or a range that is changing, is given before a batch is retried.
 pub(crate) const QUEUE_PAUSE: Duration = Duration::from_millis(2);
 
 /// How a proposal ended badly.
 #[derive(Debug)]
 pub(crate) enum Refused {
-    /// Too much is queued: the batch has not been taken, and may be offered again in a moment.
+    /// Too much is queued: the batch has not been taken, and may be retried shortly.
     Busy,
     /// The range has split: the batch has not been taken, and its keys have to be looked up again.
     Moved,
     /// The batch has not been and will not be applied.
     Not(crate::Error),
-    /// Nobody can tell.
+    /// The outcome is unknown.
     Unknown(crate::Error),
 }
 
-/// A batch on its way.
+/// A batch in flight.
 pub(crate) type Proposed = BoxFuture<'static, Result<(), Refused>>;
 
 pub(crate) trait Backend: Send + Sync + 'static {
@@ -50,8 +50,8 @@ pub(crate) trait Backend: Send + Sync + 'static {
     }
     /// Where keys lie.
     fn ranges(&self) -> &Ranges;
-    /// Replicates a batch in one range; the future ends when it is applied and `Participant::on_applied` has
-    /// run. The batch is on its way when this returns, whether or not the future is polled.
+    /// Replicates a batch in one range; the future ends when it is applied and `Participant::on_applied` has run. The batch is
+    /// in flight when this returns, whether or not the future is polled.
     fn propose(&self, route: Route, batch: WriteBatch) -> Proposed;
     /// As `propose` for several batches, which become durable together if the node can.
     fn propose_together(&self, batches: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
@@ -61,13 +61,13 @@ pub(crate) trait Backend: Send + Sync + 'static {
     fn loads_files(&self) -> bool {
         true
     }
-    /// Whether the lease has ended under which all of this runs: nothing is proposed or answered any more.
+    /// Whether the lease has ended under which all of this runs: nothing is proposed or acknowledged any more.
     fn is_over(&self) -> bool {
         false
     }
     /// Runs work that takes long and may wait for the disk and for proposals, later and elsewhere.
     fn spawn(&self, job: Box<dyn FnOnce() + Send>);
-    /// Lets time pass before something is tried again.
+    /// Lets time pass before something is retried.
     fn pause(&self, time: Duration) -> BoxFuture<'static, ()>;
 }
 
@@ -102,7 +102,7 @@ impl dyn Backend {
         Ok(())
     }
 
-    /// Replicates a batch, patiently; `false`: its keys have moved.
+    /// Replicates a batch, with retries; `false`: its keys have moved.
     pub(crate) async fn replicate(
         &self,
         route: Route,

@@ -145,7 +145,7 @@ impl Buffer {
     pub(crate) fn savepoint(&mut self) -> Position {
         let at = self.freeze();
         self.savepoints.push(at);
-        // Two savepoints at one position could not be told apart.
+        // Two savepoints at one position could not be distinguished.
         self.next += 1;
         at
     }
@@ -238,7 +238,7 @@ impl Buffer {
         std::mem::take(&mut self.keys)
     }
 
-    /// All writes are in the area of a large transaction now. Answers the position of the next one.
+    /// All writes are in the spill area of a large transaction now. Returns the position of the next one.
     pub(crate) fn spilled(&mut self) -> Position {
         self.take();
         self.generation += 1;
@@ -247,7 +247,7 @@ impl Buffer {
         self.freeze()
     }
 
-    /// A run of writes goes to the area past the buffer, all at the position that this answers.
+    /// A run of writes goes to the spill area bypassing the buffer, all at the position that this returns.
     pub(crate) fn spilled_run(&mut self) -> Position {
         let at = Position(self.next);
         self.next += 1;
@@ -255,7 +255,7 @@ impl Buffer {
         at
     }
 
-    /// Changes when writes have moved to an area.
+    /// Changes when writes have moved to a spill area.
     pub(crate) fn generation(&self) -> u64 {
         self.generation
     }

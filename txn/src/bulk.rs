@@ -1,14 +1,12 @@
-//! Writes in bulk: gathered in runs without order, written as sorted files past the write buffer.
+//! Writes in bulk: gathered in runs without order, written as sorted files bypassing the write buffer.
 //!
-//! A `Run` is an arena of keys and rows, with an entry each, by index. Once it is sorted its owner can look
-//! for duplicates; then the `Load` writes it to the area of its transaction, on another thread, while the
-//! owner gathers the next one. Others may want the same keys: `Load::claim` keeps them off before the look for
-//! duplicates. For everybody, the transaction itself included, these are the same spilled
-//! writes as those of a buffer that ran over (`large`).
+//! A `Run` is an arena of keys and rows, with an entry each, by index. Once it is sorted its owner can look for duplicates;
+//! then the `Load` writes it to the spill area of its transaction, on another thread, while the owner gathers the next one.
+//! Others may want the same keys: `Load::claim` keeps them off before the look for duplicates. For everybody, the transaction
+//! itself included, these are the same spilled writes as those of a buffer that ran over (`large`).
 //!
-//! A transaction that is given up while a run is being written: the run asks under `Large::loading`
-//! whether its area still counts, and proposes its files before it lets go. The removal of the area is
-//! proposed after that.
+//! A transaction that is given up while a run is being written: the run checks under `Large::loading` whether its spill area
+//! still counts, and proposes its files before it lets go. The removal of the spill area is proposed after that.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -44,7 +42,7 @@ const FEW_INDEXES: usize = 32;
 /// Writes that are worth a file. Indexes with fewer share one: a run may be of a thousand partitions.
 const FILE_WRITES: usize = 16_384;
 
-/// Stands for "any key may be written".
+/// Represents "any key may be written".
 const NOT_UNIQUE: u32 = u32::MAX;
 
 /// Keys to be written, with their rows.
@@ -196,7 +194,7 @@ pub struct Load {
     /// The run is written at the latest when it has so many bytes.
     most: usize,
     memory: Share,
-    /// What `memory` knows of, and what it answered.
+    /// What `memory` knows of, and what it returned.
     noted: usize,
     full: bool,
     /// Where the runs go, once there has been one.
@@ -237,8 +235,8 @@ impl Load {
         self.settle().await
     }
 
-    /// Keeps others off the keys of the sorted run that have to be new: who holds one is waited for, who wants one
-    /// will wait. `last`: `finish` comes next.
+    /// Keeps others off the keys of the sorted run that have to be new: whoever holds one is waited for, who wants one will
+    /// wait. `last`: `finish` comes next.
     pub async fn claim(
         &mut self,
         txn: &mut Transaction,
@@ -273,7 +271,7 @@ impl Load {
             Some(large) => large.clone(),
             None => {
                 txn.check_prefix_free()?;
-                // The buffer's writes are taken for newer than those of the area: they go there first.
+                // The buffer's writes are taken for newer than those of the spill area: they go there first.
                 spill::spill(txn).await?;
                 txn.note_write();
                 self.large.insert(spill::area_of(txn)?).clone()
@@ -327,7 +325,7 @@ impl Load {
     }
 }
 
-/// A run on its way, claimed or not.
+/// A run in flight, bulk-locked or not.
 struct Sorted {
     claim: Option<Claim>,
     run: Run,
@@ -338,7 +336,7 @@ impl Sorted {
         self.claim.as_ref().map_or(&self.run, Claim::run)
     }
 
-    /// The area has it; its memory, if that is free.
+    /// The spill area has it; its memory, if that is free.
     fn end(self) -> Option<Run> {
         match self.claim {
             Some(claim) => claim.end(),

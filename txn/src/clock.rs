@@ -1,21 +1,21 @@
-//! Timestamps as times of day, for those who read the past.
+//! Timestamps as wall-clock times, for AS OF reads.
 //!
-//! The oracle follows the clock only below a limit that is in the log, and an idle node stores none. So after a pause its
-//! next value lies where the pause began, and asking for that value is what makes it store a new limit. Both a reader of
-//! a moment within the pause and the commit that ends the pause wait for that.
+//! The oracle follows the clock only below a limit that is in the log, and an idle node stores none. So after a pause its next
+//! value lies where the pause began, and requesting that value is what makes it store a new limit. Both a reader at a timestamp
+//! within the pause and the commit that ends the pause wait for that.
 
 use storage::Ts;
 use storage::engine::WriteBatch;
 
 use crate::{Error, Result, TxnDb};
 
-/// How far a commit's timestamp may lie behind the clock. A node that commits more often than this asks nothing.
+/// How far a commit's timestamp may lie behind the clock. A node that commits more often than this requests nothing.
 const MOST_LAG_MILLIS: u64 = 10;
 /// Limits that a reader waits for. One is enough unless the clock steps back or the log takes seconds.
 const MOST_LIMITS: usize = 4;
 
 impl TxnDb {
-    /// The time of this node's clock. Timestamps are ahead of it after a leader whose clock was, and for a moment after a
+    /// The time of this node's clock. Timestamps are ahead of it after a leader whose clock was, and for a short time after a
     /// start.
     pub fn clock(&self) -> Ts {
         self.backend.clock()
@@ -33,14 +33,13 @@ impl TxnDb {
         Err(Error::Cluster(Box::new(cluster::Error::TimestampsExhausted)))
     }
 
-    /// A sealed timestamp above every one given out before, which tells the time. May wait for the log.
+    /// A sealed timestamp above every one given out before, which follows the wall clock. May wait for the log.
     pub async fn now(&self) -> Result<Ts> {
         self.keep_time().await;
         self.backend.next_ts()
     }
 
-    /// Before a commit takes its timestamp: one from before a pause would show it to readers of moments when it had not
-    /// happened.
+    /// Before a commit takes its timestamp: one from before a pause would show it to readers at times when it had not happened.
     pub(crate) async fn keep_time(&self) {
         let recent = Ts::from_millis(self.clock().millis().saturating_sub(MOST_LAG_MILLIS));
         if matches!(self.has_passed(recent), Ok(false)) {
@@ -53,7 +52,7 @@ impl TxnDb {
         Ok(self.snapshot_ts() >= ts || self.backend.next_ts()? >= ts)
     }
 
-    /// The limit that the oracle has asked for stands in the same log, before this empty batch.
+    /// The limit that the oracle has requested is in the same log, before this empty batch.
     async fn await_limit(&self) -> Result<()> {
         match self.backend.replicate(cluster::keys::META.into(), WriteBatch::new).await {
             Err(Error::OutcomeUnknown) => Err(Error::LeadLost),

@@ -1,9 +1,9 @@
 //! Reading a snapshot through the engine's columnar copies (`storage::engine::lsm::Copies`).
 //!
-//! Claim: a segment that `ReadView::segments` answers, with its delta laid over, is what a scan of its span would
-//! show. Why: the span is fenced first, so every commit that the view must see has been applied, and has marked its keys
-//! or ended the segment. What the engine's data space does not hold, own writes and large transactions that are not
-//! resolved, rules the segment out. So does a version in it that is newer than the view.
+//! Invariant: a segment that `ReadView::segments` returns, with its delta laid over, is what a scan of its span would show.
+//! Why: the view's timestamp is closed for the span first, so every commit that the view must see has been applied, and has
+//! added its delta keys or ended the segment. What the engine's data space does not hold, own writes and large transactions
+//! that are not resolved, rules the segment out. So does a version in it that is newer than the view.
 
 use std::sync::Arc;
 
@@ -25,8 +25,8 @@ impl TxnDb {
 }
 
 impl ReadView {
-    /// The segments that can stand for parts of a span, ascending; they may reach beyond it. Waits for commits under way,
-    /// as a scan does, and the whole span counts as read.
+    /// The segments that can represent parts of a span, ascending; they may reach beyond it. Waits for commits in progress, as
+    /// a scan does, and the whole span counts as read.
     pub async fn segments(&self, span: &Span) -> Vec<Arc<Segment>> {
         let Some(copies) = self.db().copies() else { return vec![] };
         self.scan(span.clone(), Direction::Forward).fence().await;

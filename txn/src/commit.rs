@@ -8,11 +8,11 @@
 //!    high-water mark, wait for commits below, compare.
 //! 5. Propose all versions as one batch, when their keys lie in one range. When it is applied,
 //!    `Participant::on_applied` refreshes the row cache and passes the latches on; then the proposer wakes,
-//!    answers, and drops its row locks. Keys in several ranges go the way of `across`. A batch of temporary
-//!    tables alone is applied here, past log and ranges (`unlogged`).
+//!    returns, and drops its row locks. Keys in several ranges go through `across`. A batch of temporary
+//!    tables alone is applied here, bypassing log and ranges (`unlogged`).
 //!
-//! Waits cannot form a ring: step 1 waits in key order for commits that have not begun step 3 or will
-//! end; step 4 waits only for commits with a smaller timestamp; row locks are not waited for here.
+//! Waits cannot form a cycle: step 1 waits in key order for commits that have not begun step 3 or will end; step 4 waits only
+//! for commits with a smaller timestamp; row locks are not waited for here.
 
 use crate::reserved::span_of;
 use std::ops::Range;
@@ -195,7 +195,7 @@ fn row_len(write: &Write) -> usize {
     write.row.as_ref().map_or(0, Bytes::len)
 }
 
-/// Step 2. Answers the timestamp if the writes are there already: the commit was sent twice.
+/// Step 2. Returns the timestamp if the writes are there already: the commit was sent twice.
 async fn validate_writes(db: &Arc<TxnDb>, work: &Work, tag: TxnTag) -> Result<Option<Ts>> {
     let planted = &db.participant.planted;
     let snapshot = work.snapshot.filter(|_| !planted.has(Bug::SnapshotUnchecked));
@@ -338,7 +338,7 @@ fn first_change(db: &TxnDb, required: &RequiredSpan, upto: Ts) -> Result<Option<
             area.advance()?;
         }
     }
-    // Nothing has changed where nothing lives: the head of a queue.
+    // Nothing has changed where no live row is: the head of a queue.
     let prefix = key::index_prefix(&span.lo);
     let from = db.participant.dead.behind(prefix, &span.lo, Direction::Forward, after);
     let span = &Span { lo: from.unwrap_or_else(|| span.lo.clone()), hi: span.hi.clone() };
@@ -377,8 +377,8 @@ impl Stamped {
     }
 }
 
-/// A commit of one range that is on its way. Whoever drops the future of a commit leaves the proposal running:
-/// the latches of a refused one are then released by a task or thread of its own.
+/// A commit of one range that is in flight. Whoever drops the future of a commit leaves the proposal running: the latches of a
+/// rejected one are then released by a task or thread of its own.
 struct Proposed {
     /// `None` when nothing is left to do for it here.
     commit: Option<Stamped>,

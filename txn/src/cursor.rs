@@ -11,15 +11,15 @@ use storage::{Error, Result, Ts};
 /// Versions of one key that are stepped over before seeking.
 const STEPS: usize = 8;
 
-/// A cursor over the keys of a span that have a version at or below a timestamp, delete markers too.
+/// A cursor over the keys of a span that have a version at or below a timestamp, tombstones too.
 pub(crate) struct Cursor {
     iter: AnyIter,
     span: Span,
     direction: Direction,
     ts: Ts,
-    /// The engine iterator stands on an entry.
+    /// The engine iterator is positioned at an entry.
     valid: bool,
-    /// This cursor stands on a key.
+    /// This cursor is positioned at a key.
     here: bool,
     /// Versions above the timestamp have been passed.
     newer: bool,
@@ -31,8 +31,8 @@ pub(crate) struct Cursor {
 }
 
 impl Cursor {
-    /// Positions at the first key of `span` in `direction`, or the first one after `after`. With
-    /// `ReadMode::CacheOnly` every step may answer that it would wait, and ends the cursor then.
+    /// Positions at the first key of `span` in `direction`, or the first one after `after`. With `ReadMode::CacheOnly` every
+    /// step may report that it would wait, and ends the cursor then.
     pub(crate) fn open(
         snapshot: &AnySnapshot,
         span: &Span,

@@ -26,12 +26,12 @@ use crate::pins::Pins;
 use crate::planted::Bug;
 use crate::{Error, Limits, ReadView, Result, Transaction, TxnOptions};
 
-/// The answer of the path that never waits.
+/// The result of the path that never waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lookup<R = Bytes> {
     Found(R),
     Absent,
-    /// A commit at or below the snapshot is under way, or the row is not in the cache: ask `get`.
+    /// A commit at or below the snapshot is in progress, or the row is not in the cache: call `get`.
     Wait,
 }
 
@@ -101,8 +101,8 @@ impl TxnDb {
         Ok(self.backend.engine().approx_bytes(span)?)
     }
 
-    /// From which snapshot on a span holds what it holds now, as far as the safe point lets anybody look back. For a
-    /// caller that knows of no commit under way there; reads all of the span.
+    /// From which snapshot on a span holds what it holds now, as far as the safe point lets anybody look back. For a caller
+    /// that knows of no commit in progress there; reads all of the span.
     pub async fn last_change(self: &Arc<Self>, span: Span) -> Result<Ts> {
         let db = self.clone();
         off_thread(move || {
@@ -131,12 +131,12 @@ impl TxnDb {
         self.participant.metrics.commit_times.read()
     }
 
-    /// Bytes of the row cache and of open transactions. It asks every part of the cache in turn.
+    /// Bytes of the row cache and of open transactions. It visits every part of the cache in turn.
     pub fn held_bytes(&self) -> usize {
         self.participant.memory.held() + self.participant.cache.bytes()
     }
 
-    /// Rows locked or waited for, transactions that wait, keys of commits under way.
+    /// Rows locked or waited for, transactions that wait, keys of commits in progress.
     pub fn gauges(&self) -> Gauges {
         let participant = &self.participant;
         Gauges {
@@ -184,7 +184,7 @@ impl TxnDb {
         self.read_fenced(hash, key, ts).await
     }
 
-    /// The newest committed version of `key`, after every commit of it that is under way now.
+    /// The newest committed version of `key`, after every commit of it that is in progress now.
     pub(crate) async fn read_newest(self: &Arc<Self>, key: &[u8]) -> Result<Newest> {
         if let Some(commit) = self.participant.inflight.holder(key)
             && commit.ts().is_some()
@@ -206,7 +206,7 @@ impl TxnDb {
             && self.participant.changes.stamp(index, since).is_some()
     }
 
-    /// As `read`, for a caller that has fenced the key, or holds its latch.
+    /// As `read`, for a caller that has closed its timestamp for the key, or holds its latch.
     pub(crate) async fn read_fenced(self: &Arc<Self>, hash: u64, key: &[u8], ts: Ts) -> Result<Newest> {
         if let Some(newest) = self.participant.cache.get(hash, key)
             && newest.ts <= ts
@@ -227,8 +227,8 @@ impl TxnDb {
         }
     }
 
-    /// Whether a key of a temporary table lies behind all that its index has; `false` says nothing. For a caller that
-    /// has fenced the key, or holds its latch.
+    /// Whether a key of a temporary table lies behind all that its index has; `false` says nothing. For a caller that has
+    /// closed its timestamp for the key, or holds its latch.
     fn is_new(&self, key: &[u8]) -> Result<bool> {
         let ends = &self.participant.ends;
         if let Some(behind) = ends.is_behind(key) {

@@ -27,10 +27,10 @@ pub(crate) fn read(mut list: &[u8]) -> impl Iterator<Item = (Position, &[u8])> {
     })
 }
 
-/// The list for all writes of a key, oldest first; `None` where the last write tells it all.
+/// The list for all writes of a key, oldest first; `None` where the last write is sufficient.
 pub(crate) fn of<'w>(writes: impl Iterator<Item = &'w Write>) -> Option<Box<Key>> {
     let mut list = vec![];
-    // Of deletes without a move between them the last stands for all. One at the very end needs no entry.
+    // Of deletes without a move between them the last represents all. One at the very end needs no entry.
     let (mut deleted, mut replaced, mut has_row) = (None, None, false);
     for write in writes {
         has_row = write.row.is_some();

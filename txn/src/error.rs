@@ -1,4 +1,4 @@
-//! What can go wrong in a transaction: who has to act is told by the variant.
+//! What can go wrong in a transaction: the variant says who has to act.
 
 use crate::{Key, TableMode};
 
@@ -9,7 +9,7 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 pub struct DeadlockEdge {
     pub waiter: u64,
     pub holder: u64,
-    /// Stands for the holder's transaction.
+    /// Represents the holder's transaction.
     pub owner: u64,
     /// The key that is waited for; empty when the wait is for a whole large transaction.
     pub key: Key,
@@ -49,13 +49,13 @@ pub enum Error {
     /// The savepoint was released or rolled back before.
     #[error("no such savepoint")]
     NoSuchSavepoint,
-    /// The node stopped, or lost the lead, while the commit was on its way: it may have happened.
+    /// The node stopped, or lost leadership, while the commit was in flight: it may have happened.
     #[error("outcome of the commit is unknown")]
     OutcomeUnknown,
-    /// The node has lost the lead; nothing of the transaction has happened. Run it again.
+    /// The node has lost leadership; nothing of the transaction has happened. Run it again.
     #[error("this node has lost the lead")]
     LeadLost,
-    /// The stored image of a detached transaction cannot be read.
+    /// The stored serialized state of a detached transaction cannot be read.
     #[error("damaged image of a prepared transaction")]
     DamagedImage,
     #[error("disk full")]

@@ -35,7 +35,7 @@ pub struct Export {
 }
 
 impl TxnDb {
-    /// Waits for the commits under way up to `ts`, a snapshot or a sealed timestamp, and until large ones are resolved.
+    /// Waits for the commits in progress up to `ts`, a snapshot or a sealed timestamp, and until large ones are resolved.
     pub async fn export(self: &Arc<Self>, ts: Ts) -> Result<Export> {
         let pin = self.pins.pin(ts);
         self.view(ts).scan(lasting(), Direction::Forward).fence().await;
@@ -81,7 +81,7 @@ impl Export {
         })
     }
 
-    /// Shows every version above `after`, delete markers too.
+    /// Shows every version above `after`, tombstones too.
     pub(crate) fn changes<E: From<Error>>(
         &self,
         span: &Span,

@@ -7,15 +7,15 @@
 //!   required read on (`pins`);
 //! - every large transaction that is committed and still being moved to the data space.
 //!
-//! Its turns, called from outside:
+//! Its steps, called from outside:
 //! 1. `advance_gc` notes the newest snapshot and what has been covered since the last call (`covered`).
-//!    Notes that are old enough move the safe point: first the floor that readers ask, then the record
+//!    Notes that are old enough move the safe point: first the floor that readers check, then the record
 //!    in the range's log, then the engine. So a restart finds the point that its versions were dropped by.
 //! 2. `collect_garbage` looks for indexes with much garbage below the safe point and rewrites them
-//!    (`sweep`). The engine's own compactions drop covered versions as well, on their way.
+//!    (`sweep`). The engine's own compactions drop covered versions as well, as a side effect.
 //! 3. `erase` removes a span that no reader at or above the safe point can reach: dropped tables.
 //!
-//! Tables in the B+tree have a second safe point, ahead of this one, and turns of their own (`btree`).
+//! Tables in the B+tree have a second safe point, ahead of this one, and rounds of their own (`btree`).
 //!
 //! | entry | space | key | value |
 //! |---|---|---|---|
@@ -56,7 +56,7 @@ struct Note {
     covered: BTreeMap<Vec<u8>, Covered>,
 }
 
-/// What collection remembers from turn to turn.
+/// What collection remembers from iteration to iteration.
 #[derive(Default)]
 pub(crate) struct History {
     notes: VecDeque<Note>,
@@ -114,8 +114,8 @@ fn merge(into: &mut BTreeMap<Vec<u8>, Covered>, from: BTreeMap<Vec<u8>, Covered>
 }
 
 impl TxnDb {
-    /// Moves the safe point on, if time and readers let it; `now` is the time of a monotonic clock.
-    /// To be called many times within `Limits::gc_ttl`, by one caller. Answers the safe point.
+    /// Moves the safe point on, if time and readers let it; `now` is the time of a monotonic clock. To be called many times
+    /// within `Limits::gc_ttl`, by one caller. Returns the safe point.
     pub async fn advance_gc(self: &Arc<Self>, now: Duration) -> Result<Ts> {
         let covered = self.participant.covered.take(|index| !is_in_btree(index));
         let (safe, stored) = {
@@ -154,8 +154,7 @@ impl TxnDb {
 
     /// The newest safe point that takes nothing from anybody who reads.
     fn oldest_needed(&self) -> Ts {
-        // A version of a large transaction that comes to the data space late must not find the delete
-        // marker above it gone.
+        // A version of a large transaction that comes to the data space late must not find the tombstone above it gone.
         let large = self.participant.large.all();
         let planted = &self.participant.planted;
         let unmoved = large.iter().filter(|_| !planted.has(Bug::UnmovedIgnored));

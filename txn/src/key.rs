@@ -117,7 +117,7 @@ pub(crate) fn rest(span: Span, from: Vec<u8>) -> Option<Span> {
     some.then_some(Span { lo: from, hi: span.hi })
 }
 
-/// What part of the key space a span touches, as coarse as the fences need it.
+/// What part of the key space a span touches, as coarse as the read checks need it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Coverage {
     /// Keys of one index only: the hash of its prefix.
@@ -126,7 +126,7 @@ pub(crate) enum Coverage {
     All,
 }
 
-/// An empty span (`lo >= hi`) may answer either.
+/// An empty span (`lo >= hi`) may return either.
 pub(crate) fn coverage(span: &Span) -> Coverage {
     let prefix = index_prefix(&span.lo);
     if prefix.len() < 3 || span.hi.is_empty() || span.hi > prefix_end(prefix) {

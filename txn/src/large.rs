@@ -7,18 +7,18 @@
 //! | spilled lock | `Intent` | `0x02 · range · 0x81 · txn id u64 BE · 0x02 · user key · !position u64 BE` | see `area` |
 //! | record | `Data`, at `Ts::ZERO` | `0x02 · range · 0x80 · txn id u64 BE` | see `record` |
 //!
-//! 1. Spilled writes lie in an area of their own: nobody but their transaction sees them, whatever
-//!    happens to it. An area without a record is removed when the node starts.
-//! 2. Until the end of its transaction an area is also its row locks: who locks one of these rows waits for the
+//! 1. Spilled intents lie in a spill area of their own: nobody but their transaction sees them, whatever
+//!    happens to it. A spill area without a record is removed when the node starts.
+//! 2. Until the end of its transaction a spill area is also its row locks: whoever locks one of these rows waits for the
 //!    transaction (`crate::transaction`). So the locks in memory are given back. A load, whose keys were never
-//!    locked one by one, claims them before they go to the area (`claims`).
+//!    locked one by one, bulk-locks them before they go to the spill area (`claims`).
 //! 3. Commit (`commit`): fence writers off the keys, validate them, take a timestamp, propose the
 //!    record. When it is applied, all the writes are committed at that timestamp, at once.
-//! 4. From then on readers look into the area too, until the resolver (`resolve`) has moved the writes
-//!    to the data space, file by file, and removed area and record in one batch. Moving a write twice
+//! 4. From then on readers look into the spill area too, until the resolver (`resolve`) has moved the writes
+//!    to the data space, file by file, and removed spill area and record in one batch. Moving a write twice
 //!    changes nothing, so a restart begins again.
 //!
-//! Both ways the entries go as sorted `files`: once past the transaction's memory, once past everybody's.
+//! Both moves use sorted `files`: the first bypasses the transaction's memory, the second the shared memory.
 //!
 //! A read costs one load more while no large transaction exists.
 
@@ -64,21 +64,21 @@ pub(crate) struct Large {
     extent: RwLock<Extent>,
     /// The first position after each spill: what lies on both sides did not know of each other.
     spills: RwLock<Vec<Position>>,
-    /// Indexes of which the area holds required reads.
+    /// Indexes of which the spill area holds required reads.
     read_indexes: RwLock<BTreeSet<Vec<u8>>>,
     /// Indexes of which it holds locks without writes.
     lock_indexes: RwLock<BTreeSet<Vec<u8>>>,
     /// Indexes that have writes from elsewhere than a load (`crate::bulk`), whose keys are new ones.
     mixed_indexes: RwLock<BTreeSet<Vec<u8>>>,
-    /// Held while files for the area are proposed, and while it is given up.
+    /// Held while files for the spill area are proposed, and while it is given up.
     pub(crate) loading: Mutex<()>,
-    /// Entries of the area may lie below this position.
+    /// Entries of the spill area may lie below this position.
     reached: AtomicU64,
-    /// Tells those who wait for a row that some have been given back.
+    /// Notifies waiters that some rows have been released.
     given_back: Notify,
     /// How often `given_back` has fired.
     releases: AtomicU64,
-    /// Runs of a load on their way to the area.
+    /// Runs of a load in transit to the spill area.
     claims: RwLock<Vec<(u64, Arc<Run>)>>,
 }
 
@@ -179,8 +179,8 @@ impl Large {
         self.extent.read().clone()
     }
 
-    /// What was written and locked since a savepoint does not count. Only what has come to the area is noted: errors
-    /// that are handled after the spill leave nothing behind.
+    /// What was written and locked since a savepoint does not count. Only what has come to the spill area is noted: errors that
+    /// are handled after the spill leave nothing behind.
     pub(crate) fn roll_back(&self, from: Position, to: Position) {
         if self.reached.load(SeqCst) <= from.0 {
             return;
@@ -201,12 +201,12 @@ impl Large {
         move || !large.slot.is_done() && large.releases.load(SeqCst) == releases
     }
 
-    /// Entries up to here may come to the area from now on.
+    /// Entries up to here may come to the spill area from now on.
     pub(crate) fn reaches(&self, position: Position) {
         self.reached.fetch_max(position.0, SeqCst);
     }
 
-    /// The row locks that the area stands for, and what will go there.
+    /// The row locks that the spill area represents, and what will go there.
     pub(crate) fn held(&self, db: &TxnDb, key: &[u8]) -> Result<Modes> {
         if self.claims(key) {
             return Ok(LockMode::Update.into());
@@ -220,7 +220,7 @@ impl Large {
         })
     }
 
-    /// Returns when the transaction has ended, or may have given a row back, since `in_the_way` was asked last.
+    /// Returns when the transaction has ended, or may have given a row back, since `in_the_way` was last called.
     pub(crate) async fn let_go(&self, in_the_way: impl Fn() -> Result<bool>) -> Result<()> {
         let given_back = self.given_back.notified();
         futures::pin_mut!(given_back);
@@ -255,12 +255,12 @@ impl Large {
         keys.for_each(|key| extent.include(key.as_ref()));
     }
 
-    /// Reads of these keys, ascending, are in the area.
+    /// Reads of these keys, ascending, are in the spill area.
     pub(crate) fn include_reads<'k>(&self, keys: impl Iterator<Item = &'k Key>) {
         add_indexes(&mut self.read_indexes.write(), keys);
     }
 
-    /// Locks of these keys, ascending, are in the area.
+    /// Locks of these keys, ascending, are in the spill area.
     pub(crate) fn include_locks<'k>(&self, keys: impl Iterator<Item = &'k Key>) {
         add_indexes(&mut self.lock_indexes.write(), keys);
     }
@@ -319,7 +319,7 @@ fn whole_indexes(indexes: &BTreeSet<Vec<u8>>) -> Vec<Span> {
 pub(crate) struct LargeTxns {
     count: AtomicUsize,
     list: RwLock<Vec<Arc<Large>>>,
-    /// Claims made so far; locked while one is published (`claims`).
+    /// Bulk locks made so far; locked while one is published (`claims`).
     claimed: Mutex<u64>,
 }
 
@@ -356,7 +356,7 @@ impl LargeTxns {
         all
     }
 
-    /// A commit under way that a reader of `key` at `ts` has to wait for.
+    /// A commit in progress that a reader of `key` at `ts` has to wait for.
     pub(crate) fn blocker(&self, key: &[u8], ts: Ts) -> Option<Arc<Large>> {
         self.those(|large| large.blocks_at(ts) && large.covers(key)).pop()
     }
@@ -390,7 +390,7 @@ impl LargeTxns {
     /// The record of a large transaction has been applied.
     pub(crate) fn commit_applied(&self, id: u64, ts: Ts, forget: impl FnOnce(&[Span])) {
         if let Some(large) = self.find(id) {
-            // First the timestamp: a reader that fills the cache after `forget` has read the area.
+            // First the timestamp: a reader that fills the cache after `forget` has read the spill area.
             large.committed.store(ts.0, SeqCst);
             forget(&large.spans());
         }

@@ -1,9 +1,9 @@
 //! Transactions: snapshots, row locks, buffered writes, commit. No SQL, no network.
 //!
-//! The way of a bank transfer:
+//! The path of a bank transfer:
 //! 1. `TxnDb::begin` (`db`) hands out a `Transaction` (`transaction`); `start_statement` gives each
 //!    statement its snapshot.
-//! 2. Rows are read through a `ReadView` (`view`): own writes first (`buffer`), then the fence
+//! 2. Rows are read through a `ReadView` (`view`): own writes first (`buffer`), then the check for commits in flight
 //!    (`participant::highwater`, `participant::inflight`), then the row cache (`participant::cache`),
 //!    then the engine. Spans are read by a `Scan` (`scan`, over the rows that are `live`) into a `KvBlock`
 //!    (`block`), in `pieces` by several threads, or through the engine's `columnar` copies.
@@ -12,19 +12,19 @@
 //!    waited for is found there (`moves`).
 //! 4. `put`, `delete` and `insert` go to the write buffer (`buffer`), which knows savepoints.
 //! 5. `commit` (`commit`) latches the keys, validates all that the transaction depends on, takes a
-//!    timestamp, proposes one batch (`backend`), and answers when it is applied. When its keys lie in several
+//!    timestamp, proposes one batch (`backend`), and returns when it is applied. When its keys lie in several
 //!    ranges each gets its part, and all parts count at once (`across`). Temporary tables need no log (`unlogged`).
 //! 6. A transaction that outgrows its buffer spills to the range and commits by one record (`large`).
 //! 7. When no snapshot can see the versions that it covered, they are collected (`gc`).
 //!
-//! A client's session (`session`) begins its transactions one after the other and holds advisory locks. A
-//! transaction can leave its session and survive a restart (`prepared`); what it has read stays `reserved`.
-//! A node that does not lead reads as a `replica`. Who reads the past needs timestamps that tell the time (`clock`).
-//! Backups take versions out and put them in as they are stored (`export`), and follow the commits by a `feed`.
+//! A client's session (`session`) begins its transactions one after the other and holds advisory locks. A transaction can leave
+//! its session and survive a restart (`prepared`); what it has read stays `reserved`. A node that does not lead reads as a
+//! `replica`. AS OF reads need timestamps that follow the wall clock (`clock`). Backups take versions out and put them in as
+//! they are stored (`export`), and follow the commits by a `feed`.
 //!
-//! Rules that hold everywhere: locks are hints, validation is truth; timestamps come from the oracle
-//! and nowhere else; a reader raises the high-water mark, then looks at the commits under way, then
-//! reads; a writer publishes its keys, then takes a timestamp above the mark.
+//! Rules that hold everywhere: locks are hints, validation is truth; timestamps come from the oracle and nowhere else; a reader
+//! raises the high-water mark, then looks at the commits in progress, then reads; a writer publishes its keys, then takes a
+//! timestamp above the mark.
 
 mod across;
 mod backend;

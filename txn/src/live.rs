@@ -31,7 +31,7 @@ pub(crate) struct Live {
     cursor: Cursor,
     db: Arc<TxnDb>,
     place: Place,
-    /// What the cursor stands on has been used.
+    /// The cursor's current entry has been used.
     passed: bool,
     /// `None`: deleted keys are shown.
     run: Option<Run>,
@@ -42,7 +42,7 @@ pub(crate) struct Live {
 struct Run {
     /// The index that the span lies in.
     prefix: Vec<u8>,
-    /// Nothing lives between this bound and the cursor. Empty: the run has not begun.
+    /// There is no live row between this bound and the cursor. Empty: the run has not begun.
     from: Vec<u8>,
     keys: u64,
     /// The last of them.
@@ -89,7 +89,7 @@ impl Live {
         }
         let Some(run) = &mut self.run else { return Ok(()) };
         if !matches!(self.cursor.current()?, Some((_, _, None))) {
-            // A row stands between where the reader came from and the next run.
+            // A row lies between where the reader came from and the next run.
             run.from.clear();
             return Ok(());
         }

@@ -1,14 +1,14 @@
-//! What open transactions hold in memory together: one account for all of them.
+//! The memory of open transactions: one account for all of them.
 //!
-//! A transaction may hold `Limits::buffer_bytes`, as long as all together stay within
-//! `Limits::buffers_bytes`; beyond that everyone who asks moves what it has to the range.
+//! A transaction may hold `Limits::buffer_bytes`, as long as all together stay within `Limits::buffers_bytes`; beyond that
+//! every transaction that requests more spills what it has to the range.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use crate::Limits;
 
-/// Below this nobody is asked to move anything: a file for every few rows would cost more than it gives.
+/// Below this no transaction has to spill: a file for every few rows would cost more than it gives.
 const LEAST: usize = 256 << 10;
 
 /// The account.

@@ -39,17 +39,17 @@ impl Counter {
 counters! {
     /// Transactions that committed writes.
     commits,
-    /// Transactions that wrote and were rolled back, or refused at commit.
+    /// Transactions that wrote and were rolled back, or rejected at commit.
     aborts,
     /// Commits whose keys lay in more than one range.
     range_spanning_commits,
     /// Commits of temporary tables alone, which no log holds.
     unlogged_commits,
-    /// Commits refused because something they depend on had changed.
+    /// Commits rejected because something they depend on had changed.
     conflicts,
     /// Those under READ COMMITTED, which waits instead: a lock was lost, or somebody looked without one.
     read_committed_conflicts,
-    /// Commits refused by a key that had to be new.
+    /// Commits rejected by a key that had to be new.
     duplicates,
     /// Lock requests that had to wait.
     lock_waits,
@@ -58,7 +58,7 @@ counters! {
     cache_misses,
     /// Deleted keys that scans stepped over.
     dead_keys,
-    /// Reads that waited for a commit under way.
+    /// Reads that waited for a commit in progress.
     read_waits,
     /// Bytes of write buffers moved to the range before commit.
     spilled_bytes,

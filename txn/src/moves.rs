@@ -1,9 +1,9 @@
-//! Where a row is now that a snapshot has seen under some key.
+//! Follows the key-change chain from the key under which a snapshot saw a row to its current key.
 //!
-//! Rows whose key changes, and those that make place for another one, leave word in the version that ends them
-//! (`departures`). So a statement that has waited for a row finds it under its new key, and does not take another
-//! row for it. It asks only if the row has changed since its snapshot, and something of the kind has happened in the
-//! index (`Participant::breaks`).
+//! Rows whose key changes, and those that make place for another one, leave word in the version that ends them (`departures`).
+//! So a statement that has waited for a row finds it under its new key, and does not take another row for it. It follows the
+//! key-change chain only if the row has changed since its snapshot, and something of the kind has happened in the index
+//! (`Participant::breaks`).
 
 use std::sync::Arc;
 
@@ -27,8 +27,8 @@ struct Step {
 }
 
 impl Transaction {
-    /// The key of the row that a snapshot at `since` has under `key`, as committed; `None`: it is deleted. The answer
-    /// holds for as long as the row is locked under it.
+    /// The key of the row that a snapshot at `since` has under `key`, as committed; `None`: it is deleted. The result holds for
+    /// as long as the row is locked under it.
     pub async fn whereabouts(&self, key: &Key, since: Ts) -> Result<Option<Key>> {
         let index = key::hash(key::index_prefix(key));
         if self.db.participant.breaks.stamp(Coverage::Index(index), since).is_some() {

@@ -58,7 +58,7 @@ pub struct Limits {
     pub gc_bytes: usize,
     /// A scan that runs longer takes a new engine snapshot (at the same timestamp).
     pub scan_reopen: Duration,
-    /// How long the traces of commits across ranges gather before they are removed together.
+    /// How long the records and intents of parallel commits gather before they are removed together.
     pub resolve_pause: Duration,
 }
 

@@ -1,5 +1,4 @@
-//! Newest versions of keys that are asked for in ascending order: one walk beside them, instead of a search
-//! for each.
+//! Newest versions of keys that are requested in ascending order: one walk beside them, instead of a search for each.
 
 use std::cmp::Ordering;
 
@@ -29,12 +28,12 @@ impl OrderedReads {
         Ok(OrderedReads { iter, valid, ts, seek: vec![] })
     }
 
-    /// Whether the span has no version at all. To be asked first.
+    /// Whether the span has no version at all. To be called first.
     pub(crate) fn is_empty(&self) -> bool {
         !self.valid
     }
 
-    /// The version that counts for `key`, which must not lie below the one asked for before.
+    /// The version that counts for `key`, which must not lie below the one requested before.
     pub(crate) fn newest(&mut self, key: &[u8]) -> Result<Newest> {
         for _ in 0..STEPS {
             match self.compare(key)? {
@@ -50,7 +49,7 @@ impl OrderedReads {
         if self.compare(key)?.is_eq() { self.here() } else { Ok(Newest::NEVER) }
     }
 
-    /// Where the iterator stands: before the version that is wanted, on it, or behind where it would be.
+    /// The position of the iterator: before the version that is wanted, on it, or behind where it would be.
     fn compare(&self, key: &[u8]) -> Result<Ordering> {
         if !self.valid {
             return Ok(Ordering::Greater);

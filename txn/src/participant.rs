@@ -1,9 +1,8 @@
-//! The half of transactions that lives where a range is led: what reads and commits of the range meet.
+//! The participant: the transaction state on the leader of a range, which its reads and commits share.
 //!
-//! Everything here is memory, rebuilt empty when the lease is gained with a floor above every read
-//! served before. Per key, in the order a reader goes: `highwater` (raise), `inflight` (look), `cache`
-//! (look), engine. `changes` tells which indexes changed at all, `dead` where nothing lives,
-//! `ends` how far temporary tables reach.
+//! Everything here is memory, rebuilt empty when the lease is gained with a floor above every read served before. Per key, in
+//! the order a reader goes: `highwater` (raise), `inflight` (look), `cache` (look), engine. `changes` reports which indexes
+//! changed at all, `dead` which spans hold only tombstones, `ends` how far temporary tables reach.
 //!
 //! Locks of the read and commit path, all short, sharded by key and never held across a wait:
 //! 1. a shard of `inflight`, then under it (only in `applied`) a shard of `cache`;
@@ -45,8 +44,8 @@ use inflight::{CommitSlot, InFlight};
 /// Batches with more operations than this refresh the row cache but do not fill it.
 const CACHED_BATCH: usize = 256;
 
-/// The range under whose own keys a node keeps what belongs to no single range: areas and records of large
-/// transactions, the safe point.
+/// The range under whose own keys a node keeps what belongs to no single range: spill areas and records of large transactions,
+/// the safe point.
 pub(crate) const RANGE: RangeId = cluster::keys::FIRST_DATA;
 
 /// What the range's transactions share; see the module header. It is the node's handler.
@@ -117,7 +116,7 @@ impl Participant {
         self.gc_floor.fetch_max(to.0, SeqCst);
     }
 
-    /// Fences a point read at `ts`; answers the commit that it has to wait for.
+    /// Closes `ts` for the key of a point read; returns the commit that it has to wait for.
     pub(crate) fn fence_key(&self, hash: u64, key: &[u8], ts: Ts) -> Option<Arc<CommitSlot>> {
         self.highwater.raise_key(hash, ts);
         if self.planted.has(Bug::ReadsPassCommits) {
@@ -127,7 +126,7 @@ impl Participant {
         self.inflight.blocker(hash, key, ts).or_else(large)
     }
 
-    /// Fences a scan at `ts`; answers the commits that it has to wait for.
+    /// Closes `ts` for the span of a scan; returns the commits that it has to wait for.
     pub(crate) fn fence_span(&self, span: &Span, coverage: Coverage, ts: Ts) -> Vec<Arc<CommitSlot>> {
         self.highwater.raise_span(coverage, ts);
         if self.planted.has(Bug::ScansPassCommits) {
@@ -140,7 +139,7 @@ impl Participant {
 
     /// The engine holds `batch`: makes it visible to readers here, before its proposer is woken.
     pub(crate) fn on_applied(&self, batch: &WriteBatch) {
-        // First: who has waited for a commit finds it in the feed.
+        // First: whoever has waited for a commit finds it in the feed.
         self.taps.applied(batch);
         let small = batch.len() <= CACHED_BATCH;
         let mut ended: Vec<Arc<CommitSlot>> = Vec::new();
@@ -202,7 +201,7 @@ impl Participant {
         }
     }
 
-    /// All versions of a commit across ranges are applied: from now on they are what readers find.
+    /// All versions of a parallel commit are applied: from now on they are what readers find.
     pub(crate) fn on_decided<'k>(
         &self,
         slot: &Arc<CommitSlot>,
@@ -282,7 +281,7 @@ pub(crate) fn decode(ts: Ts, value: &storage::engine::Value) -> Result<Newest> {
     Ok(Newest { ts, tag: read.tag, row })
 }
 
-/// What a fence needs to know of a key.
+/// What the check of a read needs to know of a key.
 #[derive(Clone, Copy)]
 pub(crate) struct KeyHash {
     pub(crate) key: u64,

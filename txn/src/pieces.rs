@@ -1,4 +1,4 @@
-//! Cuts a span into pieces that several threads can scan.
+//! Cuts a span into key ranges that several threads can scan.
 
 use storage::engine::{AnyIter, Iter, ReadMode, Snapshot, Space, Span};
 use storage::mvcc;
@@ -6,9 +6,9 @@ use storage::mvcc;
 use crate::{ReadView, Result};
 
 impl ReadView {
-    /// Half-open pieces that together are `span`, at most `most` of them. Their bounds are keys that
-    /// exist, spread over the distance between the first and the last one: pieces of evenly spread keys
-    /// are alike, others need not be. Costs a seek a piece, and may wait for the disk.
+    /// Half-open key ranges that together are `span`, at most `most` of them. Their bounds are keys that exist, spread over the
+    /// distance between the first and the last one: key ranges of evenly spread keys are alike, others need not be. Costs a
+    /// seek per key range, and may wait for the disk.
     pub fn pieces(&self, span: &Span, most: usize) -> Result<Vec<Span>> {
         let snapshot = self.db().backend.snapshot();
         let mut iter = snapshot.iter(Space::Data, span, ReadMode::Block)?;

@@ -1,4 +1,4 @@
-//! Which snapshots are being read, so that garbage collection leaves their versions.
+//! Pins of the snapshots that are being read, so that garbage collection leaves their versions.
 //!
 //! Sharded: a pin locks one of a few small maps, chosen by a counter of the thread that pins.
 

@@ -1,7 +1,6 @@
-//! Bugs for the tests to find: a checker that has never caught anything proves nothing. `testing::zoo` plants one of
-//! them at a time and demands that random transactions show it, `testing::rules` that a script does; those of
-//! a cluster are listed in docs/debugging.md. Outside of the tests none of them exists: there `Planted::has` is
-//! `false`, always.
+//! Injected bugs for the tests to find: a checker that has never caught anything proves nothing. `testing::zoo` injects one of
+//! them at a time and demands that random transactions show it, `testing::rules` that a script does; those of a cluster are
+//! listed in docs/debugging.md. Outside of the tests none of them exists: there `Planted::has` is `false`, always.
 
 /// One thing that the code then does not do. In the order of a transaction's way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,7 +13,7 @@ pub(crate) enum Bug {
     ReadsPassCommits,
     /// Nor does a scan.
     ScansPassCommits,
-    /// A snapshot steps below a commit under way instead of waiting for it.
+    /// A snapshot steps below a commit in progress instead of waiting for it.
     SnapshotStepsBack,
     /// The row cache keeps a row that a commit has replaced.
     StaleRows,
@@ -46,13 +45,13 @@ pub(crate) enum Bug {
     HighWaterIgnored,
     /// A commit takes another timestamp when it has validated what it read.
     TimestampMoves,
-    /// A commit is seen when it is on its way to the log.
+    /// A commit is seen when it is in transit to the log.
     SeenBeforeDurable,
-    /// A part of a commit across ranges counts before the others are there.
+    /// A part of a parallel commit counts before the others are there.
     PartsShowEarly,
-    /// Readers wait until the locks of a commit across ranges are gone, though it has happened.
+    /// Readers wait until the locks of a parallel commit are gone, though it has happened.
     CommittedLocksBlock,
-    /// The locks of a commit across ranges go while its record still says "staged".
+    /// The locks of a parallel commit go while its record still says "staged".
     LocksGoFirst,
     /// The record of a commit that does not happen goes before what the commit has written.
     RecordGoesFirst,
@@ -72,9 +71,9 @@ pub(crate) enum Bug {
     LargeRollsNothingBack,
     /// Old versions go while somebody reads them.
     PinsIgnored,
-    /// Versions on their way to the data space do not hold the safe point back.
+    /// Versions in transit to the data space do not hold the safe point back.
     UnmovedIgnored,
-    /// A new leader looks for the areas of lost transactions when its own have begun.
+    /// A new leader looks for the spill areas of lost transactions when its own have begun.
     LeftoversSoughtLate,
     /// A prepared transaction comes back without the locks of its tables.
     RestoredWithoutTables,
@@ -84,7 +83,7 @@ pub(crate) enum Bug {
     ReplicaStartsInformed,
 }
 
-/// The planted bug of a node, if there is one.
+/// The injected bug of a node, if there is one.
 #[derive(Default)]
 pub(crate) struct Planted {
     #[cfg(test)]

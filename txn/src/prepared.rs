@@ -5,7 +5,7 @@
 //! transaction back after a restart with `TxnDb::restore`, before sessions begin. It rolls back as any other, and
 //! commits by `commit_detached`: when that fails nothing has changed.
 //!
-//! The image; numbers are little endian, `bytes` are a length u32 and so many bytes:
+//! The serialized state; numbers are little endian, `bytes` are a length u32 and so many bytes:
 //!
 //! | part | form |
 //! |---|---|
@@ -50,7 +50,7 @@ impl Transaction {
         self.options = TxnOptions::default();
     }
 
-    /// Whether the transaction can have an image: its writes are in memory.
+    /// Whether the transaction can have a serialized state: its writes are in memory.
     pub fn can_detach(&self) -> bool {
         self.large.get().is_none()
     }
@@ -106,8 +106,8 @@ impl Transaction {
         Ok(())
     }
 
-    /// Commits a detached transaction, to which more may have been written since its `image`. After an error it is as
-    /// the image has it, and all the time it has held its locks. `Error::OutcomeUnknown`: it may have happened.
+    /// Commits a detached transaction, to which more may have been written since its `image`. After an error it is as the
+    /// serialized state has it, and all the time it has held its locks. `Error::OutcomeUnknown`: it may have happened.
     pub async fn commit_detached(&mut self, image: &[u8]) -> Result<Commit> {
         let outcome = self.commit_here().await;
         if outcome.is_err() {
@@ -185,8 +185,8 @@ impl Transaction {
 }
 
 impl TxnDb {
-    /// Brings a detached transaction back from its image. To be called before sessions begin: its locks are
-    /// taken without waiting.
+    /// Brings a detached transaction back from its serialized state. To be called before sessions begin: its locks are taken
+    /// without waiting.
     pub fn restore(self: &Arc<Self>, image: &[u8]) -> Result<Transaction> {
         let mut image = Image::read(image)?;
         let mut txn = self.begin(TxnOptions::default());
@@ -210,7 +210,7 @@ impl TxnDb {
     }
 }
 
-/// An image, read.
+/// The decoded state of a prepared transaction.
 struct Image {
     writes: Vec<(Key, Write)>,
     locks: Vec<(Key, Modes, Option<Require>)>,
@@ -426,7 +426,7 @@ mod tests {
             assert!(matches!(refused, Err(Error::ReadConflict { .. })));
         }
         block_on(reads_and_writes(&db, "b", "c").commit()).unwrap();
-        // A weaker level is not held up, and does not break the promise.
+        // A weaker level is not held up, and does not break the guarantee.
         write(&db, &[("a", "4")]);
         block_on(txn.commit()).unwrap();
         block_on(reads_and_writes(&db, "b", "a").commit()).unwrap();

@@ -1,4 +1,4 @@
-//! What a SERIALIZABLE transaction has read: at commit none of it may have changed.
+//! The read set of a SERIALIZABLE transaction: at commit none of it may have changed.
 //!
 //! Views record here by themselves, so that every way to read is covered: points, spans, index entries,
 //! what was not found. A span counts as far as its scan went. Reads survive a rollback to a savepoint:

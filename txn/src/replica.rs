@@ -1,8 +1,8 @@
-//! Reads on a node that does not lead: its own engine, at a snapshot that the leader has fenced.
+//! Follower reads: a node reads its own engine, at a timestamp that the leader has closed.
 //!
 //! 1. The leader makes a `Fence` (`fence`): nothing commits at or below its snapshot any more, and all that has lies
-//!    within its marks. It pins the snapshot for as long as the follower reads.
-//! 2. The follower waits until it has applied its logs up to the marks, and `Replica::applied` has heard of it.
+//!    within its applied indexes. It pins the snapshot for as long as the follower reads.
+//! 2. The follower waits until it has applied its logs up to the applied indexes, and `Replica::applied` has heard of it.
 //! 3. `Replica::admit`, then reads through `Replica::db` as anywhere else. None of them waits: there are no commits under
 //!    way here. What is half applied lies above the snapshot.
 //!
@@ -55,7 +55,7 @@ impl Replica {
         Arc::new(Replica { db, unheard, removed, replacements: AtomicU64::new(0) })
     }
 
-    /// Good for views and read-only transactions at the snapshot of a fence that was admitted.
+    /// Good for views and read-only transactions at the snapshot of a closed timestamp that was admitted.
     pub fn db(&self) -> &Arc<TxnDb> {
         &self.db
     }
@@ -68,7 +68,7 @@ impl Replica {
         if batch.is_load() {
             return self.forget();
         }
-        // The record of a large transaction changes nothing here: no fence lies at or above it before its versions
+        // The record of a large transaction changes nothing here: no closed timestamp lies at or above it before its versions
         // have come, as batches of their own.
         if !self.db.participant.planted.has(Bug::ReplicaUntold) {
             self.db.participant.on_applied(batch);
@@ -82,15 +82,16 @@ impl Replica {
         }
     }
 
-    /// The contents of the engine are replaced. To be called before the first change and again after the last one; in
-    /// between no fence counts as reached.
+    /// The contents of the engine are replaced. To be called before the first change and again after the last one; in between
+    /// no closed timestamp counts as reached.
     pub fn replaced(&self) {
         self.replacements.fetch_add(1, SeqCst);
         self.removed.lock().clear();
         self.forget();
     }
 
-    /// To be read before a fence is waited for, and again after reading: if it has changed, what was read means nothing.
+    /// To be read before a closed timestamp is waited for, and again after reading: if it has changed, what was read means
+    /// nothing.
     pub fn replacements(&self) -> u64 {
         self.replacements.load(SeqCst)
     }
@@ -101,7 +102,7 @@ impl Replica {
         self.db.participant.forget(&[Span { lo: vec![], hi: vec![] }], Ts::ZERO);
     }
 
-    /// Lets readers in at the snapshot of a fence whose marks have been reached.
+    /// Lets readers in at the snapshot of a closed timestamp whose applied indexes have been reached.
     pub fn admit(&self, fence: &Fence) -> Result<()> {
         let mut unheard = self.unheard.lock();
         if unheard.below.is_none() {

@@ -1,12 +1,11 @@
 //! Scans of a span at a snapshot, block by block, with a transaction's own writes laid over.
 //!
-//! A scan fences its span once, before its first block: it raises the high-water mark and waits for
-//! commits under way at or below its snapshot. After that no version that it must see can appear, so
-//! it may take a new engine snapshot whenever it likes; it does so every few seconds, to let the engine
-//! drop files.
+//! A scan closes its timestamp for its span once, before its first block: it raises the high-water mark and waits for commits
+//! in progress at or below its snapshot. After that no version that it must see can appear, so it may take a new engine
+//! snapshot whenever it likes; it does so every few seconds, to let the engine drop files.
 //!
-//! The first block comes from memory, on the thread that asks, as far as memory has it: short scans
-//! hop nowhere. What would wait for the disk, and all later blocks, are read on another thread.
+//! The first block comes from memory, on the calling thread, as far as memory has it: short scans hop nowhere. What would wait
+//! for the disk, and all later blocks, are read on another thread.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -61,11 +60,11 @@ struct OwnWrites {
     page: VecDeque<(Key, Option<Bytes>)>,
     last: Option<Key>,
     done: bool,
-    /// Generation of the buffer when the areas were opened.
+    /// Generation of the buffer when the spill areas were opened.
     generation: u64,
 }
 
-/// The area of a large transaction that the scan sees.
+/// The spill area of a large transaction that the scan sees.
 struct Area {
     cursor: AreaCursor,
     large: Arc<Large>,
@@ -154,7 +153,7 @@ impl Scan {
         }
     }
 
-    /// Waits for the commits under way that the scan must see. `next_block` does it by itself.
+    /// Waits for the commits in progress that the scan must see. `next_block` does it by itself.
     pub async fn fence(&mut self) {
         let Some(core) = &self.core else { return };
         if std::mem::replace(&mut self.fenced, true) {
@@ -208,7 +207,7 @@ impl Core {
         Ok(())
     }
 
-    /// Opens the cursors, again if they are old, of another mode, or if own writes have moved to an area.
+    /// Opens the cursors, again if they are old, of another mode, or if own writes have moved to a spill area.
     fn open(&mut self, mode: ReadMode) -> Result<()> {
         let fresh =
             self.base.is_some() && self.mode == mode && self.opened.elapsed() < self.db.limits.scan_reopen;
@@ -266,8 +265,8 @@ impl Core {
         Ok(true)
     }
 
-    /// One key of several sources. What wins: the buffer, the transaction's area, then the newest of
-    /// the committed versions.
+    /// One key of several sources. What wins: the buffer, the transaction's spill area, then the newest of the committed
+    /// versions.
     fn merge_step(&mut self, out: &mut KvBlock) -> Result<bool> {
         if self.own.as_ref().is_some_and(|own| own.page.is_empty() && own.moved()) {
             self.reopen()?;
@@ -355,7 +354,7 @@ impl OwnWrites {
         Some(row)
     }
 
-    /// Writes have left the buffer for an area since the cursors were opened.
+    /// Writes have left the buffer for a spill area since the cursors were opened.
     fn moved(&self) -> bool {
         self.overlay.buffer.read().generation() != self.generation
     }

@@ -85,8 +85,8 @@ impl LockSession {
         granted
     }
 
-    /// Waits until everybody has ended who holds the object now in a way that conflicts with `mode`. Unlike a lock
-    /// it keeps nobody out: who comes meanwhile goes on.
+    /// Waits until everybody has ended who holds the object now in a mode that conflicts with `mode`. Unlike a lock it keeps
+    /// nobody out: whoever comes meanwhile goes on.
     pub async fn await_holders(
         &self,
         object: LockObject,
@@ -106,7 +106,7 @@ impl LockSession {
         Ok(())
     }
 
-    /// Whether anybody else holds the object now in a way that conflicts with `mode`.
+    /// Whether anybody else holds the object now in a mode that conflicts with `mode`.
     pub fn is_held(&self, object: LockObject, mode: TableMode) -> bool {
         self.db.participant.locks.is_held(&object.key(), mode.into(), self.id)
     }
@@ -149,8 +149,7 @@ impl LockSession {
         self.advisory.lock().iter().any(|held| held.scope == LockScope::Transaction && is_advisory(held))
     }
 
-    /// Whether ACCESS EXCLUSIVE locks are held or asked for anywhere: a reader has to ask for its
-    /// table then.
+    /// Whether ACCESS EXCLUSIVE locks are held or requested anywhere: a reader has to lock its table then.
     pub fn must_ask(&self) -> bool {
         self.db.participant.locks.has_exclusions()
     }

@@ -1,5 +1,5 @@
-//! What readers and commits meet with (`participant::highwater`, `participant::inflight`). `txn/schedules` compiles those
-//! files over a scheduler that tries their interleavings, and has its own of everything here.
+//! The synchronization primitives of readers and commits (`participant::highwater`, `participant::inflight`). `txn/schedules`
+//! compiles those files over a scheduler that tries their interleavings, and has its own of everything here.
 
 pub(crate) use parking_lot::Mutex;
 pub(crate) use std::hint::spin_loop;

@@ -65,7 +65,7 @@ pub(crate) struct TestNode {
     any: AnyEngine,
     pub(crate) participant: Arc<Participant>,
     last_ts: AtomicU64,
-    /// A timestamp that was taken earlier and reaches who asks next.
+    /// A timestamp that was taken earlier and reaches the next caller.
     late_ts: Mutex<Option<Ts>>,
     applied: AtomicU64,
     hold: AtomicBool,
@@ -132,7 +132,7 @@ impl TestNode {
         self.ranges.put([left, right]);
     }
 
-    /// Splits a range between the look-up of a commit's keys and its proposal.
+    /// Splits a range between the lookup of a commit's keys and its proposal.
     pub(crate) fn split_at_next_proposal(&self, key: &[u8]) {
         *self.split_next.lock() = Some(key.to_vec());
     }
@@ -174,14 +174,14 @@ impl TestNode {
         true
     }
 
-    /// Refuses the oldest held proposal.
+    /// Rejects the oldest held proposal.
     pub(crate) fn refuse_next(&self) -> bool {
         let Some((.., answer)) = self.queue.lock().pop_front() else { return false };
         let _ = answer.send(Err(Refused::Not(Error::DiskFull)));
         true
     }
 
-    /// Runs the background work that waits; answers how many pieces there were.
+    /// Runs the background work that waits; returns how many tasks there were.
     pub(crate) fn run_jobs(&self) -> usize {
         let jobs = std::mem::take(&mut *self.jobs.lock());
         let count = jobs.len();
@@ -189,7 +189,7 @@ impl TestNode {
         count
     }
 
-    /// The node dies after `n` more proposals: later ones are neither applied nor answered.
+    /// The node dies after `n` more proposals: later ones are neither applied nor acknowledged.
     pub(crate) fn lose_after(&self, n: u64) {
         self.left.store(n, SeqCst);
     }
@@ -208,7 +208,7 @@ impl TestNode {
         while !self.is_lost() && ended.recv_timeout(Duration::from_millis(1)).is_err() {}
     }
 
-    /// Who asks next for a timestamp gets one that left the oracle earlier.
+    /// The next request for a timestamp gets one that left the oracle earlier.
     pub(crate) fn deliver_late(&self, ts: Ts) {
         *self.late_ts.lock() = Some(ts);
     }

@@ -82,14 +82,13 @@ pub struct Transaction {
     pub(crate) options: TxnOptions,
     pub(crate) buffer: Arc<RwLock<Buffer>>,
     pub(crate) locks: Vec<HeldLock>,
-    /// Required reads beside the locks: they survive a rollback to a savepoint, since the client has
-    /// seen what they stand for.
+    /// Required reads beside the locks: they survive a rollback to a savepoint, since the client has seen what they represent.
     pub(crate) required: Vec<(Key, Require)>,
     pub(crate) required_spans: Vec<RequiredSpan>,
     /// Where the writes are that the buffer could not hold. Views share it: a statement may spill while it
     /// reads.
     pub(crate) large: Arc<OnceLock<Arc<Large>>>,
-    /// The record of the large transaction is on its way: dropping the handle gives nothing up any more.
+    /// The record of the large transaction is in flight: dropping the handle gives nothing up any more.
     pub(crate) decided: bool,
     /// Keeps what has happened since the first required read: a key that was deleted and collected would
     /// pass for one that never changed.
@@ -97,7 +96,7 @@ pub struct Transaction {
     memory: Share,
     /// From many locks on: most transactions have few.
     memory_of_locks: Option<Share>,
-    /// Locks stay in memory whatever moves to the area: those of a prepared transaction, which must not lose them.
+    /// Locks stay in memory whatever moves to the spill area: those of a prepared transaction, which must not lose them.
     pub(crate) keeps_locks: bool,
     /// What a SERIALIZABLE transaction has read.
     pub(crate) reads: Option<Arc<ReadSet>>,
@@ -137,7 +136,7 @@ impl Transaction {
         }
     }
 
-    /// Stands for the transaction where PostgreSQL shows a transaction number.
+    /// Represents the transaction where PostgreSQL shows a transaction number.
     pub fn number(&self) -> u32 {
         self.id.0 as u32
     }
@@ -259,7 +258,7 @@ impl Transaction {
         self.buffer.write().delete_own(key);
     }
 
-    /// The row under a key that was deleted just now went to another key: who waits for it finds it there.
+    /// The row under a key that was deleted just now went to another key: whoever waits for it finds it there.
     pub fn moved(&mut self, key: Key, to: Key) {
         self.buffer.write().moved(key, to);
     }
@@ -406,7 +405,7 @@ impl Transaction {
         self.buffer.read().bytes()
     }
 
-    /// Something is written past the buffer.
+    /// Something is written bypassing the buffer.
     pub(crate) fn note_write(&mut self) {
         self.has_writes = true;
     }
@@ -438,7 +437,7 @@ impl Transaction {
         locks > self.db.limits.few_locks && locks.is_multiple_of(LOCKS_NOTED) && self.note_locks()
     }
 
-    /// Tells the account of open transactions what the locks take; `true`: they should move away.
+    /// Reports to the account of open transactions what the locks take; `true`: they should spill.
     fn note_locks(&mut self) -> bool {
         let memory = &self.db.participant.memory;
         self.memory_of_locks.get_or_insert_with(|| memory.share()).set(self.locks.len() * LOCK_BYTES)
@@ -485,7 +484,7 @@ impl Transaction {
         self.savepoints = Vec::new();
     }
 
-    /// The area of a commit that has failed means nothing.
+    /// The spill area of a commit that has failed means nothing.
     pub(crate) fn forget_area(&mut self) {
         self.give_up_area();
         (self.large, self.decided) = (Arc::default(), false);

@@ -1,8 +1,8 @@
 //! Commits that change only tables that end with their session: nothing of them counts after a crash, so they wait
 //! for no disk and are in no log.
 //!
-//! All else is as for other commits: latches, validation, timestamp, and `Participant::on_applied` before anybody is
-//! answered. A transaction that changes other tables as well, or has outgrown its buffer, goes the usual way with all it
+//! All else is as for other commits: latches, validation, timestamp, and `Participant::on_applied` before the commit is
+//! acknowledged. A transaction that changes other tables as well, or has outgrown its buffer, goes the usual way with all it
 //! wrote.
 
 use storage::engine::{Engine as _, ReadMode, WriteBatch};

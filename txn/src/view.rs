@@ -54,7 +54,7 @@ impl Overlay {
     }
 
     pub(crate) fn touches(&self, span: &Span) -> bool {
-        // The buffer first: what leaves it meanwhile is in the area.
+        // The buffer first: what leaves it meanwhile is in the spill area.
         let buffered = !self.buffer.read().page(span, Direction::Forward, None, self.limit, 1).is_empty();
         buffered || self.large.get().is_some_and(|large| large.touches(span))
     }
@@ -100,7 +100,7 @@ impl ReadView {
         self.ts
     }
 
-    /// Never waits, costs a fraction of a microsecond: answers from own writes and the row cache.
+    /// Never waits, costs a fraction of a microsecond: reads from own writes and the row cache.
     pub fn get_cached(&self, key: &[u8]) -> Result<Lookup> {
         if let Some(own) = self.overlay.as_ref().and_then(|overlay| overlay.get(key)) {
             return Ok(own.map_or(Lookup::Absent, Lookup::Found));
@@ -112,7 +112,7 @@ impl ReadView {
         Ok(self.db.read_cached(key, self.ts, Bytes::clone))
     }
 
-    /// The row of a key. Waits for commits under way and for the disk.
+    /// The row of a key. Waits for commits in progress and for the disk.
     pub async fn get(&self, key: &[u8]) -> Result<Option<Bytes>> {
         if let Some(overlay) = &self.overlay {
             if let Some(own) = overlay.get(key) {
@@ -145,10 +145,9 @@ impl ReadView {
         Scan::new(self, span, direction)
     }
 
-    /// Names what the span of one index holds in this view: views with the same stamp see the same rows.
-    /// `None`: the view is not of the newest state, has writes of its own there, or has to remember what it
-    /// reads. Waits for commits
-    /// under way, as a scan does.
+    /// Names what the span of one index holds in this view: views with the same stamp see the same rows. `None`: the view is
+    /// not of the newest state, has writes of its own there, or has to remember what it reads. Waits for commits in progress,
+    /// as a scan does.
     pub async fn stamp(&self, span: &Span) -> Option<Stamp> {
         if self.reads.is_some() || self.overlay.as_ref().is_some_and(|overlay| overlay.touches(span)) {
             return None;

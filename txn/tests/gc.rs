@@ -1,4 +1,4 @@
-//! Garbage collection over the engine on disk: rows that are changed again and again leave its size alone.
+//! Garbage collection over the engine on disk: rows that are changed repeatedly leave its size alone.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ fn disk_bytes(dir: &Path) -> u64 {
     std::fs::read_dir(dir).unwrap().filter_map(|entry| Some(entry.ok()?.metadata().ok()?.len())).sum()
 }
 
-/// Writes every row in each round; answers the size of the data directory.
+/// Writes every row in each round; returns the size of the data directory.
 async fn changed_again_and_again(collect: bool) -> u64 {
     let dir = tempfile::tempdir().unwrap();
     let limits = Limits { gc_ttl: Duration::ZERO, gc_bytes: 1 << 20, ..Limits::default() };

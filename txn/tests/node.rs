@@ -48,7 +48,7 @@ async fn rows(db: &Arc<TxnDb>) -> Vec<i64> {
     rows
 }
 
-/// Moves one unit; runs again when it is told to.
+/// Moves one unit; retries when the error allows it.
 async fn transfer(db: &Arc<TxnDb>, from: u32, to: u32) {
     loop {
         let mut txn = db.begin(TxnOptions::default());

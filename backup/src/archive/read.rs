@@ -8,7 +8,7 @@ use crate::take::parts::FILE_BYTES;
 use crate::{Contents, Error, Repository, Result, Work};
 
 /// A file of the archive, and which of its versions count: those above `from` and up to `to`. The two bounds are the same for
-/// all files of a stint.
+/// all files of an epoch.
 #[derive(Clone, Debug)]
 pub(crate) struct Changes {
     pub(crate) file: SegmentFile,

@@ -6,14 +6,14 @@ use storage::mvcc::SUFFIX;
 
 use crate::{Result, Work};
 
-/// One version of each key, engine keys ascending; delete markers too.
+/// One version of each key, engine keys ascending; tombstones too.
 pub(super) trait Layer: Send {
     /// Moves to the next version; `false` at the end.
     fn advance(&mut self, work: &Work) -> Result<bool>;
     /// An engine key, at least `SUFFIX` bytes long.
     fn key(&self) -> &[u8];
     fn value(&self) -> &[u8];
-    /// Whether what lies below is void at a key that this layer has not come to yet; asked with keys ascending.
+    /// Whether what lies below is void at a key that this layer has not come to yet; called with keys ascending.
     fn voids(&mut self, _: &Work, _user: &[u8]) -> Result<bool> {
         Ok(false)
     }

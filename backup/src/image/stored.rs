@@ -24,7 +24,7 @@ struct Reader {
     span: Span,
     next_part: usize,
     cursor: Option<KvfCursor<Arc<KvfReader>>>,
-    /// Whether the chunk that was asked about last is whole, and where it ends; empty: nowhere.
+    /// Whether the chunk that was queried last is whole, and where it ends; empty: nowhere.
     chunk: Option<(bool, Vec<u8>)>,
 }
 

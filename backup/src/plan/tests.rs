@@ -8,7 +8,7 @@ pub(crate) fn at(millis: u64) -> Ts {
     Ts::from_millis(millis)
 }
 
-/// Backups: time, parent, stint. Stints: start, parent, from, base, and the ends of the segments that follow each other.
+/// Backups: time, parent, epoch. Epochs: start, parent, from, base, and the ends of the segments that follow each other.
 pub(crate) fn contents(backups: &[[u64; 3]], stints: &[([u64; 4], &[u64])]) -> Contents {
     let given = |millis: u64| Some(millis).filter(|millis| *millis != 0);
     let backup = |[ts, parent, stint]: &[u64; 3]| Manifest {
@@ -45,7 +45,7 @@ fn without_segment(old: Contents, to: u64) -> Contents {
     contents
 }
 
-/// The backups, then each segment as stint and end, with the end of what counts.
+/// The backups, then each segment as epoch and end, with the end of what counts.
 fn told(contents: &Contents, to: Option<u64>, backup: Option<&str>) -> String {
     let moment = Moment { at: to.map(at), backup: backup.map(|id| BackupId(id.to_owned())), database: None };
     let segment = |changes: &Changes| {
@@ -80,7 +80,7 @@ fn a_gap_is_never_crossed_and_never_taken_for_the_end() {
 
 #[test]
 fn a_directory_that_was_set_back_takes_nothing_from_the_history_it_has_left() {
-    // The second stint remembers the archive up to 20 and the backup 12; backup 35 is of what it has lost.
+    // The second epoch remembers the archive up to 20 and the backup 12; backup 35 is of what it has lost.
     let all = contents(
         &[[12, 0, 10], [35, 12, 10]],
         &[([10, 0, 10, 0], &[20, 30, 40]), ([50, 10, 20, 12], &[55, 60])],

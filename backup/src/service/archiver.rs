@@ -22,11 +22,11 @@ const QUIET_TURN: Duration = Duration::from_secs(10);
 const REMEMBER_EVERY: Duration = Duration::from_secs(5);
 /// Time for the last segment when the node stops, or the schedule is removed.
 const LAST_TURN: Duration = Duration::from_secs(2);
-/// An archive that is this far behind and fails begins anew, with a gap: its old versions would fill the disk. It has to
-/// have failed for a while, too: the node may have been off.
+/// An archive that is this far behind and fails restarts, with a gap: its old versions would fill the disk. It has to have
+/// failed for a while, too: the node may have been off.
 const PATIENCE: Duration = Duration::from_secs(24 * 3600);
 const A_WHILE: Duration = Duration::from_secs(600);
-/// A turn that takes longer shows as an error until it ends.
+/// A round that takes longer shows as an error until it ends.
 const OVERDUE: Duration = Duration::from_secs(15);
 /// How long a restore waits for the archive to come to the present.
 const CATCH_UP: Duration = Duration::from_secs(5);
@@ -39,14 +39,14 @@ struct Archiver {
     begun: Ts,
     /// Away while a segment is written.
     feed: Option<Feed>,
-    /// One that has failed. It is tried again as it is, under the same names, so that tries leave no files behind.
+    /// One that has failed. It is retried as it is, under the same names, so that tries leave no files behind.
     window: Option<Window>,
     repository: Option<Repository>,
     remembered: Option<Instant>,
 }
 
 impl Run {
-    /// The start of the stint, and where its history has begun. `None`: the run has ended.
+    /// The start of the epoch, and where its history has begun. `None`: the run has ended.
     pub(super) async fn await_stint(&self) -> Option<(Ts, Ts)> {
         while self.now.lock().stint.is_none() && !self.ending.is_cancelled() {
             sleep(POLL).await;
@@ -154,7 +154,7 @@ impl Archiver {
         Ok(archiver)
     }
 
-    /// Until the run ends, or the stint cannot go on. `false`: neither can its history.
+    /// Until the run ends, or the epoch cannot go on. `false`: neither can its history.
     async fn turns(mut self) -> bool {
         let mut succeeded = Instant::now();
         while self.feed.is_some() {

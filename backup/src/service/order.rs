@@ -24,7 +24,7 @@ pub struct Order {
     pub incremental: bool,
     /// `None`: everything, as it is when the backup begins.
     pub database: Option<Database>,
-    /// Who has asked: a session, or a schedule.
+    /// The requester: a session, or a schedule.
     pub pid: Option<i32>,
     pub schedule: Option<u32>,
 }
@@ -37,7 +37,7 @@ pub struct Database {
     pub view: ReadView,
 }
 
-/// A backup under way.
+/// A backup in progress.
 #[derive(Clone, Debug)]
 pub struct Running {
     pub pid: Option<i32>,
@@ -142,7 +142,7 @@ impl Service {
         running.push(Arc::downgrade(watched));
     }
 
-    /// The stint of the target's archive, if it has one; waits for its first segment, which `verify` looks for.
+    /// The epoch of the target's archive, if it has one; waits for its first segment, which `verify` looks for.
     async fn stint_of(&self, target: &Target) -> Option<Ts> {
         let run = self.archiving_to(target)?;
         let (start, _) = run.await_stint().await?;
@@ -180,7 +180,7 @@ impl Watched {
         };
         let source = Source { export: &self.export, spans: &self.spans, parent: parent.as_ref() };
         take(work, repository, &source, manifest, &self.progress).inspect_err(|error| {
-            // A full store needs the room. The manifest may have arrived although its answer has not, so it goes first.
+            // A full store needs the room. The manifest may have arrived although its response has not, so it goes first.
             if !matches!(error, Error::GivenUp | Error::Store { .. }) {
                 let _ = remove(work, repository, &id);
             }

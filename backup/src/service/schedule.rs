@@ -69,7 +69,7 @@ async fn due(service: &Service, run: &Run) -> Option<Due> {
     is_due.then(|| if age(last.full) >= run.schedule.full_every { Due::Full } else { Due::Incremental })
 }
 
-/// Whether somebody has removed a file that the last backup needs. A paused schedule only tells.
+/// Whether somebody has removed a file that the last backup needs. A paused schedule only reports it.
 async fn is_lost(service: &Service, run: &Run) -> bool {
     let mut state = service.state.get();
     let Some(last) = state.last(&run.target).map(|last| last.id.clone()) else { return false };

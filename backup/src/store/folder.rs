@@ -1,4 +1,4 @@
-//! Files in a folder of this machine. `object_store` has such a store too, but it syncs nothing.
+//! Files in a directory of this machine. `object_store` has such a store too, but it syncs nothing.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -20,7 +20,7 @@ pub(super) fn put(path: &Path, bytes: &[u8], keep: bool) -> Result<()> {
         false => RealVfs.rename(&temporary, path),
     });
     if written.is_err() {
-        // On a full disk it is in the way of the next try. If it stays, `prune` removes it.
+        // On a full disk it blocks the next attempt. If it stays, `prune` removes it.
         let _ = RealVfs.remove(&temporary);
     }
     Ok(written.and_then(|()| RealVfs.sync_dir(dir))?)
@@ -61,7 +61,7 @@ pub(super) fn list(root: &Path, name: &str, found: &mut Vec<Listed>) -> Result<(
     Ok(())
 }
 
-/// With its folder, if that is empty then.
+/// With its directory, if that is empty then.
 pub(super) fn remove(path: &Path) -> Result<()> {
     unless_gone(std::fs::remove_file(path), "remove", path)?;
     let _ = path.parent().map(std::fs::remove_dir);

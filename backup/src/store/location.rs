@@ -1,4 +1,4 @@
-//! Where backups lie, as users write it: `/a/folder`, or `s3://bucket/prefix?endpoint=…`, `gs://…`, `az://…`.
+//! The location of backups, as users write it: `/a/folder`, or `s3://bucket/prefix?endpoint=…`, `gs://…`, `az://…`.
 //!
 //! A location is shown in views and logs, so it holds no secret: keys come from the environment of the process.
 
@@ -16,7 +16,7 @@ use crate::error::wrong;
 use crate::{Error, Result};
 
 const MOST_BYTES: usize = 2048;
-/// How long a request is tried again. Schedules try again by themselves after that.
+/// How long a request is retried. Schedules retry by themselves after that.
 const PATIENCE: Duration = Duration::from_secs(15);
 /// One request; a part has 8 MiB.
 const TIMEOUT: &str = "60s";
@@ -35,7 +35,7 @@ pub(crate) struct Bucket {
     pub(crate) prefix: String,
     endpoint: Option<String>,
     region: Option<String>,
-    /// Without keys, the machine's cloud may be asked for some.
+    /// Whether missing keys may be requested from the cloud's instance metadata.
     asks_machine: bool,
 }
 
@@ -57,7 +57,7 @@ impl Location {
         }
     }
 
-    /// The same for all ways to write it.
+    /// The canonical name, the same for all spellings.
     pub(crate) fn name(&self) -> String {
         match self {
             Location::Folder(path) => path.display().to_string(),
@@ -68,7 +68,7 @@ impl Location {
         }
     }
 
-    /// Tells it from the same name at another endpoint.
+    /// Distinguishes it from the same name at another endpoint.
     pub(crate) fn identity(&self) -> String {
         match self {
             Location::Bucket(Bucket { endpoint: Some(endpoint), .. }) => {

@@ -1,4 +1,4 @@
-//! Writes to an S3 server on loopback that answers from a script.
+//! Writes to an S3 server on loopback that responds from a script.
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
@@ -7,7 +7,7 @@ use object_store::aws::AmazonS3Builder;
 
 use super::*;
 
-/// Writes an empty file. Answers whether that succeeded, and the methods of the requests.
+/// Writes an empty file. Returns whether that succeeded, and the methods of the requests.
 async fn put(mode: PutMode, statuses: &'static [u16]) -> (bool, String) {
     let (listener, (sender, methods)) =
         (TcpListener::bind("127.0.0.1:0").unwrap(), std::sync::mpsc::channel());

@@ -21,7 +21,7 @@ pub(crate) struct Chunk {
     pub(crate) is_whole: bool,
 }
 
-/// Stands for a set of keys.
+/// Represents a set of keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct KeySum(u64);
 

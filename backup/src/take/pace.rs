@@ -1,19 +1,19 @@
-//! A backup gives way: while the process has other work, it takes a tenth of the machine's cores.
+//! Throttles a backup: while the process has other work, it takes a tenth of the machine's cores.
 
 use std::time::{Duration, Instant};
 
 const SHARE: f64 = 0.1;
-/// Processor time between two rests: short, so that no client waits long behind it.
+/// CPU time between two pauses: short, so that no client waits long behind it.
 const SLICE: Duration = Duration::from_millis(3);
 /// Other threads count as busy from this part of a core on.
 const BUSY: f64 = 0.2;
-/// No rest is longer, so that the work notices when it is given up.
+/// No pause is longer, so that the work notices when it is cancelled.
 const LONGEST_REST: Duration = Duration::from_millis(200);
 
 pub(super) struct Pace {
     /// Cores that the backup may keep busy.
     allowed: f64,
-    /// Before the last rest, and after it.
+    /// Before the last pause, and after it.
     worked: Clocks,
     rested: Clocks,
 }

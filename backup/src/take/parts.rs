@@ -29,7 +29,7 @@ impl Draft {
         Draft { writer: KvfWriter::over(file.clone(), Path::new("")), file }
     }
 
-    /// Writes it, and is empty again. Answers its entries and bytes.
+    /// Writes it, and is empty again. Returns its entries and bytes.
     pub(crate) fn put(&mut self, work: &Work, repository: &Repository, name: &str) -> Result<(u64, u64)> {
         let Draft { file, writer } = std::mem::replace(self, Draft::new());
         Ok((writer.finish()?.entries, repository.put(work, name, &file.take())?))

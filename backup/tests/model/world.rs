@@ -1,4 +1,4 @@
-//! A running node with its backups, a folder for them, and what the store has held after each commit.
+//! A running node with its backups, a directory for them, and what the store has held after each commit.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -92,7 +92,7 @@ impl World {
         PathBuf::from(&self.place.location)
     }
 
-    /// The node first: the archive gets no last turn.
+    /// The node first: the archive gets no last round.
     pub(crate) async fn restart(&mut self) {
         self.node.shutdown().unwrap();
         self.service.stop().await;

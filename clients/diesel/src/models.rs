@@ -40,7 +40,7 @@ diesel::table! {
 diesel::joinable!(orders -> customers (customer_id));
 diesel::allow_tables_to_appear_in_same_query!(customers, orders);
 
-/// The enum in SQL: Diesel asks the catalog for its OID.
+/// The enum in SQL: Diesel queries the catalog for its OID.
 #[derive(QueryId, SqlType)]
 #[diesel(postgres_type(name = "order_status"))]
 pub struct OrderStatus;

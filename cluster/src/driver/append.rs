@@ -23,7 +23,7 @@ pub(super) struct Task {
     must_sync: bool,
     /// Groups that wait to hear that all of it is durable.
     collected: Vec<RangeId>,
-    /// Leave when the log has taken the entries: what it refuses must not reach anybody.
+    /// Sent once the log has accepted the entries: rejected entries must not reach another node.
     early: Outbox,
     /// Leave after the sync.
     late: Outbox,
@@ -103,7 +103,7 @@ impl<W> Driver<W> {
         }
     }
 
-    /// Appends the task. A full device refuses all of it and leaves the log as it was.
+    /// Appends the task. A full device rejects all of it and leaves the log as it was.
     pub(super) fn append(&mut self) -> Result<Step> {
         let mut task = std::mem::take(&mut self.work.task);
         if self.planted == Some(PlantedBug::SentBeforeRefused) {
@@ -191,8 +191,8 @@ impl<W> Driver<W> {
         self.log.lock().wants_seal()
     }
 
-    /// Marks the end of the log, so that damage to its last record is told from a torn write. To be
-    /// called when nothing has come for a moment, and at a clean end.
+    /// Marks the end of the log, so that damage to its last record is distinguished from a torn write. To be called when the
+    /// node has been idle for a short time, and at a clean end.
     pub fn seal(&mut self) -> Result<()> {
         Ok(self.on_disk(|log| log.seal())?)
     }
@@ -213,8 +213,8 @@ impl<W> Driver<W> {
             refused.extend(old.abandon().into_iter().map(|(index, origin)| (origin, fate(index))));
             group.lead = if is_alone && old.lead == Lead::Served { Lead::Served } else { Lead::None };
             group.queued = old.queued;
-            // Raft takes this commit index for written. A change of the replicas must not be in the log without the news
-            // that the one before is committed: after a crash the node would stand with voters of two changes ago.
+            // Raft takes this commit index for written. A change of the replicas must not be in the log without the news that
+            // the one before is committed: after a crash the node would campaign with voters of two changes ago.
             self.work.task.hard_states.insert(range, group.hard_state());
             self.groups.insert(range, group);
         }
@@ -225,7 +225,7 @@ impl<W> Driver<W> {
         Ok(())
     }
 
-    /// The planted fault: answers before the sync.
+    /// The injected bug: replies before the sync.
     fn answer_early(&mut self) {
         let Driver { groups, answers, .. } = self;
         for (range, group) in groups {

@@ -1,4 +1,4 @@
-//! From the log to the engine: committed entries as one batch, then the handler, then the answers.
+//! From the log to the engine: committed entries as one batch, then the handler, then the replies.
 
 use raft::eraftpb::{ConfChangeV2, Entry};
 use storage::engine::{ApplyState, Engine as _, Op, RangeId, WriteBatch};
@@ -23,8 +23,8 @@ pub(super) struct Committed<W> {
 }
 
 impl<W> Committed<W> {
-    /// The next entry has to find a change of the range in the engine. And a turn that a full disk stops is repeated, while
-    /// the next checkpoint removes the files of a load that has succeeded.
+    /// The next entry has to find a change of the range in the engine. And an iteration that a full disk stops is repeated,
+    /// while the next checkpoint removes the files of a load that has succeeded.
     fn ends_turn(&self) -> bool {
         self.change.is_some() || self.batch.is_load()
     }
@@ -37,7 +37,8 @@ enum Change {
 }
 
 impl<W> Driver<W> {
-    /// Applies what is committed, up to an entry that ends a turn. When the engine's device is full the call may be repeated.
+    /// Applies what is committed, up to an entry that ends an iteration. When the engine's device is full the call may be
+    /// repeated.
     pub(super) fn apply(&mut self) -> Result<()> {
         while !self.work.turn.last().is_some_and(Committed::ends_turn)
             && let Some((range, entry)) = self.work.commits.pop_front()
@@ -145,12 +146,12 @@ impl<W> Driver<W> {
         Ok(())
     }
 
-    /// The planted fault: index first, data after it.
+    /// The injected bug: index first, data after it.
     fn write_index_ahead(&self, entries: &[Committed<W>]) -> Result<()> {
         let nothing = WriteBatch::new();
         let states: Vec<_> = entries.iter().map(|c| (c.range, &nothing, c.state)).collect();
         self.engine.apply(&states)?;
-        // Stands for the checkpoint thread, which may come at any moment.
+        // Simulates the checkpoint thread, which may run at any time.
         if self.env.mono().as_millis().is_multiple_of(4) {
             self.engine.checkpoint()?;
         }

@@ -1,7 +1,7 @@
 //! Which followers have caught up, so that commits would not wait for them if another node stopped.
 //!
-//! Neither entries nor bytes tell that: the same lag is a moment on one link and a minute on another. A follower is *in sync*
-//! while it holds all that was committed [`IN_SYNC_HEARTBEATS`] ago, and has *caught up* if it was in sync within
+//! Neither entries nor bytes measure that: the same lag is an instant on one link and a minute on another. A follower is *in
+//! sync* while it holds all that was committed [`IN_SYNC_HEARTBEATS`] ago, and has *caught up* if it was in sync within
 //! [`CAUGHT_UP_FOR`]. The leader's heartbeats tell each follower whether it is in sync.
 
 use std::collections::{BTreeMap, VecDeque};
@@ -33,7 +33,7 @@ impl CatchUp {
 }
 
 impl<W> Driver<W> {
-    /// To be called once for each heartbeat, with the followers that answer them.
+    /// To be called once for each heartbeat, with the followers that acknowledge them.
     pub(super) fn track_catch_up(&mut self, live: &[NodeId]) {
         if self.lease().is_none() {
             return;

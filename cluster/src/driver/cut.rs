@@ -1,11 +1,11 @@
-//! Letting old entries go. The engine must hold them durably. Beyond that they are kept for replicas that lack them, so
-//! that a node that was away for a while needs no snapshot: by followers too, who may come to lead.
+//! Log truncation. The engine must hold the entries durably. Beyond that they are retained for replicas that lack them, so that
+//! a node that was away for a while needs no snapshot: by followers too, who may come to lead.
 //!
-//! Two nodes may each lack the newest entries of another range. If both had let go of what the other lacks, neither would
-//! take the other's snapshot, and no leader could serve without a third. So what a replica lacks goes only up to a *line*:
-//! how far a leader had applied all ranges at one moment of a valid lease. Of any two lines one is nowhere behind the other,
-//! and a node cuts only along one that it has reached in all ranges. The node with the later line therefore lacks nothing
-//! that the other has let go: it can be brought up to date from the log, and then lead.
+//! Two nodes may each lack the newest entries of another range. If both had truncated what the other lacks, neither would take
+//! the other's snapshot, and no leader could serve without a third. So what a replica lacks goes only up to a *truncation
+//! point*: how far a leader had applied all ranges at one instant of a valid lease. Of any two such points one is nowhere
+//! behind the other, and a node truncates only at one that it has reached in all ranges. The node with the later point
+//! therefore lacks nothing that the other has truncated: it can be brought up to date from the log, and then lead.
 
 use std::collections::BTreeMap;
 
@@ -22,11 +22,11 @@ use crate::{NodeId, Result};
 pub(super) struct Lines {
     /// The latest that this node has reached, by range.
     reached: BTreeMap<RangeId, u64>,
-    /// The one that it is on its way to. Later ones are passed over, or a node that lags would never reach any.
+    /// The next truncation point for this node to reach. Later ones are passed over, or a node that lags would never reach any.
     next: Option<Line>,
 }
 
-/// The replicas for which entries are kept: the less room, the fewer.
+/// The replicas for which entries are retained: the less room, the fewer.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum KeepFor {
     All,
@@ -59,7 +59,7 @@ impl<W> Driver<W> {
         self.pass_line();
         for (range, durable) in std::mem::take(&mut self.work.durable) {
             let Some(group) = self.groups.get(&range) else { continue };
-            // A full disk may have stopped a turn of which the engine holds a part.
+            // A full disk may have stopped an iteration of which the engine holds a part.
             let durable = durable.min(group.applied_index());
             let line = match self.planted {
                 Some(PlantedBug::CutAcrossLine) => u64::MAX,
@@ -84,7 +84,7 @@ impl<W> Driver<W> {
         Ok(())
     }
 
-    /// A leader tells its followers where it stands.
+    /// A leader sends its truncation point to its followers.
     pub(super) fn draw_line(&mut self) {
         let Some((line, network)) = self.take_own_line().zip(self.network.as_ref()) else { return };
         for (node, _) in self.shared.followers.load().iter().filter(|(_, follower)| follower.is_live) {

@@ -1,4 +1,4 @@
-//! What a node does as disks fill up, so that there is always a leader to read from and to drop tables through.
+//! Handles low disk space, so that there is always a leader to read from and to drop tables through.
 //!
 //! | The disk | Then |
 //! |---|---|
@@ -101,7 +101,7 @@ pub(crate) fn durable_indexes(engine: &AnyEngine) -> Result<Vec<(RangeId, u64)>>
 }
 
 impl<W> Driver<W> {
-    /// Whether a checkpoint is due for the sake of the disk, since this was asked last.
+    /// Whether a checkpoint is due for the sake of the disk, since this was last called.
     pub fn take_checkpoint_request(&mut self) -> bool {
         std::mem::take(&mut self.disk.wants_checkpoint)
     }

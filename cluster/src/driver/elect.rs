@@ -1,8 +1,8 @@
-//! Who stands for election, and when; which messages of other nodes reach raft.
+//! Elections: which node campaigns and when, and which messages of other nodes reach raft.
 //!
-//! Only the meta group has elections of its own. When its promise has run out (`liveness`), a voter waits for its rank's
-//! turn and asks whether it would be elected. The winner stands in all other groups. Where another node has the longer
-//! log it cannot win: then that one stands, brings it up to date, and hands the group over.
+//! Only the meta group has elections of its own. When its lease acknowledgement has expired (`liveness`), a voter waits for its
+//! rank's delay and starts a pre-vote. The winner campaigns in all other groups. Where another node has the longer log it
+//! cannot win: then that one campaigns, brings it up to date, and transfers leadership of the group.
 
 use std::time::Duration;
 
@@ -24,11 +24,11 @@ pub(super) struct Timers {
     /// The last term in which this node has won the meta group, and when.
     pub(super) led_term: u64,
     pub(super) elected_at: Duration,
-    /// Since when it lacks the lead of some range.
+    /// Since when it lacks leadership of some range.
     pub(super) gathers_since: Option<Duration>,
     pub(super) reluctant_until: Duration,
     pub(super) full_told_at: Option<Duration>,
-    /// The log has refused something since it was cut last.
+    /// The log has rejected something since it was cut last.
     pub(super) lacks_room: bool,
     ticked_at: Option<Duration>,
     pub(super) follow_up_at: Duration,
@@ -89,7 +89,7 @@ impl<W> Driver<W> {
         self.give_way();
     }
 
-    /// Whether some range has withstood this node for too long. A snapshot may be what it takes: one that is on its way is
+    /// Whether some range has withstood this node for too long. A snapshot may be what it takes: one that is in flight is
     /// waited for, and one that has arrived earns more time.
     pub(super) fn is_overdue(&self, now: Duration) -> bool {
         self.timers.gathers_since.is_some_and(|since| since + GATHER_LIMIT < now)
@@ -127,7 +127,7 @@ impl<W> Driver<W> {
         }
     }
 
-    /// How long after the end of its promise this node stands.
+    /// How long after the end of its lease acknowledgement this node campaigns.
     fn delay(&self, promise: Promise, now: Duration) -> Duration {
         let mut order = self.shared.ranges.get(META).map(|meta| meta.voters()).unwrap_or_default();
         order.sort_by_key(|id| {
@@ -160,7 +160,7 @@ impl<W> Driver<W> {
         self.touch(META);
     }
 
-    /// The leader of the meta group stands in the groups that it does not lead.
+    /// The leader of the meta group campaigns in the groups that it does not lead.
     pub(super) fn gather(&mut self) {
         if self.is_full() {
             return;
@@ -169,7 +169,7 @@ impl<W> Driver<W> {
         for range in self.ranges_where(|group| group.range != META && group.may_stand(now)) {
             let Some(group) = self.groups.get_mut(&range) else { continue };
             match group.appeal(now).zip(self.network.as_ref()) {
-                // If this is lost the node stands again itself.
+                // If this is lost the node campaigns again itself.
                 Some((node, network)) => drop(network.transport.send(node, vec![Frame::Stand(range)])),
                 None => self.with_group(range, |group| group.campaign(now)),
             }
@@ -223,7 +223,7 @@ impl<W> Driver<W> {
     /// A range that this node does not have yet will come by a split or a snapshot; raft sends its messages again.
     fn hear(&mut self, range: RangeId, kept: u64, message: Message) {
         let Some(group) = self.groups.get_mut(&range) else { return };
-        // A leader tells only of commits that the follower has said it holds.
+        // A leader announces only commits that the follower has said it holds.
         let is_current = message.msg_type == MessageType::MsgHeartbeat && message.term >= group.term();
         if is_current && message.commit > group.last_index() {
             self.work.fault = Some(Error::Stale { range });
@@ -236,7 +236,7 @@ impl<W> Driver<W> {
         group.kept = group.kept.max(kept);
         let (now, from) = (self.env.mono(), NodeId(message.from));
         let asks = matches!(message.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);
-        // The answer to a question of its own makes a node vote for itself.
+        // The reply to its own pre-vote makes a node vote for itself.
         let may_vote = asks || message.msg_type == MessageType::MsgRequestPreVoteResponse;
         let is_order = message.msg_type == MessageType::MsgTimeoutNow;
         let stagger = if may_vote { self.delay(Promise::default(), now) } else { Duration::ZERO };

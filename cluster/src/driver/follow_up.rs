@@ -1,4 +1,4 @@
-//! Followers that are behind: the leader asks after them and sends snapshots; readers on them wait for what they lack.
+//! Followers that are behind: the leader probes them and sends snapshots; readers on them wait for what they lack.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,10 +20,10 @@ pub type Followers = BTreeMap<NodeId, Follower>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Follower {
-    /// It answers beats.
+    /// The follower acknowledges heartbeats.
     pub is_live: bool,
     pub has_full_disk: bool,
-    /// Entries that it lacks, of all ranges; `None`: it has not answered for all of them.
+    /// Entries that it lacks, of all ranges; `None`: it has not responded for all of them.
     pub lag: Option<u64>,
     /// Bytes of those of them that the log still has.
     pub lag_bytes: Option<u64>,
@@ -43,10 +43,10 @@ impl Follower {
     }
 }
 
-/// A snapshot for a follower. The log behind it is kept.
+/// A snapshot for a follower. The log behind it is retained.
 pub(super) struct Transfer {
     marks: Marks,
-    /// `None` while it is on its way.
+    /// `None` while it is in flight.
     ended_at: Option<Duration>,
     has_failed: bool,
 }
@@ -73,9 +73,9 @@ impl<W> Driver<W> {
         self.shared.liveness.trouble(node).is_some_and(Trouble::is_disk_space)
     }
 
-    /// Whether a snapshot is on its way to a node. It gets nothing else meanwhile, or it would get ahead of the snapshot.
+    /// Whether a snapshot is in transit to a node. It gets nothing else meanwhile, or it would get ahead of the snapshot.
     pub(super) fn is_receiving(&self, node: NodeId) -> bool {
-        // A follower answers whoever leads, however long its last transfer hangs.
+        // A follower responds to any leader, however long its last transfer hangs.
         !matches!(self.office, Office::Following)
             && self.transfers.get(&node).is_some_and(|transfer| transfer.ended_at.is_none())
     }
@@ -92,7 +92,7 @@ impl<W> Driver<W> {
         let now = self.env.mono();
         self.transfers.retain(|_, transfer| transfer.ended_at.is_none_or(|at| now < at + SNAPSHOT_PAUSE));
         if matches!(self.office, Office::Following) {
-            // It leads these for a moment, and does not know who lives.
+            // It leads these briefly, and does not know which nodes are live.
             let won = self.ranges_where(Group::leads);
             return won.into_iter().for_each(|range| self.with_group(range, Group::ping));
         }

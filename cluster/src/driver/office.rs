@@ -6,8 +6,8 @@
 //!    shows that nobody has been elected since, so nobody has served since the groups were begun.
 //! 3. It *serves*, with a timestamp taken after that as floor.
 //!
-//! Whatever it loses, it *resigns* from everything. So each lease has a new raft term in every group, whose first entry
-//! stands behind all that older leases have proposed.
+//! Whatever it loses, it *resigns* from everything. So each lease has a new raft term in every group, whose first entry comes
+//! after all that older leases have proposed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -177,8 +177,8 @@ impl<W> Driver<W> {
         }
     }
 
-    /// The voters that could lead now and are most willing to. A node that drains gives the lead only to a more willing
-    /// one, which would not hand it back.
+    /// The voters that could lead now and are most willing to. A node that drains gives leadership only to a more willing one,
+    /// which would not hand it back.
     fn successors(&self) -> impl Iterator<Item = NodeId> + use<W> {
         let mut live = self.shared.ranges.get(META).map(|meta| meta.voters()).unwrap_or_default();
         live.retain(|node| *node != self.node && self.is_live(*node) && !self.has_full_disk(*node));
@@ -197,18 +197,18 @@ impl<W> Driver<W> {
         }
     }
 
-    /// The node stops: nobody has to wait for its promises to run out.
+    /// The node stops: the others need not wait for its lease to expire.
     pub fn leave(&mut self) {
         self.resign(None);
     }
 
-    /// Resigns, and lets the others stand first.
+    /// Resigns, and lets the others campaign first.
     pub(super) fn give_way(&mut self) {
         self.timers.reluctant_until = self.env.mono() + RELUCTANT_FOR;
         self.resign(None);
     }
 
-    /// Ends the lease, if there is one, and every lead. Nobody who waits learns the outcome here.
+    /// Ends the lease, if there is one, and leadership of every group. No waiter learns the outcome here.
     pub(super) fn resign(&mut self, successor: Option<NodeId>) {
         if matches!(std::mem::replace(&mut self.office, Office::Following), Office::Following) {
             return;

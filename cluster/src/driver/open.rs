@@ -18,8 +18,8 @@ use crate::limits::REPLAY_CHUNK_BYTES;
 use crate::{Descriptor, Error, Liveness, NodeId, Result};
 
 impl<W> Driver<W> {
-    /// Opens what is on the disk; on an empty one the founder makes the first two groups. Reads the whole
-    /// unapplied log. Nothing is led before a tick and some turns.
+    /// Opens what is on the disk; on an empty one the first node makes the first two groups. Reads the whole unapplied log.
+    /// Nothing is led before a tick and some iterations.
     pub fn open(parts: Parts) -> Result<Driver<W>> {
         let Parts { node, engine, log, handler, env, tso, network, reserve, planted } = parts;
         let reserve = reserve.filter(|_| planted != Some(PlantedBug::TruncationNeedsCheckpoint));
@@ -99,8 +99,8 @@ impl<W> Driver<W> {
         Ok(())
     }
 
-    /// The replicas are those of the descriptor, which the engine holds in step with `applied`. Before the first one is
-    /// written they are those of the founding.
+    /// The replicas are those of the descriptor, which the engine holds in step with `applied`. Before the first one is written
+    /// they are those of the bootstrap.
     pub(super) fn open_group(&self, range: RangeId, applied: u64) -> Result<Group<W>> {
         let state = self.group_state(range)?;
         let replicas = match self.stored_descriptor(range)? {
@@ -112,7 +112,7 @@ impl<W> Driver<W> {
         Group::open(self.node, log, applied)
     }
 
-    /// The descriptor as the engine holds it; a range that was just founded has none.
+    /// The descriptor as the engine holds it; a range that was just bootstrapped has none.
     pub(super) fn stored_descriptor(&self, range: RangeId) -> Result<Option<Descriptor>> {
         let stored = keys::get(&self.engine.snapshot(), &keys::descriptor(range))?;
         stored.map(|bytes| Descriptor::decode(&bytes)).transpose()
@@ -152,7 +152,7 @@ impl<W> Driver<W> {
         Ok(())
     }
 
-    /// Applies what was committed and did not survive in the engine; answers the applied index.
+    /// Applies what was committed and did not survive in the engine; returns the applied index.
     fn replay(&self, range: RangeId) -> Result<u64> {
         let state = self.group_state(range)?;
         let held = self.engine.snapshot().state(range)?.unwrap_or_default().applied;

@@ -21,7 +21,7 @@ pub struct Recovery {
     pub voters: Vec<NodeId>,
     /// With several, each is as far as its own log goes.
     pub data_ranges: usize,
-    /// Of all its logs, since the founding: tells which of two nodes knows more.
+    /// Of all its logs, since the bootstrap: shows which of two nodes knows more.
     pub entries: u64,
     /// Entries that this node holds without knowing whether they were committed.
     pub uncertain_entries: u64,

@@ -48,7 +48,7 @@ impl<W> Driver<W> {
         }
     }
 
-    /// Tells the nodes that would get no vote if they caught up now. The others are not ready until they have theirs.
+    /// Notifies the nodes that would get no vote if they caught up now. The others are not ready until they have theirs.
     pub(super) fn name_spares(&self) {
         let Some(meta) = self.lease().and_then(|_| self.shared.ranges.get(META)) else { return };
         let mut nodes = self.candidates(&meta.voters());
@@ -151,7 +151,7 @@ fn next_changes(ranges: &Descriptors, wanted: &Wanted) -> Vec<(RangeId, ConfChan
     ranges.values().filter_map(due).collect()
 }
 
-/// The planted fault: while the meta group changes, the other ranges have the old and the new voters as one set.
+/// The injected bug: while the meta group changes, the other ranges have the old and the new voters as one set.
 fn changes_through_union(ranges: &Descriptors, wanted: &Wanted) -> Vec<(RangeId, ConfChangeV2)> {
     let mut union = wanted.clone();
     union.voters.extend(ranges[&META].voters());

@@ -1,6 +1,6 @@
-//! A node at rest: its timers look at no group, so that idle ranges cost nothing however many they are.
+//! Quiescence: the timers of a quiesced node check no group, so that idle ranges cost nothing however many they are.
 //!
-//! It comes to rest when two looks in a row at all groups have found nothing to do, and nothing has happened to any of them
+//! A node quiesces when two consecutive checks of all groups have found nothing to do, and nothing has happened to any of them
 //! in between. It wakes when something does, or when its leader's view of another node changes.
 
 use super::{Driver, Office};

@@ -1,12 +1,12 @@
 //! One range becomes two. No data moves: the new range begins with the keys that lie where they lay.
 //!
-//! 1. While the split is on its way through the log, proposals that name keys are refused: a later entry of
+//! 1. While the split is on its way through the log, proposals that name keys are rejected: a later entry of
 //!    the old range could touch a key that is no longer its own (`Driver::is_current`).
 //! 2. Before it is applied the new range gets its group in the log, durably (`make_group`): an engine that
 //!    holds a range must find its group there. A crash leaves a group whose range is not in the engine yet;
 //!    it waits for the split to be applied again (`open`).
 //! 3. Both descriptors and the new range's apply state reach the engine in one batch with the entry itself.
-//! 4. The node that leads stands for election in the new range, and takes it into its lease (`office`).
+//! 4. The node that leads campaigns in the new range, and takes it into its lease (`office`).
 //!
 //! A new group's log begins behind an entry that nobody has: a replica without the keys needs a snapshot, the
 //! log alone would not bring them.

@@ -1,8 +1,8 @@
-//! Beats and entries travel apart, so a leader may keep its lease while nothing can commit. It gives the lead up then: its
-//! clients learn of it, and another node may have better links.
+//! Heartbeats and entries travel separately, so a leader may keep its lease while nothing can commit. The leader then steps
+//! down: its clients learn of it, and another node may have better links.
 //!
-//! A follower *starves* when it answers beats, complains of nothing, lacks entries and acknowledges none. One that is busy or
-//! full, or gets a snapshot, would do no better under another leader.
+//! A follower is *stalled* when it acknowledges heartbeats, reports no trouble, lacks entries and acknowledges none. One that
+//! is busy or full, or gets a snapshot, would do no better under another leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::NodeId;
 use crate::group::Group;
 use crate::limits::{BEAT_EVERY, MAX_BATCH_BYTES, SLOWEST_LINK_BYTES, STARVED_FOR};
 
-/// The voters that starve. Time is counted in looks, so that a stall of the leader's own does not count.
+/// The stalled voters. Time is counted in checks, so that a stall of the leader's own does not count.
 pub(super) type Hunger = BTreeMap<NodeId, Starving>;
 
 pub(super) struct Starving {

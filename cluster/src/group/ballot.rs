@@ -9,18 +9,18 @@ use super::Group;
 use crate::NodeId;
 use crate::limits::{ASK_AGAIN, ELECTION};
 
-/// How often the patience with an election doubles.
+/// How often the election timeout doubles at most.
 const MOST_DOUBLINGS: u32 = 3;
 
-/// When this replica may stand next.
+/// When this replica may campaign next.
 #[derive(Default)]
 pub(super) struct Candidacy {
     not_before: Duration,
     /// Votes that it has cast since it last knew a leader.
     votes: u32,
-    /// Who has refused it for a longer log, since it asked last.
+    /// The replicas that have rejected the last vote request because their log is longer.
     ahead: Vec<NodeId>,
-    /// How often it has asked one of those to stand.
+    /// How often it has asked one of those to campaign.
     appeals: usize,
     /// The last leader that it has heard of holds no entries up to here.
     cut: u64,
@@ -41,9 +41,9 @@ impl<W> Group<W> {
         if message.msg_type == MessageType::MsgHeartbeat && message.term >= raft.term {
             self.candidacy.cut = message.index;
         }
-        // Raft refuses answers of nodes that are no replicas any more.
+        // Raft rejects responses from nodes that are no replicas any more.
         let _ = self.raw.step(message);
-        // raft 0.7.0 lets a late refusal take it behind what the replica is known to hold, even behind the log's beginning.
+        // raft 0.7.0 lets a late rejection take it behind what the replica is known to hold, even behind the log's beginning.
         if let Some(progress) = self.raw.raft.mut_prs().get_mut(from.0) {
             progress.next_idx = progress.next_idx.max(progress.matched + 1);
         }
@@ -55,7 +55,7 @@ impl<W> Group<W> {
             }
             candidacy.ahead.clear();
         } else if raft.vote != INVALID_ID && (raft.term, raft.vote) != before {
-            // The election may take long, on slow disks: another one would only begin it anew.
+            // The election may take long, on slow disks: another one would only restart it.
             candidacy.not_before = now + ELECTION * (1 << candidacy.votes.min(MOST_DOUBLINGS)) + stagger;
             candidacy.votes += 1;
         }
@@ -108,7 +108,7 @@ impl<W> Group<W> {
         self.is_voter() && !self.leads() && is_durable && is_due
     }
 
-    /// Asks whether it would be elected, and stands if so. Raft does nothing while a change of the replicas is not applied.
+    /// Starts a pre-vote, and campaigns if it succeeds. Raft does nothing while a change of the replicas is not applied.
     pub(crate) fn campaign(&mut self, now: Duration) {
         self.candidacy.not_before = now + ASK_AGAIN;
         self.candidacy.ahead.clear();
@@ -122,7 +122,7 @@ impl<W> Group<W> {
         self.candidacy.not_before = until;
     }
 
-    /// One of the replicas that have refused this one, which is given time to win; another one each time.
+    /// One of the replicas that have rejected this one, which is given time to win; another one each time.
     pub(crate) fn appeal(&mut self, now: Duration) -> Option<NodeId> {
         let candidacy = &mut self.candidacy;
         let mut ahead = std::mem::take(&mut candidacy.ahead);
@@ -141,7 +141,7 @@ impl<W> Group<W> {
         }
     }
 
-    /// Tells `node` to stand as soon as it holds the whole log. May be repeated.
+    /// Tells `node` to campaign as soon as it holds the whole log. May be repeated.
     pub(crate) fn transfer_to(&mut self, node: NodeId) {
         self.raw.raft.abort_leader_transfer();
         self.raw.transfer_leader(node.0);

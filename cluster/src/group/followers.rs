@@ -1,4 +1,4 @@
-//! What the leader of a group knows of the other replicas, and how it changes who they are.
+//! The leader's view of the other replicas of a group, and membership changes.
 
 use raft::eraftpb::{ConfChangeV2, Message, MessageType};
 use raft::{Progress, ProgressState};
@@ -17,7 +17,7 @@ impl<W> Group<W> {
         self.others().map(|(node, progress)| (node, progress.matched))
     }
 
-    /// The same of one replica; `None`: it is none, or has not answered this leader.
+    /// The same of one replica; `None`: it is none, or has not responded to this leader.
     pub(crate) fn matched_by(&self, node: NodeId) -> Option<u64> {
         self.raw.raft.prs().get(node.0).map(|progress| progress.matched).filter(|matched| *matched > 0)
     }
@@ -45,8 +45,8 @@ impl<W> Group<W> {
         self.raw.raft.prs().get(node.0).is_some_and(|progress| progress.next_idx < first)
     }
 
-    /// Raft says nothing to a replica that it has left behind, but heartbeats. Their `index`, which it does not use, tells
-    /// up to where the log is gone.
+    /// Raft says nothing to a replica that it has left behind, but heartbeats. Their `index`, which it does not use, says how
+    /// far the log is truncated.
     pub(super) fn tell_cut(&self, messages: &mut [Message]) {
         for heartbeat in messages.iter_mut().filter(|m| m.msg_type == MessageType::MsgHeartbeat) {
             heartbeat.index = self.raw.raft.raft_log.first_index() - 1;
@@ -64,8 +64,8 @@ impl<W> Group<W> {
         }
     }
 
-    /// Raft takes every response to a heartbeat for a sign that the appends which it waits for are lost, and sends more. On
-    /// a slow link these pile up faster than they travel. Only a heartbeat that was sent behind them tells anything of them.
+    /// Raft takes every response to a heartbeat for a sign that the appends which it waits for are lost, and sends more. On a
+    /// slow link these pile up faster than they travel. Only a heartbeat that was sent after them says anything about them.
     pub(super) fn is_stale_heartbeat_response(&self, message: &Message) -> bool {
         let raft = &self.raw.raft;
         let is_overtaken = |sent: &u64| message.context[..] != sent.to_le_bytes();
@@ -76,7 +76,7 @@ impl<W> Group<W> {
                 || raft.msgs.iter().any(is_append))
     }
 
-    /// Tells the replicas what is committed; their answers bring what was lost on its way again.
+    /// Sends the commit index to the replicas; their replies cause lost entries to be sent again.
     pub(crate) fn ping(&mut self) {
         self.raw.ping();
     }

@@ -28,7 +28,7 @@ pub(crate) struct GroupLog {
     last: (u64, u64),
     /// The newest entries without a gap, at least all that are not applied since the group was opened.
     tail: VecDeque<Entry>,
-    /// Bytes read from the node's log for followers in this turn. The next acknowledgement asks for more.
+    /// Bytes read from the node's log for followers in this iteration. The next acknowledgement requests more.
     read: Cell<usize>,
 }
 
@@ -68,7 +68,7 @@ impl GroupLog {
         self.range
     }
 
-    /// Takes entries on their way to the disk; they replace what stood at their indexes.
+    /// Takes entries in transit to the disk; they replace what stood at their indexes.
     pub(super) fn extend(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
         while self.tail.back().is_some_and(|e| e.index >= first.index) {

@@ -1,4 +1,4 @@
-//! The leader's side of the promises: it beats, counts the answers, and leaves when a majority stays silent.
+//! The leader's side of the lease: it sends heartbeats, counts the acknowledgements, and steps down when a majority stays silent.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ impl Quorum {
 pub(super) struct Lead {
     term: u64,
     quorum: Quorum,
-    /// By node: when the newest beat that it has answered was sent.
+    /// By node: when the newest heartbeat that it has acknowledged was sent.
     answered: BTreeMap<NodeId, Duration>,
     /// `None` before the node serves, and while it hands over.
     lease: Option<Arc<Lease>>,
@@ -110,7 +110,7 @@ impl Liveness {
         self.publish(&state, now);
     }
 
-    /// Ends the lead, and gives the promises back.
+    /// Ends leadership, and releases the followers from their lease acknowledgements.
     pub(crate) fn release(&self, successor: Option<NodeId>) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
         self.end_lead(&mut state, successor, now);

@@ -1,4 +1,4 @@
-//! The answers to requests. Members change on the leader alone, one change at a time.
+//! Handles administrative requests. Members change on the leader alone, one change at a time.
 
 use std::time::Duration;
 
@@ -79,7 +79,7 @@ impl Net {
         self.check_knows(leader.members(), &profile)?;
         let members = leader.members().all();
         let id = NodeId(members.keys().last().map_or(0, |last| last.0) + 1);
-        // Whoever had this address has lost its directory, or the answer to its joining.
+        // Whoever had this address has lost its directory, or the reply to its joining.
         let mut changed = leader.members().present();
         if changed.len() >= MAX_MEMBERS {
             return Err(Refusal::Never(format!("a cluster has at most {MAX_MEMBERS} nodes")));
@@ -115,7 +115,7 @@ impl Net {
         profile: Profile,
         start: Start,
     ) -> Result<Reply, Refusal> {
-        // Connections to its old address may stand, and would hide a wrong one until the next failover.
+        // Connections to its old address may still be open, and would hide a wrong one until the next failover.
         if leader.members().get(node).is_some_and(|known| known.profile.address != profile.address)
             && let Err(error) = self.dial_at(&profile.address, Some(node), Purpose::Request).await
         {
@@ -145,7 +145,7 @@ impl Net {
             (MemberState::Removed, _) => never("has been removed, which is for ever"),
             (_, MemberState::Removed) => never("leaves by being decommissioned"),
             (MemberState::Decommissioning, MemberState::Draining) => never("is being decommissioned"),
-            // Forms do not wait for a node that leaves.
+            // Format features do not wait for a node that leaves.
             (MemberState::Decommissioning, MemberState::Active)
                 if self.check_knows(leader.members(), &member.profile).is_err() =>
             {

@@ -2,7 +2,7 @@
 //!
 //! Members keep dialing the addresses of their lost peers: a leader with its heartbeats, any other in its search for one
 //! (`upkeep`). A node that is in no cluster remembers such a call, and sends the caller's cluster id behind its preamble, as
-//! u64 BE. The first node waits for those calls. Then it asks every address that a name in `--join` resolves to, so that one
+//! u64 BE. The first node waits for those calls. Then it queries every address that a name in `--join` resolves to, so that one
 //! name for all nodes finds the members that cannot reach the empty ones yet.
 
 use std::convert::Infallible;
@@ -69,7 +69,7 @@ pub(super) async fn check_no_cluster_exists(entrance: &Entrance, caller: &Callin
     )))
 }
 
-/// What the node at an address knows of a cluster. Every name has answered before; at some of its addresses nothing listens.
+/// What the node at an address knows of a cluster. Every name has responded before; at some of its addresses nothing listens.
 async fn probe(own: Preamble, address: SocketAddr) -> Option<String> {
     let mut socket = link::connect(&address.to_string()).await.ok()?;
     if let Some(cluster) = within(HANDSHAKE_LIMIT, own.exchange(&mut socket)).await.ok()? {

@@ -1,8 +1,8 @@
-//! Nodes of different versions: no stored form is written that a member does not know, and no node is a member that does not
-//! know all that are written.
+//! The feature gate for nodes of different versions: no format feature is written that a member does not know, and no node is a
+//! member that does not know all that are written.
 //!
-//! The meta group has the name of a form before the data has the form, so whoever leads knows of it. Names and members
-//! change under one lock: a form and a node that lacks it cannot both get in.
+//! The meta group has the name of a format feature before the data uses it, so whoever leads knows of it. Names and members
+//! change under one lock: a format feature and a node that lacks it cannot both get in.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::keys::META;
 use crate::members::{Member, Profile, put_forms};
 use crate::{Leader, Members, NodeId, ProposeError};
 
-/// Why a form must not be written now.
+/// Why a format feature must not be written now.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FormError {
     #[error("node {} does not know it", .0.0)]
@@ -24,7 +24,7 @@ pub enum FormError {
 }
 
 impl Net {
-    /// To be called before a form is written. Blocks for one commit the first time; not for the threads of the network.
+    /// To be called before a format feature is written. Blocks for one commit the first time; not for the threads of the network.
     pub fn require(self: &Arc<Net>, leader: &Leader, form: &'static str) -> Result<(), FormError> {
         if leader.members().forms().contains(form) {
             return Ok(());
@@ -35,8 +35,8 @@ impl Net {
         answered.recv().unwrap_or(Err(ProposeError::ShuttingDown.into()))
     }
 
-    /// Refuses this very node, if its data has a form that it does not know. It may have been away when that came, with
-    /// another version, and be elected before anybody has heard of its own.
+    /// Rejects this very node, if its data has a format feature that it does not know. It may have been away when that came,
+    /// with another version, and be elected before anybody has heard of its own.
     pub fn check_own_forms(&self, members: &Members) -> Result<(), Refusal> {
         self.check_knows(members, &self.profile).inspect_err(|refusal| self.heed(refusal))
     }
@@ -48,7 +48,7 @@ impl Net {
         }
     }
 
-    /// With those that a founder has brought along.
+    /// With those that the first node has brought along.
     pub(super) fn forms(&self, members: &Members) -> BTreeSet<String> {
         let brought = self.host.get().map(|host| host.needs()).unwrap_or_default();
         members.forms().iter().cloned().chain(brought).collect()

@@ -1,5 +1,5 @@
-//! How many connections a port may have, from their first byte on: each has a file descriptor, also one that never says who
-//! it is.
+//! The connection limit of a port. Connections count from their first byte on: each has a file descriptor, also one that never
+//! says who it is.
 //!
 //! Whoever comes when all places are taken gets that of the connection that has waited longest without being known. So
 //! there is always a way in, if those that are known have a lower limit of their own, as sessions do.
@@ -25,7 +25,7 @@ struct State {
     waiting: BTreeMap<u64, Arc<Call>>,
 }
 
-/// Tells a connection to go.
+/// Signals a connection to close.
 #[derive(Default)]
 struct Call {
     was_made: AtomicBool,

@@ -1,4 +1,4 @@
-//! Who a node is, kept in its data directory from its joining on.
+//! The identity of a node, stored in its data directory when it joins.
 //!
 //! | file | content |
 //! |---|---|
@@ -20,7 +20,7 @@ use crate::members::Start;
 const NODE: &str = "NODE";
 const TOKEN: &str = "join-token";
 
-/// Drawn by the founder, and by a recovery; never zero.
+/// Drawn by the first node, and by a recovery; never zero.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterId(pub(super) u64);
 
@@ -86,7 +86,7 @@ impl Record {
         replace_file(&RealVfs, &dir.join(NODE), &serde_json::to_vec_pretty(self)?).map_err(io::Error::other)
     }
 
-    /// How the node's guests prove themselves; `given` takes the place of the token that is kept.
+    /// How the node's guests prove themselves; `given` takes the place of the stored token.
     pub(super) fn security(&self, dir: &Path, given: Option<String>) -> io::Result<Security> {
         if self.credentials.is_none() {
             return Ok(Security::Insecure);

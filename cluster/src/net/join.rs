@@ -1,7 +1,7 @@
-//! How a node comes to its cluster: it has been a member, founds one, or joins.
+//! How a node comes to its cluster: it has been a member, bootstraps one, or joins.
 //!
-//! Several nodes may all start with the same list of addresses. The first of the list founds the cluster, and only when
-//! every other one has answered that it is in none: a first node that has lost its disk must not begin a second cluster.
+//! Several nodes may all start with the same list of addresses. The first of the list bootstraps the cluster, and only when
+//! every other one has replied that it is in none: the first node that has lost its disk must not begin a second cluster.
 //! Members that are not on the list may hold the data too; `bootstrap` looks for them.
 
 use std::io;
@@ -36,7 +36,7 @@ pub struct Entrance {
     pub env: Arc<dyn Env>,
 }
 
-/// The identity of this start. `port` is the node's rpc port, where it answers meanwhile. The error is one line.
+/// The identity of this start. `port` is the node's rpc port, where it responds meanwhile. The error is one line.
 pub async fn enter(entrance: &Entrance, port: &std::net::TcpListener) -> io::Result<Identity> {
     if let Some(record) = Record::read(&entrance.dir)? {
         return Identity::begin(&entrance.dir, record, &entrance.profile.address, &entrance.security);

@@ -1,9 +1,9 @@
 //! One connection to a node's rpc port, and how it begins.
 //!
 //! 1. Both ends send a preamble: `PHANTOM` · protocol u8 · secure u8 · cluster id u64 BE, zero for who is in none. It
-//!    proves nothing, and only serves to tell in plain words why two do not fit.
+//!    proves nothing, and only serves to explain in plain words why two do not fit.
 //! 2. In a secure cluster, TLS (`tls`).
-//! 3. The one who has dialed sends a `Hello`; the other answers a `Welcome`.
+//! 3. The dialing end sends a `Hello`; the other replies with a `Welcome`.
 
 use std::io;
 use std::os::fd::{AsFd as _, AsRawFd as _};
@@ -114,7 +114,7 @@ impl Preamble {
         Preamble { is_secure: identity.secrets.is_some(), cluster: Some(identity.cluster()) }
     }
 
-    /// Step 1; answers the other end's cluster.
+    /// Step 1; returns the other end's cluster.
     pub(super) async fn exchange(self, socket: &mut TcpStream) -> Result<Option<ClusterId>, NetError> {
         socket.set_nodelay(true)?;
         set(socket, libc::SOL_SOCKET, libc::SO_KEEPALIVE, 1)?;

@@ -1,4 +1,4 @@
-//! What goes to other nodes: for each a queue of pulses and one of frames, each with a task that keeps a connection open
+//! What goes to other nodes: for each a queue of heartbeats and one of frames, each with a task that keeps a connection open
 //! while there is something to send. What cannot be sent is dropped.
 
 use std::collections::BTreeMap;
@@ -19,7 +19,7 @@ use crate::limits::{APPEND_MESSAGE_BYTES, MAX_FRAME_QUEUE_BYTES, SILENT_LINK};
 use crate::snapshot::Export;
 use crate::transport::{Frame, Full, Pulse, Transport};
 
-/// Pulses of some seconds, and frames of some thousand turns.
+/// Heartbeats of some seconds, and frames of some thousand iterations.
 const MOST_PULSES: usize = 64;
 const MOST_TURNS: usize = 4096;
 /// Pause after a connection could not be made.
@@ -113,7 +113,7 @@ struct Writer {
 }
 
 impl Writer {
-    /// Tells of a node that cannot be reached once for each reason, and again when it is back.
+    /// Reports a node that cannot be reached once for each reason, and again when it is back.
     async fn run(mut self) {
         let (node, mut told) = (self.to.0, None);
         let is_teller = self.purpose == Purpose::Pulses;

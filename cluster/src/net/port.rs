@@ -16,11 +16,11 @@ use super::{Gate, Net, NetError, Refusal, receipt, transfer, wire};
 use crate::NodeId;
 use crate::members::{MemberState, Start};
 
-/// Connections of which it is not known yet who they are; a further one turns the oldest out.
+/// Limit of unauthenticated connections; a further one evicts the oldest.
 const MOST_UNKNOWN: usize = 256;
 /// Pause after an accept that failed, for want of file descriptors say.
 pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Refusals are logged so often at most: whoever is refused tries again and again.
+/// Rejections are logged so often at most: a rejected peer keeps retrying.
 const TELL_EVERY: Duration = Duration::from_secs(10);
 const READ_BYTES: usize = 64 << 10;
 
@@ -145,7 +145,7 @@ impl Net {
     }
 }
 
-/// Takes the messages of a connection, and gives receipts for them, until either fails.
+/// Takes the messages of a connection, and gives keepalive acknowledgements for them, until either fails.
 async fn read_all(
     link: Link,
     longest: usize,

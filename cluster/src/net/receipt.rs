@@ -1,9 +1,9 @@
-//! Shows that a connection for frames or pulses carries what is written to it. TCP cannot: a proxy on the way may take the
+//! Shows that a connection for frames or heartbeats carries what is written to it. TCP cannot: a proxy on the way may take the
 //! bytes and pass nothing on.
 //!
-//! The reading end answers with one byte for each [`RECEIPT_EVERY`] in which anything has arrived, also a part of a message.
-//! The writing end gives a connection up that has owed a receipt for [`SILENT_LINK`]. It sends an empty message
-//! every [`PROBE_EVERY`], so that a connection is not found broken only when it is needed.
+//! The reading end replies with one byte for each [`RECEIPT_EVERY`] in which anything has arrived, also a part of a message.
+//! The writing end gives a connection up that has owed a keepalive acknowledgement for [`SILENT_LINK`]. It sends an empty
+//! message every [`PROBE_EVERY`], so that a connection is not found broken only when it is needed.
 
 use std::io;
 use std::pin::Pin;
@@ -27,7 +27,7 @@ pub(super) struct Receiving {
     arrived: Arc<Notify>,
 }
 
-/// The future writes the receipts, and ends when the connection fails.
+/// The future writes the keepalive acknowledgements, and ends when the connection fails.
 pub(super) fn receive(link: Link) -> (Receiving, impl Future<Output = io::Error>) {
     let ((half, mut back), arrived) = (tokio::io::split(link), Arc::new(Notify::new()));
     let receiving = Receiving { half, arrived: arrived.clone() };
@@ -76,8 +76,8 @@ impl Owed {
         written
     }
 
-    /// Ends when a receipt is late or the other end is gone. A receipt for earlier bytes may be taken for those of the last
-    /// write: then the next one shows the fault.
+    /// Ends when a keepalive acknowledgement is late or the other end is gone. A keepalive acknowledgement for earlier bytes
+    /// may be taken for those of the last write: then the next one shows the fault.
     pub(super) async fn watch(&self, mut back: impl AsyncRead + Unpin) -> io::Result<()> {
         loop {
             if self.has_written.load(Relaxed) {

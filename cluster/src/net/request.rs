@@ -13,7 +13,7 @@ use super::{ClusterId, NetError, Refusal, Security, wire};
 use crate::members::{MemberState, Profile, Start};
 use crate::{NodeId, NodeStatus};
 
-/// Above what a leader may take for an answer, and a node for passing it on.
+/// Above what a leader may take for a reply, and a node for passing it on.
 const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -42,7 +42,7 @@ pub(super) enum Reply {
     Status(Status),
 }
 
-/// A cluster as its leader sees it; without one, as far as the node that was asked knows it.
+/// A cluster as its leader sees it; without one, as far as the contacted node knows it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Status {
     pub cluster: ClusterId,
@@ -61,7 +61,7 @@ pub(super) fn unexpected() -> NetError {
     wire::malformed("the answer is to another question").into()
 }
 
-/// Somebody who knows the join token, and a node to ask.
+/// An administrative client: it has the join token and a node to contact.
 pub struct Operator {
     pub address: String,
     pub security: Security,

@@ -1,8 +1,8 @@
-//! Who may speak to a node of a secure cluster.
+//! TLS authentication between the nodes of a secure cluster.
 //!
-//! The founder makes an authority, which signs a certificate for each node: its only name is `node-<id>.phantomdb`. Every
-//! member has the authority's key, since any may come to lead and admit others. Certificates do not expire; a removed node
-//! is refused by its id.
+//! The first node makes an authority, which signs a certificate for each node: its only name is `node-<id>.phantomdb`. Every
+//! member has the authority's key, since any may come to lead and admit others. Certificates do not expire; a removed node is
+//! rejected by its id.
 //!
 //! Guests, which are joining nodes and operators, have no certificate and can check none. They and their host each prove
 //! that they know the join token, by an HMAC of keys of that very TLS session: of no use to anybody in between.
@@ -26,7 +26,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 use super::ClusterId;
 use crate::NodeId;
 
-/// The name that every node answers to: whom a connection has reached is checked by its certificate afterwards.
+/// The name that every node accepts: whom a connection has reached is checked by its certificate afterwards.
 const ANY_NODE: &str = "node.phantomdb";
 
 /// All in PEM.
@@ -79,7 +79,7 @@ impl Credentials {
             .with_protocol_versions(&[&rustls::version::TLS13])?
             .with_client_cert_verifier(members.allow_unauthenticated().build()?)
             .with_single_cert(chain, key)?;
-        // Every connection shows its certificates anew.
+        // Every connection shows its certificates again.
         server.send_tls13_tickets = 0;
         Ok((Arc::new(client).into(), Arc::new(server).into()))
     }
@@ -135,7 +135,7 @@ fn session<S>(stream: &TlsStream<S>, prover: Prover) -> io::Result<[u8; 32]> {
     .map_err(io::Error::other)
 }
 
-/// A guest's end: whoever answers has to prove the token before he is told or believed anything.
+/// A guest's end: the server has to prove the token before the guest sends or trusts anything.
 pub(super) fn guest_end() -> io::Result<TlsConnector> {
     let provider = Arc::new(default_provider());
     let config = ClientConfig::builder_with_provider(provider.clone())

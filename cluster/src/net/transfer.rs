@@ -1,5 +1,5 @@
-//! A snapshot on the wire: its marks; the answer whether it is wanted; its chunks; an empty message; the answer whether it
-//! is installed. Disks are read and written on threads of their own.
+//! A snapshot on the wire: its applied indexes; the reply whether it is wanted; its chunks; an empty message; the reply whether
+//! it is installed. Disks are read and written on threads of their own.
 
 use std::io;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use crate::NodeId;
 use crate::driver::covers;
 use crate::snapshot::{Export, Marks, decode_marks, encode_marks};
 
-/// A transfer of which no chunk passes for so long has failed. Installing may take any time, while the connection lives.
+/// A transfer of which no chunk passes for so long has failed. Installing may take any time, while the connection is open.
 const CHUNK_LIMIT: Duration = Duration::from_secs(30);
 /// Pause after a failure: a full disk, say, would be filled again at once.
 const AFTER_FAILURE: Duration = Duration::from_secs(1);

@@ -1,5 +1,5 @@
-//! What a node does by the clock: it beats, tells the cluster of its start, looks for the others when it hears no leader,
-//! and as the leader ends what operators have begun.
+//! Timers: a node sends heartbeats, announces its start, looks for the others when it hears no leader, and as the leader ends
+//! what operators have begun.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -81,7 +81,7 @@ fn bear_unreachable(net: &Net, refusal: Refusal, since: &mut Option<Duration>) {
     }
 }
 
-/// A hello tells the others where this node is now, and their answer tells it whether it is still one of them.
+/// A hello tells the others where this node is now, and their reply tells it whether it is still one of them.
 fn search(net: &Arc<Net>, node: &Node) {
     let known = node.members().present().into_iter().map(|member| member.profile.address);
     let all: std::collections::BTreeSet<String> = known.chain(net.hints.iter().cloned()).collect();
@@ -91,7 +91,7 @@ fn search(net: &Arc<Net>, node: &Node) {
     }
 }
 
-/// A member does not need the addresses that it was told to join. If they are strangers, somebody should know.
+/// A member does not need the addresses that it was configured to join. If they are strangers, somebody should know.
 async fn check_hints(net: Arc<Net>) {
     for address in net.hints.iter().filter(|address| *address != net.address()) {
         if let Err(NetError::Refused(refusal @ Refusal::Cluster(_))) =

@@ -5,16 +5,16 @@
 //! | payload | first number | then |
 //! |---|---|---|
 //! | frames, until its end | 0 raft | range, kept, type, to, from, term, log term, index, commit, commit term, reject, reject hint, context (length, bytes), entries: how many, then of each type, term, index, data (length, bytes) |
-//! | | 1 stand | range |
+//! | | 1 campaign | range |
 //! | | 2 line | how many, then of each range, index |
-//! | one pulse | 0 beat | term, nanoseconds sent, term served or 0, wall clock, spare, in sync (1 if it is missing) |
+//! | one heartbeat message | 0 heartbeat | term, nanoseconds sent, term served or 0, wall clock, spare, in sync (1 if it is missing) |
 //! | | 1 support | term, nanoseconds sent, blank, wall clock |
 //! | | 2 release | term, successor or 0 |
 //! | | 3 trouble | 0 busy, 1 disk full; whether the reserve still takes entries (0 if it is missing) |
 //!
-//! A reader ignores what follows the numbers of a pulse that it knows: that is how nodes of two versions get along.
-//! Hellos and requests are JSON; the chunks of a snapshot are write batches. Among frames and pulses there are empty
-//! messages, and against their direction single bytes travel (`receipt`).
+//! A reader ignores what follows the numbers of a heartbeat that it knows: that is how nodes of two versions get along. Hellos
+//! and requests are JSON; the chunks of a snapshot are write batches. Among frames and heartbeats there are empty messages, and
+//! against their direction single bytes travel (`receipt`).
 
 use std::io;
 use std::time::Duration;
@@ -33,9 +33,9 @@ use crate::transport::{Frame, Pulse, Trouble};
 use crate::{NodeId, Term};
 
 const HEADER: usize = 8;
-/// Above the entries that one group can have for a follower in one turn, and above the largest row.
+/// Above the entries that one group can have for a follower in one iteration, and above the largest row.
 pub(super) const LONGEST: usize = 256 << 20;
-/// Of JSON and pulses.
+/// Of JSON and heartbeats.
 pub(super) const LONGEST_SMALL: usize = 1 << 20;
 
 /// Appends a message with the payload that `fill` appends.

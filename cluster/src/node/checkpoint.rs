@@ -11,7 +11,7 @@ use crate::driver::{Event, Shared, durable_indexes};
 use crate::limits::CHECKPOINT_EVERY;
 use crate::metrics::Counters;
 
-/// A log that is too long asks for a checkpoint after this part of the usual bytes at the earliest.
+/// A log that is too long requests a checkpoint after this part of the usual bytes at the earliest.
 const PRESSED_PART: u64 = 8;
 
 #[derive(Default)]
@@ -43,7 +43,7 @@ impl Checkpointer {
         Checkpointer { engine, mailbox, shared, every_bytes, due, bell }
     }
 
-    /// The loop has applied `bytes` more; `pressed` tells whether the log needs a cut now.
+    /// The loop has applied `bytes` more; `pressed` says whether the log needs truncation now.
     pub(super) fn applied(&self, bytes: u64, pressed: impl FnOnce() -> bool) {
         if bytes == 0 {
             return;
@@ -68,7 +68,7 @@ impl Checkpointer {
         self.bell.notify_one();
     }
 
-    /// Makes everything applied durable; answers how far each range now is.
+    /// Makes everything applied durable; returns how far each range now is.
     pub(super) fn checkpoint(&self) -> Result<Vec<(RangeId, u64)>> {
         self.engine.checkpoint()?;
         Counters::add(&self.shared.counters.checkpoints, 1);

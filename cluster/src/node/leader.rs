@@ -13,7 +13,7 @@ use crate::driver::Event;
 use crate::metrics::Counters;
 use crate::{Error, Lease, ProposeError, Result, Route, keys, split};
 
-/// See the module. When the lease is over everything is refused with `LeadLost`.
+/// See the module. When the lease is over everything is rejected with `LeadLost`.
 #[derive(Clone)]
 pub struct Leader {
     pub(super) node: Arc<Node>,
@@ -44,16 +44,15 @@ impl Leader {
         self.tso.clock()
     }
 
-    /// Replicates `batch` in a range: when the proposal answers `Ok`, the batch is durable in the logs of a majority,
-    /// applied to the engine, and the handler has heard of it. Never blocks; dropping the proposal does
-    /// not take the batch back.
+    /// Replicates `batch` in a range: when the proposal returns `Ok`, the batch is durable in the logs of a majority, applied
+    /// to the engine, and the handler has heard of it. Never blocks; dropping the proposal does not take the batch back.
     pub fn propose(&self, route: impl Into<Route>, batch: WriteBatch) -> Proposal {
         let (event, proposal) = self.admit(route.into(), batch);
         event.into_iter().for_each(|event| self.mailbox.post(event));
         proposal
     }
 
-    /// As `propose` for each of several batches, which share the loop's turn and its sync.
+    /// As `propose` for each of several batches, which share the loop's iteration and its sync.
     pub fn propose_together(&self, batches: impl IntoIterator<Item = (Route, WriteBatch)>) -> Vec<Proposal> {
         let (events, proposals): (Vec<_>, Vec<_>) =
             batches.into_iter().map(|(route, batch)| self.admit(route, batch)).unzip();
@@ -62,7 +61,7 @@ impl Leader {
     }
 
     fn admit(&self, route: Route, batch: WriteBatch) -> (Option<Event<Ticket>>, Proposal) {
-        // The loop asks again; but it may hang, and nobody should wait for it.
+        // The loop checks again; but it may hang, and nobody should wait for it.
         let is_lost = self.lease.is_over() && self.has_network;
         match if is_lost { Err(ProposeError::LeadLost) } else { self.mailbox.admit(batch.as_bytes().len()) } {
             Ok(bytes) => {
@@ -77,8 +76,8 @@ impl Leader {
         }
     }
 
-    /// Splits the range that holds `key`, a key of a table without version: from it on the keys belong to a new
-    /// range, which is served a moment after this answers. `RangeChanged` when `key` begins a range already.
+    /// Splits the range that holds `key`, a key of a table without version: from it on the keys belong to a new range, which is
+    /// served shortly after this returns. `RangeChanged` when `key` begins a range already.
     pub async fn split(&self, key: &[u8]) -> Result<RangeId> {
         let parent = self.ranges().find(key).ok_or(ProposeError::NotLeader)?;
         if keys::owner(key).is_some() || parent.range == keys::META || parent.span.lo == key {
@@ -90,8 +89,8 @@ impl Leader {
         Ok(child)
     }
 
-    /// Splits every range of tables that holds more than `most` bytes, in the middle; answers how many. To be
-    /// called now and then; reads the engine.
+    /// Splits every range of tables that holds more than `most` bytes, in the middle; returns how many. To be called now and
+    /// then; reads the engine.
     pub async fn split_large(&self, most: u64) -> Result<usize> {
         let mut count = 0;
         for descriptor in self.ranges().all().into_values().filter(|d| d.range != keys::META) {

@@ -21,7 +21,7 @@ pub(super) struct Ticket {
 /// How the threads are to end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ending {
-    /// Answer what waits, checkpoint, seal the log.
+    /// Reply to the waiters, checkpoint, seal the log.
     Clean,
     /// Leave everything as it is.
     Abrupt,
@@ -37,8 +37,8 @@ struct Inner {
     asleep: bool,
 }
 
-/// See the module. Bytes are counted from `admit` until the answer, so that the queue, the log
-/// record and the engine batch together stay within the budget.
+/// See the module. Bytes are counted from `admit` until the reply, so that the queue, the log record and the engine batch
+/// together stay within the budget.
 #[derive(Default)]
 pub(super) struct Mailbox {
     inner: Mutex<Inner>,
@@ -76,7 +76,7 @@ impl Mailbox {
         self.queued.load(SeqCst) as u64
     }
 
-    /// Hands an event to the loop; after the end its proposer is refused.
+    /// Hands an event to the loop; after the end its proposer is rejected.
     pub(super) fn post(&self, event: Event<Ticket>) {
         self.post_all([event]);
     }
@@ -93,7 +93,7 @@ impl Mailbox {
         Ok(())
     }
 
-    /// Hands over several events, for one turn of the loop.
+    /// Hands over several events, for one iteration of the loop.
     pub(super) fn post_all(&self, events: impl IntoIterator<Item = Event<Ticket>>) {
         let mut inner = self.inner.lock();
         if inner.ending.is_some() {
@@ -108,9 +108,8 @@ impl Mailbox {
         }
     }
 
-    /// Takes what has come, sleeping until something has; `Err` once the end was asked for and
-    /// (when it is a clean one) nothing is left. With a `nap` it gives up after that time, and takes
-    /// nothing.
+    /// Takes what has come, sleeping until something has; `Err` once the end was requested and (when it is a clean one) nothing
+    /// is left. With a `nap` it gives up after that time, and takes nothing.
     pub(super) fn take(&self, into: &mut Vec<Event<Ticket>>, nap: Option<Duration>) -> Result<(), Ending> {
         let mut inner = self.inner.lock();
         loop {

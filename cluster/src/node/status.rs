@@ -20,7 +20,7 @@ pub struct NodeStatus {
     pub state: MemberState,
     /// `leader`, `voter`, `learner`, `none`, or `changing` while it gets or loses its vote, range by range.
     pub role: String,
-    /// It answers, and its disk is not full. `None`: only a leader would know.
+    /// The node responds, and its disk is not full. `None`: only a leader would know.
     pub live: Option<bool>,
     pub disk_full: bool,
     /// Entries of the log that it lacks.

@@ -1,4 +1,4 @@
-//! The loop thread: mailbox -> driver -> answers.
+//! The loop thread: mailbox -> driver -> replies.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -80,7 +80,7 @@ fn step_out(why: &Error) -> ! {
     unsafe { libc::_exit(1) }
 }
 
-/// Turns for as long as that gets the node anywhere without others: before any thread runs.
+/// Iterates for as long as that gets the node anywhere without others: before any thread runs.
 pub(super) fn begin(driver: &mut Driver<Ticket>) -> Result<()> {
     driver.step(Event::Tick);
     loop {
@@ -128,7 +128,7 @@ impl Loop {
         }
     }
 
-    /// Works the events off; answers when it was done.
+    /// Processes the events; returns the time at which it finished.
     fn turns(&mut self, events: &mut Vec<Event<Ticket>>, mut begin: Duration) -> Result<Duration> {
         let mut waiting = events.drain(..).peekable();
         while waiting.peek().is_some() {
@@ -160,7 +160,7 @@ impl Loop {
         }
     }
 
-    /// Advances until nothing is left; answers as soon as answers are there.
+    /// Advances until nothing is left; sends replies as soon as they are ready.
     fn advance(&mut self) -> Result<()> {
         loop {
             match self.driver.advance() {

@@ -93,7 +93,7 @@ impl World {
         let ranges = leader.driver.shared().ranges.all();
         match stable_voters(leader).filter(is_known) {
             Some(voters) => self.availability.configurations = [voters].into(),
-            // Placement never asks for an even number: such a set is a step on the way, and excuses nothing.
+            // Placement never requests an even number: such a set is a step on the way, and excuses nothing.
             None => self.availability.configurations.extend(
                 ranges
                     .values()

@@ -1,4 +1,4 @@
-//! Looks at the nodes from outside: their leases at one instant, their engines, and whether they have come to rest.
+//! Looks at the nodes from outside: their leases at one instant, their engines, and whether they have converged.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -25,7 +25,7 @@ fn scan(engine: &AnySnapshot, space: Space, span: &Span, mut each: impl FnMut(&[
     }
 }
 
-/// The hash of all that a range holds, and its receipts.
+/// The hash of all that a range holds, and its markers.
 fn contents(engine: &AnySnapshot, range: RangeId) -> (u32, Vec<u64>) {
     let (mut hash, mut receipts, next) = (0, vec![], RangeId(range.0 + 1));
     let ours = Span { lo: key(range, 0), hi: key(next, 0) };

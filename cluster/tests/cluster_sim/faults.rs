@@ -284,7 +284,7 @@ impl World {
         })
     }
 
-    /// A node is cut off, and all that have promised it anything are back at once from a crash.
+    /// A node is cut off, and all that have acknowledged its lease are back at once from a crash.
     fn restart_around(&mut self, node: NodeId, lasts: u64) -> Verdict {
         self.cut(lasts, |from, to| from == node || to == node);
         let mut others = self.nodes().into_iter().filter(|other| *other != node);

@@ -35,7 +35,7 @@ pub(crate) enum Waiter {
         child: RangeId,
     },
     Member(Tally),
-    /// With the commands that were acknowledged when the marks were taken.
+    /// With the commands that were acknowledged when the applied indexes were taken.
     Reach(Marks, Vec<u64>),
     Install {
         from: Pid,
@@ -77,7 +77,7 @@ pub(crate) struct Process {
     /// The last one that it has had.
     pub(crate) lease: Option<Arc<Lease>>,
     pub(crate) mailbox: Vec<Event<Waiter>>,
-    /// The last step of the turn that the loop is in.
+    /// The last step of the iteration that the loop is in.
     pub(crate) turn: Option<Step>,
     pub(crate) paused_until: u64,
     pub(crate) is_importing: bool,
@@ -133,7 +133,7 @@ impl Host {
         self.faults.space.is_none_or(|space| self.vfs.used() + RESERVE_BYTES / 2 <= space)
     }
 
-    /// Makes the engine durable, and answers how far.
+    /// Makes the engine durable, and returns how far.
     pub(crate) fn checkpoint(&self) -> Vec<(RangeId, u64)> {
         self.engine.checkpoint().expect("memory does not fail");
         self.marks().into_iter().map(|(range, state)| (range, state.applied)).collect()

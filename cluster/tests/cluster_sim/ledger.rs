@@ -1,7 +1,7 @@
-//! What has been proposed, answered and applied anywhere; and what must hold of it.
+//! What has been proposed, acknowledged and applied anywhere; and what must hold of it.
 //!
-//! Each command leaves a receipt that nothing overwrites, in one space of the engine, and writes or deletes one of a few
-//! slots in the other. So an engine shows which commands it has applied, also those that came by a replay or a snapshot.
+//! Each command leaves a marker that nothing overwrites, in one space of the engine, and writes or deletes one of a few slots
+//! in the other. So an engine shows which commands it has applied, also those that came by a replay or a snapshot.
 
 use std::collections::BTreeMap;
 
@@ -49,7 +49,7 @@ pub(crate) struct Ledger {
     /// Hashes by range and index: of the batch there, and of the state behind it.
     batches: BTreeMap<(RangeId, u64), u32>,
     states: BTreeMap<(RangeId, u64), u32>,
-    /// The longest row of receipts that an engine has shown.
+    /// The longest sequence of markers that an engine has shown.
     receipts: BTreeMap<RangeId, Vec<u64>>,
 }
 
@@ -208,7 +208,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Only the fates of the commands and the timestamps are kept.
+    /// Only the outcomes of the commands and the timestamps are retained.
     pub(crate) fn forget_history(&mut self) {
         let Ledger { commands, floors, given, splits, .. } = std::mem::take(self);
         *self = Ledger { commands, floors, given, splits, ..Ledger::default() };

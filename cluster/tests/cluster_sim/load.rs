@@ -101,7 +101,7 @@ impl World {
         let is_old = self.process(pid).and_then(|p| Some(p.driver.lease()?.term()))
             > Some(self.ledger.commands[id as usize].term);
         let (tally, verdict) = match answer {
-            // The planted fault is for the followers to show.
+            // The injected bug is for the followers to show.
             Ok(_) if names_file && self.planted.is_some() => return Ok(()),
             Err(ProposeError::LocalFiles) if names_file => {
                 (Tally::FilesRefused, self.ledger.refused(id, ProposeError::LocalFiles))

@@ -2,27 +2,27 @@
 //! seed with virtual time.
 //!
 //! `world` is true time and what is due. A `host` runs a process, whose loop takes its `turn`s and waits for its disk; the
-//! `net` carries what it says, snapshots go by `transfer`. The `load` proposes and reads, the `operator` changes the
-//! members, `faults` break things; `runs`, `repairs` and `recovery` are the courses, the `report` counts. `ledger`, `checks`
-//! and `availability` hold:
+//! `net` carries what it says, snapshots go by `transfer`. The `load` proposes and reads, the `operator` changes the members,
+//! `faults` break things; `runs`, `repairs` and `recovery` are the scenarios, the `report` counts. `ledger`, `checks` and
+//! `availability` hold:
 //!
 //! | | |
 //! |---|---|
 //! | I1 | A group has one leader in a term. |
 //! | I2 | Replicas that have applied equally far hold the same. |
-//! | I3 | No acknowledged command is lost, no refused one is applied. |
+//! | I3 | No acknowledged command is lost, no rejected one is applied. |
 //! | I4 | Never are two leases valid, and a read under a lease sees all that was acknowledged. |
 //! | I5 | The ranges tile the keys, and take no command that was routed before a split. |
 //! | I6 | Nothing of one lease is applied after the next began to serve, whose floor is above all timestamps before. |
 //! | I7 | Timestamps strictly increase. |
-//! | I14 | A follower that has reached marks holds all that they name. |
+//! | I14 | A follower that has reached applied indexes holds all that they name. |
 //! | L1 | While a majority of the voters runs and is connected, every range commits within 10 s. |
 //!
 //! After each storm every range commits again, often with one node still away; in the end all members hold the same and
 //! the votes are where they belong. No node stops but by a fault that was put in.
 //!
 //! `PHANTOM_SEEDS=1000 cargo test --release --workspace --test cluster_sim -- --nocapture` prints what the runs have met;
-//! `PHANTOM_SEED=n` runs one (or is the first of many), and with `PHANTOM_TRACE=1` tells every fault and message.
+//! `PHANTOM_SEED=n` runs one (or is the first of many), and with `PHANTOM_TRACE=1` prints every fault and message.
 
 mod availability;
 mod checks;
@@ -55,7 +55,7 @@ const DEFAULT_SEEDS: u64 = 60;
 const REPLAY_EVERY: u64 = 50;
 /// Calm runs are one for so many stormy ones.
 const CALM_PART: u64 = 10;
-/// Seeds in which each planted bug must be seen.
+/// Seeds in which each injected bug must be seen.
 const BUG_SEEDS: u64 = 50;
 
 fn number(variable: &str) -> Option<u64> {
@@ -206,7 +206,7 @@ fn caught(bug: PlantedBug, words: &[&str]) {
     caught_in(World::storms, bug, words);
 }
 
-/// One of the first seeds must break a promise, and say so in one of these words.
+/// One of the first seeds must violate an invariant, and say so in one of these words.
 fn caught_in<T>(course: fn(&mut World) -> Verdict<T>, bug: PlantedBug, words: &[&str]) {
     let mut broken = (0..BUG_SEEDS).filter_map(|seed| run(seed, Some(bug), course).err());
     let found = broken.find(|why| words.iter().any(|word| why.contains(word)));

@@ -1,4 +1,4 @@
-//! The network: it keeps the order of what one node says to another, until the weather turns.
+//! The simulated network: it delivers the messages between two nodes in order, unless a fault is injected.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -68,7 +68,7 @@ pub(crate) struct Net {
     pub(crate) weather: Weather,
     /// Nothing passes from the first node to the second.
     pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
-    /// Pulses and snapshots pass from the first node to the second, frames do not.
+    /// Heartbeats and snapshots pass from the first node to the second, frames do not.
     pub(crate) muffled: BTreeSet<(NodeId, NodeId)>,
     /// A node hears nothing of a range, and so falls behind in that one alone.
     pub(crate) skewed: BTreeSet<(NodeId, RangeId)>,
@@ -78,7 +78,7 @@ pub(crate) struct Net {
     pub(crate) frames: u64,
     /// Snapshots, by sender and receiver, for whose installation the sender waits.
     pub(crate) installs: Vec<(Pid, Pid)>,
-    /// When the last packet of a connection arrives; pulses have their own.
+    /// When the last packet of a connection arrives; heartbeats have their own.
     busy_until: BTreeMap<(NodeId, NodeId, bool), u64>,
 }
 
@@ -90,7 +90,7 @@ impl Net {
 }
 
 impl World {
-    /// Puts what a process has said on its way.
+    /// Sends the messages of a process.
     pub(crate) fn transmit(&mut self, pid: Pid) {
         let Some(process) = self.process(pid) else { return };
         let said = std::mem::take(&mut *process.wire.said.lock());

@@ -1,4 +1,4 @@
-//! Who the members are: what an operator asks for, and what the leader's upkeep makes of it (`cluster::net`).
+//! Who the members are: what an operator requests, and what the leader's timers make of it (`cluster::net`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -118,7 +118,7 @@ impl World {
         self.post(pid, Event::Propose { term, route: META.into(), batch, waiter: Waiter::Member(change) })
     }
 
-    /// A loop answers in the order of its leases.
+    /// A loop replies in the order of its leases.
     pub(crate) fn member_answered(&mut self, pid: Pid, change: Tally, is_stored: bool) {
         if let Some(oldest) = self.operator.changing.iter().position(|(of, _)| *of == pid) {
             self.operator.changing.remove(oldest);

@@ -43,8 +43,8 @@ impl World {
         }
     }
 
-    /// Only the last moments may be lost, and nothing that the survivor has acknowledged itself. The ledger begins anew with
-    /// what is left: a recovery changes descriptors without an entry, and indexes are given again.
+    /// Only the most recent commits may be lost, and nothing that the survivor has acknowledged itself. The ledger restarts
+    /// with what is left: a recovery changes descriptors without an entry, and indexes are given again.
     fn write_off(&mut self, survivor: NodeId, has_led: bool) -> Verdict {
         let engine = self.host(survivor).engine.snapshot();
         for id in 0..self.ledger.commands.len() {

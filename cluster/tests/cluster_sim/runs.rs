@@ -10,7 +10,7 @@ use crate::operator::{LEAST_NODES, MOST_NODES};
 use crate::report::{Report, Tally};
 use crate::world::{MS, SECOND, Verdict, World};
 
-/// Storms end then; the rest of the minute is for coming to rest.
+/// Storms end then; the rest of the minute is for converging.
 const LAST_STORM: u64 = 55 * SECOND;
 const RUN: u64 = 60 * SECOND;
 /// From the end of a storm until every range commits.
@@ -19,7 +19,7 @@ const COMMITS_WITHIN: u64 = 5 * SECOND;
 const PLACED_WITHIN: u64 = 10 * SECOND;
 const CONVERGED_WITHIN: u64 = 3 * SECOND;
 
-/// Runs a course. A panic of the machine is a broken promise like any other.
+/// Runs a scenario. A panic of the machine is a violated invariant like any other.
 pub(crate) fn run<T>(
     seed: u64,
     planted: Option<PlantedBug>,
@@ -33,7 +33,7 @@ pub(crate) fn run<T>(
 }
 
 impl World {
-    /// The first storm may meet the founding.
+    /// The first storm may meet the bootstrap.
     pub(crate) fn storms(&mut self) -> Verdict<Report> {
         let calm = self.random(0..2 * SECOND);
         self.run_for(calm)?;
@@ -79,7 +79,7 @@ impl World {
         self.audit_all()
     }
 
-    /// A cluster at rest with a few ranges.
+    /// An idle cluster with a few ranges.
     pub(crate) fn found(&mut self) -> Verdict {
         self.come_to_rest()?;
         for _ in 0..self.random(0..4) {
@@ -215,7 +215,7 @@ pub(crate) enum Mishap {
     Partition,
     Deaf,
     Mute,
-    /// Its pulses arrive, its frames do not; or those of the others to it.
+    /// Its heartbeats arrive, its frames do not; or those of the others to it.
     FramesUnsent,
     FramesUnheard,
     HandOver,

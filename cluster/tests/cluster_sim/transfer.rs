@@ -1,4 +1,4 @@
-//! A snapshot on its way, in the steps of `cluster::net`: is it wanted, its chunks, its installation, the answer.
+//! A snapshot in flight, in the steps of `cluster::net`: is it wanted, its chunks, its installation, the reply.
 
 use std::sync::atomic::Ordering::SeqCst;
 

@@ -89,7 +89,7 @@ impl World {
         true
     }
 
-    /// One step of the driver; answers how long the loop waits after it.
+    /// One step of the driver; returns how long the loop waits after it.
     fn advance(&mut self, pid: Pid) -> Verdict<Option<u64>> {
         let process = self.process(pid).expect("a turn has begun");
         let step = process.driver.advance();

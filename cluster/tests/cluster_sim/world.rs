@@ -23,7 +23,7 @@ use crate::transfer::Transfer;
 pub(crate) const MS: u64 = 1000;
 pub(crate) const SECOND: u64 = 1000 * MS;
 
-/// `Err` tells which promise was broken.
+/// `Err` reports which invariant was violated.
 pub(crate) type Verdict<T = ()> = Result<T, String>;
 
 /// One process of a node: what is due for it is void when that has ended.
@@ -92,7 +92,7 @@ impl Agenda {
 }
 
 impl World {
-    /// The founder starts, and the others begin to join.
+    /// The first node starts, and the others begin to join.
     pub(crate) fn new(seed: u64, nodes: usize, planted: Option<PlantedBug>) -> World {
         let mut world = World {
             planted,
@@ -135,7 +135,7 @@ impl World {
         Ok(())
     }
 
-    /// Runs until nothing is `lacking`, and answers how long that took.
+    /// Runs until nothing is `lacking`, and returns how long that took.
     pub(crate) fn wait(&mut self, limit: u64, lacking: impl Fn(&World) -> Option<String>) -> Verdict<u64> {
         let begin = self.now;
         while let Some(what) = lacking(self) {

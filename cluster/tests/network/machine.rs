@@ -25,7 +25,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const LOG: LogOptions = LogOptions { segment_bytes: 64 << 10, cache_bytes: 64 << 10, max_bytes: 64 << 20 };
 const RESERVE_BYTES: u64 = 256 << 10;
 
-/// The name of a version, and the stored forms that it knows.
+/// The name of a version, and the format features that it knows.
 pub(crate) type Version = (&'static str, &'static [&'static str]);
 pub(crate) const OLD: Version = ("1.0", &[]);
 pub(crate) const NEW: Version = ("2.0", &["novelty"]);
@@ -50,7 +50,7 @@ impl Host for NoClients {
     }
 }
 
-/// Asks again until there is an answer.
+/// Polls until there is a result.
 pub(crate) fn comes<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     let began = Instant::now();
     loop {

@@ -120,7 +120,7 @@ fn a_new_form_waits_for_the_last_old_node_which_cannot_come_back_under_any_leade
     all[2].start(NEW, None).unwrap();
     comes("the form", || require(&all).ok());
 
-    // The next leader has not been asked for the form.
+    // The format feature was never requested from the next leader.
     let (at, _) = leader(&all);
     all[at].stop();
     let (next, _) = leader(&all);

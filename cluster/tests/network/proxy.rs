@@ -1,4 +1,4 @@
-//! Stands before a node's rpc port, and can take the frames for that node without passing them on.
+//! A proxy in front of a node's rpc port, which can take the frames for that node without passing them on.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};

@@ -4,13 +4,13 @@
 //! A run proposes batches, splits ranges (`splits`), takes timestamps, moves the clocks, checkpoints, fills the disk, fails
 //! single operations and cuts the power, also in the middle of an operation and of a recovery.
 //! `world` is the run, `model` what must hold, `clock` the virtual time. What must hold:
-//! 1. No answered command is lost; what the engine holds after a crash is exactly the effect of a
-//!    prefix of the accepted commands, and no refused command is in it.
+//! 1. No acknowledged command is lost; what the engine holds after a crash is exactly the effect of a
+//!    prefix of the accepted commands, and no rejected command is in it.
 //! 2. Timestamps strictly increase, across crashes and clocks that jump.
-//! 3. An answer comes after the handler has heard of the batch, and a lease begins above every
+//! 3. A reply comes after the handler has heard of the batch, and a lease begins above every
 //!    timestamp given out before.
-//! 4. Ranges that were answered for stay, and all together tile the keys.
-//! 5. Nothing follows a load in its turn: a full disk there would have it repeated when its files may be gone.
+//! 4. Acknowledged ranges stay, and all together tile the keys.
+//! 5. Nothing follows a load in its iteration: a full disk there would have it repeated when its files may be gone.
 //!
 //! `PHANTOM_SEEDS=500 cargo test --release --workspace --test sim -- --nocapture` prints a line a
 //! seed; `PHANTOM_SEED=n` runs one. `PHANTOM_CASES` sets how many crash points are tried at least, each in a
@@ -26,7 +26,7 @@ use world::{Report, run, run_to_crash};
 
 const DEFAULT_SEEDS: u64 = 25;
 const DEFAULT_CASES: u64 = 2000;
-/// Seeds in which each planted bug must be seen.
+/// Seeds in which each injected bug must be seen.
 const BUG_SEEDS: u64 = 100;
 
 fn number(variable: &str) -> Option<u64> {

@@ -67,7 +67,7 @@ impl Model {
         self.set(range, id, Fate::Answered);
     }
 
-    /// Refused for sure: it must never be seen.
+    /// Rejected for sure: it must never be seen.
     pub(crate) fn refused(&mut self, range: RangeId, id: u64) {
         self.set(range, id, Fate::Refused);
     }
@@ -93,8 +93,8 @@ impl Model {
         self.timestamp(floor).map_err(|e| format!("lease floor: {e}"))
     }
 
-    /// Compares the engine after a recovery and answers how many commands had no answer. Those behind
-    /// what the engine holds are lost for good; the others have become durable and must stay.
+    /// Compares the engine after a recovery and returns how many commands had no reply. Those behind what the engine holds are
+    /// lost for good; the others have become durable and must stay.
     pub(crate) fn recovered(&mut self, engine: &AnyEngine) -> Result<u64, String> {
         let mut unknown = 0;
         for (&range, commands) in &mut self.commands {

@@ -1,5 +1,5 @@
-//! Ranges that split while everything else goes on. What must hold: an answered split is there after every
-//! crash, and the spans of the ranges tile the keys of tables.
+//! Ranges that split while everything else goes on. What must hold: an acknowledged split is there after every crash, and the
+//! spans of the ranges tile the keys of tables.
 
 use cluster::driver::Event;
 use cluster::keys::FIRST_DATA;
@@ -7,7 +7,7 @@ use storage::engine::RangeId;
 
 use super::world::{Life, World};
 
-/// Stands in a ticket where commands have their id.
+/// Takes the place of a command's id in a ticket.
 pub(crate) const SPLIT: u64 = 0;
 /// Ranges that a run makes at most.
 const MOST: u64 = 12;
@@ -25,7 +25,7 @@ impl Default for Splits {
 }
 
 impl World {
-    /// Asks for a split at a random key; two in a row may meet.
+    /// Requests a split at a random key; two in a row may meet.
     pub(crate) fn split(&mut self, life: &mut Life) {
         if self.splits.next > FIRST_DATA.0 + MOST {
             return;
@@ -45,7 +45,7 @@ impl World {
         }
     }
 
-    /// Compares the ranges that a recovery has found. One more than was answered may have been born.
+    /// Compares the ranges that a recovery has found. One more than was acknowledged may have been born.
     pub(crate) fn check_ranges(&mut self, life: &Life) -> Result<(), String> {
         let found = life.driver.shared().ranges.all();
         if let Some(lost) = self.splits.born.iter().find(|range| !found.contains_key(range)) {

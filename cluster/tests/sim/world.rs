@@ -1,4 +1,4 @@
-//! One run: a node that lives, breaks and comes back, as its seed says.
+//! One run: a node that runs, fails and restarts, as its seed says.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -110,13 +110,13 @@ impl RangeHandler for Handler {
     }
 }
 
-/// The node while it lives.
+/// The running node.
 pub(crate) struct Life {
     pub(crate) driver: Driver<(RangeId, u64)>,
     pub(crate) lease: Arc<Lease>,
     tso: Arc<Tso>,
     handler: Arc<Handler>,
-    /// The oracle has asked for a higher limit.
+    /// The oracle has requested a higher limit.
     asked: Arc<Mutex<bool>>,
     /// A checkpoint has been made whose outcome has not reached the driver.
     durable: Option<Vec<(RangeId, u64)>>,
@@ -135,7 +135,7 @@ pub(crate) struct World {
     report: Report,
 }
 
-/// Runs a seed; `Err` tells which promise was broken.
+/// Runs a seed; `Err` reports which invariant was violated.
 pub(crate) fn run(seed: u64, planted: Option<PlantedBug>) -> Result<Report, String> {
     let mut world = World::new(seed, planted);
     let mut life = world.recover()?;
@@ -151,8 +151,8 @@ pub(crate) fn run(seed: u64, planted: Option<PlantedBug>) -> Result<Report, Stri
     Ok(world.report)
 }
 
-/// A short run without other faults whose power fails at disk operation `point`. Answers how many operations
-/// it took; `None`: the power did not fail.
+/// A short run without other faults whose power fails at disk operation `point`. Returns how many operations it took; `None`:
+/// the power did not fail.
 pub(crate) fn run_to_crash(seed: u64, point: Option<u64>) -> Result<Option<u64>, String> {
     let mut world = World::new(seed, None);
     world.set_faults(Faults { crash_at: point, ..Faults::default() });
@@ -234,7 +234,7 @@ impl World {
         self.vfs.set_faults(faults);
     }
 
-    /// One thing happens; the life may end in it and another begin.
+    /// One thing happens; the process may end in it and another begin.
     fn act(&mut self, mut life: Life) -> Result<Life, String> {
         let micros = self.rng.random_range(1..3000);
         self.clock.pass(micros);

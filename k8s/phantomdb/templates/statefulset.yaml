@@ -12,7 +12,7 @@ spec:
   # With Parallel, a RollingUpdate deletes a pod while one with a lower number is down. The Job in rollout.yaml does not.
   updateStrategy:
     type: OnDelete
-    # Removes the default that an installed release has, which Kubernetes refuses beside OnDelete.
+    # Removes the default that an installed release has, which Kubernetes rejects beside OnDelete.
     rollingUpdate: null
   # How long a restarted node has to stay ready before that Job stops the next one.
   minReadySeconds: 10
@@ -113,7 +113,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           lifecycle:
-            # The service sends new clients here for a moment after the pod was told to end.
+            # The service sends new clients here for a short time after the pod was instructed to end.
             preStop:
               exec: {command: [sleep, "5"]}
           {{- with .Values.resources }}

@@ -11,7 +11,7 @@ pub struct Target {
     pub port: u16,
     /// Role.
     pub user: String,
-    /// Password, sent only if the server asks for it in clear text.
+    /// Password, sent only if the server requests it in clear text.
     pub password: Option<String>,
     /// Database.
     pub database: String,

@@ -1,7 +1,7 @@
 //! The pause after wrong passwords, by source and by the name of the role, whether there is such a role or not.
 //!
-//! It lies before the next password is looked at, right or wrong, and not before the answer to a wrong one: so a client learns
-//! nothing by hanging up, and connections side by side get their turns one after the other. A right password takes nothing
+//! It lies before the next password is looked at, right or wrong, and not before the response to a wrong one: so a client
+//! learns nothing by hanging up, and connections side by side are checked one after the other. A right password takes nothing
 //! back, or an application that logs in often would clear the way for whoever guesses from its address.
 
 use parking_lot::Mutex;
@@ -10,19 +10,19 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::{Duration, Instant};
 
-/// Wrong passwords that no pause follows: people mistype, and libpq tries again without TLS.
+/// Wrong passwords that no pause follows: people mistype, and libpq retries without TLS.
 const FREE: u32 = 4;
 /// Each pause is twice the one before.
 const FIRST: Duration = Duration::from_millis(250);
 /// Well below the default of `--authentication-timeout`.
 const LONGEST: Duration = Duration::from_secs(16);
-/// After so long without a wrong password the count begins anew.
+/// After so long without a wrong password the count restarts.
 const FORGOTTEN: Duration = Duration::from_secs(600);
 /// Beyond so many the source that has failed longest ago is forgotten. With `MOST_ROLES` that is about 5 MB.
 const MOST_SOURCES: usize = 4096;
 /// Further roles of a source share one count: trying other names must not push out a name's own.
 const MOST_ROLES: usize = 16;
-/// Clients that wait for their turns: half of the places for logging in, and a quarter of that from one source.
+/// Clients that wait for their password check: half of the places for logging in, and a quarter of that from one source.
 const MOST_WAITING: usize = crate::descriptors::LOGINS / 2;
 const MOST_WAITING_OF_ONE: usize = MOST_WAITING / 4;
 

@@ -39,7 +39,7 @@ pub(super) enum Meaning {
     SameRole,
     /// `+role`.
     Members,
-    /// Connections for physical replication, which are refused before any rule is asked.
+    /// Connections for physical replication, which are rejected before any rule is consulted.
     Replication,
 }
 

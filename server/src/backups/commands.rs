@@ -62,7 +62,7 @@ pub(super) fn open(work: &Work, place: &Place) -> backup::Result<Repository> {
     Repository::open(work, place, Arc::new(StoredFeatures(None)))
 }
 
-/// A folder may be named from the current one.
+/// A directory may be named from the current one.
 pub(super) fn here(location: String, passphrase_file: Option<String>) -> Result<Place, StartError> {
     if location.contains("://") {
         return Ok(Place { location, passphrase_file });

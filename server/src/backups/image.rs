@@ -1,4 +1,4 @@
-//! The backups of one moment, as RESTORE reads them.
+//! The backups of one point in time, as RESTORE reads them.
 
 use super::restore::told;
 use super::{given_up, sql_error};

@@ -1,7 +1,7 @@
-//! `phantomdb restore`: a new data directory of one node, with the state of a cluster at one moment.
+//! `phantomdb restore`: a new data directory of one node, with the state of a cluster at one point in time.
 //!
-//! The file `RESTORING` is there from before the first other file until all are durable. No node starts in such a
-//! directory, and another restore begins it anew.
+//! The file `RESTORING` is there from before the first other file until all are durable. No node starts in such a directory,
+//! and another restore starts over.
 
 use super::commands::{here, open, size};
 use super::given_up;
@@ -22,7 +22,7 @@ use storage::engine::hybrid::{self, HybridOptions};
 use storage::vfs::{DirLock, RealVfs, Vfs};
 use txn::{Limits, TxnDb};
 
-/// Rows come as files, past the engine's memory.
+/// Rows come as files, bypassing the engine's memory.
 const ENGINE_BYTES: usize = 256 << 20;
 /// What may be in a directory that counts as empty: a file system's own, and the lock.
 const NOTHING: [&str; 2] = ["lost+found", "LOCK"];
@@ -30,7 +30,7 @@ const NOTHING: [&str; 2] = ["lost+found", "LOCK"];
 const FOLDERS: [&str; 3] = ["log", hybrid::FOLDERS[0], hybrid::FOLDERS[1]];
 const FILES: [&str; 2] = ["STORE", "STORE.tmp"];
 
-/// A clock that is past the restored moment, whatever this machine's says: new commits must lie above all versions.
+/// A clock that is past the restored timestamp, whatever this machine's says: new commits must lie above all versions.
 struct After(SystemEnv, Ts);
 
 impl Env for After {
@@ -86,7 +86,7 @@ fn moment(text: &str) -> Result<Ts, StartError> {
     Ok(Ts::from_millis(millis.ok_or_else(bad)?.min(Ts::MAX.millis())))
 }
 
-/// The moment, the backups and their cluster.
+/// The point in time, the backups and their cluster.
 pub(super) fn told(plan: &Plan) -> String {
     let backups: Vec<_> =
         plan.backups.iter().map(|backup| format!("{} ({})", backup.id, size(backup.bytes()))).collect();

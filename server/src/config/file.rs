@@ -49,7 +49,7 @@ pub(super) struct ConfigFile<'f> {
 }
 
 impl ConfigFile<'_> {
-    /// An unknown key is refused with the nearest known one.
+    /// An unknown key is rejected with the nearest known one.
     pub(super) fn options(&self) -> Result<Options, ConfigError> {
         let table = self.table()?;
         let unknown = table.keys().filter(|key| known(key.get_ref()).is_none());

@@ -1,4 +1,4 @@
-//! The HTTP port's connections: few, and the oldest makes room for the next one, so that `/health` always answers.
+//! The HTTP port's connections: few, and the oldest makes room for the next one, so that `/health` always responds.
 
 use cluster::net::{Gate, Pass};
 use std::io;

@@ -1,4 +1,4 @@
-//! How fresh the copies elsewhere are, by schedule.
+//! Metrics for the age of the backups of each schedule.
 
 use super::page::Page;
 use sql::shared::backups::ScheduleRow;

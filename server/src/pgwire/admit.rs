@@ -1,4 +1,4 @@
-//! Whether a client may come in: the rule that is its own (`access`), and the proof that this asks for.
+//! Whether a client may come in: the rule that is its own (`access`), and the proof that this requires.
 
 use super::auth::{self, Refusal};
 use super::listener::Shared;

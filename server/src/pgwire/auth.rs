@@ -1,4 +1,4 @@
-//! The password: SCRAM-SHA-256 against the role's stored verifier. And how a client is refused.
+//! The password: SCRAM-SHA-256 against the role's stored verifier. And how a client is rejected.
 
 use super::encode;
 use super::input::Input;
@@ -128,7 +128,7 @@ fn error(failure: Failure, user: &str) -> SqlError {
     }
 }
 
-/// No refusal: psql hangs up to ask its user for the password.
+/// No rejection: psql hangs up to ask its user for the password.
 fn gone() -> io::Error {
     io::Error::new(io::ErrorKind::UnexpectedEof, "connection lost during authentication")
 }
@@ -157,7 +157,7 @@ async fn password_message(socket: &mut Socket, input: &mut Input) -> io::Result<
     }
 }
 
-/// Tells the client why it may not stay.
+/// Sends the client the reason for its rejection.
 pub(crate) async fn refuse(
     socket: &mut Socket,
     out: &mut Vec<u8>,

@@ -1,6 +1,6 @@
 //! Cancel requests in a cluster. One goes to the leader like any client, but the statement that it means may not be there.
 //!
-//! - It runs on a leader that is leaving and takes no clients: every node tells the last sessions that it had.
+//! - It runs on a leader that is leaving and takes no clients: every node notifies the last sessions that it had.
 //! - It waits, with its session, for the next leader: its node keeps the requests that it hears meanwhile, and they arrive with
 //!   the session. Only the leader knows which key is whose.
 

@@ -1,9 +1,9 @@
-//! The session loop: messages in, answers out.
+//! The session loop: messages in, responses out.
 //!
-//! Most messages are answered at once (`message_now`): nothing of them becomes a future. What may wait for
-//! a lock, a commit or the disk is left to `message`. Output is sent before the loop waits for anything.
-//! Other connections live on the same thread: with a message that may compute for long the whole connection moves to
-//! the runtime for such work, where it takes no thread from others (`sql::resources::aside`), and comes back when it is done.
+//! Most messages are handled at once (`message_now`): nothing of them becomes a future. What may wait for a lock, a commit or
+//! the disk is left to `message`. Output is sent before the loop waits for anything. Other connections live on the same thread:
+//! with a message that may compute for long the whole connection moves to the runtime for such work, where it takes no thread
+//! from others (`sql::resources::aside`), and comes back when it is done.
 //!
 //! After an error in the extended protocol messages are skipped up to Sync. While the client is
 //! silent, the loop also waits for notifications, termination and the idle timeouts.
@@ -34,7 +34,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-/// A longer message takes its time, whatever it asks for.
+/// A longer message takes its time, whatever it requests.
 const SHORT_MESSAGE: usize = 64 << 10;
 
 /// One connection after its authentication.
@@ -49,7 +49,7 @@ pub(crate) struct Connection {
     skipping: bool,
     /// The connection ends once `out` has been sent.
     pub(crate) ending: bool,
-    /// Counts how often answers went out.
+    /// Counts how often responses went out.
     pub(super) sent: u64,
     /// The statement that the next Sync commits, if it may run again.
     pub(super) pending_commit: Option<PendingCommit>,
@@ -93,7 +93,7 @@ pub(super) fn bare(error: SqlError) -> Failed {
 
 /// What a message has still to wait for.
 pub(super) enum Left {
-    /// Everything it asks for.
+    /// Everything it requests.
     Message,
     /// A statement of the simple protocol, ready to run.
     Statement(Portal),
@@ -101,8 +101,8 @@ pub(super) enum Left {
     Commit(Step),
 }
 
-/// Lets the thread's other connections that have work go first: answers then leave in a row, and a client
-/// with several connections wakes once for all of them.
+/// Lets the thread's other connections that have work go first: responses then leave in a row, and a client with several
+/// connections wakes once for all of them.
 async fn behind_others() {
     let mut asked = false;
     poll_fn(|cx| {
@@ -171,7 +171,7 @@ impl Connection {
         Ok(outcome?.map(|want| Visitor::new(socket, input, out, Arrival::new(origin, want))))
     }
 
-    /// Answers messages up to one that may take long.
+    /// Handles messages up to one that may take long.
     async fn serve_here(&mut self) -> io::Result<Next> {
         loop {
             while !self.ending {
@@ -220,7 +220,7 @@ impl Connection {
         send(&mut self.socket, &mut self.out, self.session.handle()).await
     }
 
-    /// Tells a new client what it has to know, and that it may begin.
+    /// Sends a new client what it has to know, and that it may begin.
     pub(super) async fn greet(&mut self) -> io::Result<()> {
         self.introduce();
         self.ready();
@@ -284,7 +284,7 @@ impl Connection {
         Ok(true)
     }
 
-    /// How long the client may be silent, and what it is told then.
+    /// How long the client may be silent, and the error that it gets then.
     fn idle_timeout(&self) -> Option<(Duration, SqlError)> {
         let live = self.session.settings().live();
         if let Some(deadline) = self.deadline {
@@ -350,7 +350,7 @@ impl Connection {
         self.session.fail();
     }
 
-    /// Answers a message that needs nothing but memory; what is left to wait for otherwise.
+    /// Handles a message that needs nothing but memory; what is left to wait for otherwise.
     fn message_now(&mut self, frame: &Frame) -> Option<Left> {
         if self.skipping && frame.kind != b'S' {
             return None;
@@ -431,7 +431,7 @@ impl Connection {
         }
     }
 
-    /// Whether the rest of a message is over in moments, but for what it awaits.
+    /// Whether the rest of a message finishes quickly, but for what it awaits.
     fn is_short(&mut self, frame: &Frame, left: &Left) -> bool {
         match left {
             // COMMIT is a statement too.
@@ -448,7 +448,7 @@ impl Connection {
         }
     }
 
-    /// `message`, with the connection on its way.
+    /// `message`, with the connection moved to another thread.
     async fn message_apart(mut self, frame: Frame, left: Left) -> (Connection, io::Result<()>) {
         self.place = Place::Apart;
         let outcome = self.message(&frame, left).await;
@@ -497,7 +497,7 @@ impl Connection {
         Ok(())
     }
 
-    /// A statement is done, or stands where its row limit put it.
+    /// A statement is done, or is suspended at its row limit.
     pub(super) fn complete(&mut self, step: Step) {
         self.notices();
         self.deadline = None;

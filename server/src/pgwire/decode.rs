@@ -232,7 +232,7 @@ impl<'a> Call<'a> {
         self.rest.value()
     }
 
-    /// The format of the answer, once every argument has been read.
+    /// The format of the response, once every argument has been read.
     pub(super) fn result_format(mut self) -> Result<Formats> {
         let format = format(self.rest.u16()?)?;
         self.rest.end()?;

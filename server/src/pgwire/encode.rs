@@ -91,8 +91,8 @@ pub(super) fn authentication(out: &mut Vec<u8>, request: &Authentication) {
     seldom(out, request);
 }
 
-/// The newest version is 3.0, and these options are not known. The version stands in the message as in the startup
-/// packet, major number included: so PostgreSQL writes it, and libpq reads it.
+/// The newest version is 3.0, and these options are not known. The version is in the message as in the startup packet, major
+/// number included: so PostgreSQL writes it, and libpq reads it.
 pub(super) fn negotiate_version(out: &mut Vec<u8>, unknown: &[String]) {
     const NEWEST: i32 = 3 << 16;
     seldom(out, &NegotiateProtocolVersion::new(NEWEST, unknown.to_vec()));
@@ -134,7 +134,7 @@ pub(super) fn is_only_row_description(out: &[u8]) -> bool {
 
 /// An ErrorResponse; FATAL ends the connection.
 ///
-/// The trace stands where PostgreSQL names its source file. Drivers pass that field on and decide nothing by it, while they drop
+/// The trace goes where PostgreSQL names its source file. Drivers pass that field on and decide nothing by it, while they drop
 /// fields of unknown types, and some do decide by the routine's name. libpq shows a file only together with a line.
 pub(super) fn error(
     out: &mut Vec<u8>,

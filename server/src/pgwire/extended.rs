@@ -84,7 +84,7 @@ impl Connection {
         }
     }
 
-    /// Execute of a portal that memory alone can answer; `None`: it has to wait.
+    /// Execute of a portal that needs no I/O; `None`: it has to wait.
     pub(super) fn execute_now(&mut self, frame: &Frame) -> Option<Result<(), Failed>> {
         let (name, max_rows) = match decode::execute(self.input.body(frame)) {
             Ok(message) => message,

@@ -1,4 +1,4 @@
-//! The log's lines about who came and went, and about every error that a client is told.
+//! The connection log: connections, disconnections, and every error sent to a client.
 
 use super::auth::Refusal;
 use crate::proxy::tunnel::{Arrival, Want};
@@ -118,7 +118,7 @@ impl<'e> Said<'e> {
             context: None,
             statement,
         };
-        // The statements of functions stand in the context, or as the inner text.
+        // The statements of functions are in the context, or as the inner text.
         let inner = fields.inner.as_ref().map(|(_, text)| text.as_str());
         if [context, inner].into_iter().flatten().any(may_hold_secret) {
             return least(text.map(|text| without_strings(text).into()));

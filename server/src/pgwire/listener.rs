@@ -57,7 +57,7 @@ pub(crate) struct Welcome {
 }
 
 impl Shared {
-    /// Runs a step of a log-in, unless its time is over or others need its place.
+    /// Runs a step of a login, unless its time is over or others need its place.
     pub(super) async fn while_unknown<T>(
         &self,
         pass: &Pass,
@@ -227,7 +227,7 @@ impl Listener {
         {
             return Ok(None);
         }
-        // The others hear of a lease before its upper half is made.
+        // The others hear of a lease before its leader services have started.
         let mut serving = self.shared.role.serving();
         drop(
             tokio::time::timeout(
@@ -237,7 +237,7 @@ impl Listener {
             .await,
         );
         let mut socket = Socket::relayed(stream);
-        // A node that was elected again would otherwise resume the session twice, and refuse the stream that counts.
+        // A node that was elected again would otherwise resume the session twice, and reject the stream that counts.
         let is_meant = |term: cluster::Term| arrival.term.is_none_or(|meant| meant >= term.0);
         let leading = self.shared.role.leading();
         let Some(leading) = leading.filter(|it| !it.is_leaving() && is_meant(it.lease.term())) else {

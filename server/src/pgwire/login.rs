@@ -1,4 +1,4 @@
-//! A visitor gets its session on this node: a new one, after its password, or the one that it had elsewhere.
+//! A client connection gets its session on this node: a new one, after its password, or the one that it had elsewhere.
 
 use super::auth::Refusal;
 use super::connection::Connection;
@@ -20,7 +20,7 @@ use sql::{SqlError, SqlState};
 use std::io;
 use std::sync::Arc;
 
-/// Up to the client's first turn, within the time for that. `None`: there is no session to be.
+/// Runs up to the first ReadyForQuery, within the login timeout. `None`: no session starts.
 pub(crate) async fn in_time(
     visitor: Visitor,
     shared: &Shared,

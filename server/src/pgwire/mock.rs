@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// Those of the verifiers that this server makes.
 const DEFAULT_PARAMETERS: Parameters = Parameters { iterations: 4096, salt_length: 16 };
-/// Any role can store a verifier for itself. It must not make the log-ins of mistyped names arbitrarily expensive.
+/// Any role can store a verifier for itself. It must not make the logins of mistyped names arbitrarily expensive.
 const MAX_ITERATIONS: u32 = 1_000_000;
 const MAX_SALT_LENGTH: usize = 256;
 
@@ -31,7 +31,7 @@ impl MockVerifiers {
     }
 }
 
-/// The verifier for the exchange with a client. The mock is made for every name, so that the time does not tell either.
+/// The verifier for the exchange with a client. The mock is made for every name, so that the timing reveals nothing either.
 pub(super) fn verifier(leading: &Leading, name: &str, login: &Login) -> Verifier {
     // Roles are the same in all databases.
     let (version, catalog) = (leading.sql.catalog.last_published(), leading.sql.catalog.all().pop());
@@ -55,7 +55,7 @@ fn stored_parameters(catalog: &CatalogSnapshot) -> impl Iterator<Item = Paramete
 
 fn mock(secret: &[u8], name: &str, parameters: &BTreeSet<Parameters>) -> Verifier {
     let key = hmac::Key::new(hmac::HMAC_SHA256, secret);
-    // No name has a zero byte, so no client can ask for the hash of another name's suffix.
+    // No name has a zero byte, so no client can request the hash of another name's suffix.
     let hash = |suffix: &str| hmac::sign(&key, [name, suffix].concat().as_bytes()).as_ref().to_vec();
     // Rendezvous hashing: new parameters change the mocks of few names.
     let chosen = parameters.iter().max_by_key(|it| hash(&format!("\0{}:{}", it.iterations, it.salt_length)));

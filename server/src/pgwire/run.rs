@@ -42,7 +42,7 @@ impl Frontend for Connection {
     }
 }
 
-/// Runs a portal that memory alone can answer; `None`: nothing has happened, `drive` does it.
+/// Runs a portal that needs no I/O; `None`: nothing has happened, `drive` does it.
 pub(super) fn run_now(
     session: &mut Session,
     out: &mut Vec<u8>,
@@ -112,7 +112,7 @@ pub(super) async fn answer(connection: &mut Connection, portal: &mut Portal) -> 
     within(limit, pin!(session.run(portal, None, &mut sink))).await
 }
 
-/// Locks the tables of a statement that was just analysed, before the client is told its columns.
+/// Locks the tables of a statement that was just analysed, before the client is sent its columns.
 pub(super) async fn lock_tables(
     connection: &mut Connection,
     prepared: Arc<Prepared>,

@@ -47,7 +47,7 @@ impl Verifier {
     }
 }
 
-/// What tells the verifiers of different programs apart.
+/// The parameters in which the verifiers of different programs differ.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Parameters {
     pub(super) iterations: u32,
@@ -131,7 +131,7 @@ impl Exchange {
         &self.server_first
     }
 
-    /// Checks the client's proof; the answer is the server's signature.
+    /// Checks the client's proof; returns the server's signature.
     pub(super) fn finish(self, client_final: &str) -> Result<String, Failure> {
         let malformed = Failure::Malformed("malformed SCRAM message");
         let (without_proof, proof) = client_final.rsplit_once(",p=").ok_or(malformed)?;

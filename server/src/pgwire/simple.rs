@@ -11,7 +11,7 @@ use sql::session::retry::{self, Frontend, OutputPosition};
 use std::io;
 
 impl Connection {
-    /// A statement that was analysed before; it runs at once if memory alone can answer it.
+    /// A statement that was analysed before; it runs at once if it needs no I/O.
     pub(super) fn query_now(&mut self, frame: &Frame) -> Option<Left> {
         let Ok(text) = decode::text(self.input.body(frame)) else { return Some(Left::Message) };
         self.session.begin_command();

@@ -1,4 +1,4 @@
-//! What a session reads from and writes to: a client's connection, encrypted or not, or another node's stream that stands for it.
+//! What a session reads from and writes to: a client's connection, encrypted or not, or another node's stream that represents it.
 
 use super::line;
 use crate::proxy::trunk::Stream;
@@ -80,7 +80,7 @@ impl Socket {
         }
     }
 
-    /// Tells, whenever it is called, whether the client has closed its end. What it sent before may still be there to be read.
+    /// Reports on each call whether the client has closed its end. What it sent before may still be there to be read.
     pub(super) fn has_ended(&self) -> io::Result<Box<dyn Fn() -> bool + Send>> {
         Ok(match &self.way {
             Way::Direct(link) => Box::new(line::has_ended(link.tcp().as_fd())?),

@@ -18,7 +18,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 /// Requests for encryption that one connection may make before its startup packet.
 const MAX_NEGOTIATIONS: usize = 4;
 
-/// What the client asked for in its startup packet.
+/// What the client requested in its startup packet.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Startup {
     pub user: String,
@@ -33,7 +33,7 @@ pub(crate) struct Startup {
 pub(super) enum Opened {
     Session(Startup),
     Cancel(CancelKey),
-    /// The client left, or was told why it may not stay.
+    /// The client left, or was rejected.
     Closed,
     Refused(SqlError),
 }

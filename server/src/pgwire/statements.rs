@@ -17,7 +17,7 @@ use std::time::Instant;
 pub(super) struct Timed {
     began: Instant,
     step: &'static str,
-    /// `None`: it stands in the log already.
+    /// `None`: it is in the log already.
     text: Option<Arc<str>>,
 }
 
@@ -32,7 +32,7 @@ fn step(frame: &Frame) -> Option<&'static str> {
 }
 
 impl Connection {
-    /// The statement that a message has or names. Not to be asked once a COPY has read on.
+    /// The statement that a message has or names. Not to be called once a COPY has read on.
     pub(super) fn text_of(&self, frame: &Frame) -> Option<Arc<str>> {
         let body = self.input.body(frame);
         let named = match frame.kind {
@@ -81,7 +81,7 @@ impl Connection {
         }
     }
 
-    /// The message has been answered without an error.
+    /// The message has been processed without an error.
     #[cold]
     pub(super) fn log_duration(&mut self) {
         let Some(Timed { began, step, text }) = self.timed.take() else { return };

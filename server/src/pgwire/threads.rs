@@ -1,6 +1,6 @@
 //! The threads of the network, none of which a client's work may hold up.
 //!
-//! - The door: accepts, logs in, cancels and answers HTTP. It has a runtime of its own, where no statement runs.
+//! - The acceptor (`door`): accepts, logs in, cancels and serves HTTP. It has a runtime of its own, where no statement runs.
 //! - One thread a core for the connections, each with a runtime of its own. A connection stays on its thread, so that a
 //!   message wakes no other thread (docs/decisions/003-network-threads.md). What may take long runs elsewhere: see
 //!   `connection`.
@@ -70,7 +70,7 @@ impl Seat {
         self.spawn_counted(&self.connections, connection);
     }
 
-    /// A trunk is no connection that a node waits for when it ends.
+    /// A multiplexer is no connection that a node waits for when it ends.
     pub(super) fn spawn_trunk(&self, trunk: impl Future<Output = ()> + Send + 'static) {
         self.spawn_counted(&self.trunks, trunk);
     }
@@ -86,7 +86,7 @@ impl Seat {
 }
 
 impl Drop for NetworkThreads {
-    /// A runtime may not be dropped on another one's thread, but told to end.
+    /// A runtime may not be dropped on another one's thread, but instructed to end.
     fn drop(&mut self) {
         if let Some(door) = self.door.take() {
             door.shutdown_background();
@@ -110,7 +110,7 @@ impl Thread {
     }
 }
 
-/// A connection or a trunk, as its thread counts them.
+/// A connection or a multiplexer, as its thread counts them.
 struct Place(Arc<AtomicUsize>);
 
 impl Drop for Place {

@@ -1,7 +1,7 @@
-//! A session and its lease: no answer leaves without a valid one, and when the lease goes the session moves on if it rests.
+//! Session migration: no response leaves without a valid lease, and when the lease ends the session migrates if it is idle.
 //!
-//! A session *rests* from a ReadyForQuery outside a transaction to the client's next message. A relay is told each time, and
-//! gets the session's image whenever that has changed, so that it can do without a leader that dies.
+//! A session is *idle* from a ReadyForQuery outside a transaction to the client's next message. A relay is notified each time,
+//! and gets the session's serialized state whenever that has changed, so that it can do without a leader that dies.
 
 use super::tunnel::{Aside, Want, image_json};
 use super::visit::{LAST_WORD, lead_lost};
@@ -19,9 +19,9 @@ use tokio::io::AsyncWriteExt;
 #[derive(Default)]
 pub(crate) struct Rest {
     pub(crate) is_resting: bool,
-    /// The client has prepared the unnamed statement and has not run it yet: no image holds that.
+    /// The client has prepared the unnamed statement and has not run it yet: no serialized state holds that.
     awaits_execute: bool,
-    /// The version of the image that the relay has.
+    /// The version of the serialized state that the relay has.
     told: Option<u64>,
     /// The statement that has come with the session was cancelled on the way.
     is_cancelled: bool,
@@ -48,7 +48,7 @@ impl Rest {
 }
 
 impl Connection {
-    /// ReadyForQuery stands in the output, or has been sent by another node.
+    /// ReadyForQuery is in the output, or has been sent by another node.
     pub(crate) fn rest(&mut self) {
         self.rest.is_resting = self.session.txn().phase() == Phase::Idle && !self.rest.awaits_execute;
         if !self.socket.is_relayed() || !self.rest.is_resting {
@@ -65,7 +65,7 @@ impl Connection {
         image_json(&self.session.image()?, self.leading.resumption.start)
     }
 
-    /// The session is over. Its relay may not hear of that, and would then try to resume it if it was resting.
+    /// The session is over. Its relay may not hear of that, and would then try to resume it if it was idle.
     pub(crate) fn revoke_if_ended_here(&self) {
         let handle = self.session.handle();
         let is_cut_off = !self.has_to_go() && (handle.is_terminated() || self.socket.has_lost_relay());

@@ -1,8 +1,8 @@
 //! A client whose session runs on another node: its bytes go to the leader and back (`tunnel`).
 //!
-//! The relay keeps the session's image, and the client's last bytes. When the leader is lost while the session rests, or says
-//! that it goes, the client gets nothing to see: the session goes on at the next leader, with the bytes that the last one did
-//! not touch. Otherwise nobody knows what has become of them, and the connection ends.
+//! The relay keeps the session's serialized state, and the client's last bytes. When the leader is lost while the session is
+//! idle, or says that it goes, the client gets nothing to see: the session goes on at the next leader, with the bytes that the
+//! last one did not touch. Otherwise nobody knows what has become of them, and the connection ends.
 
 use super::sieve::{Sieve, Sifted};
 use super::trunk::Stream;
@@ -29,7 +29,7 @@ pub(super) enum Stop {
     ClientGone,
     /// It has closed the connection, or cannot be heard.
     LeaderGone,
-    /// The session rests, and this node is to end.
+    /// The session is idle, and this node is to end.
     Rests,
 }
 
@@ -37,9 +37,9 @@ pub(super) enum Stop {
 pub(super) enum Parting {
     /// Its session goes on at the next leader.
     GoesOn,
-    /// It has to be told that its session is lost.
+    /// The client must be notified that its session is lost.
     Lost,
-    /// It has been told, or cannot be.
+    /// The client has been notified, or cannot be.
     Over,
 }
 
@@ -70,16 +70,16 @@ struct Up {
 #[derive(Default)]
 struct Known {
     has_spoken: bool,
-    /// Bytes of the client's that were answered when it came to rest; `None` since anything else was said.
+    /// Client bytes that had been processed when the session became idle; `None` after any later message.
     rest: Option<u64>,
     cannot_move: bool,
     leaves: bool,
-    /// The client has been told that its session is over.
+    /// The client has been notified that its session is over.
     has_failed: bool,
 }
 
 impl<'v> Relay<'v> {
-    /// The stream has taken the arrival.
+    /// The stream has taken the handshake.
     pub(super) fn new(visitor: &'v mut Visitor, stream: Stream, pass: &'v Pass) -> Relay<'v> {
         let up = Up { bytes: visitor.input.take_unread(), first: 0, sent: 0, client_has_closed: false };
         let (buffer, session) = (vec![0; READ_BYTES].into(), Known { rest: Some(0), ..Known::default() });
@@ -154,14 +154,14 @@ impl<'v> Relay<'v> {
         ready!(Pin::new(&mut self.visitor.socket).poll_read(cx, &mut read)).map_err(|_| Stop::ClientGone)?;
         up.bytes.extend_from_slice(read.filled());
         if read.filled().is_empty() {
-            // It may still wait for answers.
+            // It may still wait for responses.
             up.client_has_closed = true;
             self.stream.end();
         }
         Poll::Ready(Ok(()))
     }
 
-    /// The leader is gone. What it has said and the client has not got yet stays in the visitor's output.
+    /// The leader is gone. What it has said and the client has not got yet stays in the client connection's output.
     pub(super) fn part(self) -> Parting {
         let Relay { visitor, up, session, down, told, sieve, .. } = self;
         visitor.out = down[told..].to_vec();
@@ -182,7 +182,7 @@ impl<'v> Relay<'v> {
 }
 
 impl Up {
-    /// Lets go of what has been answered, and of old bytes when there are many. All have been sent.
+    /// Drops the bytes that have been processed, and old bytes when there are many. All have been sent.
     fn forget(&mut self, rest: Option<u64>) {
         let answered = rest.map_or(0, |rest| usize::try_from(rest.saturating_sub(self.first)).unwrap_or(0));
         let old = if self.bytes.len() > 2 * KEPT_BYTES { self.bytes.len() - KEPT_BYTES } else { 0 };

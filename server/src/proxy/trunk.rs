@@ -1,10 +1,10 @@
 //! One link between a relaying node and the leader, for many clients: what they send at about the same time travels in one
-//! packet, and so do the answers (docs/decisions/009-one-link-for-many-clients.md).
+//! packet, and so do the responses (docs/decisions/009-one-link-for-many-clients.md).
 //!
 //! Each client has a `stream`, which reads and writes like a socket, and a window of its own, so that one that reads nothing
-//! holds up nobody else. `state` is what the streams of a trunk share, `frame` the bytes on the link, and `pool` finds a trunk
-//! for a new client. One task a trunk carries the bytes ([`Trunk::carry`]). It is woken behind the streams that have work, and
-//! runs on their thread.
+//! holds up nobody else. `state` is what the streams of a multiplexer share, `frame` the bytes on the link, and `pool` finds a
+//! multiplexer for a new client. One task per multiplexer carries the bytes ([`Trunk::carry`]). It is woken behind the streams
+//! that have work, and runs on their thread.
 
 mod frame;
 mod pool;
@@ -28,8 +28,9 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 /// Room that is read into at once.
 const READ_BYTES: usize = 64 << 10;
 const BEAT_EVERY: Duration = Duration::from_secs(1);
-/// After so many beats of silence the leader ends the link, and with it transactions that hold locks. TCP would wait for a dead
-/// machine for a quarter of an hour, and for a stopped process for ever. Counted, not timed: its own thread may have stood still.
+/// After so many heartbeats of silence the leader ends the link, and with it transactions that hold locks. TCP would wait for a
+/// dead machine for a quarter of an hour, and for a stopped process for ever. Counted, not timed: its own thread may have stood
+/// still.
 const MOST_SILENT_BEATS: u32 = 8;
 
 /// Which node has an end.
@@ -45,7 +46,7 @@ pub(crate) enum End {
 pub(crate) struct Trunk(Arc<Mutex<State>>);
 
 impl Trunk {
-    /// A new stream, unless the trunk is full or closed. Only the end that has dialed opens them.
+    /// A new stream, unless the multiplexer is full or closed. Only the end that has dialed opens them.
     fn open(&self) -> Option<Stream> {
         let id = self.0.lock().open()?;
         Some(Stream::new(self.clone(), id))
@@ -104,7 +105,7 @@ impl Trunk {
         Ok(())
     }
 
-    /// Takes the whole frames; answers the streams that they have opened.
+    /// Takes the whole frames; returns the streams that they have opened.
     fn take_in(&self, bytes: &mut BytesMut) -> io::Result<Vec<StreamId>> {
         let (mut state, mut rest, mut opened) = (self.0.lock(), &bytes[..], vec![]);
         while let Some((id, frame)) = Frame::take(&mut rest)? {

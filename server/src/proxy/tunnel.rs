@@ -5,9 +5,9 @@
 //!
 //! | type | body | meaning |
 //! |---|---|---|
-//! | 1 | the session's image as JSON, or nothing | what the session is from now on; nothing: it cannot move |
-//! | 2 | u64 BE | it rests: so many bytes of the client's are answered, and no transaction is open |
-//! | 3 | | this leader goes, and has touched nothing since the last rest, or since the arrival |
+//! | 1 | the session's serialized state as JSON, or nothing | what the session is from now on; nothing: it cannot move |
+//! | 2 | u64 BE | it is idle: so many bytes of the client's are processed, and no transaction is open |
+//! | 3 | | this leader goes, and has touched nothing since the session was last idle, or since the handshake |
 //! | 4 | four i32 BE | the session's settings for TCP's probes |
 
 use crate::access::{Asker, Rule, Source, Way};
@@ -27,7 +27,7 @@ const IMAGE: u8 = 1;
 const REST: u8 = 2;
 const LEAVE: u8 = 3;
 const KEEPALIVE: u8 = 4;
-/// Of an arrival and of the leader's own messages: above the largest image in JSON.
+/// Of a handshake and of the leader's own messages: above the largest serialized state in JSON.
 pub(crate) const LONGEST: usize = 4 << 20;
 
 /// A client's connection as the node has it that took it.
@@ -36,7 +36,7 @@ pub(crate) struct Origin {
     pub(crate) peer: Peer,
     pub(crate) own: Option<SocketAddr>,
     pub(crate) is_tls: bool,
-    /// What a log-in over TLS can be bound to.
+    /// What a login over TLS can be bound to.
     pub(crate) certificate_hash: Option<Vec<u8>>,
     /// As the socket has it: see `numbers`.
     pub(crate) keepalive: [i32; 4],
@@ -44,7 +44,7 @@ pub(crate) struct Origin {
     pub(crate) client_name: Option<String>,
     /// Whose process is at the other end of the Unix socket.
     pub(crate) uid: Option<u32>,
-    /// That user's name, if a rule asks for it.
+    /// That user's name, if a rule needs it.
     pub(crate) system_user: Option<String>,
     /// Those of that node's rules that may be the client's; `None`: the node has no file of rules.
     pub(crate) rules: Option<Vec<Rule>>,
@@ -185,7 +185,7 @@ pub(crate) fn image_json(image: &SessionImage, lease: LeaseStart) -> Option<Stri
     serde_json::to_string(&stamped).ok().filter(|json| json.len() <= LONGEST)
 }
 
-/// The image, and the lease that made it.
+/// The serialized state, and the lease that made it.
 pub(crate) fn parse_image(json: &str) -> serde_json::Result<(SessionImage, Option<LeaseStart>)> {
     Ok((serde_json::from_str(json)?, serde_json::from_str::<Stamp>(json)?.lease_start))
 }

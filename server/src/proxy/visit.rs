@@ -1,5 +1,5 @@
 //! A client from leader to leader: its session runs here (`login`, `connection`) or elsewhere (`relay`), and moves when the
-//! lease does, if it rests then. In between the client waits.
+//! lease does, if it is idle then. In between the client waits.
 
 use super::relay::{Parting, Relay, Stop};
 use super::tunnel::{Arrival, Want};
@@ -23,11 +23,11 @@ use tokio::io::AsyncReadExt;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// How long a client that has asked for something waits while no leader can be heard: several elections.
+/// How long a client that has requested something waits while no leader can be heard: several elections.
 const WITHOUT_LEADER: Duration = Duration::from_secs(3);
 /// How long it waits for one that can be heard and takes no sessions: far above a handover and the start of a lease.
 const UNSERVED: Duration = Duration::from_secs(15);
-/// Pause before the same leader is tried again.
+/// Pause before the same leader is retried.
 const TRY_AGAIN: Duration = Duration::from_millis(200);
 /// Time for a last message to a client that may read nothing.
 pub(crate) const LAST_WORD: Duration = Duration::from_secs(1);
@@ -107,7 +107,7 @@ impl Visitor {
         let Some(heard) = &mut self.heard else { return };
         heard.add_to(&mut self.arrival.cancels);
         if !self.arrival.cancels.is_empty() && self.input.is_empty() {
-            // If the client is gone, the next read tells that again.
+            // If the client is gone, the next read reports that again.
             drop(self.input.read(&mut self.socket).now_or_never());
         }
         if self.input.is_empty() {
@@ -133,7 +133,7 @@ impl Visitor {
             () = &mut replaced => return None,
         }
         if matches!(self.arrival.want, Want::Cancel(_)) {
-            // The client takes the end of its connection for the answer.
+            // The client takes the end of its connection for the response.
             drop(tokio::time::timeout(LAST_WORD, stream.read_u8()).await);
             return Some(Parting::Over);
         }

@@ -1,4 +1,4 @@
-//! How a leader gets rid of its sessions before a planned handover, without making all clients wait for the slowest one.
+//! Drains the sessions of a leader before a planned leadership transfer, without making all clients wait for the slowest one.
 //!
 //! While a long transaction is open, the leader serves everybody as usual. Then it *pauses*: each session moves at the end of
 //! its transaction, and waits for the next leader. If a session outlasts the pause, the leader takes the others back and retries.
@@ -19,7 +19,7 @@ const LONG_TRANSACTION_MICROS: i64 = 250_000;
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Each poll copies the activity of all sessions.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Time for terminated sessions to answer a commit in progress. The end of the lease stops those that take longer.
+/// Time for terminated sessions to acknowledge a commit in progress. The end of the lease stops those that take longer.
 const TERMINATION_TIMEOUT: Duration = Duration::from_millis(50);
 
 impl Role {

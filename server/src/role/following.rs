@@ -1,4 +1,4 @@
-//! What a node has that does not lead: a replica that hears of all it applies, and a reader for the leader's statements.
+//! The follower services: a replica that hears of all it applies, and a reader for the leader's statements.
 
 use super::Role;
 use super::view::sql_options;
@@ -61,8 +61,8 @@ impl Following {
         }
     }
 
-    /// Before another handler takes the replica's place: what that does not hear of, no answer may hold. Answers end at once;
-    /// the future waits for the threads.
+    /// Before another handler takes the replica's place: what that does not hear of, no response may hold. Responses end at
+    /// once; the future waits for the threads.
     pub(super) fn stop(self: Arc<Following>) -> impl Future<Output = ()> {
         self.stopped.cancel();
         async move { self.reader.stop().await }

@@ -1,5 +1,5 @@
-//! The upper half of the database for one lease: transactions, SQL, sessions, jobs, sagas and backups. It is made from the replicated
-//! state alone, as after a restart, and nothing of it outlives the lease.
+//! The leader services for one lease: transactions, SQL, sessions, jobs, sagas and backups. They are built from the replicated
+//! state alone, as after a restart, and nothing of them outlives the lease.
 
 use super::Role;
 use super::resumption::Resumption;
@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 use txn::TxnDb;
 
-/// Time that open transactions get before the lease is handed over, and that sessions get to end after they were told to.
+/// Time that open transactions get before the lease is handed over, and that sessions get to end after they were instructed to.
 pub(crate) const DRAIN: Duration = Duration::from_secs(5);
 const DRAIN_POLL: Duration = Duration::from_millis(2);
 /// How often ranges are looked at for their size.
@@ -86,7 +86,7 @@ impl Leading {
 
     /// What a first start has left to do.
     async fn complete(&self, role: &Role) -> Result<(), String> {
-        // Only now does the directory hold a database: an earlier crash begins anew.
+        // Only now does the directory hold a database: after an earlier crash, initialization starts over.
         role.node.store.complete().map_err(|e| e.to_string())?;
         if role.config.authentication == Authentication::Password
             && let Some(made) = password::ensure(&self.sql, &self.sessions, &role.config).await?
@@ -101,7 +101,7 @@ impl Leading {
         self.sessions.configure(configured.clone());
     }
 
-    /// Whether sessions are to move as soon as they rest.
+    /// Whether sessions are to migrate as soon as they are idle.
     pub(crate) fn is_leaving(&self) -> bool {
         self.is_leaving.load(SeqCst) || self.lease.is_over()
     }

@@ -1,7 +1,7 @@
-//! Which sessions may resume from their images.
+//! Which sessions may resume from their serialized states.
 //!
-//! A follower keeps the image of an idle session, and may never hear that the session has ended. Two rules keep it from bringing
-//! such a session back, or one that no operator could see and terminate:
+//! A follower keeps the serialized state of an idle session, and may never hear that the session has ended. Two rules keep it
+//! from bringing such a session back, or one that no operator could see and terminate:
 //! - A leader *revokes* each idle session of a follower that ends against its client's will.
 //! - Sessions of earlier leases have `RESUME_WINDOW` to arrive. Then the *horizon* moves to the start of this lease.
 //!
@@ -79,7 +79,8 @@ impl Resumption {
         }))
     }
 
-    /// The error says why the session may not resume. `lease` is the one that made its image; older versions do not name it.
+    /// The error says why the session may not resume. `lease` is the one that made its serialized state; older versions do not
+    /// name it.
     pub(crate) fn check(&self, pid: i32, lease: Option<LeaseStart>) -> Result<(), &'static str> {
         let record = self.record.borrow();
         if record.revoked.contains(&pid) {

@@ -20,7 +20,7 @@ struct View {
     cluster: Arc<cluster::Node>,
     net: Option<Arc<Net>>,
     store: Arc<Store>,
-    /// Followers take turns.
+    /// Followers are chosen round-robin.
     dialed: AtomicUsize,
 }
 

@@ -1,10 +1,10 @@
-//! How often clients were told each SQLSTATE, since the process began.
+//! How often clients were sent each SQLSTATE, since the process began.
 
 use parking_lot::Mutex;
 use sql::SqlState;
 use std::collections::BTreeMap;
 
-/// Stands for the codes that RAISE makes up: each would be a time series.
+/// Represents the codes that RAISE makes up: each would be a time series.
 const OTHER: &str = "other";
 
 static COUNTS: Mutex<BTreeMap<&str, u64>> = Mutex::new(BTreeMap::new());

@@ -1,4 +1,4 @@
-//! Lines on their way to standard error. One thread writes them; whoever logs only appends to a buffer.
+//! Lines in transit to standard error. One thread writes them; whoever logs only appends to a buffer.
 //!
 //! A line that finds the buffer full, or whose write fails, is dropped and counted. The count is logged after the next write that
 //! succeeds.
@@ -15,7 +15,7 @@ use tracing_subscriber::fmt::MakeWriter;
 
 /// Bytes that may wait. As many again may be in the write that does not return.
 const ROOM: usize = 8 << 20;
-/// Of them, what any client can fill with errors and log-ins: the rest stays for the audit and the server's own lines.
+/// Of them, what any client can fill with errors and logins: the rest stays for the audit and the server's own lines.
 const ROOM_OF_CLIENTS: usize = 2 << 20;
 
 pub(super) struct Queue {

@@ -1,5 +1,5 @@
-//! What a login over TLS is bound to: the certificate's hash, `tls-server-end-point` of RFC 5929, 4.1. The hash function
-//! is the one of the certificate's signature, or SHA-256 where that would be MD5 or SHA-1.
+//! Channel binding of a login over TLS: the certificate's hash, `tls-server-end-point` of RFC 5929, 4.1. The hash function is
+//! the one of the certificate's signature, or SHA-256 where that would be MD5 or SHA-1.
 
 use ring::digest::{Algorithm, SHA256, SHA384, SHA512, digest};
 
@@ -53,7 +53,7 @@ fn known(name: &[u8]) -> Option<&'static Algorithm> {
     HASHES.iter().find(|(known, _)| *known == name).map(|(_, algorithm)| *algorithm)
 }
 
-/// The content of the element that stands first, if it has that tag, and what follows it.
+/// The content of the element that comes first, if it has that tag, and what follows it.
 fn element(bytes: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
     let (&[found, length], mut rest) = bytes.split_first_chunk::<2>()?;
     let mut length = usize::from(length);

@@ -1,4 +1,4 @@
-//! Values and conditions from few enough parts that they often meet.
+//! Values and predicates from few enough parts that they often meet.
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -117,7 +117,7 @@ impl MadeUp {
         format!("{}{}{}", ends[0], self.some(1, 3, "", |it| it.one_of(&parts).to_owned()), ends[1])
     }
 
-    /// A condition for one of `INDEXES`.
+    /// A predicate for one of `INDEXES`.
     pub(super) fn condition(&mut self, index: usize) -> String {
         match (index, self.below(4)) {
             (0, 0) => format!("body ? '{}'", self.one_of(&KEYS)),

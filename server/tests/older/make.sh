@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# make.sh BINARY NAME [PORT]: a data directory that this build wrote, as NAME.tar.gz, and what it answers to
-# questions.sql, as NAME.answers. tests/older.rs lets every later build open it.
+# make.sh BINARY NAME [PORT]: a data directory that this build wrote, as NAME.tar.gz, and what it returns for questions.sql,
+# as NAME.answers. tests/older.rs lets every later build open it.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd) binary=$1 name=$2 port=${3:-22433}
 place=$(mktemp -d /var/tmp/phantomdb-older-XXXXXX)

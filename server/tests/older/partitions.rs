@@ -9,7 +9,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use tokio_postgres::Client;
 
-/// A folder with `data` and `backups`.
+/// A directory with `data` and `backups`.
 pub(crate) fn unpacked() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     super::unpack("partitions/kept", dir.path());

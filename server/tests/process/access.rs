@@ -1,4 +1,4 @@
-//! Who may come in (`docs/access.md`), as psql is told.
+//! Access rules (`docs/access.md`), as psql sees them.
 
 mod certificates;
 mod pause;
@@ -48,7 +48,7 @@ impl Site {
     }
 }
 
-/// The answer to a query, or the error. `words` are libpq's, over those of `postgres` without TLS and password.
+/// The response to a query, or the error. `words` are libpq's, over those of `postgres` without TLS and password.
 pub(super) fn psql(server: &Server, words: &str, query: &str) -> String {
     let (port, limit) = (server.sql.port(), PATIENCE.as_secs());
     let to = format!(

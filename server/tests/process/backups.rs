@@ -49,7 +49,7 @@ async fn now(client: &Client) -> String {
     value(client, "SELECT clock_timestamp()").await
 }
 
-/// Waits until the archive has all commits so far: for two segments, since one may be under way. The clock cannot tell, for
+/// Waits until the archive has all commits so far: for two segments, since one may be in progress. The clock cannot tell, for
 /// timestamps are ahead of it after a failover.
 pub(super) async fn archived(client: &Client) {
     let until = "SELECT archived_until FROM pg_backup_schedules";

@@ -1,4 +1,4 @@
-//! Clients that keep all processors busy hold up nobody who wants to log in, to cancel or to see whether the server lives.
+//! Clients that keep all CPUs busy hold up nobody who wants to log in, to cancel or to see whether the server is alive.
 
 use super::harness::{PATIENCE, Server, code, value};
 use tokio::time::timeout;

@@ -6,7 +6,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-/// A client without a driver, which reads when it is told to.
+/// A client without a driver, which reads when it is instructed to.
 struct Wire {
     socket: TcpStream,
     /// Process id and secret.

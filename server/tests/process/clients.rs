@@ -10,7 +10,7 @@ use tokio::time::{sleep, timeout};
 /// The usual limit of open files.
 const FILES: usize = 1024;
 
-/// A server that may open `FILES` files, whatever it asks for.
+/// A server that may open `FILES` files, whatever it requests.
 fn limited(dir: &std::path::Path, options: &[&str]) -> Server {
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!("ulimit -n {FILES} && exec \"$@\""), "sh"]).arg(super::harness::binary());
@@ -24,7 +24,7 @@ async fn who_never_logs_in_keeps_nobody_out() {
     let mut server = limited(dir.path(), &["--insecure"]);
     let mut silent = vec![];
     for _ in 0..2 * FILES {
-        // A server that is gone refuses; one that has no room left accepts nobody.
+        // A server that is gone rejects the connection; one that has no room left accepts nobody.
         let Ok(Ok(socket)) = timeout(PATIENCE, TcpStream::connect(server.sql)).await else { break };
         silent.push(socket);
     }

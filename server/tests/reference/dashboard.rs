@@ -8,8 +8,8 @@ const WIDTH: usize = 8;
 const HEIGHT: usize = 7;
 const ABREAST: usize = 3;
 
-/// A title, Grafana's name of the unit, and for each line its metric without `phantomdb_` and its legend. Lines are told apart by the
-/// labels that the legend names, and summed over all others.
+/// A title, Grafana's name of the unit, and for each line its metric without `phantomdb_` and its legend. Lines are
+/// distinguished by the labels that the legend names, and summed over all others.
 struct Panel(&'static str, &'static str, &'static [(&'static str, &'static str)]);
 
 const ROWS: &[(&str, &[Panel])] = &[

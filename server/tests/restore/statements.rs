@@ -1,4 +1,4 @@
-//! BACKUP, and what all the statements refuse.
+//! BACKUP, and what all the statements reject.
 
 use super::{Shelf, Site};
 use crate::support::{options, start};

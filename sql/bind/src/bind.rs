@@ -4,18 +4,17 @@
 //! - `scope`: what names are visible where; `suggest`: the hints for misspelt ones.
 //! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
-//! - `call`: functions, `user_call`, `inline`, `body`: those of the user; `volatility`: which always answer the same; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
-//! - `mention`: the places of literals and of names in definitions; `bindings`: what those names are bound to.
+//! - `call`: functions, `user_call`, `inline`, `body`: user-defined ones; `volatility`: which are immutable; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
+//! - `mention`: the positions of literals and of names in stored expressions; `bindings`: what those names are bound to.
 //! - `support`: the functions that the user's aggregates and range types are made of.
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: of rows to those of tables above; `collation` and
 //!   `language`: the order of texts.
-//! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one condition guarantees another.
+//! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one predicate implies another.
 //! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, `updatable` and `through`: changes through one; `subfield`: changes of a column's
 //!   fields; `security` and `allowed`: policies.
 //!
-//! One `Binder` serves one statement. Query levels nest on a stack; a column says how many levels
-//! up its query stands.
+//! One `Binder` serves one statement. Query levels nest on a stack; a column says how many levels up its query appears.
 
 mod aggregate;
 mod allowed;
@@ -111,7 +110,7 @@ pub struct BindContext<'a> {
     pub params: &'a mut ParamTypes,
 }
 
-/// Types of `$n`: declared by the client, or found by the first use that tells.
+/// Types of `$n`: declared by the client, or inferred from the first use that determines them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ParamTypes {
     types: Vec<Oid>,
@@ -239,7 +238,7 @@ pub fn bind(cx: &mut BindContext<'_>, statement: &Statement) -> Result<Bound> {
     checked
 }
 
-/// A parameter whose type was found only after a use that had no type for it: PostgreSQL refuses it.
+/// A parameter whose type was found only after a use that had no type for it: PostgreSQL rejects it.
 fn check_open_params(bound: &Bound, params: &ParamTypes) -> Result<()> {
     let mut open = None;
     let mut look = |e: &Expr| {
@@ -268,8 +267,8 @@ fn check_open_params(bound: &Bound, params: &ParamTypes) -> Result<()> {
     }
 }
 
-/// Binds an expression kept as SQL text: a default, CHECK, index or generated expression. Columns
-/// are those of `table` as range 0; `want` is the type to assign to, if any.
+/// Binds an expression stored as SQL text: a default, CHECK, index or generated expression. Columns are those of `table` as
+/// range 0; `want` is the type to assign to, if any.
 pub fn bind_expr_text(
     cx: &mut BindContext<'_>,
     text: &str,
@@ -309,7 +308,7 @@ pub(crate) fn bind_shown(
     })
 }
 
-/// As `bind_expr_text`, but the user's functions are called where their bodies would stand.
+/// As `bind_expr_text`, but user-defined functions are called, not inlined.
 pub fn bind_with_calls(
     cx: &mut BindContext<'_>,
     text: &str,
@@ -322,7 +321,7 @@ pub fn bind_with_calls(
     })
 }
 
-/// The user's functions that a kept expression calls, each with the place of its name.
+/// User-defined functions that a stored expression calls, each with the place of its name.
 pub fn functions_called(
     cx: &mut BindContext<'_>,
     text: &str,
@@ -369,7 +368,7 @@ fn expr_over<'c>(
     Ok((binder, expr))
 }
 
-/// A condition that the catalog keeps.
+/// A predicate stored in the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kept {
     /// A CHECK.
@@ -378,7 +377,7 @@ pub enum Kept {
     Predicate,
 }
 
-/// Binds a condition over the columns of a table: 42804 when it is none, 0A000 with a subquery in it.
+/// Binds a predicate over the columns of a table: 42804 when it is not boolean, 0A000 with a subquery in it.
 pub fn bind_condition(
     cx: &mut BindContext<'_>,
     text: &str,
@@ -487,7 +486,7 @@ pub fn bind_trigger_condition(
     only.map(|target| target.expr).ok_or_else(|| SqlError::internal("a condition went away"))
 }
 
-/// The WHEN of a trigger as what a query over `old` (range 0) and `new` (range 1) answers.
+/// Binds a trigger's WHEN clause as the output of a query over `old` (range 0) and `new` (range 1).
 pub fn trigger_condition(
     catalog: &CatalogSnapshot,
     table: &TableDescriptor,
@@ -560,7 +559,7 @@ struct Binder<'a> {
     text: &'a str,
     levels: Vec<Level>,
     clause: Clause,
-    /// Where the binder is that a recursive reference may not stand.
+    /// The current context, if it forbids a recursive reference.
     working_in: Option<&'static str>,
     names: Naming<'a>,
     /// Those at the end of `text`, parsed on first use.
@@ -569,7 +568,7 @@ struct Binder<'a> {
     as_written: bool,
     /// Inside the arguments of a call that `depends_on_domains`.
     needs_domains: bool,
-    /// The tree is that of a definition and does not run: no policy is a part of it.
+    /// The tree belongs to DDL and is not executed, so no policy is added to it.
     is_unread: bool,
     /// Whose row security counts: that of the session's role, or of a view's owner.
     role: Oid,

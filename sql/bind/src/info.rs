@@ -1,9 +1,9 @@
-//! What a running statement may know about its session: an immutable picture, taken when the
-//! statement starts, so that kernels, executors and remote fragments need no session lock.
+//! What a running statement may know about its session: an immutable snapshot, taken when the statement starts, so that
+//! kernels, executors and remote fragments need no session lock.
 //!
-//! - `role`: whom it may act as; `behalf`: the picture that an owner has of it.
+//! - `role`: whom it may act as; `behalf`: running as an object's owner.
 //! - `identity`: its transaction. `locks`: its advisory locks. `sequences`: its values of sequences.
-//! - `effects`: what functions ask of it. `kept`: its prepared statements and cursors; `opened`: its cursors;
+//! - `effects`: changes that functions request. `kept`: its prepared statements and cursors; `opened`: its cursors;
 //!   `usage`: its counters. `outlook`: what texts mean to it.
 
 mod behalf;
@@ -46,9 +46,9 @@ pub struct SessionInfo {
     pub database_name: Arc<str>,
     pub role: Oid,
     pub role_name: Arc<str>,
-    /// Who logged in.
+    /// The authenticated role.
     pub authenticated: Oid,
-    /// Who acts where SET ROLE has not changed that.
+    /// The session role, which applies without SET ROLE.
     pub session_role: Oid,
     pub session_role_name: Arc<str>,
     pub superuser: bool,
@@ -67,11 +67,11 @@ pub struct SessionInfo {
     pub lock_timeout: Option<std::time::Duration>,
     pub read_from: ReadFrom,
     pub tracking: Tracking,
-    /// What `currval` and `lastval` answer.
+    /// What `currval` and `lastval` return.
     pub sequences: Arc<SessionSequences>,
-    /// What `pg_sleep` asked for and the executor has still to wait.
+    /// The sleep that `pg_sleep` requested and the executor has yet to perform.
     pub nap: Arc<Nap>,
-    /// What functions asked for and the session has still to do.
+    /// Effects that functions requested and the session has yet to apply.
     pub effects: Arc<Effects>,
     pub random: Arc<Random>,
     /// Prepared statements and cursors.
@@ -80,9 +80,9 @@ pub struct SessionInfo {
     pub trigger_depth: Arc<TriggerDepth>,
     /// All sessions of the node, this one among them.
     pub sessions: Arc<Sessions>,
-    /// `None` in nobody's session.
+    /// `None` in the internal session.
     pub node: Option<Arc<NodeView>>,
-    /// Advisory locks, held and asked for.
+    /// Advisory locks, held and requested.
     pub locks: Arc<SessionLocks>,
     /// Every setting by lower-case name, for `current_setting` and `pg_settings`.
     pub settings: Arc<SettingsSnapshot>,
@@ -98,7 +98,7 @@ pub struct PlanSettings {
     pub hides_rows: bool,
     /// `session_replication_role`: foreign keys and ordinary triggers have done their work elsewhere.
     pub is_replica: bool,
-    /// `phantom.read_from`: the plan has to tell whether it can run elsewhere.
+    /// `phantom.read_from`: the plan has to record whether it can run elsewhere.
     pub may_travel: bool,
 }
 
@@ -111,7 +111,7 @@ impl SessionInfo {
         }
     }
 
-    /// Nobody's session: for expressions of the catalog that mean the same to everybody.
+    /// The internal session, for catalog expressions that do not depend on a session.
     pub fn neutral() -> SessionInfo {
         let nobody: Arc<str> = Arc::from("");
         SessionInfo {
@@ -150,7 +150,7 @@ impl SessionInfo {
         }
     }
 
-    /// Tells others who the session is: the role that logged in, whatever role it acts as later.
+    /// Publishes the session's identity: the role that logged in, whatever role it acts as later.
     pub fn introduce(&self, activity: &mut Activity) {
         activity.database = self.database;
         activity.database_name = self.database_name.clone();
@@ -195,8 +195,7 @@ impl SessionInfo {
         format!("pg_temp_{}", self.pid)
     }
 
-    /// Waits for what functions have asked for so far: time to pass, locks. To be called before a row
-    /// that they stand in goes out.
+    /// Waits for the sleeps and locks that functions have requested so far. Call it before sending a row that they computed.
     pub async fn settle(&self) -> crate::Result<()> {
         self.nap.wait().await;
         self.locks.settle(self.lock_timeout()).await
@@ -224,7 +223,7 @@ pub fn usable_schemas(catalog: &CatalogSnapshot, path: &[String], role: Oid, rol
         let name = if name == "$user" { role_name } else { name.as_str() };
         if let Some(oid) = catalog.schema(name)
             && !found.contains(&oid)
-            // Nobody's session reads what definitions mean.
+            // The internal session only binds stored definitions.
             && (role == Oid::NONE || require_schema(catalog, role, oid, Privileges::USAGE).is_ok())
         {
             found.push(oid);
@@ -233,8 +232,8 @@ pub fn usable_schemas(catalog: &CatalogSnapshot, path: &[String], role: Oid, rol
     found.into()
 }
 
-/// Time that a statement has still to sleep. Kernels do not wait; they ask here, and the executor
-/// waits before the rows go out, where a cancel or a timeout reaches it.
+/// Time that a statement has still to sleep. Kernels do not wait; they record the request here, and the executor waits before
+/// the rows go out, where a cancel or a timeout reaches it.
 #[derive(Debug, Default)]
 pub struct Nap(std::sync::atomic::AtomicU64);
 
@@ -243,11 +242,11 @@ impl Nap {
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let add = |sum: u64| Some(sum.saturating_add(micros));
         let order = std::sync::atomic::Ordering::Relaxed;
-        // The closure always answers: there is no failure to look at.
+        // The closure always returns a value, so the update cannot fail.
         let _ = self.0.fetch_update(order, order, add);
     }
 
-    /// Waits for what was asked so far.
+    /// Sleeps for the time requested so far.
     pub async fn wait(&self) {
         if self.0.load(std::sync::atomic::Ordering::Relaxed) == 0 {
             return;

@@ -1,4 +1,4 @@
-//! What sessions write to the server's log (`docs/logs.md`): its targets, who a line is about, and the `audit` of definitions.
+//! What sessions write to the server's log (`docs/logs.md`): its targets, who a line is about, and the `audit` of DDL.
 //!
 //! Users' text goes into fields, never into a line's message, and through [`bounded`]; statements through `parse::secrets` before.
 
@@ -7,11 +7,11 @@ pub mod audit;
 use crate::shared::{Peer, SessionHandle};
 use std::borrow::Cow;
 
-/// Target of log-ins, refusals and disconnections.
+/// Target of logins, rejections and disconnections.
 pub const CONNECTION: &str = "connection";
 /// Target of errors, statements, their durations and their waits for locks.
 pub const STATEMENT: &str = "statement";
-/// Target of changes of definitions, roles and grants.
+/// Target of DDL and of changes to roles and grants.
 pub const AUDIT: &str = "audit";
 
 /// Bytes of a statement or a message in the log.
@@ -37,7 +37,7 @@ fn cut(text: &str, most: usize) -> Cow<'_, str> {
     format!("{}… ({} bytes)", &text[..end], text.len()).into()
 }
 
-/// Who a line is about, as far as that is known.
+/// The session that a log line is about, as far as it is known.
 #[derive(Clone, Debug, Default)]
 pub struct Who {
     /// The process id, as in `pg_stat_activity`.

@@ -1,11 +1,11 @@
 //! `pg_catalog` and `information_schema`: PostgreSQL 15's relations as virtual tables over the
 //! catalog snapshot of a statement.
 //!
-//! The way of `SELECT … FROM pg_class`: the binder finds the relation with `virtual_table` and binds
-//! its OID (`FromKind::Virtual`); the executors ask the node's `CatalogShelf` for its rows.
+//! The path of `SELECT … FROM pg_class`: the binder finds the relation with `virtual_table` and binds its OID
+//! (`FromKind::Virtual`); the executors ask the node's `CatalogShelf` for its rows.
 //!
-//! - `source`: where each relation of `catalog::builtin` gets its rows; `kept`: rows in memory, with indexes.
-//! - a file for each family of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
+//! - `source`: where each relation of `catalog::builtin` gets its rows; `kept`: cached rows, with indexes.
+//! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
@@ -70,7 +70,7 @@ use crate::info::SessionInfo;
 use crate::shared::SequenceState;
 use crate::statistics::StatisticsStore;
 
-/// Where sequences stand, by OID.
+/// Sequence positions by OID.
 pub type SequenceStates = rustc_hash::FxHashMap<Oid, SequenceState>;
 
 /// What the contents of a virtual table depend on.
@@ -78,7 +78,7 @@ pub type SequenceStates = rustc_hash::FxHashMap<Oid, SequenceState>;
 pub struct CatalogCx<'a> {
     pub catalog: &'a CatalogSnapshot,
     pub session: &'a SessionInfo,
-    /// Where sequences stand, for the tables that show it.
+    /// Sequence positions, for the tables that show them.
     pub sequences: &'a SequenceStates,
     /// What ANALYZE found, for the tables that show it.
     pub statistics: Option<&'a StatisticsStore>,

@@ -1,12 +1,12 @@
-//! What the sessions of a node know of each other. Nothing here runs a statement.
+//! State that the sessions of a node share. Nothing here runs a statement.
 //!
 //! - `hub`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
 //! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
-//! - `usage`: what they have done, counted.
+//! - `usage`: statistics counters.
 //! - `cluster`: the other nodes. `configured`: this one's configuration.
 //! - `backups`: copies elsewhere, and `backup_words` for them in SQL.
-//! - `system`: the settings of ALTER SYSTEM. `secret`: the one of log-ins.
+//! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
 
 pub mod activity;
 pub mod backup_words;

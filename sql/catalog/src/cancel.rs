@@ -1,4 +1,4 @@
-//! How a running statement is told to stop.
+//! Cancellation of a running statement.
 
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
@@ -18,8 +18,8 @@ pub enum CancelReason {
     ClientGone = 5,
 }
 
-/// Set from outside (CancelRequest, timeouts, shutdown), asked between rows. Between statements, while the session
-/// waits for its client, there is nothing to cancel: a request that comes then must not meet the next statement.
+/// Set from outside (CancelRequest, timeouts, shutdown), checked between rows. Between statements, while the session waits for
+/// its client, there is nothing to cancel: a request that comes then must not affect the next statement.
 #[derive(Clone, Debug, Default)]
 pub struct CancelToken(Arc<Cancel>, Option<QueryEnded>);
 
@@ -42,12 +42,12 @@ struct Cancel {
     reason: AtomicU8,
     /// Commits that are waited for.
     held: AtomicU32,
-    /// When a procedure ended its transaction last: the time of `transaction_timeout` begins anew there.
+    /// When a procedure last ended its transaction, which restarts `transaction_timeout`.
     next_transaction: Mutex<Option<Instant>>,
 }
 
-/// As long as this is there a cancel waits: a commit that is on its way has an outcome, which belongs to whoever asked
-/// for it. PostgreSQL holds interrupts off at the same place.
+/// Defers cancellation while it exists: the client must learn the outcome of a commit in flight. PostgreSQL holds interrupts
+/// off at the same place.
 pub struct HeldOff(CancelToken);
 
 impl Drop for HeldOff {
@@ -72,7 +72,7 @@ impl CancelToken {
     pub fn cancel(&self, reason: CancelReason) {
         match reason {
             CancelReason::Shutdown => self.0.reason.store(reason as u8, Ordering::Release),
-            // Whoever comes first tells why.
+            // The first reason wins.
             _ => {
                 let order = (Ordering::AcqRel, Ordering::Relaxed);
                 let _ = self.0.reason.compare_exchange(RUNS, reason as u8, order.0, order.1);
@@ -93,7 +93,7 @@ impl CancelToken {
         self.0.reason.store(RESTS, Ordering::Release);
     }
 
-    /// Holds a cancel off until the answer is dropped.
+    /// Defers cancellation until the returned guard is dropped.
     pub fn hold_off(&self) -> HeldOff {
         self.0.held.fetch_add(1, Ordering::Release);
         HeldOff(self.clone())

@@ -1,9 +1,9 @@
-//! The catalog: descriptors of databases, schemas, tables, indexes, … kept as ordinary MVCC rows.
+//! The catalog: descriptors of databases, schemas, tables, indexes, … stored as ordinary MVCC rows.
 //!
 //! - `descriptor`: what an object is, as stored.
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
-//!   transaction with DDL of its own works on a private successor, a `TxnCatalog`.
-//! - `rows`: types whose values are rows; `family`: tables below others; `inherited`: what they have from them; `collations`.
+//!   transaction with DDL of its own works on a private copy, a `TxnCatalog`.
+//! - `rows`: types whose values are rows; `family`: partition trees; `inherited`: what children inherit; `collations`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `sequences`, `sagas`.
 //! - `expressions`: where expressions are stored; `bindings` and `kept_text`: how they refer to objects.
@@ -11,7 +11,7 @@
 //! - `builtin`: the relations and rows that every database has.
 //! - `feature`: what a build has to know to open a directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
-//!   which are read with the `rights` of now.
+//!   which are read with current privileges (`rights`).
 
 mod bindings;
 pub mod builtin;
@@ -71,7 +71,7 @@ pub(crate) const TEMPORARY_SCHEMA: &str = "pg_temp_";
 pub struct CatalogSnapshot {
     /// Commit timestamp of the newest descriptor in it; plans are cached under it.
     pub version: Ts,
-    /// Tells the snapshots of transactions with DDL of their own apart; 0 for committed ones.
+    /// Distinguishes the snapshots of transactions with uncommitted DDL; 0 for committed snapshots.
     pub local_version: u32,
     pub database: Oid,
     objects: Arc<HashMap<Oid, Arc<Descriptor>>>,
@@ -99,7 +99,7 @@ pub struct CatalogSnapshot {
     successors: Arc<HashMap<Oid, Oid>>,
     /// What was compiled from its objects: shared by its clones and dropped by the first change.
     pub compiled: Arc<Memo<Oid>>,
-    /// Set where these are earlier definitions with the current privileges.
+    /// Set if this is a historical catalog with the current privileges.
     pub past: Option<Arc<rights::PastCatalog>>,
 }
 
@@ -214,7 +214,7 @@ impl CatalogSnapshot {
         self.indexes.get(&table).into_iter().flatten().filter_map(|oid| self.index(*oid))
     }
 
-    /// What a table is to become, while an ALTER TABLE is under way.
+    /// The shadow table of a table during an online ALTER TABLE.
     pub fn successor_of(&self, table: Oid) -> Option<&SuccessorDescriptor> {
         match &**self.get(*self.successors.get(&table)?)? {
             Descriptor::Successor(successor) => Some(successor),

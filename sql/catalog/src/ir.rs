@@ -71,9 +71,8 @@ pub enum ExprKind {
     Column(ColumnRef),
     /// `$n`, from 1.
     Param(u16),
-    /// A function or operator by the OID of its `pg_proc` row; arguments already coerced. The
-    /// operator's OID is kept for display and index matching (`Oid::NONE` for a function call,
-    /// the cast's for a cast of the user).
+    /// A function or operator by the OID of its `pg_proc` row; arguments already coerced. The operator's OID is kept for
+    /// display and index matching (`Oid::NONE` for a function call, the cast's for a user-defined cast).
     Call {
         function: Oid,
         operator: Oid,
@@ -108,8 +107,8 @@ pub enum ExprKind {
         right: Box<Expr>,
         negated: bool,
     },
-    /// `operand` is `None` for the searched form; arms hold conditions (already `operand = value`
-    /// comparisons over `CaseOperand` in the simple form).
+    /// `operand` is `None` for the searched form; arms hold predicates (already `operand = value` comparisons over
+    /// `CaseOperand` in the simple form).
     Case {
         operand: Option<Box<Expr>>,
         arms: Vec<(Expr, Expr)>,
@@ -212,7 +211,7 @@ pub enum CastKind {
     ArrayElements(ArrayElementCast),
     /// Applies the target's modifier only: `varchar(3)`, `numeric(5,2)`, `timestamp(0)`.
     Length,
-    /// The value has to meet the conditions of that domain; its type stays the base type.
+    /// The value has to meet the constraints of that domain; its type stays the base type.
     Domain(Oid),
 }
 
@@ -266,8 +265,8 @@ impl SubqueryId {
 pub enum SubqueryKind {
     Scalar,
     Exists,
-    /// `left op ANY/ALL (query)`; IN is `= ANY`. One function an output column; `op` tells how they
-    /// make one answer when there are several.
+    /// `left op ANY/ALL (query)`; IN is `= ANY`. One function an output column; `op` says how their results combine when there
+    /// are several.
     Quantified {
         all: bool,
         left: Vec<Expr>,
@@ -399,12 +398,12 @@ pub struct Query {
     pub only: Vec<FromIndex>,
     /// TABLESAMPLE on tables of FROM.
     pub samples: Vec<Sample>,
-    /// The view whose definition this is, or a subquery of: its relations are read with the view's rights.
+    /// The view whose definition this is, or a subquery of: its relations are read with the view's privileges.
     pub view: Option<Arc<crate::catalog::Descriptor>>,
-    /// It stands for the call of a function: its relations are read with the rights of who runs the statement, inside of a
-    /// view too.
+    /// It stands for the call of a function: its relations are read with the privileges of the role that runs the statement,
+    /// inside of a view too.
     pub of_function: bool,
-    /// The rows that row security allows, or a view with `security_barrier`: no condition from outside may see others.
+    /// The rows that row security allows, or a view with `security_barrier`: no predicate from outside may see others.
     pub secured: bool,
 }
 
@@ -499,7 +498,7 @@ pub struct RowLock {
     pub wait: LockWait,
 }
 
-/// What to do about a row that somebody else holds; of several clauses the last one here counts.
+/// What to do about a row that another transaction has locked; of several clauses the last one here counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LockWait {
     Block,
@@ -641,12 +640,12 @@ pub struct Modify {
     pub query: Query,
     /// RETURNING over range 0.
     pub returning: Vec<Target>,
-    /// What policies and the check options of views ask of rows.
+    /// What policies and the check options of views require of rows.
     pub row_checks: Vec<RowCheck>,
-    /// Where views or policies have added to the statement: what is asked of the relation that it names, then of each
-    /// beneath that. Empty: the statement tells.
+    /// Where views or policies have added to the statement: the privileges needed on the relation that it names, then of each
+    /// beneath that. Empty: they follow from the statement.
     pub uses: Vec<TargetUse>,
-    /// WHERE CURRENT OF: the row of that cursor, if it meets what else the query's condition asks.
+    /// WHERE CURRENT OF: the row of that cursor, if it satisfies the rest of the predicate.
     pub current_of: Option<String>,
 }
 
@@ -661,7 +660,7 @@ pub struct TargetUse {
     pub updated: BTreeSet<i16>,
 }
 
-/// A condition over range 0 that a row has to meet.
+/// A predicate over range 0 that a row has to meet.
 #[derive(Clone, Debug)]
 pub struct RowCheck {
     pub row: CheckedRow,

@@ -1,4 +1,4 @@
-//! What a higher layer has computed from the data of a lower one, kept with that data. The keeper need not know its type.
+//! A value that a higher layer derives from a lower layer's data, cached with that data. The owner need not know its type.
 
 use crate::Result;
 use parking_lot::Mutex;
@@ -20,7 +20,7 @@ impl<K: Copy + Eq + Hash> Memo<K> {
         self.0.lock().insert((TypeId::of::<T>(), key), value);
     }
 
-    /// The kept value, or a new one. No lock is held while `make` runs, so it may ask for others.
+    /// The cached value, or a new one. No lock is held while `make` runs, so it may request others.
     pub fn get_or_make<T: Any + Send + Sync>(
         &self,
         key: K,

@@ -1,10 +1,10 @@
-//! Who may do what: ownership, membership in roles, privilege lists, and the check of a statement.
+//! Access control: ownership, membership in roles, privilege lists, and the check of a statement.
 //!
-//! - `member`: which roles a role belongs to, and whose rights it has.
+//! - `member`: which roles a role belongs to, and whose privileges it has.
 //! - `object`: an object's owner and list, what a role may do with it, the 42501 for what it may not.
 //! - `acl`: privilege lists changed by GRANT and REVOKE. `default`: lists that new objects begin with.
-//! - `need`: what a bound statement needs. It is asked once, when the statement is planned; a plan is
-//!   good for one role and one catalog version, so running it asks nothing.
+//! - `need`: what a bound statement needs. It is checked once, when the statement is planned; a plan is
+//!   good for one role and one catalog version, so running it checks nothing.
 //! - `past`: columns that only an older snapshot has.
 //! - `system`: what older builds let roles attach to the server's own tables.
 //! - `tell`: what errors may show of rows. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.

@@ -2,8 +2,8 @@
 //!
 //! - `definition`: the table: name, type, unit, bounds, default, who may change it and when.
 //! - `value`: text to canonical value and back (units, booleans, enums), with PostgreSQL's messages.
-//! - `check`: the settings whose values mean something to this server, and those it must refuse.
-//! - `live`: the picture of settings in typed form that the hot paths read, with `log` and `tracking`.
+//! - `check`: the settings whose values mean something to this server, and those it must reject.
+//! - `live`: the typed settings that the hot paths read, with `log` and `tracking`.
 //! - `image`: the values, for another node; `snapshot`: for a running statement.
 //! - `defaults`: what the operator has chosen for all clients.
 //!
@@ -64,7 +64,7 @@ use std::sync::Arc;
 pub enum Source {
     /// The startup packet, `options`.
     Startup { superuser: bool },
-    /// ALTER ROLE … SET and ALTER DATABASE … SET, at log-in: whoever said so was asked for his rights then.
+    /// ALTER ROLE … SET and ALTER DATABASE … SET, at login: privileges were checked when that statement ran.
     Kept,
     /// SET, `set_config`.
     Session { superuser: bool },
@@ -114,7 +114,7 @@ pub struct Settings {
     live: Live,
     /// Reported settings that may have changed since `take_reports`.
     changed: Vec<SettingId>,
-    /// What the client was told last.
+    /// The values last reported to the client.
     told: BTreeMap<SettingId, String>,
     pictured: Option<Arc<SettingsSnapshot>>,
     /// Counts changes of `base` and of the layer that stays.
@@ -171,7 +171,7 @@ impl Settings {
         Ok(())
     }
 
-    /// The value as SHOW prints it once it is set; refuses what SET refuses.
+    /// The value as SHOW prints it once it is set; rejects what SET rejects.
     pub fn preview(name: &str, value: &str, source: Source) -> Result<String> {
         let Some(id) = find(name) else {
             check_custom_name(name)?;
@@ -284,7 +284,7 @@ impl Settings {
         self.changed_custom();
     }
 
-    /// A picture taken before does not hold any more.
+    /// Earlier snapshots of the settings are stale.
     fn changed_custom(&mut self) {
         self.pictured = None;
         self.live.version += 1;
@@ -301,8 +301,7 @@ impl Settings {
         }
     }
 
-    /// Settings to report to the client (name, value), once each: those with another value than the
-    /// client was told last.
+    /// Settings to report to the client (name, value), once each: those that changed since the last report.
     pub fn take_reports(&mut self) -> Vec<(&'static str, String)> {
         let mut reports = Vec::new();
         for id in std::mem::take(&mut self.changed) {
@@ -368,7 +367,7 @@ pub fn unknown(name: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_OBJECT, format!("unrecognized configuration parameter \"{name}\""))
 }
 
-/// A setting nobody knows may be set when its name has a prefix: `app.user_id`.
+/// An unknown setting may be set when its name has a prefix: `app.user_id`.
 fn check_custom_name(name: &str) -> Result<()> {
     let Some((prefix, rest)) = name.split_once('.') else { return Err(unknown(name)) };
     if prefix.eq_ignore_ascii_case(OWN_PREFIX) {

@@ -1,11 +1,11 @@
-//! What is known of the tables' contents: rows, and of each column its nulls, distinct values, most
-//! common values and a histogram, as PostgreSQL's `pg_statistic` has them.
+//! Planner statistics: rows, and of each column its nulls, distinct values, most common values and a histogram, as PostgreSQL's
+//! `pg_statistic` has them.
 //!
 //! The module `analyze` computes them; `plan::size` uses them.
 //!
 //! - `store`: they are rows of a system table, and in memory for the planner.
 //! - `tries`: tables that turned out to be smaller than their bytes.
-//! - `estimate`: what conditions let through.
+//! - `estimate`: the selectivity of predicates.
 
 mod estimate;
 mod store;
@@ -37,16 +37,16 @@ pub struct TableStatistics {
     /// `columns` are those of all its partitions.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub inherited: BTreeMap<i16, ColumnStatistics>,
-    /// By the OID of the statistics object that asks for them.
+    /// By the OID of the statistics object that defines them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub groups: BTreeMap<u32, GroupStatistics>,
     /// What was read; older builds did not say.
     #[serde(default)]
     pub storage: Option<Storage>,
-    /// The snapshot that was read, if since the node began to lead.
+    /// The snapshot that was read, if that happened since the node became leader.
     #[serde(skip)]
     pub read_at: Option<Ts>,
-    /// The shares of the rows that partial indexes have, as far as they were asked for.
+    /// The selectivities of partial indexes, computed on demand.
     #[serde(skip)]
     pub in_indexes: Mutex<BTreeMap<Oid, f64>>,
 }
@@ -89,7 +89,7 @@ impl TableStatistics {
         self.read_at.is_some()
     }
 
-    /// Those of a column, if they are of the type that it has now and tell of its values.
+    /// Those of a column, if they are of the type that it has now and describe its values.
     pub fn column(&self, number: i16, ty: Oid) -> Option<&ColumnStatistics> {
         let fits = |known: &&ColumnStatistics| match known.of_labels {
             true => ty >= Oid::FIRST_USER,
@@ -105,7 +105,7 @@ impl TableStatistics {
 #[derive(Debug, Serialize, Deserialize)]
 pub struct ColumnStatistics {
     pub ty: TypeRef,
-    /// The column is of an enum, whose labels are kept as texts.
+    /// The column is of an enum, whose labels are stored as texts.
     #[serde(default)]
     pub of_labels: bool,
     pub null_fraction: f64,
@@ -113,9 +113,9 @@ pub struct ColumnStatistics {
     pub width: i32,
     /// Distinct values; 0: not known; below zero: minus their share of the rows, as they grow with the table.
     pub distinct: f64,
-    /// The most common values in text form and their shares of the rows.
+    /// The most common values in text format and their shares of the rows.
     pub common: Vec<(String, f64)>,
-    /// Values that part the others into groups of the same size, in text form, ascending.
+    /// Values that part the others into groups of the same size, in text format, ascending.
     pub bounds: Vec<String>,
     /// How far the order of the values is that of the rows, from -1 to 1.
     pub correlation: Option<f64>,

@@ -1,4 +1,4 @@
-//! What the `txn` crate says, in PostgreSQL's words.
+//! Maps errors of the `txn` crate to PostgreSQL's errors.
 
 use crate::{SqlError, SqlState};
 use txn::{DeadlockEdge, LockObject, TableMode};

@@ -7,14 +7,14 @@
 //! - `partition`, `inherit`: tables below others; `family`: what the two share. `check`: CHECK constraints.
 //! - `function`, `trigger`; `extension` makes those of an extension.
 //! - `role`, `grant`, `owner`, `policy`: who may do what, and what belongs to whom; `setting`: what sessions begin with.
-//! - `hint`: what is said about storage and replicas, and changes no answer; `logged` is of that kind.
+//! - `hint`: what is said about storage and replicas, and changes no result; `logged` is of that kind.
 //! - `storage_parameter`: the values in `WITH (…)`.
 //! - `method`: the store that a table lies in.
-//! - `dependency`: what stands and falls with what; `drop` follows it.
+//! - `dependency`: what depends on what; `drop` follows it.
 //! - `online` begins what goes on as a job when the statement's transaction is over (see `jobs`).
 //! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
 //!   values for them; `stored`:
-//!   expressions kept as text, which `volatility` looks at; `respell` and `renamed_type` keep their meaning.
+//!   expressions stored as text, which `volatility` looks at; `respell` and `renamed_type` keep their meaning.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
 //! - `migrate`: partitioned tables of older builds get the storage of today.

@@ -1,7 +1,7 @@
-//! Jobs: changes of definitions that take long and go on in steps of their own, while others read and write.
+//! Jobs: schema changes that take long and go on in steps of their own, while others read and write.
 //!
 //! Building an index outside of a transaction block:
-//! 1. `ddl::index` adds the index as one that takes writes and answers no reads (`IndexState::WriteOnly`), and the
+//! 1. `ddl::index` adds the index as one that takes writes and serves no reads (`IndexState::WriteOnly`), and the
 //!    job's row with it (`record`). The session commits that and drives the job (`session::job`).
 //! 2. `build` waits for the writers of that moment, which do not know the index; nobody waits for it. From then on
 //!    every writer keeps the entries of the rows that it changes.
@@ -10,8 +10,8 @@
 //!    with the block.
 //! 4. One change of the catalog lets readers in, and removes the job's row (`publish`).
 //!
-//! ALTER COLUMN TYPE goes the same way: what is built is the table's successor, each row as it will be with an entry for
-//! each index, and at the end it takes the table's place. A row that has no next version ends the job (`successor`).
+//! ALTER COLUMN TYPE works likewise: what is built is the shadow table, each row as it will be with an entry for each index,
+//! and at the end it takes the table's place. A row that has no next version ends the job (`successor`).
 //!
 //! A job that fails removes what it has built. One whose session ends, or whose node stops, goes on by itself: `Jobs` finds a
 //! driver for every job that has none. Between two blocks a job can be paused, and holds no lock then (`steer`).
@@ -80,7 +80,7 @@ async fn alone(node: Arc<SqlNode>, job: Arc<Job>) {
     }
 }
 
-/// The node stops: the job goes on when it starts again.
+/// The node stops: the job goes on when it restarts.
 pub fn stopped() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }

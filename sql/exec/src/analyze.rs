@@ -1,7 +1,7 @@
 //! ANALYZE: a random `sample` of a table's rows, then from it the statistics of each `column` and of each `group` of columns
 //! that CREATE STATISTICS names. A table with others below it gets those of all their rows, from the same pass.
 //!
-//! The statement reads every row. What runs by itself (`automatic`) reads only `stretches` of a large table.
+//! The statement reads every row. Auto-analyze (`automatic`) samples only some key ranges of a large table (`stretches`).
 
 pub mod automatic;
 mod column;
@@ -24,7 +24,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use txn::ReadView;
 
-/// A table up to this size is read whole in about the time that stretches of it take.
+/// A table up to this size is read whole in about the time that key ranges of it take.
 const WHOLE: Budget = Budget { rows: 500_000, bytes: 64 << 20 };
 /// How far a count of the rows may be from their estimate and still be believed.
 const BELIEVED: f64 = 0.1;
@@ -33,14 +33,14 @@ const BELIEVED: f64 = 0.1;
 #[derive(Clone, Copy)]
 enum Extent {
     All,
-    /// `counted`: its rows by the counters, which miss changes before the node began to lead.
+    /// `counted`: its rows by the counters, which miss changes before the node became the leader.
     Bounded {
         counted: u64,
     },
 }
 
 /// Gathers the statistics of a table, as `view` shows it, and keeps them; also those of the partitions below it that are
-/// `wanted`. Answers these tables with their rows.
+/// `wanted`. Returns these tables with their rows.
 pub async fn analyze(
     node: &Arc<SqlNode>,
     catalog: &CatalogSnapshot,
@@ -93,7 +93,7 @@ impl Pass<'_> {
         Ok(sample)
     }
 
-    /// `None`: no table inherits from it. Temporary ones are left out, as other sessions read what is kept.
+    /// `None`: no table inherits from it. Temporary ones are left out, as other sessions read what is stored.
     async fn with_heirs(&self, table: &TableDescriptor, own: &Sample) -> Result<Option<Sample>> {
         if table.partitioned.is_some() || !self.catalog.heads_family(table) {
             return Ok(None);
@@ -148,7 +148,7 @@ async fn aside<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'sta
         .map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))?
 }
 
-/// `option`: the one by which a column's owner tells its distinct values.
+/// `option`: the column option that overrides the number of distinct values.
 fn columns_of(codec: &TableCodec, sample: &mut Sample, option: &str) -> BTreeMap<i16, ColumnStatistics> {
     let (rows, kept) = (sample.rows, sample.kept());
     let mut columns = BTreeMap::new();

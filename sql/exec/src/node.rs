@@ -110,7 +110,7 @@ impl SqlNode {
         Ok(node)
     }
 
-    /// For the queries that a follower runs, which bring their definitions along.
+    /// For the queries that a follower runs, which bring their catalog entries along.
     pub fn of_replica(db: &Arc<TxnDb>, options: SqlOptions, engine: Engine) -> Arc<SqlNode> {
         let node = Arc::new(SqlNode::empty(db, options, engine));
         balance::start(&node);
@@ -178,7 +178,7 @@ impl SqlNode {
     /// A fresh OID, never used before on any node.
     pub async fn next_oid(&self) -> Result<Oid> {
         let value = self.oids.next(&self.db).await?;
-        // Storage ids are made of them, and tell the store by the next bit.
+        // Storage ids are made of them, and encode the store by the next bit.
         let oid = u32::try_from(value).ok().filter(|oid| u64::from(*oid) < storage::key::BTREE_SIDS);
         oid.map(Oid).ok_or_else(|| SqlError::internal("object identifiers are used up"))
     }
@@ -205,7 +205,7 @@ impl SqlNode {
         i64::try_from(value).map_err(|_| SqlError::internal("row ids are used up"))
     }
 
-    /// What a client that acts as `role` is told of a commit that failed.
+    /// The error that a client acting as `role` receives for a failed commit.
     pub fn commit_error(&self, error: txn::Error, catalog: &CatalogSnapshot, role: Oid) -> SqlError {
         match &error {
             txn::Error::DuplicateKey { key, constraint } => {

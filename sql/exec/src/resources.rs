@@ -1,6 +1,6 @@
 //! Memory and threads that all statements of a node share.
 //!
-//! - `engine`: DataFusion's runtime, on `threads`; `error` carries SQLSTATEs through it; `push_down` mends one of its rules.
+//! - `engine`: DataFusion's runtime, on `threads`; `error` carries SQLSTATEs through it; `push_down` fixes one of its rules.
 //! - `memory`: the one pool; `columns`: what scans keep in it, with a `patch` for each changed segment; `held`: rows
 //!   that statements keep for later; `spool`: those that go to a file when they are many.
 //! - `aside`: where work runs that may compute for long.

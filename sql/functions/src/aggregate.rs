@@ -203,7 +203,7 @@ mod tests {
     use super::*;
     use sql_types::types::{TypeRef, builtin_type_named};
 
-    /// One aggregate over values in text form.
+    /// One aggregate over values in text format.
     fn run(name: &str, ty: &str, values: &[&str]) -> String {
         let ty = builtin_type_named(ty).unwrap();
         let row = Registry::get().procs_named(name).iter().find(|p| p.args.first() == Some(&ty)).copied();

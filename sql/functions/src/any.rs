@@ -9,7 +9,7 @@ fn count_nulls(args: &[Datum], null: bool) -> Datum {
     Datum::Int4(args.iter().filter(|arg| arg.is_null() == null).count() as i32)
 }
 
-/// A value's binary form: what the send functions of all types answer.
+/// A value's binary format, as the send functions of all types return it.
 pub(super) fn send(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let mut out = Vec::new();
     cx.io().send(cx.arg_type(0), &args[0], &mut out);

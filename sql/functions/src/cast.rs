@@ -66,7 +66,7 @@ fn float_range(value: &Numeric, ty: &str) -> SqlError {
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, format!("\"{value}\" is out of range for type {ty}"))
 }
 
-/// By way of the text form, as PostgreSQL: an underflow is an error too.
+/// By way of the text format, as PostgreSQL: an underflow is an error too.
 fn numeric_float8(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let value = numeric(&args[0])?;
     let float = value.to_f64().ok_or_else(|| float_range(value, "double precision"))?;
@@ -229,7 +229,7 @@ pub const TABLE: Table = &[
         }
     }),
     ("text_regclass", |cx, args| match args::text(&args[0])? {
-        // Here a number is a name, other than in the type's text form.
+        // Here a number is a name, other than in the type's text format.
         number if !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit()) => {
             Err(SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{number}\" does not exist")))
         }

@@ -1,7 +1,7 @@
 //! Collations with a language: keys whose bytes sort as the collation does, and its upper and lower case.
 //!
-//! A key is the collator's sort key, a zero byte, and the text itself: texts that the language holds for equal are
-//! ordered by their bytes, and a key tells its text. Under the other collations it is the text's bytes. Keys live as
+//! A key is the collator's sort key, a zero byte, and the text itself: texts that the collation considers equal are ordered by
+//! their bytes, and the text can be recovered from its key. Under the other collations it is the text's bytes. Keys live as
 //! long as a statement: another version of the language data may make others.
 
 use super::args::{array, bytes, oid, record, text};
@@ -38,7 +38,7 @@ fn key(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     key_of(cx, cx.arg_type(0), &args[0], oid(&args[1])?)
 }
 
-/// The key of an array of texts: the elements in turn, nulls last, then the dimensions and their lower bounds.
+/// The key of an array of texts: the elements in order, nulls last, then the dimensions and their lower bounds.
 fn array_key(cx: &KernelContext<'_>, array: &ArrayValue, collation: Oid) -> Result<Datum> {
     const END: u8 = 0;
     const TEXT: u8 = 1;

@@ -57,7 +57,7 @@ fn compare_rows(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Ordering> {
     compare_fields(cx, args, compare)
 }
 
-/// `*<` and its kin: rows by the bytes of their fields.
+/// `*<` and related operators: rows by the bytes of their fields.
 fn compare_images(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Ordering> {
     compare_fields(cx, args, |_, a, b| (a.is_null(), image(a)).cmp(&(b.is_null(), image(b))))
 }

@@ -1,15 +1,14 @@
-//! What a kernel knows beside its arguments. Session and catalog stay behind `Caller`.
+//! The context of a function call. Session and catalog stay behind `Caller`.
 
 use super::random::Random;
 use sql_types::types::format::OutputFormat;
 use sql_types::types::{Datum, Io, TypeLookup, TypeRef};
 use sql_types::{Oid, Result};
 
-/// A scalar function. The caller answers NULL for a strict function with a NULL argument, so such
-/// a kernel never sees one.
+/// A scalar function. The caller returns NULL for a strict function with a NULL argument, so such a kernel never sees one.
 pub type ScalarFn = fn(&KernelContext<'_>, &[Datum]) -> Result<Datum>;
 
-/// A family's table: PostgreSQL's internal function name and the kernel.
+/// A function group's table: PostgreSQL's internal function name and the kernel.
 pub(crate) type Table = &'static [(&'static str, ScalarFn)];
 
 /// The statement that calls a kernel.
@@ -29,7 +28,7 @@ pub trait Caller: TypeLookup {
     /// The session's generator.
     fn random(&self) -> &Random;
 
-    /// The locale of a collation of the user; the inner `None`: it goes by bytes.
+    /// The locale of a user-defined collation. The inner `None` means byte order.
     fn collation_locale(&self, collation: Oid) -> Option<Option<&str>>;
 
     /// The rows of a query, each a record.
@@ -45,7 +44,7 @@ pub struct KernelContext<'a> {
     pub args: &'a [Oid],
     /// The actual result type.
     pub result: Oid,
-    /// The columns that FROM makes of the row that a function answers; empty elsewhere.
+    /// The columns that FROM makes of the row that a function returns; empty elsewhere.
     pub columns: &'a [(String, TypeRef)],
     /// The collation of the arguments, if it may be a linguistic one.
     pub collation: Option<Oid>,

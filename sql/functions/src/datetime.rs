@@ -27,7 +27,7 @@ use sql_types::types::datetime::{Civil, MICROS_PER_DAY, calendar, split_timestam
 use sql_types::types::{Datum, Interval, TimeTz};
 use sql_types::{Oid, Result, SqlError, SqlState};
 
-/// The families' tables.
+/// The function groups' tables.
 pub(super) const TABLES: &[Table] =
     &[TABLE, interval::TABLE, field::TABLE, make::TABLE, zone::TABLE, overlap::TABLE];
 

@@ -1,4 +1,4 @@
-//! Three-way comparisons whose answer PostgreSQL leaves as the distance of the first difference.
+//! Three-way comparisons whose result PostgreSQL leaves as the distance of the first difference.
 
 use super::Table;
 use super::args::{array, bytes, int2, text};

@@ -1,4 +1,4 @@
-//! `to_char` and its way back: PostgreSQL's templates for dates, times and numbers.
+//! `to_char` and its inverses: PostgreSQL's templates for dates, times and numbers.
 //!
 //! - `pattern`: a template's text as nodes.
 //! - `datetime`: dates, times and intervals out. `parse`: dates and times in; `standard`: strictly, for jsonpath.

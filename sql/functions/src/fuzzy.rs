@@ -10,7 +10,7 @@ use super::{KernelContext, Table};
 use sql_types::types::Datum;
 use sql_types::{Result, SqlError, SqlState};
 
-/// Characters of a text whose distance is asked for, as in PostgreSQL: the time grows with their square.
+/// Maximum characters of an argument, as in PostgreSQL: the running time is quadratic.
 const MOST_CHARACTERS: usize = 255;
 /// Bytes of a word to be coded, and of its code.
 const MOST_BYTES: usize = 255;
@@ -23,7 +23,7 @@ struct Costs {
     replace: i64,
 }
 
-/// The least that it costs to make one text the other.
+/// The minimum cost of editing one text into the other.
 fn distance(from: &[char], to: &[char], costs: Costs) -> i64 {
     let mut above: Vec<i64> = (0..=from.len() as i64).map(|n| n * costs.delete).collect();
     for (row, wanted) in to.iter().enumerate() {
@@ -38,8 +38,8 @@ fn distance(from: &[char], to: &[char], costs: Costs) -> i64 {
     above[from.len()]
 }
 
-/// `levenshtein` and `levenshtein_less_equal`: two texts, perhaps the three costs, perhaps the greatest distance that
-/// matters. One that is greater is told as one more than that.
+/// `levenshtein` and `levenshtein_less_equal`: two texts, perhaps the three costs, perhaps the greatest distance that matters.
+/// A greater distance is reported as that limit plus one.
 fn levenshtein(args: &[Datum], has_limit: bool) -> Result<Datum> {
     let [from, to] = [0, 1].map(|at| text(&args[at]).map(|text| text.chars().collect::<Vec<char>>()));
     let (from, to) = (from?, to?);

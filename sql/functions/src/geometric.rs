@@ -1,4 +1,4 @@
-//! Geometric types: what applications ask of points, boxes, circles, segments and polygons.
+//! Geometric types: the common operations on points, boxes, circles, segments and polygons.
 //!
 //! Comparisons of coordinates allow PostgreSQL's tolerance of 1e-6. `perpendicular`: from a point to lines and segments.
 //! `relations`: of circles, and of polygons.

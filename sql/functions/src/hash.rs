@@ -197,7 +197,7 @@ pub(crate) const TABLE: Table = &[
 mod tests {
     use super::*;
 
-    /// PostgreSQL 15's answers.
+    /// PostgreSQL 15's results.
     #[test]
     fn hashes_as_postgres() {
         let plain = |value: Datum| hash(&value, 0).unwrap() as u32 as i32;

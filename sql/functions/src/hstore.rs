@@ -1,4 +1,4 @@
-//! `hstore`: reading and changing the pairs, and the ways to and from rows, arrays and JSON.
+//! `hstore`: reading and changing the pairs, and conversions to and from rows, arrays and JSON.
 
 use super::args::{array, int8, text};
 use super::hash::hash_bytes;
@@ -141,7 +141,7 @@ fn from_parts(parts: impl Iterator<Item = (Option<String>, Option<String>)>) -> 
     Ok(of(parts.map(pair).collect::<Result<_>>()?))
 }
 
-/// Keys and values in turn, or rows of two.
+/// Alternating keys and values, or rows of two.
 fn from_array(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let source = array(&args[0])?;
     match &source.dims[..] {
@@ -220,7 +220,7 @@ fn to_jsonb(value: &Datum, is_loose: bool) -> Result<Datum> {
     stored(&Json::Object(pairs(value).into_iter().map(member).collect()))
 }
 
-/// Keys and values in turn.
+/// Alternating keys and values.
 fn flat(value: &Datum) -> Vec<Datum> {
     pairs(value).into_iter().flat_map(|(key, value)| [Datum::text(key), optional(value)]).collect()
 }

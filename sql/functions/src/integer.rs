@@ -130,7 +130,7 @@ fn width_bucket_float8(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     if low.is_infinite() || high.is_infinite() {
         return error("lower and upper bounds must be finite");
     }
-    // A quotient out of range is what the processor's conversion makes of it.
+    // A quotient out of range is what the CPU's conversion makes of it.
     let at = |passed: f64, width: f64| match f64::from(count) * passed / width + 1.0 {
         bucket if bucket.abs() < 2_147_483_648.0 => bucket as i32,
         _ => i32::MIN,

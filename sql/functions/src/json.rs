@@ -23,7 +23,7 @@ use sql_types::Result;
 use sql_types::types::json::Json;
 use sql_types::types::{Datum, jsonb};
 
-/// The families' tables.
+/// The function groups' tables.
 pub(super) const TABLES: &[Table] = &[access::TABLE, build::TABLE, change::TABLE, path::TABLE, rows::TABLE];
 
 pub(super) fn stored(value: &Json) -> Result<Datum> {
@@ -43,7 +43,7 @@ fn as_text(value: &Json) -> Datum {
     }
 }
 
-/// The text form of a jsonb value.
+/// The text format of a jsonb value.
 fn printed(value: &Json) -> String {
     let mut out = Vec::new();
     jsonb::print(value, &mut out);

@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use sql_types::{Result, SqlError};
 use std::sync::{Arc, LazyLock};
 
-/// Languages that are kept; a new one beyond them empties the store.
+/// Maximum number of cached locales. One more clears the cache.
 const MOST_KEPT: usize = 2000;
 
 pub(super) struct Language {

@@ -1,4 +1,4 @@
-//! From a function's OID to its kernel: the families' tables, joined with the registry.
+//! From a function's OID to its kernel: the function groups' tables, joined with the registry.
 
 use super::set::{self, SetFn, SetTable};
 use super::{
@@ -38,7 +38,7 @@ const FAMILIES: &[&[Table]] = &[
     &[fuzzy::TABLE, intarray::TABLE, trigram::TABLE, unaccent::TABLE, vector::TABLE],
 ];
 
-/// Every line of the tables, with those that stand in groups of a macro.
+/// Every line of the tables, with those that appear in groups of a macro.
 pub(super) fn lines() -> impl Iterator<Item = (&'static str, ScalarFn)> {
     let groups = hash::PAIRS.iter().chain(&ltree::TESTS).flatten().chain(network::ORDERS.iter().flatten());
     FAMILIES.iter().flat_map(|family| family.iter()).flat_map(|table| table.iter()).chain(groups).copied()

@@ -9,7 +9,7 @@ use sql_types::{Result, SqlError, SqlState};
 /// bytes `_` takes.
 fn like_bytes(value: &[u8], pattern: &[u8], width: fn(&[u8]) -> usize) -> Result<bool> {
     let (mut v, mut p) = (0, 0);
-    // The place to try again at: behind the last `%`, one character further into the value.
+    // The place to retry at: behind the last `%`, one character further into the value.
     let mut retry: Option<(usize, usize)> = None;
     loop {
         let matched = match pattern.get(p) {
@@ -29,7 +29,7 @@ fn like_bytes(value: &[u8], pattern: &[u8], width: fn(&[u8]) -> usize) -> Result
                 let escaped = *first == b'\\';
                 let literal = if escaped { pattern.get(p + 1) } else { Some(first) };
                 let Some(literal) = literal else {
-                    // Only a pattern that still has a value to match, or follows a `%`, is refused.
+                    // Only a pattern that still has a value to match, or follows a `%`, is rejected.
                     if v >= value.len() && retry.is_none_or(|(from, at)| at != p || from >= value.len()) {
                         return Ok(false);
                     }

@@ -2,7 +2,7 @@
 
 use parking_lot::Mutex;
 
-/// The generator's state; nobody has asked for one before `setseed`.
+/// The generator's state; unset before `setseed`.
 #[derive(Debug, Default)]
 pub struct Random(Mutex<Option<[u64; 2]>>);
 

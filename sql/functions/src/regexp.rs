@@ -48,7 +48,7 @@ fn options(letters: &str) -> Result<Options> {
     Ok(found)
 }
 
-/// Options of a function that gives one answer whatever the number of matches.
+/// Options of a function that gives one result whatever the number of matches.
 fn options_without_global(letters: Option<&Datum>, function: &str) -> Result<Flags> {
     let found = options(letters.map(text).transpose()?.unwrap_or(""))?;
     if found.global {
@@ -108,7 +108,7 @@ fn place(text: &str, start: i32) -> usize {
     }
 }
 
-/// A number argument that has a least value.
+/// A numeric argument with a minimum.
 fn at_least(args: &[Datum], at: usize, least: i32, name: &str, default: i32) -> Result<i32> {
     let value = args.get(at).map(int4).transpose()?.unwrap_or(default);
     if value < least {

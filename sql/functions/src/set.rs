@@ -1,6 +1,6 @@
 //! Functions that return sets: each gives an iterator of rows. A row of several columns is a record.
 //!
-//! The families' tables (`SETS`) stand beside their scalar ones; this module has the series and arrays.
+//! The function groups' tables (`SETS`) appear beside their scalar ones; this module has the series and arrays.
 
 use super::args::{array, boolean, int4, invalid, numeric, text, timestamp};
 use super::{KernelContext, datetime};
@@ -10,10 +10,10 @@ use sql_types::{Oid, Result, SqlError};
 /// The rows of one call, in order.
 pub type Rows = Box<dyn Iterator<Item = Result<Datum>> + Send>;
 
-/// A set-returning function. As with scalar ones, the caller answers no rows for a strict function with a NULL argument.
+/// A set-returning function. As with scalar ones, the caller returns no rows for a strict function with a NULL argument.
 pub type SetFn = fn(&KernelContext<'_>, &[Datum]) -> Result<Rows>;
 
-/// A family's table: PostgreSQL's internal function name and the kernel.
+/// A function group's table: PostgreSQL's internal function name and the kernel.
 pub type SetTable = &'static [(&'static str, SetFn)];
 
 /// `information_schema._pg_expandarray`, which PostgreSQL defines in SQL.

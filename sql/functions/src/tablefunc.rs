@@ -23,7 +23,7 @@ fn shown(cx: &KernelContext<'_>, (ty, value): &(Oid, Datum)) -> Option<String> {
     cx.io().to_text(*ty, value)
 }
 
-/// A column of the answer from its text.
+/// A column of the result from its text.
 fn value(cx: &KernelContext<'_>, column: &(String, TypeRef), text: Option<&str>) -> Result<(Oid, Datum)> {
     let value = text.map_or(Ok(Datum::Null), |text| cx.io().input(column.1, text))?;
     Ok((column.1.oid, value))
@@ -33,7 +33,7 @@ fn mismatch(message: &str, detail: &str) -> SqlError {
     SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(detail)
 }
 
-/// 0A000 where nothing says what columns the answer has.
+/// 0A000 where nothing says what columns the result has.
 fn require_columns(cx: &KernelContext<'_>) -> Result<()> {
     if !cx.columns.is_empty() {
         return Ok(());
@@ -75,7 +75,7 @@ fn named<'r>(cx: &KernelContext<'_>, source: &'r [Arc<Record>]) -> Vec<(Option<S
     source.iter().map(|row| (row.fields.first().and_then(|name| shown(cx, name)), &**row)).collect()
 }
 
-/// `crosstab(source, categories)`: each value in the column of its category, which stands in the last column but one.
+/// `crosstab(source, categories)`: each value in the column of its category, which is in the last column but one.
 fn crosstab_by_category(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
     require_columns(cx)?;
     let syntax = |message: &str| SqlError::new(SqlState::SYNTAX_ERROR, message);
@@ -126,7 +126,7 @@ fn crosstab_by_category(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> 
 
 const NO_CATEGORIES: &str = "provided \"categories\" SQL must return 1 column of at least one row";
 
-/// What `connectby` is asked for.
+/// The arguments of `connectby`.
 struct Tree {
     /// The names of the table and of the columns with keys and with the keys above them.
     names: [String; 3],
@@ -134,7 +134,7 @@ struct Tree {
     start: String,
     /// 0: all levels.
     most_levels: i32,
-    /// Stands between the keys of a branch; `None`: no column shows it.
+    /// Separates the keys of a branch; `None`: no column shows it.
     between: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Kernels called by nobody's session, against the answers of `cases.txt`.
+//! Calls functions without a session and compares the results with `cases.txt`.
 
 use super::lookup::{BY_OID, SET_FAMILIES, is_kernel, lines};
 use super::random::Random;
@@ -53,8 +53,7 @@ pub(crate) fn context(args: &[Oid], result: Oid) -> KernelContext<'_> {
     KernelContext { caller: &*NOBODY, fmt: &NOBODY.format, args, result, columns: &[], collation: None }
 }
 
-/// Calls a function by signature with arguments in text form; the answer in text form, or the
-/// error's code and message.
+/// Calls a function by signature with arguments in text format; the result in text format, or the error's code and message.
 fn call(signature: &str, args: &[&str]) -> String {
     let registry = Registry::get();
     let (name, types) = signature.trim_end_matches(')').split_once('(').unwrap();
@@ -99,7 +98,7 @@ fn every_table_line_names_a_function() {
     let mut seen = std::collections::HashSet::new();
     for (name, _) in lines() {
         assert!(sources.contains(name), "{name} is no internal function of PostgreSQL 15");
-        assert!(seen.insert(name), "{name} stands in two tables");
+        assert!(seen.insert(name), "{name} is in two tables");
     }
     for (name, _) in SET_FAMILIES.iter().copied().flatten() {
         assert!(sources.contains(name), "{name} is no internal function of PostgreSQL 15");
@@ -109,7 +108,7 @@ fn every_table_line_names_a_function() {
     }
 }
 
-/// Each line of `cases.txt`: a call, `=>`, and PostgreSQL 15's answer.
+/// Each line of `cases.txt`: a call, `=>`, and PostgreSQL 15's result.
 #[test]
 fn answers_as_postgres() {
     let mut wrong = Vec::new();

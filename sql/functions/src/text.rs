@@ -15,7 +15,7 @@ use bytes::Bytes;
 use sql_types::types::{Datum, order};
 use sql_types::{Oid, Result, SqlError, SqlState};
 
-/// Longest result of a text function, PostgreSQL's 1 GB limit on a value.
+/// Maximum length of the result of a text function, PostgreSQL's 1 GB limit on a value.
 const MAX_BYTES: usize = 0x3fff_ffff;
 
 fn too_large() -> SqlError {
@@ -255,7 +255,7 @@ fn concat_ws(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
 }
 
-/// The families' tables.
+/// The function groups' tables.
 pub(super) const TABLES: &[Table] = &[TABLE, quote::TABLE, format::TABLE, encode::TABLE, unicode::TABLE];
 
 const TABLE: Table = &[

@@ -470,7 +470,7 @@ mod tests {
     use super::*;
     use sql_types::types::textsearch::query::as_written;
 
-    /// Every answer is PostgreSQL 15's.
+    /// Every result is PostgreSQL 15's.
     #[test]
     fn reads_documents_as_postgres() {
         for (config, text, answer) in [

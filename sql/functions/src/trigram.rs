@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 pub type Trigram = [u8; 3];
 
-/// Which parts of the other text count as a stretch.
+/// Which parts of the other text count as an extent.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stretch {
     /// Any trigrams that follow each other.
@@ -20,7 +20,7 @@ enum Stretch {
     Words,
 }
 
-/// Comparisons after which a text is too long to look for the best stretch in it: about a second.
+/// Comparisons after which a text is too long to look for the best extent in it: about a second.
 const MOST_STEPS: usize = 500_000_000;
 
 /// The trigrams of a text in their order; whether a word begins and ends with each.
@@ -70,7 +70,7 @@ pub fn of_pattern(pattern: &str) -> Vec<Trigram> {
     found
 }
 
-/// How many of a text's different trigrams another one has at least, if it or a stretch of it reaches a threshold.
+/// How many of a text's different trigrams another one has at least, if it or an extent of it reaches a threshold.
 pub fn fewest_shared(different: usize, threshold: f64) -> usize {
     let is_enough = |shared: &usize| f64::from(share(*shared, different, *shared)) >= threshold;
     (0..=different).find(is_enough).unwrap_or(different + 1)
@@ -93,7 +93,7 @@ fn similarity(one: &str, other: &str) -> f32 {
     share(shared, one.len(), other.len())
 }
 
-/// A stretch of trigrams that grows at its end and shrinks at its beginning.
+/// An extent of trigrams that grows at its end and shrinks at its beginning.
 #[derive(Clone, Copy)]
 struct Window {
     /// The first trigram in it.
@@ -103,10 +103,9 @@ struct Window {
     shared: usize,
 }
 
-/// How alike a word and the stretch of a text are that is most like it.
+/// How alike a word and the extent of a text are that is most like it.
 ///
-/// From each place where a stretch may end, its beginning moves to where the stretch is best; later stretches begin
-/// no earlier.
+/// From each place where an extent may end, its beginning moves to where the extent is best; later extents begin no earlier.
 fn word_similarity(word: &str, text: &str, stretch: Stretch) -> Result<f32> {
     let (word, text) = (different(word), in_order(text));
     let mut kinds: Vec<Trigram> = text.iter().map(|(trigram, ..)| *trigram).collect();
@@ -115,7 +114,7 @@ fn word_similarity(word: &str, text: &str, stretch: Stretch) -> Result<f32> {
     let is_shared: Vec<bool> = kinds.iter().map(|kind| word.binary_search(kind).is_ok()).collect();
     let kind_of = |(trigram, ..): &(Trigram, bool, bool)| kinds.binary_search(trigram).unwrap_or_default();
     let places: Vec<usize> = text.iter().map(kind_of).collect();
-    // Where the stretch has each kind for the last time.
+    // Where the extent has each kind for the last time.
     let mut last: Vec<Option<usize>> = vec![None; kinds.len()];
     let mut window = (stretch == Stretch::Words).then_some(Window { from: 0, different: 0, shared: 0 });
     let (mut best, mut steps) = (0.0f32, 0);

@@ -1,6 +1,6 @@
 //! `unaccent`: letters without their accents, signs by their likeness in ASCII.
 //!
-//! Each line of `unaccent.tsv` is what stands in a text afterwards, a tab, and the characters that it stands for.
+//! Each line of `unaccent.tsv` has a replacement, a tab, and the characters that it replaces.
 
 use super::args::{invalid, oid, text};
 use super::{KernelContext, Table};

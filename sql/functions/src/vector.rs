@@ -1,6 +1,6 @@
 //! `vector`: distances and arithmetic of vectors.
 //!
-//! Distances add up numbers of 32 bits, in as many sums at once as a processor has room for.
+//! Distances add up numbers of 32 bits, in as many sums at once as a CPU has room for.
 
 use super::args::{array, bytes, float4, float8, int4, integer, numeric, text};
 use super::{KernelContext, Table};
@@ -9,7 +9,7 @@ use sql_types::types::vector::{Number, made, numbers};
 use sql_types::types::{Coercion, Datum, TypeRef, apply_typmod};
 use sql_types::{Oid, Result, SqlError, SqlState};
 
-/// Sums that are kept at once.
+/// Number of parallel accumulators.
 const LANES: usize = 8;
 
 pub(super) fn wrong(message: impl Into<String>) -> SqlError {
@@ -155,7 +155,7 @@ fn to_array<N: Number>(args: &[Datum]) -> Result<Datum> {
     Ok(Datum::array(Oid::FLOAT4, numbers::<N>(bytes(&args[0])?).map(Datum::Float4).collect()))
 }
 
-/// A cast function's result under the length that its second argument asks for.
+/// A cast function's result under the length that its second argument requests.
 fn of_length(ty: Oid, args: &[Datum], value: Datum) -> Result<Datum> {
     let length = args.get(1).map_or(Ok(-1), int4)?;
     apply_typmod(TypeRef::of(ty).with_typmod(length), value, Coercion::Explicit)

@@ -140,7 +140,7 @@ fn attribute(out: &mut String, name: &str, value: &str) {
     out.push('"');
 }
 
-/// The name, how many attributes there are, their names and values, and what stands inside.
+/// The name, how many attributes there are, their names and values, and what is inside.
 fn element(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let [name, count, rest @ ..] = args else { return Err(SqlError::internal("an element without a name")) };
     let name = text(name)?;

@@ -6,7 +6,7 @@
 //! Subqueries, aggregates and window calls never reach it: planning replaces them with columns.
 //!
 //! `call`: what functions know of their statement; `builtin`: how they are found. `set_function`: those that return rows.
-//! `domain`: the checks of domains. `routine`: the bodies of the user's functions.
+//! `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
 
 mod builtin;
 mod call;

@@ -1,17 +1,17 @@
-//! A bound statement becomes a plan: what clients may ask of it before it runs, and the way to run it.
+//! A bound statement becomes a plan: its description for clients, and how to execute it.
 //!
 //! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
 //!   `terms`: what an inverted index finds. `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
 //! - `select`: SELECT in the row executor, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
-//!   What does not fit there goes to the batch executor, which plans anew at each execution. `choose` decides between them.
-//! - `family_select`, `family_read`: the same two for a table with those below it, member by member.
+//!   What does not fit there goes to the batch executor, which replans at each execution. `choose` decides between them.
+//! - `family_select`, `family_read`: the same two for a table with those below it, child table by child table.
 //!   `partitionwise`: joins and groups that stay within partitions.
-//! - `size`: how many rows a table gives; `cost`: which way to them an execution takes.
+//! - `size`: how many rows a table gives; `cost`: which access path an execution takes.
 //! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
 //! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
-//! - `call`: a function of the user, called by a statement of its own. `cursor`: queries whose rows know their places.
+//! - `call`: a user-defined function, called by a statement of its own. `cursor`: queries whose rows know their places.
 //! - `effort`: what takes long though it touches few rows. `portable`: what another node can run. `outline`: a plan in one line.
 //! - `prepare`: statement in, plan out. `pull_up`: simple queries in FROM become a part of the query around them.
 
@@ -112,12 +112,12 @@ pub struct Plan {
     pub kind: PlanKind,
     /// The catalog it was bound against. A newer one makes the plan stale.
     pub catalog: Arc<CatalogSnapshot>,
-    /// The role that may run it: privileges were asked when it was made.
+    /// The role that may run it: privileges were checked when it was made.
     pub role: Oid,
     /// What is locked before it runs.
     pub locks: Locks,
     pub effort: Effort,
-    /// `None`: only this node can run it, or the session has not asked for another.
+    /// `None`: only this node can run it, or the session has not requested another.
     pub portable: Option<Portable>,
 }
 
@@ -137,14 +137,14 @@ pub enum PlanKind {
     Explain(Box<ExplainPlan>),
     /// The role may not run it. PostgreSQL says so when the statement starts, not when it is prepared.
     Denied(SqlError),
-    /// `SELECT f(…)` of a function of the user, alone.
+    /// `SELECT f(…)` of a user-defined function, alone.
     Call(Box<CallPlan>),
     /// CALL.
     Procedure(Box<ProcedurePlan>),
 }
 
 impl Plan {
-    /// Whether memory alone can answer it.
+    /// Whether it can be served from memory.
     pub fn is_immediate(&self) -> bool {
         self.select().is_some_and(|select| select.immediate) && self.effort == Effort::Little
     }
@@ -176,7 +176,7 @@ impl Plan {
                 ModifyAction::Insert { rows: InsertRows::Values { .. }, .. } => true,
                 ModifyAction::Update { rows: TargetRows::Table(read), .. }
                 | ModifyAction::Delete { rows: TargetRows::Table(read) } => found(read),
-                // The primary key of a partitioned table tells the partition.
+                // The primary key of a partitioned table determines the partition.
                 ModifyAction::Update { rows: TargetRows::Members(read), .. }
                 | ModifyAction::Delete { rows: TargetRows::Members(read) } => {
                     read.is_of_partitions() && matches!(read.access, Access::Key(_))
@@ -211,7 +211,7 @@ impl Plan {
         is_range && read.codec.indexes.iter().all(|index| index.predicate.is_none())
     }
 
-    /// Whether it touches a few rows only and computes little, as far as its shape tells.
+    /// Whether it touches a few rows only and computes little, judging by its shape.
     pub fn is_short(&self) -> bool {
         let has_few_effects = |modify: &ModifyPlan| {
             let inserts_few = match &modify.action {
@@ -229,7 +229,7 @@ impl Plan {
             && !matches!(&self.kind, PlanKind::Modify(modify) if !has_few_effects(modify))
     }
 
-    /// What the plan asks of the batch executor, or would for many rows.
+    /// What the plan requires of the batch executor, or would for many rows.
     pub fn batch(&self) -> Option<&BatchPlan> {
         match &self.kind {
             PlanKind::Batch(plan) => Some(plan),

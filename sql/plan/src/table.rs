@@ -1,17 +1,17 @@
 //! How a table's rows and index entries lie in the store: descriptors compiled to codecs.
 //!
 //! - A row: key `table prefix (index number 0) · key columns` (or the hidden row id), value `row1`.
-//!   Key columns whose key form gives the value back are not repeated in the value.
+//!   Key columns whose key encoding gives the value back are not repeated in the value.
 //! - An index entry: key `index prefix · index columns [· row key]`. The row key is part of the key
 //!   unless the index is unique and no column is null; then it is the entry's value.
 //! - An entry of a deferrable unique key: the index columns are followed by 0 where the row key is the value, by 1
 //!   and the row key otherwise. So a transaction can have a key twice until it is checked.
 //! - The entries of a GIN index, several for a row: see `inverted`.
 //!
-//! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its indexes, `system` the system columns; `exclusion`: those of
-//! exclusion constraints; `current`: what ALTER TYPE leaves as it was in the rows; `successor`: the
-//! table as an ALTER TABLE that is under way will leave it; `violation`: errors for rows that break a constraint;
-//! `usage`: what is counted of its reads and writes; `partitions`: which partition takes a row;
+//! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its
+//! indexes, `system` the system columns; `exclusion`: those of exclusion constraints; `current`: what ALTER TYPE leaves as it
+//! was in the rows; `successor`: the table as an ALTER TABLE that is in progress will leave it; `violation`: errors for rows
+//! that break a constraint; `usage`: what is counted of its reads and writes; `partitions`: which partition takes a row;
 //! `columnar`: what it wants of its columnar copy.
 //! `stale_index`: indexes that an older build has filled by other rules.
 

@@ -1,7 +1,8 @@
 //! Carrying out what the machine decides. Where it happens is a `Place`: the database and the systems around it, or a
 //! test's model of them.
 //!
-//! Each round runs what is due side by side and waits for all of it: when the machine is asked again, nothing is on its way.
+//! Each round runs all due tasks concurrently and waits for them, so nothing is in flight when the state machine is next
+//! consulted.
 
 use crate::machine::{Entry, Failure, Kind, Log, Moment, Next, Shape, State, Task};
 use futures::future::join_all;
@@ -45,7 +46,7 @@ pub trait Place: Sync {
     /// Writes down that a call begins, and what it will say.
     fn begin(&self, task: Task, begun: Entry) -> impl Future<Output = Result<(), Trouble>> + Send;
 
-    /// Calls another system; its answer.
+    /// Calls another system; its response.
     fn call(&self, task: Task) -> impl Future<Output = Result<Option<String>, Trouble>> + Send;
 
     /// Writes down how an attempt ended that had begun then.
@@ -61,7 +62,7 @@ pub trait Place: Sync {
     fn turn(&self, state: State) -> impl Future<Output = Result<(), Lost>> + Send;
 }
 
-/// Goes on until there is nothing to do; the moment when there will be again, `None`: not by itself.
+/// Goes on until there is nothing to do; the time when there will be again, `None`: not by itself.
 pub async fn drive<P: Place>(shape: &Shape, log: &mut Log, place: &P) -> Result<Option<Moment>, Lost> {
     loop {
         match shape.next(log, place.now()) {

@@ -6,11 +6,11 @@
 //!    v
 //! COMPENSATING ─── all undone, last first ─> COMPENSATED
 //! ```
-//! From the pivot on a saga only goes forward. Either way may end in STUCK, when a step has failed as often as it may:
-//! a person then lets it try again, passes over the step or turns the saga round.
+//! From the pivot on a saga only goes forward. Either direction may end in STUCK, when a step has failed as often as it may: a
+//! person then lets it retry, skips the step or starts compensation.
 //!
-//! Steps of one stage run side by side, stages one after the other. An attempt at a step in SQL happens as a whole or not
-//! at all. One at a call of another system may have happened although nobody heard of it: such a step is undone too.
+//! Steps of one stage run concurrently, stages one after the other. An attempt at a step in SQL happens as a whole or not at
+//! all. One at a call of another system may have happened although nobody heard of it: such a step is undone too.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -30,7 +30,7 @@ pub enum State {
     Compensating,
     Completed,
     Compensated,
-    /// On its way in that direction.
+    /// Running in that direction.
     Stuck(Direction),
 }
 
@@ -68,13 +68,13 @@ impl Retry {
 /// A step, as far as it matters here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StepShape {
-    /// Steps of one stage stand next to each other.
+    /// Steps of one stage are next to each other.
     pub stage: usize,
     pub kind: Kind,
     /// What undoes it; `None`: there is nothing to undo.
     pub undo: Option<Kind>,
     pub is_pivot: bool,
-    /// While the saga can still turn round, and after that.
+    /// While the saga can still compensate, and after that.
     pub retry: Retry,
     pub must_retry: Retry,
 }
@@ -165,7 +165,7 @@ impl Log {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Failure {
     pub message: String,
-    /// Trying again would not change it: a violated constraint, a refusal.
+    /// Retrying would not change it: a violated constraint, a rejection.
     pub is_final: bool,
     /// It may have had its effect all the same.
     pub is_uncertain: bool,
@@ -173,9 +173,9 @@ pub struct Failure {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// These, side by side.
+    /// These, concurrently.
     Run(Vec<Task>),
-    /// Nothing before this moment.
+    /// Nothing before this time.
     Wait(Moment),
     Become(State),
     /// Nothing, unless a person says otherwise.
@@ -254,7 +254,7 @@ impl Shape {
         let step = &self.0[task.step];
         let may_give_up = task.direction == Direction::Forward && self.can_turn(log);
         let retry = if may_give_up { step.retry } else { step.must_retry };
-        // A pivot that may have happened and is refused now: only a person can find out.
+        // A pivot that may have happened and is rejected now: only a person can find out.
         let is_doubtful = step.is_pivot && task.direction == Direction::Forward;
         let gives_up = begun.attempts >= retry.most || (why.is_final && (may_give_up || is_doubtful));
         let pause = i64::try_from(retry.pause(begun.attempts).as_micros()).unwrap_or(i64::MAX);
@@ -266,7 +266,7 @@ impl Shape {
         }
     }
 
-    /// The state that the saga gets when nothing but this task is left of its way.
+    /// The state that the saga gets when nothing but this task is left in its direction.
     pub fn after(&self, log: &Log, task: Task, now: Moment) -> Option<State> {
         let mut then = log.clone();
         then.put(task, log.entry(task).unwrap_or_default().done());

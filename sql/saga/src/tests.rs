@@ -1,6 +1,6 @@
-//! Every saga of up to six steps, in every mixture of steps in a row and side by side, in SQL and elsewhere, with and
-//! without a pivot, with every kind of failure at every step; each crashed before and after every write of the log and
-//! every call, and taken up again from the log alone.
+//! Every saga of up to six steps, in every mixture of steps in a row and concurrently, in SQL and elsewhere, with and without a
+//! pivot, with every kind of failure at every step; each crashed before and after every write of the log and every call, and
+//! taken up again from the log alone.
 
 use crate::drive::{Lost, Place, Report, Trouble, drive};
 use crate::machine::{Direction, Entry, Failure, Kind, Log, Moment, Retry, Shape, State, StepShape, Task};
@@ -16,17 +16,17 @@ const MOST_ROUNDS: usize = 100;
 /// What goes wrong with one of the steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
-    /// It is refused, for good reason.
+    /// It is rejected, for good reason.
     Refused,
-    /// Its system answers to no attempt, and does nothing.
+    /// Its system responds to no attempt, and does nothing.
     Down,
     /// The first attempt fails, the second does not.
     Once,
-    /// The first attempt succeeds, and whoever tries again is refused.
+    /// The first attempt succeeds, and whoever retries is rejected.
     Again,
-    /// It happens, and the answer is lost each time.
+    /// It happens, and the response is lost each time.
     Unheard,
-    /// It cannot be undone; the last step is refused so that it has to be.
+    /// It cannot be undone; the last step is rejected so that it has to be.
     NotUndone,
 }
 
@@ -43,7 +43,7 @@ enum Moved {
 struct World {
     log: Log,
     now: Moment,
-    /// What happened, repetitions of a call left out: its key tells them.
+    /// What happened, repetitions of a call left out: its key identifies them.
     effects: Vec<Task>,
     attempts: Vec<Task>,
     operations: usize,
@@ -223,7 +223,7 @@ fn step(stage: usize, kind: Kind) -> StepShape {
     StepShape { stage, kind, undo: Some(kind), is_pivot: false, retry, must_retry: retry }
 }
 
-/// All sagas of `steps` steps. Steps that stand side by side are the same in any order.
+/// All sagas of `steps` steps. Steps that are concurrently are the same in any order.
 fn shapes(steps: usize) -> Vec<Shape> {
     let mut all = vec![];
     extend(&mut vec![], steps, 0, &mut all);

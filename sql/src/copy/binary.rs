@@ -7,7 +7,7 @@
 //! | 4 | length of an extension, which is skipped |
 //! | | then tuples: |
 //! | 2 | number of fields; -1: the end |
-//! | 4 + n | each field: length (-1: null) and the type's binary form |
+//! | 4 + n | each field: length (-1: null) and the type's binary format |
 //!
 //! Integers are big-endian.
 
@@ -58,11 +58,11 @@ pub(super) struct Tuples {
     /// The end marker was seen.
     ended: bool,
     complete: bool,
-    /// Number of the tuple handed out last or in work.
+    /// Number of the tuple handed out last or being processed.
     line: u64,
     /// A tuple has been begun, and counted, that is not whole yet.
     in_tuple: bool,
-    /// Fields of the tuple in work.
+    /// Fields of the current tuple.
     fields: Vec<Option<Range<usize>>>,
 }
 
@@ -86,7 +86,7 @@ impl Tuples {
         self.line
     }
 
-    /// The binary form of field `i` of the tuple handed out last.
+    /// The binary format of field `i` of the tuple handed out last.
     pub(super) fn field(&self, i: usize) -> Option<&[u8]> {
         self.fields[i].clone().map(|range| &self.buffer[range])
     }

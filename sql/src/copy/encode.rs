@@ -2,7 +2,7 @@
 
 use super::options::{Quoting, TextFormat};
 
-/// Appends a value in its text form: delimiters, backslashes and control characters escaped.
+/// Appends a value in its text format: delimiters, backslashes and control characters escaped.
 pub(super) fn text_value(out: &mut Vec<u8>, value: &[u8], delimiter: u8) {
     let mut plain = 0;
     for (at, byte) in value.iter().enumerate() {

@@ -50,7 +50,7 @@ impl Fields {
         Ok(())
     }
 
-    /// One field of the text format from `start`; its place and where its delimiter stands.
+    /// One field of the text format from `start`; its place and where its delimiter is located.
     fn text_field(&mut self, line: &[u8], start: usize, format: &TextFormat) -> Result<(Span, usize)> {
         let mut at = end_of_plain(line, start, format.delimiter, b'\\');
         if at == line.len() || line[at] == format.delimiter {
@@ -67,7 +67,7 @@ impl Fields {
                 continue;
             }
             let Some(next) = line.get(at + 1) else {
-                // A lone backslash at the end of the input stands for nothing.
+                // A lone backslash at the end of the input represents nothing.
                 at += 1;
                 break;
             };
@@ -123,15 +123,15 @@ impl Fields {
     }
 }
 
-/// Where the delimiter or the special byte stands first; the line's end if neither does. Fields are short: a
-/// plain loop beats a search that has to be set up.
+/// The position of the first delimiter or special byte, else the line's end. Fields are short: a plain loop beats a search that
+/// has to be set up.
 fn end_of_plain(line: &[u8], start: usize, delimiter: u8, special: u8) -> usize {
     let plain = line[start..].iter().position(|b| *b == delimiter || *b == special);
     plain.map_or(line.len(), |bytes| start + bytes)
 }
 
-/// The byte that a backslash sequence stands for, and its length without the backslash. `first` is
-/// the byte behind the backslash, `rest` what follows it.
+/// The byte that a backslash sequence represents, and its length without the backslash. `first` is the byte behind the
+/// backslash, `rest` what follows it.
 fn escape(first: u8, rest: &[u8]) -> (u8, usize) {
     let digits = |radix: u32, most: usize| {
         let digits = rest.iter().take(most).map_while(|b| char::from(*b).to_digit(radix));

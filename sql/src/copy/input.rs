@@ -25,7 +25,7 @@ use std::sync::Arc;
 pub struct CopyIn {
     plan: Arc<CopyPlan>,
     reader: Reader,
-    /// Values of the row in work, a slot a copied column.
+    /// Values of the current row, a slot a copied column.
     input: Vec<Datum>,
     insert: BulkInsert,
     begun: bool,
@@ -51,8 +51,8 @@ impl CopyIn {
         Ok(CopyIn { reader, input, insert, begun: false, rows: 0, plan })
     }
 
-    /// Refuses a read-only transaction and holds the table's schema. To be called before the client
-    /// is asked for data; `push` does it otherwise.
+    /// Rejects a read-only transaction and holds the table's schema. To be called before data is requested from the client;
+    /// `push` does it otherwise.
     pub async fn begin(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         if self.begun {
             return Ok(());
@@ -169,7 +169,7 @@ struct TextReader {
     fields: Fields,
     /// The header line is still to come.
     header: bool,
-    /// The line of the row in work.
+    /// The line of the current row.
     line: Range<usize>,
 }
 
@@ -190,7 +190,7 @@ impl Reader {
         }
     }
 
-    /// Reads the row in work once more.
+    /// Reads the current row once more.
     fn read_values(&self, plan: &CopyPlan, io: &Io<'_>, target: &mut Target<'_, '_>) -> Result<()> {
         let (Reader::Text(text), Format::Text(format)) = (self, &plan.format) else { return Ok(()) };
         let (line, number) = (text_of(text.lines.bytes(text.line.clone()))?, text.lines.line());

@@ -27,8 +27,8 @@ pub(super) struct BulkInsert {
     pub(super) stored: Vec<Option<Stored>>,
     /// Positions of the columns that are stored by their values.
     by_value: Vec<usize>,
-    /// The row in work, a slot a column of the table. Something that is not null stands for the value of a
-    /// column that is read straight into the row.
+    /// The current row, a slot a column of the table. Something that is not null represents the value of a column that is read
+    /// straight into the row.
     values: Vec<Datum>,
     /// From the first row on.
     rows: Option<BulkRows>,
@@ -148,7 +148,7 @@ impl BulkInsert {
         Ok(true)
     }
 
-    /// Checks and gathers the row in work as one of the partition that takes it.
+    /// Checks and gathers the current row as one of the partition that takes it.
     async fn add_to_partition(
         &mut self,
         cx: &mut ExecContext<'_>,

@@ -1,9 +1,8 @@
 //! The text and csv formats' input, cut into lines.
 //!
-//! The first line end decides what ends all lines: LF, CR or CR LF; another one is then an error. A
-//! backslash (text) takes the next byte with it, quotes (csv) take line ends into a field. `\.` ends
-//! the data. Chunks may be cut anywhere: where a decision needs a byte that is not there yet, the
-//! scan stops before the byte that asks and goes on with more data.
+//! The first line end decides what ends all lines: LF, CR or CR LF; another one is then an error. A backslash (text) takes the
+//! next byte with it, quotes (csv) take line ends into a field. `\.` ends the data. Chunks may be cut anywhere: where a
+//! decision needs a byte that is not there yet, the scan stops before the ambiguous byte and goes on with more data.
 
 use super::options::Quoting;
 use crate::{Result, SqlError, SqlState};
@@ -22,15 +21,15 @@ pub(super) struct Lines {
     csv: Option<Quoting>,
     line_end: LineEnd,
     buffer: Vec<u8>,
-    /// Start of the line in work, and the next byte to look at.
+    /// Start of the current line, and the next byte to look at.
     start: usize,
     at: usize,
-    /// The scan stands inside of a line, which has been counted.
+    /// The scan is inside a line, which has been counted.
     in_line: bool,
     in_quote: bool,
-    /// The byte before is an escape inside of quotes that is not escaped itself.
+    /// The byte before is an escape inside quotes that is not escaped itself.
     after_escape: bool,
-    /// Number of the line handed out last or in work, from 1; line ends inside of quotes count.
+    /// Number of the line handed out last or being processed, from 1; line ends inside quotes count.
     line: u64,
     /// `\.` was seen: the rest of the input is ignored.
     ended: bool,
@@ -44,9 +43,9 @@ enum Step {
     Data(usize),
     /// The line ends here; its end is this many bytes.
     End(usize),
-    /// `\.`: what stands before it is the last line.
+    /// `\.`: what precedes it is the last line.
     Marker,
-    /// More input is needed to tell.
+    /// More input is needed to decide.
     Wait,
 }
 
@@ -89,7 +88,7 @@ impl Lines {
         self.line
     }
 
-    /// Number of the line that the input stands in.
+    /// Number of the line that the input is in.
     pub(super) fn line_in_work(&self) -> u64 {
         self.line + u64::from(!self.in_line)
     }
@@ -170,8 +169,7 @@ impl Lines {
         end.unwrap_or(rest.len())
     }
 
-    /// Follows quotes. An escape other than the quote counts inside of quotes only, and not behind
-    /// another escape.
+    /// Follows quotes. An escape other than the quote counts inside quotes only, and not behind another escape.
     fn quote(&mut self, byte: u8, csv: Quoting) {
         let escape = (csv.escape != csv.quote).then_some(csv.escape);
         if self.in_quote && Some(byte) == escape {

@@ -26,8 +26,8 @@ pub(super) struct Quoting {
     pub(super) escape: u8,
 }
 
-/// Checks the options that do not depend on the columns. The order of the checks is PostgreSQL's: it
-/// decides which of several errors is told.
+/// Checks the options that do not depend on the columns. The order of the checks is PostgreSQL's: it decides which of several
+/// errors is reported.
 pub(super) fn format_of(copy: &Copy) -> Result<Format> {
     let options = &copy.options;
     check_encoding(options)?;
@@ -240,7 +240,7 @@ mod tests {
         }
     }
 
-    /// Answers of PostgreSQL 15.
+    /// The expected results are those of PostgreSQL 15.
     #[test]
     fn combinations_are_refused_as_postgresql_does() {
         let cases = [

@@ -131,7 +131,7 @@ struct Encoder<'a> {
     plan: &'a CopyPlan,
     io: Io<'a>,
     out: &'a mut CopyRows,
-    /// A value's text form before it is escaped.
+    /// A value's text format before it is escaped.
     value: Vec<u8>,
     rows: u64,
 }

@@ -22,7 +22,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Which way the rows go.
+/// The direction of the copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CopyDirection {
     /// COPY FROM STDIN: the client sends.
@@ -251,7 +251,7 @@ fn names_and_types(columns: &[&Column]) -> Vec<(String, TypeRef)> {
 /// COPY (query) TO.
 fn plan_query(cx: &PlanContext, query: &Statement) -> Result<Planned> {
     let plan = plan::prepare(cx, query, &[])?;
-    // The client is told before the copy begins.
+    // The client is notified before the copy begins.
     if let PlanKind::Denied(error) = &plan.kind {
         return Err(error.clone());
     }

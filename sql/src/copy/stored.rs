@@ -1,8 +1,8 @@
 //! Fields that go from text straight into the stored row.
 //!
-//! Keys, foreign keys, checks and expressions need a column's value. Of a column that none of them asks for
-//! only the stored bytes count: the plain forms of common types are written without a value in between, all
-//! others by way of one, so that bytes and errors are the same either way.
+//! Keys, foreign keys, checks and expressions need a column's value. Of a column that none of them requests only the stored
+//! bytes count: the plain formats of common types are written without a value in between, all others through one, so that bytes
+//! and errors are the same either way.
 
 use super::plan::CopyPlan;
 use super::value::{self, digits, iso_date};
@@ -13,7 +13,7 @@ use crate::types::typmod::numeric_parts;
 use crate::types::{Io, TypeRef};
 use crate::{Oid, Result};
 
-/// Most digits on either side of a number's point that are read here.
+/// Maximum digits on either side of a number's point that are read here.
 const MOST_DIGITS: usize = 16;
 
 /// Where a copied column is stored.
@@ -24,7 +24,7 @@ pub(super) struct Stored {
     pub(super) not_null: bool,
 }
 
-/// By copied column; `None`: its value is asked for.
+/// By copied column; `None`: its value is requested.
 pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option<Stored>> {
     let mut stored = vec![None; plan.columns.len()];
     let ModifyAction::Insert { columns, .. } = &modify.action else { return stored };
@@ -46,8 +46,8 @@ pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option
     stored
 }
 
-/// The columns that the row's key, index entries and foreign keys are made of; `None`: an index has an
-/// expression, which may read any, or the table has a successor, which has all.
+/// The columns that the row's key, index entries and foreign keys are made of; `None`: an index has an expression, which may
+/// read any, or the table has a shadow table, which has all.
 fn key_columns(modify: &ModifyPlan) -> Option<Vec<usize>> {
     let mut keys: Vec<usize> = modify.codec.key_columns().collect();
     for index in &modify.codec.indexes {
@@ -75,7 +75,7 @@ impl Stored {
         Ok(())
     }
 
-    /// `false`: this form is not for here.
+    /// `false`: this format is not for here.
     fn write_plain(self, row: &mut RowEncoder<'_>, ty: TypeRef, text: &str) -> bool {
         let Some((row, at)) = row.column(self.column) else { return false };
         // Characters that a length modifier allows. No text has more of them than bytes.
@@ -119,7 +119,7 @@ impl Stored {
     }
 }
 
-/// A number in base 10000, as `types::numeric` defines its binary form.
+/// A number in base 10000, as `types::numeric` defines its binary format.
 struct Decimal {
     negative: bool,
     weight: i16,

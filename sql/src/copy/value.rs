@@ -1,5 +1,5 @@
-//! A field's text becomes a value: short cuts for the plain forms of common types, the type's input
-//! function for everything else.
+//! A field's text becomes a value: short cuts for the plain formats of common types, the type's input function for everything
+//! else.
 
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result};

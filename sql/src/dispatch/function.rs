@@ -1,4 +1,4 @@
-//! Calling functions of the user.
+//! Calling user-defined functions.
 
 use crate::catalog::sequence_of;
 use crate::exec::access::{ExecContext, MayEnd, Progress, Returned, RowSink, inner, large_object};
@@ -27,15 +27,15 @@ pub(super) async fn run(
     Ok(Progress::Done("SELECT 1".to_owned()))
 }
 
-/// Runs a function for arguments of its declared types: one answer, unless it returns a set. `types` are the arguments',
-/// which a polymorphic function goes by.
+/// Runs a function for arguments of its declared types: one result, unless it returns a set. `types` are the arguments', which
+/// a polymorphic function goes by.
 pub(crate) async fn call_function(
     function: Oid,
     types: &[Oid],
     args: Vec<Datum>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Values> {
-    // An advisory lock that an earlier call has asked for may be what protects this one.
+    // An advisory lock that an earlier call has requested may be what protects this one.
     cx.info.settle().await?;
     if function == Oid::PG_SEQUENCE_LAST_VALUE {
         return last_value(&args, cx).await.map(one);

@@ -1,4 +1,4 @@
-//! What the executors call to run a statement or a function inside of their own.
+//! What the executors call to run a statement or a function inside their own.
 
 use super::function::call_function;
 use super::{Execution, start};
@@ -15,7 +15,7 @@ use crate::{Oid, SqlError, plpgsql};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 
-/// The context of a statement that no other one stands around.
+/// The context of a top-level statement.
 pub fn context<'a>(
     node: &'a Arc<SqlNode>,
     txn: &'a mut TxnHandle,

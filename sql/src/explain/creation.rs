@@ -33,7 +33,7 @@ fn taken<'c>(create: &'c CreateTableAs, cx: &ExecContext<'_>) -> Option<&'c str>
     catalog.relation(schema?, name).map(|_| name)
 }
 
-/// Makes the relation; the number of its rows. `None`: WITH NO DATA has kept the query from running.
+/// Makes the relation; the number of its rows. `None`: WITH NO DATA has prevented the query from running.
 pub(super) async fn run(plan: &Arc<Plan>, cx: &mut ExecContext<'_>) -> Result<Option<u64>> {
     let tag = cx.runner.run_plan(plan, vec![], cx, &mut AllRows::default()).await?;
     Ok(tag.strip_prefix("SELECT ").and_then(|rows| rows.parse().ok()))

@@ -1,5 +1,4 @@
-//! The forms with names for everything, which tools read: JSON, YAML, XML. A plan becomes an ordered
-//! document first.
+//! The formats with names for everything, which tools read: JSON, YAML, XML. A plan becomes an ordered document first.
 
 use crate::parse::ExplainFormat;
 use crate::plan::explain::{Detail, Node, Options};

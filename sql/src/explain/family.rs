@@ -1,4 +1,4 @@
-//! A family in the row executor's plans: the members that are read, under Append.
+//! A partition tree in the row executor's plans: the child tables that are read, under Append.
 
 use super::row::{limited, table};
 use crate::exec::access::ExecContext;
@@ -42,7 +42,7 @@ pub(super) fn item(
     })
 }
 
-/// `read` gives the step of a member under an alias.
+/// `read` gives the step of a child table under an alias.
 fn members(
     explain: &ExplainPlan,
     pruning: &Pruning,

@@ -11,7 +11,7 @@ use crate::plan::{CatalogRead, NestedPlan, NestedQuery, NestedSource, NestedTabl
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 
-/// Columns of items that were read before appear in conditions as parameters behind the statement's own.
+/// Columns of items that were read before appear in predicates as parameters behind the statement's own.
 pub(super) fn nested(
     explain: &ExplainPlan,
     nested: &NestedPlan,
@@ -45,7 +45,7 @@ pub(super) fn nested(
     limited(explain, (&nested.limit, &nested.offset), node, params, cx)
 }
 
-/// The items of FROM inside each other, with the subqueries that their rows ask. `given`: what a row begins with.
+/// The items of FROM inside each other, with the subqueries that their rows evaluate. `given`: what a row begins with.
 fn steps(
     explain: &ExplainPlan,
     query: &NestedQuery,

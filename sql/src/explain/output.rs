@@ -1,4 +1,4 @@
-//! `Output` of EXPLAIN VERBOSE: at each step those of the query's values that the tables below it supply. Clients tell from it
+//! `Output` of EXPLAIN VERBOSE: at each step those of the query's values that the tables below it supply. Clients infer from it
 //! which columns an outer join may make null.
 
 use crate::ir::{Expr, ExprKind, Query};

@@ -149,7 +149,7 @@ pub(super) async fn modify(
     Ok(node.over(child))
 }
 
-/// The reads of the members of a family that may have rows to change.
+/// The reads of the child tables that may have rows to change.
 fn members(
     explain: &ExplainPlan,
     modify: &ModifyPlan,

@@ -1,4 +1,4 @@
-//! Answers EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
+//! Executes EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
 
 use super::{creation, document, family, nested, output, row as point, text};
 use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
@@ -114,7 +114,7 @@ fn is_of_batches(plan: &Plan, params: &[Datum], cx: &mut ExecContext<'_>) -> Res
     })
 }
 
-/// What stands for a statement that has nothing to show: `line` in the text form, else its name.
+/// What represents a statement that has nothing to show: `line` in the text format, else its name.
 fn without_plan(name: &str, line: Option<&str>, options: &Options) -> Vec<Datum> {
     match options.format {
         ExplainFormat::Text => line.into_iter().map(Datum::text).collect(),
@@ -167,7 +167,7 @@ async fn parts(
     Ok(root)
 }
 
-/// Runs a plan of the row executor; its steps hand every row straight on, so they share their figures.
+/// Runs a plan of the row executor; its steps hand every row straight on, so they share their statistics.
 async fn measure(
     explain: &ExplainPlan,
     root: &mut Node,

@@ -1,4 +1,4 @@
-//! The text form: one line a step, its details below, indented as PostgreSQL indents them.
+//! The text format: one line a step, its details below, indented as PostgreSQL indents them.
 
 use crate::plan::explain::{Detail, Node, Options};
 

@@ -20,12 +20,12 @@ use txn::{Access, Fence, Isolation, TxnOptions};
 
 /// Bytes of rows in one message, but for its last row.
 const MESSAGE_BYTES: usize = 64 << 10;
-/// Plans that one stream keeps; with more of them it starts anew.
+/// The maximum number of plans that one stream caches; beyond it the cache is cleared.
 const MOST_PLANS: usize = 64;
-/// The longest text whose plan is worth keeping.
+/// The longest text whose plan is worth caching.
 const LONGEST_KEPT: usize = 4096;
 
-/// Errors of these classes tell of this node: the leader may well have an answer.
+/// Errors of these classes are specific to this node: the query may still succeed on the leader.
 const OF_NODE: [SqlState; 7] = [
     SqlState::CONNECTION_FAILURE,
     SqlState::SERIALIZATION_FAILURE,
@@ -36,7 +36,7 @@ const OF_NODE: [SqlState; 7] = [
     SqlState::INTERNAL_ERROR,
 ];
 
-/// What a stream keeps for as long as its statements come with the same context.
+/// What a stream caches for as long as its statements come with the same context.
 pub(super) struct Remembered {
     context: Context,
     session: SessionInfo,
@@ -48,14 +48,14 @@ pub(super) struct Answer {
     pub(super) node: Arc<SqlNode>,
     pub(super) request: Request,
     pub(super) fence: Fence,
-    /// What the replica said before the fence was waited for.
+    /// What the replica said before the closed timestamp was waited for.
     pub(super) replacements: u64,
     pub(super) cancel: CancelToken,
     /// Takes all messages but the last ones.
     pub(super) out: mpsc::Sender<Vec<u8>>,
 }
 
-/// A statement that has its answer, be that an error.
+/// A statement that has its result, be that an error.
 pub(super) struct Ended {
     pub(super) messages: Vec<u8>,
     pub(super) remembered: Remembered,
@@ -87,7 +87,7 @@ impl Answer {
         }
     }
 
-    /// Answers the last messages.
+    /// Returns the last messages.
     async fn run(&self, plan: &Arc<Plan>, params: Vec<Datum>, info: &Arc<SessionInfo>) -> Result<Vec<u8>> {
         let options = TxnOptions { isolation: Isolation::RepeatableRead, access: Access::ReadOnly };
         let mut txn = TxnHandle::new(options, plan.catalog.clone(), info.locks.clone());

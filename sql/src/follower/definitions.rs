@@ -11,7 +11,7 @@ use storage::Ts;
 use tokio::sync::Mutex;
 use txn::Fence;
 
-/// Versions of the catalog that are kept: transactions that began before a change go on with theirs.
+/// Versions of the catalog that are cached: transactions that began before a change go on with theirs.
 const MOST_VERSIONS: usize = 3;
 
 /// Held while something is read: who needs the same waits for it.
@@ -22,13 +22,13 @@ pub(super) struct Definitions(Mutex<Loaded>);
 struct Loaded {
     /// By version, in the order of their loading.
     catalogs: VecDeque<(u64, CatalogStore)>,
-    /// The versions of catalog and statistics when those were read. The latter begins anew with each leader, and so
-    /// the former has changed then.
+    /// The versions of catalog and statistics when those were read. The latter restarts with each leader, and so the former has
+    /// changed then.
     statistics: Option<(u64, u64)>,
 }
 
 impl Definitions {
-    /// The catalog that the leader has planned a request with. `is_sound` tells whether what was read may be kept.
+    /// The catalog that the leader has planned a request with. `is_sound` shows whether what was read may be cached.
     pub(super) async fn of(
         &self,
         node: &SqlNode,
@@ -48,7 +48,7 @@ impl Definitions {
         }
         let statistics = Some((version, request.snapshot.statistics));
         if loaded.statistics < statistics {
-            // The newest there are: no answer depends on them.
+            // The newest there are: no result depends on them.
             node.statistics.reload(&node.db.view(fence.horizon)).await?;
             loaded.statistics = statistics;
         }

@@ -22,7 +22,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 use txn::Replica;
 
-/// How long the node may take to reach a fence. Then the leader is faster.
+/// How long the node may take to reach a closed timestamp. Then the leader is faster.
 const CATCH_UP: Duration = Duration::from_millis(500);
 /// How often the leader hears of a statement that has no rows to show.
 const ALIVE_EVERY: Duration = Duration::from_millis(200);
@@ -67,7 +67,7 @@ impl Drop for Running {
 }
 
 impl Reader {
-    /// Threads and definitions come with the first statement. Of `options` only the bounds of memory count.
+    /// Threads and catalog entries come with the first statement. Of `options` only the bounds of memory count.
     pub fn new(replica: Arc<Replica>, options: SqlOptions) -> Reader {
         let shared = Shared { replica, definitions: Definitions::default(), statements: AtomicU64::new(0) };
         Reader { shared: Arc::new(shared), options, node: Mutex::new(Started::NotYet) }
@@ -86,7 +86,7 @@ impl Reader {
         }
     }
 
-    /// Answers the statements of one stream until it ends. Whoever is at its other end can read everything.
+    /// Serves the statements of one stream until it ends. Whoever is at its other end can read everything.
     ///
     /// `reach` ends with `true` when this node has applied that far and `Replica::applied` has heard of it. It is dropped
     /// if it takes long.

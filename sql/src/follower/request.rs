@@ -31,7 +31,7 @@ pub(super) struct Request {
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Context {
-    /// The version of the definitions.
+    /// The version of the catalog entries.
     pub(super) catalog: u64,
     pub(super) database: Oid,
     database_name: String,
@@ -45,7 +45,7 @@ pub(super) struct Context {
     settings: Named,
 }
 
-/// What functions tell of the transaction.
+/// The transaction's properties that functions can report.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Transaction {
@@ -63,7 +63,7 @@ pub(super) struct Snapshot {
     /// Range, index, term.
     marks: Vec<(u64, u64, u64)>,
     horizon: u64,
-    /// At this timestamp the rows of the definitions are those of `Context::catalog`.
+    /// At this timestamp the rows of the catalog entries are those of `Context::catalog`.
     pub(super) catalog_at: u64,
     /// The version of the statistics.
     pub(super) statistics: u64,

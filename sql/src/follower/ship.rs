@@ -38,7 +38,7 @@ pub(crate) struct Shipment<'s> {
     pub(crate) staleness: Option<Duration>,
 }
 
-/// A query that a follower has begun to answer. Dropping it closes the stream, which ends the follower's work.
+/// A query that a follower has begun to execute. Dropping it closes the stream, which ends the follower's work.
 pub struct Shipped {
     /// `None` once the follower has said all.
     line: Option<Line>,
@@ -62,7 +62,7 @@ enum InHand {
     Error(SqlError),
 }
 
-/// Sends a query to a follower and waits for the beginning of its answer. `None`: no follower can, and nothing has happened.
+/// Sends a query to a follower and waits for the beginning of its response. `None`: no follower can, and nothing has happened.
 pub(crate) async fn ship(shipment: Shipment<'_>, cx: &mut ExecContext<'_>) -> Result<Option<Shipped>> {
     let method = method_of(shipment.plan);
     let Some((snapshot, fenced)) = fence(&shipment, method, cx).await? else { return Ok(None) };
@@ -107,7 +107,7 @@ fn safe_point(node: &SqlNode, method: TableMethod) -> Ts {
     }
 }
 
-/// The snapshot to read at, pinned, and its fence.
+/// The snapshot to read at, pinned, and its closed timestamp.
 async fn fence(
     shipment: &Shipment<'_>,
     method: TableMethod,
@@ -131,7 +131,7 @@ async fn fence(
 
 fn request(shipment: Shipment<'_>, fenced: &Fenced, cx: &ExecContext<'_>) -> Request {
     let Shipment { plan, statement, settings, modes, .. } = shipment;
-    // Definitions that have not changed for long cannot be read at their own timestamp any more.
+    // Catalog entries that have not changed for long cannot be read at their own timestamp any more.
     let version = plan.catalog.version;
     let catalog_at = if cx.node.catalog.is_unchanged_since(version) { fenced.fence.ts } else { version };
     Request {
@@ -161,7 +161,7 @@ impl Shipped {
         self.receive(node, PATIENCE).await
     }
 
-    /// Takes the next rows in hand, or the end. An error is the follower's, not the statement's.
+    /// Receives the next rows, or the end. An error is the follower's, not the statement's.
     async fn receive(&mut self, node: &SqlNode, silence: Duration) -> Result<()> {
         let line = self.line.as_mut().expect("there until the answer has ended");
         let placed = |mut report: Notice| {

@@ -32,14 +32,14 @@ pub(super) const COMPLETE: u8 = b'C';
 pub(super) const DECLINED: u8 = b'D';
 
 const HEAD: usize = 5;
-/// The longest body: PostgreSQL's longest row.
+/// The maximum body size: that of PostgreSQL's largest row.
 const LONGEST: usize = 1 << 30;
 /// Room for one read. A body gets its memory as its bytes come.
 const READ_AHEAD: usize = 64 << 10;
 
 const SEVERITIES: [&str; 6] = ["ERROR", "WARNING", "NOTICE", "INFO", "LOG", "DEBUG"];
 
-/// Trouble with the other node or the way to it.
+/// A failure of the other node or of the connection to it.
 pub(super) fn broken(why: impl ToString) -> SqlError {
     SqlError::new(SqlState::CONNECTION_FAILURE, why.to_string())
 }
@@ -100,7 +100,7 @@ impl Inbox {
     }
 }
 
-/// A value beyond the range of its length makes a message that `put` refuses.
+/// A value beyond the range of its length makes a message that `put` rejects.
 pub(super) fn put_value(out: &mut Vec<u8>, value: &Datum) {
     let at = out.len();
     out.extend([0; 4]);
@@ -113,7 +113,7 @@ pub(super) fn take_count(body: &mut Bytes) -> Result<usize> {
     Ok(body.try_get_u32().map_err(broken)? as usize)
 }
 
-/// What stands behind its length.
+/// What follows its length.
 pub(super) fn take_part(body: &mut Bytes) -> Result<Bytes> {
     let length = take_count(body)?;
     if length > body.len() {

@@ -1,4 +1,4 @@
-//! Transactions that end inside of a body.
+//! Transactions that end inside a body.
 
 use crate::exec::access::{ExecContext, MayEnd};
 use crate::exec::write::check_waiting;
@@ -51,7 +51,7 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
     }
 }
 
-/// Tells others of a transaction that has committed; the same words once.
+/// Notifies others of a transaction that has committed; the same words once.
 fn announce(effects: Vec<Effect>, info: &SessionInfo, sagas: &Sagas) {
     let mut sent = FxHashSet::default();
     for effect in effects {

@@ -40,7 +40,7 @@ struct Run {
     answers: Spool,
     /// As it was at the call.
     may_end: MayEnd,
-    /// How many bodies stand around this one.
+    /// How many bodies enclose this one.
     callers: usize,
 }
 
@@ -198,7 +198,7 @@ impl Run {
         Ok(None)
     }
 
-    /// Before a statement: savepoints for the handlers around it, and where it stands for the bodies that it calls.
+    /// Before a statement: savepoints for the handlers around it, and where it represents the bodies that it calls.
     fn prepare(&mut self, cx: &mut ExecContext<'_>) {
         let Body { machine, routine, .. } = &self.body;
         cx.txn.may_end = self.may_end;
@@ -251,7 +251,7 @@ impl Run {
         self.body.follow(cx)
     }
 
-    /// The place of the running statement, or the context of the error in hand; then the places of the callers.
+    /// The place of the running statement, or the context of the current error; then the places of the callers.
     fn context(&mut self, target: &Target, stacked: bool, cx: &mut ExecContext<'_>) -> Result<()> {
         let Body { machine, routine, session, catalog } = &self.body;
         let call = CallContext::new(session, catalog);

@@ -1,4 +1,4 @@
-//! What a step says to another system. Who carries it there stands above this crate.
+//! A step's request to an external system. The transport is implemented above this crate.
 
 use futures::future::BoxFuture;
 
@@ -9,7 +9,7 @@ pub struct Request {
     pub path: String,
     /// JSON.
     pub body: Option<String>,
-    /// The same for every attempt, so that the other system can tell a repetition.
+    /// The same for every attempt, so that the other system can detect a retry.
     pub key: String,
 }
 
@@ -29,8 +29,8 @@ pub enum CallError {
     Unheard(String),
 }
 
-/// The way to other systems.
+/// The client for external systems.
 pub trait Caller: Send + Sync + 'static {
-    /// Sends a request and waits for the whole answer.
+    /// Sends a request and waits for the whole response.
     fn post(&self, request: Request) -> BoxFuture<'static, Result<Response, CallError>>;
 }

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// Makes a saga, or the next version of it.
 pub(crate) fn create<'c>(create: &'c CreateSaga, cx: &'c mut ExecContext<'_>) -> BoxFuture<'c, Result<()>> {
-    // Its statements change definitions, too: the type has to end somewhere.
+    // Its statements run DDL, too: the type has to end somewhere.
     Box::pin(define(create, cx))
 }
 

@@ -1,8 +1,8 @@
 //! A saga's definition, ready to run: the statements of its steps, with `$1`, `$2`, … for the values that they name, and
 //! its shape for the machine.
 //!
-//! `define` reads a step's text when the saga is made and finds out what it gives; `Types` keeps that, so that a saga under
-//! way reads its values as they were written, whatever becomes of the tables.
+//! `define` reads a step's text when the saga is made and finds out what it gives; `Types` keeps that, so that a saga in
+//! progress reads its values as they were written, whatever becomes of the tables.
 
 use super::machine::{Direction, Kind, Retry, Shape, StepShape, Task};
 use crate::bind::ParamTypes;
@@ -17,7 +17,7 @@ use std::time::Duration;
 
 /// How long an attempt at a step may take that does not say so itself.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Attempts at a step as long as the saga can still turn round: whoever waits learns soon that it does.
+/// Attempts at a step as long as the saga can still compensate: whoever waits learns soon that it does.
 const ATTEMPTS: u32 = 5;
 /// Attempts at what has to be done in any case, before a person is needed: half an hour.
 const PATIENT_ATTEMPTS: u32 = 70;
@@ -47,7 +47,7 @@ pub(super) enum Reference {
 #[derive(Debug)]
 pub(crate) struct Statement {
     pub(crate) text: Piece,
-    /// What `$1`, `$2`, … stand for, and of which types they are.
+    /// What `$1`, `$2`, … represent, and of which types they are.
     pub(super) references: Vec<Reference>,
     pub(super) types: Vec<Oid>,
 }
@@ -179,7 +179,7 @@ impl Sight<'_> {
     }
 }
 
-/// What a call gives: the answer's status, and its body if that is JSON.
+/// What a call gives: the response's status, and its body if that is JSON.
 pub(super) fn call_columns() -> Vec<Column> {
     vec![("status".to_owned(), Oid::INT4), ("body".to_owned(), Oid::JSONB)]
 }

@@ -1,5 +1,5 @@
-//! The functions of sagas that run statements. They do so in the transaction of their caller, with the rights of the
-//! server: who may call what is asked here.
+//! The functions of sagas that run statements. They do so in the transaction of their caller, with the privileges of the
+//! server: who may call what is checked here.
 
 use super::define::plan_text;
 use super::definition::Definition;
@@ -55,7 +55,7 @@ impl Statements {
     }
 }
 
-/// The answer of one of them.
+/// The result of one of them.
 pub(crate) fn call<'c>(
     function: Oid,
     args: Vec<Datum>,
@@ -126,7 +126,7 @@ pub(super) async fn current(
 
 /// A definition by its number: it never changes, so it is read once.
 pub(crate) async fn definition(id: i64, cx: &mut ExecContext<'_>) -> Result<Arc<Definition>> {
-    /// Beyond them the store begins anew.
+    /// Beyond this number the cache is cleared.
     const MOST: usize = 1000;
     let key = (cx.info.database, id);
     let sagas = cx.node.sagas.clone();
@@ -188,7 +188,7 @@ async fn start(
     if role == caller.role { Ok(Datum::Int8(id)) } else { Err(upgrade::key_of_other_role()) }
 }
 
-/// `saga_lock`: until the saga ends no other gets the key. Who meets it is tried again later.
+/// `saga_lock`: until the saga ends no other gets the key. A step that finds it locked is retried later.
 async fn lock(key: Datum, caller: &SessionInfo, cx: &mut ExecContext<'_>) -> Result<Datum> {
     let key = required_text(key, "the key of a saga's lock")?;
     let step = running_step(caller, "saga_lock")?;
@@ -210,10 +210,10 @@ async fn lock(key: Datum, caller: &SessionInfo, cx: &mut ExecContext<'_>) -> Res
     })
 }
 
-/// What a person can tell a saga.
+/// An operator's command to a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Order {
-    /// What failed is tried again, from the first attempt on.
+    /// What failed is retried, from the first attempt on.
     Retry,
     /// What failed for good counts as done.
     Skip,

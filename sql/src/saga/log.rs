@@ -119,7 +119,7 @@ pub(crate) async fn read_steps(
     Ok(Steps { log, answers, requests })
 }
 
-/// Whether the saga is still who claims it; from then on it stays so until the transaction ends.
+/// Whether the claim on the saga is still valid; if so, it stays valid until the transaction ends.
 pub(crate) async fn hold(claim: &Claim, cx: &mut ExecContext<'_>) -> Result<bool> {
     let select = "SELECT 1 FROM pg_saga.saga WHERE id = $1 AND owner = $2 AND revision = $3 FOR SHARE";
     Ok(!ask(select, &claim.params(), cx).await?.rows.is_empty())
@@ -198,7 +198,7 @@ pub(crate) async fn turn(claim: &Claim, state: State, now: Moment, cx: &mut Exec
     Ok(true)
 }
 
-/// Leaves the saga to whoever takes it up from that moment on. `false`: it is not ours.
+/// Leaves the saga to whoever takes it up from that time on. `false`: it is not ours.
 pub(crate) async fn leave(claim: &Claim, until: Moment, cx: &mut ExecContext<'_>) -> Result<bool> {
     let [id, owner, revision] = claim.params();
     let update = "UPDATE pg_saga.saga SET owner = NULL, next_run = $4

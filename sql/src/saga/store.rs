@@ -3,7 +3,7 @@
 //!
 //! | table | a row is |
 //! |---|---|
-//! | `definition` | one version of a saga's definition; sagas under way keep theirs. `scope`: see `SagaDescriptor`. `owner`: who wrote the version |
+//! | `definition` | one version of a saga's definition; sagas in progress keep theirs. `scope`: see `SagaDescriptor`. `owner`: who wrote the version |
 //! | `saga` | a saga that was started. `owner`: the node that drives it, by its start. `next_run`: when somebody is to take it up, if nobody does. `revision` changes when a person steps in |
 //! | `step` | a step, or its compensation, that has begun: the log |
 //! | `lock` | a key that a saga has locked |
@@ -12,7 +12,7 @@
 //! Whoever drives a saga writes to its log only while `owner` and `revision` are what they were when he read it: the row
 //! is locked for that, so nobody changes them before the write has committed.
 //!
-//! Values stand as text (`args`: an array; `result`: an object by column), read by the types that the definition keeps.
+//! Values are stored as text (`args`: an array; `result`: an object by column), read by the types that the definition keeps.
 
 use crate::bind::ParamTypes;
 use crate::catalog::sagas::SAGA_SCHEMA;
@@ -26,7 +26,7 @@ use crate::{Oid, Result, SqlError, SqlState, ddl};
 /// that a database has stay as they are.
 const QUEUE_METHOD: &str = "btree";
 
-/// A barrier, as `saga_steps` is: an error in a condition of the reader would quote a row of another role.
+/// A barrier, as `saga_steps` is: an error in a predicate of the reader would quote a row of another role.
 pub(super) const VISIBLE_SAGAS_VIEW: &str = "CREATE VIEW pg_saga.visible_sagas WITH (security_barrier = true) AS
     SELECT s.id, s.name, d.version, s.state, s.idempotency_key, s.role, s.next_run, s.deadline, s.started, s.ended,
         s.schemaname
@@ -114,7 +114,7 @@ pub(super) async fn ensure(cx: &mut ExecContext<'_>) -> Result<()> {
         return Ok(());
     }
     ddl::create_own_schema(SAGA_SCHEMA, cx).await.map_err(|error| match error.code() {
-        // Somebody else was faster: the statement begins again and finds them.
+        // A concurrent transaction created them: the statement restarts and finds them.
         SqlState::DUPLICATE_SCHEMA => SqlError::schema_changed(),
         _ => error,
     })?;
@@ -131,7 +131,7 @@ pub(super) async fn define_all(statements: &[&str], cx: &mut ExecContext<'_>) ->
     Ok(())
 }
 
-/// Runs a statement on the tables. `cx` has the rights for it.
+/// Runs a statement on the tables. `cx` has the privileges for it.
 pub(super) async fn ask(text: &str, params: &[(Oid, Datum)], cx: &mut ExecContext<'_>) -> Result<Answered> {
     let types: Vec<Oid> = params.iter().map(|(ty, _)| *ty).collect();
     let values = params.iter().map(|(_, value)| value.clone()).collect();

@@ -1,4 +1,4 @@
-//! Values of sagas as text, in one form whatever the settings of a session are.
+//! Values of sagas as text, in one format whatever the settings of a session are.
 
 use super::definition::{Column, Definition, Reference, Statement};
 use crate::catalog::CatalogSnapshot;

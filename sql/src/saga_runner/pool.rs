@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 /// Transactions at once. More would not be faster: these many share an fsync.
 const MOST_SESSIONS: usize = 32;
-/// An unused session stands in the way of who wants to drop its database.
+/// An idle session blocks DROP DATABASE.
 const LONGEST_REST: Duration = Duration::from_secs(2);
 
 pub(crate) struct Pool {

@@ -22,11 +22,11 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A transaction that meets another one runs again at once, so often.
+/// The maximum number of immediate retries after a transaction conflict.
 const MOST_CONFLICTS: u32 = 20;
 /// For transactions that only write to the log.
 const LOG_TIMEOUT: Duration = Duration::from_secs(30);
-/// Of an answer's body, for the error.
+/// Of a response's body, for the error.
 const SHOWN_BODY: usize = 200;
 
 /// One saga, while this node drives it.
@@ -226,8 +226,8 @@ fn is_conflict(error: &SqlError) -> bool {
     matches!(error.code(), SqlState::SERIALIZATION_FAILURE | SqlState::DEADLOCK_DETECTED)
 }
 
-/// What an error of a step's transaction means. Where the server itself is in trouble nobody knows whether the
-/// transaction has committed: the log will tell.
+/// What an error of a step's transaction means. Where the server itself is in trouble nobody knows whether the transaction has
+/// committed: the log will show.
 fn trouble(error: &SqlError) -> Trouble {
     let is_unknown = matches!(
         error.code(),
@@ -330,7 +330,7 @@ impl Place for Site {
     }
 }
 
-/// What an answer means for the step.
+/// What a response means for the step.
 fn answer_of(answered: Result<Response, CallError>) -> Result<Option<String>, Failure> {
     let failure = |message, is_final, is_uncertain| Failure { message, is_final, is_uncertain };
     let response = answered.map_err(|error| match error {

@@ -1,4 +1,4 @@
-//! Transactions that the server runs for itself: no client, no statement of one, one piece of work from begin to commit.
+//! Transactions that the server runs for itself: no client, no statement of one, one task from begin to commit.
 
 use super::lifecycle::{Session, SessionStart};
 use super::run;
@@ -86,8 +86,7 @@ impl Session {
         ended
     }
 
-    /// Whether the next piece of work finds nothing that the last one left: settings, temporary tables. Locks are
-    /// given back.
+    /// Whether the next task finds nothing that the last one left: settings, temporary tables. Locks are given back.
     pub(crate) fn is_reusable(&mut self, settings: u64) -> bool {
         let Ok(locks) = self.locks().table() else { return false };
         locks.unlock_all();

@@ -1,5 +1,5 @@
-//! The function call protocol: a client names a function by its OID, and gets one value. It runs as the query that calls
-//! it, with that query's rights and plan.
+//! The function call protocol: a client names a function by its OID, and gets one value. It runs as the query that calls it,
+//! with that query's privileges and plan.
 
 use super::lifecycle::Session;
 use super::plan_cache::Known;

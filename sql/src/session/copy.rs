@@ -18,7 +18,7 @@ impl Session {
         crate::copy::plan_copy(&PlanContext { catalog, info }, copy, statement)
     }
 
-    /// Begins COPY FROM STDIN; to be called before the client is asked for data.
+    /// Begins COPY FROM STDIN; to be called before data is requested from the client.
     pub fn copy_in(&mut self, plan: Arc<CopyPlan>) -> BoxFuture<'_, Result<CopyIn>> {
         Box::pin(async move {
             let mut copy = CopyIn::new(plan)?;

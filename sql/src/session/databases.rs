@@ -10,13 +10,13 @@ use futures::future::BoxFuture;
 use std::pin::pin;
 use std::time::Duration;
 
-/// Who has just closed a connection is still on the way out: how often and how far apart is looked again, as PostgreSQL
-/// does it.
+/// A session whose connection has just closed may still be exiting: the number of rechecks and their interval, as in
+/// PostgreSQL.
 const LOOKS: u32 = 100;
 const PAUSE: Duration = Duration::from_millis(50);
 
 impl Session {
-    /// What some definitions ask for: no block around them, and nobody in a database that goes or is copied.
+    /// What some DDL statements require: no enclosing transaction block, and no session in a database that is dropped or copied.
     pub(super) fn check_alone<'a>(&'a mut self, statement: &'a Statement) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             if let Some(what) = runs_alone(statement) {

@@ -22,7 +22,7 @@ impl Deferred {
     }
 }
 
-/// In the order in which it was asked for.
+/// In the order in which it was requested.
 #[derive(Debug, Default)]
 pub(super) struct DeferredList {
     list: Vec<Deferred>,

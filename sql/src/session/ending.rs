@@ -74,7 +74,7 @@ impl Session {
         true
     }
 
-    /// Whether the transaction can end in moments, but for what it waits for.
+    /// Whether the transaction can end quickly, apart from waits.
     pub fn ends_soon(&self) -> bool {
         self.txn.handle.as_ref().is_none_or(|handle| handle.ends_soon()) && !self.portals.has_holding()
     }
@@ -159,7 +159,7 @@ impl Session {
             let database = self.info.database;
             let Some(catalog) = self.node.catalog.snapshot(database) else { return };
             if let Some(schema) = self.info.temporary_schema(&catalog) {
-                // What cannot be dropped now is dropped when the node starts again.
+                // What cannot be dropped now is dropped when the node restarts.
                 let _ = self.node.drop_temporary(database, schema).await;
             }
         })

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 impl Session {
-    /// 25P02 in a failed block, but for the statements that leave it.
+    /// 25P02 in a failed block, except for the statements that leave it.
     pub(super) fn check_allowed(&self, statement: &Statement) -> Result<()> {
         if self.txn.phase != Phase::Failed {
             return self.check_moment(statement);
@@ -153,7 +153,7 @@ impl Session {
         Ok(Portal { prepared, columns, formats, state, hold: false, depth, created, spent: Spent::default() })
     }
 
-    /// Runs a portal that memory alone can answer. `None`: nothing has happened, `run` does it.
+    /// Runs a portal that can be served from memory. `None`: nothing has happened, `run` does it.
     pub fn run_now(
         &mut self,
         portal: &mut Portal,
@@ -281,7 +281,7 @@ impl Session {
                     return plan.map(Step::Copy).ok_or_else(|| SqlError::internal("a COPY without a plan"));
                 }
                 PortalState::Empty => return Ok(Step::Empty),
-                // PostgreSQL answers a second Execute of a finished query with no more rows.
+                // PostgreSQL returns no more rows for a second Execute of a finished query.
                 PortalState::Done if portal.columns.is_some() => {
                     return Ok(Step::Done("SELECT 0".to_owned()));
                 }
@@ -330,7 +330,7 @@ impl Session {
             Effect::Sagas => self.txn.deferred.push(Deferred::Sagas),
             Effect::Setting(change) => {
                 if !self.set_special(&change.name, Some(&change.value), change.local)? {
-                    // Whoever asked for it was allowed to; he may have acted for somebody else.
+                    // The privilege was checked at the request, possibly under another role.
                     self.settings.set(&change.name, Some(&change.value), change.local, Source::Server)?;
                 }
             }
@@ -338,7 +338,7 @@ impl Session {
         Ok(())
     }
 
-    /// Lends the transaction to cursors, COPY and deferred checks, and does what their functions ask of the session.
+    /// Lends the transaction to cursors, COPY and deferred checks, and does what their functions require of the session.
     pub(super) async fn with_context<T>(
         &mut self,
         work: impl AsyncFnOnce(&mut ExecContext<'_>) -> Result<T>,

@@ -55,7 +55,7 @@ impl Session {
         self.statements.put(name, prepared, self.statement_start);
     }
 
-    /// The statement that a Bind or Describe names. `None`: `statement` has to plan it again, which may take long.
+    /// The statement that a Bind or Describe names. `None`: `statement` has to replan it, which may take long.
     pub fn statement_known(&mut self, name: &str) -> Result<Option<Arc<Prepared>>> {
         self.begin_command();
         let prepared = self.statements.get(name)?.clone();
@@ -65,7 +65,7 @@ impl Session {
         Ok(self.is_current(&prepared).then_some(prepared))
     }
 
-    /// The statement that a Bind or Describe names, planned again if the catalog moved on.
+    /// The statement that a Bind or Describe names, replanned if the catalog moved on.
     pub fn statement(&mut self, name: &str) -> Result<Arc<Prepared>> {
         self.begin_command();
         if let Some(statement) = &self.statements.get(name)?.statement {

@@ -1,7 +1,7 @@
 //! An idle session that holds nothing, as a value: it goes on at another node, or in another term of the lease.
 //!
-//! Left out, since they change with nearly every statement: the unnamed statement, and what `currval` and `lastval`
-//! answer. Who asks for them after the move gets the error of a session that never had them.
+//! Left out, since they change with nearly every statement: the unnamed statement, and what `currval` and `lastval` return. A
+//! client that uses them after the migration gets the error of a session that never had them.
 
 use super::lifecycle::{Session, SessionStart};
 use super::role::Roles;
@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// About the most that an image takes: it is sent whenever it changes.
+/// The approximate size limit of the serialized state, which is sent whenever it changes.
 const MOST_BYTES: usize = 256 << 10;
 /// What a statement, a parameter and a column take beside their texts.
 const STATEMENT_BYTES: usize = 128;
@@ -39,7 +39,7 @@ pub struct SessionImage {
     statements: Vec<StatementImage>,
 }
 
-/// What the client knows of a prepared statement. It is analysed again at its next use.
+/// What the client knows of a prepared statement. It is reanalysed at its next use.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 struct StatementImage {
     name: String,
@@ -83,7 +83,7 @@ impl Written {
         Written { text: statement.text.to_string(), range: statement.range.clone() }
     }
 
-    /// It stands in the string by itself, or behind PREPARE.
+    /// It is in the string by itself, or behind PREPARE.
     fn statement(&self) -> Result<Statement> {
         let is_it = |statement: &Statement| statement.range == self.range;
         let find = |statement: Statement| match statement.body {
@@ -127,7 +127,7 @@ impl StatementImage {
         }
     }
 
-    /// Without a plan: the definitions that it needs may be gone.
+    /// Without a plan: the catalog entries that it needs may be gone.
     fn prepared(&self) -> Result<Prepared> {
         Ok(Prepared {
             statement: self.written.as_ref().map(Written::statement).transpose()?,
@@ -202,7 +202,7 @@ impl Session {
         self.temporary.1
     }
 
-    /// The session of an image, with its process id and secret. Fails as a log-in of its role would now, password
+    /// The session of a serialized state, with its process id and secret. Fails as a login of its role would now, password
     /// aside; with 42501 if it acts as a role that it may not become any more; with 55006 while its process id is in use.
     pub fn resume(
         node: Arc<SqlNode>,
@@ -237,7 +237,7 @@ impl Session {
         for statement in &image.statements {
             session.statements.put(&statement.name, Arc::new(statement.prepared()?), now());
         }
-        // SET asks the picture who the session is.
+        // SET reads the session's roles from its `SessionInfo`.
         session.refresh_info()?;
         session.idle();
         Ok(session)

@@ -1,4 +1,4 @@
-//! Statements that change definitions in several steps: the session waits for their job.
+//! Statements that change catalog entries in several steps: the session waits for their job.
 
 use super::lifecycle::Session;
 use super::simple::is_alone;
@@ -11,7 +11,7 @@ use futures::future::BoxFuture;
 use std::pin::pin;
 
 impl Session {
-    /// Whether a change of definitions is alone in its transaction: then it may leave work for after the commit.
+    /// Whether a schema change is alone in its transaction: then it may leave work for after the commit.
     pub(super) fn is_alone(&self, plan: &Plan) -> bool {
         let PlanKind::Ddl(statement) = &plan.kind else { return false };
         self.txn.phase == Phase::Implicit

@@ -214,7 +214,7 @@ impl Session {
         if self.picture_key()? == self.info_key { Ok(()) } else { self.refresh_info() }
     }
 
-    /// Makes the picture anew when something changed.
+    /// Rebuilds the `SessionInfo` after a change.
     pub(super) fn refresh_info(&mut self) -> Result<()> {
         let key = self.picture_key()?;
         let (transaction_start, statement_start) = (self.txn.start, self.statement_start);
@@ -344,7 +344,7 @@ impl Session {
         Ok(&self.catalog.1)
     }
 
-    /// Lets the next statement be analysed with the definitions that it will run with.
+    /// Lets the next statement be analysed with the catalog entries that it will run with.
     pub(super) fn follow_catalog(&mut self) {
         let published = self.node.catalog.last_published();
         let is_behind =
@@ -368,7 +368,7 @@ impl Session {
         Ok(())
     }
 
-    /// Whether the next statement gets a snapshot of its own, and the definitions of now with it.
+    /// Whether the next statement gets a snapshot of its own, and the current catalog with it.
     pub(super) fn sees_newest(&self) -> bool {
         !self.txn.has_queried || !self.txn.modes.isolation.keeps_snapshot()
     }

@@ -1,4 +1,4 @@
-//! What a front end asks in order to log statements.
+//! What a front end calls in order to log statements.
 
 use super::lifecycle::Session;
 use crate::parse::{Body, Definition, SessionStatement, Statement};
@@ -6,7 +6,7 @@ use crate::settings::Statements;
 use sqlparser::ast::{SetExpr, Statement as Ast};
 
 impl Session {
-    /// Whether `log_statement` asks for the statement.
+    /// Whether `log_statement` requests the statement.
     pub fn logs(&self, statement: &Statement) -> bool {
         let asked = self.settings.live().log.statements;
         asked != Statements::None && asked >= self.least_to_log(statement)

@@ -1,7 +1,7 @@
 //! What a session counts of its statements and transactions, into `shared::usage`.
 //!
-//! A statement's time begins with the reading of the clock that `statement_timestamp()` shows, or when its plan is made; its end
-//! takes one more reading. Which statement it is, is worked out at its first call and kept with the plan.
+//! A statement's time begins with the reading of the clock that `statement_timestamp()` shows, or when its plan is made; its
+//! end takes one more reading. Which statement it is, is worked out at its first call and cached with the plan.
 
 use super::lifecycle::{Session, Step};
 use super::portals::Portal;
@@ -30,7 +30,7 @@ pub(super) struct Meter {
 #[derive(Default)]
 pub(super) struct Counted {
     pub(super) parameters: Parameters,
-    /// Microseconds that planning took, until the first call tells of them.
+    /// Microseconds that planning took, until the first call reports them.
     planning: Option<u64>,
     /// Where the last call was counted, and whether it is a utility statement.
     kept: Option<(Arc<StatementUsage>, bool)>,

@@ -1,8 +1,8 @@
-//! Reading the past (AS OF SYSTEM TIME) and another transaction's snapshot (SET TRANSACTION SNAPSHOT): the transaction
-//! gets its snapshot from elsewhere, and the definitions of that moment with it. Rights are those of now.
+//! Historical reads (AS OF SYSTEM TIME) and imported snapshots (SET TRANSACTION SNAPSHOT): the transaction gets its snapshot
+//! from elsewhere, with the catalog of that timestamp. Current privileges apply.
 //!
-//! The past is entered in two steps, since planning cannot wait: `read_past` gives snapshot and definitions, and before
-//! the first row is read `seal_past` sees to it that nothing commits at or below the moment any more.
+//! A historical read starts in two steps, since planning cannot wait: `read_past` gives snapshot and catalog entries, and
+//! before the first row is read `seal_past` sees to it that nothing commits at or below the timestamp any more.
 
 use super::lifecycle::Session;
 use super::run;
@@ -19,11 +19,11 @@ use futures::future::BoxFuture;
 use std::sync::Arc;
 use storage::Ts;
 
-/// A moment that a transaction has entered and not sealed yet.
+/// A timestamp that a transaction has entered and not sealed yet.
 #[derive(Clone, Copy)]
 pub(super) struct Unsealed {
     ts: Ts,
-    /// `CatalogStore::last_published` before its definitions were looked up.
+    /// `CatalogStore::last_published` before its catalog entries were looked up.
     published: u64,
 }
 
@@ -43,7 +43,7 @@ impl Session {
         Ok(())
     }
 
-    /// Up to the end of its query string, or to Sync, such a transaction takes no statement that means another moment.
+    /// Up to the end of its query string, or to Sync, such a transaction takes no statement that means another timestamp.
     pub(super) fn check_moment(&self, statement: &Statement) -> Result<()> {
         if self.txn.moment.is_none()
             || self.txn.phase != Phase::Implicit
@@ -71,7 +71,7 @@ impl Session {
         self.seal_past().await
     }
 
-    /// From here on the transaction reads what was committed at a moment, and changes nothing.
+    /// From here on the transaction reads what was committed at a timestamp, and changes nothing.
     fn read_past(&mut self, moment: &str) -> Result<()> {
         let ts = self.moment(moment)?;
         if ts > self.node.db.clock().max(self.node.db.snapshot_ts()) {
@@ -95,7 +95,7 @@ impl Session {
         Ok(())
     }
 
-    /// Makes rows and definitions of the transaction's moment final.
+    /// Makes rows and catalog entries of the transaction's timestamp final.
     pub(super) fn seal_past(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let Some(Unsealed { ts, published }) = self.txn.unsealed else { return Ok(()) };
@@ -206,7 +206,7 @@ impl Session {
     }
 }
 
-/// Whether it would read at the transaction's moment, or make that last.
+/// Whether it would read at the transaction's timestamp, or make that last.
 fn takes_snapshot(statement: &SessionStatement) -> bool {
     matches!(
         statement,

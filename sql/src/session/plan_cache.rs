@@ -1,12 +1,11 @@
-//! What this session analysed before, by text: clients send the same statements again and again.
+//! The session's plan cache, keyed by statement text: clients send the same statements repeatedly.
 //!
 //! A text is looked for as it is, and a plain statement of the simple protocol also without its literals
 //! (`parse::fingerprint`). The types declared for the parameters are part of the key.
 //!
-//! What was analysed is good as long as the settings are the same (search path, role, …) and the catalog
-//! is: who finds a plan checks that. Some texts mean something else every time and are not kept: `'now'`
-//! and its relatives are read when a statement is bound, and what EXECUTE and FETCH return depends on
-//! statements and cursors of the moment.
+//! What was analysed is good as long as the settings are the same (search path, role, …) and the catalog is: the caller checks
+//! that. Some texts mean something else every time and are not cached: `'now'` and its relatives are read when a statement is
+//! bound, and what EXECUTE and FETCH return depends on the current statements and cursors.
 
 use super::statements::Prepared;
 use crate::Oid;
@@ -18,11 +17,11 @@ use std::hash::Hasher;
 use std::sync::Arc;
 use storage::Ts;
 
-/// Texts that one session keeps; one that sends more of them starts anew.
+/// The maximum number of texts that one session caches; beyond it the cache is cleared.
 const MOST: usize = 256;
-/// The longest text worth keeping: longer ones are rarely repeated.
+/// The longest text worth caching: longer ones are rarely repeated.
 const LONGEST: usize = 4096;
-/// Words that a string literal may use for a moment that passes.
+/// Words that a string literal may use for a time relative to now.
 const MOMENTS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
 
 #[derive(Default)]
@@ -65,7 +64,7 @@ impl Analysed {
         same.then(|| entry.known.clone())
     }
 
-    /// Keeps what `get` did not find.
+    /// Caches what `get` did not find.
     pub(super) fn put(&mut self, text: &str, declared: impl Iterator<Item = Oid> + Clone, known: Known) {
         if self.entries.len() >= MOST {
             self.entries.clear();
@@ -105,8 +104,8 @@ pub(super) fn is_lasting(text: &str, prepared: &Prepared) -> bool {
     }
 }
 
-/// Whether a literal of the text may be a moment. A word before a parenthesis is a function, which is
-/// called at every run; behind a backslash any word may hide.
+/// Whether a literal of the text may be a relative time. A word before a parenthesis is a function, which is called at every
+/// run; behind a backslash any word may hide.
 pub(super) fn names_a_moment(text: &str) -> bool {
     let letters = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let mut rest = text;

@@ -1,4 +1,4 @@
-//! Portals: a statement with its parameters, on its way. Cursors of SQL's DECLARE are portals too.
+//! Portals: a statement with its parameters, during execution. Cursors of SQL's DECLARE are portals too.
 
 use super::meter::Spent;
 use super::statements::Prepared;
@@ -57,9 +57,9 @@ pub enum PortalState {
         prepared: Arc<Prepared>,
         params: Vec<Datum>,
     },
-    /// Under way, with rows handed out so far.
+    /// In progress, with rows handed out so far.
     Running(Box<Execution>),
-    /// Under way on a follower.
+    /// In progress on a follower.
     Shipped(Box<Shipped>),
     /// A statement of the session's own, with the parameters of the query in it.
     Session(Vec<Datum>),
@@ -83,7 +83,7 @@ pub enum PortalState {
     Done,
 }
 
-/// A FETCH on its way: how much of it is left.
+/// A FETCH in progress: how much of it is left.
 pub struct Fetch {
     pub cursor: String,
     pub skip: u64,
@@ -108,8 +108,7 @@ pub struct Portal {
 }
 
 impl Portal {
-    /// Whether it is over in moments, but for what it waits for: it may run on a thread that other sessions
-    /// need.
+    /// Whether it is over quickly, apart from waits: it may run on a thread that other sessions need.
     pub fn is_short(&self) -> bool {
         match &self.state {
             PortalState::Ready { prepared, .. } => prepared.plan.as_ref().is_some_and(|plan| plan.is_short()),
@@ -129,7 +128,7 @@ impl Portal {
         }
     }
 
-    /// Whether memory alone can answer it from its beginning.
+    /// Whether it can be served from memory from its beginning.
     pub fn is_immediate(&self) -> bool {
         match &self.state {
             PortalState::Ready { prepared, .. } => {
@@ -262,7 +261,7 @@ impl Portals {
         }
     }
 
-    /// The transaction ended: portals go, but for those that are held.
+    /// The transaction ended: portals go, except for those that are held.
     pub fn end_transaction(&mut self) {
         self.unnamed = None;
         if !self.named.is_empty() {
@@ -314,7 +313,7 @@ impl Portals {
 }
 
 impl Drop for Portals {
-    /// A query under way holds the picture of its session, and that holds the cursors.
+    /// A query in progress holds the `SessionInfo` of its session, and that holds the cursors.
     fn drop(&mut self) {
         self.shown.retain_cursors(|_| false);
     }

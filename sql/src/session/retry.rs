@@ -27,9 +27,9 @@ use std::sync::Arc;
 
 /// Retries of a transaction after serialization failures.
 const MAX_SERIALIZATION_RETRIES: usize = 10;
-/// Times that one statement is planned again because definitions keep changing.
+/// Times that one statement is replanned because catalog entries keep changing.
 const MOST_REPLANS: usize = 5;
-/// How often a change of definitions begins again before it gives up with 40001.
+/// How often a schema change restarts before it gives up with 40001.
 const MOST_TRIES: usize = 10;
 
 /// A client connection whose buffered output can be discarded.
@@ -198,8 +198,8 @@ impl Session {
         Some(Portal { prepared, columns, formats, state, hold, depth, created, spent: Spent::default() })
     }
 
-    /// The first call of a plan. A table may change between planning and running: as long as nothing is
-    /// done, the statement is planned again.
+    /// The first call of a plan. A table may change between planning and running: as long as nothing is done, the statement is
+    /// replanned.
     pub(super) async fn run_first(
         &mut self,
         portal: &mut Portal,
@@ -227,7 +227,7 @@ impl Session {
             if let Some(handle) = &mut self.txn.handle {
                 handle.may_end = if ends { MayEnd::Yes } else { MayEnd::No };
             }
-            // A transaction that ends on its way has no place to go back to.
+            // A transaction that ends during the statement has no savepoint to go back to.
             if let PlanKind::Ddl(_) = plan.kind
                 && !ends
             {
@@ -264,8 +264,8 @@ impl Session {
         }
     }
 
-    /// Runs a change of definitions. It reads them before it has the lock of what it changes: when somebody
-    /// else was faster, it begins again with the newest ones.
+    /// Runs a DDL statement. It reads the catalog before it locks what it changes: after a concurrent change, it restarts with
+    /// the newest catalog.
     fn run_ddl<'a>(
         &'a mut self,
         plan: &'a Arc<Plan>,
@@ -310,7 +310,7 @@ impl Session {
         }
     }
 
-    /// After it: whether it wants to begin again because it has waited.
+    /// After it: whether it wants to restart because it has waited.
     fn asks_again(&mut self) -> bool {
         self.txn.handle.as_mut().is_some_and(|handle| handle.again.end())
     }

@@ -89,7 +89,7 @@ impl Session {
         Acting { session_role, session_name: name(session_role, session), role, name: name(role, own) }
     }
 
-    /// The definitions as the next statement sees them.
+    /// The catalog entries as the next statement sees them.
     fn definitions(&mut self) -> Result<Arc<CatalogSnapshot>> {
         match &self.txn.handle {
             Some(handle) => Ok(run::snapshot(handle).clone()),
@@ -161,7 +161,7 @@ impl Session {
                 let on = self.is_superuser()?;
                 self.settings.set_base("is_superuser", on, Source::Server)
             }
-            // The session is the client's, whatever it asks for; it may not ask for everything.
+            // The session is the client's, whatever it requests; it may not request everything.
             "session_authorization" => {
                 let catalog = self.definitions()?;
                 may_authorize(&catalog, self.roles.authenticated, value).map(drop)

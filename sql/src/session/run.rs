@@ -78,17 +78,17 @@ pub fn snapshot(handle: &TxnHandle) -> &Arc<CatalogSnapshot> {
     handle.catalog().shared()
 }
 
-/// A parameter's text form.
+/// A parameter's text format.
 pub fn input(ty: Oid, text: &str, info: &SessionInfo) -> Result<Datum> {
     CallContext::new(info, &info.catalog).io().input(TypeRef::of(ty), text)
 }
 
-/// A parameter's binary form.
+/// A parameter's binary format.
 pub fn receive(ty: Oid, bytes: &[u8], info: &SessionInfo) -> Result<Datum> {
     CallContext::new(info, &info.catalog).io().recv(TypeRef::of(ty), bytes)
 }
 
-/// Appends a value's text form.
+/// Appends a value's text format.
 pub fn output(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) {
     let call = CallContext::new(info, &info.catalog);
     match value {
@@ -98,7 +98,7 @@ pub fn output(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) {
     }
 }
 
-/// Appends a value's binary form.
+/// Appends a value's binary format.
 pub fn send(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) {
     CallContext::new(info, &info.catalog).io().send(ty, value, out);
 }

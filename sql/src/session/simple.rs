@@ -44,8 +44,8 @@ impl Session {
         parse::parse(&marked)
     }
 
-    /// A portal for a text whose statement, or whose like with other literals, was analysed before.
-    /// `None`: it takes the whole way, which also words its errors.
+    /// A portal for a text whose statement, or whose like with other literals, was analysed before. `None`: it takes the slow
+    /// path, which also reports its errors.
     pub fn open_known(&mut self, text: &str) -> Option<Portal> {
         let found = fingerprint(text).filter(|found| !found.literals.is_empty());
         let alike = found.and_then(|found| Some((self.known_alike(&found)?, found.literals)));
@@ -63,8 +63,8 @@ impl Session {
         self.portal(prepared, params, Formats::default()).ok()
     }
 
-    /// The statement with parameters in the place of its literals, if its rows are found as fast by these: where tables
-    /// have to be read, the literals themselves tell the planner how.
+    /// The statement with parameters in the place of its literals, if its rows are found as fast by these: where tables have to
+    /// be read, the literals themselves show the planner how.
     fn known_alike(&mut self, found: &Fingerprint) -> Option<Arc<Prepared>> {
         let types = || found.literals.iter().map(Literal::declared);
         match self.analysed.get(&found.text, types(), self.settings.live().version) {
@@ -104,7 +104,7 @@ impl Session {
         let value = |(literal, ty): (&Literal, &crate::Oid)| match literal {
             Literal::Int4(value) => Some(Datum::Int4(*value)),
             Literal::Int8(value) => Some(Datum::Int8(*value)),
-            // What a number without a unit counts, only the interval's fields tell.
+            // Only the interval's fields determine the unit of a bare number.
             Literal::Text(text) if *ty == crate::Oid::INTERVAL && !text.ends_with(char::is_alphabetic) => {
                 None
             }
@@ -137,7 +137,7 @@ impl Session {
         self.portal(prepared, Vec::new(), Formats::default())
     }
 
-    /// Whether PostgreSQL would have told of a query's error before it described the rows.
+    /// Whether PostgreSQL would have reported a query's error before it described the rows.
     pub fn fails_as_constant(&mut self, text: &str, error: &SqlError) -> bool {
         if error.code().class() != SqlState::DATA_EXCEPTION.class() {
             return false;
@@ -153,7 +153,7 @@ impl Session {
     }
 }
 
-/// Whether nothing but the statement stands in its query string.
+/// Whether nothing but the statement is in its query string.
 pub(super) fn is_alone(statement: &Statement) -> bool {
     let (before, after) = (&statement.text[..statement.range.start], &statement.text[statement.range.end..]);
     let nothing = |c: char| c == ';' || c.is_whitespace();

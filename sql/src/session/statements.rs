@@ -17,18 +17,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Statements one session may keep; a client that leaks them gets 53400 before the node runs dry.
 const MAX_STATEMENTS: usize = 100_000;
 
-/// A statement that was analysed, with what a client may ask of it.
+/// An analysed statement, with its description for the client.
 pub struct Prepared {
     /// `None`: an empty query string.
     pub statement: Option<Statement>,
-    /// `None` for what the session answers itself, and until the first use after the session has moved.
+    /// `None` for what the session executes itself, and until the first use after the session has moved.
     pub plan: Option<Arc<Plan>>,
     /// A COPY's plan.
     pub copy: Option<Arc<crate::copy::CopyPlan>>,
     pub params: Vec<Oid>,
     /// `None`: no result set.
     pub columns: Option<Arc<[OutputColumn]>>,
-    /// Types the client declared (0: to be inferred), for planning again after a schema change.
+    /// Types the client declared (0: to be inferred), for replanning after a schema change.
     pub declared: Vec<Oid>,
     /// Prepared by SQL's PREPARE.
     pub from_sql: bool,
@@ -101,7 +101,7 @@ impl Statements {
             self.unnamed = Some(prepared);
         } else {
             self.shown.put_statement(name, prepared.shown(now));
-            // A plan that is made again is the same statement.
+            // A plan that is rebuilt is the same statement.
             self.version += u64::from(self.named.insert(name.into(), prepared).is_none());
         }
     }
@@ -131,7 +131,7 @@ impl Statements {
         self.version
     }
 
-    /// DISCARD PLANS: statements stay, their plans are made again.
+    /// DISCARD PLANS: statements stay, their plans are rebuilt.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Arc<Prepared>)> {
         self.named.iter().map(|(name, prepared)| (&**name, prepared))
     }

@@ -1,7 +1,7 @@
 //! Locks of tables: those that a plan takes before its snapshot.
 //!
-//! A statement takes them right after its analysis, before the client is told its columns and parameters, so that it can
-//! be analysed again after a wait for ALTER TABLE. One that was prepared in an earlier transaction takes them when it runs.
+//! A statement takes them right after its analysis, before the client receives its columns and parameters, so that it can be
+//! reanalysed after a wait for ALTER TABLE. One that was prepared in an earlier transaction takes them when it runs.
 
 use super::lifecycle::Session;
 use super::run;
@@ -33,7 +33,7 @@ impl Session {
         !self.is_outdated(plan)
     }
 
-    /// Waits for the tables of a statement that was just analysed; the statement under their definitions after the wait.
+    /// Waits for the tables of a statement that was just analysed; the statement under their schemas after the wait.
     pub fn lock_analysed(&mut self, mut prepared: Arc<Prepared>) -> BoxFuture<'_, Result<Arc<Prepared>>> {
         Box::pin(async move {
             while let Some(plan) = prepared.plan.clone() {
@@ -57,8 +57,8 @@ impl Session {
         self.node.catalog.last_published() > plan.catalog.version.0 && self.sees_newest()
     }
 
-    /// Begins the query of a statement: its tables are locked, then it gets its snapshot. A plan that does
-    /// not fit the catalog any more, because it waited or because it was made long ago, is made again.
+    /// Begins the query of a statement: its tables are locked, then it gets its snapshot. A plan that does not fit the catalog
+    /// any more, because it waited or because it was made long ago, is rebuilt.
     pub(super) async fn begin_plan(&mut self, mut prepared: Arc<Prepared>) -> Result<Arc<Prepared>> {
         if let Some(statement) = &prepared.statement {
             self.enter_past(statement)?;
@@ -95,7 +95,7 @@ impl Session {
         }
     }
 
-    /// What a SERIALIZABLE transaction reads keeps its definition until the commit.
+    /// What a SERIALIZABLE transaction reads keeps its schema until the commit.
     pub(super) fn require_tables(&mut self, plan: &Plan) {
         if self.txn.modes.isolation == Isolation::Serializable
             && let Some(handle) = &mut self.txn.handle

@@ -38,7 +38,7 @@ pub struct SessionTxn {
     pub(super) has_queried: bool,
     /// The address of the plan that was analysed last, if it needed no table locks then.
     pub(super) unlocked_plan: Option<usize>,
-    /// That plan could not be made again with the same columns and parameters.
+    /// That plan could not be rebuilt with the same columns and parameters.
     pub(super) is_plan_outdated: bool,
     /// How often its reads were checked ahead of the commit.
     pub(super) read_checks: u8,

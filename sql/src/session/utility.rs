@@ -1,8 +1,7 @@
-//! The statements that a session answers itself.
+//! The statements that a session executes itself.
 //!
-//! `utility` sends each one to its family: `block` (transactions), `setting`, `prepared` (PREPARE and
-//! EXECUTE), `fetch` (cursors), `two_phase` (PREPARE TRANSACTION), `notify`, `backup`, `system` (ALTER SYSTEM); the few
-//! that stand alone are here.
+//! `utility` sends each one to its module: `block` (transactions), `setting`, `prepared` (PREPARE and EXECUTE), `fetch`
+//! (cursors), `two_phase` (PREPARE TRANSACTION), `notify`, `backup`, `system` (ALTER SYSTEM); the few others are here.
 
 mod backup;
 mod block;

@@ -77,7 +77,7 @@ async fn time_out(session: Arc<SessionHandle>, mut end: Instant, limit: Duration
 struct Wait {
     since: Instant,
     blockers: Vec<u64>,
-    /// Of whom the log has told it.
+    /// The sessions for which this has been logged.
     told: Option<Who>,
 }
 
@@ -96,7 +96,7 @@ async fn log_waits(session: Arc<SessionHandle>, locks: Weak<SessionLocks>, text:
         sleep((long / LOOKS).max(SHORTEST_PAUSE)).await;
         let Some(locks) = locks.upgrade() else { return };
         let blockers = locks.table().map(|table| table.blockers_of(number)).unwrap_or_default();
-        // It is the same wait as long as somebody stays in the way.
+        // It is the same wait as long as one of its blockers remains.
         seen = seen.filter(|wait| wait.blockers.iter().any(|blocker| blockers.contains(blocker)));
         if blockers.is_empty() {
             continue;

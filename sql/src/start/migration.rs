@@ -1,7 +1,7 @@
 //! When the partitioned tables of older builds are migrated (`ddl::migrate`): at the start, before any session.
 //!
-//! A table that cannot be migrated then does not keep the node from starting. It stays closed (`catalog::unmigrated`) while
-//! the rest of the database serves, so that what is in the way can be ended.
+//! A table that cannot be migrated then does not keep the node from starting. It stays closed (`catalog::unmigrated`) while the
+//! rest of the database serves, so that whatever blocks it can be ended.
 
 use crate::analyze::analyze;
 use crate::cancel::CancelToken;
@@ -63,7 +63,7 @@ pub(super) async fn run(node: &Arc<SqlNode>) {
     });
 }
 
-/// Answers with those that still wait.
+/// Returns those that still wait.
 async fn round(node: &Arc<SqlNode>, tables: Vec<Pending>) -> Vec<Pending> {
     let mut waiting = vec![];
     for mut pending in tables {

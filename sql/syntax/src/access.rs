@@ -329,7 +329,7 @@ fn targets(c: &mut Cursor<'_>) -> Result<Targets> {
     Ok(Targets::Named { kind, names })
 }
 
-/// A table may be called by the word for a kind: then a comma, a dot or TO stands behind it.
+/// A table may be called by the word for a kind: then a comma, a dot or TO comes after it.
 fn is_table(c: &Cursor<'_>, behind: Option<&str>) -> bool {
     matches!(behind, None | Some("to" | "from")) && !is_quoted(c)
 }

@@ -11,7 +11,7 @@ pub fn may_end(statement: &Statement) -> bool {
     matches!(&**definition, Definition::Do(body) if body_may_end(body))
 }
 
-/// Whether a body may end the transaction, as far as its words tell.
+/// Whether a body may end the transaction, judging by its keywords.
 pub fn body_may_end(body: &str) -> bool {
     let mut words = body.split(|c: char| !c.is_alphanumeric() && c != '_');
     words.any(|word| ["commit", "rollback", "call"].iter().any(|end| word.eq_ignore_ascii_case(end)))

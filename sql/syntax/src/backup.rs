@@ -71,7 +71,7 @@ pub struct TableName {
     pub name: String,
 }
 
-/// `None`: the statement is none of this family.
+/// `None`: the statement is not a backup statement.
 pub(super) fn backup(c: &mut Cursor<'_>) -> Result<Option<Body>> {
     let of_session = |statement| Body::Session(Box::new(SessionStatement::Backup(statement)));
     let body = if c.take(&["backup"]) {

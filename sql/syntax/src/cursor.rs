@@ -40,7 +40,7 @@ impl<'a> Cursor<'a> {
         self.word_at(0)
     }
 
-    /// Takes the words if they stand there in this order.
+    /// Takes the words if they appear there in this order.
     pub fn take(&mut self, words: &[&str]) -> bool {
         let there = words.iter().enumerate().all(|(i, w)| self.word_at(i) == Some(w));
         if there {
@@ -126,7 +126,7 @@ impl<'a> Cursor<'a> {
         Ok(format!("{sign}{digits}"))
     }
 
-    /// `[+|-] digits`, when one stands here.
+    /// `[+|-] digits`, when one appears here.
     pub fn integer(&mut self) -> Result<Option<i64>> {
         let start = self.at;
         let negative = self.take_token(&Token::Minus);

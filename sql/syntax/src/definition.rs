@@ -271,7 +271,7 @@ pub struct CreateView {
     pub or_replace: bool,
     pub temporary: bool,
     pub columns: Vec<Ident>,
-    /// WITH CHECK OPTION stands among them as `check_option`.
+    /// WITH CHECK OPTION is among them as `check_option`.
     pub options: Vec<(String, String)>,
     pub query: Box<Statement>,
 }
@@ -507,7 +507,7 @@ pub enum CommentOn {
     Statistics(ObjectName),
 }
 
-/// The reading of a statement of this family; `None`: it is left to the crate.
+/// Parses a DDL statement; `None` leaves it to the `sqlparser` crate.
 pub(super) fn definition(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     let start = c.at;
     let read = match c.word() {

@@ -37,7 +37,7 @@ const PERIOD: u8 = 200;
 type Parsed = Result<Expr, ParserError>;
 
 impl Dialect for PhantomDialect {
-    // Where the crate asks for the dialect by type, ours is PostgreSQL's.
+    // Where the crate checks the dialect by type, ours is PostgreSQL's.
     fn dialect(&self) -> std::any::TypeId {
         std::any::TypeId::of::<PostgreSqlDialect>()
     }
@@ -269,7 +269,7 @@ fn prefix(parser: &mut Parser) -> Option<Parsed> {
     Some(Ok(Expr::Value(ValueWithSpan { value, span: token.span })))
 }
 
-/// Whether `VALUES (` stands so many tokens on: the crate would take it for a call.
+/// Whether `VALUES (` is so many tokens on: the crate would take it for a call.
 fn begins_values(parser: &Parser, ahead: usize) -> bool {
     let token = |n: usize| &parser.token_at(parser.index() + ahead + n).token;
     matches!(token(0), Token::Word(w) if w.keyword == Keyword::VALUES) && *token(1) == Token::LParen
@@ -343,7 +343,7 @@ fn qualified_operator(parser: &mut Parser, span: Span) -> Parsed {
 
 fn unary(parser: &mut Parser, op: UnaryOperator, strength: u8) -> Parsed {
     parser.advance_token();
-    // Definitions store what the crate prints, and it would join two operators: `- -a` as the comment `--a`.
+    // The catalog stores what the crate prints, and it would join two operators: `- -a` as the comment `--a`.
     let next = &parser.peek_token_ref().token;
     let before_operator = matches!(next, Token::Minus | Token::Plus) || is_other_operator(next);
     let operand = Box::new(parser.parse_subexpr(strength)?);
@@ -474,14 +474,14 @@ fn typed_literal(parser: &mut Parser) -> Parsed {
     Ok(Expr::TypedString(TypedString { data_type, value, uses_odbc_syntax: false }))
 }
 
-/// `VARIADIC array` as the last argument of a call: kept as a prefixed expression.
+/// `VARIADIC array` as the last argument of a call: stored as a prefixed expression.
 fn variadic(parser: &mut Parser, word: &Word, token: &TokenWithSpan) -> Parsed {
     parser.advance_token();
     let value = Box::new(parser.parse_expr()?);
     Ok(Expr::Prefixed { prefix: word.clone().into_ident(token.span), value })
 }
 
-/// `ROW(a, b)`, kept as a prefixed tuple.
+/// `ROW(a, b)`, stored as a prefixed tuple.
 fn row(parser: &mut Parser, word: &Word, token: &TokenWithSpan) -> Parsed {
     parser.advance_token();
     parser.expect_token(&Token::LParen)?;
@@ -607,7 +607,7 @@ fn quantified(parser: &mut Parser, left: &Expr) -> Option<Parsed> {
     }))
 }
 
-/// What stands in the parentheses of ANY and ALL: a query, or an array.
+/// What is in the parentheses of ANY and ALL: a query, or an array.
 fn quantified_values(parser: &mut Parser) -> Result<Box<Expr>, ParserError> {
     let query = |parser: &mut Parser| {
         let query = parser.parse_query()?;
@@ -671,7 +671,7 @@ fn symmetric_bounds(parser: &mut Parser, left: &Expr, negated: bool, symmetric: 
     })))
 }
 
-/// Columns, parameters and what stands in parentheses.
+/// Columns, parameters and what is in parentheses.
 fn takes_subscript(expr: &Expr) -> bool {
     matches!(
         expr,

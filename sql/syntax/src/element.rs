@@ -96,7 +96,7 @@ fn subscripts_at<'t>(text: &'t str, tokens: &[TokenWithSpan], at: usize) -> Opti
     Some((end, text.get(offset_of(tokens[at].span)?..end_of(last.span)?)?))
 }
 
-/// Where an assignment ends: at a comma, the next clause, or the end of what stands around it.
+/// Where an assignment ends: at a comma, the next clause, or the end of what is around it.
 fn end_of_value(tokens: &[TokenWithSpan], at: usize) -> usize {
     let (mut depth, mut cases) = (0_usize, 0_usize);
     for (at, token) in tokens.iter().enumerate().skip(at) {

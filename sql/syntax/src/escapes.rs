@@ -1,5 +1,5 @@
-//! `standard_conforming_strings = off`: a backslash escapes in every string. Such a text is written anew for whoever reads
-//! it later, when the setting may be another.
+//! `standard_conforming_strings = off`: a backslash escapes in every string. Such a text is rewritten, since the setting may
+//! differ when it is parsed later.
 
 use super::lexer::{end_of, offset_of, tokens_with_escapes};
 use sql_types::{Result, SqlError, SqlState};

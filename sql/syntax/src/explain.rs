@@ -73,7 +73,7 @@ struct Options {
     format: ExplainFormat,
 }
 
-/// `(` opens options unless a query stands inside.
+/// `(` opens options unless a query is inside.
 fn is_option_list(c: &Cursor<'_>) -> bool {
     !matches!(c.word_at(1), None | Some("select" | "values" | "with" | "table"))
 }

@@ -1,19 +1,19 @@
-//! A simple statement without its literals: the key under which its plan is kept.
+//! A simple statement without its literals: the key under which its plan is cached.
 //!
-//! Clients of the simple protocol send `… WHERE id = 17`, then `… WHERE id = 18`. Taking the literals out gives one
-//! text with parameters, planned once. A typed parameter means what the literal meant: a number has the type of its
-//! size and form, a string literal is of unknown type. Where that is not so (ordinals, typed literals, the syntax of
-//! some functions) the statement takes the whole way; the rules below err on that side.
+//! Clients of the simple protocol send `… WHERE id = 17`, then `… WHERE id = 18`. Taking the literals out gives one text with
+//! parameters, planned once. A typed parameter means what the literal meant: a number has the type of its size and form, a
+//! string literal is of unknown type. Where that is not so (ordinals, typed literals, the syntax of some functions) the
+//! statement is parsed and planned in full; the rules below err on that side.
 //!
-//! `fingerprint` is run for every statement and only looks at what it copies. Whether the words around the
-//! literals allow parameters (`is_plain`) is asked once, before a plan is kept under the fingerprint.
+//! `fingerprint` is run for every statement and only looks at what it copies. Whether the words around the literals allow
+//! parameters (`is_plain`) is checked once, before a plan is cached under the fingerprint.
 
 use smol_str::SmolStr;
 use sql_types::Oid;
 
-/// Longest text worth a look; longer statements are rarely repeated.
+/// Maximum length of the text worth a look; longer statements are rarely repeated.
 const LONGEST: usize = 4096;
-/// Most literals of one statement.
+/// Maximum number of literals of one statement.
 const MOST_LITERALS: usize = 64;
 
 /// Words that change what literals around them mean, or that statements of the row executor do not have.
@@ -92,13 +92,13 @@ impl Literal {
 /// A statement with `$n` in the place of its literals.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fingerprint {
-    /// The statement with parameters. Plans are kept under this text and the literals' types.
+    /// The statement with parameters. Plans are cached under this text and the literals' types.
     pub text: String,
     pub literals: Vec<Literal>,
 }
 
 impl Fingerprint {
-    /// Whether parameters can stand in the place of all literals of a SELECT, INSERT, UPDATE or DELETE.
+    /// Whether parameters can replace all literals of a SELECT, INSERT, UPDATE or DELETE.
     pub fn is_plain(&self) -> bool {
         let commands = ["select", "insert", "update", "delete"];
         let first =
@@ -111,7 +111,7 @@ impl Fingerprint {
     }
 }
 
-/// A piece of a fingerprint.
+/// A token of a fingerprint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Token<'t> {
     Word(&'t str),
@@ -120,7 +120,7 @@ enum Token<'t> {
     Symbol(u8),
 }
 
-/// Where a token stands.
+/// Where a token appears.
 #[derive(Default)]
 struct Around<'t> {
     last: Option<Token<'t>>,
@@ -158,7 +158,7 @@ impl<'t> Around<'t> {
     }
 }
 
-/// The pieces of a text that `Scanner` has gone through.
+/// The tokens of a text that `Scanner` has gone through.
 fn tokens(text: &str) -> impl Iterator<Item = Token<'_>> {
     let mut rest = text;
     std::iter::from_fn(move || {

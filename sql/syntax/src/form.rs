@@ -1,5 +1,5 @@
-//! What PostgreSQL's grammar asks of its own forms and the `sqlparser` crate does not: calls with a grammar of their
-//! own, joins, FETCH, windows, MERGE. Here too stand the forms that are not built and that the crate cannot read.
+//! What PostgreSQL's grammar requires of its own forms and the `sqlparser` crate does not: calls with a grammar of their own,
+//! joins, FETCH, windows, MERGE. This module also detects syntax that is not supported and that the crate cannot read.
 
 use super::keywords::{self, KeywordClass};
 use super::lexer::offset_of;
@@ -7,8 +7,8 @@ use super::rewrite::{end_of_count, word_at};
 use sql_types::{SqlError, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-/// The token that has no place where it stands (their number: the statement ends too early), and the error when it
-/// is no plain syntax error.
+/// The token that has no place where it is (their number: the statement ends too early), and the error when it is no plain
+/// syntax error.
 pub(super) struct Fault {
     pub(super) at: usize,
     pub(super) error: Option<SqlError>,
@@ -144,7 +144,7 @@ impl Form<'_> {
         }
     }
 
-    /// `f(x)[1]`, `ARRAY[…][1]`: only columns, parameters and what stands in parentheses have subscripts.
+    /// `f(x)[1]`, `ARRAY[…][1]`: only columns, parameters and what is in parentheses have subscripts.
     fn subscript_of_value(&self, at: usize) -> Option<usize> {
         let behind_value = at > 0 && matches!(self.tokens[at - 1].token, Token::RBracket | Token::RParen);
         if !self.is(at, &Token::LBracket) || !behind_value {
@@ -190,7 +190,7 @@ impl Form<'_> {
         behind && !matches!(self.word(self.closing(at - 1) + 1), "union" | "intersect" | "except")
     }
 
-    /// Whether the query whose clause stands here may be in parentheses, with its ORDER BY inside of them.
+    /// Whether the query whose clause appears here may be in parentheses, with its ORDER BY inside of them.
     fn is_enclosed(&self, clause: usize) -> bool {
         !self.before(clause, "select", "") && !self.before(clause, "values", "")
     }
@@ -204,7 +204,7 @@ impl Form<'_> {
         (excludes && !framed).then_some(at)
     }
 
-    /// `FETCH FIRST [count] ROWS ONLY`, not behind a LIMIT. A count that is computed stands in parentheses.
+    /// `FETCH FIRST [count] ROWS ONLY`, not behind a LIMIT. A count that is computed is in parentheses.
     fn fetch(&self, at: usize) -> Option<usize> {
         if self.before(at, "limit", "") {
             return Some(at);

@@ -6,7 +6,7 @@ use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::Token;
 
-/// The identity clause, when one stands here.
+/// The identity clause, when one appears here.
 pub(super) fn identity(parser: &mut Parser<'_>) -> Result<Option<ColumnOption>, ParserError> {
     use Keyword::{ALWAYS, AS, BY, DEFAULT, GENERATED, IDENTITY, NAME, SEQUENCE};
     let generated_as = if parser.parse_keywords(&[GENERATED, ALWAYS, AS, IDENTITY]) {
@@ -70,7 +70,7 @@ fn option(parser: &mut Parser<'_>) -> Result<SequenceOptions, ParserError> {
     } else if parser.parse_keyword(CACHE) {
         SequenceOptions::Cache(parser.parse_number()?)
     } else if parser.parse_keyword(CYCLE) {
-        // The crate says whether NO stands before the word.
+        // The crate says whether NO comes before the word.
         SequenceOptions::Cycle(false)
     } else if parser.parse_keywords(&[NO, CYCLE]) {
         SequenceOptions::Cycle(true)

@@ -101,7 +101,7 @@ pub fn all() -> Vec<(&'static str, KeywordClass)> {
     all
 }
 
-/// Whether an unquoted word may stand as a column label without AS.
+/// Whether an unquoted word may appear as a column label without AS.
 pub fn is_bare_label(word: &str) -> bool {
     !tables().as_label.contains(word)
 }

@@ -10,7 +10,7 @@ use sql_types::{Result, SqlError, SqlState};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Location, Span, Token, TokenWithSpan, Word};
 
-/// Longest identifier in bytes (NAMEDATALEN − 1); longer ones are cut.
+/// Maximum length of the identifier in bytes (NAMEDATALEN − 1); longer ones are cut.
 pub const MAX_IDENTIFIER: usize = 63;
 
 /// The span of a byte range.

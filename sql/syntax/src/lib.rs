@@ -6,15 +6,15 @@
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE.
 //! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: what it does not read of indexes and keys.
-//! - `shape`: refuses what only the crate takes; `form`: what PostgreSQL asks of its own forms.
+//! - `shape`: rejects what only the crate takes; `form`: what PostgreSQL requires of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for the crate.
 //! - `session`, `explain`, `copy`, `access`, `backup`, `definition`: the statements read by hand, over a `cursor`.
 //! - `plpgsql`: bodies of functions. `alone`: statements that no transaction block may hold.
 //! - `secrets`: statements as a log may show them. `normal`: statements without their constants.
 //! - `words`: the small enums that statements and the catalog have in common.
 //!
-//! A `Statement` is classified once, here: what the binder binds, what changes the catalog, what the
-//! session answers itself, COPY. Session statements and COPY are parsed into the small enums below.
+//! A `Statement` is classified once, here: what the binder binds, what changes the catalog, what the session executes itself,
+//! COPY. Session statements and COPY are parsed into the small enums below.
 
 pub mod access;
 pub mod alone;
@@ -68,9 +68,9 @@ pub struct Statement {
     pub body: Body,
     /// The whole query string that it came in: error positions are offsets into it.
     pub text: Arc<str>,
-    /// Where the statement stands in `text`, without the semicolon.
+    /// Where the statement is in `text`, without the semicolon.
     pub range: std::ops::Range<usize>,
-    /// The moment of AS OF SYSTEM TIME, as an expression. `None`: now.
+    /// The timestamp of AS OF SYSTEM TIME, as an expression. `None`: now.
     pub as_of: Option<String>,
     /// Deepest nesting of parentheses and the like: how much stack its trees need.
     pub nesting: usize,
@@ -118,7 +118,7 @@ pub enum ExplainFormat {
     Xml,
 }
 
-/// What a statement asks of the role.
+/// The privilege that a statement requires.
 #[derive(Clone, Debug)]
 pub enum Right {
     /// To own the table of that name.
@@ -127,7 +127,7 @@ pub enum Right {
     Superuser(String),
 }
 
-/// Statements that the session answers itself.
+/// Statements that the session executes itself.
 #[derive(Clone, Debug)]
 pub enum SessionStatement {
     Begin {
@@ -151,7 +151,8 @@ pub enum SessionStatement {
     CommitPrepared(String),
     RollbackPrepared(String),
     SetSnapshot(String),
-    /// Known, answered 0A000 with this name. Who would not have the right to it is told that.
+    /// A known but unsupported statement, which fails with 0A000 under this name. A role without the privilege gets a
+    /// permission error instead.
     NotBuilt {
         what: &'static str,
         takes: Option<Right>,
@@ -231,7 +232,7 @@ pub enum AlterSystem {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockTable {
-    /// Each with whether ONLY stands before it.
+    /// Each with whether ONLY comes before it.
     pub tables: Vec<(Vec<String>, bool)>,
     pub mode: txn::TableMode,
     pub nowait: bool,
@@ -293,7 +294,7 @@ pub enum FetchDirection {
     Relative(i64),
 }
 
-/// COPY, both ways.
+/// COPY FROM and COPY TO.
 #[derive(Clone, Debug)]
 pub struct Copy {
     pub target: CopyTarget,

@@ -1,8 +1,8 @@
 //! The clauses that lock rows. The `sqlparser` crate knows two of the four strengths and one name after
 //! OF, so the token pass writes a clause as one the crate takes:
 //!
-//! `FOR NO KEY UPDATE OF a, b` becomes `FOR UPDATE OF "no key update"."a"."b"`, and `read` takes that apart.
-//! A qualified name, which PostgreSQL refuses here, keeps its parts in one word with a zero byte between.
+//! `FOR NO KEY UPDATE OF a, b` becomes `FOR UPDATE OF "no key update"."a"."b"`, and `read` takes that apart. A qualified name,
+//! which PostgreSQL rejects here, keeps its parts in one word with a zero byte between.
 
 use super::lexer::offset_of;
 use super::rewrite::word_at;

@@ -1,7 +1,7 @@
 //! Statements without their constants, as `pg_stat_statements` groups and shows them.
 //!
-//! Queries and changes of rows are the same statement if their tokens are, whatever constants and parameters stand among them.
-//! Other statements are the same if their texts are. Neither the text nor the number tells anything of a secret.
+//! Queries and changes of rows are the same statement if their tokens are, whatever constants and parameters appear among them.
+//! Other statements are the same if their texts are. Neither the text nor the number reveals a secret.
 
 use crate::lexer::{end_of, first_tokens, offset_of};
 use crate::secrets::{may_hold_secret, shown_text};
@@ -10,9 +10,9 @@ use std::fmt::Write;
 use std::hash::{DefaultHasher, Hasher};
 use std::ops::Range;
 
-/// Tokens that tell statements apart. What is longer is mostly a list of values.
+/// Maximum number of tokens that distinguish statements. A longer statement is usually a list of values.
 const MOST_TOKENS: usize = 16_384;
-/// Bytes of a text that are kept.
+/// Bytes of a text that are stored.
 const MOST_BYTES: usize = 4096;
 
 const WITH_CONSTANTS: &[&str] =
@@ -211,7 +211,7 @@ fn ends_value(token: &Token) -> bool {
     }
 }
 
-/// Where a token stands.
+/// Where a token appears.
 #[derive(Default)]
 struct Place {
     /// Open parentheses and brackets.

@@ -1,5 +1,5 @@
-//! ONLY and `*` at the names of tables, which the crate does not read. They are taken out of the tokens, and the binder
-//! asks the text by `follows_only`.
+//! ONLY and `*` at the names of tables, which the crate does not read. They are taken out of the tokens, and the binder checks
+//! the text with `follows_only`.
 
 use super::lexer;
 use super::rewrite::word_at;
@@ -16,7 +16,7 @@ struct Place {
     in_list: bool,
 }
 
-/// Whether the name at a byte offset of a text stands behind ONLY.
+/// Whether the name at a byte offset of a text comes after ONLY.
 pub fn follows_only(text: &str, at: usize) -> bool {
     let before = text.get(..at).unwrap_or_default().trim_end();
     let before = before.strip_suffix('(').map_or(before, str::trim_end);

@@ -1,5 +1,5 @@
-//! `AS OF SYSTEM TIME moment`: behind the tables of a query, or among the modes of BEGIN. It belongs to the whole
-//! statement, whose reader does not see it.
+//! `AS OF SYSTEM TIME timestamp`: after the tables of a query, or among the modes of BEGIN. It belongs to the whole statement,
+//! whose parser does not see it.
 
 use super::rewrite::word_at;
 use super::split::parse_part;
@@ -8,7 +8,7 @@ use sql_types::Result;
 use sqlparser::tokenizer::TokenWithSpan;
 use std::sync::Arc;
 
-/// Takes the clause out of a statement; the text of its moment.
+/// Removes the clause from a statement and returns the text of its timestamp.
 pub(super) fn take(text: &Arc<str>, tokens: &mut Vec<TokenWithSpan>, end: usize) -> Result<Option<String>> {
     const CLAUSE: [&str; 4] = ["as", "of", "system", "time"];
     if !matches!(word_at(tokens, 0), "select" | "with" | "values" | "table" | "begin" | "start") {

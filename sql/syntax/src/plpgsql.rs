@@ -1,6 +1,6 @@
 //! From a body's text to its `program`, in one pass.
 //!
-//! - `compiler`: the instructions so far, and the names in sight. `pieces`: where a piece of SQL ends.
+//! - `compiler`: the instructions so far, and the names in scope. `pieces`: where an SQL fragment ends.
 //! - `blocks`, with declarations and handlers. `control`: conditions, loops, EXIT and RETURN. `cursors`. `steps`: the rest.
 
 mod blocks;
@@ -20,7 +20,7 @@ use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;
 
-/// Reads the body of a function or of DO. Fails where PostgreSQL would, as far as the text tells.
+/// Reads the body of a function or of DO. Fails where PostgreSQL would, as far as the text shows.
 pub fn parse_function(language: FunctionLanguage, body: &str, header: &Header<'_>) -> Result<Program> {
     let text: Arc<str> = body.into();
     let tokens = tokens(&text)?;
@@ -48,7 +48,7 @@ fn plpgsql(compiler: &mut Compiler<'_>) -> Result<()> {
     Ok(())
 }
 
-/// A body in SQL: its statements by number, the last of which gives the answer.
+/// A body in SQL: its statements by number, the last of which gives the result.
 fn sql(compiler: &mut Compiler<'_>, body: &str) -> Result<()> {
     compiler.program.is_sql = true;
     let statements = crate::parse(body)?;

@@ -1,7 +1,7 @@
 //! The token pass over one statement: what the crate's grammar lacks or its trees have no place for.
 //!
-//! Some clauses leave a mark in a place that the crate does read: an identifier quoted by `MARK`, which
-//! no text can write. The binder asks `mark_of`.
+//! Some clauses leave a mark in a place that the crate does read: an identifier quoted by `MARK`, which no text can write. The
+//! binder calls `mark_of`.
 //!
 //! | written | read as |
 //! |---|---|
@@ -39,7 +39,7 @@ use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 /// The quote of identifiers that are marks: no name of PostgreSQL has it, and the crate can show it in a message.
 const MARK: char = '[';
 
-/// What stands in `AS (column type, …)` without a name.
+/// What is in `AS (column type, …)` without a name.
 pub const FUNCTION: &str = "function";
 /// `ROWS FROM (…)` as a function of its calls.
 pub const ROWS_FROM: &str = "rows from";
@@ -65,7 +65,7 @@ pub const DEFAULT_VALUES: &str = "default values";
 /// The modifier of a type that is written as `table.column%TYPE`.
 pub const OF_COLUMN: &str = "%type";
 
-/// The count of a FETCH whose count stands in a LIMIT.
+/// The count of a FETCH whose count is in a LIMIT.
 const COUNTED: &str = "[limit]";
 
 /// The mark that an identifier is.
@@ -398,7 +398,7 @@ fn move_count(tokens: &mut Vec<TokenWithSpan>, fetch: usize) {
     tokens.splice(fetch..fetch, limit);
 }
 
-/// Where the OFFSET ends that stands behind a FETCH.
+/// Where the OFFSET ends that comes after a FETCH.
 fn end_of_offset(tokens: &[TokenWithSpan], offset: usize) -> usize {
     let mut depth = 0_usize;
     let ends = |at: &usize| {
@@ -413,7 +413,7 @@ fn end_of_offset(tokens: &[TokenWithSpan], offset: usize) -> usize {
     (offset..tokens.len()).find(ends).unwrap_or(tokens.len())
 }
 
-/// Where ROW or ROWS stands behind the count of FETCH.
+/// Where ROW or ROWS comes after the count of FETCH.
 pub(super) fn end_of_count(tokens: &[TokenWithSpan], start: usize) -> Option<usize> {
     let mut depth = 0_usize;
     (start..tokens.len()).find(|at| {
@@ -493,7 +493,7 @@ fn mark_partition(tokens: &mut Vec<TokenWithSpan>, at: usize, mark: TokenWithSpa
     3
 }
 
-/// Whether a select list could only go on with what stands here: it is empty.
+/// Whether a select list could only go on with what appears here: it is empty.
 fn ends_list(tokens: &[TokenWithSpan], at: usize) -> bool {
     let ends = [
         "union",

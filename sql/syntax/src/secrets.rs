@@ -1,8 +1,8 @@
 //! Statements and messages as a log may show them.
 //!
-//! Where a secret stands in a text cannot be told: a DO block may build `ALTER ROLE … PASSWORD` from a variable, and a statement
-//! that does not parse may have it anywhere. So a text that speaks of passwords, keys, roles or sagas loses all its strings and comments,
-//! and one that also does not parse loses all but its first words.
+//! The position of a secret in a text cannot be determined: a DO block may build `ALTER ROLE … PASSWORD` from a variable, and a
+//! statement that does not parse may have it anywhere. So a text that speaks of passwords, keys, roles or sagas loses all its
+//! strings and comments, and one that also does not parse loses all but its first words.
 
 use crate::lexer::{end_of, offset_of, tokens_with_names};
 use crate::{Body, Statement, parse};
@@ -66,7 +66,7 @@ fn defines_role(text: &str) -> bool {
     let (is_verb, is_noun) =
         (|word| is_one_of(word, &["create", "alter"]), |word| is_one_of(word, &["role", "user", "group"]));
     if text.contains("/*") || text.contains("--") {
-        // A comment may stand between the two.
+        // A comment may appear between the two.
         return words(text).skip_while(|word| !is_verb(*word)).any(is_noun);
     }
     words(text).zip(words(text).skip(1)).any(|(verb, noun)| is_verb(verb) && is_noun(noun))

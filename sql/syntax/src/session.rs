@@ -1,4 +1,4 @@
-//! The statements that the session answers: transactions, settings, prepared statements, cursors.
+//! The statements that the session executes: transactions, settings, prepared statements, cursors.
 
 use super::cursor::Cursor;
 use super::{
@@ -11,7 +11,7 @@ use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use txn::TableMode;
 
-/// Statements that are known and answered 0A000, by their first words.
+/// Statements that are recognized but fail with 0A000, by their first words.
 const NOT_BUILT: &[(&[&str], &str)] =
     &[(&["load"], "LOAD"), (&["security"], "SECURITY LABEL"), (&["import"], "IMPORT FOREIGN SCHEMA")];
 
@@ -80,7 +80,7 @@ pub(super) fn session(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
     Ok(Some(parsed))
 }
 
-/// Statements that not everybody may run, and that begin like definitions. Most of them are not built.
+/// Statements that not everybody may run, and that begin like DDL. Most of them are not built.
 pub(super) fn guarded(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
     let (what, takes) = if c.take(&["create", "rule"]) || c.take(&["create", "or", "replace", "rule"]) {
         while !c.take(&["to"]) {
@@ -545,7 +545,7 @@ fn lock_mode(c: &mut Cursor<'_>) -> Result<TableMode> {
     if let Some((_, mode)) = MODES.iter().find(|(words, _)| c.take(words)) {
         return Ok(*mode);
     }
-    // The error stands at the first word that no mode has there.
+    // The error points at the first word that no mode has there.
     (1..4).rev().any(|n| MODES.iter().any(|(words, _)| words.len() > n && c.take(&words[..n])));
     Err(c.error())
 }

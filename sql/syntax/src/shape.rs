@@ -1,5 +1,5 @@
-//! Refuses what the crate takes but PostgreSQL's grammar does not: clauses of other databases, whose
-//! meaning nobody here would give them.
+//! Rejects what the crate takes but PostgreSQL's grammar does not: clauses of other databases, whose meaning nobody here would
+//! give them.
 
 use super::errors::syntax;
 use super::form::{Fault, first_fault};
@@ -39,7 +39,7 @@ pub(super) fn check_shape(text: &str, tokens: &[TokenWithSpan], end: usize) -> R
     }
 }
 
-/// Definitions speak of ON DELETE and BEFORE UPDATE.
+/// DDL contains ON DELETE and BEFORE UPDATE.
 fn is_query(tokens: &[TokenWithSpan]) -> bool {
     let first = word_at(tokens, 0);
     matches!(first, "select" | "insert" | "update" | "delete" | "with" | "values" | "table" | "merge")
@@ -68,7 +68,7 @@ fn second_literal(tokens: &[TokenWithSpan]) -> Option<usize> {
     tokens.windows(2).position(literals).map(|at| at + 1)
 }
 
-/// Words that the grammar follows with something else than what stands there.
+/// Words that the grammar follows with something else than what appears there.
 fn misplaced(tokens: &[TokenWithSpan]) -> Option<usize> {
     let is = |at: usize, token: &Token| tokens.get(at).is_some_and(|t| t.token == *token);
     let word = |at: usize| word_at(tokens, at);

@@ -12,7 +12,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 use std::sync::Arc;
 
-/// Longest query string in bytes.
+/// Maximum length of the query string in bytes.
 const MAX_TEXT: usize = 256 << 20;
 
 /// Deepest nesting that is read at all; beyond it 54001.
@@ -99,7 +99,7 @@ pub fn with_deep_stack<T: Send>(nesting: usize, work: impl FnOnce() -> Result<T>
     })
 }
 
-/// Reads a statement that stands by itself: only there it can name the moment that it reads.
+/// Parses a top-level statement. Only there is AS OF SYSTEM TIME allowed.
 fn whole(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<Statement> {
     let as_of = past::take(text, &mut tokens, end)?;
     Ok(Statement { as_of, ..statement(text, tokens, end)? })

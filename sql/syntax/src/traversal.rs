@@ -166,7 +166,7 @@ fn name(tokens: &[TokenWithSpan], at: usize) -> Option<TokenWithSpan> {
     tokens.get(at).filter(|name| matches!(name.token, Token::Word(_))).cloned()
 }
 
-/// A literal; the name of its type may stand before it, or behind it as in the definitions that are shown.
+/// A literal; the name of its type may come before it, or behind it as in the definitions that are shown.
 fn constant(tokens: &[TokenWithSpan]) -> Option<&[TokenWithSpan]> {
     let is_constant = match tokens {
         [only] => match only.token {

@@ -39,7 +39,7 @@ impl TableMethod {
     }
 }
 
-/// What tells a replica which row was changed: kept and shown. An index says itself that it is meant.
+/// How a replica identifies a changed row: stored and shown. An index says itself that it is meant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReplicaIdentity {
     #[default]

@@ -17,7 +17,7 @@ use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 /// The mark behind IS [NOT] DISTINCT FROM.
 pub const DOCUMENT: &str = "document";
 
-/// Rewrites what stands at this place, if it is one of these.
+/// Rewrites what is at this place, if it is one of these.
 pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, at: usize) {
     let function = word_at(tokens, at).to_owned();
     if !function.starts_with("xml") || !is_paren(tokens, at + 1) {

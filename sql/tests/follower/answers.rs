@@ -1,4 +1,4 @@
-//! A follower answers what the leader would.
+//! A follower returns what the leader would.
 
 use super::pair::Pair;
 use sql::session::Step;
@@ -81,7 +81,7 @@ async fn every_commit_is_seen_and_a_transaction_keeps_its_snapshot() {
         writer
             .rows(&format!("UPDATE t SET v = v + 1 WHERE k = 5000; DELETE FROM t WHERE k <= {round} * 100"))
             .await;
-        // The second time from what the first one has kept: columns, the row cache, dead spans.
+        // The second run uses what the first has cached: columns, rows and tombstone spans.
         for _ in 0..2 {
             assert_eq!(pair.there(&mut client, sum).await, format!("{round}|{}", 5000 - round * 100));
             assert_eq!(pair.there(&mut client, one).await, round.to_string());
@@ -213,7 +213,7 @@ async fn a_bound_on_staleness_holds_for_statements_that_stand_alone() {
     assert_eq!(
         pair.there(&mut client, "TABLE t").await,
         "2|NULL",
-        "no snapshot is older than the definitions"
+        "no snapshot is older than the catalog"
     );
     writer.rows("UPDATE t SET v = 3").await;
     client.rows("SET phantom.max_staleness = 1; SELECT pg_sleep(0.002)").await;

@@ -1,4 +1,4 @@
-//! A leader, and a follower with an engine of its own that applies the leader's batches only as far as a fence asks.
+//! A leader, and a follower with an engine of its own that applies the leader's batches only as far as a read index requires.
 
 use crate::support::{Client, options, sessions, store};
 use cluster::RangeHandler;
@@ -24,7 +24,7 @@ pub(super) enum Health {
     Well,
     /// The cluster knows of no follower.
     Absent,
-    /// It never reaches a fence.
+    /// It never reaches a read index.
     Behind,
     /// It takes a stream and says nothing.
     Silent,
@@ -37,7 +37,7 @@ pub(super) struct Follower {
     pub(super) replica: Arc<Replica>,
     pub(super) reader: Reader,
     pub(super) health: Mutex<Health>,
-    /// Fences that it was asked to reach.
+    /// Read indexes that it was requested to reach.
     pub(super) asked: AtomicUsize,
     pub(super) streams: Mutex<Vec<JoinHandle<()>>>,
 }
@@ -157,7 +157,7 @@ impl Pair {
         self.follower.reader.statements()
     }
 
-    /// The rows of a query that the follower has to answer.
+    /// The rows of a query that the follower has to run.
     pub(super) async fn there(&self, client: &mut Client, text: &str) -> String {
         let before = self.statements();
         let rows = client.rows(text).await;
@@ -167,7 +167,7 @@ impl Pair {
         rows
     }
 
-    /// The rows of a query that the leader has to answer without asking.
+    /// The rows of a query that the leader has to run without trying the follower.
     pub(super) async fn here(&self, client: &mut Client, text: &str) -> String {
         let before = self.follower.asked.load(SeqCst);
         let rows = client.rows(text).await;

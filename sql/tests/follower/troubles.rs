@@ -1,4 +1,4 @@
-//! A follower that cannot answer, and a leader that does not want the answer any more.
+//! A follower that cannot respond, and a leader that does not want the result any more.
 
 use super::pair::{Health, Pair};
 use crate::support::{Client, comes};
@@ -125,7 +125,7 @@ async fn what_is_no_request_is_declined() {
     {
         let (mut near, far) = tokio::io::duplex(1024);
         near.write_all(sent).await.unwrap();
-        pair.follower.reader.serve(far, |_| panic!("no fence was named")).await;
+        pair.follower.reader.serve(far, |_| panic!("no read index was named")).await;
         let mut answer = vec![];
         near.read_to_end(&mut answer).await.unwrap();
         assert_eq!(answer.first(), is_told.then_some(&b'D'));

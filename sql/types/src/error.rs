@@ -63,8 +63,8 @@ impl SqlError {
             .with_hint("See docs/limits.md for what PhantomDB does not support yet.")
     }
 
-    /// A table changed after the statement was planned, before anything was done: the session takes the
-    /// newest catalog, plans again and runs again.
+    /// A table changed after the statement was planned, before anything was done: the session takes the newest catalog, replans
+    /// and retries.
     pub fn schema_changed() -> SqlError {
         SqlError::new(SqlState::SERIALIZATION_FAILURE, SCHEMA_CHANGED)
     }
@@ -75,7 +75,7 @@ impl SqlError {
             && self.0.detail.is_none()
     }
 
-    /// The same error when part of the statement is done: it must not run again by itself.
+    /// The same error when part of the statement is done: it must not be retried automatically.
     pub fn past_replanning(self) -> SqlError {
         if !self.needs_new_plan() {
             return self;

@@ -1,6 +1,6 @@
-//! What every layer of SQL speaks of: values, their types, and errors. Nothing here knows a statement or a session.
+//! The basics that all SQL layers share: values, their types, and errors. Nothing here knows a statement or a session.
 //!
-//! - `types`: values with their text form, binary form and order.
+//! - `types`: values with their text format, binary format and order.
 //! - `registry`: the built-in types, functions, operators and casts, as rows of PostgreSQL's own catalogs.
 //! - `error` with `sqlstate`; `oid`; `quote`: names and literals as SQL writes them; `regex`: PostgreSQL's regular expressions.
 

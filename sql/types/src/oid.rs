@@ -51,7 +51,7 @@ impl Oid {
     pub const PG_PAUSE_JOB: Oid = Oid(15_011);
     pub const PG_RESUME_JOB: Oid = Oid(15_012);
 
-    /// Whether a function of that OID tells a job what to do; it may have to write that down.
+    /// Whether the function with this OID controls a job, which may require a write.
     pub fn steers_jobs(self) -> bool {
         matches!(self, Oid::PG_CANCEL_JOB | Oid::PG_PAUSE_JOB | Oid::PG_RESUME_JOB)
     }
@@ -182,7 +182,7 @@ impl Oid {
 
     /// `pg_catalog`.
     pub const PG_CATALOG: Oid = Oid(11);
-    /// Stands in a search path for the session's temporary schema, whether there is one yet or not.
+    /// In a search path, represents the session's temporary schema, whether there is one yet or not.
     pub const PG_TEMP: Oid = Oid(u32::MAX);
     /// `public`.
     pub const PUBLIC: Oid = Oid(2200);

@@ -23,7 +23,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use tree::Node;
 
-/// Compiled patterns kept by a thread.
+/// Compiled patterns cached by a thread.
 const CACHE_SIZE: usize = 32;
 
 /// Options of a pattern.
@@ -166,8 +166,8 @@ impl Regex {
         })
     }
 
-    /// Back references need the groups while they match: the crate has them, with its own preference. Where the two
-    /// preferences may differ, the pattern is refused.
+    /// Back references need the groups while they match: the crate has them, with its own preference. Where the two preferences
+    /// may differ, the pattern is rejected.
     fn find_by_crate(&self, text: &str, from: usize) -> Result<Option<Vec<Option<Span>>>> {
         if self.root.has_choice() {
             return Err(SqlError::not_built("a regular expression with alternation and back references"));
@@ -217,7 +217,7 @@ mod tests {
         shown.join("|")
     }
 
-    /// Every answer is PostgreSQL 15's.
+    /// Every result is PostgreSQL 15's.
     #[test]
     fn prefers_what_postgres_prefers() {
         for (pattern, text, answer) in [

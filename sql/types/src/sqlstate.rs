@@ -1,5 +1,5 @@
-//! The table of SQLSTATEs: the five characters of a code stand here and nowhere else.
-//! Source: PostgreSQL 15, appendix A, and 25P04 of PostgreSQL 17.
+//! The table of SQLSTATEs: the five characters of a code appear here and nowhere else. Source: PostgreSQL 15, appendix A, and
+//! 25P04 of PostgreSQL 17.
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};

@@ -1,13 +1,13 @@
-//! Types and values: one file per family under `types/`, each with its text and binary form, order and
-//! storage kind; `datum` is a value, `TypeRef` what an expression's type is.
+//! Types and values: one file per family under `types/`, each with its text and binary format, order and storage kind; `datum`
+//! is a value, `TypeRef` what an expression's type is.
 //!
-//! - `types::input` / `types::output`: text form; `types::recv` / `types::send`: binary form. They
+//! - `types::input` / `types::output`: text format; `types::recv` / `types::send`: binary format. They
 //!   know built-in types; `Io` carries the run-time types (`TypeLookup`) and the current time too, `format` the settings.
-//! - `family`: the types that stand in a file of their own each, one registry line per family.
+//! - `family`: the types that appear in a file of their own each, one registry line per family.
 //! - `compare`, `equal`, `hash`: the default btree and hash order (`order`).
 //! - `apply_typmod`, `typmod_in`, `format_type`: modifiers (`typmod`).
 //!
-//! What the built-in types are (length, array and element types) stands in the registry.
+//! What the built-in types are (length, array and element types) is in the registry.
 
 pub mod array;
 pub mod bit;
@@ -94,22 +94,22 @@ pub enum Coercion {
     Explicit,
 }
 
-/// Reads a built-in type's text form; errors as PostgreSQL 15's input functions.
+/// Reads a built-in type's text format; errors as PostgreSQL 15's input functions.
 pub fn input(ty: TypeRef, text: &str, fmt: &OutputFormat) -> Result<Datum> {
     Io::new(fmt).input(ty, text)
 }
 
-/// Appends a value's text form; nothing for null.
+/// Appends a value's text format; nothing for null.
 pub fn output(ty: Oid, value: &Datum, fmt: &OutputFormat, out: &mut Vec<u8>) {
     Io::new(fmt).output(ty, value, out);
 }
 
-/// Reads a built-in type's binary form.
+/// Reads a built-in type's binary format.
 pub fn recv(ty: TypeRef, bytes: &[u8]) -> Result<Datum> {
     Io::new(&OutputFormat::default()).recv(ty, bytes)
 }
 
-/// Appends a value's binary form; nothing for null.
+/// Appends a value's binary format; nothing for null.
 pub fn send(ty: Oid, value: &Datum, out: &mut Vec<u8>) {
     Io::new(&OutputFormat::default()).send(ty, value, out);
 }

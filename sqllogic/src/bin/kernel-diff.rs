@@ -1,6 +1,6 @@
-//! `kernel-diff --postgres URL --url URL [--inputs N] [--only TEXT]` compares every function, operator, cast and aggregate
-//! on generated inputs. `--record FILE` writes PostgreSQL's answers instead; `--recorded FILE` compares against such a
-//! file, without PostgreSQL.
+//! `kernel-diff --postgres URL --url URL [--inputs N] [--only TEXT]` compares every function, operator, cast and aggregate on
+//! generated inputs. `--record FILE` writes PostgreSQL's results instead; `--recorded FILE` compares against such a file,
+//! without PostgreSQL.
 
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Write};
@@ -16,7 +16,7 @@ use sqllogic::kernels::replay::{self, Format};
 use sqllogic::kernels::report::Report;
 use sqllogic::kernels::{Callable, Input, Outcome, inputs};
 
-/// The longest that a batch of inputs may take.
+/// Timeout for one batch of inputs.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// What both servers are set to: a zone with daylight saving, and an end to what runs away.
@@ -27,19 +27,19 @@ struct Options {
     /// The server under test.
     #[arg(long, env = "DATABASE_URL", default_value = "postgres://postgres@127.0.0.1:5432/postgres")]
     url: Target,
-    /// PostgreSQL 15, the judge.
+    /// PostgreSQL 15, the reference.
     #[arg(long)]
     postgres: Option<Target>,
-    /// Most inputs for each callable.
+    /// Maximum number of inputs for each callable.
     #[arg(long, default_value_t = 1000)]
     inputs: usize,
     /// Only callables whose name contains this.
     #[arg(long, default_value = "")]
     only: String,
-    /// Compare binary answers instead of text.
+    /// Compare binary results instead of text.
     #[arg(long)]
     binary: bool,
-    /// Write the judge's answers here and compare nothing.
+    /// Write the reference's results here and compare nothing.
     #[arg(long)]
     record: Option<PathBuf>,
     /// Compare with a recorded file.
@@ -48,7 +48,7 @@ struct Options {
     /// Lines `callable | reason` of differences that stay.
     #[arg(long)]
     accepted: Option<PathBuf>,
-    /// Names of what the server refuses, too.
+    /// Names of what the server rejects, too.
     #[arg(long)]
     refused: bool,
 }
@@ -99,7 +99,7 @@ fn connect(target: &Target) -> Result<Wire, WireError> {
     Ok(wire)
 }
 
-/// The judge's answers; nothing for a statement that it refuses itself.
+/// The reference's results; nothing for a statement that it rejects itself.
 fn record(
     judge: &mut Wire,
     callable: Callable,

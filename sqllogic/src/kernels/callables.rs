@@ -1,7 +1,7 @@
 //! What can be called: one statement with parameters for each function, operator, cast and aggregate of `pg_catalog`.
 //!
-//! Left out, because their answer is not a value of their arguments: volatile functions, the ones about the server, its
-//! objects and privileges, and the internal ones (types that SQL cannot write).
+//! Left out, because their result is not a value of their arguments: volatile functions, the ones about the server, its objects
+//! and privileges, and the internal ones (types that SQL cannot write).
 
 use launcher::wire::{Wire, WireError};
 
@@ -58,7 +58,7 @@ const fn instances(
     ]
 }
 
-/// Functions whose answer is about the server or its objects.
+/// Functions whose result is about the server or its objects.
 const LEFT_OUT: &str = "^(pg_(?!size_|typeof|lsn|column_size)|has_|txid_|lo_|lo[a-z]*$|binary_upgrade|current_|inet_(client|server)|col_description|\
     obj_description|shobj_description|format_type|gin_|brin_|hash|amvalidate|to_reg|set_config|currval|nextval|setval|ts_(debug|stat|parse|token|lexize|rewrite$)|\
     row_security|satisfies_|schema_to|table_to|database_to|query_to|cursor_to|xml|xpath|to_ascii|getdatabase|cash_words|\

@@ -1,13 +1,13 @@
-//! A file of statements, inputs and PostgreSQL's answers.
+//! A file of statements, inputs and PostgreSQL's results.
 //!
-//! A line `= name <tab> statement <tab> type OIDs` begins a callable; each further line is one input: its values, then
-//! the answer, tabs between. An answer is `v` and the value, or `e`, the SQLSTATE, a blank and the message. In every
-//! field `\t`, `\n`, `\r` and `\\` stand for those characters; a value that is `\N` is NULL.
+//! A line `= name <tab> statement <tab> type OIDs` begins a callable; each further line is one input: its values, then the
+//! result, tabs between. A result is `v` and the value, or `e`, the SQLSTATE, a blank and the message. In every field `\t`,
+//! `\n`, `\r` and `\\` stand for those characters; a value that is `\N` is NULL.
 
 use super::{Callable, Input, Outcome};
 use std::io::{self, BufRead, Write};
 
-/// One callable with its inputs and answers.
+/// One callable with its inputs and results.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Record {
     pub callable: Callable,

@@ -5,26 +5,26 @@ use launcher::wire::{DbError, Message, Wire, WireError, frontend};
 
 use super::{Callable, Input};
 
-/// Inputs in one write: their answers must fit into the socket's buffers while we write.
+/// Inputs in one write: their results must fit into the socket's buffers while we write.
 const BATCH: usize = 64;
 
 /// What one input gave.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// The rows, a line each, values with tabs between, NULL as `\N`; bytes of a binary answer as hex.
+    /// The rows, a line each, values with tabs between, NULL as `\N`; bytes of a binary result as hex.
     Value(String),
     /// SQLSTATE and message.
     Error(String, String),
 }
 
-/// The form of the answers.
+/// The form of the results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
     Text,
     Binary,
 }
 
-/// Prepares the statement and runs it over the inputs. The inner error is the server's refusal of the statement.
+/// Prepares the statement and runs it over the inputs. The inner error is the server's rejection of the statement.
 pub fn run(
     wire: &mut Wire,
     callable: &Callable,

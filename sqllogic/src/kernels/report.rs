@@ -1,4 +1,4 @@
-//! Compares answers and counts.
+//! Compares results and counts.
 
 use launcher::wire::DbError;
 
@@ -12,7 +12,7 @@ const EXAMPLES: usize = 3;
 pub struct Report {
     /// Callables whose statement was accepted.
     pub covered: usize,
-    /// Callables that the server refused, with its SQLSTATE.
+    /// Callables that the server rejected, with its SQLSTATE.
     pub refused: Vec<(String, String, String)>,
     pub inputs: usize,
     /// Inputs whose value or SQLSTATE differs.
@@ -44,7 +44,7 @@ impl Report {
         self.refused.push((name.to_owned(), error.field(b'C').to_owned(), error.field(b'M').to_owned()));
     }
 
-    /// Compares the answers to one callable's inputs, in order.
+    /// Compares the results to one callable's inputs, in order.
     pub fn compare<'a>(
         &mut self,
         name: &str,

@@ -1,4 +1,4 @@
-//! Edge values in text form: by type (`types`), by a function's argument (`places`), for input functions (`literals`).
+//! Edge values in text format: by type (`types`), by a function's argument (`places`), for input functions (`literals`).
 
 mod literals;
 mod places;
@@ -25,7 +25,7 @@ pub fn of_type(ty: &str) -> Vec<String> {
     Vec::new()
 }
 
-/// The values for one argument of a function. `first` is the type of its first argument: it tells overloads apart whose
+/// The values for one argument of a function. `first` is the type of its first argument: it distinguishes overloads whose
 /// arguments mean different things.
 pub fn of_argument(function: &str, first: &str, at: usize, ty: &str) -> Vec<String> {
     let overload = format!("{function}/{first}");

@@ -1,4 +1,4 @@
-//! What a statement came to, as lines. Numbers that differ from run to run get a stable form.
+//! The outcome of a statement, as lines. Numbers that differ from run to run get a stable form.
 
 use std::collections::BTreeMap;
 
@@ -36,8 +36,8 @@ fn of_error(error: &DbError, processes: &Processes) -> Vec<String> {
     lines
 }
 
-/// Process ids become sessions' names; numbers of transactions, tables and databases an N. The reason code
-/// of a serialization failure tells of PostgreSQL's algorithm, not of the conflict.
+/// Process ids become sessions' names; numbers of transactions, tables and databases an N. The reason code of a serialization
+/// failure describes PostgreSQL's algorithm, not the conflict.
 fn stable(line: &str, processes: &Processes) -> String {
     if line.starts_with("Reason code: ") {
         return "Reason code: …".to_owned();
@@ -55,7 +55,7 @@ fn stable(line: &str, processes: &Processes) -> String {
     line
 }
 
-/// Replaces every number that stands right behind `before`.
+/// Replaces every number that is right behind `before`.
 fn replace_number(text: &str, before: &str, with: &dyn Fn(&str) -> String) -> String {
     let mut out = String::new();
     let mut rest = text;

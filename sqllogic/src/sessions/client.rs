@@ -10,9 +10,9 @@ use launcher::wire::{Answer, Target, Wire, WireError};
 use super::answer::{self, Processes};
 use crate::runner::Protocol;
 
-/// The longest that a step may take.
+/// Timeout for one step.
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long to listen for answers before the server is asked again who is blocked.
+/// How long to wait for results between polls for blocked sessions.
 const LISTEN: Duration = Duration::from_millis(2);
 
 type Reply = (String, Result<Vec<Answer>, WireError>);
@@ -31,7 +31,7 @@ pub struct Scene<'a> {
     title: String,
     sessions: BTreeMap<String, Session>,
     processes: Processes,
-    /// Sessions that have not answered yet.
+    /// Sessions that have not responded yet.
     pending: BTreeSet<String>,
     replies: (Sender<Reply>, Receiver<Reply>),
     watcher: Option<Wire>,
@@ -56,7 +56,7 @@ impl<'a> Scene<'a> {
         &self.title
     }
 
-    /// Sends a statement and answers everything that happens until nobody moves any more.
+    /// Sends a statement and returns everything that happens until every session is idle or blocked.
     pub fn step(&mut self, name: &str, sql: &str, until_answered: bool) -> Result<Vec<String>, String> {
         if self.pending.contains(name) {
             return Err(format!("{}: session {name} still waits; it cannot run {sql:?}", self.title));
@@ -107,7 +107,7 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// Collects answers until every session is idle or blocked by one that is, for good.
+    /// Collects results until every session is idle or blocked by one that is, for good.
     fn settle(&mut self, must_answer: Option<&str>) -> Result<BTreeMap<String, Vec<String>>, String> {
         let mut answers = BTreeMap::new();
         let deadline = Instant::now() + STEP_TIMEOUT;

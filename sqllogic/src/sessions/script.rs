@@ -1,4 +1,4 @@
-//! The text form of a script.
+//! The text format of a script.
 
 use std::fmt::Write;
 
@@ -20,19 +20,19 @@ pub struct Step {
     pub session: String,
     pub until_answered: bool,
     pub sql: String,
-    /// What PostgreSQL answers.
+    /// What PostgreSQL returns.
     pub answer: Vec<String>,
-    /// What PhantomDB answers in its place; empty: the same.
+    /// What PhantomDB returns in its place; empty: the same.
     pub ours: Vec<String>,
 }
 
 impl Step {
-    /// The answer that a server has to give.
+    /// The result that a server has to give.
     pub fn expected(&self, ours: bool) -> Vec<String> {
         if ours && !self.ours.is_empty() { self.ours.clone() } else { self.answer.clone() }
     }
 
-    /// Takes a server's answer over. PostgreSQL is the judge; what PhantomDB answers else is kept apart.
+    /// Records a server's result. PostgreSQL is the reference; a differing result of PhantomDB is stored separately.
     pub fn learn(&mut self, got: Vec<String>, ours: bool) {
         match ours {
             false => self.answer = got,

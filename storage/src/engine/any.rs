@@ -11,8 +11,8 @@ use super::{
 };
 use crate::{Result, Ts};
 
-/// The same call on whichever implementation an enum holds: their types differ, so no function can do it.
-/// Behind the call stand the variants that only this enum has.
+/// The same call on whichever implementation an enum holds: their types differ, so no function can do it. After the call come
+/// the variants that only this enum has.
 macro_rules! each {
     ($any:expr, $inner:ident => $call:expr $(, $more:ident)*) => {
         match $any {

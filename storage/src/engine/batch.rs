@@ -51,8 +51,7 @@ pub enum Op<'a> {
     },
 }
 
-/// A growing batch. `as_bytes` is the wire form; `from_bytes` checks it once, so that reading a
-/// batch never fails afterwards.
+/// A growing batch. `as_bytes` is the wire format; `from_bytes` checks it once, so that reading a batch never fails afterwards.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WriteBatch {
     bytes: Vec<u8>,
@@ -68,7 +67,7 @@ impl WriteBatch {
         WriteBatch { bytes: Vec::with_capacity(bytes), len: 0 }
     }
 
-    /// Checks the wire form.
+    /// Checks the wire format.
     pub fn from_bytes(bytes: Vec<u8>) -> Result<WriteBatch> {
         let (mut len, mut loads) = (0, 0);
         let mut rest = &bytes[..];

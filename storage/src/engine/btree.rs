@@ -1,15 +1,15 @@
 //! The engine of our own: a B+tree for each space, copied on write, in one file. It has no log and no threads.
 //!
-//! - A turn of the apply loop is one `draft`: `edit` copies the nodes (`node`, `leaf`, `strings`) on the paths to its keys, and
+//! - An iteration of the apply loop is one `draft`: `edit` copies the nodes (`node`, `leaf`, `strings`) on the paths to its keys, and
 //!   `gc` takes old versions and deleted keys out of them. The new roots are published as a `View`, so a snapshot is a pointer
-//!   (`read`, `cursor`), and a turn that fails has not happened.
+//!   (`read`, `cursor`), and an iteration that fails has not happened.
 //! - Changed nodes stay in memory up to a budget. Beyond it, and for a checkpoint, `output` writes them to pages that `free`
 //!   hands out: those that no snapshot and no checkpoint can reach. `pages` reads them back, through `cache`.
 //! - A checkpoint writes the rest, and a manifest with roots, apply states and free pages; `superblocks` makes that the
 //!   durable one. Nothing else does: after a crash the engine is its last checkpoint, and the raft log brings the rest.
 //! - `format` has the bytes, `staged` the files that batches load, and `check` tests all that the others rely on.
 //!
-//! A full disk: `apply` and `checkpoint` answer `Error::DiskFull`, have lost nothing, and succeed once there is room. After a
+//! A full disk: `apply` and `checkpoint` return `Error::DiskFull`, have lost nothing, and succeed once there is room. After a
 //! failed fsync nothing more is written.
 //!
 //! Locks, in order: `checkpointer`, `writer`, then one of `current`, `durable`, `collected`, the list of loaded files, or a
@@ -115,7 +115,7 @@ pub struct BtreeEngine {
 }
 
 impl BtreeEngine {
-    /// Opens or creates the engine in `dir`. Refuses a file that a newer version wrote.
+    /// Opens or creates the engine in `dir`. Rejects a file that a newer version wrote.
     pub fn open(vfs: Arc<dyn Vfs>, dir: &Path, options: &BtreeOptions) -> Result<BtreeEngine> {
         let (pages, manifest, extent) = superblocks::open(&*vfs, dir, options)?;
         let (pages, Manifest { roots, states, pages: end, free }) = (Arc::new(pages), manifest);
@@ -139,7 +139,7 @@ impl BtreeEngine {
         vfs.exists(&dir.join(superblocks::FILE))
     }
 
-    /// Whether the name is one that `stage` of this kind of engine answers.
+    /// Whether the name is one that `stage` of this kind of engine returns.
     pub fn owns_staged(name: &str) -> bool {
         staged::number(name).is_some()
     }
@@ -150,8 +150,8 @@ impl BtreeEngine {
         check::check(&self.view(), &allocator)
     }
 
-    /// A checkpoint that another store has to be ahead of: fixes what it will hold, calls `first`, and makes it durable
-    /// only if that succeeds. Turns go on meanwhile. Without a change since the last one, only `first` is called.
+    /// A checkpoint that another store has to be ahead of: fixes what it will hold, calls `first`, and makes it durable only if
+    /// that succeeds. Iterations go on meanwhile. Without a change since the last one, only `first` is called.
     pub fn checkpoint_after(&self, first: impl FnOnce() -> Result<()>) -> Result<()> {
         let _alone = self.checkpointer.lock();
         let now = Durable::of(&self.view());
@@ -205,7 +205,7 @@ impl BtreeEngine {
 
     /// Writes the trees as they are now, and their manifest.
     fn write_all(&self) -> Result<(Extent, Durable)> {
-        // In slices, so that turns get in between.
+        // In slices, so that iterations get in between.
         for _ in 0..self.view().dirty() / SLICE_BYTES {
             self.change(&mut self.writer.lock(), ReadMode::Block, |draft| draft.write_out(SLICE_BYTES))?;
         }

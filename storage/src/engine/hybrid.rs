@@ -1,14 +1,14 @@
 //! One engine over two stores: a range spans the LSM and the B+tree, and a batch over both is one atom.
 //!
 //! - `route` says where a key lies, by its storage id, and takes batches and spans apart.
-//! - The LSM alone has the apply states. What a turn changes in the B+tree goes into a `journal` in the LSM, in the turn's
+//! - The LSM alone has the apply states. What an iteration changes in the B+tree goes into a `journal` in the LSM, in the iteration's
 //!   own atom, and then into the tree. A checkpoint fixes the tree's state, makes the LSM durable, and only then the tree.
 //!   So the tree on disk is never ahead, and a start brings it up to the LSM's prefix of the log from the journal.
-//! - `read`: a snapshot is one of each store, published when both hold a turn.
+//! - `read`: a snapshot is one of each store, published when both hold an iteration.
 //! - `staged` has the part of a staged file that is meant for the tree.
 //!
-//! A full disk may stop a turn between the two stores. Nobody sees it then, and the next change finishes it first; the
-//! caller repeats the turn, which changes nothing.
+//! A full disk may stop an iteration between the two stores. Nobody sees it then, and the next change finishes it first; the
+//! caller repeats the iteration, which changes nothing.
 //!
 //! Locks, in order: `trimmed`, `writer`, `current`.
 
@@ -35,7 +35,7 @@ use route::Store;
 pub use route::{btree_span, is_in_btree, reaches_btree};
 use staged::StagedFiles;
 
-/// The folders of the two stores in a data directory.
+/// The directories of the two stores in a data directory.
 pub const FOLDERS: [&str; 2] = ["lsm", "btree"];
 
 /// Longer than a write takes that waits for no disk.
@@ -78,7 +78,7 @@ struct Writer {
 }
 
 impl HybridEngine {
-    /// Opens or creates both stores in `dir`. Refuses two that do not belong together.
+    /// Opens or creates both stores in `dir`. Rejects two that do not belong together.
     pub fn open(dir: &Path, options: &HybridOptions) -> Result<HybridEngine> {
         let [lsm_dir, btree_dir] = FOLDERS.map(|folder| dir.join(folder));
         let lsm = LsmEngine::open(&lsm_dir, &options.lsm)?;
@@ -198,7 +198,7 @@ impl HybridEngine {
 impl Engine for HybridEngine {
     type Snap = HybridSnapshot;
 
-    /// As the published snapshot has them: the LSM may be a turn ahead.
+    /// As the published snapshot has them: the LSM may be an iteration ahead.
     fn ranges(&self) -> Result<Vec<(RangeId, ApplyState)>> {
         let (snapshot, mut shown) = (self.snapshot(), vec![]);
         for (range, _) in self.lsm.ranges()? {
@@ -273,7 +273,7 @@ impl Engine for HybridEngine {
         Self::sum(span, |part| self.lsm.approx_bytes(part), |part| self.btree.approx_bytes(part))
     }
 
-    /// Not for the tree, which would drop delete markers too.
+    /// Not for the tree, which would drop tombstones too.
     fn set_gc_safe_point(&self, safe_point: Ts) {
         self.lsm.set_gc_safe_point(safe_point);
     }
@@ -322,7 +322,7 @@ impl Engine for HybridEngine {
         self.btree.end_background_work();
     }
 
-    /// They see the LSM alone: nobody may draft one where `is_in_btree`.
+    /// They see the LSM alone: no segment may be built where `is_in_btree`.
     fn copies(&self) -> Option<Copies<'_>> {
         self.lsm.copies()
     }

@@ -2,9 +2,9 @@
 //!
 //! - `store` opens the database: column families `data`, `intent`, `meta` (apply states) and one for `copies`; it owns
 //!   the FORMAT file and turns RocksDB's errors into ours. `options` sizes it.
-//! - A turn of the apply loop is one RocksDB batch, apply states included, and flushes are atomic
-//!   over all families: after a crash the files hold a prefix of the turns. `persisted` reads
-//!   `meta` past the memtables.
+//! - An iteration of the apply loop is one RocksDB batch, apply states included, and flushes are atomic
+//!   over all column families: after a crash the files hold a prefix of the iterations. `persisted` reads
+//!   `meta` bypassing the memtables.
 //! - `read` has snapshots and cursors. Every apply publishes a `View`, so that taking a snapshot is
 //!   a pointer copy; point reads reuse pooled cursors.
 //! - `pinned` holds cursors and snapshots that keep the database open: unsafe code, as is `malloc`'s one call.
@@ -14,9 +14,8 @@
 //!   into the block cache.
 //! - `copies` keeps columnar segments of tables, and hears of every write.
 //!
-//! A full disk: `apply` and `checkpoint` answer `Error::DiskFull` and have applied nothing. RocksDB
-//! looks for room every few seconds; once there is as much as the largest memtable, the same call
-//! succeeds. Nobody has to restart the engine.
+//! A full disk: `apply` and `checkpoint` return `Error::DiskFull` and have applied nothing. RocksDB looks for room every few
+//! seconds; once there is as much as the largest memtable, the same call succeeds. Nobody has to restart the engine.
 //!
 //! Locks, in order: `writer`, then `current`, or the list of loaded files; pool slots are only ever tried.
 
@@ -59,7 +58,7 @@ const ESTIMATE_TRUSTED_FROM: u64 = 1 << 20;
 const SHORT_WAIT: Duration = Duration::from_millis(1);
 /// Entries `approx_bytes` counts at most: about a millisecond.
 const COUNT_AT_MOST: usize = 10_000;
-/// The marks of columnar copies may take as much memory as this part of the cache.
+/// The delta keys of columnar copies may take as much memory as this part of the cache.
 const MARKS_PART: usize = 8;
 
 /// See the module header. Dropping it flushes what is in memory; the database closes when the last
@@ -77,7 +76,7 @@ pub struct LsmEngine {
 }
 
 impl LsmEngine {
-    /// Opens or creates the database in `dir`. Refuses a directory that a newer version wrote.
+    /// Opens or creates the database in `dir`. Rejects a directory that a newer version wrote.
     pub fn open(dir: &Path, options: &LsmOptions) -> Result<LsmEngine> {
         malloc::limit_pools();
         let garbage = Arc::new(Garbage::default());
@@ -120,7 +119,7 @@ impl LsmEngine {
         self.current.read().clone()
     }
 
-    /// Applies batches of one turn as one atom.
+    /// Applies batches of one iteration as one atom.
     fn write(&self, batches: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         self.change(|store| {
             let (mut out, purges) = (rocksdb::WriteBatch::default(), Purges::of(self, batches));
@@ -323,8 +322,8 @@ fn push_op(
     Ok(())
 }
 
-/// The last key a delete range without upper bound can meet: RocksDB needs a bound. Keys put earlier
-/// in the same turn are not in the database yet.
+/// The last key a delete range without upper bound can meet: RocksDB needs a bound. Keys put earlier in the same iteration are
+/// not in the database yet.
 fn last_key(
     store: &Store,
     turn: &[(RangeId, &WriteBatch, ApplyState)],
@@ -346,7 +345,7 @@ impl From<Space> for Family {
     }
 }
 
-/// Turns an error of RocksDB into ours. RocksDB tells a full disk by its message alone.
+/// Turns an error of RocksDB into ours. RocksDB reports a full disk by its message alone.
 fn error(dir: &Path, op: &'static str, e: rocksdb::Error) -> Error {
     let path = PathBuf::from(dir);
     match e.kind() {

@@ -19,7 +19,7 @@ use crate::mvcc::{self, SUFFIX};
 use crate::{Error, Result, Ts};
 use tree::Tree;
 
-/// Everything the engine holds at one moment.
+/// Everything the engine holds at one point in time.
 #[derive(Clone, Default)]
 struct Image {
     spaces: [Tree; 2],
@@ -215,8 +215,8 @@ impl Engine for MemEngine {
 }
 
 impl Image {
-    /// The versions of table keys that have a newer version at or below the safe point. Delete markers are none, as
-    /// in the engine on disk.
+    /// The versions of table keys that have a newer version at or below the safe point. Tombstones are none, as in the engine
+    /// on disk.
     fn garbage(&self, safe_point: Ts) -> Vec<(Value, Value)> {
         let data = &self.spaces[Space::Data as usize];
         let mut garbage = vec![];

@@ -8,9 +8,9 @@ use crate::{Error, Result};
 
 const MALFORMED: Error = Error::Malformed { what: "key" };
 
-/// Reads the columns of a key in order, mirroring `KeyWriter`. Every `read_*` answers `None` for a
-/// null and fails on bytes that the writer cannot have written. Start it after the table prefix
-/// (`split_table_prefix`) and before the version suffix (`mvcc::split`).
+/// Reads the columns of a key in order, mirroring `KeyWriter`. Every `read_*` returns `None` for a null and fails on bytes that
+/// the writer cannot have written. Start it after the table prefix (`split_table_prefix`) and before the version suffix
+/// (`mvcc::split`).
 #[derive(Clone, Debug)]
 pub struct KeyReader<'a> {
     rest: &'a [u8],

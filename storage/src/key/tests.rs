@@ -1,5 +1,5 @@
-//! The promise of the module, per kind and order: bytes sort as values, no key is a proper prefix
-//! of another one, and what was written reads back.
+//! The contract of the module, per kind and order: bytes sort as values, no key is a proper prefix of another one, and what was
+//! written reads back.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
@@ -79,7 +79,7 @@ fn canonical_decimal(v: &DecimalParts<'_>) -> DecimalParts<'static> {
     }
 }
 
-/// Order of values, told without the encoding.
+/// Order of values, computed without the encoding.
 fn compare(a: &KeyDatum<'_>, b: &KeyDatum<'_>) -> Ordering {
     use KeyDatum::*;
     match (a, b) {

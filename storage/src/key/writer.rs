@@ -102,7 +102,7 @@ impl KeyWriter {
         self.fixed(bytes, order);
     }
 
-    /// Refuses a zero byte, which PostgreSQL's text cannot hold and which ends the column.
+    /// Rejects a zero byte, which PostgreSQL's text cannot hold and which ends the column.
     pub fn push_text(&mut self, v: &str, order: ColumnOrder) -> Result<()> {
         if v.as_bytes().contains(&0) {
             return Err(Error::Malformed { what: "text with a zero byte" });

@@ -58,8 +58,8 @@ pub(super) fn push_entry(out: &mut Vec<u8>, before: &[u8], key: &[u8], value: &[
     out.extend_from_slice(value);
 }
 
-/// Reads the entry at the front of `rest`: `key` turns from the key before into its key, the value
-/// is answered. `None` when the bytes are no entry.
+/// Reads the entry at the front of `rest`: `key` turns from the key before into its key, the value is returned. `None` when the
+/// bytes are no entry.
 pub(super) fn read_entry<'a>(rest: &mut &'a [u8], key: &mut Vec<u8>) -> Option<&'a [u8]> {
     let shared = usize::try_from(get_varint(rest)?).ok()?;
     let more = usize::try_from(get_varint(rest)?).ok()?;

@@ -1,4 +1,4 @@
-//! Reading a sorted export file: no byte is answered before its block's checksum was checked.
+//! Reading a sorted export file: no byte is returned before its block's checksum was checked.
 
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
@@ -163,7 +163,7 @@ fn parse_index(mut rest: &[u8]) -> Option<Vec<BlockPlace>> {
     Some(index)
 }
 
-/// Walks the entries in order. `key` and `value` are valid after a call that answered `true`.
+/// Walks the entries in order. `key` and `value` are valid after a call that returned `true`.
 pub struct KvfCursor<R> {
     reader: R,
     block: Vec<u8>,

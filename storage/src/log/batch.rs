@@ -1,4 +1,4 @@
-//! What callers hand to the log and get back.
+//! The batches and entries that callers write to and read from the log.
 
 use bytes::Bytes;
 

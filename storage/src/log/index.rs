@@ -1,5 +1,5 @@
-//! What the log knows in memory: each group's state, where its entries lie, and the newest entries
-//! themselves within a budget of bytes.
+//! The in-memory index of the log: each group's state, where its entries lie, and the newest entries themselves within a budget
+//! of bytes.
 //!
 //! Entries of one group lie in segments that never decrease with the index: a replaced suffix is
 //! always written later. So a group pins the segment of its first entry and all newer ones.

@@ -1,4 +1,4 @@
-//! Opening a log: find the segments that count, tell a torn tail from corruption, replay.
+//! Opening a log: find the segments that count, distinguish a torn tail from corruption, replay.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};

@@ -70,7 +70,7 @@ impl Segment {
         Ok(())
     }
 
-    /// Bytes of data at `offset`; short data is corruption, since only written places are asked for.
+    /// Bytes of data at `offset`; short data is corruption, since only written places are requested.
     pub(super) fn read(&self, offset: u64, buf: &mut [u8]) -> Result<()> {
         if self.file.read_at(offset, buf)? < buf.len() {
             return Err(self.corrupt(offset, "the file ends too early"));

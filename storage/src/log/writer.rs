@@ -54,7 +54,7 @@ impl From<SyncFailed> for Error {
     }
 }
 
-/// Figures of the log at one moment.
+/// Statistics of the log at one point in time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogStats {
     /// Segments on the disk.
@@ -118,7 +118,7 @@ impl RaftLog {
         self.durable_seq
     }
 
-    /// Figures for metrics and tests.
+    /// Statistics for metrics and tests.
     pub fn stats(&self) -> LogStats {
         let newest = self.newest();
         LogStats {
@@ -273,7 +273,7 @@ impl RaftLog {
         Err(Error::Io { op: "append to", path: self.newest().path.clone(), source })
     }
 
-    /// Runs a step that must not fail; after an error the log refuses everything.
+    /// Runs a step that must not fail; after an error the log rejects everything.
     fn guarded(&mut self, step: impl FnOnce(&mut RaftLog) -> Result<()>) -> Result<(), SyncFailed> {
         self.usable().map_err(SyncFailed)?;
         step(self).map_err(|error| {
@@ -320,7 +320,7 @@ impl RaftLog {
         self.sealed = false;
         self.syncs += 1;
         self.written_bytes += waiting.len() as u64;
-        // Keeps the memory for the next turn, unless a giant went through.
+        // Keeps the memory for the next iteration, unless a giant went through.
         if waiting.capacity() <= 4 << 20 {
             self.waiting = waiting;
             self.waiting.clear();
@@ -353,8 +353,8 @@ impl RaftLog {
         }
     }
 
-    /// Begins the next segment. Everything before must be durable. A full disk is no error: the
-    /// newest segment then goes on growing, and the next sync tries again.
+    /// Begins the next segment. Everything before must be durable. A full disk is no error: the newest segment then goes on
+    /// growing, and the next sync retries.
     pub(super) fn begin_next_segment(&mut self) -> Result<()> {
         let number = self.newest().number + 1;
         match self.new_segment(number) {

@@ -19,8 +19,8 @@ pub enum Presence {
     Missing,
 }
 
-/// Reads single columns of a row. The bytes are checked once, in `new`; a typed read of a column
-/// that is null answers zero or no bytes, and a read of a wrong kind is a bug above and panics.
+/// Reads single columns of a row. The bytes are checked once, in `new`; a typed read of a column that is null returns zero or
+/// no bytes, and a read of a wrong kind is a bug above and panics.
 #[derive(Clone, Copy, Debug)]
 pub struct RowReader<'a> {
     layout: &'a Layout,

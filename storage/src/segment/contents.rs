@@ -1,4 +1,4 @@
-//! What is known of a segment's file without opening it.
+//! The metadata of a segment's file, available without opening it.
 //!
 //! Every number is an LEB128 varint (a signed one: its two's complement); bytes follow their length.
 //!

@@ -1,4 +1,4 @@
-//! How much room a real disk has.
+//! The free space of a real disk.
 
 use std::ffi::CString;
 use std::io;

@@ -27,7 +27,7 @@ pub struct Faults {
     pub eio_at: Option<u64>,
     /// The read with this number fails with EIO, once.
     pub read_eio_at: Option<u64>,
-    /// Bytes that all files together may hold before growth is refused with ENOSPC.
+    /// Bytes that all files together may hold before growth is rejected with ENOSPC.
     pub space: Option<u64>,
 }
 
@@ -40,9 +40,9 @@ pub struct FaultCounts {
     pub torn: u64,
     /// Changes to directories lost.
     pub lost_names: u64,
-    /// Operations refused with EIO.
+    /// Operations rejected with EIO.
     pub eio: u64,
-    /// Operations refused with ENOSPC.
+    /// Operations rejected with ENOSPC.
     pub full: u64,
 }
 
@@ -84,8 +84,8 @@ impl SimVfs {
         self.disk.lock().dark
     }
 
-    /// Turns the power off (open files answer errors from now on) and returns the disk as it comes
-    /// back: synced changes are there; of the others any, all or none, at whole sectors.
+    /// Turns the power off (open files return errors from now on) and returns the disk as it comes back: synced changes are
+    /// there; of the others any, all or none, at whole sectors.
     pub fn power_cut(&self) -> SimVfs {
         SimVfs { disk: Arc::new(Mutex::new(self.disk.lock().power_cut())) }
     }

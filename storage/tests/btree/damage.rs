@@ -1,4 +1,4 @@
-//! A file that is not as it was written is refused, with its name and the place; never is it read as something else.
+//! A file that is not as it was written is rejected, with its name and the place; never is it read as something else.
 
 use std::path::Path;
 

@@ -53,7 +53,7 @@ fn random_crashes() {
     eprintln!("B+tree: {} random crashes, {lost} writes lost, {torn} torn", seeds * 25);
 }
 
-/// After a failed write the engine goes on, after a failed sync it refuses to write; neither loses a checkpoint.
+/// After a failed write the engine goes on, after a failed sync it rejects writes; neither loses a checkpoint.
 #[test]
 fn errors_of_the_disk() {
     let mut refusals = 0;

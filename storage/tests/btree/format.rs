@@ -76,7 +76,7 @@ fn the_file_is_the_documented_picture() {
 
     let mut superblock = Reader { file: &file, rest: &file[..512] };
     assert_eq!(superblock.bytes(16), b"PHBTREE\0\x01\0\0\0\0\x01\0\0");
-    // The turn was change 1, and writing its nodes change 2. Pages 0 to 2 were those of the empty engine.
+    // The iteration was change 1, and writing its nodes change 2. Pages 0 to 2 were those of the empty engine.
     let (place, mut manifest) = superblock.extent();
     assert_eq!(place, [9, 2]);
     assert_eq!(superblock.bytes(460), [0; 460]);

@@ -11,7 +11,7 @@ mod model;
 mod run;
 mod space;
 
-/// A number of cases: the usual one, unless the variable asks for another.
+/// A number of cases: the usual one, unless the variable requests another.
 fn cases(variable: &str, usual: u64) -> u64 {
     std::env::var(variable).map_or(usual, |cases| cases.parse().expect("a number"))
 }

@@ -77,7 +77,7 @@ fn compare_reads(run: &mut Run, snapshot: &BtreeSnapshot, shown: &Model) {
     }
 }
 
-/// Every turn writes all rows, so a snapshot or a checkpoint with a page of another turn shows.
+/// Every iteration writes all rows, so a snapshot or a checkpoint with a page of another iteration shows.
 #[test]
 fn readers_and_checkpoints_beside_the_writer() {
     let vfs = SimVfs::new(1);

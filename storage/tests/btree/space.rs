@@ -18,7 +18,7 @@ fn rows(rows: std::ops::Range<u32>, byte: u8) -> WriteBatch {
     batch
 }
 
-/// Nobody purges or compacts, and no turn touches the leaves of the jobs whose time has come.
+/// Nobody purges or compacts, and no iteration touches the leaves of the jobs whose time has come.
 #[test]
 fn a_queue_stays_small() {
     let vfs = SimVfs::new(1);

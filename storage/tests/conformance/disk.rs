@@ -90,7 +90,7 @@ fn lsm_closes_without_loss() {
     }
 }
 
-/// A read that must not wait says so on a cold cache, and is answered after a read that may wait.
+/// A read that must not wait says so on a cold cache, and succeeds after a read that may wait.
 #[test]
 fn lsm_cache_only_reads_do_not_wait() {
     let mut subject = Subject::lsm(4 << 20);

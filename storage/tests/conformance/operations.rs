@@ -1,4 +1,4 @@
-//! Random turns against the model: snapshots kept, checkpoints, crashes, and the replay after them.
+//! Random iterations against the model: snapshots kept, checkpoints, crashes, and the replay after them.
 
 use crate::RANGES;
 use crate::subject::{Model, Subject, Turn, apply, backwards, dump, forwards, whole};
@@ -77,11 +77,11 @@ fn check_spans(rng: &mut SmallRng, snapshot: &impl Snapshot, model: &Model) {
     }
 }
 
-/// Random turns, snapshots kept over later turns, checkpoints and crashes, against a model.
+/// Random iterations, snapshots kept over later iterations, checkpoints and crashes, against a model.
 fn random_operations(mut subject: Subject<impl Engine>, seed: u64, turns: usize) {
     let mut rng = SmallRng::seed_from_u64(seed);
     let mut applied = 0;
-    // The model after every turn; a crash goes back to one of them.
+    // The model after every iteration; a crash goes back to one of them.
     let mut history = vec![Model::default()];
     let mut kept: Vec<(_, Model)> = vec![];
     let mut persisted = BTreeMap::new();
@@ -169,8 +169,8 @@ fn few(n: u8) -> Vec<u8> {
     vec![3, 0xF3, 80 + n]
 }
 
-/// An engine that crashes after every step, and gets the turns that it lost again, as a node's log brings
-/// them: turns, loaded files, removed spans, checkpoints and rewriting in any order.
+/// An engine that crashes after every step, and gets the iterations that it lost again, as a node's log brings them:
+/// iterations, loaded files, removed spans, checkpoints and rewriting in any order.
 fn recovers_by_replay(mut subject: Subject<impl Engine>, seed: u64, steps: u64) {
     let mut rng = SmallRng::seed_from_u64(seed);
     let mut turns: Vec<Turn> = vec![];
@@ -243,7 +243,7 @@ fn mem_recovers_by_replay() {
     eprintln!("engine in memory: {} crashes", runs * 100);
 }
 
-/// A copy of the directory stands for a crash: a part of the cases.
+/// A copy of the directory simulates a crash: a part of the cases.
 #[test]
 fn lsm_recovers_by_replay() {
     let runs = long_run(3, 4000);

@@ -88,8 +88,8 @@ impl Subject<HybridEngine> {
     }
 }
 
-/// Copies a database at one moment: again from the start when a file came or went meanwhile, as a
-/// flush or compaction in the background does it.
+/// Copies a database at one point in time: again from the start when a file came or went meanwhile, as a flush or compaction in
+/// the background does it.
 pub(crate) fn copy_consistently(from: &Path, to: &Path) {
     let names = || {
         let mut names: Vec<_> = std::fs::read_dir(from).unwrap().map(|e| e.unwrap().file_name()).collect();
@@ -118,7 +118,7 @@ pub(crate) struct Model {
     pub(crate) states: BTreeMap<RangeId, ApplyState>,
 }
 
-/// One turn in the form both sides take.
+/// One iteration in the form both sides take.
 pub(crate) type Turn = Vec<(RangeId, WriteBatch, ApplyState)>;
 
 impl Model {

@@ -84,8 +84,8 @@ fn btree_reads_at_a_timestamp() {
     reads_at_a_timestamp(&Subject::btree(256));
 }
 
-/// Readers beside the writer: a point read through a fresh snapshot never misses what was applied
-/// before the snapshot was taken, and never sees half a turn.
+/// Readers beside the writer: a point read through a fresh snapshot never misses what was applied before the snapshot was
+/// taken, and never sees half an iteration.
 fn readers_beside_the_writer(subject: &Subject<impl Engine>, turns: u64) {
     let done = std::sync::atomic::AtomicU64::new(0);
     let order = std::sync::atomic::Ordering::SeqCst;
@@ -161,7 +161,7 @@ fn garbage<E: Engine>(subject: &Subject<E>) {
             let snapshot = subject.engine.snapshot();
             for (n, ts) in (0..7).flat_map(|n| (safe_point..=i).map(move |ts| (n, ts))) {
                 let found = snapshot.get_le_ts(&[3, n, 0], Ts(ts), ReadMode::Block).unwrap();
-                // A delete marker that hides nothing any more may have gone.
+                // A tombstone that hides nothing any more may have gone.
                 let may_go = |ts: u64, value: &[u8]| ts <= safe_point && value == version(None);
                 let expected = model.range((n, 0)..=(n, ts)).next_back();
                 let expected = expected.filter(|((_, ts), value)| found.is_some() || !may_go(*ts, value));
@@ -201,7 +201,7 @@ fn mem_garbage() {
     garbage(&Subject::mem());
 }
 
-/// Older versions lie in files, in memory and in the purge's own turn.
+/// Older versions lie in files, in memory and in the purge's own iteration.
 fn purges(subject: &Subject<impl Engine>) {
     let mut applied = 0;
     let mut step = |batch| {

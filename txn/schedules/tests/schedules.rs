@@ -5,7 +5,7 @@ use std::panic::catch_unwind;
 
 /// Schedules of each kind, a few seconds of them.
 const SCHEDULES: usize = 5_000;
-/// Changes of thread that `check_pct` places anew each time.
+/// Changes of thread that `check_pct` places differently each time.
 const CHANGES: usize = 3;
 
 #[test]

@@ -1,9 +1,9 @@
-//! What a commit across ranges leaves on the disk until it is resolved. Numbers are LEB128 varints, a list of
-//! keys is their count, then each as length and bytes.
+//! What a parallel commit leaves on the disk until it is resolved. Numbers are LEB128 varints, a list of keys is their count,
+//! then each as length and bytes.
 //!
 //! | value | bytes |
 //! |---|---|
-//! | record, staged | 1 · keys that the anchor's part wrote · witnesses: one key of every other part |
+//! | record, staged | 1 · keys that the primary's part wrote · intents: one key of every other part |
 //! | record, committed | 2 |
 //! | lock | range of the record · keys that its part wrote |
 
@@ -86,7 +86,7 @@ pub(super) fn delete_version(batch: &mut WriteBatch, user_key: &[u8], ts: Ts) {
     batch.delete(Space::Data, &at(user_key, ts));
 }
 
-/// Removes the records of commits that have the same anchor.
+/// Removes the records of commits that have the same primary.
 pub(super) fn removal(commits: &[Ts], anchor: RangeId) -> WriteBatch {
     let mut batch = WriteBatch::new();
     commits.iter().for_each(|ts| batch.delete(Space::Data, &at(&key(anchor, *ts), Ts::ZERO)));

@@ -1,4 +1,4 @@
-//! What commits across ranges left behind when the node stopped, read by the one rule.
+//! What parallel commits left behind when the node stopped, read by the one rule.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ pub(super) type Name = (RangeId, Ts);
 #[derive(Default)]
 pub(super) struct Found {
     record: Option<Record>,
-    /// By witness.
+    /// By intent.
     locks: BTreeMap<Key, Lock>,
 }
 

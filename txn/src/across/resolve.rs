@@ -1,4 +1,4 @@
-//! Removes the traces of commits that have happened, many at a time and behind everybody's back.
+//! Removes the records and intents of commits that have happened, many at a time and in the background.
 //!
 //! Three rounds, each for all ranges at once: records say "committed", locks go, records go. A crash in between
 //! leaves something that `recover` reads the same way.
@@ -16,7 +16,7 @@ use super::{Traces, record};
 use crate::planted::Bug;
 use crate::{Key, Result, TxnDb};
 
-/// The commits whose traces can go.
+/// The commits whose records and intents can go.
 #[derive(Default)]
 pub(crate) struct Resolver {
     waiting: Mutex<Vec<Traces>>,

@@ -1,4 +1,4 @@
-//! The steps of a commit across ranges, told by what is proposed: tests end the process at each of them.
+//! The steps of a parallel commit, recognized by what is proposed: tests end the process at each of them.
 
 use storage::engine::{AnyEngine, Engine as _, Op, ReadMode, Snapshot as _, Space, WriteBatch};
 use storage::mvcc;
@@ -8,7 +8,7 @@ use super::recover;
 use crate::TxnDb;
 use crate::key::LOCAL_BYTE;
 
-/// One batch on its way. Of what a batch does the last in this list says which step it is.
+/// One batch in flight. Of what a batch does the last in this list says which step it is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Step {
     /// The lock of a part goes.
@@ -17,7 +17,7 @@ pub(crate) enum Step {
     TakePartBack,
     /// Its record goes.
     TakeRecordBack,
-    /// The anchor's part, with the record: "staged".
+    /// The primary's part, with the record: "staged".
     Stage,
     /// The part of another range, with its lock.
     Prewrite,
@@ -62,7 +62,7 @@ impl Step {
     }
 }
 
-/// The record of a commit across ranges, if the engine's key names one.
+/// The record of a parallel commit, if the engine's key names one.
 fn record_at(key: &[u8], value: &[u8]) -> Option<Record> {
     record::owner(mvcc::split(key).ok()?.0)?;
     record::read(mvcc::read_version(value).ok()?.row?).ok()

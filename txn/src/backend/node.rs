@@ -94,7 +94,7 @@ pub(crate) fn answer(
 
 fn refused(error: ProposeError) -> Refused {
     match error {
-        // A new range is served in a moment.
+        // A new range is served shortly.
         ProposeError::Overloaded | ProposeError::NotLeader => Refused::Busy,
         ProposeError::RangeChanged => Refused::Moved,
         ProposeError::DiskFull => Refused::Not(Error::DiskFull),

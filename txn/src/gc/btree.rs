@@ -1,13 +1,13 @@
 //! Tables in the B+tree keep their history for a shorter time, `Limits::btree_gc_ttl`: their rows come and go, and what is
 //! dead should leave while its page is still in memory.
 //!
-//! So they have a safe point of their own, ahead of the general one. It moves only when there is something to remove, and
-//! stays below all that holds the general one back and below every view: a view that is not pinned is still good for
-//! `Limits::gc_ttl`. Only who asks for the past can lie below it, and is refused these tables and no others.
+//! So they have a safe point of their own, ahead of the general one. It moves only when there is something to remove, and stays
+//! below all that holds the general one back and below every view: a view that is not pinned is still good for
+//! `Limits::gc_ttl`. Only an AS OF read can lie below it, and is rejected for these tables and no others.
 //!
-//! The tree drops delete markers by itself, so no version at or below its safe point may be still to come. On the leader
-//! none is. A follower hears of the safe point in one range and may lag in another, where a large transaction's version
-//! lies behind the marker that covers it: so the record says how far the leader had applied each range.
+//! The tree drops tombstones by itself, so no version at or below its safe point may be still to come. On the leader none is. A
+//! follower hears of the safe point in one range and may lag in another, where a large transaction's version lies behind the
+//! marker that covers it: so the record says how far the leader had applied each range.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -38,7 +38,7 @@ pub(crate) struct BtreeGc {
     floor: AtomicU64,
     views: Pins,
     history: Mutex<History>,
-    /// Covered until the last turn. A commit counts that before it has its timestamp, so it waits for the next one.
+    /// Covered until the last iteration. A commit counts that before it has its timestamp, so it waits for the next one.
     counted: Mutex<BTreeMap<Vec<u8>, Covered>>,
 }
 
@@ -61,7 +61,7 @@ impl BtreeGc {
         ts.0 < self.floor.load(SeqCst)
     }
 
-    /// Whether the version of a key that a snapshot at `ts` sees may be gone. To be asked after reading.
+    /// Whether the version of a key that a snapshot at `ts` sees may be gone. To be called after reading.
     pub(crate) fn has_lost(&self, key: &[u8], ts: Ts) -> bool {
         is_in_btree(key) && self.has_passed(ts)
     }

@@ -1,10 +1,9 @@
 //! Collecting one index, or a span that is not used any more.
 //!
-//! The engine drops covered versions when it rewrites its files, but never a delete marker: a version
-//! below it may lie in a file that the rewriting does not see. So keys whose newest version at or below
-//! the safe point is a marker are purged, by a batch in the log that names the marker: every replica removes
-//! it with the older versions that it still has, which may be more than this one has. Commits of the same
-//! keys have later timestamps and do not meet it.
+//! The engine drops covered versions when it rewrites its files, but never a tombstone: a version below it may lie in a file
+//! that the rewriting does not see. So keys whose newest version at or below the safe point is a marker are purged, by a batch
+//! in the log that names the marker: every replica removes it with the older versions that it still has, which may be more than
+//! this one has. Commits of the same keys have later timestamps and do not meet it.
 
 use std::sync::Arc;
 
@@ -99,7 +98,7 @@ impl TxnDb {
     }
 }
 
-/// Purges deleted keys; answers the engine key to go on at, if any is left.
+/// Purges deleted keys; returns the engine key to go on at, if any is left.
 fn deleted(db: &TxnDb, span: &Span) -> Result<(WriteBatch, Option<Vec<u8>>)> {
     let safe = db.gc.lock().stored();
     let snapshot = db.backend.snapshot();

@@ -1,4 +1,4 @@
-//! The area of a large transaction: its spilled writes, in key order, newest first, and its locks.
+//! The spill area of a large transaction: its spilled writes, in key order, newest first, and its locks.
 //!
 //! Value of a write:
 //!
@@ -23,7 +23,7 @@ use crate::key::prefix_end;
 use crate::lock::{LockMode, Modes};
 use crate::transaction::{Hold, Require};
 
-/// Stands in an area before the keys of required reads: users' keys begin above it.
+/// In a spill area, the prefix of the keys of required reads: users' keys begin above it.
 pub(crate) const READS: u8 = 0x01;
 /// The same before the keys of rows that are locked and not written.
 pub(crate) const LOCKS: u8 = 0x02;
@@ -37,13 +37,13 @@ const PUTS: u8 = 1;
 const MOVED: u8 = 2;
 const MODES_AT: u32 = 4;
 
-/// The span of all areas of a range.
+/// The span of all spill areas of a range.
 pub(crate) fn all(range: RangeId) -> Span {
     let lo = cluster::keys::range_local(range, AREAS);
     Span { hi: prefix_end(&lo), lo }
 }
 
-/// The span of one area.
+/// The span of one spill area.
 pub(crate) fn span(range: RangeId, id: u64) -> Span {
     let lo = prefix(range, id);
     Span { hi: prefix_end(&lo), lo }
@@ -55,7 +55,7 @@ fn prefix(range: RangeId, id: u64) -> Vec<u8> {
     key
 }
 
-/// The transaction that a key of some area belongs to.
+/// The transaction that a key of some spill area belongs to.
 pub(crate) fn owner(range: RangeId, key: &[u8]) -> Option<u64> {
     let rest = key.strip_prefix(&all(range).lo[..])?;
     Some(u64::from_be_bytes(rest.get(..8)?.try_into().ok()?))
@@ -67,7 +67,7 @@ pub(crate) fn key(range: RangeId, id: u64, user_key: &[u8], at: Position) -> Vec
     key
 }
 
-/// What follows the area's prefix.
+/// What follows the spill area's prefix.
 fn push_rest(key: &mut Vec<u8>, user_key: &[u8], at: Position) {
     key.extend_from_slice(user_key);
     key.extend_from_slice(&(!at.0).to_be_bytes());
@@ -192,7 +192,7 @@ pub(crate) fn get(
     Ok(found)
 }
 
-/// The locks that the entries of a key stand for together, if `keeps` accepts them.
+/// The locks that the entries of a key represent together, if `keeps` accepts them.
 pub(crate) fn held(
     snapshot: &AnySnapshot,
     range: RangeId,
@@ -208,7 +208,7 @@ pub(crate) fn held(
     Ok(modes)
 }
 
-/// Shows the entries of a key below `limit` that `keeps` accepts, newest first, for as long as `look` asks for more.
+/// Shows the entries of a key below `limit` that `keeps` accepts, newest first, for as long as `look` requests more.
 fn each(
     snapshot: &AnySnapshot,
     range: RangeId,
@@ -235,7 +235,7 @@ fn each(
     Ok(())
 }
 
-/// Whether the area has any write of a key.
+/// Whether the spill area has any write of a key.
 pub(crate) fn holds(snapshot: &AnySnapshot, range: RangeId, id: u64, user_key: &[u8]) -> Result<bool> {
     Ok(get(snapshot, range, id, user_key, Position(u64::MAX), |_| true)?.is_some())
 }
@@ -243,7 +243,7 @@ pub(crate) fn holds(snapshot: &AnySnapshot, range: RangeId, id: u64, user_key: &
 /// Entries that are stepped over before searching: a search costs as much as these.
 const STEPS: usize = 16;
 
-/// Tells of keys that are asked for in ascending order whether an area has them.
+/// Checks whether a spill area has keys, which must be probed in ascending order.
 pub(crate) struct Search {
     iter: AnyIter,
     valid: bool,
@@ -268,7 +268,7 @@ impl Search {
         Ok(self.compare(user_key)?.is_eq())
     }
 
-    /// Where the iterator stands.
+    /// The position of the iterator.
     fn compare(&self, user_key: &[u8]) -> Result<Ordering> {
         match self.valid {
             true => Ok(split(self.iter.key(), self.prefix.len())?.0.cmp(user_key)),
@@ -284,7 +284,7 @@ fn split(key: &[u8], skip: usize) -> Result<(&[u8], Position)> {
     Ok((&key[skip..end], Position(!at)))
 }
 
-/// Walks the keys of an area, each with all of its writes.
+/// Walks the keys of a spill area, each with all of its writes.
 pub(crate) struct AreaCursor {
     iter: AnyIter,
     span: Span,

@@ -1,12 +1,12 @@
-//! Keys of a load on their way to its area.
+//! Bulk locks: they protect the keys of a load in transit to its spill area.
 //!
-//! A load locks none of its new keys by itself. It publishes a sorted run of them, a *claim*, and then looks for
-//! those who hold one: in the lock table, in the areas of others, in older claims. It waits for them before it looks
-//! whether the keys are free. Who locks a row goes the other way round: first the lock, then the look at areas and
-//! claims, and whoever finds one in the way gives the lock back before waiting (`crate::transaction`). So of two who
-//! want a key one sees the other, and none waits for somebody who has only come to wait.
+//! A load locks none of its new keys by itself. It publishes a sorted run of them, a *bulk lock*, and then looks for those who
+//! hold one: in the lock table, in the spill areas of others, in older bulk locks. It waits for them before it looks whether
+//! the keys are free. A transaction that locks a row uses the opposite order: first the lock, then the look at spill areas and
+//! bulk locks, and on a conflict it releases the lock before waiting (`crate::transaction`). So of two who want a key one sees
+//! the other, and none waits for somebody who has only come to wait.
 //!
-//! A claim ends when its run lies in the area, which then stands for the locks.
+//! A bulk lock ends when its run lies in the spill area, which then represents the locks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -28,7 +28,7 @@ pub(crate) struct Claim {
 
 impl Claim {
     pub(crate) fn publish(db: &TxnDb, large: &Arc<Large>, run: Arc<Run>) -> Claim {
-        // Under the lock: who gets a higher number sees this one.
+        // Under the lock: whoever gets a higher number sees this one.
         let mut claimed = db.participant.large.claimed.lock();
         *claimed += 1;
         large.claims.write().push((*claimed, run.clone()));
@@ -39,14 +39,14 @@ impl Claim {
         &self.run
     }
 
-    /// Takes the claim back; the run's memory, if nobody is looking at it.
+    /// Releases the bulk lock; the run's memory, if nobody is looking at it.
     pub(crate) fn end(self) -> Option<Run> {
         let run = self.run.clone();
         drop(self);
         Arc::into_inner(run)
     }
 
-    /// Waits for everybody who held one of the keys before the claim.
+    /// Waits for everybody who held one of the keys before the bulk lock.
     pub(crate) async fn settle(&self, txn: &Transaction, timeout: Option<Duration>) -> Result<()> {
         let locks = &txn.db.participant.locks;
         let update = Modes::from(LockMode::Update);
@@ -63,7 +63,7 @@ impl Claim {
         Ok(())
     }
 
-    /// A key that another transaction has in its area, or has claimed before.
+    /// A key that another transaction has in its spill area, or has bulk-locked before.
     async fn shared_with(&self, db: &Arc<TxnDb>, other: &Arc<Large>) -> Result<Option<Key>> {
         if other.slot.is_done() {
             return Ok(None);
@@ -113,7 +113,7 @@ fn first_in_area(db: &TxnDb, other: &Large, run: &Run, index: usize) -> Result<O
 }
 
 impl Large {
-    /// Whether a run on its way to the area makes the key.
+    /// Whether a run in transit to the spill area makes the key.
     pub(super) fn claims(&self, key: &[u8]) -> bool {
         self.claims.read().iter().any(|(_, run)| run.makes(key))
     }

@@ -69,8 +69,8 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     Ok(ts)
 }
 
-/// The record is on its way. However the wait for it ends, the background finishes the transaction: it
-/// resolves what is committed and removes what is not.
+/// The record is in flight. However the wait for it ends, the background finishes the transaction: it resolves what is
+/// committed and removes what is not.
 struct Deciding {
     db: Arc<TxnDb>,
     large: Arc<Large>,
@@ -91,7 +91,7 @@ async fn fence(db: &Arc<TxnDb>, large: &Large) {
     }
 }
 
-/// Step 3. Answers what the writes will cover.
+/// Step 3. Returns what the writes will cover.
 fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredKeys> {
     let covered = CoveredKeys::default();
     if db.participant.planted.has(Bug::LargeUnchecked) {
@@ -101,7 +101,7 @@ fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredK
     let snapshot = db.backend.snapshot();
     for span in large.spans() {
         let mut committed = OrderedReads::open(&snapshot, &span, Ts::MAX)?;
-        // New rows where nothing ever was: each key came once, and nothing can be in its way.
+        // New rows where nothing ever was: each key came once, and nothing can conflict with it.
         if large.only_loads(&span) && committed.is_empty() && !unresolved.iter().any(|l| l.touches(&span)) {
             continue;
         }
@@ -119,8 +119,8 @@ fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredK
     Ok(covered)
 }
 
-/// Step 4 for what the area holds of keys that are not written: nobody may commit into the indexes below `ts` any
-/// more, then one walk over the keys and the data compares.
+/// Step 4 for what the spill area holds of keys that are not written: nobody may commit into the indexes below `ts` any more,
+/// then one walk over the keys and the data compares.
 async fn validate_spilled_reads(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
     let reads = large.read_spans().into_iter().map(|span| (area::READS, span));
     let locks = large.lock_spans().into_iter().map(|span| (area::LOCKS, span));
@@ -185,7 +185,7 @@ fn stamp(db: &TxnDb, large: &Large) -> Result<Ts> {
     large.slot.stamp_above(|| db.participant.highwater.highest(), || db.backend.next_ts())
 }
 
-/// Whether a fence covers one of these keys exactly: the commit that answers has to end first.
+/// Whether a fence covers one of these keys exactly: the returned commit has to end first.
 pub(crate) fn fenced(db: &TxnDb, keys: &[Key]) -> Result<Option<Arc<Large>>> {
     for large in db.participant.large.fenced() {
         let mut covered = keys.iter().filter(|key| large.covers(key)).peekable();

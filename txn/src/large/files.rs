@@ -1,4 +1,4 @@
-//! Sorted entries on their way into the range. A node that is alone writes them to staged files, past its log, and names
+//! Sorted entries on their way into the range. A node that is alone writes them to staged files, bypassing its log, and names
 //! those by one proposal. With other nodes they have to travel: then they go through the log, chunk by chunk.
 
 use std::collections::VecDeque;
@@ -13,7 +13,7 @@ use crate::{Result, TxnDb};
 
 /// Bytes of a chunk: commits of others wait behind one or two of them.
 const CHUNK_BYTES: usize = 512 << 10;
-/// Chunks on their way at once.
+/// Chunks in flight at once.
 const CHUNKS_AT_ONCE: usize = 4;
 
 /// Entries that no proposal has taken yet. Dropping them removes them.
@@ -49,8 +49,8 @@ impl Files {
         Ok(())
     }
 
-    /// Puts the entries into a range; into the area of `owner`, if there is one, only while that is not given up. `false`:
-    /// the range has split, and the entries may not all be its own; some may be there.
+    /// Puts the entries into a range; into the spill area of `owner`, if there is one, only while that is not given up.
+    /// `false`: the range has split, and the entries may not all be its own; some may be there.
     pub(crate) async fn load(mut self, route: Route, owner: Option<&Large>) -> Result<bool> {
         if self.names.is_empty() {
             return self.send_chunks(route, owner).await;
@@ -58,8 +58,8 @@ impl Files {
         let mut batch = WriteBatch::new();
         self.names.iter().for_each(|name| batch.load(self.space, name));
         loop {
-            // Once the proposal is on its way the files are the engine's, even if nobody waits for the
-            // answer: an entry of the log whose file is missing cannot be applied.
+            // Once the proposal is in flight the files are the engine's, even if nobody waits for the result: an entry of the
+            // log whose file is missing cannot be applied.
             let Some(proposed) = self.propose(route, owner, &batch) else { return Ok(true) };
             let names = std::mem::take(&mut self.names);
             match proposed.await {

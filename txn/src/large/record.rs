@@ -1,7 +1,7 @@
 //! The record of a committed large transaction.
 //!
-//! Bytes, integers little-endian u64: commit timestamp · tag · number of rolled back stretches · from, to
-//! of each · then the first and the last key of each index that it wrote, each as length and bytes.
+//! Bytes, integers little-endian u64: commit timestamp · tag · number of rolled back intervals · from, to of each · then the
+//! first and the last key of each index that it wrote, each as length and bytes.
 
 use storage::engine::{AnySnapshot, Direction, RangeId, ReadMode, Space, Span, WriteBatch};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version};

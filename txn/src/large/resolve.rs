@@ -20,7 +20,7 @@ use crate::participant::RANGE;
 use crate::planted::Bug;
 use crate::{Error, Result, TxnDb, key};
 
-/// Pause after a full disk, before a step is tried again.
+/// Pause after a full disk, before a step is retried.
 const FULL_PAUSE: Duration = Duration::from_secs(1);
 
 /// Puts the end of a transaction onto the background: called when its record has been decided, or when
@@ -52,10 +52,10 @@ fn finish(db: &Arc<TxnDb>, large: &Arc<Large>) -> Result<()> {
     }
 }
 
-/// Nobody waits for the transaction any more; its area means nothing.
+/// Nobody waits for the transaction any more; its spill area means nothing.
 pub(crate) fn give_up(db: &TxnDb, large: &Large) {
     db.participant.large.remove(large.id);
-    // Files on their way to the area are proposed before this, or never.
+    // Files in transit to the spill area are proposed before this, or never.
     let _loading = large.loading.lock();
     large.slot.end();
 }
@@ -74,19 +74,19 @@ fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
     reclaim(db, large.id)
 }
 
-/// Removes an area that means nothing.
+/// Removes a spill area that means nothing.
 fn remove_area(db: &Arc<TxnDb>, id: u64) -> Result<()> {
     send(db, &removal(id))?;
     reclaim(db, id)
 }
 
-/// Gives the disk space of a removed area back.
+/// Gives the disk space of a removed spill area back.
 fn reclaim(db: &TxnDb, id: u64) -> Result<()> {
     Ok(db.backend.engine().reclaim(Space::Intent, &area::span(RANGE, id))?)
 }
 
-/// Moves the first writes of a span to the range that holds them, as one file; answers what is left. It reads
-/// from a snapshot of its own: holding one for the whole walk would pin files.
+/// Moves the first writes of a span to the range that holds them, as one file; returns what is left. It reads from a snapshot
+/// of its own: holding one for the whole walk would pin files.
 fn move_some(db: &Arc<TxnDb>, large: &Large, span: Span, ts: Ts) -> Result<Option<Span>> {
     let (route, part) = db.backend.first_part(&span)?;
     let mut file = Files::new(db, Space::Data);
@@ -100,7 +100,7 @@ fn move_some(db: &Arc<TxnDb>, large: &Large, span: Span, ts: Ts) -> Result<Optio
     Ok(key::rest(span, next))
 }
 
-/// Writes a file of the first versions of a span; answers the key to go on at, if there is one.
+/// Writes a file of the first versions of a span; returns the key to go on at, if there is one.
 fn fill(files: &mut Files, db: &TxnDb, large: &Large, span: &Span, ts: Ts) -> Result<Option<Vec<u8>>> {
     let snapshot = db.backend.snapshot();
     let mut area = AreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
@@ -151,8 +151,8 @@ fn patiently<T>(db: &TxnDb, step: impl Fn() -> Result<T>) -> Result<T> {
     }
 }
 
-/// What large transactions left behind when the node stopped: committed ones are resolved, the areas
-/// of others are removed. Returns when reads are right; the work goes on in the background.
+/// What large transactions left behind when the node stopped: committed ones are resolved, the spill areas of others are
+/// removed. Returns when reads are right; the work goes on in the background.
 pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
     let snapshot = db.backend.snapshot();
     for (id, record) in record::all(&snapshot, RANGE)? {
@@ -168,7 +168,7 @@ pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
     remove_lost(db, &snapshot)
 }
 
-/// Removes the areas that have no record in `snapshot`. It has to be from before this lease's first transaction: an open
+/// Removes the spill areas that have no record in `snapshot`. It has to be from before this lease's first transaction: an open
 /// one has no record either.
 fn remove_lost(db: &Arc<TxnDb>, snapshot: &AnySnapshot) -> Result<()> {
     let committed: Vec<u64> = record::all(snapshot, RANGE)?.into_iter().map(|(id, _)| id).collect();

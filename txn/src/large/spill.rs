@@ -1,8 +1,7 @@
-//! Moves what a transaction holds in memory to its area: the write buffer, row locks, and what it requires of
-//! keys that it did not write.
+//! Moves what a transaction holds in memory to its spill area: the write buffer, row locks, and what it requires of keys that
+//! it did not write.
 //!
-//! The area is filled by files, one an index and spill: so those of an index that grows at its end do not
-//! overlap.
+//! The spill area is filled by files, one an index and spill: so those of an index that grows at its end do not overlap.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -21,11 +20,11 @@ use crate::participant::RANGE;
 use crate::transaction::Hold;
 use crate::{Key, Result, Transaction, TxnDb, key};
 
-/// Proposals on their way at once.
+/// Proposals in flight at once.
 const PIPELINE: usize = 4;
 
-/// Spills everything that is buffered. The buffer keeps its writes until the area has them, so that
-/// views that are read meanwhile miss nothing.
+/// Spills everything that is buffered. The buffer keeps its writes until the spill area has them, so that views that are read
+/// meanwhile miss nothing.
 pub(crate) async fn spill(txn: &mut Transaction) -> Result<()> {
     let db = txn.db.clone();
     let large = area_of(txn)?;
@@ -54,7 +53,7 @@ pub(crate) async fn spill(txn: &mut Transaction) -> Result<()> {
     Ok(())
 }
 
-/// The transaction's area, made when it is asked for first.
+/// The transaction's spill area, made when it is requested first.
 pub(crate) fn area_of(txn: &Transaction) -> Result<Arc<Large>> {
     if let Some(large) = txn.large.get() {
         return Ok(large.clone());
@@ -77,7 +76,7 @@ fn write_buffer(
         let index = key::index_prefix(first).to_vec();
         files.write(&mut |file| {
             while let Some((key, writes)) = keys.next_if(|(key, _)| key.starts_with(&index)) {
-                // Newest first: so the area's keys ascend.
+                // Newest first: so the spill area's keys ascend.
                 for write in writes.iter().rev() {
                     value.clear();
                     area::push_value(&mut value, write, held.get(key).copied());
@@ -90,7 +89,7 @@ fn write_buffer(
     Ok(())
 }
 
-/// What is held of keys that are not written lies in the area as well, under a byte that no user's key begins with.
+/// What is held of keys that are not written lies in the spill area as well, under a byte that no user's key begins with.
 fn write_beside(
     files: &mut Files,
     large: &Large,

@@ -1,4 +1,4 @@
-//! The lock of one key: who holds it, who waits for it.
+//! The lock of one key: its holders and its waiters.
 //!
 //! The rules are PostgreSQL's. No request is granted while it conflicts with another holder. Beyond that:
 //!
@@ -49,7 +49,7 @@ pub(crate) struct Granted {
 }
 
 impl KeyLock {
-    /// Grants the request now, or answers `None` and changes nothing.
+    /// Grants the request now, or returns `None` and changes nothing.
     pub(crate) fn try_acquire(&mut self, txn: TxnId, mode: Modes) -> Option<Granted> {
         let before = self.held(txn);
         if before.contains(mode) {
@@ -65,7 +65,7 @@ impl KeyLock {
         Some(Granted { before })
     }
 
-    /// Queues a request that `try_acquire` refused.
+    /// Queues a request that `try_acquire` rejected.
     pub(crate) fn enqueue(&mut self, txn: TxnId, mode: Modes, grant: Grant) {
         let held = self.held(txn);
         let skips_queue = held.of_row() != 0;
@@ -106,7 +106,7 @@ impl KeyLock {
         self.grant();
     }
 
-    /// Takes a waiter out of the queue. Answers whether it waited; if not, it holds the lock already.
+    /// Takes a waiter out of the queue. Returns whether it waited; if not, it holds the lock already.
     pub(crate) fn cancel(&mut self, txn: TxnId) -> bool {
         let Some(queue) = &mut self.queue else { return false };
         let before = queue.len();

@@ -4,15 +4,15 @@
 //! begins or ends to wait; a lock that is free is granted, and every lock is released, under its shard
 //! alone.
 //!
-//! Deadlocks: an edge begins only under the graph's lock, and the search runs under the same lock. A
-//! cycle it finds is real: its members wait on each other in a ring that ends at the searcher, which
-//! holds what it holds, so no member of the ring can go on. A cycle it misses closes later, by the
-//! enqueuing of a member that searches itself. The victim is the transaction whose wait closes the ring.
-//! A ring that exists only because of the order of a queue has no victim: one member skips that queue.
+//! Deadlocks: an edge begins only under the graph's lock, and the search runs under the same lock. A cycle it finds is real:
+//! its members wait on each other in a chain that ends at the searcher, which holds what it holds, so no member of the cycle
+//! can go on. A cycle it misses closes later, by the enqueuing of a member that searches itself. The victim is the transaction
+//! whose wait closes the cycle. A cycle that exists only because of the order of a queue has no victim: one member skips that
+//! queue.
 //!
-//! Watches: who must know that the holders of a moment have ended, and lets new ones pass, watches them
-//! (`watch`). The count rises before the holders are looked at, and a release asks for it after it has changed
-//! the shard: one of the two sees the other.
+//! Watches: a caller that must know that the current holders have ended, and lets new ones pass, watches them (`watch`). The
+//! count rises before the holders are looked at, and a release reads it after it has changed the shard: one of the two sees the
+//! other.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
@@ -48,7 +48,7 @@ enum WaitOn {
 pub struct LockEntry {
     /// The number of the session that holds or wants it; `None`: the server itself.
     pub session: Option<u64>,
-    /// Stands for the session's transaction.
+    /// Represents the session's transaction.
     pub owner: u64,
     pub what: LockedThing,
     pub granted: bool,
@@ -66,8 +66,8 @@ pub(crate) struct LockTable {
     graph: Mutex<FxHashMap<TxnId, WaitOn>>,
     /// The numbers that clients know sessions by.
     sessions: RwLock<FxHashMap<TxnId, u64>>,
-    /// ACCESS EXCLUSIVE locks that are held or asked for: while there is none, a reader that ends with
-    /// its statement needs no lock of its table.
+    /// ACCESS EXCLUSIVE locks that are held or requested: while there is none, a reader that ends with its statement needs no
+    /// lock of its table.
     exclusions: AtomicUsize,
     watches: Mutex<Vec<Watch>>,
     /// Watches that are open or about to be: while there is none, a release looks for none.
@@ -93,7 +93,7 @@ pub(crate) struct Watched {
     pub(crate) is_pending: IsPending,
 }
 
-/// The answer to a request that may wait.
+/// The result of a request that may wait.
 pub(crate) enum Acquired {
     Now(Granted),
     /// Fires when the lock is granted.
@@ -132,7 +132,7 @@ impl LockTable {
         self.exclusions.load(SeqCst) > 0
     }
 
-    /// Grants a lock that nobody is in the way of.
+    /// Grants a lock that conflicts with no other.
     pub(crate) fn try_acquire(&self, txn: TxnId, key: &Key, mode: Modes) -> Option<Granted> {
         let mut shard = self.shard(key).lock();
         match shard.get_mut(key) {
@@ -206,8 +206,8 @@ impl LockTable {
         moved.for_each(|watch| watch.holder = to);
     }
 
-    /// Those, `but` one, who hold a key now in a way that conflicts with `modes`. Who comes after this call is not
-    /// among them.
+    /// Those, `but` one, who hold a key now in a mode that conflicts with `modes`. Whoever comes after this call is not among
+    /// them.
     pub(crate) fn watch(&self, key: &Key, modes: Modes, but: TxnId) -> Vec<Watched> {
         self.watching.fetch_add(1, SeqCst);
         let mut watches = self.watches.lock();
@@ -228,7 +228,7 @@ impl LockTable {
         watched
     }
 
-    /// Whether anybody, `but` one, holds a key now in a way that conflicts with `modes`.
+    /// Whether anybody, `but` one, holds a key now in a mode that conflicts with `modes`.
     pub(crate) fn is_held(&self, key: &Key, modes: Modes, but: TxnId) -> bool {
         let shard = self.shard(key).lock();
         shard.get(key).is_some_and(|lock| lock.holders().any(|(id, held)| id != but && held.conflicts(modes)))
@@ -292,7 +292,7 @@ impl LockTable {
         &self.shards[key::shard_of(key::hash(key), SHARDS)].0
     }
 
-    /// The ring of waits for holders that `start` stands in, its edge first. Other rings are broken up.
+    /// The cycle of waits for holders that `start` is in, its edge first. Other cycles are broken up.
     fn find_deadlock(&self, graph: &FxHashMap<TxnId, WaitOn>, start: TxnId) -> Option<Vec<DeadlockEdge>> {
         // Each round takes the soft edges of one waiter away.
         loop {
@@ -311,7 +311,7 @@ impl LockTable {
         }
     }
 
-    /// The members of a ring, from `start` on. Depth first over the waits in `graph`.
+    /// The members of a cycle, from `start` on. Depth first over the waits in `graph`.
     fn find_cycle(&self, graph: &FxHashMap<TxnId, WaitOn>, start: TxnId, edges: Edges) -> Option<Vec<TxnId>> {
         let mut reached_from: FxHashMap<TxnId, TxnId> = FxHashMap::default();
         let mut stack = vec![start];

@@ -1,4 +1,4 @@
-//! A request for a lock: granted now, refused, skipped or waited for.
+//! A request for a lock: granted now, rejected, skipped or waited for.
 
 use std::time::Duration;
 
@@ -16,8 +16,7 @@ pub(crate) struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Takes the lock; answers what was held before, or `None` if it was skipped. Dropping the future
-    /// leaves the queue.
+    /// Takes the lock; returns what was held before, or `None` if it was skipped. Dropping the future leaves the queue.
     pub(crate) async fn acquire(&self, wait: WaitPolicy) -> Result<Option<Modes>> {
         if let Some(granted) = self.table.try_acquire(self.txn, self.key, self.mode) {
             return Ok(Some(granted.before));
@@ -54,7 +53,7 @@ impl Request<'_> {
             if place.granted {
                 return Ok(before);
             }
-            // The table was emptied (the lease was lost): ask again.
+            // The table was emptied (the lease was lost): retry.
         }
     }
 }
@@ -111,7 +110,7 @@ pub(crate) async fn await_end(
     timeout: Option<Duration>,
 ) -> Result<()> {
     let _waiting = Waiting::begin(table, owner, holder, is_pending)?;
-    // It answers an error when all locks are lost: then nobody holds any.
+    // It returns an error when all locks are lost: then nobody holds any.
     let _ = within(timeout, key, ended).await?;
     Ok(())
 }

@@ -1,8 +1,7 @@
 //! The hot row cache: key -> its newest committed version (or that it has none).
 //!
-//! Exactness. Claim: while a reader at `S` that has passed the in-flight check looks up a key, an entry
-//! found for it is the newest version with a timestamp at or below `S`, provided the entry's own
-//! timestamp is at or below `S`. Why:
+//! Exactness. Invariant: while a reader at `S` that has passed the in-flight check looks up a key, an entry found for it is the
+//! newest version with a timestamp at or below `S`, provided the entry's own timestamp is at or below `S`. Why:
 //! 1. An entry is written by the application of a commit (`publish`: its version is newer than every
 //!    other one of the key, as validation under the key's latch made sure) or by a reader that read the
 //!    key's newest version from an engine snapshot (`fill`).

@@ -1,10 +1,9 @@
-//! When each index changed last, so that what was made of its rows (columns kept in memory) can be told
-//! from what has to be made again.
+//! When each index changed last, so that what was made of its rows (columns cached in memory) can be distinguished from what
+//! has to be rebuilt.
 //!
-//! Claim: two views of a span with the same stamp see the same rows. Why: a view gets a stamp only when
-//! it sees the newest version of every key (`newest` lies at or below its snapshot) and has no writes of
-//! its own there. A commit is noted before it leaves the in-flight map, so a reader that has fenced the
-//! span knows of every commit that it must see.
+//! Invariant: two views of a span with the same stamp see the same rows. Why: a view gets a stamp only when it sees the newest
+//! version of every key (`newest` lies at or below its snapshot) and has no writes of its own there. A commit is noted before
+//! it leaves the in-flight map, so a reader that has closed its timestamp for the span knows of every commit that it must see.
 //!
 //! Order (all SeqCst): a change raises `newest`, then `count`; a reader loads `count`, then `newest`. So a
 //! stamp that counts a change is given only to views that see it.

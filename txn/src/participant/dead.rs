@@ -1,17 +1,17 @@
-//! Parts of indexes in which nothing lives, so that readers cross them by one search: the used up head of a
-//! queue, what a large DELETE has left behind.
+//! Parts of indexes that hold only tombstones, so that readers skip them with one seek: the used up head of a queue, what a
+//! large DELETE has left behind.
 //!
-//! A dead span says: no key in it has a version above `since`, and a snapshot at `since` sees no row there. So no
-//! snapshot at or above `since` sees one, and nothing has changed there for who has seen that snapshot. Why it holds:
-//! 1. A reader that crosses dead keys announces itself (`watch`), takes an engine snapshot after that, and finds no
+//! A tombstone span says: no key in it has a version above `since`, and a snapshot at `since` sees no row there. So no snapshot
+//! at or above `since` sees one, and nothing has changed there for who has seen that snapshot. Why it holds:
+//! 1. A reader that crosses tombstones announces itself (`watch`), takes an engine snapshot after that, and finds no
 //!    row at its own snapshot and no version above it.
 //! 2. A version that was applied before the announcement is in the engine snapshot. A later one meets the
 //!    announcement in `note`, which cuts the reader's span at its key.
-//! 3. No version at or below the reader's snapshot is to come: it has fenced its span before.
-//! 4. `note` cuts the key out of the spans that are known, before its commit leaves the in-flight map: who has
-//!    fenced a span and must see the commit finds no dead span over it.
+//! 3. No version at or below the reader's snapshot is to come: it has closed its timestamp for its span before.
+//! 4. `note` cuts the key out of the spans that are known, before its commit leaves the in-flight map: whoever has
+//!    closed its timestamp for a span and must see the commit finds no tombstone span over it.
 //!
-//! Large transactions bring their versions late: `cut` stands for them when they commit, and who finds one that is
+//! Large transactions bring their versions late: `cut` accounts for them when they commit, and a reader that finds one that is
 //! committed and not resolved does not announce anything (`crate::live`).
 //!
 //! Neighbours are joined when they are of like size, so a queue of any length has a few spans, and those that end at
@@ -32,7 +32,7 @@ use crate::key::{self, Padded};
 
 const SHARDS: usize = 64;
 
-/// Dead keys in a row that are worth being remembered: a search costs as much as stepping over these.
+/// Tombstones in a row that are worth being remembered: a search costs as much as stepping over these.
 pub(crate) const WORTH: u64 = 32;
 
 /// Spans kept of one index; the smallest one makes room.
@@ -61,7 +61,7 @@ struct Dead {
     keys: u64,
 }
 
-/// Where a reader may yet find that nothing lives.
+/// Where a reader may yet find only tombstones.
 struct Watched {
     id: u64,
     direction: Direction,
@@ -236,7 +236,7 @@ pub(crate) fn behind(key: &[u8]) -> Vec<u8> {
     [key, &[0]].concat()
 }
 
-/// The announcement of a reader that crosses dead keys; dropped, it is taken back.
+/// The announcement of a reader that crosses tombstones; dropped, it is taken back.
 pub(crate) struct Watch {
     participant: Arc<Participant>,
     prefix: Vec<u8>,

@@ -5,7 +5,7 @@
 //! 1. It was read from the engine when there was no large transaction, whose writes lie elsewhere (`TxnDb::is_new`).
 //! 2. A version that was applied before that snapshot is in it. A later one meets `note`: it raises an end that is
 //!    known, and what is being read does not count (`Known::noted`).
-//! 3. `note` comes before its commit leaves the in-flight map: who has waited for a commit of a key finds the key
+//! 3. `note` comes before its commit leaves the in-flight map: whoever has waited for a commit of a key finds the key
 //!    before the end.
 //! 4. What comes by another way than a batch's versions is announced (`forget`), large transactions when they commit.
 //!
@@ -28,7 +28,7 @@ struct Known {
     noted: u64,
 }
 
-/// A moment before the engine was read.
+/// The generation before the engine was read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Moment(u64);
 

@@ -1,4 +1,4 @@
-//! How high reads have been served: no commit may land at or below a read that could have seen it.
+//! The high-water mark of read timestamps: no commit may land at or below a read that could have seen it.
 //!
 //! A floor (the timestamp at which the lease began), point buckets by key hash, and one bucket an index
 //! for scans. Buckets only make a commit's timestamp later than needed, never earlier. There is no lock

@@ -1,4 +1,4 @@
-//! The commits under way, by key: a latch among writers, a signpost for readers.
+//! The commits in progress, by key: a latch among writers, a signpost for readers.
 //!
 //! A commit owns one `CommitSlot` and publishes it under every key that it writes, in key order. The
 //! entry is the key's latch: another writer of the key queues behind it, first come first served. Since
@@ -34,7 +34,7 @@ const INDEXES: usize = 256;
 const LATCHING: u64 = 0;
 const STAMPING: u64 = 1;
 
-/// One commit under way.
+/// One commit in progress.
 pub(crate) struct CommitSlot {
     stamp: AtomicU64,
     /// Its versions come one after the other: none of them counts before all are there.
@@ -253,7 +253,7 @@ impl InFlight {
         slots
     }
 
-    /// Keys with a commit under way.
+    /// Keys with a commit in progress.
     pub(crate) fn len(&self) -> usize {
         self.shards.iter().map(|shard| shard.0.entries.load(SeqCst)).sum()
     }

@@ -1,4 +1,4 @@
-//! What a replica has below it: an engine to read, and no way to change it.
+//! The read-only backend of a replica.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,7 +44,7 @@ impl Backend for ReadOnly {
     /// Such work ends what was proposed, and nothing was.
     fn spawn(&self, _: Box<dyn FnOnce() + Send>) {}
 
-    /// Only a proposal is tried again, and none is worth it.
+    /// Only a proposal is retried, and none is worth it.
     fn pause(&self, _: Duration) -> BoxFuture<'static, ()> {
         ready(()).boxed()
     }

@@ -59,7 +59,7 @@ fn dead_rows_may_leave_when_they_are_old_and_no_view_needs_them() {
 
     let (_node, restarted) = TestNode::restart(node.engine.clone(), &Limits::default(), node.last_ts());
     for db in [db, restarted] {
-        // The row cache must not answer in the engine's place.
+        // The row cache must not serve reads in the engine's place.
         assert_eq!(block_on(db.view(db.snapshot_ts()).get(&key(IN_BTREE, 1))).unwrap(), None);
         let past = db.view(old);
         assert_eq!(rows(&past, IN_LSM).unwrap(), ROWS);

@@ -1,4 +1,4 @@
-//! Moments of the past under the shipped oracle, with pauses and with clocks that disagree.
+//! AS OF reads under the shipped oracle, with pauses and with clocks that disagree.
 
 use std::pin::pin;
 use std::sync::Arc;

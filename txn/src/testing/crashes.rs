@@ -29,17 +29,17 @@ const MISSES: u64 = 50;
 
 /// One in each range.
 const KEYS: [&str; 3] = ["a", "m", "t"];
-/// Where a range splits while the commit is on its way: its part is refused, and the others are taken back.
+/// Where a range splits while the commit is in flight: its part is rejected, and the others are taken back.
 const SPLITS: [&str; 3] = ["b", "n", "u"];
 
 /// Where the process ends.
 #[derive(Clone, Copy)]
 enum Place {
-    /// The client has its answer, and nothing has happened since.
+    /// The client has its result, and nothing has happened since.
     Answered,
     /// At the batch with this number, from 0, of a step of the commit and what follows it.
     Commit(Step, usize),
-    /// The same in a later life that takes up what the first one has left.
+    /// The same in a later process that takes up what the first one has left.
     Recovery(Step, usize),
 }
 
@@ -82,7 +82,7 @@ fn crashes_show_what_the_order_of_the_steps_is_for() {
     assert!(shows(Bug::RecordGoesFirst), "rows without the record that names them");
 }
 
-/// Runs seeds until the process has ended so often at a place; answers how many it took.
+/// Runs seeds until the process has ended so often at a place; returns how many it took.
 fn crash_at(place: Place) -> Result<u64, String> {
     let (mut hits, mut seed) = (0, 0);
     while hits < CRASHES {
@@ -152,7 +152,7 @@ impl Case {
         Ok(hit)
     }
 
-    /// Starts again, and looks before and after the traces of the commit are gone. Answers whether the process has
+    /// Starts again, and looks before and after the records and intents of the commit are gone. Returns whether the process has
     /// ended as planned.
     fn recover(&mut self, crash: Option<Crash>) -> Result<bool, String> {
         let (machine, db) = match Machine::start(&self.ground, crash) {
@@ -213,7 +213,7 @@ impl Case {
     }
 }
 
-/// Commits a row under each key; `None`: the process has ended before the answer.
+/// Commits a row under each key; `None`: the process has ended before the result.
 fn write(machine: &Machine, db: &Arc<TxnDb>, row: &'static str) -> Option<()> {
     let mut txn = db.begin(TxnOptions::default());
     KEYS.iter().for_each(|key| txn.put(Key::copy_from_slice(key.as_bytes()), row.into()));

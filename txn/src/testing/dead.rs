@@ -38,7 +38,7 @@ fn scan(view: &ReadView, span: Span, direction: Direction, most: usize) -> Vec<u
     found
 }
 
-/// The same by single reads, which know nothing of dead spans.
+/// The same by single reads, which know nothing of tombstone spans.
 fn look_up(view: &ReadView, from: u32, to: u32, direction: Direction, most: usize) -> Vec<u32> {
     let mut keys: Vec<u32> = (from..to).collect();
     if direction == Direction::Reverse {
@@ -122,7 +122,7 @@ fn scans_find_what_single_reads_find() {
     }
 }
 
-/// Puts and deletes a half of the keys again and again.
+/// Puts and deletes a half of the keys repeatedly.
 fn disturb(db: &Arc<TxnDb>, odd: u32) {
     let mut rng = SmallRng::seed_from_u64(u64::from(odd));
     for _ in 0..300 {

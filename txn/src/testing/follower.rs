@@ -1,6 +1,6 @@
-//! A follower with an engine of its own beside random writers on the leader. It applies each range's log late and at a pace
-//! of its own, and its replica starts anew now and then. At every fenced snapshot it must read what the leader reads: by
-//! key, by scan, and from rows that are kept under a stamp, as the batch executor keeps columns.
+//! A follower with an engine of its own beside random writers on the leader. It applies each range's log late and at a pace of
+//! its own, and its replica restarts now and then. At every closed timestamp it must read what the leader reads: by key, by
+//! scan, and from rows that are cached under a stamp, as the batch executor caches columns.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -73,7 +73,7 @@ fn run(seed: u64, bug: Option<Bug>, seen: &mut Seen) -> Result<(), String> {
     node.hold(true);
     let mut writers: Vec<BoxFuture<'static, ()>> =
         (0..WRITERS).map(|_| writer(db.clone(), StdRng::seed_from_u64(rng.random())).boxed()).collect();
-    // Statements on their way to the follower.
+    // Statements in transit to the follower.
     let mut fences: Vec<Fence> = vec![];
     while !writers.is_empty() {
         follower.receive(&node);

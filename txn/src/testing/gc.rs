@@ -156,7 +156,7 @@ fn a_restart_finds_the_safe_point() {
     assert_eq!(block_on(db.advance_gc(Duration::ZERO)).unwrap(), safe, "it never goes back");
 }
 
-/// A delete marker must not go while a version that belongs below it is still on its way.
+/// A tombstone must not go while a version that belongs below it is still in flight.
 #[test]
 fn a_large_commit_that_is_being_moved_holds_the_safe_point() {
     let (node, db) = TestNode::start(&Limits { buffer_bytes: 1 << 10, ..limits() });

@@ -1,5 +1,5 @@
-//! Who holds a row keeps it, whatever became of the lock: moved to an area, claimed by a load, or of a commit that
-//! failed.
+//! A transaction that holds a row keeps it, whatever became of the lock: moved to a spill area, bulk-locked by a load, or of a
+//! commit that failed.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::{
 
 const WAIT: WaitPolicy = WaitPolicy::Wait { timeout: None };
 
-/// Everything that a transaction holds goes to its area with a spill.
+/// Everything that a transaction holds goes to its spill area with a spill.
 fn limits() -> Limits {
     Limits { few_locks: 0, ..Limits::default() }
 }
@@ -316,7 +316,7 @@ fn a_row_is_found_under_its_new_key() {
         rename(&[(2, 11)]);
         node.run_jobs();
         assert_eq!([0, 1, 2].map(at), [Some(key(0)), Some(key(11)), Some(key(1))]);
-        // Deleted and made anew: another row.
+        // Deleted and recreated: another row.
         let mut txn = begin(&db);
         txn.delete(key(3));
         txn.insert(key(3), "another".into(), 9);

@@ -1,8 +1,8 @@
-//! An index is built beside random writers while the lead changes. In the end it has an entry for each row and no other.
+//! An index is built beside random writers while leadership changes. In the end it has an entry for each row and no other.
 //!
 //! Builder and writers take the steps that SQL takes. A writer locks the table and then looks whether there is an index; the
-//! builder announces the index, waits for those who hold the table, and adds entries of rows that stay unchanged. A change
-//! of the lead ends all open transactions but the prepared ones, which the next leader restores before the builder goes on.
+//! builder announces the index, waits for those who hold the table, and adds entries of rows that stay unchanged. A change of
+//! leadership ends all open transactions but the prepared ones, which the next leader restores before the builder goes on.
 
 use std::sync::Arc;
 
@@ -36,7 +36,7 @@ const WAIT: WaitPolicy = WaitPolicy::Wait { timeout: None };
 /// Once it is there the index takes writes. Its row is the number of rows that the builder has done.
 const JOB: &[u8] = b"job";
 
-/// Each with its image, which SQL keeps in the store.
+/// Each with its serialized state, which SQL keeps in the store.
 type Prepared = Arc<Mutex<Vec<(Transaction, Vec<u8>)>>>;
 
 #[test]
@@ -76,7 +76,7 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
     compare(&db)
 }
 
-/// Answers whether all have ended within so many steps.
+/// Returns whether all have ended within so many steps.
 fn term(db: &Arc<TxnDb>, prepared: &Prepared, rng: &mut StdRng, steps: u32) -> bool {
     let mut tasks: Vec<BoxFuture<'static, Result<()>>> = (0..WRITERS)
         .map(|_| writer(db.clone(), StdRng::seed_from_u64(rng.random()), prepared.clone()).boxed())

@@ -1,10 +1,10 @@
-//! Random transactions over the whole machine of a node, through its lives: power cuts and disk errors end the
-//! process wherever it is, ranges split, and the next life begins with what the disk holds.
+//! Restart simulation: random transactions over the whole machine of a node: power cuts and disk errors end the process
+//! wherever it is, ranges split, and the next process begins with what the disk holds.
 //!
-//! What must hold, besides what `model` asks of one life:
-//! 1. An acknowledged commit is there in every later life, and seen by every snapshot taken after its answer.
-//! 2. A commit without an answer has happened wholly or not at all, over all ranges.
-//! 3. When everything has come to rest no lock, record or area is left.
+//! What must hold, besides what `model` requires without restarts:
+//! 1. An acknowledged commit is there after every restart, and seen by every snapshot taken after its acknowledgement.
+//! 2. An unacknowledged commit has happened wholly or not at all, over all ranges.
+//! 3. When all work has finished no lock, record or spill area is left.
 //! 4. A seed that runs again does the same, step by step.
 //!
 //! `make sim` runs many seeds and says what they have covered; `PHANTOM_SEED=n` runs one.
@@ -33,7 +33,7 @@ const SEEDS: u64 = 20;
 /// One seed in so many runs twice.
 const REPLAYED: u64 = 50;
 
-/// Virtual time of a seed: lives begin until it has passed.
+/// Virtual time of a seed: the node restarts until it has passed.
 const TIME: Duration = Duration::from_secs(60);
 /// Commits of each seed, and the share of those who tried.
 const LEAST_COMMITS: u64 = 200;
@@ -44,7 +44,7 @@ const TXNS: usize = 12;
 /// The first range that a split makes, and how many a seed makes.
 const FIRST_CHILD: u64 = 3;
 const MOST_SPLITS: u64 = 12;
-/// Steps of a life at most; some end earlier.
+/// Steps of a process at most; some end earlier.
 const STEPS: u32 = 6_000;
 /// Starts that may break in a row before one is left in peace.
 const BROKEN_STARTS: u32 = 3;
@@ -106,7 +106,7 @@ fn covered(seed: u64) -> Report {
     report
 }
 
-/// Tells which seed has failed.
+/// Reports which seed has failed.
 struct Named(u64);
 
 impl Drop for Named {
@@ -167,7 +167,7 @@ fn intents(db: &TxnDb) -> usize {
 }
 
 impl World {
-    /// Begins a life. Some break before they have begun.
+    /// Starts the node. Some starts fail.
     fn start(&mut self) -> Result<(Arc<Machine>, Arc<TxnDb>), String> {
         self.ground.one_by_one = self.rng.random_bool(0.3);
         for broken in 0.. {
@@ -254,7 +254,7 @@ impl World {
         self.ground.vfs.set_faults(Faults { crash_at, ..Faults::default() });
     }
 
-    /// A last life, in which nobody does anything new.
+    /// A last run, in which nobody does anything new.
     fn rest(&mut self, history: &Mutex<History>) -> Result<(), String> {
         self.ground.vfs.set_faults(Faults::default());
         let (machine, db) = self.start()?;

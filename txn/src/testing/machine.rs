@@ -58,7 +58,7 @@ pub(super) struct Ground {
     pub(super) clock: Arc<Clock>,
     pub(super) limits: Limits,
     pub(super) bug: Option<Bug>,
-    /// The node takes one proposal a turn, as if each came late: nothing becomes durable together.
+    /// The node takes one proposal per iteration, as if each came late: nothing becomes durable together.
     pub(super) one_by_one: bool,
 }
 
@@ -80,14 +80,14 @@ impl Ground {
     }
 }
 
-/// The end of a process at a step of a commit across ranges.
+/// The end of a process at a step of a parallel commit.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Crash {
     pub(super) step: Step,
     /// Batches of this step that come before the one that counts.
     pub(super) spared: usize,
-    /// Turns that the node takes when it has got the batch: the first writes it, the second makes it durable, the
-    /// third applies it.
+    /// Iterations that the node takes when it has got the batch: the first writes it, the second makes it durable, the third
+    /// applies it.
     pub(super) turns: u32,
 }
 
@@ -96,7 +96,7 @@ pub(super) struct Crash {
 struct Fate {
     crash: Option<Crash>,
     turns_left: Option<u32>,
-    /// The newest step of a commit across ranges that the node is busy with.
+    /// The newest step of a parallel commit that the node is busy with.
     busy_with: Option<Step>,
 }
 
@@ -111,7 +111,7 @@ impl Fate {
         }
     }
 
-    /// Whether the next turn does not come any more.
+    /// Whether the next iteration does not come any more.
     fn is_over(&mut self) -> bool {
         let over = self.turns_left == Some(0);
         self.turns_left = self.turns_left.map(|turns| turns.saturating_sub(1));
@@ -129,7 +129,7 @@ pub(super) struct Machine {
     tso: Arc<Tso>,
     engine: Arc<AnyEngine>,
     asked: Arc<AtomicBool>,
-    /// A proposal is applied before `propose` returns: who waits for it holds the only thread.
+    /// A proposal is applied before `propose` returns: whoever waits for it holds the only thread.
     eager: AtomicBool,
     jobs: Mutex<VecDeque<Box<dyn FnOnce() + Send>>>,
     /// Proposals that the node has not taken yet, if it takes them one by one.
@@ -191,7 +191,7 @@ impl Machine {
         self.end(&mut self.driver.lock());
     }
 
-    /// Nobody answers any more, also not to what the node has not taken yet.
+    /// No proposal gets a reply any more, not even those that the node has not taken yet.
     fn end(&self, driver: &mut Option<Driver<Answer>>) {
         *driver = None;
         self.late.iter().for_each(|late| late.lock().clear());
@@ -202,12 +202,12 @@ impl Machine {
         self.fate.lock().crash = Some(crash);
     }
 
-    /// The step of a commit across ranges that the node is busy with, or was when it ended.
+    /// The step of a parallel commit that the node is busy with, or was when it ended.
     pub(super) fn busy_with(&self) -> Option<Step> {
         self.fate.lock().busy_with
     }
 
-    /// Takes up to `turns` turns; an error ends the process.
+    /// Takes up to `turns` iterations; an error ends the process.
     pub(super) fn advance(&self, turns: u32) {
         let mut held = self.driver.lock();
         for _ in 0..turns {
@@ -254,7 +254,7 @@ impl Machine {
         }
     }
 
-    /// Asks for a split; `child` must be new. `false`: a range begins there already.
+    /// Requests a split; `child` must be new. `false`: a range begins there already.
     pub(super) fn split(&self, key: &[u8], child: RangeId) -> bool {
         let Some(parent) = self.shared.ranges.find(key).filter(|parent| parent.span.lo != key) else {
             return false;

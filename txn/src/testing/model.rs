@@ -1,9 +1,8 @@
 //! Random transactions against a serial reference.
 //!
-//! Clients are futures, polled one at a time in an order that a seed chooses; proposals are applied, row
-//! locks lost, large transactions resolved and garbage collected between the steps. Afterwards every read that was
-//! answered is compared with the commits replayed in timestamp order, and every commit with what it relied on.
-//! `zoo` plants bugs that this has to find.
+//! Clients are futures, polled one at a time in an order that a seed chooses; proposals are applied, row locks lost, large
+//! transactions resolved and garbage collected between the steps. Afterwards every read that completed is compared with the
+//! commits replayed in timestamp order, and every commit with what it relied on. `zoo` injects bugs that this has to find.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,7 +33,7 @@ const COLLECTIONS: u64 = 20;
 type Row = Option<Bytes>;
 type State = BTreeMap<Key, Row>;
 
-/// A read that was answered: the row of a key at a snapshot.
+/// A completed read: the row of a key at a snapshot.
 pub(super) struct Read {
     ts: Ts,
     key: Key,
@@ -79,11 +78,11 @@ pub(super) struct History {
     pub(super) committed: Vec<Committed>,
     /// The process may end at any time: each commit writes a marker of its own, to be looked for later.
     marks: bool,
-    /// Commits without an answer, by their markers.
+    /// Commits without a result, by their markers.
     open: BTreeMap<Key, Committed>,
     /// The newest commit that was acknowledged: every snapshot taken later sees it.
     acknowledged: Ts,
-    /// A fingerprint of the answers, in their order.
+    /// A fingerprint of the results, in their order.
     pub(super) trace: u64,
     pub(super) conflicts: usize,
     pub(super) deadlocks: usize,
@@ -96,14 +95,13 @@ impl History {
         History { marks: true, ..History::default() }
     }
 
-    /// Something was answered.
+    /// Records a result.
     fn note(&mut self, ts: Ts, row: &[u8]) {
         self.trace = mix(self.trace, &[ts.0, key::hash(row)]);
     }
 
-    /// Finds out how the commits have ended that the end of a process left without an answer: a marker that
-    /// is there says when.
-    /// Answers how many there were.
+    /// Finds out how the commits have ended that the end of a process left without a result: a marker that is there says when.
+    /// Returns how many there were.
     pub(super) fn settle(&mut self, db: &Arc<TxnDb>) -> usize {
         let open = std::mem::take(&mut self.open);
         let count = open.len();

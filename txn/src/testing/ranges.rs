@@ -40,8 +40,8 @@ fn rows(db: &Arc<TxnDb>) -> Vec<String> {
         .collect()
 }
 
-/// Writes "new" over "old" while only `survive` proposals get through, then starts again. Answers the rows,
-/// whether the commit was acknowledged, and whether everything got through.
+/// Writes "new" over "old" while only `survive` proposals get through, then starts again. Returns the rows, whether the commit
+/// was acknowledged, and whether everything got through.
 fn crash_after(survive: u64, bug: Option<Bug>) -> (Vec<String>, bool, bool) {
     let engine = MemEngine::new();
     let (node, db) = start(engine.clone(), Ts(100));
@@ -127,7 +127,7 @@ fn a_refused_part_takes_the_others_back() {
     assert_eq!((rows(&db), node.intents(), db.gauges().inflight_keys), (vec!["old".to_string(); 4], 0, 0));
 }
 
-/// Refuses a part of a commit whose other part is durable already, and collects garbage.
+/// Rejects a part of a commit whose other part is durable already, and collects garbage.
 fn rows_after_a_refusal(bug: Option<Bug>) -> Vec<String> {
     let (node, db) = start(MemEngine::new(), Ts(100));
     node.participant.planted.plant(bug);
@@ -155,7 +155,7 @@ fn what_a_refused_commit_covered_is_still_there() {
 #[test]
 fn a_range_that_splits_before_the_commit_arrives_is_looked_up_again() {
     let (node, db) = start(MemEngine::new(), Ts(100));
-    // One range when the commit is made, two when it is proposed: the node refuses what was looked up.
+    // One range when the commit is made, two when it is proposed: the node rejects what was looked up.
     let mut txn = db.begin(TxnOptions::default());
     ["a", "b"].iter().for_each(|k| txn.put(key(k), "1".into()));
     node.split_at_next_proposal(b"b");

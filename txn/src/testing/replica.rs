@@ -1,4 +1,4 @@
-//! Fences on the leader, and a replica that hears only what the test tells it, over the same engine or one of its own.
+//! Closed timestamps on the leader, and a replica that hears only what the test tells it, over the same engine or one of its own.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;

@@ -97,7 +97,7 @@ fn a_crash_at_every_point_leaves_all_or_nothing() {
     assert!(none > 10 && whole > 10, "{none} {whole}");
 }
 
-/// Writes all rows and commits; from the point where proposals get lost nothing answers any more.
+/// Writes all rows and commits; from the point where proposals get lost nothing is acknowledged any more.
 fn attempt(db: &Arc<TxnDb>, node: &Arc<TestNode>) -> bool {
     let mut txn = db.begin(TxnOptions::default());
     txn.start_statement();

@@ -1,5 +1,5 @@
-//! Rules of reading and committing that are easy to lose, since everything seems to work without them. Each has a
-//! script in `tests/golden` that says what goes wrong then, and must answer otherwise as soon as the rule is broken.
+//! Rules of reading and committing that are easy to lose, since everything seems to work without them. Each has a script in
+//! `tests/golden` that says what goes wrong then, and must give other results as soon as the rule is broken.
 
 use super::scripts::{CACHES, path, play};
 use crate::planted::Bug;
@@ -8,7 +8,7 @@ use crate::planted::Bug;
 const RULES: [(&str, &[Bug]); 9] = [
     // What a commit relies on holds at its own timestamp, in whatever range it lies.
     ("moved_timestamp.txt", &[Bug::TimestampMoves]),
-    // A change of definitions relies on every row that it has looked at, and waits for who does not know of it.
+    // A schema change relies on every row that it has looked at, and waits for transactions that do not know of it.
     ("index_entries.txt", &[Bug::SpansUnchecked, Bug::WritersNotAwaited]),
     // A statement sees all that was acknowledged before it.
     ("newest.txt", &[Bug::SnapshotStepsBack, Bug::ReadsPassCommits]),
@@ -20,9 +20,9 @@ const RULES: [(&str, &[Bug]); 9] = [
     ("savepoint_reads.txt", &[Bug::RollbackForgetsReads]),
     // READ COMMITTED waits and goes on; it fails only when a lock was lost, and then it does.
     ("read_committed.txt", &[Bug::ReadCommittedFails, Bug::LocksBelieved]),
-    // What has happened is read, whether or not its traces are gone.
+    // What has happened is read, whether or not its records and intents are gone.
     ("committed_locks.txt", &[Bug::CommittedLocksBlock]),
-    // A commit across ranges is seen whole.
+    // A parallel commit is seen whole.
     ("ranges.txt", &[Bug::PartsShowEarly]),
 ];
 
@@ -37,7 +37,7 @@ fn every_script_notices_when_its_rule_is_broken() {
     }
 }
 
-/// What the script answers with the bug, and what it should.
+/// What the script returns with the bug, and what it should.
 fn first_difference(text: &str, cache_bytes: usize, bug: Bug) -> Option<String> {
     let played = play(text, cache_bytes, Some(bug));
     let (at, (is, should)) = played.lines().zip(text.lines()).enumerate().find(|(_, (a, b))| a != b)?;

@@ -1,8 +1,8 @@
-//! Golden scripts: sessions side by side, one command per line, the answer behind `=>`.
+//! Golden scripts: sessions side by side, one command per line, the result behind `=>`.
 //!
-//! `tests/golden/*.txt`. A line is `session command arguments`; a command that waits answers `waits`
-//! and its answer appears behind the line that ended the wait. Run with `UPDATE_GOLDEN=1` to write the
-//! answers anew, then read the diff. `rules` says which script guards which rule.
+//! `tests/golden/*.txt`. A line is `session command arguments`; a command that waits returns `waits` and its result appears
+//! behind the line that ended the wait. Run with `UPDATE_GOLDEN=1` to regenerate the results, then read the diff. `rules` says
+//! which script guards which rule.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -67,7 +67,7 @@ fn the_scripts_answer_as_written() {
     assert!(seen >= 5, "the scripts are there");
 }
 
-/// The script with its answers. A planted bug ends it where it shows: what follows would make no sense.
+/// The script with its results. An injected bug ends it where it shows: what follows would make no sense.
 pub(super) fn play(text: &str, cache_bytes: usize, bug: Option<Bug>) -> String {
     let (node, db) = TestNode::start(&Limits { cache_bytes, ..Limits::default() });
     node.participant.planted.plant(bug);
@@ -132,7 +132,7 @@ impl Stage {
 }
 
 impl Session {
-    /// Polls the running command; writes its answer if it has one.
+    /// Polls the running command; writes its result if it has one.
     fn poll(&mut self, name: &str, own_line: bool, out: &mut String) -> bool {
         let Some(running) = &mut self.running else { return true };
         let Some((txn, answer)) = running.now_or_never() else { return false };

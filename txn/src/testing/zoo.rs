@@ -1,4 +1,4 @@
-//! Every planted bug is caught by the random transactions of `model`, within 500 seeds.
+//! Every injected bug is caught by the random transactions of `model`, within 500 seeds.
 
 use std::panic::catch_unwind;
 

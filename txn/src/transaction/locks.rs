@@ -23,7 +23,7 @@ pub(crate) struct HeldLock {
     _exclusion: Option<Exclusion>,
 }
 
-/// The answer of `Transaction::lock` for one key.
+/// The result of `Transaction::lock` for one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Locked {
     /// The newest committed row; own writes are not looked at. `None`: deleted, or never there.
@@ -61,8 +61,8 @@ impl Transaction {
         self.lock_one(key, mode, wait).await
     }
 
-    /// As `lock_row`, for a row that the running statement has read. If it has not changed since, the answer does
-    /// not hold the row: nobody had to look for it.
+    /// As `lock_row`, for a row that the running statement has read. If it has not changed since, the result does not hold the
+    /// row: nobody had to look for it.
     pub async fn lock_seen(&mut self, key: &Key, mode: LockMode, wait: WaitPolicy) -> Result<Locked> {
         self.spill_if_needed().await?;
         let seen_at = self.statement_ts();
@@ -127,8 +127,8 @@ impl Transaction {
 
     /// Locks a key without a look at it; `false`: it is to be skipped.
     ///
-    /// The areas of open large transactions are locks too. A lock that has one in its way is given back before the
-    /// wait: the other one may want to have it.
+    /// The spill areas of open large transactions are locks too. A lock that conflicts with one is released before the wait:
+    /// the other one may want to have it.
     pub(crate) async fn hold(&mut self, key: &Key, mode: LockMode, wait: WaitPolicy) -> Result<bool> {
         self.anchor();
         loop {
@@ -167,7 +167,7 @@ impl Transaction {
         Ok(())
     }
 
-    /// As `lock_table`, for callers that cannot wait; `false`: somebody is in the way.
+    /// As `lock_table`, for callers that cannot wait; `false`: another holder conflicts.
     pub fn try_lock_table(&mut self, table: LockObject, mode: TableMode) -> bool {
         let key = table.key();
         let exclusion = (mode == TableMode::AccessExclusive).then(|| Exclusion::new(&self.db));
@@ -184,7 +184,7 @@ impl Transaction {
         Request { table: &participant.locks, metrics: &participant.metrics, txn: self.id, key, mode }
     }
 
-    /// Waits for as long as a large transaction holds a key in a way that conflicts with `modes`.
+    /// Waits for as long as a large transaction holds a key in a mode that conflicts with `modes`.
     pub(crate) async fn await_large(
         &self,
         large: &Arc<Large>,
@@ -217,7 +217,7 @@ impl Transaction {
         }
     }
 
-    /// Takes a lock again that was held before a restart. `false`: somebody is in the way.
+    /// Takes a lock again that was held before a restart. `false`: another holder conflicts.
     pub(crate) fn restore_lock(&mut self, key: Key, modes: Modes, require: Option<Require>) -> bool {
         let exclusive = modes.contains(TableMode::AccessExclusive.into());
         let exclusion = exclusive.then(|| Exclusion::new(&self.db));
@@ -228,7 +228,7 @@ impl Transaction {
     }
 }
 
-/// An ACCESS EXCLUSIVE lock, from before it is granted: while there is one, readers ask for their tables.
+/// An ACCESS EXCLUSIVE lock, from before it is granted: while there is one, readers lock their tables.
 struct Exclusion(Arc<TxnDb>);
 
 impl Exclusion {

@@ -1,10 +1,10 @@
-//! What a spill takes away from memory beside the writes: row locks and required reads. The area stands for them then
+//! What a spill takes away from memory beside the writes: row locks and required reads. The spill area represents them then
 //! (`crate::large`).
 //!
-//! Few locks of rows that are not written stay where they are: a commit looks at them one by one, and at those of an
-//! area together with their neighbours.
+//! Few locks of rows that are not written stay where they are: a commit looks at them one by one, and at those of a spill area
+//! together with their neighbours.
 //!
-//! A rollback to a savepoint gives back what was locked since, in memory and in the area. So a lock can go with a write
+//! A rollback to a savepoint gives back what was locked since, in memory and in the spill area. So a lock can go with a write
 //! of its key only if every rollback takes both or none, and by itself only if no savepoint lies behind it.
 
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -82,7 +82,7 @@ impl Transaction {
         moving
     }
 
-    /// The area holds all that: memory can forget it.
+    /// The spill area holds all that: memory can forget it.
     pub(crate) fn have_moved(&mut self, moving: &Moving) {
         self.required = Vec::new();
         if self.keeps_locks {

@@ -93,15 +93,15 @@ impl Transaction {
         });
     }
 
-    /// What `require` has asked of the keys of a span becomes what `require_alive` asks.
+    /// What `require` has demanded of the keys of a span becomes what `require_alive` demands.
     pub fn require_only_alive(&mut self, span: &Span) {
         for (_, require) in self.required.iter_mut().filter(|(key, _)| span.contains(key)) {
             *require = Require::Alive;
         }
     }
 
-    /// `Error::ReadConflict` if what a SERIALIZABLE transaction has read has changed already: it cannot commit any
-    /// write. Success promises nothing. Reads those spans again whose indexes have had a commit since the snapshot.
+    /// `Error::ReadConflict` if what a SERIALIZABLE transaction has read has changed already: it cannot commit any write.
+    /// Success guarantees nothing. Reads those spans again whose indexes have had a commit since the snapshot.
     pub async fn check_reads(&self) -> Result<()> {
         let Some(reads) = &self.reads else { return Ok(()) };
         let (db, since) = (&self.db, self.statement_ts());
@@ -130,7 +130,7 @@ impl Transaction {
         each_key_once(locks.chain(self.required.drain(..)).collect(), Require::and)
     }
 
-    /// For a planted bug only.
+    /// For an injected bug only.
     pub(super) fn forget_reads(&mut self) {
         self.required.clear();
         self.required_spans.clear();

@@ -1,4 +1,4 @@
-//! Reading at a snapshot that was not taken for this transaction: the past, or another transaction's.
+//! Reading at a snapshot that was not taken for this transaction: a historical one, or another transaction's.
 
 use storage::Ts;
 

@@ -1,4 +1,4 @@
-//! Who wrote a row.
+//! The transaction that wrote a row.
 
 use crate::db::off_thread;
 use crate::{ReadView, Result};

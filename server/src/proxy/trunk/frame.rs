@@ -1,4 +1,4 @@
-//! The bytes on a trunk's link: frames of stream u64 BE · kind u8 · number u32 BE.
+//! The bytes on a multiplexer's link: frames of stream u64 BE · kind u8 · number u32 BE.
 //!
 //! | kind | number | meaning |
 //! |---|---|---|
@@ -7,7 +7,7 @@
 //! | 2 | | so many bytes have been read: as many more may be sent |
 //! | 3 | 0 | the sender writes no more |
 //! | 4 | 0 | the sender neither writes nor reads any more |
-//! | 5 | 0 | of stream 0: the sender lives |
+//! | 5 | 0 | of stream 0: a heartbeat |
 
 use super::state::StreamId;
 use std::io;

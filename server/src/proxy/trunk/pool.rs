@@ -1,4 +1,4 @@
-//! The trunks of a relaying node. Each thread of the network has its own, so that a client's bytes wake no other thread.
+//! The multiplexers of a relaying node. Each thread of the network has its own, so that a client's bytes wake no other thread.
 
 use super::{End, Stream, Trunk};
 use cluster::net::{Link, Net};
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 
-/// How often a trunk is closed if nobody uses it. Clients that connect for each request find one open.
+/// How often a multiplexer is closed if nobody uses it. Clients that connect for each request find one open.
 const UNUSED: Duration = Duration::from_secs(10);
 /// For getting a stream, behind others that dial: above the time that one attempt may take.
 const OPEN_LIMIT: Duration = Duration::from_secs(7);

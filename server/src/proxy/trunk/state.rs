@@ -1,4 +1,4 @@
-//! What the streams of a trunk and the task that carries them share: buffers, windows and who waits for what.
+//! What the streams of a multiplexer and the task that carries them share: buffers, windows and who waits for what.
 
 use super::frame::{Frame, LONGEST, malformed};
 use rustc_hash::FxHashMap;
@@ -7,10 +7,10 @@ use std::io;
 use std::task::{Context, Poll, Waker};
 use tokio::io::ReadBuf;
 
-/// Bytes of one stream that may be on their way and unread: 500 MB/s at a round trip of a millisecond, and all that a large
-/// result can put in front of the others' answers.
+/// Bytes of one stream that may be in flight and unread: 500 MB/s at a round trip of a millisecond, and all that a large result
+/// can put in front of the others' responses.
 pub(super) const WINDOW: usize = 512 << 10;
-/// The sessions of a trunk share one of the leader's threads; more clients get another trunk.
+/// The sessions of a multiplexer share one of the leader's threads; more clients get another multiplexer.
 pub(super) const MOST_STREAMS: usize = 64;
 /// A buffer that grew beyond this is given back once it is empty.
 const KEEP_ROOM: usize = 2 * LONGEST;
@@ -25,7 +25,7 @@ pub(super) struct State {
     /// For the link.
     frames: Vec<u8>,
     carrier: Option<Waker>,
-    /// Beats that this end has sent since it last heard the other one.
+    /// Heartbeats that this end has sent since it last heard the other one.
     unanswered: u32,
     is_closed: bool,
 }
@@ -34,7 +34,7 @@ pub(super) struct State {
 #[derive(Default)]
 struct Lane {
     unread: VecDeque<u8>,
-    /// Bytes that were read, of which the other end has not been told.
+    /// Bytes that were read and not yet acknowledged to the other end.
     untold: usize,
     /// Bytes that were written, of which it has not said that they are read.
     under_way: usize,
@@ -83,7 +83,7 @@ impl State {
         }
     }
 
-    /// Answers for how many beats the other end has been silent.
+    /// Returns for how many heartbeats the other end has been silent.
     pub(super) fn beat(&mut self) -> u32 {
         self.say(StreamId::default(), Frame::Beat);
         self.unanswered = self.unanswered.saturating_add(1);
@@ -107,7 +107,7 @@ impl State {
         match (self.lanes.get_mut(&id), frame) {
             (Some(lane), _) => return lane.hear(frame),
             (None, Frame::Open) => drop(self.lanes.insert(id, Lane::default())),
-            // A beat; or this end has dropped the stream, and the other one did not know yet.
+            // A heartbeat; or this end has dropped the stream, and the other one did not know yet.
             (None, _) => {}
         }
         Ok(())
@@ -166,7 +166,7 @@ impl State {
         self.is_closed
     }
 
-    /// Answers whether it is closed now.
+    /// Returns whether it is closed now.
     pub(super) fn close_if_unused(&mut self) -> bool {
         if self.lanes.is_empty() {
             self.close();

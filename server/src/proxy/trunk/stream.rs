@@ -1,4 +1,4 @@
-//! One client's way through a trunk. It can be used on any thread.
+//! One client's stream through a multiplexer. It can be used on any thread.
 
 use super::Trunk;
 use super::frame::Frame;
@@ -19,7 +19,7 @@ impl Stream {
         Stream { trunk, id }
     }
 
-    /// Tells, whenever it is called, whether the other end has stopped writing.
+    /// Reports on each call whether the other end has stopped writing.
     pub(crate) fn has_ended(&self) -> impl Fn() -> bool + Send + use<> {
         let (trunk, id) = (self.trunk.clone(), self.id);
         move || trunk.0.lock().has_ended(id)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# make.sh BINARY [PORT]: kept.tar.gz, with the folders `data` and `backups` of commit 0b71ab0. Functions get and lose
+# make.sh BINARY [PORT]: kept.tar.gz, with the directories `data` and `backups` of commit 0b71ab0. Functions get and lose
 # overloads before the full backup, before the incremental one, and in the archive.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd) binary=$1 port=${2:-22433}

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# make.sh BINARY [FOLDER]: objects.sql as a build of version 0.1 stores it, in kept.tar.gz: `data`, its directory, and `backups`.
-# What that build answers to questions.sql goes to `answers`. See tests/older/partitions.rs.
-# FOLDER has these files; the default is the folder of this script.
+# make.sh BINARY [FOLDER]: objects.sql as a build of version 0.1 stores it, in kept.tar.gz: `data`, its directory, and
+# `backups`. What that build returns for questions.sql goes to `answers`. See tests/older/partitions.rs. FOLDER has these
+# files; the default is the directory of this script.
 set -eu
 here=$(cd "${2:-$(dirname "$0")}" && pwd) binary=$1
 place=$(mktemp -d /var/tmp/phantomdb-older-XXXXXX)

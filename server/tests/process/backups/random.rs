@@ -1,5 +1,5 @@
-//! A random `schema` changes under an archive. Clusters, databases and tables of random moments must restore as they were.
-//! With `damage` at the location a restore is right or refused, and it is not refused if `verify` passes.
+//! A random `schema` changes under an archive. Clusters, databases and tables of random points in time must restore as they
+//! were. With `damage` at the location a restore is right or rejected, and it is not rejected if `verify` passes.
 //!
 //! `RESTORES=500` runs seeds until so many restores have equalled the source; `SEED` is the first one.
 
@@ -106,7 +106,7 @@ async fn write_history(client: &Client, location: &str, random: &mut StdRng) -> 
     history
 }
 
-/// The moment that the restore names, and what it has brought back.
+/// The point in time that the restore names, and what it has brought back.
 async fn restore_cluster(desk: &Desk, to: Option<Timestamp>) -> Result<Checkpoint, String> {
     let to = to.map(|time| format!("--to={time}"));
     let printed = desk.restore("restored", to.as_deref().as_slice())?;

@@ -1,4 +1,4 @@
-//! The leader's log tells of the clients of other nodes.
+//! The leader's log reports the clients of other nodes.
 
 use super::nodes::Nodes;
 use crate::process::harness::comes;

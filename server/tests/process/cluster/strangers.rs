@@ -1,4 +1,4 @@
-//! Who does not belong is refused with one line, and the others go on.
+//! A node that does not belong is rejected with one line, and the others go on.
 
 use super::nodes::{INSECURE, Nodes, rpc};
 use crate::process::harness::{Server, comes, connect, run, value};
@@ -91,7 +91,7 @@ async fn an_old_copy_and_another_database_stay_out() {
     Server::start(&nodes.dir(9), INSECURE).stop();
     assert!(refusal(&nodes.dir(9), &nodes.words()).contains("holds a database of its own"));
 
-    // The first node of another cluster stays what it is, whomever it is told to join.
+    // The first node of another cluster stays what it is, whomever it is instructed to join.
     Server::start(&nodes.dir(9), &["--insecure", "--rpc-addr=127.0.0.1:0"]).stop();
     let words = nodes.words();
     let other = Server::start(&nodes.dir(9), &words.iter().map(String::as_str).collect::<Vec<_>>());

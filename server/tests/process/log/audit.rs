@@ -1,4 +1,4 @@
-//! Who changed which definition, and what became of it.
+//! The audit log: which role ran which DDL, with what outcome.
 
 use super::{all_lines, line_with, of_target, shown, start};
 use crate::process::harness::{connect, value};

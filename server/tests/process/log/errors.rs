@@ -1,4 +1,4 @@
-//! Log-ins, refusals and errors; what never stands in their lines.
+//! Logins, rejections and errors; what never appears in their lines.
 
 use super::{all_lines, line_with, of_target, shown, start, trace};
 use crate::process::harness::{Server, connect, value};

@@ -11,7 +11,7 @@ use crate::registry::{AggregateKind, ProcRow, Registry};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function};
 
-/// An aggregate of PostgreSQL's or of the user.
+/// A built-in or user-defined aggregate.
 #[derive(Clone, Copy)]
 pub(super) struct Callee<'a> {
     oid: Oid,
@@ -190,7 +190,7 @@ impl Binder<'_> {
     }
 }
 
-/// Aggregates whose answer shows in which order the rows came.
+/// Aggregates whose result shows in which order the rows came.
 const SHOWS_ORDER: [&str; 6] =
     ["array_agg", "string_agg", "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg"];
 
@@ -280,6 +280,6 @@ pub(super) struct AggregateShape<'a> {
     pub(super) star: bool,
     pub(super) distinct: bool,
     pub(super) order: &'a [ast::OrderByExpr],
-    /// How many arguments stand before WITHIN GROUP.
+    /// How many arguments come before WITHIN GROUP.
     pub(super) direct: usize,
 }

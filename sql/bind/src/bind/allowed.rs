@@ -1,5 +1,5 @@
-//! Reading a table under row security: in FROM stands a query of the rows that its policies allow. What only a table can
-//! give (system columns, its row type, a sample) is asked of the table inside.
+//! Reading a table under row security: a subquery of the rows that the policies allow replaces the table in FROM. System
+//! columns, the row type and samples come from the table inside that subquery.
 
 use super::Binder;
 use super::security::{all_of, both, refuse_silence};

@@ -7,7 +7,7 @@ use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 use rustc_hash::FxHashSet;
 
-/// `num_nulls`: it tells no row from a row of nulls, which IS NULL does not.
+/// `num_nulls`: unlike IS NULL, it distinguishes a missing row from a row of nulls.
 const NUM_NULLS: Oid = Oid(438);
 const INT4_AS_BOOL: Oid = Oid(2557);
 

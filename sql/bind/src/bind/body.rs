@@ -1,5 +1,5 @@
-//! The bodies of the user's functions as programs, and which of them only compute: those may stand in definitions, where no
-//! session is at hand to run a statement.
+//! Compiles the bodies of user-defined functions and finds those that run no statement. Only these may appear in stored
+//! expressions, which are evaluated without a session.
 
 use super::{BindContext, bind_expr_text, bind_with_calls, is_polymorphic};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};

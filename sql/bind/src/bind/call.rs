@@ -18,7 +18,7 @@ use sqlparser::ast::{
     FunctionArguments,
 };
 
-/// `pg_typeof`, which tells an unknown literal from a text.
+/// `pg_typeof`, which distinguishes an unknown literal from a text.
 const PG_TYPEOF: Oid = Oid(1619);
 /// `obj_description(object, catalog)`.
 const OBJ_DESCRIPTION: Oid = Oid(1215);
@@ -238,7 +238,7 @@ impl Binder<'_> {
         self.found_call(name, found, args, call, at)
     }
 
-    /// The call of what was found for a name, which may stand behind its schema.
+    /// Binds the call of a resolved name, which may be schema-qualified.
     fn found_call(
         &mut self,
         name: &str,
@@ -461,7 +461,7 @@ impl Binder<'_> {
             return Ok(type_of(values.remove(0), domain).with_at(at));
         }
         let (args, result) = self.coerce_args(values, &declared, row.ret, at)?;
-        // A function over any type tells nothing about a parameter.
+        // A function that accepts any type does not determine a parameter's type.
         let stays = |arg: &Expr, declared: Oid| {
             declared == Oid::ANY && (row.oid == PG_TYPEOF || matches!(arg.kind, ExprKind::Param(_)))
         };

@@ -184,7 +184,7 @@ impl Binder<'_> {
         Ok(Expr::new(ExprKind::Cast { kind, arg: Box::new(expr), explicit }, ty).with_at(at))
     }
 
-    /// Calls a user's function for a cast. It may also want to know the modifier, and whether somebody asked for the cast.
+    /// Calls a user-defined cast function, which may also take the type modifier and whether the cast is explicit.
     fn cast_by(
         &mut self,
         function: &FunctionDescriptor,
@@ -293,7 +293,7 @@ impl Binder<'_> {
         Ok(self.apply_typmod(coerced, target, false))
     }
 
-    /// A value of a type's base type that has to be one of the type: a domain has conditions.
+    /// Coerces a value of the base type to the type itself, checking a domain's constraints.
     pub(super) fn in_domain(&self, value: Expr, domain: TypeRef) -> Expr {
         if self.catalog.domain(domain.oid).is_none() {
             return value;
@@ -361,7 +361,7 @@ impl Binder<'_> {
         Ok((exprs, ty.with_typmod(typmod)))
     }
 
-    /// A condition: boolean, or the error that names the clause.
+    /// A predicate: boolean, or the error that names the clause.
     pub(super) fn boolean(&mut self, expr: Expr, clause: &str) -> Result<Expr> {
         let from = expr.ty.oid;
         if from == Oid::BOOL {
@@ -375,7 +375,7 @@ impl Binder<'_> {
         self.coerce(expr, Oid::BOOL, CastContext::Assignment)
     }
 
-    /// Unknown literals become text where nothing else tells their type.
+    /// Unknown literals become text where nothing else determines their type.
     pub(super) fn unknown_to_text(&mut self, expr: Expr) -> Expr {
         if expr.ty.oid != Oid::UNKNOWN {
             return expr;
@@ -395,7 +395,7 @@ pub(super) fn place(error: SqlError, at: Offset) -> SqlError {
     }
 }
 
-/// A value that has to meet the conditions of a domain.
+/// A value that has to meet the constraints of a domain.
 fn checked(value: Expr, domain: Oid, explicit: bool) -> Expr {
     let (ty, at, kind) = (value.ty, value.at, CastKind::Domain(domain));
     Expr::new(ExprKind::Cast { kind, arg: Box::new(value), explicit }, ty).with_at(at)

@@ -18,7 +18,7 @@ pub(super) enum Derived {
     /// The value is no text, or comes from several collations.
     Nowhere,
     Implicit(Oid),
-    /// Two columns of different collations; the second stands there.
+    /// Two columns of different collations; holds the position of the second.
     Torn(Oid, Oid, Offset),
     Explicit(Oid),
     /// Two COLLATE clauses.

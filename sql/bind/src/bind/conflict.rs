@@ -92,7 +92,7 @@ impl Binder<'_> {
     fn inference(&mut self, table: &TableDescriptor, target: &[ast::Ident]) -> Result<Inference> {
         let (mut keys, mut condition) = (vec![], None);
         for element in target {
-            // An element's text is read on its own: what is wrong in it is told where it begins.
+            // An element's text is parsed separately, so its errors are reported at its start.
             let here = |error: SqlError| place(error.unplaced(), offset_of(element.span));
             match conflict_element(element) {
                 ConflictElement::Column(name) => {
@@ -116,8 +116,8 @@ impl Binder<'_> {
         Ok(Inference { keys, condition })
     }
 
-    /// The unique index over exactly these columns and expressions. A partial one fits when the target's
-    /// own condition guarantees its predicate.
+    /// The unique index over exactly these columns and expressions. A partial one fits when the target's own predicate implies
+    /// the index's.
     pub(super) fn arbiter(&self, table: &TableDescriptor, inference: &Inference) -> Result<Oid> {
         let Inference { keys, condition } = inference;
         let (mut columns, mut expressions) = (vec![], vec![]);

@@ -24,7 +24,7 @@ use sqlparser::ast::{
 use std::sync::Arc;
 
 impl Binder<'_> {
-    /// A modification, with the WITH clause that stands around it.
+    /// A modification with its enclosing WITH clause.
     pub(super) fn modify_with(&mut self, tree: &Statement, with: Option<&ast::With>) -> Result<Modify> {
         let around = std::mem::replace(&mut self.clause, Clause::Select);
         self.push_level();
@@ -321,7 +321,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The condition of an UPDATE or DELETE. The answer is the cursor that WHERE CURRENT OF names.
+    /// The predicate of an UPDATE or DELETE. Returns the cursor that WHERE CURRENT OF names.
     fn filter(&mut self, tree: Option<&ast::Expr>) -> Result<Option<String>> {
         let cursor = match tree {
             Some(ast::Expr::Identifier(name)) => cursor_of(name),

@@ -91,7 +91,7 @@ impl Binder<'_> {
     }
 }
 
-/// The bounds of subscripts one after the other, and a letter for each subscript that tells which it has.
+/// The bounds of subscripts one after the other, and a letter for each subscript that indicates which it has.
 fn flat(subscripts: Vec<Subscript>) -> (String, Vec<Expr>) {
     let (mut shape, mut places) = (String::new(), Vec::new());
     for subscript in subscripts {

@@ -1,4 +1,4 @@
-//! Expressions: columns, operators, conditions, CASE, arrays, rows and subqueries.
+//! Expressions: columns, operators, predicates, CASE, arrays, rows and subqueries.
 
 use super::Binder;
 use super::coerce::place;
@@ -24,7 +24,7 @@ impl Binder<'_> {
         bound
     }
 
-    /// A condition as part of that clause.
+    /// A predicate as part of that clause.
     pub(super) fn condition(&mut self, clause: Clause, label: &str, tree: &ast::Expr) -> Result<Expr> {
         let bound = self.expr_in(clause, tree)?;
         self.boolean(bound, label)
@@ -195,7 +195,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Where an operator stands: after its left operand.
+    /// Where an operator appears: after its left operand.
     pub(super) fn operator_place(&self, left: &ast::Expr, name: &str) -> Offset {
         let end = end_of(left.span())?;
         let rest = self.text.get(end..)?;
@@ -360,7 +360,7 @@ impl Binder<'_> {
     }
 }
 
-/// 0A000 for a function that returns a set where a condition decides whether it is called.
+/// 0A000 for a function that returns a set where a predicate decides whether it is called.
 pub(super) fn refuse_sets<'e>(values: impl IntoIterator<Item = &'e Expr>, form: &str) -> Result<()> {
     let is_set = |e: &Expr| matches!(e.kind, ExprKind::SetCall { .. });
     let Some(set) = values.into_iter().find_map(|value| super::walk::find(value, &is_set)) else {

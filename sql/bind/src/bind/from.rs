@@ -22,7 +22,7 @@ use sqlparser::ast::{
 use std::sync::Arc;
 
 impl Binder<'_> {
-    /// One comma-separated member of FROM, with its joins.
+    /// One comma-separated item of FROM, with its joins.
     pub(super) fn from_tree(&mut self, tree: &TableWithJoins) -> Result<FromItem> {
         let start = self.level().items.len();
         let mut left = self.factor(&tree.relation)?;
@@ -189,7 +189,7 @@ impl Binder<'_> {
         }
     }
 
-    /// What the name of a table at `at` stands for: with those below it, unless ONLY precedes it.
+    /// Resolves the table name at `at`. Its descendants are included unless ONLY precedes it.
     pub(super) fn rows_named(&self, descriptor: &Arc<Descriptor>, at: Offset) -> FromKind {
         let heads =
             self.catalog.table(descriptor.oid()).is_some_and(|table| self.catalog.heads_family(table));
@@ -214,7 +214,7 @@ impl Binder<'_> {
             .with_hint("Use the REFRESH MATERIALIZED VIEW command."))
     }
 
-    /// Binds a part of the query where a recursive reference may not stand.
+    /// Binds a part of the query where a recursive reference may not appear.
     pub(super) fn not_working_in<T>(
         &mut self,
         place: &'static str,
@@ -334,7 +334,7 @@ impl Binder<'_> {
             }
             JoinConstraint::None => (None, None),
             JoinConstraint::On(tree) => {
-                // ON sees the two sides, not what stands left of them in FROM.
+                // ON sees the two sides, not what is left of them in FROM.
                 let outside: Vec<usize> = (0..start)
                     .filter(|i| !self.levels.last().is_none_or(|l| l.items[*i].lateral_only))
                     .collect();
@@ -378,7 +378,7 @@ impl Binder<'_> {
         names(&items[start..middle]).into_iter().filter(|n| right.contains(n)).map(|n| (n, None)).collect()
     }
 
-    /// USING: the condition, and the join's own range with the merged columns first.
+    /// USING: the predicate, and the join's own range with the merged columns first.
     fn merge_columns(
         &mut self,
         kind: JoinKind,

@@ -175,8 +175,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Prepares a checked query for planning, which finds a grouping key only where its exact copy stands outside of
-    /// subqueries.
+    /// Prepares a checked query for planning, which finds a grouping key only where its exact copy is outside of subqueries.
     pub(super) fn finish_grouping(&mut self) -> Result<()> {
         if self.as_written || !self.level().query.aggregated {
             return Ok(());
@@ -244,7 +243,7 @@ pub fn keys_relied_on(query: &Query) -> BTreeSet<Oid> {
     keys
 }
 
-/// GROUPING may ask for grouping expressions only.
+/// GROUPING accepts grouping expressions only.
 fn check_grouping_calls(query: &Query) -> Result<()> {
     let mut stray = None;
     for expr in over_groups(query) {

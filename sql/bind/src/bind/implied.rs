@@ -1,5 +1,4 @@
-//! Whether a query's conditions guarantee the predicate of a partial index, so that the index has
-//! every row that the query wants.
+//! Whether a query's filters imply the predicate of a partial index, so that the index has every row that the query wants.
 
 use super::walk::same_over;
 use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
@@ -30,7 +29,7 @@ fn implies(condition: &Expr, part: &Expr, range: FromIndex) -> bool {
     }
 }
 
-/// The conjuncts of a condition, AND flattened.
+/// The conjuncts of a predicate, AND flattened.
 pub fn conjuncts_of(expr: &Expr) -> Vec<&Expr> {
     match &expr.kind {
         ExprKind::And(items) => items.iter().flat_map(conjuncts_of).collect(),

@@ -1,4 +1,4 @@
-//! Functions of the user inside of a query: a body that is one query takes the place of the call.
+//! Inlining of user-defined functions: a body that is one query replaces the call.
 //!
 //! The body is bound on its own, with the function's arguments as parameters; then the call's arguments stand in
 //! for the parameters. Whatever else a body does runs statements: such a call stays one (`user_call`).
@@ -29,7 +29,7 @@ const MOST_NODES: usize = 100_000;
 /// The bodies that take the places of calls.
 #[derive(Clone, Debug)]
 pub(super) struct Bodies {
-    /// Functions whose bodies stand around this text: a call of one of them stays a call.
+    /// The functions being inlined around this text. A recursive call of one of them is not inlined.
     around: Vec<Oid>,
     /// How many more the statement may have.
     left: usize,
@@ -82,7 +82,7 @@ impl Binder<'_> {
             [] => None,
             settings => match self.session.under_settings(settings, self.catalog) {
                 Ok(own) => Some(own),
-                // The call tells of it.
+                // The call reports the error.
                 Err(_) => return Ok(None),
             },
         };
@@ -120,7 +120,7 @@ impl Binder<'_> {
         if levels > MOST_LEVELS || nodes > MOST_NODES {
             return Ok(None);
         }
-        // What a table keeps is computed for whoever changes it.
+        // A table's stored expressions run as the role that modifies it.
         if self.session.role != Oid::NONE {
             let object = Object::function(function);
             object.require(self.catalog, self.session.role, Privileges::EXECUTE, &function.name)?;
@@ -162,7 +162,7 @@ fn asks_session(value: &Expr) -> bool {
     may_change(value) || rewrite::any(value, &|e| matches!(e.kind, ExprKind::Subquery(_)))
 }
 
-/// The text of a body that does nothing but answer a query.
+/// The text of a body that only returns the result of a query.
 fn query_of(function: &FunctionDescriptor) -> Result<Option<String>> {
     Ok(match function.language {
         FunctionLanguage::Sql => Some(function.body.clone()),
@@ -171,9 +171,8 @@ fn query_of(function: &FunctionDescriptor) -> Result<Option<String>> {
     })
 }
 
-/// The value of a query over a function's parameters, with the arguments in their places; `None` for a query of
-/// several columns, and where an argument would be computed more often than it is written. `strict`: each is also
-/// asked whether it is null.
+/// The value of a query over a function's parameters, with the arguments in their places; `None` for a query of several
+/// columns, and where an argument would be computed more often than it is written. `strict`: each is also tested for null.
 fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Result<Expr>> {
     let mut outputs = query.targets.iter().filter(|target| !target.junk);
     let (Some(only), None) = (outputs.next(), outputs.next()) else { return None };
@@ -184,7 +183,7 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
     let mut body = if is_expression {
         only
     } else {
-        // A function answers its query's first row.
+        // A function returns its query's first row.
         let one = Expr::constant(Datum::Int8(1), TypeRef::of(Oid::INT8));
         query.limit.get_or_insert(one);
         query.of_function = true;
@@ -209,7 +208,7 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
     let once = |arg: &Expr| {
         !arg.properties(None).allows(Rewrite::Move)
             || rewrite::any(arg, &|e| match &e.kind {
-                // What the query around the call computes does not stand further in.
+                // A value that the enclosing query computes must not move into a subquery.
                 ExprKind::Subquery(_)
                 | ExprKind::Aggregate(_)
                 | ExprKind::Window(_)

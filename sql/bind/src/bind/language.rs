@@ -1,8 +1,8 @@
-//! Comparisons by language.
+//! Comparisons by collation.
 //!
-//! Texts are kept by their bytes, which is the order of collation C. Under a collation with a language, `a < b` becomes
-//! `collation_key(a) < collation_key(b)`, and so do sort keys, GREATEST and max. Equality stays as it is: no built-in
-//! collation makes different texts equal. `passing` hands a collation to function bodies and regular expressions.
+//! Texts are stored in byte order, which is the order of collation C. Under a linguistic collation, `a < b` becomes
+//! `collation_key(a) < collation_key(b)`, and so do sort keys, GREATEST and max. Equality stays as it is: no built-in collation
+//! makes different texts equal. `passing` hands a collation to function bodies and regular expressions.
 
 mod passing;
 
@@ -45,7 +45,7 @@ pub(crate) fn without_collation(function: Oid) -> Oid {
     BY_LANGUAGE.iter().find(|(_, by_language)| *by_language == function).map_or(function, |(plain, _)| *plain)
 }
 
-/// The collation, if it may sort otherwise than by bytes: one of the user's is asked when its keys are made.
+/// The collation, if its order may differ from byte order. A user-defined collation is looked up when its keys are computed.
 pub fn with_language(collation: Oid) -> Option<Oid> {
     if matches!(collation, Oid::NONE | Oid::DEFAULT_COLLATION | Oid::C_COLLATION) {
         return None;
@@ -95,7 +95,7 @@ impl Binder<'_> {
         Ok(Compared { function: row.function, operator: row.oid, args })
     }
 
-    /// The operands of ANY or ALL over an array: 0A000 for an order by language.
+    /// The operands of ANY or ALL over an array: 0A000 for an order by collation.
     pub(super) fn collate_elements(&self, row: &OperatorRow, operands: &mut [Expr; 2]) -> Result<()> {
         if is_pattern_match(row) {
             self.pass_collation(operands);

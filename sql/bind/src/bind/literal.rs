@@ -67,7 +67,7 @@ impl Binder<'_> {
         self.mention_literal(at, to);
         if self.is_user_defined(to) {
             if self.is_enum(to) || crate::registry::RangeRow::of_user(to).is_some() {
-                // A text that is no value is refused here, where its place is known.
+                // Invalid input is rejected here, where its position is known.
                 let names = Names { catalog: self.catalog, session: self.session };
                 let io = crate::types::Io { fmt: &self.session.format, lookup: &names, now: None };
                 io.input(ty, text).map_err(|e| place(e, at))?;
@@ -141,7 +141,7 @@ impl Binder<'_> {
     }
 }
 
-/// `now`, `today` and the like: their value is that of the moment.
+/// `now`, `today` and the like: their value depends on the current time.
 fn is_relative(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     ["now", "today", "tomorrow", "yesterday"].iter().any(|w| text.contains(w))

@@ -66,7 +66,7 @@ impl Binder<'_> {
     }
 }
 
-/// A list of values stands in no table.
+/// A VALUES list has no table rows to lock.
 pub(super) fn refuse_on_values(clauses: &[LockClause]) -> Result<()> {
     let Some(clause) = clauses.first() else { return Ok(()) };
     let message = format!("{} cannot be applied to VALUES", read_locking(clause).strength.clause());

@@ -44,7 +44,7 @@ pub struct Mentions {
     /// Where each begins, and its type.
     pub literals: Vec<(usize, Oid)>,
     pub types: Vec<(Range<usize>, Oid)>,
-    /// Those of the user, by where their names begin.
+    /// User-defined ones, by the offset of their names.
     pub functions: Vec<(usize, Oid)>,
     /// The bindings that the text has, and those that it lacks.
     pub bindings: Bindings,
@@ -53,10 +53,10 @@ pub struct Mentions {
     pub is_whole: bool,
 }
 
-/// What a kept text mentions, as it is understood when it is used.
+/// What a stored text mentions, as it is understood when it is used.
 pub fn kept_mentions(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Mentions {
     let path: Vec<Oid> = kind.table().map(|table| table.schema).into_iter().chain([Oid::PUBLIC]).collect();
-    // Nothing is run, and no name may be missed for lack of rights.
+    // Nothing is run, and no name may be missed for lack of privileges.
     let search_path = path.clone().into();
     let session =
         SessionInfo { search_path, role: Oid::BOOTSTRAP_ROLE, superuser: true, ..SessionInfo::neutral() };
@@ -88,7 +88,7 @@ pub fn mentions(
         let bound = bind(&mut binder);
         let Naming::Traced(_, found) = binder.names else { return Ok(Mentions::default()) };
         let mut found = found.into_inner();
-        // The fault is told to whoever uses the text.
+        // The error is reported when the text is used.
         if let Ok(Bound::Query(query)) = bound {
             found.is_whole = true;
             found.columns = columns_used(catalog, &query, &mut found.bindings.row_types);

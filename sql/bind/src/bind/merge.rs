@@ -149,7 +149,7 @@ fn refuse_system_columns(condition: &Expr) -> Result<()> {
     Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), at))
 }
 
-/// A clause without a condition ends the list of its kind.
+/// A clause without a predicate ends the list of its kind.
 fn check_reachable(clauses: &[MergeClause]) -> Result<()> {
     for (i, clause) in clauses.iter().enumerate() {
         if clauses[..i].iter().any(|before| before.matched == clause.matched && before.condition.is_none()) {

@@ -1,6 +1,6 @@
 //! CALL: the procedure that it means, and the values that it gets.
 //!
-//! A call gives a value for every parameter, also for one that only answers: that value is not looked at.
+//! A call passes a value for every parameter. The value of an OUT parameter is ignored.
 
 use super::call::Arguments;
 use super::coerce::place;
@@ -19,7 +19,7 @@ pub struct BoundCall {
     pub procedure: Oid,
     /// Of the type that each parameter takes: IN and INOUT.
     pub args: Vec<Expr>,
-    /// Which of the given values stands where an answer goes: OUT and INOUT, in their order. `None`: nothing was given.
+    /// For each OUT and INOUT parameter in order, the index of its argument. `None`: no argument was given.
     pub answers: Vec<Option<usize>>,
 }
 

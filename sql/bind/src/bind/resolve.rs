@@ -28,7 +28,7 @@ pub(super) enum Found<T: Clone> {
     Ambiguous,
 }
 
-/// A function of PostgreSQL's own, of an extension's rows, or of the user.
+/// A built-in, extension or user-defined function.
 #[derive(Clone, Copy)]
 pub(super) enum Routine<'a> {
     Own(&'static ProcRow),
@@ -95,7 +95,7 @@ impl<'a> Binder<'a> {
         schema.is_some_and(|schema| self.is_kept() || self.search_path.contains(&schema))
     }
 
-    /// The operators of a name, which may stand behind a schema and a dot.
+    /// The operators of a name, which may be schema-qualified.
     fn operators(&self, name: &str) -> impl Iterator<Item = &'static OperatorRow> {
         let (schema, name) = match name.rsplit_once('.') {
             Some((schema, name)) => (Some(self.schema_named(schema)), name),
@@ -403,7 +403,7 @@ impl<'a> Binder<'a> {
         let mut coerced = Vec::with_capacity(args.len());
         for (arg, want) in args.into_iter().zip(declared) {
             let to = self.concrete(*want, &bindings).ok_or_else(undetermined)?;
-            // A row is a record as it is, and a null one still tells its fields.
+            // A row is a record as it is, and a null one still has field types.
             if to == Oid::RECORD && self.catalog.is_row_type(arg.ty.oid) {
                 coerced.push(arg);
                 continue;
@@ -420,7 +420,7 @@ impl<'a> Binder<'a> {
 pub(super) struct Bindings {
     any: Option<Oid>,
     compatible: Option<Oid>,
-    /// An element does not tell its range: there may be several over it.
+    /// An element type does not determine its range type: there may be several.
     any_range: Option<RangeRow>,
     compatible_range: Option<RangeRow>,
 }

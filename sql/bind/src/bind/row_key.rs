@@ -1,5 +1,5 @@
-//! Rows that are compared or sorted as one value. Under a collation with a language their texts give way to collation
-//! keys, as texts on their own do (`language`).
+//! Rows that are compared or sorted as one value. Under a linguistic collation their texts are replaced by collation keys, as
+//! texts on their own are (`language`).
 
 use super::Binder;
 use super::coerce::place;
@@ -9,8 +9,8 @@ use crate::ir::{CastKind, Expr, ExprKind, ROW_COLLATION_KEY};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 
-/// The type `record`. Its collation is the first with a language among the fields', where there is one: it tells those
-/// who cannot see the fields that their bytes are no order.
+/// The type `record`. Its collation is the first linguistic one among the fields, if any, so code that cannot see the fields
+/// knows that byte order is wrong.
 pub(super) fn record_of(fields: impl IntoIterator<Item = TypeRef>) -> TypeRef {
     let collation = fields.into_iter().find_map(|field| with_language(field.collation));
     TypeRef { collation: collation.unwrap_or(Oid::NONE), ..TypeRef::of(Oid::RECORD) }

@@ -17,7 +17,7 @@ use sqlparser::ast::{Ident, ObjectName};
 use std::cell::Cell;
 use std::sync::Arc;
 
-/// The part of a statement that an expression stands in: what is allowed there.
+/// The clause that contains an expression, which decides what is allowed in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Clause {
     Select,
@@ -140,9 +140,9 @@ pub(super) enum CteMeaning {
     TooEarly,
     /// An error: its body is no UNION.
     NotRecursive,
-    /// An error: it is a modification, whose name stands there.
+    /// An error: the CTE is a modification. Holds the position of its name.
     Modifying(Offset),
-    /// It stands further on in a WITH RECURSIVE, and has to be bound first.
+    /// The CTE comes later in a WITH RECURSIVE and must be bound first.
     Later,
     /// A modification without RETURNING cannot be read.
     Nothing,
@@ -159,7 +159,7 @@ pub(super) struct Item {
     pub(super) named: bool,
     /// Already in FROM but only LATERAL items may look at it.
     pub(super) lateral_only: bool,
-    /// Out of sight because a RIGHT or FULL JOIN stands between.
+    /// Out of sight because a RIGHT or FULL JOIN is between.
     pub(super) wrong_join: bool,
     pub(super) table: Option<Arc<Descriptor>>,
     pub(super) has_system_columns: bool,

@@ -1,7 +1,7 @@
-//! Row security: the policies of a table as conditions on its rows.
+//! Row security: the policies of a table as predicates on its rows.
 //!
-//! Who is subject to them reads the table through a query that keeps only the rows they allow (`allowed`); what such a role
-//! writes is checked against them. Owners and superusers are not, unless the table forces it on its owner.
+//! A role that is subject to them reads the table through a query that keeps only the rows they allow (`allowed`); what such a
+//! role writes is checked against them. Owners and superusers are exempt, unless the table forces it on its owner.
 
 use super::mention::TextKind;
 use super::scope::Clause;
@@ -22,7 +22,7 @@ use crate::{Oid, Result, SqlError, SqlState, parse};
 use std::cell::RefCell;
 use std::sync::Arc;
 
-/// Binds a condition of a policy, over its table as range 0, to be checked.
+/// Binds a predicate of a policy, over its table as range 0, to be checked.
 pub fn bind_policy(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
@@ -45,7 +45,7 @@ pub fn bind_policy_shown(
     over_row(Binder { names, as_written: true, ..binder }, table, policy.text).map(|(_, condition)| condition)
 }
 
-/// What the names in the condition of a new policy mean: relations, and the user's functions by their places.
+/// What the names in the predicate of a new policy mean: relations, and user-defined functions by their places.
 pub fn names_in_policy(cx: &mut BindContext<'_>, table: &TableDescriptor, text: &str) -> Result<StoredQuery> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
     binder.names = Naming::Noted(RefCell::default());
@@ -103,8 +103,8 @@ impl Binder<'_> {
         all.into_iter().partition(|policy| policy.permissive)
     }
 
-    /// The conditions that a row has to meet, each with the policy that errors name: first that of one permissive policy,
-    /// then those of all restrictive ones. A policy without the condition that `pick` looks for has no say.
+    /// The predicates that a row has to meet, each with the policy that errors name: first that of one permissive policy, then
+    /// those of all restrictive ones. A policy without the predicate that `pick` looks for is skipped.
     fn conditions(
         &self,
         table: &TableDescriptor,
@@ -134,8 +134,8 @@ impl Binder<'_> {
         Ok(all.into_iter().map(|(_, condition)| condition).collect())
     }
 
-    /// Keeps a modification to the rows that the policies allow, and adds what they ask of the rows that it writes. `view`:
-    /// the one right above the table, with whose rights that is changed.
+    /// Restricts a modification to the rows that the policies allow, and adds their checks on written rows. `view` is the view
+    /// directly above the table, whose privileges apply.
     pub(super) fn secure(&mut self, modify: &mut Modify, view: Option<&Arc<Descriptor>>) -> Result<()> {
         let descriptor = modify.table.clone();
         let Descriptor::Table(table) = &*descriptor else { return Ok(()) };
@@ -169,7 +169,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The conditions on the rows that a modification finds, and the checks of those that it changes. `reads`: it looks at
+    /// The predicates on the rows that a modification finds, and the checks of those that it changes. `reads`: it looks at
     /// their values.
     fn asked(
         &self,
@@ -234,10 +234,10 @@ pub fn refuse_silence(
     ))
 }
 
-/// Takes one of a policy's two conditions.
+/// Takes one of a policy's two predicates.
 type Pick = for<'p> fn(&'p Policy) -> Option<PolicyCondition<'p>>;
 
-/// The relations in the subqueries of an expression are read with the rights of a view.
+/// The relations in the subqueries of an expression are read with the privileges of a view.
 pub(super) fn with_rights_of(expr: &mut Expr, view: &Arc<Descriptor>) -> Result<()> {
     rewrite::expr(expr, 0, &mut |e, depth| {
         if let ExprKind::Subquery(subquery) = &mut e.kind
@@ -250,13 +250,13 @@ pub(super) fn with_rights_of(expr: &mut Expr, view: &Arc<Descriptor>) -> Result<
     })
 }
 
-/// A condition, then a statement's own.
+/// A predicate, then a statement's own.
 pub(super) fn both(first: Expr, own: Option<Expr>) -> Expr {
     all_of(conjuncts_of(&first).into_iter().chain(own.iter().flat_map(conjuncts_of)).cloned().collect())
 }
 
-/// A condition that hides rows, and a statement's own. Executors choose the order of conditions, so what could tell of a
-/// hidden row waits for the first in a CASE.
+/// Combines a security predicate with the statement's own. Executors may reorder predicates, so a CASE guards any that could
+/// leak a hidden row.
 pub(super) fn guarded(hiding: Expr, own: Option<Expr>) -> Expr {
     let (leaking, mut all): (Vec<Expr>, Vec<Expr>) =
         own.iter().flat_map(conjuncts_of).cloned().partition(leaks_target);

@@ -231,7 +231,7 @@ impl Binder<'_> {
         Ok(columns.filter(|(_, column)| !self.is_left_out(column)).collect())
     }
 
-    /// The values of a row with all columns of what stands as `name.*` in it.
+    /// The values of a row, with each `name.*` expanded to its columns.
     pub(super) fn spread<'t>(&mut self, row: &'t [ast::Expr]) -> Result<Cow<'t, [ast::Expr]>> {
         if !row.iter().any(|value| matches!(value, ast::Expr::QualifiedWildcard(..))) {
             return Ok(Cow::Borrowed(row));

@@ -1,5 +1,5 @@
-//! Queries that are kept as text: those of views. With the text stands what its names meant when it
-//! was written, so that renaming a table or a column, or adding one, changes nothing in the view.
+//! View queries, stored as text. The original bindings of the names are stored with the text, so renaming a table or a column,
+//! or adding one, does not change the view.
 
 use super::bindings::columns_used;
 use super::mention::{Mentions, TextKind};
@@ -25,8 +25,7 @@ pub(super) enum Naming<'a> {
     Noted(RefCell<StoredQuery>),
     /// As they were written down.
     Stored(&'a StoredQuery),
-    /// A text that a definition keeps: relations are those written down with it, the user's functions stand in it by their
-    /// OIDs.
+    /// A stored expression: its relations are those recorded with it, and it names user-defined functions by OID.
     Kept(&'a [StoredRelation]),
     /// The same, to be shown: its calls stay calls.
     Shown,
@@ -78,7 +77,7 @@ fn bind_noted(
     })
 }
 
-/// Binds a stored query again.
+/// Rebinds a stored query.
 pub fn bind_stored_again(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
     binder.stored(stored)
@@ -186,7 +185,7 @@ impl<'a> Binder<'a> {
         self.stored_relation(name).map(|relation| relation.oid)
     }
 
-    /// Writes down what a relation's name means, where that is asked for.
+    /// Records the binding of a relation's name, if recording is on.
     pub(super) fn note_relation(&self, name: &str, descriptor: &Descriptor) {
         let Naming::Noted(noted) = &self.names else { return };
         let columns = match descriptor {
@@ -216,8 +215,8 @@ impl<'a> Binder<'a> {
         self.catalog.function(Oid(oid.parse().ok()?))
     }
 
-    /// Whether the text is that of a definition. What it calls was settled when it was made: a name that stands in it now is
-    /// one of PostgreSQL's own, and nobody takes it over with a function that fits better.
+    /// Whether the text comes from the catalog. Its calls were resolved at creation: any remaining name is a built-in, which a
+    /// better-matching user-defined function must not capture.
     pub(super) fn is_kept(&self) -> bool {
         matches!(self.names, Naming::Stored(_) | Naming::Kept(_) | Naming::Shown | Naming::Traced(..))
     }

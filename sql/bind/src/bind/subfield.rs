@@ -28,7 +28,7 @@ pub(super) enum Step {
     Subscripts(Vec<AccessExpr>),
 }
 
-/// A value on its way to a part of another.
+/// A value that is assigned to a part of another value.
 pub(super) struct Assigned<'a> {
     /// The name of the column or field that it goes into.
     pub(super) owner: &'a str,
@@ -38,7 +38,7 @@ pub(super) struct Assigned<'a> {
     at: Offset,
 }
 
-/// A column by name, and the way to one of its parts; no way: the column itself.
+/// A column name and the path to one of its parts. An empty path means the whole column.
 struct Place<'t> {
     column: &'t Column,
     path: Vec<Step>,
@@ -107,7 +107,7 @@ impl Binder<'_> {
         Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), to.at))
     }
 
-    /// `with_part` of a column; the subscripts stand in `clause`.
+    /// `with_part` of a column; the subscripts appear in `clause`.
     fn changed(&mut self, clause: Clause, old: Expr, new: Assigned<'_>) -> Result<Expr> {
         let (_, nodes) = old.size();
         if nodes > MOST_NODES {

@@ -16,7 +16,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Spanned};
 
 impl Binder<'_> {
-    /// The next word behind an operand: IN stands there.
+    /// The position of IN: the next word after the operand.
     fn word_after(&self, end: usize) -> Offset {
         let rest = self.text.get(end..)?;
         rest.find(|c: char| c != ')' && !c.is_whitespace()).map(|skipped| end + skipped)
@@ -139,7 +139,7 @@ impl Binder<'_> {
     /// together, and are null without a row.
     pub(super) fn row_of_query(&mut self, tree: &ast::Query) -> Result<Vec<Expr>> {
         let at = offset_of(tree.span()).map(|at| self.opening(at));
-        // The query stands in FROM of one that makes a row of its columns.
+        // The query is in FROM of one that makes a row of its columns.
         let mut inner = self.in_subquery(|binder| {
             binder.push_level();
             let inner = binder.query(tree);

@@ -22,7 +22,7 @@ use std::sync::Arc;
 const EXCLUDED: FromIndex = FromIndex(1);
 
 impl Binder<'_> {
-    /// Leads a modification down to what is really changed. The answer is the last view on the way.
+    /// Rewrites a modification of a view into one of its base relation. Returns the innermost view.
     pub(super) fn through_views(
         &mut self,
         modify: &mut Modify,
@@ -62,7 +62,7 @@ impl Binder<'_> {
         Ok(last)
     }
 
-    /// What the statement asks of the view that it names.
+    /// What the statement requires of the view that it names.
     fn written_use(&self, modify: &Modify, inference: Option<&Inference>) -> TargetUse {
         let mut used = target_use(self.catalog, self.role, modify);
         if let Some(Inference { keys, condition }) = inference {
@@ -180,7 +180,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Gives the values to the columns of the base, which may ask more of them: a view's column has no domain.
+    /// Coerces the values to the base columns, which may be stricter: a view's column has no domain.
     fn assign_beneath(
         &mut self,
         kind: &mut ModifyKind,

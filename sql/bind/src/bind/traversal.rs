@@ -25,7 +25,7 @@ use sqlparser::ast::Ident;
 
 type Columns = [(String, TypeRef)];
 
-/// The working table stands in the recursive side, which is inside of the one that adds columns, inside of the UNION.
+/// The working table is in the recursive side, which is inside of the one that adds columns, inside of the UNION.
 const WORKING_LEVELS_UP: u16 = 3;
 
 impl Binder<'_> {
@@ -126,7 +126,7 @@ impl Binder<'_> {
         Ok(query)
     }
 
-    /// Whether `*` passes over a column: an added one, anywhere but in the query that WITH stands before.
+    /// Whether `*` passes over a column: an added one, anywhere but in the query that WITH comes before.
     pub(super) fn is_left_out(&self, column: &Expr) -> bool {
         let ExprKind::Column(column) = &column.kind else { return false };
         let up = usize::from(column.levels_up);

@@ -48,7 +48,7 @@ impl Unfit {
 /// What an updatable view makes of the relation beneath it, which is range 0 of its expressions.
 pub struct Layer {
     pub base: Arc<Descriptor>,
-    /// The partitions or heirs of the base are included.
+    /// The partitions or children of the base are included.
     pub(super) is_family: bool,
     pub(super) columns: Vec<Expr>,
     pub(super) filter: Option<Expr>,

@@ -1,4 +1,4 @@
-//! Calls of the user's functions: the arguments of one, defaults included, and what stands in the query for it.
+//! Calls of user-defined functions: their arguments, defaults included, and the expression that represents the call.
 
 use super::body::{needs_session, only_computes};
 use super::coerce::{is_polymorphic, place};
@@ -190,7 +190,7 @@ impl<'a> Binder<'a> {
         self.note_function(at, function.oid);
         // What a view keeps has to show the call.
         if matches!(self.names, Naming::Current | Naming::Kept(_)) {
-            // A definition is computed where no statement can run.
+            // A stored expression is evaluated where no statement can run.
             let is_kept = self.clause == Clause::Default;
             match self.inlined(function, &args, at)? {
                 Some(value) if !is_kept || !needs_session(self.catalog, &value) => return Ok(value),

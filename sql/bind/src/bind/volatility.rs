@@ -1,4 +1,4 @@
-//! Whether an expression always has the same value for the same row, whoever asks.
+//! Whether an expression always has the same value for the same row, in every session.
 
 use crate::Oid;
 use crate::ir::{CastKind, Expr, ExprKind};
@@ -14,7 +14,7 @@ pub fn may_change(expr: &Expr) -> bool {
     changes(expr, &|_| false)
 }
 
-/// `is_immutable`: whether a function of the user is.
+/// `is_immutable` decides for user-defined functions.
 pub fn changes(expr: &Expr, is_immutable: &dyn Fn(Oid) -> bool) -> bool {
     let changes = |function: Oid| match Registry::get().proc(function) {
         Some(function) => function.volatility != Volatility::Immutable,

@@ -10,12 +10,12 @@ pub(super) fn children(expr: &Expr) -> Vec<&Expr> {
     children
 }
 
-/// Whether any part of the expression answers `test`.
+/// Whether any part of the expression satisfies `test`.
 pub(super) fn any(expr: &Expr, test: &dyn Fn(&Expr) -> bool) -> bool {
     test(expr) || children(expr).into_iter().any(|c| any(c, test))
 }
 
-/// The outermost part of the expression that answers `test`.
+/// The outermost part of the expression that satisfies `test`.
 pub(super) fn find<'e>(expr: &'e Expr, test: &dyn Fn(&Expr) -> bool) -> Option<&'e Expr> {
     if test(expr) {
         return Some(expr);
@@ -28,7 +28,7 @@ pub(super) fn own_column(expr: &Expr) -> Option<&Expr> {
     find_deep(expr, &|e, depth| matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth))
 }
 
-/// The first part that `walk_deep` visits and that answers `test`.
+/// The first part that `walk_deep` visits and that satisfies `test`.
 pub(super) fn find_deep<'e>(expr: &'e Expr, test: &dyn Fn(&Expr, u16) -> bool) -> Option<&'e Expr> {
     let mut found = None;
     walk_deep(expr, &mut |e, depth| {

@@ -49,7 +49,7 @@ impl Binder<'_> {
         Ok(Expr::new(kind, ty).with_at(at))
     }
 
-    /// Refuses what no call with OVER takes. A stored definition stays valid.
+    /// Rejects what no call with OVER takes. A stored definition stays valid.
     pub(super) fn check_window_call(&self, call: &Function, args: &[Expr], at: Offset) -> Result<()> {
         let (ast::FunctionArguments::List(list), false) = (&call.args, self.is_kept()) else { return Ok(()) };
         if let Some(inner) = args.iter().find_map(|arg| find(arg, &|e| matches!(e.kind, ExprKind::Window(_))))
@@ -95,7 +95,7 @@ impl Binder<'_> {
         })
     }
 
-    /// The WINDOW clause: each name in turn, seen by those after it.
+    /// The WINDOW clause: each name in order, seen by those after it.
     pub(super) fn named_windows(&mut self, windows: &[ast::NamedWindowDefinition]) -> Result<()> {
         for ast::NamedWindowDefinition(name, definition) in windows {
             let at = offset_of(name.span);
@@ -318,7 +318,7 @@ fn check_constant(value: &Expr) -> Result<()> {
     }
 }
 
-/// Frames that no row could have, as the grammar refuses them.
+/// Frames that no row could have, as the grammar rejects them.
 fn check_bounds(start: &WindowFrameBound, end: &WindowFrameBound) -> Result<()> {
     use WindowFrameBound::{CurrentRow, Following, Preceding};
     let message = match (start, end) {

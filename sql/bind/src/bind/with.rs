@@ -30,7 +30,7 @@ struct Body {
 }
 
 impl Binder<'_> {
-    /// Each member in turn, seen by those after it; with RECURSIVE by all.
+    /// Binds the CTEs in order. Each is visible to later ones, and with RECURSIVE to all.
     pub(super) fn with(&mut self, with: &ast::With) -> Result<()> {
         let members = members(with);
         for (at, member) in members.iter().enumerate() {
@@ -46,7 +46,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Members that may read each other. One that meets a name further on begins again when that one is bound.
+    /// CTEs that may reference each other. A CTE with a forward reference is retried once its target is bound.
     fn as_needed(&mut self, members: &[Member<'_>]) -> Result<()> {
         let first = self.level().ctes.len();
         members.iter().for_each(|member| self.hide_self(name_of(member), CteMeaning::Later));
@@ -124,7 +124,7 @@ impl Binder<'_> {
         Ok(Body { body, recursive: false, columns, traversal: Traversal::default() })
     }
 
-    /// Binds a member's body; `meaning`: what its own name stands for meanwhile.
+    /// Binds a CTE's body; `meaning`: what its own name stands for meanwhile.
     fn as_itself<T>(
         &mut self,
         member: &Member<'_>,
@@ -172,7 +172,7 @@ impl Binder<'_> {
         if let Some(with) = &member.cte.query.with {
             self.with(with)?;
         }
-        // A side that gets further columns stands in FROM of the query that computes them.
+        // A side that gets further columns is in FROM of the query that computes them.
         let extends = (member.search.is_some() || member.cycle.is_some()) && !self.as_written;
         let mut first = self.side_below(union.left, extends)?;
         self.finish_unknown_targets(&mut first);

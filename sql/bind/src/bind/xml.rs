@@ -109,7 +109,7 @@ impl Binder<'_> {
         Ok(self.own_call("xml_element", args, Oid::XML, at))
     }
 
-    /// Names and values in turns. A column gives its name to a value without one.
+    /// Alternating names and values. A column gives its name to a value without one.
     fn named_items(&mut self, items: &[&ast::Expr], what: &str) -> Result<Vec<Expr>> {
         let mut args: Vec<Expr> = vec![];
         let mut names: Vec<String> = vec![];
@@ -155,8 +155,7 @@ fn is_attributes(call: &Function) -> bool {
     name.and_then(mark_of) == Some("xmlattributes")
 }
 
-/// An SQL name as one of XML: what such a name cannot have stands there by its number. Those of columns are escaped
-/// wholly.
+/// Maps an SQL name to an XML name, escaping invalid characters by code point. Column names are fully escaped.
 fn xml_name(name: &str, wholly: bool) -> String {
     let mut out = String::new();
     let mut rest = name.char_indices().peekable();

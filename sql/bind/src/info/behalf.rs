@@ -82,8 +82,8 @@ impl SessionInfo {
         Ok(self.clone().changed(&changes, catalog))
     }
 
-    /// Hands on what the body of a function asked the session for. The settings that the function has of its own go
-    /// back, unless the body has set them for the session.
+    /// Passes on the effects of a function body. The function's own settings are restored, unless the body has set them for the
+    /// session.
     pub fn end_function(&self, body: &SessionInfo, function: &FunctionDescriptor) {
         if Arc::ptr_eq(&self.effects, &body.effects) {
             return;
@@ -94,14 +94,14 @@ impl SessionInfo {
         asked.filter(|effect| !ends(effect)).for_each(|effect| self.effects.ask(effect));
     }
 
-    /// Hands on what the owner's work asked the session for. Its settings end with it.
+    /// Passes on the effects of work done as the owner. Its settings are discarded.
     pub fn end_behalf(&self, owner: &SessionInfo) {
         let lasting = |effect: &Effect| !matches!(effect, Effect::Setting(_));
         owner.effects.take().into_iter().filter(lasting).for_each(|effect| self.effects.ask(effect));
     }
 }
 
-/// On whose behalf a statement runs.
+/// The security context in which a statement runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Behalf {
     /// That of the session's role.

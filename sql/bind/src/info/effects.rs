@@ -1,5 +1,6 @@
-//! What functions ask of their session: kernels change nothing themselves. The session does it when the statement is
-//! done; until then later calls, and the statements of a function's body, see its settings through `SessionInfo::current`.
+//! Effects that functions request of their session: kernels change nothing themselves. The session applies them when the
+//! statement is done; until then later calls, and the statements of a function's body, see its settings through
+//! `SessionInfo::current`.
 
 use super::behalf::Behalf;
 use super::role::NONE;
@@ -35,13 +36,13 @@ pub struct SettingChange {
     pub local: bool,
 }
 
-/// What a statement asked for.
+/// The pending effects of a statement.
 #[derive(Debug, Default)]
 pub struct Effects {
     asked: parking_lot::Mutex<Asked>,
     /// Of functions that have run inside of an expression.
     notices: parking_lot::Mutex<Vec<Notice>>,
-    /// Whether there may be settings, and notices: every call of a function asks, and every statement.
+    /// Whether settings or notices may be pending. Every function call and statement checks this.
     has_settings: AtomicBool,
     has_notices: AtomicBool,
 }
@@ -58,7 +59,7 @@ struct Asked {
     committed: Mark,
 }
 
-/// What was asked for at some point, for going back to it.
+/// A position in the pending effects to roll back to.
 #[derive(Clone, Debug, Default)]
 pub struct Mark {
     /// The newest change of each setting, in their order.
@@ -131,7 +132,7 @@ impl Effects {
         self.asked.lock().back_to(mark);
     }
 
-    /// A procedure ends its transaction. What is to happen with the commit is the answer.
+    /// A procedure ends its transaction. Returns the effects to apply at commit.
     pub fn end_transaction(&self, ending: Ending) -> Vec<Effect> {
         let mut asked = self.asked.lock();
         match ending {
@@ -164,7 +165,7 @@ impl Clone for CurrentCache {
 }
 
 impl SessionInfo {
-    /// Whether this is what `current` would answer.
+    /// Whether this is what `current` would return.
     pub fn is_current(&self) -> bool {
         if !self.effects.has_settings.load(Ordering::Acquire) {
             return true;

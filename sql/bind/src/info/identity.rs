@@ -1,4 +1,4 @@
-//! What functions ask of the transaction that they run in, and what it has let others read.
+//! What functions can read about their transaction, and the snapshots that it has exported.
 
 use super::SessionInfo;
 use crate::catalog::TableDescriptor;
@@ -23,7 +23,7 @@ pub struct TxnIdentity {
     number: AtomicU64,
     /// How many transactions had ended when the statement's snapshot was taken.
     ended: AtomicU64,
-    /// Who acts in it.
+    /// The transaction's current role.
     role: AtomicU32,
 }
 
@@ -41,7 +41,7 @@ struct State {
     cursors: FxHashMap<String, Standing>,
 }
 
-/// Where a cursor of the transaction stands.
+/// The position of one of the transaction's cursors.
 struct Standing {
     /// The tables that its rows come from.
     tables: Vec<Oid>,
@@ -56,7 +56,7 @@ impl std::fmt::Debug for TxnIdentity {
 }
 
 impl TxnIdentity {
-    /// A transaction that keeps its snapshot has got it; `sees` was asked for before.
+    /// A transaction that keeps its snapshot has got it; `sees` was requested before.
     pub fn reads_at(&self, snapshot: Ts, sees: Option<XidSnapshot>) {
         let mut state = self.state.lock();
         (state.snapshot, state.sees) = (Some(snapshot), sees);
@@ -66,7 +66,7 @@ impl TxnIdentity {
         self.role.store(role.0, Ordering::Relaxed);
     }
 
-    /// The role whose rights decide what it is told.
+    /// The role whose privileges decide what errors disclose.
     pub fn role(&self) -> Oid {
         Oid(self.role.load(Ordering::Relaxed))
     }
@@ -132,7 +132,7 @@ impl TxnIdentity {
             return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
         }
         let modes = state.modes;
-        // READ COMMITTED has a new snapshot at each statement: any moment of this one will do.
+        // READ COMMITTED has a new snapshot at each statement: any time during this one will do.
         let ts = state.snapshot.unwrap_or_else(|| node.db.snapshot_ts());
         let snapshot = ExportedSnapshot {
             view: node.db.view(ts).pinned(),
@@ -165,7 +165,7 @@ impl TxnIdentity {
         self.state.lock().cursors.remove(name);
     }
 
-    /// WHERE CURRENT OF: the key of the table's row where a cursor stands.
+    /// WHERE CURRENT OF: the key of the table's row on which a cursor is positioned.
     pub fn current_row(&self, cursor: &str, table: &TableDescriptor) -> Result<Key> {
         let state = self.state.lock();
         let refused = |code, message| Err(SqlError::new(code, message));
@@ -189,7 +189,7 @@ impl TxnIdentity {
     /// The transaction has ended.
     pub fn end(&self) {
         self.number.fetch_add(1, Ordering::Relaxed);
-        // What ends with it asks others for their locks.
+        // Dropping the state acquires other locks.
         let ended = std::mem::take(&mut *self.state.lock());
         drop(ended);
     }

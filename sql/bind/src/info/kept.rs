@@ -1,5 +1,5 @@
-//! What a session keeps by name, as `pg_prepared_statements` and `pg_cursors` show it: statements and portals themselves belong
-//! to the session, which is at work while a statement looks here.
+//! A session's named statements and cursors, as `pg_prepared_statements` and `pg_cursors` show them: statements and portals
+//! themselves belong to the session, which is busy while a statement reads these entries.
 
 use super::opened::{CursorState, Opened};
 use crate::Oid;
@@ -45,7 +45,7 @@ impl std::fmt::Debug for Kept {
 }
 
 impl Kept {
-    /// A plan that is made again keeps the time and the uses of the first.
+    /// A replanned statement keeps its original time and use counts.
     pub fn put_statement(&self, name: &str, statement: KeptStatement) {
         let mut statements = self.statements.lock();
         match statements.get_mut(name) {

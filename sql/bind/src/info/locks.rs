@@ -1,7 +1,7 @@
-//! A session's name in the lock table, and the advisory locks that its statements ask for.
+//! A session's name in the lock table, and the advisory locks that its statements request.
 //!
-//! Functions cannot wait. A lock that is free is taken at once; one that is not stands here until the
-//! executor waits for it, before the row goes out, where a cancel or a timeout reaches the wait.
+//! Functions cannot wait. A lock that is free is taken at once; one that is not is queued here until the executor waits for it,
+//! before the row goes out, where a cancel or a timeout reaches the wait.
 
 use super::identity::TxnIdentity;
 use crate::shared::PreparedTransactions;
@@ -75,14 +75,14 @@ impl SessionLocks {
         }
     }
 
-    /// Whether readers have to ask for their tables.
+    /// Whether readers must lock their tables.
     pub fn must_ask(&self) -> bool {
         self.session.as_ref().is_some_and(LockSession::must_ask)
     }
 
     /// Takes a lock now, or leaves it for `settle` to wait for.
     pub fn lock(&self, lock: Advisory) -> Result<()> {
-        // Behind a lock that is waited for nobody overtakes.
+        // No request overtakes a queued one.
         if self.must_wait.load(Ordering::Relaxed) || !self.try_lock(lock)? {
             self.wanted.lock().push_back(lock);
             self.must_wait.store(true, Ordering::Relaxed);
@@ -116,7 +116,7 @@ impl SessionLocks {
         Ok(self.table()?.unlock(lock.object, lock.mode))
     }
 
-    /// Waits for what was asked for so far.
+    /// Waits for what was requested so far.
     pub async fn settle(&self, timeout: Option<Duration>) -> Result<()> {
         if !self.must_wait.load(Ordering::Relaxed) {
             return Ok(());

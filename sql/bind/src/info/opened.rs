@@ -117,7 +117,7 @@ impl Kept {
     }
 }
 
-/// Refuses one more portal beside so many.
+/// Rejects a new portal if the limit is reached.
 pub fn check_room(open: usize) -> Result<()> {
     if open < MOST_PORTALS {
         return Ok(());

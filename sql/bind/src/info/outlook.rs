@@ -1,4 +1,4 @@
-//! What a text means to a session: sessions with the same outlook share what has been bound and planned of it.
+//! The session state that binding and planning depend on. Sessions with equal keys share cached plans.
 
 use super::SessionInfo;
 use crate::Oid;
@@ -16,7 +16,7 @@ pub struct Outlook {
     settings: [Option<String>; SETTINGS.len()],
 }
 
-/// Those by which constants and names are read, and those that the planner asks.
+/// The settings that affect constants, name resolution or planning.
 const SETTINGS: [&str; 7] = [
     "timezone",
     "datestyle",

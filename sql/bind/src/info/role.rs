@@ -1,4 +1,4 @@
-//! Whom a session may act as.
+//! The roles that a session may assume.
 
 use super::SessionInfo;
 use crate::catalog::CatalogSnapshot;

@@ -1,4 +1,4 @@
-//! What `currval` and `lastval` answer, and values of sequences on their way to and from an expression.
+//! The state of `currval` and `lastval`, and sequence values passed to and from expressions.
 
 use crate::Oid;
 use crate::shared::SequenceState;
@@ -13,7 +13,7 @@ struct SequenceValues {
     last: Option<Oid>,
     /// Values fetched for calls of `nextval` that are still to come.
     fetched: std::collections::HashMap<Oid, std::collections::VecDeque<i64>>,
-    /// What `setval` asked for and the statement has still to store.
+    /// What `setval` requested and the statement has still to store.
     unstored: Vec<(Oid, SequenceState)>,
 }
 
@@ -51,7 +51,7 @@ impl SessionSequences {
         self.0.lock().fetched.entry(sequence).or_default().extend(values);
     }
 
-    /// `setval` inside an expression: `currval` answers at once, the statement stores it at its end.
+    /// `setval` inside an expression: `currval` sees the value at once, the statement stores it at its end.
     pub fn set(&self, sequence: Oid, state: SequenceState) {
         let mut values = self.0.lock();
         values.fetched.remove(&sequence);

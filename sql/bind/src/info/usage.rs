@@ -1,4 +1,4 @@
-//! Where a session finds the counters of what it does.
+//! A session's access to the statistics counters.
 
 use super::SessionInfo;
 use crate::Oid;
@@ -7,7 +7,7 @@ use crate::shared::usage::{RelationKind, RelationUsage, StatementKey, StatementU
 use std::sync::Arc;
 
 impl SessionInfo {
-    /// The counters of a relation in the session's database. `None` in nobody's session.
+    /// The counters of a relation in the session's database. `None` in the internal session.
     pub fn relation_usage(&self, relation: Oid, kind: RelationKind) -> Option<Arc<RelationUsage>> {
         let node = self.node.as_ref()?;
         // The session's own catalog may be older than a relation.
@@ -26,7 +26,7 @@ impl SessionInfo {
         }
     }
 
-    /// The counters of a statement that the session's role runs. `None` in nobody's session.
+    /// The counters of a statement that the session's role runs. `None` in the internal session.
     pub fn statement_usage(
         &self,
         normal: &Normal<'_>,

@@ -1,7 +1,7 @@
-//! One line for each statement that changes definitions, roles or grants, written when its fate is known.
+//! One line for each statement that changes the schema, roles or grants, written when its outcome is known.
 //!
-//! An [`Entry`] writes its line when it is dropped. So whatever ends a statement, a savepoint or a transaction (an error, a cancel,
-//! a lost client) leaves a line, and only the ways to a commit have to say so.
+//! An [`Entry`] writes its line when it is dropped. So whatever ends a statement, a savepoint or a transaction (an error, a
+//! cancel, a lost client) leaves a line, and only the commit paths have to say so.
 
 use super::{AUDIT, Who, bounded, bounded_name};
 use crate::info::SessionInfo;
@@ -21,7 +21,7 @@ pub enum Outcome {
     Failed(Option<SqlState>),
     /// By PREPARE TRANSACTION.
     Prepared,
-    /// The commit was on its way, or the job that completes the statement, when the session had to go.
+    /// The session ended while the commit, or the job that completes the statement, was in progress.
     Unknown,
     Open,
     /// It runs once more, with an entry of its own.
@@ -42,7 +42,7 @@ impl Outcome {
 /// A statement whose line is still to be written.
 pub struct Entry {
     who: Who,
-    /// Whose rights it ran with.
+    /// Whose privileges it ran with.
     role: String,
     statement: String,
     /// Its command tag, once it has run.

@@ -9,7 +9,7 @@ use crate::shared::activity::{Activity, Peer, State};
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 
-/// All sessions of the node that have told who they are, by process id.
+/// All sessions of the node that have published their identity, by process id.
 fn sessions(cx: &CatalogCx<'_>) -> Vec<(i32, Activity)> {
     let mut sessions = cx.session.sessions.activity();
     sessions.retain(|(_, a)| a.database != Oid::NONE);
@@ -80,7 +80,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 
 const INET: Oid = Oid(869);
 
-/// `pg_stat_gssapi`: nobody comes by GSSAPI.
+/// `pg_stat_gssapi`: no connection uses GSSAPI.
 pub(super) fn gssapi(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |(pid, _)| vec![Datum::Int4(pid), flag(false), Datum::Null, flag(false)];
     Ok(sessions(cx).into_iter().map(row).collect())

@@ -65,7 +65,7 @@ pub(super) fn progress(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Ro
     Ok(backups(cx).map_or_else(Vec::new, |backups| backups.progress()).iter().map(row).collect())
 }
 
-/// A schedule whose backup has failed tries again: it is running, with an error.
+/// A schedule whose backup has failed retries: it is running, with an error.
 pub(super) fn jobs(view: &VirtualTable, cx: &CatalogCx<'_>) -> Vec<Row> {
     let Some(backups) = backups(cx) else { return vec![] };
     let running = backups.progress();

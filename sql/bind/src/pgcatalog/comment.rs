@@ -36,7 +36,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     let mut objects: Vec<_> = match found {
         Some(found) => vec![found],
         None if only != Oid::NONE && only < Oid::FIRST_USER => vec![],
-        // A constraint or trigger stands in its table.
+        // A constraint or trigger is part of its table's descriptor.
         None => cx.catalog.objects().collect(),
     };
     objects.sort_unstable_by_key(|d| d.oid());

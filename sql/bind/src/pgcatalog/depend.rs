@@ -208,7 +208,7 @@ fn bound_to(cx: &CatalogCx<'_>, objects: &[(String, Oid)], row_types: &[StoredRo
     all
 }
 
-/// The schema, and the types, collations and functions of the user that an object's definition names.
+/// The schema, and the user-defined types, collations and functions that an object's definition names.
 fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
     let own = descriptor.oid();
     let mut rows = vec![];
@@ -391,8 +391,7 @@ fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
     Some((class, descriptor.oid()))
 }
 
-/// `pg_shdepend`: the roles that own databases and the objects of this one, or stand in their privilege lists or
-/// policies.
+/// `pg_shdepend`: the roles that own databases and the objects of this one, or appear in their privilege lists or policies.
 pub(super) fn on_roles(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut rows = vec![];
     for descriptor in cx.all(Some) {

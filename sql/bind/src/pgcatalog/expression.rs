@@ -1,7 +1,7 @@
 //! Expressions as SQL text, the way PostgreSQL prints its own trees (`pg_get_expr`).
 //!
-//! Descriptors keep an expression as the text it was written in. The catalogs' `pg_node_tree` columns
-//! show that text wrapped; it is bound and printed when someone asks, by `pg_get_expr`:
+//! Descriptors keep an expression as the text it was written in. The catalogs' `pg_node_tree` columns show that text wrapped;
+//! it is bound and printed on demand, by `pg_get_expr`:
 //!
 //! | value | stands for |
 //! |---|---|
@@ -56,7 +56,7 @@ pub(super) fn node_tree(kind: Kind, text: &str) -> Datum {
     })
 }
 
-/// The other way; `None` for a text that is no stored expression.
+/// The inverse; `None` for a text that is no stored expression.
 pub(crate) fn read_node_tree(tree: &str) -> Option<(Kind, &str)> {
     let inner = tree.strip_prefix('{')?.strip_suffix('}')?;
     let (word, rest) = inner.split_once(' ')?;
@@ -110,7 +110,7 @@ pub(super) fn free(names: &Names<'_>, ty: TypeRef, text: &str) -> String {
     bound.map_or_else(|_| text.to_owned(), |expr| print_domain(names, &expr, Style::Plain))
 }
 
-/// The condition of a domain's check.
+/// The predicate of a domain's check.
 pub(super) fn domain_check(names: &Names<'_>, domain: &Domain, text: &str, style: Style) -> String {
     let row = domain_row(domain.base);
     let bound = bind_stored_shown(names.catalog, text, Some(&row), Some(TypeRef::of(Oid::BOOL)));
@@ -166,7 +166,7 @@ pub(super) fn print(names: &Names<'_>, table: &TableDescriptor, expr: &Expr, sty
     print_over(names, table, expr, &[], style)
 }
 
-/// The condition of a policy; `then`: the relations of its subqueries as they were when it was written.
+/// The predicate of a policy; `then`: the relations of its subqueries as they were when it was written.
 pub(super) fn print_policy(
     names: &Names<'_>,
     table: &TableDescriptor,
@@ -189,7 +189,7 @@ fn print_over(
     printer.out
 }
 
-/// A condition over one table as EXPLAIN prints it, its columns behind `prefix` if there is one.
+/// A predicate over one table as EXPLAIN prints it, its columns behind `prefix` if there is one.
 pub fn condition(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
@@ -205,7 +205,7 @@ pub fn condition(
     printer.out
 }
 
-/// An expression of a query as EXPLAIN prints it: of a single table its columns stand alone.
+/// An expression of a query as EXPLAIN prints it: of a single table its columns are unqualified.
 pub fn query_expression(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
@@ -242,7 +242,7 @@ pub(super) fn is_call(expr: &Expr) -> bool {
     }
 }
 
-/// Whether a value stands without quotes and type.
+/// Whether a value is printed without quotes and type.
 pub(super) fn is_bare(ty: Oid, text: &str) -> bool {
     let digits = text.starts_with(|c: char| c.is_ascii_digit());
     match ty {
@@ -257,7 +257,7 @@ const INDENT: usize = 4;
 /// Writes expressions, and with `query` whole queries. Lines begin at `indent`, as PostgreSQL lays them out.
 pub(super) struct Printer<'a> {
     pub(super) names: &'a Names<'a>,
-    /// The relations that a kept query reads, as they were when it was written.
+    /// The relations that a stored query reads, as they were when it was written.
     pub(super) then: &'a [StoredRelation],
     /// What columns are named by: a query's ranges, innermost last.
     pub(super) scopes: Vec<Scope<'a>>,
@@ -333,7 +333,7 @@ impl<'a> Printer<'a> {
         }
     }
 
-    /// A flat match: every kind of expression stands once. `implicit`: casts that nobody wrote show.
+    /// A flat match: every kind of expression appears once. `implicit`: casts that nobody wrote show.
     pub(super) fn expr(&mut self, expr: &'a Expr, implicit: bool) {
         let expr = as_written(expr);
         if self.row_with_subquery(expr) {
@@ -508,7 +508,7 @@ impl<'a> Printer<'a> {
             _ => arg,
         };
         match &arg.kind {
-            // Kept by OID, shown by name.
+            // Stored by OID, shown by name.
             ExprKind::Const(value @ Datum::Text(text)) if is_literal && is_reg(expr.ty.oid) => {
                 match text.parse() {
                     Ok(oid) => self.constant(&Datum::Oid(Oid(oid)), expr.ty, false),
@@ -620,7 +620,7 @@ pub(super) fn as_written(expr: &Expr) -> &Expr {
     }
 }
 
-/// Whether an expression answers one of several values.
+/// Whether an expression returns one of several values.
 fn picks(expr: &Expr) -> bool {
     matches!(expr.kind, ExprKind::MinMax { .. } | ExprKind::Aggregate(_) | ExprKind::Window(_))
 }
@@ -695,8 +695,8 @@ fn encloses(parent: &Expr) -> bool {
     }
 }
 
-/// Whether an operand can stand in its parent without parentheses (PostgreSQL's rule for pretty
-/// printing). `first`: it is the parent's first operand.
+/// Whether an operand can appear in its parent without parentheses (PostgreSQL's rule for pretty printing). `first`: it is the
+/// parent's first operand.
 fn is_simple(expr: &Expr, parent: &Expr, first: bool) -> bool {
     let junction = |e: &Expr| matches!(e.kind, ExprKind::And(_) | ExprKind::Or(_));
     match &expr.kind {

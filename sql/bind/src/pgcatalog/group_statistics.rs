@@ -13,7 +13,7 @@ use crate::statistics::{Dependency, GroupStatistics};
 use crate::types::Datum;
 use crate::{Oid, Result};
 
-/// Calls `row` for each statistics object that was analyzed, with its distinct counts and its dependencies. They tell of the
+/// Calls `row` for each statistics object that was analyzed, with its distinct counts and its dependencies. They reveal the
 /// contents: only the owner of the table sees them.
 fn each(
     cx: &CatalogCx<'_>,

@@ -1,5 +1,5 @@
-//! The views of the SQL standard that clients ask for, with PostgreSQL's definitions. A row shows
-//! where the role owns the object, is a member of its owner, or has a privilege on it.
+//! The views of the SQL standard that clients use, with PostgreSQL's definitions. A row shows where the role owns the object,
+//! is a member of its owner, or has a privilege on it.
 
 pub(crate) mod columns;
 mod constraints;

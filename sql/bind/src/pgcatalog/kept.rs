@@ -1,7 +1,7 @@
-//! Rows of the system catalogs as queries look them up: computed once, with an index on each column that was asked for.
+//! The cache of system catalog rows. They are computed once, with an index on each column that a query has looked up.
 //!
-//! Rows that only tell of definitions are kept for all sessions, those of the versions of the catalog that were asked
-//! for last. What also depends on a session (its settings, its role's privileges) is computed for each query.
+//! Rows that depend only on the schema are cached for all sessions, for the most recently used catalog versions. Rows that also
+//! depend on the session (its settings, its role's privileges) are computed for each query.
 
 use super::{CatalogCx, source};
 use crate::catalog::builtin::Row;
@@ -15,14 +15,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use storage::Ts;
 
-/// Rows that are kept altogether: about 1 KiB each.
+/// Maximum number of cached rows, about 1 KiB each.
 const MOST_ROWS: usize = 30_000;
 /// Rows of a key that are so few that no other key is looked at.
 const FEW: usize = 4;
 /// Objects of a database beyond which rows that belong to one of them are computed alone.
 const MANY_OBJECTS: usize = 1000;
 
-/// Catalogs whose rows tell of definitions, in the names of a search path, and of statistics.
+/// Catalogs whose rows depend only on the schema, the search path and the statistics.
 const OF_DEFINITIONS: &[&str] = &[
     "pg_attrdef",
     "pg_attribute",
@@ -132,7 +132,7 @@ impl std::fmt::Debug for CatalogRows {
     }
 }
 
-/// What rows of definitions depend on.
+/// What the cached rows depend on.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Seen {
     database: Oid,
@@ -160,7 +160,7 @@ struct Kept {
     rows: Arc<CatalogRows>,
 }
 
-/// The kept rows of a node, those asked for last in front.
+/// A node's cached rows, most recently used first.
 #[derive(Default)]
 pub struct CatalogShelf(Mutex<VecDeque<Kept>>);
 

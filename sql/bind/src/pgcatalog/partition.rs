@@ -1,5 +1,5 @@
-//! Families of tables: `pg_partitioned_table`, `pg_inherits`, and how keys and bounds are written. `condition`: what holds
-//! for the rows of a partition.
+//! Partition and inheritance trees: `pg_partitioned_table`, `pg_inherits`, and how keys and bounds are written. `condition`:
+//! the partition constraint.
 
 mod condition;
 
@@ -114,7 +114,7 @@ pub(crate) fn condition_shown(names: &Names<'_>, table: Oid) -> Result<Option<St
     Ok(text.map(|text| expression::shown(names, table, Kind::Condition, &text, Style::Plain)))
 }
 
-/// The bounds of a partition as they stand behind `PARTITION OF`.
+/// The bounds of a partition as they come after `PARTITION OF`.
 pub(super) fn bound_shown(names: &Names<'_>, table: &TableDescriptor) -> Option<String> {
     let partition = table.partition.as_ref()?;
     let parent = names.catalog.table(partition.of)?;

@@ -1,8 +1,8 @@
 //! Queries as SQL text, the way PostgreSQL prints a view's: a line for each clause, target and join.
 //!
-//! Keywords end at one column: SELECT stands one column behind the query's indent, the words of the
-//! other clauses so that they end where SELECT does. While a query's clauses are written, `indent` is
-//! `CLAUSE` further on: that is where lines inside its expressions begin.
+//! Keywords end at one column: SELECT is one column behind the query's indent, the words of the other clauses so that they end
+//! where SELECT does. While a query's clauses are written, `indent` is `CLAUSE` further on: that is where lines inside its
+//! expressions begin.
 //!
 //! `columns`: what the columns of FROM are called; `from`: its items; `subquery`: queries in expressions.
 
@@ -26,7 +26,7 @@ use crate::quote::quote_identifier;
 use crate::registry::{AggregateKind, Registry};
 use crate::types::Datum;
 
-/// How far the insides of a query's clauses stand behind the query itself.
+/// How far the insides of a query's clauses come after the query itself.
 const CLAUSE: usize = 8;
 /// Where targets behind the first one begin, relative to the query.
 const TARGET: usize = 4;
@@ -271,7 +271,7 @@ impl<'a> Printer<'a> {
         self.text(")");
     }
 
-    /// Keys of GROUP BY and DISTINCT ON: what is no plain column stands in parentheses.
+    /// Keys of GROUP BY and DISTINCT ON: what is no plain column is in parentheses.
     fn keys(&mut self, keys: impl Iterator<Item = &'a Expr>) {
         for (at, key) in keys.enumerate() {
             if at > 0 {

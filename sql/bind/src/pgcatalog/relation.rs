@@ -236,7 +236,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
             triggers: has_triggers(catalog, t),
             secured: (t.row_security.enabled, t.row_security.forced),
             acl: privilege::acl(names, t.acl.as_ref()),
-            // PostgreSQL has the others in the row of the TOAST table, and refuses a dump that lists them here.
+            // PostgreSQL has the others in the row of the TOAST table, and rejects a dump that lists them here.
             options: options(&Vec::from_iter(
                 t.options.iter().filter(|(name, _)| !name.starts_with("toast.")).cloned(),
             )),
@@ -293,7 +293,7 @@ fn own<'a>(names: &Names<'_>, descriptor: &'a Descriptor) -> Option<Class<'a>> {
     })
 }
 
-/// `relfilenode`: another one whenever a relation is stored anew; none where nothing is stored.
+/// `relfilenode`: another one whenever a relation is rewritten; none where nothing is stored.
 pub(crate) fn file_of(catalog: &CatalogSnapshot, relation: &Descriptor) -> Oid {
     match relation {
         Descriptor::Table(table) if table.partitioned.is_none() => table.storage_oid(),

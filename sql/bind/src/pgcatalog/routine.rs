@@ -1,4 +1,4 @@
-//! Functions of users: `pg_proc`, and their definitions as SQL text.
+//! User-defined functions: `pg_proc`, and their definitions as SQL text.
 
 use super::{CatalogCx, expression, privilege};
 use crate::bind::Names;

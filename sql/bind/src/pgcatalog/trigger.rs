@@ -49,7 +49,7 @@ fn enabled(trigger: &Trigger) -> char {
     }
 }
 
-/// What stands between table and FOR EACH: the constraint, and the tables of changed rows.
+/// What is between table and FOR EACH: the constraint, and the tables of changed rows.
 fn terms(names: &Names<'_>, trigger: &Trigger) -> String {
     let mut terms = String::new();
     if let Some(constraint) = &trigger.constraint {

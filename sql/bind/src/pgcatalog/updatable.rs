@@ -1,4 +1,4 @@
-//! Which changes a relation takes, as `pg_relation_is_updatable` and `information_schema` tell it.
+//! Which changes a relation accepts, as `pg_relation_is_updatable` and `information_schema` report it.
 
 use super::views::bound_view;
 use crate::Oid;

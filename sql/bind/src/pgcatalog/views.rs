@@ -139,7 +139,7 @@ pub(crate) fn view_definition(names: &Names<'_>, view: &ViewDescriptor, style: S
     }
 }
 
-/// A view's query, bound where the view stands.
+/// A view's query, bound where the view appears.
 pub fn bound_view(names: &Names<'_>, view: &ViewDescriptor) -> Result<Query> {
     bound_by(bind::bind_view_unread, names, view)
 }

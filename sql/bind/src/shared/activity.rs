@@ -1,4 +1,4 @@
-//! What a session does now, for `pg_stat_activity`: written by the session, read by all.
+//! A session's current activity, for `pg_stat_activity`: written by the session, read by all.
 
 use crate::Oid;
 use crate::types::now;
@@ -110,7 +110,7 @@ impl Activity {
     }
 }
 
-/// Where a session stands.
+/// The current phase of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     /// No transaction.

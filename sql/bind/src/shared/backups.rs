@@ -1,6 +1,6 @@
-//! What SQL asks of backups. The server implements it with the crate `backup`.
+//! The backup interface that SQL uses. The server implements it with the crate `backup`.
 //!
-//! Dropping a future gives its work up. Rights are the caller's business.
+//! Dropping a future cancels its work. The caller checks privileges.
 
 use crate::error::Notice;
 use crate::{Oid, Result, txn_error};
@@ -85,19 +85,19 @@ pub struct Moment {
     pub database: String,
 }
 
-/// All keys of a cluster, or of a `DatabaseScope`, at one moment.
+/// All keys of a cluster, or of a `DatabaseScope`, at one timestamp.
 pub trait Image: Send + Sync {
     fn ts(&self) -> Ts;
     /// Keys ascending. Fetches only the files that hold some of the span.
     fn scan(&self, span: Span) -> Box<dyn ImageScan>;
 }
 
-/// An image that is made of backups.
+/// A snapshot that is assembled from backups.
 pub trait BackupImage: Image {
-    /// Looks for damage in the files of these spans. `false`: there was some, and this is now the image of an older backup,
-    /// perhaps of an earlier moment.
+    /// Looks for corruption in the files of these spans. `false`: there was some, and this is now the snapshot of an older
+    /// backup, perhaps of an earlier timestamp.
     fn check(&mut self, spans: Vec<Span>) -> BoxFuture<'_, Result<bool>>;
-    /// For the client: its backups and its moment, and the backups that were skipped.
+    /// For the client: its backups and its timestamp, and the backups that were skipped.
     fn notices(&self) -> Vec<Notice>;
 }
 
@@ -106,7 +106,7 @@ pub trait ImageScan: Send {
     fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>>;
 }
 
-/// Backups of everything, again and again.
+/// A schedule of recurring backups of the whole cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Schedule {
     /// Among the ids of jobs.
@@ -139,7 +139,7 @@ pub struct ScheduleRow {
     pub last_full_backup: Option<Ts>,
     /// All commits up to here are at the place.
     pub archived_until: Option<Ts>,
-    /// Why the last backup, or the last turn of the archive, has failed.
+    /// Why the last backup, or the last archiving round, has failed.
     pub error: Option<String>,
 }
 

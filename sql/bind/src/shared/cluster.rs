@@ -1,4 +1,4 @@
-//! What SQL knows of the cluster that it runs in. The server implements it.
+//! The cluster interface that SQL uses. The server implements it.
 
 use futures::future::BoxFuture;
 use std::fmt::Debug;
@@ -13,15 +13,15 @@ pub trait Cluster: Send + Sync {
     /// Every member, this node included.
     fn nodes(&self) -> Vec<NodeRow>;
     fn ranges(&self) -> Vec<RangeRow>;
-    /// A new authenticated stream to a follower that lives and has caught up, with its id. The other end goes to
+    /// A new authenticated stream to a follower that is alive and has caught up, with its id. The other end goes to
     /// `follower::Reader::serve`. `None`: there is no such follower.
     fn follower(&self) -> BoxFuture<'static, Option<(u64, Box<dyn Stream>)>>;
-    /// Whether `follower` has a chance. Asked for every statement that could go there.
+    /// Whether `follower` can succeed. Called for every statement that could run on a follower.
     fn has_follower(&self) -> bool;
 }
 
 impl dyn Cluster {
-    /// What stands for a place in PostgreSQL's one log: the entries that this node has applied, of all ranges together.
+    /// The equivalent of PostgreSQL's WAL position: the entries that this node has applied, of all ranges together.
     pub(crate) fn log_position(&self) -> u64 {
         self.ranges().iter().map(|range| range.applied_index).sum()
     }
@@ -92,7 +92,7 @@ pub struct RangeRow {
     pub bytes: Option<u64>,
 }
 
-/// SQL over a store that tells of no cluster.
+/// SQL over a store without a cluster.
 pub struct Alone;
 
 impl Cluster for Alone {

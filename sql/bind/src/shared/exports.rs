@@ -16,7 +16,7 @@ const MOST: usize = 1000;
 pub struct ExportedSnapshot {
     /// Keeps the versions that it sees.
     pub view: ReadView,
-    /// Definitions as the exporting transaction has them.
+    /// The catalog of the exporting transaction.
     pub catalog: Arc<CatalogSnapshot>,
     pub database: Oid,
     pub isolation: Isolation,

@@ -118,7 +118,7 @@ impl SessionHandle {
         self.idle.wake();
     }
 
-    /// Whether something was pushed since this was asked last.
+    /// Whether something was pushed since the last call.
     fn was_pushed(&self) -> bool {
         self.push.load(Ordering::Acquire) && self.push.swap(false, Ordering::AcqRel)
     }
@@ -213,7 +213,7 @@ pub struct Places {
     pub reserved: usize,
 }
 
-/// Who wants to enter.
+/// A client that requests a session.
 #[derive(Clone, Copy, Debug)]
 pub struct Client {
     pub address: Peer,
@@ -234,7 +234,7 @@ pub struct Sessions {
     places: Places,
     started: i64,
     configured: RwLock<(i64, Configured)>,
-    /// Rings when somebody wants the configuration to be read again.
+    /// Signals a request to reload the configuration.
     reload: Notify,
 }
 
@@ -347,7 +347,7 @@ impl Sessions {
         self.configured.read().1.clone()
     }
 
-    /// The configuration has been read again.
+    /// The configuration has been reloaded.
     pub fn configure(&self, configured: Configured) {
         *self.configured.write() = (now(), configured);
     }
@@ -357,12 +357,12 @@ impl Sessions {
         self.configured.read().0
     }
 
-    /// Asks the server to read its configuration again.
+    /// Requests a configuration reload.
     pub fn ask_reload(&self) {
         self.reload.notify_one();
     }
 
-    /// Waits until somebody has asked for that.
+    /// Waits for a reload request.
     pub async fn reload_asked(&self) {
         self.reload.notified().await;
     }
@@ -416,7 +416,7 @@ impl Sessions {
         }
     }
 
-    /// Refuses new sessions from now on.
+    /// Rejects new sessions from now on.
     pub fn close(&self) {
         self.table.write().closing = true;
     }

@@ -1,4 +1,4 @@
-//! The jobs of a node, how far they are and what they are told. The module `jobs` does their work.
+//! The jobs of a node, their progress and their control requests. The module `jobs` does their work.
 
 pub(super) mod record;
 
@@ -17,7 +17,7 @@ pub enum Order {
     GoOn,
     Pause,
     Cancel,
-    /// The node stops: the job goes on when it starts again.
+    /// The node stops: the job resumes after a restart.
     Stop,
 }
 
@@ -87,7 +87,7 @@ impl Job {
         *self.order.borrow()
     }
 
-    /// Whether somebody has to drive it: it has work to do, or is to be removed.
+    /// Whether the job needs a driver: it has work to do, or is to be removed.
     pub fn wants_driver(&self) -> bool {
         let has_failed = matches!(self.record.lock().state, JobState::Failed(_));
         match self.order() {
@@ -115,11 +115,11 @@ pub struct Jobs {
     /// Rings when a job may need a driver.
     pub bell: Notify,
     pub is_closing: AtomicBool,
-    /// Shared by those who drive; whoever has it alone knows that nobody does.
+    /// Drivers hold this lock shared, so holding it exclusively proves that none runs.
     driving: Arc<RwLock<()>>,
 }
 
-/// Who drives a job; when it is dropped before the end, somebody else goes on.
+/// The driver of a job. If it is dropped early, another driver continues the job.
 pub struct Driver {
     jobs: Arc<Jobs>,
     job: Arc<Job>,
@@ -155,8 +155,8 @@ impl Jobs {
         self.all.lock().values().cloned().collect()
     }
 
-    /// Takes up a job whose row has been committed, for the session that waits for it. `None`: the node stops, and
-    /// the job goes on when it starts again.
+    /// Takes up a job whose row has been committed, for the session that waits for it. `None`: the node stops, and the job
+    /// resumes after a restart.
     pub fn begin(self: &Arc<Jobs>, record: JobRecord, session: i32) -> Option<Driver> {
         let (id, job) = (record.id, Job::new(record));
         // Driven before others can see it.
@@ -169,7 +169,7 @@ impl Jobs {
         self.all.lock().remove(&job.record().id);
     }
 
-    /// Drives a job; `None`: somebody does, or the node stops.
+    /// Drives a job; `None`: it has a driver, or the node stops.
     pub fn drive(self: &Arc<Jobs>, job: &Arc<Job>, session: Option<i32>) -> Option<Driver> {
         let driving = self.driving.clone().try_read_owned().ok()?;
         if self.is_closing.load(Ordering::Acquire) || job.is_driven.swap(true, Ordering::AcqRel) {
@@ -184,7 +184,7 @@ impl Jobs {
         self.tell(id, Order::Pause, |order| order == Order::GoOn)
     }
 
-    /// A paused job goes on.
+    /// Resumes a paused job.
     pub fn resume(&self, id: Oid) -> bool {
         let has_failed = |job: &Arc<Job>| matches!(job.record.lock().state, JobState::Failed(_));
         let can_go_on = self.all.lock().get(&id).is_some_and(|job| !has_failed(job));
@@ -207,7 +207,7 @@ impl Jobs {
         told
     }
 
-    /// Ends the work of all jobs; they go on when the node starts again.
+    /// Stops all jobs; they resume after a restart.
     pub fn close(&self) {
         self.is_closing.store(true, Ordering::Release);
         for job in self.list() {

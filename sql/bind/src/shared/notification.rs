@@ -8,7 +8,7 @@ const MAX_CHANNEL: usize = 63;
 
 const MAX_PAYLOAD: usize = 7999;
 
-/// What NOTIFY and `pg_notify` refuse.
+/// What NOTIFY and `pg_notify` reject.
 pub fn check_notification(channel: &str, payload: &str) -> Result<()> {
     check_channel(channel)?;
     if payload.len() > MAX_PAYLOAD {

@@ -1,10 +1,10 @@
 //! Prepared transactions: they belong to no session, and survive restarts.
 //!
-//! A prepared transaction lives here with its locks, and its image lies in rows of its own
-//! (`catalog::store::prepared_key`), written in one transaction before PREPARE TRANSACTION answers. COMMIT
-//! PREPARED deletes those rows in the transaction itself, so that both happen or neither; when it fails, the
-//! transaction is there as before, and has held its locks all the time. Both go on to their end when the client
-//! goes away. A restart brings back what has rows, before the first session begins.
+//! A prepared transaction lives here with its locks, and its serialized state is stored in rows of its own
+//! (`catalog::store::prepared_key`), written in one transaction before PREPARE TRANSACTION returns. COMMIT PREPARED deletes
+//! those rows in the transaction itself, so that both happen or neither; when it fails, the transaction is there as before, and
+//! has held its locks all the time. Both run to completion if the client disconnects. A restart brings back what has rows,
+//! before the first session begins.
 
 use super::{RunningXid, XidStatus};
 use crate::catalog::store::{catalog_span, prepared_key, prepared_span};
@@ -19,9 +19,9 @@ use txn::{KvBlock, Transaction, TxnDb, TxnOptions};
 
 /// Prepared transactions that a node keeps; each holds its locks for as long as it likes.
 const MOST_PREPARED: usize = 1000;
-/// The longest identifier, as PostgreSQL has it.
+/// Maximum length of the identifier, as PostgreSQL has it.
 const LONGEST_NAME: usize = 199;
-/// Bytes of an image in one row.
+/// Bytes of serialized state in one row.
 const CHUNK: usize = 1 << 20;
 
 /// What `pg_prepared_xacts` shows.
@@ -42,7 +42,7 @@ struct Entry {
     stored: bool,
     /// Away while it is being prepared or finished.
     txn: Option<Transaction>,
-    /// Its number runs on. After a restart nobody remembers it.
+    /// Its transaction id stays in progress, and is forgotten by a restart.
     xid: Option<RunningXid>,
 }
 
@@ -172,7 +172,7 @@ impl PreparedTransactions {
     ) -> Result<()> {
         let outcome = match (is_stored(db, gid).await, ending) {
             (Err(error), _) => Err(error),
-            // A commit that nobody has heard the end of.
+            // A commit with an unknown outcome.
             (Ok(false), Ending::Commit) => Ok(()),
             (Ok(false), Ending::Rollback) => {
                 self.all.lock().remove(gid);
@@ -221,7 +221,7 @@ impl PreparedTransactions {
     }
 }
 
-/// Runs `work` to its end, whoever stops waiting for it.
+/// Runs `work` to completion even if the caller stops waiting.
 async fn to_the_end(work: impl Future<Output = Result<()>> + Send + 'static) -> Result<()> {
     tokio::spawn(work).await.map_err(|failed| SqlError::internal(failed.to_string()))?
 }
@@ -235,13 +235,13 @@ async fn is_stored(db: &Arc<TxnDb>, gid: &str) -> txn::Result<bool> {
     Ok(db.begin(TxnOptions::default()).get_latest(&prepared_key(gid, 0)).await?.is_some())
 }
 
-/// The keys of the rows of a transaction with this image.
+/// The keys of the rows of a transaction with this serialized state.
 fn rows(gid: &str, image: &[u8]) -> impl Iterator<Item = txn::Key> {
     (0..=image.len().div_ceil(CHUNK) as u32).map(move |part| prepared_key(gid, part))
 }
 
 async fn commit(txn: &mut Transaction, gid: &str) -> txn::Result<()> {
-    // It has promised to commit, and its table locks have kept out every change of a definition that concerns it.
+    // A prepared transaction must be able to commit, and its table locks have blocked all DDL that affects it.
     txn.require_only_alive(&catalog_span());
     let image = txn.image();
     rows(gid, &image).for_each(|key| txn.delete(key));
@@ -254,7 +254,7 @@ async fn forget(db: &Arc<TxnDb>, txn: &Transaction, gid: &str) -> txn::Result<()
     forget.commit().await.map(drop)
 }
 
-/// Who wants to end a prepared transaction, and where.
+/// The role and database of the session that finishes a prepared transaction.
 #[derive(Clone, Copy, Debug)]
 pub struct Finisher {
     pub role: Oid,
@@ -262,7 +262,7 @@ pub struct Finisher {
     pub database: Oid,
 }
 
-/// Row 0 holds `00 · JSON of the info`, the others `01 · a part of the image`.
+/// Row 0 holds `00 · JSON of the info`, the others `01 · a part of the state`.
 async fn store(db: &Arc<TxnDb>, info: &PreparedInfo, image: &[u8]) -> Result<()> {
     let mut txn = db.begin(TxnOptions::default());
     let mut first = vec![0];

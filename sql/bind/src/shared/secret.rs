@@ -1,5 +1,5 @@
-//! The key from which roles without a password get the salt that a client is shown. If it changed with the node or its start, as no
-//! real salt does, a stranger could tell which roles there are.
+//! The key from which roles without a password get the salt that a client is shown. If it changed with the node or its start,
+//! as no real salt does, an attacker could find out which roles exist.
 
 use crate::catalog::store::system_key;
 use crate::{Result, SqlError, SqlState, txn_error};
@@ -9,7 +9,7 @@ use txn::{TxnDb, TxnOptions};
 
 const ROW: &str = "mock-secret";
 
-/// Made at its first use. For the beginning of a lease, when nobody else asks.
+/// Creates the secret on first use. Call it at the start of a lease, when there is no concurrent caller.
 pub fn mock_secret(db: &Arc<TxnDb>) -> BoxFuture<'_, Result<[u8; 32]>> {
     Box::pin(async move {
         let key = system_key(ROW);

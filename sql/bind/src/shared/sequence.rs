@@ -13,7 +13,7 @@ use txn::{LockMode, ReadView, ToTheEnd, TxnDb, TxnOptions, WaitPolicy};
 /// Values a node reserves at once, as PostgreSQL logs 32 ahead.
 const AHEAD: i64 = 32;
 
-/// Values of one sequence that this node may give without asking.
+/// Values of one sequence that this node may hand out without a new reservation.
 #[derive(Clone, Copy, Debug, Default)]
 struct Cached {
     next: i64,
@@ -123,7 +123,7 @@ impl Sequences {
         ToTheEnd::new(set).await
     }
 
-    /// Where a sequence stands. What was reserved and not given before a restart counts as given.
+    /// The position of a sequence. What was reserved and not given before a restart counts as given.
     pub async fn state(&self, view: &ReadView, sequence: &SequenceDescriptor) -> Result<SequenceState> {
         let cached = self.cached.lock().get(&sequence.state()).cloned();
         if let Some(cached) = cached

@@ -1,8 +1,8 @@
-//! What sessions have done since the node began to lead, for the `pg_stat_…` views and the metrics. All of it is in memory.
+//! Statistics counters since the node became leader, for the `pg_stat_…` views and the metrics. They are in memory.
 //!
 //! - `statements`: calls and times by statement. `latencies`: the times of all of them, in buckets.
 //! - `database`: transactions and sessions; `relation`: rows read and changed.
-//! - `striped`: why counting takes no lock. Who counts finds his counters once, under a lock, and keeps them.
+//! - `striped`: why counting takes no lock. A caller finds its counters once, under a lock, and keeps them.
 
 mod database;
 mod latencies;

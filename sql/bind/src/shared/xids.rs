@@ -1,12 +1,12 @@
 //! Transaction numbers, as `xid` and `xid8` show them, and what has become of transactions.
 //!
-//! Every transaction that writes gets a number when it commits, or before if a function asks for it. Its row versions
-//! carry it (`txn::Transaction::set_tag`). Numbers come from blocks that small transactions of their own reserve; a
-//! restart skips the rest of a block.
+//! Every transaction that writes gets a number when it commits, or before if a function requests it. Its row versions carry it
+//! (`txn::Transaction::set_tag`). Numbers come from blocks that small transactions of their own reserve; a restart skips the
+//! rest of a block.
 //!
-//! A snapshot tells which numbers it sees: those below `next` that were not running when it was taken. Statements take
-//! their snapshots without asking here. They note how many transactions had ended (`ended`), and who wants the numbers
-//! later counts those that have ended since as running.
+//! A snapshot determines which numbers it sees: those below `next` that were not running when it was taken. Statements take
+//! their snapshots without calling this module. They note how many transactions had ended (`ended`), and code that needs the
+//! numbers later counts those that have ended since as running.
 
 use super::counter::reserve;
 use crate::{Result, SqlError, SqlState};
@@ -39,7 +39,7 @@ struct State {
     block: Range<u64>,
     spare: Option<Range<u64>>,
     fetching: bool,
-    /// Whatever is below it, and not remembered otherwise, nobody knows any more.
+    /// The status of lower ids is unknown unless it is recorded elsewhere.
     known_from: u64,
     running: BTreeSet<u64>,
     /// The last that have ended, oldest first.
@@ -119,10 +119,10 @@ impl Xids {
             let first = reserve(&xids.db, "xid", FIRST, BLOCK).await;
             let mut state = xids.state.lock();
             state.fetching = false;
-            // After a failure the next transaction tries again.
+            // After a failure the next transaction retries.
             state.spare = first.ok().map(|first| first..first + BLOCK);
         };
-        // Functions ask from the threads of queries, too.
+        // Functions also call this from query threads.
         self.runtime.spawn(fetch);
     }
 
@@ -146,7 +146,7 @@ impl Xids {
         Ok(XidSnapshot { oldest, next, running: running.into_iter().collect() })
     }
 
-    /// What has become of a transaction; `None`: nobody remembers. 22023 for one of the future.
+    /// The status of a transaction; `None` if it is no longer known. 22023 for a future id.
     pub fn status(&self, xid: u64) -> Result<Option<XidStatus>> {
         let state = self.state.lock();
         if xid >= state.block.start {
@@ -191,7 +191,7 @@ pub struct RunningXid {
 }
 
 impl RunningXid {
-    /// The transaction has committed, or nobody knows: then it stays in progress until the node starts again.
+    /// The transaction has committed, or its outcome is unknown: then it stays in progress until the node restarts.
     pub fn ends(mut self, outcome: XidStatus) {
         self.outcome = outcome;
     }

@@ -43,8 +43,8 @@ fn target(cx: &SystemContext<'_>, args: &[Datum], words: &Words) -> Result<Optio
     Ok(Some(handle))
 }
 
-/// What ALTER SYSTEM has stored is in force at once. The server reads its files soon after; what it makes of them stands in
-/// its log.
+/// What ALTER SYSTEM has stored is in force at once. The server reads its files soon after; what it makes of them is in its
+/// log.
 fn reload(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
     if !cx.session.superuser {
         let message = "permission denied for function pg_reload_conf";

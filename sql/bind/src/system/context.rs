@@ -1,4 +1,4 @@
-//! What a system function knows, and how it reads its arguments.
+//! The context of a system function, and accessors for its arguments.
 
 use crate::bind::Names;
 use crate::catalog::CatalogSnapshot;
@@ -14,7 +14,7 @@ use std::sync::LazyLock;
 pub(crate) type SystemFn = fn(&SystemContext<'_>, &[Datum]) -> Result<Datum>;
 pub(crate) type SystemSetFn = fn(&SystemContext<'_>, &[Datum]) -> Result<Rows>;
 
-/// A family's table: PostgreSQL's internal function name and what computes it.
+/// A function group's table: PostgreSQL's internal function name and what computes it.
 pub(super) type Table = &'static [(&'static str, SystemFn)];
 pub(super) type SetTable = &'static [(&'static str, SystemSetFn)];
 

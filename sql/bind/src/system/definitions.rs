@@ -26,7 +26,7 @@ pub(super) const TABLE: Table = &[
     ("pg_get_function_arguments", |cx, args| function_arguments(cx, args, true)),
     ("pg_get_function_identity_arguments", |cx, args| function_arguments(cx, args, false)),
     ("pg_get_function_result", function_result),
-    // Every body is kept as a string.
+    // Every body is stored as a string.
     ("pg_get_function_sqlbody", null),
     ("pg_get_functiondef", function_definition),
     ("pg_get_indexdef", index),
@@ -69,7 +69,7 @@ fn style(args: &[Datum], at: usize) -> Style {
 fn expr(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let tree = text(args, 0)?;
     let Some((kind, stored)) = expression::read_node_tree(tree) else {
-        // What ships with PostgreSQL is kept printed.
+        // What ships with PostgreSQL is stored printed.
         return Ok(Datum::text(tree));
     };
     let found = cx.catalog.get(oid(args, 1)?).and_then(|relation| relation.as_table());

@@ -64,7 +64,7 @@ mod tests {
                 kernels::scalar(oid).is_none() && kernels::set_returning(oid).is_none(),
                 "{name} is a kernel"
             );
-            assert!(seen.insert(name), "{name} stands twice");
+            assert!(seen.insert(name), "{name} appears twice");
         }
         for (oid, _) in lines(BY_OID) {
             assert!(Registry::get().proc(Oid(oid)).is_some(), "{oid}");

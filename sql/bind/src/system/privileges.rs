@@ -89,7 +89,7 @@ pub(super) const TABLE: Table = &[
     ("pg_has_role_name_name", has_role),
 ];
 
-/// The role asked about and the arguments behind it; the session's own where none is given.
+/// The role to check and the arguments behind it; the session's own where none is given.
 fn split<'a>(cx: &SystemContext<'_>, args: &'a [Datum], without: usize) -> Result<(Oid, &'a [Datum])> {
     if args.len() <= without {
         return Ok((cx.session.role, args));

@@ -73,7 +73,7 @@ fn to_regclass(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     lenient(cx, Oid::REGCLASS, &args[0])
 }
 
-/// A `reg…` input that answers NULL for a name that does not exist.
+/// A `reg…` input that returns NULL for a name that does not exist.
 fn lenient(cx: &SystemContext<'_>, ty: Oid, value: &Datum) -> Result<Datum> {
     match cx.io().input(TypeRef::of(ty), text(value)?) {
         Ok(value) => Ok(value),
@@ -97,7 +97,7 @@ fn type_is_visible(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(cx.names().type_is_visible(oid).map_or(Datum::Null, Datum::Bool))
 }
 
-/// Checks the value and asks for the change: later calls see it at once, and the session adopts it after the statement.
+/// Checks the value and requests the change: later calls see it at once, and the session adopts it after the statement.
 fn set_config(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     if args[0].is_null() {
         return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "SET requires parameter name"));
@@ -115,7 +115,7 @@ fn set_config(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::text(shown))
 }
 
-/// Asks for the time; the executor waits.
+/// Requests the sleep; the executor waits.
 fn sleep(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     /// Longer sleeps end after this time: a century.
     const MOST_SECONDS: f64 = 3.2e9;
@@ -139,7 +139,7 @@ pub(crate) fn sleep_until(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datu
     sleep(cx, &[Datum::Float8((args::timestamp(&args[0])? as f64 - now as f64) / 1e6)])
 }
 
-/// Asks for the notification; it goes out when the transaction commits.
+/// Requests the notification; it goes out when the transaction commits.
 fn notify(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let given =
         |value: &Datum| if value.is_null() { Ok(String::new()) } else { text(value).map(str::to_owned) };

@@ -108,7 +108,7 @@ fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     if is_default { answer(all_tables(cx)?) } else { answer(0) }
 }
 
-/// The bytes of a value in its binary form, with PostgreSQL's header of variable lengths.
+/// The bytes of a value in its binary format, with PostgreSQL's header of variable lengths.
 fn column(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     const LONGEST_SHORT: usize = 126;
     let ty = cx.arg_type(0);

@@ -1,4 +1,4 @@
-//! What functions say of transactions: the one that they run in, and others by their numbers.
+//! Functions about the current transaction, and about others by id.
 
 use super::{SetTable, SystemContext, Table};
 use crate::kernels::args::invalid;

@@ -1,4 +1,4 @@
-//! What sessions have counted (`shared::usage`): the functions behind the extension `pg_stat_statements`, and the resets.
+//! Statistics counters (`shared::usage`): the functions behind the extension `pg_stat_statements`, and the resets.
 
 use super::{SetTable, SystemContext, Table, is_true, oid, wrong};
 use crate::catalog::Descriptor;
@@ -10,7 +10,7 @@ use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
-    // Every query reads the counters anew, and nothing waits to be written to them.
+    // Every query reads the current counters, and nothing waits to be written to them.
     ("pg_stat_clear_snapshot", |_, _| void()),
     ("pg_stat_force_next_flush", |_, _| void()),
     ("pg_stat_reset", reset_database),

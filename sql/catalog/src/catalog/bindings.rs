@@ -1,4 +1,4 @@
-//! What the names in a stored expression meant when it was created.
+//! The name bindings of a stored expression, recorded at its creation.
 //!
 //! The bindings follow the SQL text as JSON in a comment, so they go wherever the text is copied:
 //!

@@ -1,8 +1,8 @@
-//! What the catalog stores of each object, as JSON in the value of its row. Fields are only added,
-//! with a default; a field never changes its meaning.
+//! Descriptors: the catalog stores each object as JSON in the value of its row. Fields are only added, with a default; a field
+//! never changes its meaning.
 //!
-//! A file for each kind of object; `access` has roles and privilege lists, `column`, `constraint`, `partition`,
-//! `policy` and `trigger` have what a table is made of; `successor`: what it is to become.
+//! A file for each kind of object; `access` has roles and privilege lists, `column`, `constraint`, `partition`, `policy` and
+//! `trigger` have what a table is made of; `successor`: its shadow table.
 
 mod access;
 mod aggregate;
@@ -127,7 +127,7 @@ impl Descriptor {
         self
     }
 
-    /// The schema that it stands in.
+    /// The schema that contains the object.
     pub fn schema(&self) -> Option<Oid> {
         match self {
             Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::Schema(_) => None,

@@ -1,7 +1,7 @@
-//! Families: a table with its partitions, or with the tables that inherit from it, and theirs.
+//! Partition trees and inheritance trees: a table with all its descendants.
 //!
-//! Each member is a table with storage, indexes and column numbers of its own. It has all columns of its parents, under
-//! the same names. A partitioned table has storage too, which stays empty.
+//! Each table of a tree has storage, indexes and column numbers of its own. It has all columns of its parents, under the same
+//! names. A partitioned table has storage too, which stays empty.
 
 use super::{CatalogSnapshot, TableDescriptor};
 use crate::types::Datum;
@@ -45,7 +45,7 @@ impl CatalogSnapshot {
     }
 }
 
-/// Where the columns of a table stand in a member of its family. Positions are those in rows of values.
+/// Maps the columns of a table to those of a descendant. Positions are indexes into rows of values.
 #[derive(Clone, Debug)]
 pub struct ColumnMap {
     /// By the position above; `None`: dropped there.

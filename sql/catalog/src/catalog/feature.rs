@@ -1,4 +1,4 @@
-//! What older builds would pass over in the catalog's records.
+//! Feature gates for the parts of catalog records that older builds would ignore.
 //!
 //! Records are JSON whose fields are only added, and a build ignores a field that it does not know. Where that would
 //! change what the database does (who may read a row, which rows exclude each other), the field belongs to a feature. A
@@ -33,7 +33,7 @@ macro_rules! extension {
     };
 }
 
-/// The image of such a transaction has a part that older builds take for damage.
+/// The serialized state of such a transaction has a part that older builds take for corruption.
 pub const PREPARED_SERIALIZABLE: Feature = Feature { name: "prepared-serializable", is_in: |_, _| false };
 
 /// Sessions would begin with other settings than ALTER SYSTEM has stored.
@@ -42,8 +42,8 @@ pub const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, 
 /// Older builds would compute other entries for some expression indexes (`table::stale_index`).
 pub(crate) const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is_in: |_, _| false };
 
-/// The rows of a partition would be looked for in its partitioned table, those of an heir not at all. Tables that are
-/// not migrated yet do not have it: older members of a cluster may still come to lead.
+/// The rows of a partition would be looked for in its partitioned table, those of a child not at all. Tables that are not
+/// migrated yet do not have it: older members of a cluster may still become leader.
 pub const FAMILIES: Feature = Feature {
     name: "families-of-tables",
     is_in: |object, _| {
@@ -78,7 +78,7 @@ pub const FEATURES: &[Feature] = &[
         is_in: |object, _| matches!(object, Descriptor::Index(index) if !index.exclusion.is_empty()),
     },
     Feature {
-        // Without what their names mean, the tables of whoever asks would decide.
+        // Without the stored bindings, names would resolve to the querying user's tables.
         name: "subqueries-in-policies",
         is_in: |object, _| {
             let policies = table_of(object).map_or(&[][..], |table| &table.row_security.policies);
@@ -100,7 +100,7 @@ pub const FEATURES: &[Feature] = &[
     extension!("unaccent", "extension-unaccent"),
     extension!("vector", "extension-vector"),
     Feature {
-        // Such a body would run with the caller's rights, or find the caller's tables.
+        // Such a body would run with the caller's privileges, or find the caller's tables.
         name: "functions-with-a-session",
         is_in: |object, _| matches!(object, Descriptor::Function(function) if function.has_own_session()),
     },
@@ -154,7 +154,7 @@ pub const FEATURES: &[Feature] = &[
         },
     },
     Feature {
-        // Rows would pass unchecked, reach the table without a trigger or a default, or be read with other rights.
+        // Rows would pass unchecked, reach the table without a trigger or a default, or be read with other privileges.
         name: "views-that-act",
         is_in: |object, _| {
             let Descriptor::View(view) = object else { return false };

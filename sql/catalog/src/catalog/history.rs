@@ -1,5 +1,4 @@
-//! Definitions as they were: who reads the past reads it through them, since a table may have been changed, emptied or
-//! dropped meanwhile.
+//! Earlier catalog versions. Historical reads need them, since a table may have been altered, truncated or dropped since.
 
 use super::store::apply;
 use super::{CatalogSnapshot, Change, Descriptor};
@@ -18,7 +17,7 @@ struct Undo {
     changes: Vec<Change>,
 }
 
-/// The changes since the node's start that somebody may want to look behind.
+/// The changes since the node's start that a historical read may have to undo.
 pub(super) struct History {
     /// What the node has found at its start holds from here on.
     start: Ts,

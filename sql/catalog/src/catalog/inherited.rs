@@ -1,4 +1,4 @@
-//! What a table has from its parents. Descriptors only say whether a column or check is also the table's own.
+//! Inherited columns and checks. Descriptors only say whether a column or check is also the table's own.
 
 use super::{CatalogSnapshot, TableDescriptor};
 use crate::Oid;

@@ -10,7 +10,7 @@ use crate::types::{self, TypeRef};
 use storage::engine::Span;
 use storage::key::{KeyKind, prefix_span, table_prefix};
 
-/// The physical kind of a type's column in a key; an enum stands there by its place. `None`: the type has no key form.
+/// The physical kind of a type's column in a key; an enum is encoded by its sort position. `None`: the type has no key format.
 pub fn key_kind_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<KeyKind> {
     plain_kind_of(ty, catalog).or_else(|| has_nested_key(ty, catalog).then_some(KeyKind::Bytes))
 }
@@ -26,7 +26,7 @@ pub fn plain_kind_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<KeyKind> {
     if is_enum { Some(KeyKind::F32) } else { key_kind(ty) }
 }
 
-/// Whether values of the type have others inside, of which each has a key form.
+/// Whether values of the type have others inside, of which each has a key format.
 pub fn has_nested_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     if ty == Oid::JSONB || Registry::get().range(ty).is_some() {
         return true;

@@ -22,8 +22,8 @@ impl Change {
     }
 }
 
-/// A number that no other private catalog of this process has had for four billion of them: plans are kept
-/// under it, and those of a transaction that was rolled back must fit no other.
+/// A number that no other private catalog of this process has had for four billion of them: plans are cached under it, and
+/// those of a transaction that was rolled back must fit no other.
 pub(super) fn next_version() -> u32 {
     static NEXT: AtomicU32 = AtomicU32::new(1);
     NEXT.fetch_add(1, Ordering::Relaxed).max(1)
@@ -45,7 +45,7 @@ impl TxnCatalog {
         &self.snapshot
     }
 
-    /// The same, to be kept.
+    /// The same, as an owned handle.
     pub fn shared(&self) -> &Arc<CatalogSnapshot> {
         &self.snapshot
     }

@@ -1,13 +1,13 @@
-//! Definitions of the past with the rights of now: what has been taken from a role, it does not get back by reading an old snapshot.
+//! A historical catalog with the current privileges: a role does not regain a revoked privilege by reading an old snapshot.
 
 use super::{CatalogSnapshot, Column, Descriptor};
 use crate::Oid;
 use std::sync::Arc;
 
-/// The two catalogs that a catalog of the past was mixed from.
+/// The two catalogs that a historical catalog combines.
 #[derive(Debug)]
 pub struct PastCatalog {
-    /// With the roles and privileges of that moment.
+    /// With the roles and privileges at that timestamp.
     pub then: Arc<CatalogSnapshot>,
     now: CatalogSnapshot,
 }
@@ -27,7 +27,7 @@ impl PastCatalog {
 }
 
 impl CatalogSnapshot {
-    /// These definitions with the roles of `now`, and its owners, privileges and policies for the objects that are still there.
+    /// This catalog with the roles of `now`, and its owners, privileges and policies for the objects that are still there.
     pub fn with_rights_of(self: Arc<Self>, now: &CatalogSnapshot) -> Arc<CatalogSnapshot> {
         if Arc::ptr_eq(&self.objects, &now.objects) {
             return self;
@@ -44,7 +44,7 @@ impl CatalogSnapshot {
             mixed.put(Descriptor::clone(role));
         }
         mixed.local_version = super::overlay::next_version();
-        // A transaction in the past can export its snapshot.
+        // A historical transaction can export its snapshot.
         let then = self.past.as_ref().map_or(&self, |past| &past.then).clone();
         mixed.past = Some(Arc::new(PastCatalog { then, now: now.clone() }));
         Arc::new(mixed)
@@ -63,7 +63,7 @@ fn with_rights(then: &Descriptor, now: Option<&Descriptor>) -> Descriptor {
             then.row_security = now.row_security;
         }
         (Descriptor::View(then), Some(Descriptor::View(now))) => take_lists(&mut then.columns, now.columns),
-        // Its owner has stopped lending rights to this body.
+        // This body no longer runs with its owner's privileges.
         (Descriptor::Function(then), now) => {
             then.for_owner &=
                 matches!(now, Some(Descriptor::Function(now)) if now.for_owner && now.body == then.body);

@@ -16,7 +16,7 @@ pub fn sequence_of(catalog: &CatalogSnapshot, oid: Oid) -> Result<&SequenceDescr
     })
 }
 
-/// A sequence that counts on where it stands, with the bounds of another type.
+/// A sequence that continues from its position, with the bounds of another type.
 pub fn retyped(mut sequence: SequenceDescriptor, ty: Oid) -> Result<SequenceDescriptor> {
     bounds(&mut sequence, &Given { ty: Some(ty), ..Given::default() }, Purpose::Change)?;
     Ok(sequence)

@@ -1,4 +1,4 @@
-//! Where descriptors live: rows of two system tables in the ordinary key space.
+//! Descriptor storage: rows of two system tables in the ordinary key space.
 //!
 //! | row | key | value |
 //! |---|---|---|
@@ -15,8 +15,8 @@
 //! | large object | `table prefix (sid 17) · …` | see `large_object::store` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
 //!
-//! Objects that all databases share (roles, databases) stand under database 0. The name row is what
-//! makes a name unique: two transactions that create it meet there.
+//! Objects that all databases share (roles, databases) are stored under database 0. The name row is what makes a name unique:
+//! two transactions that create it conflict on it.
 //!
 //! Each index has a fixed list of columns, so no key is a prefix of another (`storage::key`). A list is one `bytes` column.
 
@@ -48,7 +48,7 @@ const SYSTEM: u64 = 8;
 const JOBS: u64 = 16;
 const FORMAT: u8 = 1;
 
-/// How long the definitions of a commit may take to be published.
+/// Timeout for publishing the catalog changes of a commit.
 const PUBLICATION_WAIT: Duration = Duration::from_secs(1);
 
 /// The database of shared objects.
@@ -89,8 +89,8 @@ impl CatalogStore {
         Ok(CatalogStore::new(databases, view.ts(), requirements))
     }
 
-    /// Lets what a new leader has just loaded count from its last change on, for those who read the past. An older build
-    /// may have made that change, and left obsolete signatures.
+    /// Makes the catalog that a new leader has loaded valid for historical reads from its last change on. An older build may
+    /// have made that change, and left obsolete signatures.
     pub async fn since_last_change(self, db: &Arc<TxnDb>) -> Result<CatalogStore> {
         // A full disk must not keep the node from serving.
         if let Err(error) = signature::erase_obsolete(db, &self.all()).await {
@@ -115,7 +115,7 @@ impl CatalogStore {
         }
     }
 
-    /// Whether no snapshot taken so far sees newer definitions than those of `version`; `false` says nothing.
+    /// Whether no snapshot taken so far sees a newer catalog than `version`; `false` says nothing.
     pub fn is_unchanged_since(&self, version: Ts) -> bool {
         self.committing.try_lock().is_ok() && self.last_published() == version.0
     }
@@ -141,8 +141,8 @@ impl CatalogStore {
         self.last_published.load(Ordering::Acquire)
     }
 
-    /// Waits until the catalog is newer than `than`: definitions are published a moment
-    /// after the commit that made them, by the session that committed. `false`: nobody did.
+    /// Waits until the catalog is newer than `than`. The committing session publishes DDL shortly after its commit. Returns
+    /// `false` if nothing was published.
     pub async fn await_newer(&self, than: Ts) -> bool {
         let newer = async {
             loop {
@@ -179,8 +179,8 @@ impl CatalogStore {
         self.databases.load().is_empty()
     }
 
-    /// Commits a transaction that changed definitions, and makes its changes the newest catalog: both or neither,
-    /// whoever has stopped waiting. Snapshots below `safe_point` cannot be read any more.
+    /// Commits a transaction with DDL, and makes its changes the newest catalog: both or neither, even if the caller stops
+    /// waiting. Snapshots below `safe_point` cannot be read any more.
     pub fn commit(
         self: &Arc<Self>,
         txn: Transaction,
@@ -193,7 +193,7 @@ impl CatalogStore {
             let _in_order = store.committing.lock().await;
             let next = store.with(&changes);
             store.require(&changes, &next)?;
-            // A statement that gets one of the transaction's locks finds the new definitions.
+            // A statement that gets one of the transaction's locks finds the new catalog.
             txn.commit_then(|commit| {
                 if let Some(ts) = commit.ts {
                     store.history.note(&store.databases.load(), &changes, ts, safe_point);

@@ -1,11 +1,11 @@
-//! Partitioned tables as version 0.1 stores them: all rows lie in the table's own storage, and its partitions are names
-//! for parts of them. Nobody uses such a table or changes its definition before `ddl::migrate` has been there.
+//! Partitioned tables as version 0.1 stores them: all rows lie in the table's own storage, and its partitions are names for
+//! parts of them. Such a table cannot be used or altered until `ddl::migrate` has converted it.
 
 use super::{CatalogSnapshot, TableDescriptor};
 use crate::{Oid, Result, SqlError, SqlState};
 
 impl CatalogSnapshot {
-    /// Whether the table holds the rows of its partitions. These are migrated together: the first tells of all.
+    /// Whether the table holds the rows of its partitions. These are migrated together: checking the first is enough.
     pub fn is_unmigrated(&self, table: &TableDescriptor) -> bool {
         table.partitioned.is_some() && self.children(table.oid).next().and_then(holder).is_some()
     }

@@ -73,7 +73,7 @@ fn whole_row(query: &mut Query, range: FromIndex, may_be_absent: bool) -> Result
     if !may_be_absent {
         return Ok(row);
     }
-    // Every row of a table has the table's number. Without a witness a row of nulls passes for none.
+    // Every row of a table has the table's number. Without a presence column a row of nulls looks like a missing row.
     let witness = match entry.kind {
         FromKind::Table(_) | FromKind::Family(_) => Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID)),
         _ => add_witness(query, range)?.unwrap_or_else(|| row.clone()),

@@ -1,10 +1,10 @@
-//! Conditions that may be evaluated on rows that their author must not see.
+//! Predicates that may be evaluated on rows that their author must not see.
 
 use super::{CastKind, Expr, ExprKind};
 use crate::registry::Registry;
 
 impl Expr {
-    /// Whether this node, apart from those below it, tells nothing of its operands but its result: it has no effect, and
+    /// Whether this node, apart from those below it, reveals nothing about its operands but its result: it has no effect, and
     /// no error that names a value.
     pub fn is_leakproof(&self) -> bool {
         match &self.kind {

@@ -1,7 +1,7 @@
-//! What a rewrite has to preserve, and the one check that every rewrite asks: `Properties::allows`.
+//! What a rewrite has to preserve, and the one check that every rewrite calls: `Properties::allows`.
 //!
 //! Properties are derived from the tree when they are needed, so no rewrite can leave them stale. Operators of the batch
-//! executor have them too, and answer DataFusion's optimizer from the same check. See
+//! executor have them too, and constrain DataFusion's optimizer by the same check. See
 //! `docs/decisions/015-one-check-for-rewrites.md`.
 
 use super::{CastKind, CteBody, Distinct, Expr, ExprKind, Query};
@@ -25,7 +25,7 @@ const MONITORS: [&str; 7] = [
 /// Of an expression, a query or an operator.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Properties {
-    /// Two evaluations may differ, or be told from one.
+    /// Two evaluations may differ, or be distinguishable from one.
     pub is_volatile: bool,
     /// It is volatile, and not only because it monitors the server.
     pub counts_calls: bool,
@@ -60,7 +60,7 @@ pub enum Rewrite {
     Repeat,
     /// Evaluate it for rows that CASE, COALESCE, AND or OR would have excluded.
     Unguard,
-    /// Evaluate it before its turn: in batches, in parallel, or ahead of the consumer.
+    /// Evaluate it early: in batches, in parallel, or ahead of the consumer.
     Prefetch,
     /// Produce its rows in another order.
     Reorder,

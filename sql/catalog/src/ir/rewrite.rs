@@ -147,7 +147,7 @@ fn all<'e>(exprs: impl Iterator<Item = &'e mut Expr>, depth: u16, change: Change
     Ok(())
 }
 
-/// The direct operands, changeable. A flat match: every kind stands once.
+/// The direct operands, changeable. A flat match: every kind appears once.
 pub fn children(e: &mut Expr, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) -> Result<()> {
     match &mut e.kind {
         ExprKind::Const(_)
@@ -211,8 +211,7 @@ pub fn children(e: &mut Expr, visit: &mut dyn FnMut(&mut Expr) -> Result<()>) ->
     }
 }
 
-/// Replaces top-down: where `replace` answers, its answer stands and is not looked into. Queries of
-/// subqueries are not entered.
+/// Replaces top-down: where `replace` returns a node, that node is used and not visited. Queries of subqueries are not entered.
 pub fn replace(e: &mut Expr, with: &mut dyn FnMut(&Expr) -> Result<Option<Expr>>) -> Result<()> {
     if let Some(new) = with(e)? {
         *e = new;
@@ -221,7 +220,7 @@ pub fn replace(e: &mut Expr, with: &mut dyn FnMut(&Expr) -> Result<Option<Expr>>
     children(e, &mut |child| replace(child, with))
 }
 
-/// A text that is the same for the same expression, wherever in the statement it stands.
+/// A text that is the same for the same expression, wherever in the statement it appears.
 pub fn fingerprint(e: &Expr) -> Result<String> {
     let mut plain = e.clone();
     expr(&mut plain, 0, &mut |e, _| {

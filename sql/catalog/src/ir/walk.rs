@@ -24,7 +24,7 @@ impl Expr {
         (below + 1, nodes)
     }
 
-    /// The direct operands, in order. A flat match: every kind stands once.
+    /// The direct operands, in order. A flat match: every kind appears once.
     pub fn for_each_child<'e>(&'e self, visit: &mut dyn FnMut(&'e Expr)) {
         match &self.kind {
             ExprKind::Const(_)
@@ -88,7 +88,7 @@ impl Expr {
 }
 
 impl Query {
-    /// Every expression that stands directly in this query, not those of queries inside it.
+    /// Every expression that is directly in this query, not those of queries inside it.
     pub fn for_each_expr<'q>(&'q self, visit: &mut dyn FnMut(&'q Expr)) {
         for entry in &self.ranges {
             match &entry.kind {
@@ -201,7 +201,7 @@ impl Modify {
         }
     }
 
-    /// The queries of a modification; its own stands at `depth`.
+    /// The queries of a modification; its own is at `depth`.
     pub fn for_each_query<'q>(&'q self, depth: u16, visit: &mut dyn FnMut(&'q Query, u16)) {
         self.query.for_each_query(depth, visit);
         self.for_each_expr(&mut |e| subqueries(e, depth, visit));

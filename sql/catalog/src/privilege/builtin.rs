@@ -1,4 +1,4 @@
-//! Who may read the system catalogs, and use what extensions bring.
+//! Privileges on the system catalogs and on the objects of extensions.
 
 use crate::Oid;
 use crate::catalog::builtin::definition::INFORMATION_SCHEMA;
@@ -41,7 +41,7 @@ pub fn builtin_acl(table: &VirtualTable) -> &'static [AclItem] {
 }
 
 /// The list that a part of an extension begins with, if it has one. Everybody may read a view; a function with its owner's
-/// rights has to be granted.
+/// privileges has to be granted.
 pub fn extension_acl(object: &Descriptor) -> Option<Vec<AclItem>> {
     let grantor = Oid::BOOTSTRAP_ROLE;
     let item = |grantee, privileges| AclItem { grantee, grantor, privileges, ..AclItem::default() };

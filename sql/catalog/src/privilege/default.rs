@@ -1,5 +1,5 @@
-//! ALTER DEFAULT PRIVILEGES: the privilege lists that a role's new objects begin with. Those for one
-//! schema stand in its descriptor, those for everywhere in the database's.
+//! ALTER DEFAULT PRIVILEGES: the privilege lists that a role's new objects begin with. Those for one schema appear in its
+//! descriptor, those for everywhere in the database's.
 
 use super::Object;
 use super::acl::default_list;
@@ -7,7 +7,7 @@ use crate::Oid;
 use crate::catalog::{AclItem, CatalogSnapshot, DefaultAcl, Descriptor};
 use crate::words::ObjectKind;
 
-/// The kind under which defaults for an object of `kind` are kept.
+/// The kind under which defaults for an object of `kind` are stored.
 fn kept_as(kind: ObjectKind) -> ObjectKind {
     if kind == ObjectKind::View { ObjectKind::Table } else { kind }
 }

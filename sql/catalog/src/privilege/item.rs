@@ -1,4 +1,4 @@
-//! The text form of `aclitem`.
+//! The text format of `aclitem`.
 
 use crate::catalog::{AclItem, CatalogSnapshot};
 use crate::words::Privileges;

@@ -24,7 +24,7 @@ pub const EXECUTE_SERVER_PROGRAM: Oid = Oid(4571);
 /// What a membership has to give.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Through {
-    /// The rights of the role: only through members that INHERIT.
+    /// The privileges of the role: only through members that INHERIT.
     Inherited,
     /// The possibility of SET ROLE.
     Any,

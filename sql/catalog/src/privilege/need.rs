@@ -1,8 +1,8 @@
-//! What a bound statement needs of the relations that it names, as PostgreSQL's executor asks it at
-//! its start: privileges on whole tables, or on every column that is read or written.
+//! What a bound statement needs of the relations that it names, as PostgreSQL's executor checks it at its start: privileges on
+//! whole tables, or on every column that is read or written.
 //!
-//! What stands inside a view is asked of the view's owner, unless it is a `security_invoker`; the view itself of whoever
-//! reads it.
+//! Relations inside a view are checked against the view's owner, unless it is a `security_invoker`. The view itself is checked
+//! against its reader.
 
 use super::Object;
 use super::builtin::builtin_acl;
@@ -41,7 +41,7 @@ pub fn check_query(catalog: &CatalogSnapshot, role: Oid, query: &Query) -> Resul
     needs.check()
 }
 
-/// What a modification, as it was written, asks of its target.
+/// What a modification, as it was written, requires of its target.
 pub fn target_use(catalog: &CatalogSnapshot, role: Oid, modify: &Modify) -> TargetUse {
     let mut needs = Needs { enters_views: false, ..Needs::new(catalog, role) };
     needs.modify(modify);
@@ -65,7 +65,7 @@ enum Relation {
     Builtin(&'static VirtualTable),
 }
 
-/// One relation of the statement. Of the three kinds that columns can have, the columns are kept.
+/// One relation of the statement. Of the three kinds that columns can have, the columns are stored.
 struct Need {
     relation: Relation,
     role: Oid,
@@ -86,7 +86,7 @@ struct Level<'q> {
 
 struct Needs<'q> {
     catalog: &'q CatalogSnapshot,
-    /// Who runs the statement: functions are called in that name, in views too.
+    /// The current role. Functions are called as this role, in views too.
     caller: Oid,
     /// Whose relations are looked at: inside of a view its owner's.
     role: Oid,
@@ -178,7 +178,7 @@ impl<'q> Needs<'q> {
         } else if query.of_function {
             self.role = self.caller;
         }
-        // What policies read of their table needs no privilege; the query around them has asked for what it reads.
+        // What policies read of their table needs no privilege; the query around them has been checked for what it reads.
         let privileges = if query.allowed_of().is_some() { Privileges::NONE } else { Privileges::SELECT };
         self.enter(query, privileges, None);
         for lock in &query.locking {
@@ -484,7 +484,7 @@ pub fn may_use(
     used.iter().all(|n| columns.iter().any(|c| c.number == *n && given(c)))
 }
 
-/// 42501 unless a role may use a sequence in one of the ways.
+/// 42501 unless the role has one of the privileges on the sequence.
 pub fn require_sequence(
     catalog: &CatalogSnapshot,
     role: Oid,

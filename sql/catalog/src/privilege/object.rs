@@ -83,7 +83,7 @@ impl<'a> Object<'a> {
         Object::new(kind, Oid::BOOTSTRAP_ROLE, None)
     }
 
-    /// What `role` may do, its own rights and those of the roles it inherits from together.
+    /// What `role` may do, its own privileges and those of the roles it inherits from together.
     pub fn rights(&self, catalog: &CatalogSnapshot, role: Oid) -> Rights {
         let all = self.kind.all();
         if member::is_superuser(catalog, role) {
@@ -124,7 +124,7 @@ impl<'a> Object<'a> {
         }
     }
 
-    /// What the roles of a list have by the object's own list, PUBLIC's rights included.
+    /// What the roles of a list have by the object's own list, PUBLIC's privileges included.
     pub(super) fn direct(&self, roles: &[Oid]) -> Rights {
         let owns = roles.contains(&self.owner);
         let grantable = if owns { self.kind.all() } else { Privileges::NONE };

@@ -1,5 +1,5 @@
-//! Reading the past. A grant covers what exists when it is given, so a column that has been removed also needs the
-//! privileges of the moment that is read.
+//! Privileges for historical reads. A grant covers what exists when it is given, so a column that has been removed also needs
+//! the privileges held at the read timestamp.
 
 use super::Object;
 use super::member::is_superuser;
@@ -7,7 +7,7 @@ use crate::Oid;
 use crate::catalog::CatalogSnapshot;
 use crate::words::Privileges;
 
-/// Whether one of the columns that are read has been removed, and the role could not read it at the catalog's moment.
+/// Whether one of the columns that are read has been removed, and the role could not read it at the catalog's timestamp.
 pub fn hides_column(
     catalog: &CatalogSnapshot,
     role: Oid,

@@ -1,5 +1,5 @@
-//! What a role may be told: of rows, in errors, the values that it could read itself or has given in the statement; of the
-//! server, not where its files are.
+//! What may be disclosed to a role. Errors show only values that it could read or has supplied in the statement, and the
+//! server's file locations stay hidden.
 
 use super::Object;
 use super::member::{READ_ALL_SETTINGS, has_rights_of};

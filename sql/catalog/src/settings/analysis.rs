@@ -1,4 +1,4 @@
-//! The settings that say when a table is analyzed without being asked for.
+//! The settings that say when a table is analyzed automatically.
 
 use super::value::parse_bool;
 use super::{Defaults, find};
@@ -29,7 +29,7 @@ impl AutoAnalyze {
         }
     }
 
-    /// With a table's storage parameters. These are kept as they were written: one that makes no sense is not used.
+    /// With a table's storage parameters. These are stored as they were written: one that makes no sense is not used.
     pub fn under(mut self, options: &[(String, String)]) -> AutoAnalyze {
         for (name, value) in options {
             let number = || value.parse::<f64>().ok().filter(|number| *number >= 0.0);

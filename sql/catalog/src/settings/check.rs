@@ -1,5 +1,5 @@
-//! Settings whose text has a grammar of its own, and settings that may only keep some values
-//! because another value would change answers in a way this server does not do.
+//! Settings whose text has a grammar of its own, and settings that may only keep some values because another value would change
+//! results in a way this server does not do.
 
 use super::definition::Definition;
 use super::value::canonical;
@@ -7,7 +7,7 @@ use crate::types::format::OutputFormat;
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// The values a setting may take here; anything else is refused with 0A000.
+/// The values a setting may take here; anything else is rejected with 0A000.
 const ONLY: [(&str, &[&str]); 8] = [
     ("transform_null_equals", &["off"]),
     ("array_nulls", &["on"]),

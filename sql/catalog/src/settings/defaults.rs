@@ -37,7 +37,7 @@ impl Defaults {
                     values.put(name, value, Source::Server).expect("it has been checked");
                 }
             }
-            // Of these, 0 asks for the operating system's value.
+            // Of these, 0 selects the operating system's value.
             values.known.retain(|id, value| !(id.definition().is_of_tcp() && value == "0"));
             values
         };

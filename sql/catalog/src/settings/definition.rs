@@ -29,8 +29,8 @@ const DEFAULTS: [(&str, &str); 17] = [
     ("unix_socket_directories", ""),
 ];
 
-/// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader:
-/// `Live`, or whoever asks for it by name. The others are taken, so that clients can set them, and do nothing.
+/// PostgreSQL's settings that change what a session does here, in the order of the alphabet. Each has a reader: `Live`, or code
+/// that looks it up by name. The others are accepted, so that clients can set them, and do nothing.
 const ACTING: [&str; 51] = [
     "application_name",
     "autovacuum",
@@ -134,7 +134,7 @@ pub struct Definition {
     pub description: &'static str,
 }
 
-/// Settings whose changes the client is told (ParameterStatus), in the order of the first report.
+/// Settings whose changes are reported to the client (ParameterStatus), in the order of the first report.
 pub const REPORTED: [&str; 13] = [
     "application_name",
     "client_encoding",

@@ -11,7 +11,7 @@ pub type Named = Vec<(String, String)>;
 /// What outlasts a transaction, without what the node's configuration decides.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SettingsImage {
-    /// Of `--set` and ALTER SYSTEM, as the client knows them. The next leader's replace them, and the client is told.
+    /// Of `--set` and ALTER SYSTEM, as the client knows them. The next leader's replace them, and the client is notified.
     #[serde(default)]
     defaults: [Named; 2],
     /// What RESET goes back to.
@@ -26,7 +26,7 @@ impl Values {
     }
 }
 
-/// Whether a setting tells of the node, not of the session.
+/// Whether a setting describes the node rather than the session.
 fn is_of_node(name: &str) -> bool {
     let context = find(name).map(|id| id.definition().context);
     name != "is_superuser"
@@ -69,7 +69,7 @@ impl Settings {
         self.lasting
     }
 
-    /// Takes over an image whose client knows the values already. Whoever set them was allowed to.
+    /// Restores serialized settings, which the client already knows. Privileges were checked when they were set.
     pub fn resume(&mut self, image: &SettingsImage) -> Result<()> {
         let [options, stored] = &image.defaults;
         self.begin_with_defaults(Arc::new(Defaults::of(options, stored)));

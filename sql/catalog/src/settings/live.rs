@@ -1,4 +1,4 @@
-//! The typed picture of the settings that the server itself reads.
+//! The typed values of the settings that the server itself reads.
 
 use super::definition::Definition;
 use super::log::Logging;
@@ -55,7 +55,7 @@ pub struct Keepalive {
     pub idle: i32,
     /// Seconds between probes.
     pub interval: i32,
-    /// Probes without an answer after which the client is gone.
+    /// Unacknowledged probes after which the connection is considered lost.
     pub count: i32,
     /// Milliseconds that data may wait for its acknowledgement.
     pub user_timeout: i32,

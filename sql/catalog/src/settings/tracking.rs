@@ -8,7 +8,7 @@ pub struct Tracking {
     pub statements: Track,
     pub utility: bool,
     pub planning: bool,
-    /// Statements that are kept.
+    /// Maximum number of tracked statements.
     pub most: usize,
 }
 

@@ -1,5 +1,4 @@
-//! The share of a table's rows that conditions let through: by a column's common values and its histogram, and by what is
-//! known of columns together.
+//! Selectivity of predicates, from a column's most common values and histogram, and from multi-column statistics.
 
 use super::{ColumnStatistics, TableStatistics};
 use crate::Result;
@@ -76,8 +75,8 @@ impl ColumnStatistics {
         (common.iter().map(|(_, share)| share).sum(), others.min(1.0))
     }
 
-    /// The share of the rows that pass any test, which is asked of the common values and of the histogram's. `equal_to`: how
-    /// many single values it names, if it is an equality or a list of them. `None`: it cannot be asked.
+    /// The selectivity of an arbitrary test, evaluated on the common values and histogram bounds. `equal_to`: how many single
+    /// values it names, if it is an equality or a list of them. `None`: it cannot be evaluated.
     pub fn share_passing(
         &self,
         rows: f64,
@@ -120,7 +119,7 @@ fn part_of_step(low: &Datum, value: &Datum, high: &Datum) -> f64 {
     part().map_or(0.5, |part| part.clamp(0.0, 1.0))
 }
 
-/// A number that grows with the value. `same`: bytes at the beginning of a text that tell nothing.
+/// A number that grows with the value. `same`: the length of the texts' common prefix.
 fn on_scale(value: &Datum, same: usize) -> Option<f64> {
     let digits =
         |bytes: &[u8]| bytes.iter().take(6).rev().fold(0.0, |rest, b| (rest + f64::from(*b)) / 256.0);
@@ -138,8 +137,8 @@ fn on_scale(value: &Datum, same: usize) -> Option<f64> {
 }
 
 impl TableStatistics {
-    /// The share of the rows that pass equalities on several columns, from the share of each. As far as some columns
-    /// determine another, its condition takes nothing more away.
+    /// The share of the rows that pass equalities on several columns, from the share of each. As far as some columns determine
+    /// another, its predicate takes nothing more away.
     pub fn share_together(&self, table: &TableDescriptor, equal: &[(i16, f64)]) -> f64 {
         if self.groups.is_empty() || equal.len() < 2 {
             return equal.iter().map(|(_, share)| share).product();

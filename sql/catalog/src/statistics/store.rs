@@ -18,7 +18,7 @@ use txn::{Key, KvBlock, ReadView, ToTheEnd, TxnDb, TxnOptions};
 
 const STATISTICS: u64 = 5;
 const FORMAT: u8 = 1;
-/// How long a guess of a table's size is used: a query plans with it, no answer depends on it.
+/// How long a guess of a table's size is used: a query plans with it, no result depends on it.
 const GUESS_LASTS: Duration = Duration::from_secs(5);
 /// Bytes of a row in files, keys and compression considered.
 pub const GUESSED_ROW: f64 = 60.0;

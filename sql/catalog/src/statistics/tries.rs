@@ -1,7 +1,7 @@
 //! Tables that may be smaller than they look: what many changes have left behind takes bytes until it is collected.
 //!
-//! Whether a table is small enough for the short way (`exec::row::nested`) is found out by trying. A table that is not is
-//! tried again now and then, so the tries cost next to nothing.
+//! Queries find out by probing whether a table is small enough for the row executor (`exec::row::nested`). A large table is
+//! probed only occasionally, so probes cost almost nothing.
 
 use crate::Oid;
 use parking_lot::Mutex;

@@ -77,7 +77,7 @@ struct Reader<'r, 'c> {
 }
 
 impl Reader<'_, '_> {
-    /// With the type of its answer.
+    /// With the type of its result.
     fn aggregate(&self) -> Result<(UserAggregate, Oid)> {
         let (plain, returns) = self.mode("")?;
         let mut running =
@@ -93,7 +93,7 @@ impl Reader<'_, '_> {
         Ok((UserAggregate { plain, moving, inverse, combine, sort_operator }, returns))
     }
 
-    /// The mode whose parameters begin with `prefix`, and the type of its answer.
+    /// The mode whose parameters begin with `prefix`, and the type of its result.
     fn mode(&self, prefix: &str) -> Result<(AggregateMode, Oid)> {
         let given = self.given;
         let [sfunc, stype, sspace, initcond, finalfunc, extra, modify] =

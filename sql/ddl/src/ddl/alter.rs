@@ -368,8 +368,8 @@ async fn drop_key(
     }
 }
 
-/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID foreign key are looked at. Writers have kept it
-/// since, and go on meanwhile.
+/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID foreign key are looked at. Writers have enforced it since,
+/// and go on meanwhile.
 async fn validate_key(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<()> {
     let mut table = index::current(cx, oid)?;
     if let Some(at) = table.foreign_keys.iter().position(|key| key.name == name) {

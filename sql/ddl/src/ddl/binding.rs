@@ -35,7 +35,7 @@ pub(super) fn usable_type(cx: &ExecContext<'_>, ty: &sqlparser::ast::DataType) -
     require_usage(cx, ty.oid).map(|()| ty)
 }
 
-/// 42501 without USAGE on a type of the user, or on the type of an array's elements.
+/// 42501 without USAGE on a user-defined type, or on the type of an array's elements.
 pub(super) fn require_usage(cx: &ExecContext<'_>, ty: Oid) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let found = catalog.type_descriptor(catalog.user_array_element(ty).unwrap_or(ty));
@@ -47,7 +47,7 @@ pub(super) fn require_usage(cx: &ExecContext<'_>, ty: Oid) -> Result<()> {
     }
 }
 
-/// A type under the collation that its column asks for, if it does.
+/// A type under the collation that its column requests, if it does.
 pub(super) fn collated(
     cx: &ExecContext<'_>,
     ty: TypeRef,
@@ -79,7 +79,7 @@ pub(super) fn bind_default(cx: &ExecContext<'_>, text: &str, ty: TypeRef) -> Res
     })
 }
 
-/// Where in a table's definition an expression stands.
+/// Where in a table's definition an expression is located.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Place {
     Default,
@@ -101,7 +101,7 @@ impl Place {
         }
     }
 
-    /// An error of the binder, to which every kept expression is a default.
+    /// An error of the binder, to which every stored expression is a default.
     fn reworded(self, error: SqlError) -> SqlError {
         let names_column = matches!(error.code(), SqlState::UNDEFINED_COLUMN)
             || error.message().starts_with("missing FROM-clause entry");
@@ -121,7 +121,7 @@ impl Place {
     }
 }
 
-/// Binds a kept text as it is written, and refuses what its place does not allow: aggregates, subqueries, system columns.
+/// Binds a stored text as it is written, and rejects what its place does not allow: aggregates, subqueries, system columns.
 pub(super) fn check_place(
     cx: &ExecContext<'_>,
     place: Place,

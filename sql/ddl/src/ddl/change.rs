@@ -50,9 +50,8 @@ pub(super) async fn replace(cx: &mut ExecContext<'_>, descriptor: Descriptor) ->
     write(cx, descriptor).await
 }
 
-/// Says that a table gets or loses a child, and keeps others from changing it. Its descriptor stays, since its writers
-/// would have to wait for a new one; the row of its name is written again, and tells those who lock the table with an
-/// older catalog.
+/// Says that a table gets or loses a child, and keeps others from changing it. Its descriptor stays, since its writers would
+/// have to wait for a new one; the row of its name is rewritten, and notifies those who lock the table with an older catalog.
 pub(super) async fn note_children(cx: &mut ExecContext<'_>, parent: &TableDescriptor) -> Result<()> {
     exclude_definitions(cx, parent).await?;
     let name = Key::from(relation_name_key(parent.database, parent.schema, &parent.name)?);
@@ -62,7 +61,7 @@ pub(super) async fn note_children(cx: &mut ExecContext<'_>, parent: &TableDescri
 }
 
 /// Writes the descriptors of a table and of all below it as they are: their writers finish first, and those with an older
-/// catalog plan again.
+/// catalog replan.
 pub(super) async fn renew_family(cx: &mut ExecContext<'_>, table: Oid) -> Result<()> {
     for member in family::members(cx, table, false) {
         let member = index::current(cx, member)?;
@@ -217,8 +216,8 @@ pub(super) fn refuse_waiting(cx: &ExecContext<'_>, table: &TableDescriptor, comm
     Ok(())
 }
 
-/// 55006 for a table whose successor is being filled: that could not follow the change. Only a job that is paused lets
-/// anybody come this far.
+/// 55006 for a table whose shadow table is being filled, since that could not follow the change. A statement gets this far only
+/// while the job is paused.
 pub(super) fn refuse_succeeded(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     let Some(successor) = cx.txn.catalog().snapshot().successor_of(table.oid) else { return Ok(()) };
     let message = format!("cannot alter table \"{}\" because another ALTER TABLE is not done", table.name);
@@ -238,18 +237,18 @@ pub(super) async fn exclude_writers(cx: &mut ExecContext<'_>, table: &TableDescr
     lock_table(cx, table, TableMode::Share).await
 }
 
-/// Waits until nobody changes the table's definition, and keeps others from it. Readers and writers go on.
+/// Waits until nobody changes the table's schema, and keeps others from it. Readers and writers go on.
 pub(super) async fn exclude_definitions(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     lock_table(cx, table, TableMode::ShareUpdateExclusive).await
 }
 
-/// Waits until nobody changes the table's definition, and keeps it as it is.
+/// Waits until nobody changes the table's schema, and keeps it as it is.
 pub(super) async fn keep_definition(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     lock_table(cx, table, TableMode::RowShare).await
 }
 
-/// Takes a strong lock for a moment at the end of long work that got along without it. As long as somebody is in the
-/// way it leaves the queue again and again: those behind it wait for `TURN` at most.
+/// Takes a strong lock briefly at the end of long work that ran without it. While the lock is blocked, the request leaves the
+/// queue repeatedly, so that waiters behind it are delayed by `TURN` at most.
 pub(super) async fn exclude_gently(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
@@ -303,14 +302,13 @@ pub(super) async fn lock_table(
     lock_definition(cx, table).await
 }
 
-/// Locks a table's descriptor. A statement that does not know all its children begins again: see `note_children`.
+/// Locks a table's descriptor. A statement that does not know all its children restarts: see `note_children`.
 async fn lock_definition(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     lock_object(cx, &Key::from(descriptor_key(table.database, table.oid))).await?;
     require_seen(cx, &Key::from(relation_name_key(table.database, table.schema, &table.name)?)).await
 }
 
-/// Locks the row of an object. A statement that does not know its newest state, since somebody else was faster,
-/// begins again.
+/// Locks the row of an object. The statement restarts if a concurrent transaction has changed the object.
 async fn lock_object(cx: &mut ExecContext<'_>, key: &Key) -> Result<()> {
     lock(cx, key, LockMode::NoKeyUpdate).await?;
     require_seen(cx, key).await
@@ -347,7 +345,7 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
     SqlError::new(code, format!("{what} \"{name}\" already exists"))
 }
 
-/// Only who has the owner's rights may change an object: 42501.
+/// Only a role that has the owner's privileges may change an object: 42501.
 pub(super) fn require_owner(cx: &ExecContext<'_>, what: &str, name: &str, owner: Oid) -> Result<()> {
     if has_rights_of(cx.txn.catalog().snapshot(), cx.info.role, owner) {
         return Ok(());

@@ -79,7 +79,7 @@ pub(super) async fn add(
     Ok(())
 }
 
-/// A check as it is to be kept, without its OID.
+/// A check as it is to be stored, without its OID.
 fn read(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
@@ -190,8 +190,8 @@ fn holders(
     }
 }
 
-/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID check are looked at. Writers have kept it since, and
-/// go on meanwhile.
+/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID check are looked at. Writers have enforced it since, and go
+/// on meanwhile.
 pub(super) async fn validate(
     cx: &mut ExecContext<'_>,
     oid: Oid,

@@ -1,5 +1,5 @@
-//! CLUSTER and ALTER TABLE … CLUSTER ON. Rows stand in the order of their primary key, whatever they are clustered on:
-//! what is kept is the index that was named, for catalogs and dumps.
+//! CLUSTER and ALTER TABLE … CLUSTER ON. Rows are in the order of their primary key, whatever they are clustered on: what is
+//! stored is the index that was named, for catalogs and dumps.
 
 use super::names::{find, fold, no_relation};
 use super::{change, dependency, drop};

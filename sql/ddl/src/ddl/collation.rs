@@ -12,7 +12,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
 
-/// `version` tells PostgreSQL when stored keys are out of date; none are stored here.
+/// `version` lets PostgreSQL detect stored keys that are out of date; none are stored here.
 const KNOWN: [&str; 7] = ["from", "locale", "lc_collate", "lc_ctype", "provider", "deterministic", "version"];
 
 pub(super) async fn create(

@@ -35,7 +35,7 @@ pub(super) fn refuse_system(table: &TableDescriptor, name: &str, verb: &str) -> 
     Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, format!("cannot {verb} system column \"{name}\"")))
 }
 
-/// Where a column stands in a table's rows.
+/// Where a column is in a table's rows.
 pub(super) fn position(table: &TableDescriptor, name: &str) -> Result<usize> {
     table.column_named(name).map(|column| column.number as usize - 1).ok_or_else(|| no_column(table, name))
 }
@@ -120,7 +120,7 @@ pub(super) async fn alter(
     Ok(())
 }
 
-/// Refuses a change that a table cannot have without its parents, or under ONLY without its children.
+/// Rejects a change that a table cannot have without its parents, or under ONLY without its children.
 fn refuse_apart(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,

@@ -1,9 +1,9 @@
-//! What stands and falls with what: PostgreSQL's dependencies, computed from the descriptors.
+//! What depends on what: PostgreSQL's dependencies, computed from the descriptors.
 //!
-//! An object that cannot be without another goes silently with it (a table's indexes); one that uses
-//! another keeps it from being dropped, unless CASCADE takes both. `all_of` finds everything that hangs
-//! on some objects, in the order in which it has to go. `keys` looks at keys and triggers, `texts` into kept expressions,
-//! `bound` at the bindings of definitions, `named` spares searches, `message` tells of it.
+//! An object that cannot be without another goes silently with it (a table's indexes); one that uses another keeps it from
+//! being dropped, unless CASCADE takes both. `all_of` finds everything that depends on some objects, in the order in which it
+//! has to go. `keys` looks at keys and triggers, `texts` into stored expressions, `bound` at the bindings of definitions,
+//! `named` spares searches, `message` reports it.
 
 mod bound;
 mod keys;
@@ -67,7 +67,7 @@ impl Object {
     }
 }
 
-/// How an object hangs on another.
+/// How an object depends on another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Bond {
     /// Part of it: goes with it unasked.
@@ -80,7 +80,7 @@ enum Bond {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Dependent {
     pub(super) object: Object,
-    /// What it hangs on; `None`: it was asked for.
+    /// What it depends on; `None`: it was requested.
     on: Option<Object>,
     bond: Bond,
 }
@@ -108,7 +108,7 @@ struct Search<'c> {
     /// Objects whose dependents are being looked for: views and keys may go round in circles.
     open: Vec<Object>,
     found: Vec<Dependent>,
-    /// Where an object stands in `found`.
+    /// Where an object is in `found`.
     places: FxHashMap<Object, usize>,
     named: FxHashSet<Oid>,
 }

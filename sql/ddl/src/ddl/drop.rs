@@ -1,4 +1,4 @@
-//! DROP: the objects named and what hangs on them (see `dependency`), one after the other.
+//! DROP: the objects named and what depends on them (see `dependency`), one after the other.
 
 use super::dependency::{self, Dependent, Object};
 use super::names::{self, display, find, parts};
@@ -52,7 +52,7 @@ pub(super) async fn objects(
     Ok(format!("DROP {}", kind.tag()))
 }
 
-/// DROP INDEX CONCURRENTLY: has the index's table alone without making others wait for longer than a moment.
+/// DROP INDEX CONCURRENTLY: locks the index's table exclusively, and blocks other transactions only briefly.
 pub(super) async fn await_users(names: &[ObjectName], cascade: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     let refused = |what| {
         let message = format!("DROP INDEX CONCURRENTLY does not support {what}");
@@ -167,7 +167,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
     }
 }
 
-/// 42501 without the rights of the object's owner, or of its schema's. `shown`: the object's name.
+/// 42501 without the privileges of the object's owner, or of its schema's. `shown`: the object's name.
 pub(super) fn require_rights(object: &Descriptor, shown: &str, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let schema = object.schema().and_then(|schema| catalog.get(schema));
@@ -237,7 +237,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
     }
 }
 
-/// Drops objects with everything that hangs on them: 2BP01 without CASCADE when others use them.
+/// Drops objects with everything that depends on them: 2BP01 without CASCADE when others use them.
 pub(super) async fn with_dependents(
     objects: &[Object],
     cascade: bool,
@@ -294,7 +294,8 @@ fn holder(catalog: &CatalogSnapshot, object: &Object) -> Option<Oid> {
     }
 }
 
-/// Has a table alone that is about to go, and tells the parents that stay. They are locked first, as their users do it.
+/// Exclusively locks a table that is about to be dropped, and notifies the parents that remain. Parents are locked first, in
+/// the order that queries use.
 async fn take_leave(cx: &mut ExecContext<'_>, oid: Oid, going: &FxHashSet<Oid>) -> Result<()> {
     let table = index::current(cx, oid)?;
     let staying: Vec<Oid> = table.parents().filter(|parent| !going.contains(parent)).collect();
@@ -404,7 +405,7 @@ async fn drop_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let codec = super::rewrite::codec(cx, table.oid)?;
     let span = codec.indexes.iter().find(|i| i.oid == oid).map(|i| i.span());
     change::remove(cx, &found).await?;
-    // The table's descriptor is written again so that plans over the old set of indexes go stale.
+    // The table's descriptor is rewritten so that plans over the old set of indexes go stale.
     change::replace(cx, Descriptor::Table(table)).await?;
     match span {
         Some(span) => super::truncate::drop_storage(cx, span).await,

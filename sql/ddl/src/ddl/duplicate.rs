@@ -1,5 +1,5 @@
-//! Objects made again from an `Image`, which is a view of this store (`template`) or a backup (`restore`). Rows and counts
-//! get a place of their own.
+//! Objects recreated from an `Image`, which is a view of this store (`template`) or a backup (`restore`). Rows and counts get a
+//! place of their own.
 
 use super::fill::Filler;
 use crate::catalog::keys::entries_prefix;

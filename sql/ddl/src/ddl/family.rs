@@ -1,4 +1,4 @@
-//! What statements about partitions and about inheritance share: going through a family, joining and leaving one.
+//! What partitioning and inheritance DDL share: traversing a tree of tables, attaching to it and detaching from it.
 //!
 //! A table that joins or leaves never changes its parent's descriptor: see `change::note_children`.
 
@@ -26,7 +26,7 @@ pub(super) fn members(cx: &ExecContext<'_>, table: Oid, only: bool) -> Vec<Oid> 
     }
 }
 
-/// Has a member alone, to change it along with its parent. Only its owner may.
+/// Locks a child table exclusively, to change it along with its parent. Only its owner may.
 pub(super) async fn take(cx: &mut ExecContext<'_>, member: Oid) -> Result<TableDescriptor> {
     lock(cx, member, TableMode::AccessExclusive).await
 }
@@ -52,7 +52,7 @@ pub(super) fn is_of_other_session(cx: &ExecContext<'_>, table: &TableDescriptor)
     is_temporary(table) && cx.info.temporary_schema(cx.txn.catalog().snapshot()) != Some(table.schema)
 }
 
-/// 42P16 for a change that the family does not allow.
+/// 42P16 for a change that the partition tree does not allow.
 pub(super) fn refused(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message.into())
 }
@@ -62,7 +62,7 @@ pub(super) fn not_only(message: &str) -> SqlError {
     refused(message).with_hint("Do not specify the ONLY keyword.")
 }
 
-/// 42809 for a table that cannot have that place in a family.
+/// 42809 for a table that cannot have that place in a partition tree.
 pub(super) fn unfit(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, message.into())
 }
@@ -142,7 +142,7 @@ impl Gift<'_> {
         }
     }
 
-    /// The first of some members of a family that has it from a table outside of them.
+    /// The first of some child tables that has it from a table outside of them.
     pub(super) fn first_from_outside(self, cx: &ExecContext<'_>, members: &[Oid]) -> Option<Oid> {
         let inside: FxHashSet<Oid> = members.iter().copied().collect();
         let catalog = cx.txn.catalog().snapshot();

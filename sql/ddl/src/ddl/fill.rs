@@ -9,7 +9,7 @@ use txn::{Load, RunWrite};
 /// Fills the primary storage or indexes of a table, each under a number of the caller's.
 pub(super) struct Filler {
     load: Load,
-    /// The index that each number stands for.
+    /// The index that each number represents.
     indexes: Vec<Oid>,
     /// What is added to the numbers of `push`.
     first: usize,

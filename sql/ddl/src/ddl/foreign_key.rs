@@ -140,7 +140,7 @@ fn on_partitioned(table: &TableDescriptor, parent: &TableDescriptor, only: bool)
     if only { error } else { error.with_detail("This feature is not yet supported on partitioned tables.") }
 }
 
-/// Refuses a referenced table whose rows go without asking: those of a materialized view, or of a session.
+/// Rejects a referenced table whose rows are removed without foreign key checks: those of a materialized view, or of a session.
 fn refuse_fleeting(table: &TableDescriptor, parent: &TableDescriptor) -> Result<()> {
     if parent.materialized.is_some() {
         let message = format!("referenced relation \"{}\" is not a table", parent.name);
@@ -269,7 +269,7 @@ pub(super) fn unique_index(
     }
 }
 
-/// A look-up encodes values of the one column as the other's: 42804 where no value can be equal.
+/// A lookup encodes values of the one column as the other's: 42804 where no value can be equal.
 pub(super) fn refuse_other_types(
     cx: &ExecContext<'_>,
     name: &str,
@@ -330,7 +330,7 @@ pub(super) async fn check_again(cx: &mut ExecContext<'_>, table: Oid, column: i1
     for (child, key) in over(cx.txn.catalog().snapshot(), table, column) {
         let (child, parent) = (current(cx, child)?, current(cx, key.referenced_table)?);
         if !is_uniform(cx, &parent, &key.referenced_columns) {
-            // The member that changes last looks at the rows.
+            // The child table that changes last looks at the rows.
             continue;
         }
         refuse_other_types(cx, &key.name, (&child, &key.columns), (&parent, &key.referenced_columns))?;

@@ -142,7 +142,7 @@ pub(super) fn described(
     Ok(function)
 }
 
-/// Refuses a body that cannot run, as far as its text tells.
+/// Rejects a body that cannot run, judging by its text.
 fn check_body(function: &FunctionDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     let program = program_of(function, Reading::ToCheck)?;
     let Some(setting) = extra_check(cx.info, "shadowed_variables") else { return Ok(()) };
@@ -157,7 +157,7 @@ fn check_body(function: &FunctionDescriptor, cx: &mut ExecContext<'_>) -> Result
     Ok(())
 }
 
-/// 42P13 for a polymorphic result whose type no argument tells.
+/// 42P13 for a polymorphic result whose type no argument determines.
 fn check_polymorphic(function: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     const FAMILIES: [&[Oid]; 4] = [
         &[Oid::ANYRANGE, Oid::ANYMULTIRANGE],
@@ -282,7 +282,7 @@ fn refuse_same_names(args: &[Argument]) -> Result<()> {
     Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message))
 }
 
-/// The named columns of the answer.
+/// The named columns of the result.
 fn columns(create: &CreateFunction, cx: &ExecContext<'_>) -> Result<Vec<FunctionColumn>> {
     let mut columns: Vec<FunctionColumn> = vec![];
     let mut behind = 0;
@@ -310,7 +310,7 @@ fn columns(create: &CreateFunction, cx: &ExecContext<'_>) -> Result<Vec<Function
     Ok(columns)
 }
 
-/// The type of one answer.
+/// The type of one result.
 fn returned(create: &CreateFunction, columns: &[FunctionColumn], cx: &ExecContext<'_>) -> Result<TypeRef> {
     let wrong = |message: String| SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message);
     let declared = match &create.returns {

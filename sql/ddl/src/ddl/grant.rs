@@ -1,6 +1,6 @@
 //! GRANT and REVOKE of privileges on objects, and ALTER DEFAULT PRIVILEGES.
 //!
-//! What changes is the object's own descriptor, so every plan over it is made, and checked, anew.
+//! The object's own descriptor changes, so every plan over it is rebuilt and its privileges are rechecked.
 
 use super::{change, names, role, routine, saga};
 use crate::bind::Names;
@@ -151,7 +151,7 @@ impl<'a> Order<'a> {
         store::put(cx, oid, &object, self.tag())
     }
 
-    /// What is asked for on the whole object; `None`: nothing.
+    /// What is requested on the whole object; `None`: nothing.
     fn whole(&self, kind: ObjectKind) -> Result<Option<Privileges>> {
         if self.grant.privileges.is_empty() {
             return Ok(self.grant.all_on_columns.is_empty().then(|| kind.all()));

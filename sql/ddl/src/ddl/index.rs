@@ -126,7 +126,7 @@ fn checked_options(method: AccessMethod, options: Vec<(String, String)>) -> Resu
     Ok(options)
 }
 
-/// `fillfactor` and its like steer PostgreSQL's indexes: they are kept and shown.
+/// `fillfactor` and its like control PostgreSQL's indexes: they are stored and shown.
 pub(super) fn check_option(method: AccessMethod, name: &str) -> Result<()> {
     let known: &[&str] = match method {
         AccessMethod::Btree => &["fillfactor", "deduplicate_items"],
@@ -386,7 +386,7 @@ pub(super) fn generated_name(
     made_up(cx.txn.catalog().snapshot(), table.schema, &table.name, &names, suffix, taken)
 }
 
-/// What a column adds to the name of its index. The text of an expression has the user's functions by OID.
+/// What a column adds to the name of its index. The text of an expression has user-defined functions by OID.
 fn name_part(cx: &ExecContext<'_>, table: &TableDescriptor, column: &IndexColumn) -> String {
     let name = column.plain_name(table);
     let called = functions_kept(&quote_identifier(&name))

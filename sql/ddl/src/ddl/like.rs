@@ -1,4 +1,4 @@
-//! LIKE in CREATE TABLE: the columns of another relation, and what else of it is asked for.
+//! LIKE in CREATE TABLE: the columns of another relation, and what else of it is requested.
 
 use super::column::{Definition, sequence_of};
 use super::index::{self, NewIndex};

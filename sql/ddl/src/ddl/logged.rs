@@ -1,4 +1,4 @@
-//! SET LOGGED and SET UNLOGGED. Both kinds are kept alike: only the catalog tells them apart.
+//! SET LOGGED and SET UNLOGGED. Both kinds are stored alike: only the catalog distinguishes them.
 
 use super::{change, family};
 use crate::Result;

@@ -1,5 +1,5 @@
-//! What goes on beside the table's readers and writers when its transaction is over. CREATE INDEX and REINDEX add the
-//! index as one that takes writes and answers no reads, and the job that fills it. ALTER TABLE adds a successor.
+//! What goes on beside the table's readers and writers when its transaction is over. CREATE INDEX and REINDEX add the index as
+//! one that takes writes and serves no reads, and the job that fills it. ALTER TABLE adds a shadow table.
 
 use super::change;
 use super::index::NewIndex;
@@ -15,7 +15,7 @@ use crate::{Oid, Result};
 /// Blocks of a table that is read at once while its writers wait: some milliseconds.
 const SHORT_BLOCKS: usize = 4;
 
-/// Whether an index is built by a job. CONCURRENTLY asks for it.
+/// Whether an index is built by a job. CONCURRENTLY requests it.
 pub(super) async fn suits(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
@@ -37,7 +37,8 @@ pub(super) fn may_take_steps(cx: &ExecContext<'_>, table: &TableDescriptor) -> b
         && table.persistence != Persistence::Temporary
 }
 
-/// Whether the table's writers could keep a successor: it stands alone, and no key of it is checked later or against other rows.
+/// Whether the table's writers could maintain a shadow table: it is standalone, and no key of it is checked later or against
+/// other rows.
 pub(super) fn may_succeed(cx: &ExecContext<'_>, table: &TableDescriptor) -> bool {
     let catalog = cx.txn.catalog().snapshot();
     may_take_steps(cx, table)
@@ -110,7 +111,7 @@ async fn begin(
     start(cx, table, JobRecord { id: oid, ..job })
 }
 
-/// Begins to fill the successor of a table.
+/// Begins to fill the shadow table of a table.
 pub(super) async fn succeed(cx: &mut ExecContext<'_>, mut successor: SuccessorDescriptor) -> Result<()> {
     successor.oid = cx.node.next_oid().await?;
     successor.table.storage_id = super::table::fresh_storage(cx, &successor.table).await?;

@@ -96,7 +96,7 @@ fn all(catalog: &CatalogSnapshot) -> Vec<Arc<Descriptor>> {
     all
 }
 
-/// 42501 without the rights of a role that gives objects away, or gets them.
+/// 42501 without the privileges of a role that gives objects away, or gets them.
 fn require_rights(of: Oid, cx: &ExecContext<'_>, doing: &str) -> Result<()> {
     if member::has_rights_of(cx.txn.catalog().snapshot(), cx.info.role, of) {
         return Ok(());
@@ -105,7 +105,7 @@ fn require_rights(of: Oid, cx: &ExecContext<'_>, doing: &str) -> Result<()> {
     Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
 }
 
-/// Only who has the rights of all the roles may dispose of what they own.
+/// Only a role that has the privileges of all the roles may dispose of what they own.
 fn owners(names: &[RoleName], cx: &ExecContext<'_>, doing: &str) -> Result<Vec<Oid>> {
     let mut owners = vec![];
     for name in names {
@@ -230,7 +230,7 @@ fn forget_policies(policies: &mut Vec<Policy>, roles: &[Oid]) -> bool {
 
 /// 2BP01 while a role owns something or has privileges, in any database.
 pub(super) async fn refuse_dependents(role: &RoleDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
-    /// Beyond them only their number is told.
+    /// Further objects are only counted.
     const MOST_LINES: usize = 100;
     let view = cx.txn.view(cx.node);
     let catalog = cx.txn.catalog().shared().clone();

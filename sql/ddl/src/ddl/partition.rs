@@ -3,8 +3,8 @@
 //! `key`: PARTITION BY. `bound`: FOR VALUES. `attach`: tables that become partitions, or cease to be. `keys`: the indexes,
 //! foreign keys and triggers that a partition has from its table. Columns and checks come as in `inherit`.
 //!
-//! A writer with an older catalog must not put a row where it no longer belongs. So each table whose rows are checked, or
-//! that leaves, is kept from its writers and gets its descriptor written again.
+//! A writer with an older catalog must not put a row where it no longer belongs. So each table whose rows are checked, or that
+//! leaves, is locked against writers and gets its descriptor rewritten.
 
 mod attach;
 mod bound;

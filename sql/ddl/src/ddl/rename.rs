@@ -1,5 +1,5 @@
-//! New names. What uses an object knows it by OID or column number; only the expressions that a table
-//! keeps as text name its columns, and they are written anew. Their other names have bindings.
+//! New names. What uses an object knows it by OID or column number; only the expressions that a table keeps as text name its
+//! columns, and they are rewritten. Their other names have bindings.
 
 use super::family::{self, Gift, refused};
 use super::stored::StoredText;

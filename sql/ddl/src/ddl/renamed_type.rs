@@ -53,7 +53,7 @@ impl Renamed {
         after: &CatalogSnapshot,
         session: &SessionInfo,
     ) -> Result<Vec<Descriptor>> {
-        // Nothing is run, and no text may be missed for lack of rights.
+        // Nothing is run, and no text may be missed for lack of privileges.
         let session = SessionInfo { role: Oid::BOOTSTRAP_ROLE, superuser: true, ..session.clone() };
         let renaming = Renaming { what: self, before, session };
         let mut changed = vec![];
@@ -222,7 +222,7 @@ impl Renaming<'_> {
 
     /// `home`: the schema of the object that keeps the text.
     fn mentions(&self, text: &str, home: Oid, kind: TextKind<'_>) -> Mentions {
-        // Older builds kept a name without its schema. In a default it most likely means its column's type.
+        // Older builds stored a name without its schema. In a default it most likely means its column's type.
         let of_column = match kind {
             TextKind::Value(_, Some(ty)) => self.before.type_by_oid(ty.oid).map(|ty| ty.schema),
             _ => None,

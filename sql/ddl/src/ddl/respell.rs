@@ -59,7 +59,7 @@ impl Edits {
     }
 }
 
-/// An expression whose dates, times and names depend neither on a session's settings nor on the moment.
+/// An expression whose dates, times and names depend neither on a session's settings nor on the current time.
 pub(super) fn with_fixed_meaning(cx: &ExecContext<'_>, mut text: String, kind: TextKind<'_>) -> String {
     let catalog = cx.txn.catalog().snapshot();
     let found = mentions(catalog, cx.info, &cx.info.search_path, &text, kind);

@@ -1,5 +1,5 @@
-//! ALTER COLUMN TYPE. A long table, or one that somebody is writing, gets a successor, which a job fills beside its
-//! readers and writers (`table::successor`, `jobs`). Otherwise, and in a family, the rows are written anew at once.
+//! ALTER COLUMN TYPE. A long table, or one that somebody is writing, gets a shadow table, which a job fills beside its readers
+//! and writers (`table::successor`, `jobs`). Otherwise, and in a partition tree, the rows are rewritten at once.
 
 use super::binding::{self, bind_default, bind_text, usable_type};
 use super::column::{position, refuse_system, sequence_of};
@@ -62,7 +62,7 @@ pub(super) async fn alter(
         changes.push(Change { name, ty, collation: collation.as_ref(), using });
     }
     if members.len() > 1 {
-        // No moment may see two types in one family.
+        // No snapshot may see two types in one partition tree.
         cx.txn.steps = Steps::One;
         for member in &members {
             family::take(cx, *member).await?;
@@ -95,7 +95,7 @@ pub(super) fn needs_dropped(
     })
 }
 
-/// 42P16 for a column that has to keep its type for the sake of its family.
+/// 42P16 for a column that has to keep its type for the sake of its partition tree.
 fn refuse_column(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
@@ -123,7 +123,7 @@ fn refuse_column(
 /// The new values of a column.
 struct Conversion {
     at: usize,
-    /// Their expression as it can be kept.
+    /// Their expression as it can be stored.
     text: String,
     /// `Err`: a statement computes them.
     value: std::result::Result<Expr, RowValue>,
@@ -131,7 +131,7 @@ struct Conversion {
     is_wider: bool,
 }
 
-/// In one table; the positions of the columns whose values have been written anew.
+/// In one table; the positions of the columns whose values have been rewritten.
 async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[Change<'_>]) -> Result<Vec<usize>> {
     let old = rewrite::codec(cx, oid)?;
     let mut table = index::current(cx, oid)?;
@@ -215,7 +215,7 @@ fn convert(
     Ok(Some(Conversion { at, text, value, is_wider: using.is_none() && widens(from, to) }))
 }
 
-/// Looks at rows that have other values in some columns with what their table asks of them.
+/// Checks the table's constraints on rows that have new values in some columns.
 async fn look_again(cx: &mut ExecContext<'_>, oid: Oid, columns: &[usize]) -> Result<()> {
     let table = index::current(cx, oid)?;
     for check in table.checks.iter().filter(|check| !check.not_valid) {
@@ -229,7 +229,7 @@ async fn look_again(cx: &mut ExecContext<'_>, oid: Oid, columns: &[usize]) -> Re
     Ok(())
 }
 
-/// Whether the table's writers can keep its successor: a row's next version depends on that row alone, whoever writes
+/// Whether the table's writers can maintain its shadow table: a row's next version depends on that row alone, whoever writes
 /// it, and nothing but the row's own keys has to be looked at again.
 fn may_succeed(
     cx: &ExecContext<'_>,

@@ -105,7 +105,7 @@ pub(super) async fn write_row(
     Ok(())
 }
 
-/// Asks a condition of every row; `error` words the failure.
+/// Checks a predicate on every row; `error` builds the error.
 pub(super) async fn check_rows(
     cx: &mut ExecContext<'_>,
     table: Oid,

@@ -208,7 +208,7 @@ pub(super) fn by_oid(oid: Oid, cx: &ExecContext<'_>) -> Result<RoleDescriptor> {
     })
 }
 
-/// The role that a name stands for; PUBLIC is none.
+/// The role that a name represents; PUBLIC is none.
 pub(super) fn resolve(name: &RoleName, cx: &ExecContext<'_>) -> Result<Oid> {
     match name {
         RoleName::Named(name) => Ok(find(name, cx)?.oid),
@@ -218,7 +218,7 @@ pub(super) fn resolve(name: &RoleName, cx: &ExecContext<'_>) -> Result<Oid> {
     }
 }
 
-/// 42501 for who is no member of a role.
+/// 42501 for a user who is not a member of a role.
 pub(super) fn require_member(of: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     if member::is_member(catalog, cx.info.role, of) {

@@ -1,5 +1,5 @@
-//! A column's new values when all rows are written anew, each out of the old row. USING may call functions whose bodies
-//! are statements: then the value is that of a query, with the row's columns as parameters that it finds by name.
+//! A column's new values when all rows are rewritten, each out of the old row. USING may call functions whose bodies are
+//! statements: then the value is that of a query, with the row's columns as parameters that it finds by name.
 
 use super::binding::with_binder;
 use crate::bind::{self, NamedParam, Names, ParamTypes};
@@ -40,7 +40,7 @@ impl From<ColumnSource> for RowValue {
     }
 }
 
-/// The value of a text that was refused because it runs statements; `None`: there is another fault in it.
+/// The value of a text that was rejected because it runs statements; `None`: there is another fault in it.
 pub(super) fn statement(
     cx: &ExecContext<'_>,
     text: &str,

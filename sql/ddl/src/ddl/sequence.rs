@@ -49,7 +49,7 @@ pub(super) async fn alter(
     // A new owner leaves the count alone: others may go on counting.
     if options.iter().any(|option| !matches!(option, SequenceOption::OwnedBy(_))) {
         change::lock_sequence(cx, &sequence).await?;
-        // The count goes on where it stands, under the new rules.
+        // The sequence continues from its current value, with the new options.
         let view = cx.node.db.view(cx.node.db.snapshot_ts());
         let now = cx.node.sequences.state(&view, &sequence).await?;
         let state = cx.node.next_oid().await?;
@@ -195,7 +195,7 @@ pub(super) fn of_column(options: &[SequenceOptions]) -> Result<Vec<SequenceOptio
             }
             SequenceOptions::StartWith(value, _) => SequenceOption::StartWith(integer(value)?),
             SequenceOptions::Cache(value) => SequenceOption::Cache(integer(value)?),
-            // The crate says whether NO stands before the word.
+            // The crate says whether NO precedes the word.
             SequenceOptions::Cycle(no) => SequenceOption::Cycle(!*no),
         })
     };

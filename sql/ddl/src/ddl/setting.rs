@@ -1,5 +1,5 @@
-//! ALTER ROLE … SET and ALTER DATABASE … SET: what new sessions begin with. They take it without another look at the rights
-//! of who said it: those are asked for here. SET of a function is kept in the same way.
+//! ALTER ROLE … SET and ALTER DATABASE … SET: the defaults of new sessions. Sessions apply them without rechecking the
+//! privileges of the role that set them, so those are checked here. A function's SET clause is stored likewise.
 
 use super::role::{by_oid, denied, may_manage_roles, refuse_reserved_change, refuse_superuser, resolve};
 use super::{change, names};
@@ -122,7 +122,7 @@ fn reset(settings: &mut Vec<(String, String)>, name: &str, cx: &ExecContext<'_>)
     Ok(())
 }
 
-/// RESET ALL leaves what somebody with more rights has said.
+/// RESET ALL leaves what somebody with more privileges has said.
 fn reset_all(settings: &mut Vec<(String, String)>, cx: &ExecContext<'_>) {
     settings.retain(|(known, _)| may_keep(known, cx).is_err());
 }
@@ -140,7 +140,7 @@ fn may_keep(name: &str, cx: &ExecContext<'_>) -> Result<()> {
     }
 }
 
-/// Refuses what SET refuses. A role that the next session may not become is a notice: it may have the right by then.
+/// Rejects what SET rejects. A role that the next session may not become is a notice: it may have the right by then.
 fn check_setting(name: &str, value: &str, cx: &mut ExecContext<'_>) -> Result<()> {
     may_keep(name, cx)?;
     Settings::preview(name, value, Source::Session { superuser: cx.info.superuser })?;

@@ -198,7 +198,7 @@ async fn filled_schema(create: &Statement, elements: &[Statement], cx: &mut Exec
     Ok(())
 }
 
-/// `run` for a statement inside of another.
+/// `run` for a statement inside another.
 fn run_within<'f>(
     statement: &'f Statement,
     cx: &'f mut ExecContext<'_>,

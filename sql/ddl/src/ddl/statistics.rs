@@ -1,4 +1,4 @@
-//! CREATE, ALTER and DROP STATISTICS: kept with their table, for `analyze::group`.
+//! CREATE, ALTER and DROP STATISTICS: stored with their table, for `analyze::group`.
 
 use super::names::{display, fold, missing, new_schema, parts, path, schema_named, table, target};
 use super::stored::{StoredText, granted_text};

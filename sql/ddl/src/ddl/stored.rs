@@ -164,7 +164,7 @@ fn identifier_end(text: &str, at: usize) -> usize {
             let mut chars = quoted.char_indices().peekable();
             let mut end = quoted.len();
             while let Some((i, c)) = chars.next() {
-                // A doubled quote stands for one inside the name.
+                // A doubled quote represents one inside the name.
                 if c == '"' && chars.next_if(|(_, next)| *next == '"').is_none() {
                     end = i + 1;
                     break;
@@ -177,8 +177,8 @@ fn identifier_end(text: &str, at: usize) -> usize {
     at + length
 }
 
-/// The text to keep of an expression over the columns of `table`: the user's functions are named by OID, other
-/// names have bindings, dates and times are fixed.
+/// The text to keep of an expression over the columns of `table`: user-defined functions are named by OID, other names have
+/// bindings, dates and times are fixed.
 pub(super) fn kept_text(
     cx: &ExecContext<'_>,
     text: String,
@@ -212,8 +212,8 @@ fn with_kept_calls(cx: &ExecContext<'_>, text: String, table: Option<&TableDescr
     Ok(named_by_oid(text, called))
 }
 
-/// The user's functions that a new expression calls. USAGE on the schemas that it names is checked only here. Other errors
-/// are reported when the caller binds the kept text.
+/// User-defined functions that a new expression calls. USAGE on the schemas that it names is checked only here. Other errors
+/// are reported when the caller binds the stored text.
 fn checked_calls(
     cx: &ExecContext<'_>,
     text: &str,
@@ -225,7 +225,7 @@ fn checked_calls(
     }
 }
 
-/// As `kept_text`, of an expression that is computed without asking again who may call its functions.
+/// As `kept_text`, of an expression that is computed without rechecking who may call its functions.
 pub(super) fn granted_text(
     cx: &ExecContext<'_>,
     text: String,
@@ -238,7 +238,7 @@ pub(super) fn granted_text(
         object.require(catalog, cx.info.role, Privileges::EXECUTE, &function.name)?;
     }
     let text = with_fixed_meaning(cx, named_by_oid(text, called), TextKind::Value(table, None));
-    // Binding asks for the right to what their bodies call.
+    // Binding checks the privileges on what their bodies call.
     match with_binder(cx, |bind_cx| bind_expr_text(bind_cx, &text, table, None)) {
         Err(denied) if denied.code() == SqlState::INSUFFICIENT_PRIVILEGE => Err(denied),
         _ => Ok(text),

@@ -172,8 +172,8 @@ pub(super) async fn fresh_storage(cx: &ExecContext<'_>, table: &TableDescriptor)
     Ok(TableDescriptor::storage_for(cx.node.next_oid().await?, table.persistence, table.method()))
 }
 
-/// Storage parameters. `fillfactor` and the autovacuum family steer PostgreSQL's heap: they are kept
-/// and shown, and only those of `settings::AutoAnalyze` steer anything here.
+/// Storage parameters. `fillfactor` and the autovacuum family control PostgreSQL's heap: they are stored and shown, and only
+/// those of `settings::AutoAnalyze` control anything here.
 pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
     let heap = |name: &str| {
         let name = name.strip_prefix("toast.").unwrap_or(name);

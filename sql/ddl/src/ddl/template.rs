@@ -1,5 +1,5 @@
-//! CREATE DATABASE … TEMPLATE: what is in one database, made again in another. The objects keep their OIDs, as in
-//! PostgreSQL: texts and descriptors name each other by them.
+//! CREATE DATABASE … TEMPLATE: what is in one database, recreated in another. The objects keep their OIDs, as in PostgreSQL:
+//! texts and descriptors name each other by them.
 
 use super::database::is_template;
 use super::duplicate::{add_elsewhere, copy_rows, copy_span, count_from, lasting};
@@ -24,7 +24,7 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<DatabaseDescript
     Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message))
 }
 
-/// Copies everything as of one moment.
+/// Copies everything as of one timestamp.
 pub(super) async fn copy(template: Oid, to: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     // Without this transaction's own writes: they are no part of the template.
     let view = cx.node.db.view(cx.node.db.snapshot_ts()).pinned();

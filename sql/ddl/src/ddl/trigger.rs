@@ -97,7 +97,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     cloned::spread(cx, oid, &fold(&create.name), create.or_replace).await
 }
 
-/// Refuses REFERENCING where PostgreSQL does.
+/// Rejects REFERENCING where PostgreSQL does.
 fn refuse_tables(create: &CreateTrigger) -> Result<()> {
     let (old, new) = (create.old_table.as_ref().map(fold), create.new_table.as_ref().map(fold));
     if old.is_none() && new.is_none() {
@@ -143,7 +143,7 @@ fn generated_in(table: &TableDescriptor, number: i16) -> Option<String> {
     }
 }
 
-/// Whether a WHEN can be answered for every change that the trigger runs at.
+/// Whether a WHEN can be evaluated for every change that the trigger runs at.
 fn check_condition(
     trigger: &Trigger,
     table: &TableDescriptor,

@@ -81,7 +81,7 @@ fn refuse_table(cx: &ExecContext<'_>, table: &TableDescriptor, only: bool) -> Re
     Ok(())
 }
 
-/// Referencing tables come along under CASCADE; else they are refused.
+/// Referencing tables come along under CASCADE; else they are rejected.
 fn add_referencing(all: &mut Emptied, cascade: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().shared().clone();
     let (mut at, mut seen) = (0, FxHashSet::default());

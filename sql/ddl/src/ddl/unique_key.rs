@@ -57,7 +57,7 @@ async fn add(
 ) -> Result<()> {
     let mut index = IndexDescriptor { unique: true, constraint: cx.node.next_oid().await?, ..index };
     index.name = name.map_or_else(|| generated_name(cx, &table, &index), fold);
-    // The name of an index is refused when that is made.
+    // The name of an index is rejected when that is made.
     if cx.txn.catalog().snapshot().relation(table.schema, &index.name).is_none() {
         constraint::refuse_taken(cx, &table, &index.name)?;
     }
@@ -215,7 +215,7 @@ pub(super) async fn using_index(
     if !primary && !deferral.is_deferrable() {
         return change::replace(cx, Descriptor::Index(index)).await;
     }
-    // Rows are stored under a primary key, and the entries of a deferrable key have another form.
+    // Rows are stored under a primary key, and the entries of a deferrable key have another format.
     drop::with_dependents(&[Object::Whole(index.oid)], false, cx).await?;
     if primary {
         let table = current(cx, oid)?;

@@ -9,7 +9,7 @@ use crate::ir::Expr;
 use crate::registry::{Registry, Volatility};
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// As `may_change`, for an expression that is kept as `text`. What a function of the user says of itself goes before what
+/// As `may_change`, for an expression that is stored as `text`. What a user-defined function says of itself goes before what
 /// its body does.
 pub(super) fn kept_may_change(
     cx: &ExecContext<'_>,

@@ -1,8 +1,8 @@
-//! Entries of a new index, or of a successor, for the rows that were there before it, a block of rows a transaction.
+//! Entries of a new index, or of a shadow table, for the rows that were there before it, a block of rows a transaction.
 //!
-//! A block's rows must be unchanged when it commits. If somebody was faster, they are done again under locks. That a
-//! writer has changed a row since the index takes writes does not mean that the row has its entry: who leaves the
-//! indexed columns alone writes none.
+//! A block's rows must be unchanged when it commits. After a concurrent change, the block is retried under locks. That a writer
+//! has changed a row since the index takes writes does not mean that the row has its entry: a writer that leaves the indexed
+//! columns alone writes none.
 //!
 //! Rows and unique keys are locked as writers lock them, but never waited for while others are held: a row that is not
 //! free, or whose key is not, is settled alone.
@@ -141,8 +141,8 @@ impl Filler<'_> {
         Ok(Some(record))
     }
 
-    /// Indexes rows as they are now, while their writers wait; answers those that somebody holds, or whose unique key is
-    /// not free.
+    /// Indexes rows as they are now, while their writers wait; returns those that somebody holds, or whose unique key is not
+    /// free.
     async fn again(&self, keys: &[Key]) -> Result<Vec<Key>> {
         loop {
             let (mut txn, mut unsettled) = (begin(self.locks), vec![]);

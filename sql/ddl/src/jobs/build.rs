@@ -16,8 +16,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 use txn::{LockObject, LockScope, LockSession, TableMode, Transaction, TxnOptions, WaitPolicy};
 
-/// Runs a job to its end. On an error the index is gone, unless the node stops: then the job goes on when it starts
-/// again. `patience` is the session's `lock_timeout`, `cancel` what may end its wait for the job.
+/// Runs a job to its end. On an error the index is gone, unless the node stops: then the job goes on when it restarts.
+/// `patience` is the session's `lock_timeout`, `cancel` what may end its wait for the job.
 pub async fn run(
     node: &Arc<SqlNode>,
     job: &Arc<Job>,
@@ -39,7 +39,7 @@ pub async fn run(
     }
 }
 
-/// Waits until the job is told to end, whatever it waits for itself, but for the commit of its end.
+/// Waits until the job is cancelled, whatever the job itself is waiting for, except for its final commit.
 async fn early_end(job: &Job, cancel: &CancelToken) -> SqlError {
     let mut orders = job.order.subscribe();
     let ends = |order: &Order| matches!(order, Order::Cancel | Order::Stop);
@@ -73,7 +73,7 @@ async fn steps(
                 return publish(node, job, locks, cancel).await;
             }
             if locks.is_held(table, TableMode::Share) {
-                // While somebody writes, half of the time is his.
+                // While the table has writers, the job yields half of the time to them.
                 tokio::time::sleep(began.elapsed()).await;
             }
         }
@@ -119,7 +119,7 @@ pub(super) fn begin(locks: &LockSession) -> Transaction {
     txn
 }
 
-/// Keeps other changes of the table's definition out, readers and writers not.
+/// Keeps other changes of the table's schema out, readers and writers not.
 struct TableHold<'l> {
     locks: &'l LockSession,
     table: LockObject,
@@ -149,8 +149,8 @@ pub(super) fn table_of(record: &JobRecord) -> LockObject {
     LockObject::Table { database: record.database.0, table: record.table.0 }
 }
 
-/// Waits for the end of those who may change rows and do not know the index: they hold locks of the table that they
-/// took before they looked at its definition.
+/// Waits for the end of those who may change rows and do not know the index: they hold locks of the table that they took before
+/// they looked at its schema.
 async fn await_writers(job: &Job, locks: &LockSession, patience: Option<Duration>) -> Result<()> {
     job.progress.lock().phase = Phase::AwaitingWriters;
     let tell = |holders| job.progress.lock().holders = holders;

@@ -42,8 +42,8 @@ pub(super) async fn publish(
     }
 }
 
-/// Removes what a job has built that ends early. Who writes that still is in nobody's way: its storage is erased when
-/// those transactions have ended. The job's row stays to tell of the error if no session waits for it.
+/// Removes what a job has built that ends early. Transactions that still write to it block nothing: its storage is erased when
+/// those transactions have ended. The job's row stays to report the error if no session waits for it.
 pub async fn give_up(
     node: &Arc<SqlNode>,
     job: &Arc<Job>,
@@ -113,7 +113,7 @@ impl<'a> End<'a> {
         Ok(true)
     }
 
-    /// The table becomes its successor, unless that lacks a row. `false`: it was dropped.
+    /// The table becomes its shadow table, unless that lacks a row. `false`: it was dropped.
     async fn succeed(&mut self) -> Result<bool> {
         exclude_users(&mut self.txn, table_of(self.record)).await?;
         // What the last writers have left.
@@ -172,7 +172,7 @@ impl<'a> End<'a> {
         Ok(())
     }
 
-    /// What stands there is nobody's when the transaction has committed.
+    /// The data there is unreferenced once the transaction has committed.
     fn abandon(&mut self, span: &Span) {
         self.txn.put(abandoned_key(span).into(), span.hi.clone().into());
     }
@@ -199,8 +199,8 @@ impl<'a> End<'a> {
     }
 }
 
-/// Has the table alone for the moment of a change. Those behind it in the queue wait for `TURN` at most: then it goes
-/// to the end.
+/// Briefly locks the table exclusively for a change. Waiters behind the request are delayed by `TURN` at most: then it moves to
+/// the end of the queue.
 async fn exclude_users(txn: &mut Transaction, table: LockObject) -> Result<()> {
     const TURN: Duration = Duration::from_millis(50);
     let wait = WaitPolicy::Wait { timeout: Some(TURN) };

@@ -6,7 +6,7 @@ use crate::shared::backups::Steer;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// Answers whether the job was told. A schema change does what it is told after its next block of rows.
+/// Returns whether the job received the request. A schema change acts on it after its next block of rows.
 pub async fn steer(function: Oid, args: &[Datum], cx: &ExecContext<'_>) -> Result<Datum> {
     let [Datum::Oid(id)] = *args else { return Ok(Datum::Null) };
     let how = match function {

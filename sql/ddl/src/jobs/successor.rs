@@ -1,4 +1,4 @@
-//! Rows that a table's successor cannot have.
+//! Rows that a shadow table cannot have.
 
 use crate::expr::{CallContext, EvalContext};
 use crate::info::SessionInfo;

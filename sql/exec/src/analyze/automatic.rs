@@ -1,4 +1,4 @@
-//! ANALYZE that nobody asked for: one table at a time, once enough of its rows have changed.
+//! Auto-analyze: one table at a time, once enough of its rows have changed.
 //!
 //! It takes no lock and belongs to no session: it reads a snapshot, so DDL goes on beside it. What it finds of a table that was
 //! dropped, emptied or rewritten meanwhile names the old storage, and is replaced or removed in a later round.
@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 
 /// The pause between two rounds over all tables.
 const TICK: Duration = Duration::from_secs(1);
-/// Changed rows from which a table does not wait for the nap's end: a wrong plan for fewer costs little.
+/// The number of changed rows from which a table is analyzed before the naptime ends: a wrong plan for fewer costs little.
 const LOAD_ROWS: f64 = 10_000.0;
 /// The same for rows that were not counted.
 const LOAD_BYTES: f64 = 4e6;
@@ -44,7 +44,7 @@ struct Watched {
 }
 
 impl Watched {
-    /// Whether its time has come. `known`: the rows that its statistics tell.
+    /// Whether the table is due. `known`: its row count according to its statistics.
     fn is_due(&mut self, changed: f64, known: f64, settings: &AutoAnalyze, now: Instant) -> bool {
         let has_many_uncounted = self.uncounted >= LOAD_BYTES / GUESSED_ROW;
         let is_large = changed >= LOAD_ROWS || has_many_uncounted;

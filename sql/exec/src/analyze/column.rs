@@ -16,7 +16,7 @@ pub(super) struct Seen {
     rows: usize,
     /// Rows whose neighbour before them is not known to have it too.
     beginnings: usize,
-    /// Stretches that have it, and the last of them.
+    /// Key ranges that have it, and the last of them.
     stretches: usize,
     last: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! What CREATE STATISTICS asks for: how many combinations of values some columns have, and how far some of them determine another.
+//! What CREATE STATISTICS requests: how many combinations of values some columns have, and how far some of them determine another.
 
 use super::column::{Seen, distinct};
 use super::sample::Kept;

@@ -1,4 +1,4 @@
-//! A sample of rows, each with the same chance. Every row draws a number, and the least ones are kept: so the samples of
+//! A sample of rows, each with the same chance. Every row draws a number, and the smallest ones are kept: so the samples of
 //! several tables make that of all their rows.
 
 use super::aside;
@@ -16,18 +16,18 @@ use txn::{KvBlock, ReadView};
 
 /// Rows of a sample: enough for a histogram of `TARGET` steps (PostgreSQL takes 300 a step).
 const SAMPLE: usize = 300 * TARGET;
-/// Rows beyond them that are gathered before the least are sought.
+/// Rows beyond them that are gathered before the smallest are sought.
 const SPARE: usize = SAMPLE / 4;
 /// Memory of a sample: of wide rows it has fewer.
 const MOST_BYTES: usize = 64 << 20;
 
 #[derive(Clone, Default)]
 pub(super) struct Sample {
-    /// All that it stands for.
+    /// All that it represents.
     pub(super) rows: u64,
     kept: Vec<Kept>,
     bytes: usize,
-    /// Rows that draw a greater number are not among the least.
+    /// Rows that draw a greater number are not among the smallest.
     most: Option<u64>,
 }
 

@@ -1,7 +1,7 @@
-//! A sample of a table that is not read whole: short stretches of rows from all over its keys.
+//! A sample of a table that is not read whole: short key ranges of rows from all over its keys.
 //!
 //! A span of keys is halved between its first and its last key. The table is cut so into cells of about the same size, and in
-//! each cell one half after the other is drawn until a stretch is left. Each of its rows stands for as many as the inverse of
+//! each cell one half after the other is drawn until a key range is left. Each of its rows represents as many as the inverse of
 //! the chance that it had (Knuth's estimate of the size of a tree). So the expected count is right however the keys are spread
 //! and however wrong the engine is about its bytes; good guesses only make it vary less. The work grows with the logarithm of
 //! the table's rows.
@@ -19,18 +19,18 @@ use std::cmp::Ordering;
 use storage::engine::{Direction, Span};
 use txn::{KvBlock, ReadView};
 
-/// Cells of a table; of one with wide rows only as many as have stretches of `ALL_BYTES`.
+/// Cells of a table; of one with wide rows only as many as have key ranges of `ALL_BYTES`.
 const CELLS: usize = 512;
 const LEAST_CELLS: usize = 16;
 const ALL_BYTES: usize = 32 << 20;
-/// Rows and bytes of a stretch at most.
+/// Rows and bytes of a key range at most.
 const STRETCH_ROWS: usize = 128;
 const STRETCH_BYTES: usize = 256 << 10;
-/// Bytes from which the halves of a cell are weighed on the way to its stretch: of fewer the engine counts the entries.
+/// Bytes from which the halves of a cell are weighed on the way to its key range: of fewer the engine counts the entries.
 const TOLD_BYTES: u64 = 4 << 20;
-/// The least share of a half: rows that are in memory have next to no bytes.
+/// The smallest share of a half: rows that are in memory have next to no bytes.
 const LEAST_SHARE: f64 = 0.1;
-/// The share of the table that may be short of rows in the sample, so that one unlikely stretch does not empty it.
+/// The share of the table that may be short of rows in the sample, so that one unlikely key range does not empty it.
 const THIN: f64 = 0.1;
 
 struct Cell {
@@ -56,7 +56,7 @@ enum Found {
 struct Walk<'w> {
     view: &'w ReadView,
     cancel: &'w CancelToken,
-    /// The most that one look has read.
+    /// The maximum that one probe has read.
     widest: usize,
 }
 
@@ -86,7 +86,7 @@ pub(super) async fn sample(
             let values = decode(codec, key, row)?;
             let repeats = repeats(codec, before.as_deref(), &values);
             before = Some(values.clone());
-            // The least of the numbers that all the rows it stands for would draw.
+            // The smallest of the numbers that all the rows it represents would draw.
             let drawn = (random.random::<u64>() as f64 / weight) as u64;
             sample.offer(Kept { drawn, place, stretch: first, bytes: row.len(), values, repeats });
         }
@@ -98,7 +98,7 @@ pub(super) async fn sample(
     Ok(sample)
 }
 
-/// The greatest weight but for those of `THIN` of the rows. Each weight comes with the rows that its stretch stands for.
+/// The greatest weight but for those of `THIN` of the rows. Each weight comes with the rows that its key range represents.
 fn usual_weight(mut weights: Vec<(f64, f64)>, rows: f64) -> f64 {
     weights.sort_by(|a, b| b.0.total_cmp(&a.0));
     let mut heavier = 0.0;

@@ -3,13 +3,13 @@
 //! - `context`: what a statement gets from its session; `transaction`: its snapshots, savepoints and commit; `deferred`: the
 //!   constraints that wait for that. `sink`: where its rows go; `cursor`: a few at a time. `route`: on which node it runs.
 //!   `tally`: how many rows it has changed.
-//! - `read`: rows of one table, block by block. `search`: many look-ups in key order. `catalog`: rows of system catalogs.
+//! - `read`: rows of one table, block by block. `search`: many lookups in key order. `catalog`: rows of system catalogs.
 //!   `candidates`: the rows that an inverted index names, from the `postings` of its terms.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
-//!   `members`: those of the partitions that a query reads. `newest`: definitions that have come meanwhile.
+//!   `members`: those of the partitions that a query reads. `newest`: catalog entries that have come meanwhile.
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
-//! - `inner`: statements inside of statements, run by the `runner`; `variables`: what goes into a function's body and comes
-//!   out; `behalf`: work with an owner's rights.
+//! - `inner`: statements inside statements, run by the `runner`; `variables`: what goes into a function's body and comes
+//!   out; `behalf`: work with an owner's privileges.
 
 mod behalf;
 mod candidates;

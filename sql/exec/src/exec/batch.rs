@@ -1,6 +1,6 @@
 //! The batch executor: every query that the row executor does not take, run by DataFusion.
 //!
-//! The way of a query:
+//! The path of a query:
 //! 1. `plan::BatchPlan` keeps the typed tree; `run` plans it when it starts, with its parameters'
 //!    values as constants.
 //! 2. `lower` makes a plan of DataFusion from the tree: columns named by id, casts explicit.
@@ -8,11 +8,11 @@
 //! 3. `physical` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
 //!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
 //!    `lock_rows` (FOR UPDATE and its relatives), `turns` (partition by partition).
-//!    `requests`: what a query asks of its transaction: row locks, calls of the user's functions; `functions`: what these get.
-//!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are asked for.
+//!    `requests`: what a query requires of its transaction: row locks, calls of user-defined functions; `functions`: what these get.
+//!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are requested.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
 //!    `up_to_error`: the rows that go out before an error. `spill`, `once`: hash joins and nested loops that lack memory.
-//!    `doubt`: what DataFusion must not conclude. `wrap`: the operator that these share.
+//!    `doubt`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
 //! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
 //!    sends them to the sink as rows.
 //!

@@ -3,7 +3,7 @@
 //! - `modify`: INSERT, UPDATE, DELETE and MERGE; `modifying_cte`: data-modifying CTEs; `source`: values of a new row's columns.
 //! - `bulk`: many new rows at once, and `references`: their foreign keys.
 //! - `constraint`: what a row has to pass by itself. `shared_key`: deferrable unique keys. `exclusion`: exclusion constraints.
-//! - `foreign_key`: look-ups on both sides of one; `children`: the rows that refer to a key; `referential`: its actions.
+//! - `foreign_key`: lookups on both sides of one; `children`: the rows that refer to a key; `referential`: its actions.
 //!   `key_side`: the partitions that its rows are in; `key_value`: its values as the other side's type.
 //! - `route`: the partition that takes a row.
 //! - `trigger`: fires triggers. `after`: what waits for the statement's end; `deferred`: for the transaction's.

@@ -1,7 +1,6 @@
-//! One memory for the store and for queries: what the row cache and open transactions hold now is not there for
-//! queries. Neither is what the process uses beyond its limit, since nobody counts everything: batches on their way
-//! between operators, what the allocator has not given back. Told a few times a second, not at each change: those
-//! are the hot paths.
+//! One memory for the store and for queries: what the row cache and open transactions hold now is not there for queries.
+//! Neither is what the process uses beyond its limit, since nobody counts everything: batches in flight between operators, what
+//! the allocator has not given back. The balance is updated a few times a second, not at each change: those are the hot paths.
 
 use super::SqlNode;
 use std::sync::Arc;
@@ -27,7 +26,7 @@ pub(super) fn start(node: &Arc<SqlNode>) {
     });
 }
 
-/// Bytes of memory that the process has for itself, without the pages of files; 0 where the system does not tell.
+/// Bytes of memory that the process has for itself, without the pages of files; 0 where the system does not report it.
 fn resident() -> usize {
     let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let mut pages = text.split(' ').skip(1).map_while(|pages| pages.parse::<usize>().ok());

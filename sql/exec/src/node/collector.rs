@@ -1,5 +1,5 @@
-//! Garbage collection in the background: what gives `txn`'s collector its turns, and the storage of
-//! dropped and truncated tables.
+//! Background garbage collection: schedules the rounds of `txn`'s collector, and erases the storage of dropped and truncated
+//! tables.
 //!
 //! A DROP or TRUNCATE records the span of keys that it gave up in its own transaction (`catalog::store`).
 //! Once the safe point has passed that record nobody can read the span any more: it is erased, then the
@@ -13,11 +13,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 use txn::TxnOptions;
 
-/// Turns within the time that history is kept.
+/// Rounds within the time that history is kept.
 const TURNS: u32 = 20;
 /// The same for the B+tree: each may cost an entry of the log.
 const BTREE_TURNS: u32 = 10;
-/// Bounds of the pause between two turns.
+/// Bounds of the pause between two rounds.
 const SHORTEST: Duration = Duration::from_millis(50);
 const LONGEST: Duration = Duration::from_secs(10);
 
@@ -48,7 +48,7 @@ pub(super) fn start(node: &Arc<SqlNode>) {
     );
 }
 
-/// A turn that is broken off is as one that a crash has ended.
+/// A round that is broken off is as one that a crash has ended.
 fn spawn(node: &SqlNode, turns: impl Future<Output = ()> + Send + 'static) {
     let stops = node.stops();
     tokio::spawn(async move {
@@ -65,7 +65,7 @@ async fn every(pause: Duration, node: Weak<SqlNode>, turn: impl AsyncFn(Arc<SqlN
         tokio::time::sleep(pause).await;
         let Some(node) = node.upgrade() else { return };
         if let Err(error) = turn(node).await {
-            // Nothing is lost: the next turn does it.
+            // Nothing is lost: the next round does it.
             tracing::warn!(%error, "garbage collection");
         }
     }
@@ -78,7 +78,7 @@ async fn erase_abandoned(node: &SqlNode) -> Result<()> {
     if given_up.is_empty() {
         return Ok(());
     }
-    // A record that went in an earlier turn is seen there for as long as history is kept.
+    // A record that went in an earlier round is seen there for as long as history is kept.
     let left = store::abandoned(&db.view(db.snapshot_ts())).await?;
     let (keys, spans): (Vec<_>, Vec<_>) = given_up.into_iter().filter(|record| left.contains(record)).unzip();
     if spans.is_empty() {

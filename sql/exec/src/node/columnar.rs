@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use storage::key::prefix_span;
 
-/// Tables that are remembered for one scan; with more of them the memory starts anew.
+/// Tables that are remembered for one scan; with more of them the set is cleared.
 const MOST_SEEN: usize = 65_536;
 
 /// Tables go by their storage id here.
@@ -57,7 +57,7 @@ impl SqlNode {
 }
 
 impl ColumnarWork {
-    /// Notes a scan of a table without a copy; answers whether it had one before.
+    /// Notes a scan of a table without a copy; returns whether it had one before.
     pub(crate) fn is_scanned_again(&self, codec: &TableCodec) -> bool {
         let mut state = self.state.lock();
         if state.seen.len() >= MOST_SEEN {

@@ -1,4 +1,4 @@
-//! What the leader keeps between the statements that it sends to followers: idle streams, and the last fence.
+//! What the leader keeps between the statements that it sends to followers: idle streams, and the last closed timestamp.
 
 use crate::shared::Stream;
 use parking_lot::Mutex;
@@ -10,9 +10,9 @@ use txn::Fence;
 
 /// Streams that are open at once. Each is a file descriptor on both nodes, and a session can keep any number of portals open.
 const MOST_STREAMS: usize = 64;
-/// Idle streams that are kept.
+/// The maximum number of idle streams.
 const MOST_IDLE: usize = 32;
-/// How long a stream gets new statements. Then the cluster is asked again, which knows who has come and who drains.
+/// How long a stream gets new statements. Then the cluster is consulted again for nodes that have joined or are draining.
 const STREAM_LASTS: Duration = Duration::from_secs(5);
 
 /// A stream to a follower.
@@ -24,7 +24,7 @@ pub struct Line {
     pub _place: OwnedSemaphorePermit,
 }
 
-/// A fence, with what was true when it was made.
+/// A closed timestamp, with what was true when it was made.
 pub struct Fenced {
     pub fence: Fence,
     /// The version of the statistics.
@@ -73,12 +73,12 @@ impl Followers {
         self.idle.lock().retain(|line| line.node != node);
     }
 
-    /// The last fence that was kept, if it is younger than `age`.
+    /// The last closed timestamp that was cached, if it is younger than `age`.
     pub fn fence_within(&self, age: Duration) -> Option<Arc<Fenced>> {
         self.last.lock().clone().filter(|fenced| fenced.made.elapsed() < age)
     }
 
-    /// Keeps a fence of the snapshot that was the newest when it was made.
+    /// Keeps a closed timestamp of the snapshot that was the newest when it was made.
     pub fn keep(&self, fenced: Arc<Fenced>) {
         *self.last.lock() = Some(fenced);
     }

@@ -62,8 +62,8 @@ pub(crate) struct Published {
 }
 
 impl Published {
-    /// Adds a row (index, entry, values), unless one of another transaction `stands_against` it: that one's entry
-    /// is the answer.
+    /// Adds a row (index, entry, values), unless one of another transaction `stands_against` it: that one's entry is the
+    /// result.
     pub(crate) fn add(
         &mut self,
         (index, entry, values): (Oid, &Key, &[Datum]),

@@ -59,7 +59,7 @@ impl Sagas {
         self.bell.notify_one();
     }
 
-    /// No saga gets any further; they go on when the node starts again. To be followed by `stopped`.
+    /// No saga gets any further; they go on when the node restarts. To be followed by `stopped`.
     pub fn close(&self) {
         self.closing.send_replace(true);
     }

@@ -28,8 +28,7 @@ impl<F: Future> Future for Aside<F> {
     }
 }
 
-/// To be awaited now and then by work that looked short when it began: on a thread of the network the other connections
-/// have their turn, and timers.
+/// A yield point for work that looked short when it began: on a network thread it lets other connections and timers run.
 pub(crate) async fn let_others_go() {
     if Handle::try_current().is_ok_and(|here| here.runtime_flavor() == RuntimeFlavor::CurrentThread) {
         tokio::task::yield_now().await;

@@ -1,12 +1,12 @@
 //! Columns of large tables that stay in memory after a scan, for the next one.
 //!
-//! They are kept by piece, so that a scan that needs one more column reads only that one. Where a table has a columnar
-//! copy its pieces are segments, which never change. Those of any other table belong to a stamp of the store
-//! (`txn::Stamp`): a scan whose view has another stamp starts anew, and what was kept goes.
+//! They are cached by morsel, so that a scan that needs one more column reads only that one. Where a table has a columnar copy
+//! its morsels are segments, which never change. Those of any other table belong to a stamp of the store (`txn::Stamp`): a scan
+//! whose view has another stamp restarts, and what was cached goes.
 //!
-//! A column goes as a whole, the one that was not used for longest first. A new column takes the place of one only
-//! if it was wanted before, and since that one was: what is read again and again comes in, and of columns that are
-//! read in turn, and do not fit together, some stay.
+//! A column goes as a whole, the one that was least recently used first. A new column takes the place of one only if it was
+//! wanted before, and since that one was: what is read repeatedly comes in, and of columns that are read in turn, and do not
+//! fit together, some stay.
 //!
 //! Locks, in order: the list of tables, a table's slots.
 
@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use storage::engine::Span;
 use txn::Stamp;
 
-/// The kept columns of all tables.
+/// The cached columns of all tables.
 #[derive(Default)]
 pub(crate) struct ColumnStore {
     /// By the first key of the table.
@@ -29,7 +29,7 @@ pub(crate) struct ColumnStore {
     clock: AtomicU64,
 }
 
-/// What a table's kept columns are made of.
+/// What a table's cached columns are made of.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Contents {
     /// With the shape of its columns (`CopyForm::shape`): other types and defaults show other values of the same rows.
@@ -37,7 +37,7 @@ pub(crate) enum Contents {
     Segments,
 }
 
-/// What is kept of one table. A piece goes by its segment's id, or by its place among `spans`.
+/// What is cached of one table. A morsel goes by its segment's id, or by its place among `spans`.
 pub struct Table {
     contents: Contents,
     pub spans: Vec<Span>,
@@ -56,7 +56,7 @@ pub enum Slot {
     Rows,
 }
 
-/// What a slot holds of one piece.
+/// What a slot holds of one morsel.
 #[derive(Clone)]
 pub enum Kept {
     /// Of `BATCH_ROWS` rows each, and a rest.
@@ -65,7 +65,7 @@ pub enum Kept {
     Rows(usize),
 }
 
-/// A slot that scans have wanted, all pieces together.
+/// A slot that scans have wanted, all morsels together.
 #[derive(Default)]
 struct Column {
     /// The last scan that wanted it, and the one before.
@@ -76,8 +76,8 @@ struct Column {
 }
 
 impl ColumnStore {
-    /// What is kept of a table's contents, about to be scanned for `slots`; `cut` makes the spans of new contents. Also
-    /// answers the bytes of older contents, which are gone.
+    /// What is cached of a table's contents, about to be scanned for `slots`; `cut` makes the spans of new contents. Also
+    /// returns the bytes of older contents, which are gone.
     pub(crate) fn table<E>(
         &self,
         prefix: &[u8],
@@ -98,7 +98,7 @@ impl ColumnStore {
         Ok((table, old.map_or(0, |old| old.end())))
     }
 
-    /// Forgets the column that was not used for longest; answers its bytes. `None`: there is none.
+    /// Forgets the column that was least recently used; returns its bytes. `None`: there is none.
     pub(super) fn give_up_oldest(&self) -> Option<usize> {
         self.give_up_unused_since(u64::MAX)
     }
@@ -124,8 +124,8 @@ impl Table {
         }
     }
 
-    /// Keeps what takes `bytes`, and answers the bytes that are free again: of what was in its place, or its own if there
-    /// are newer contents.
+    /// Keeps what takes `bytes`, and returns the bytes that are free again: of what was in its place, or its own if there are
+    /// newer contents.
     pub fn keep(&self, slot: Slot, piece: u64, kept: Kept, bytes: usize) -> usize {
         let mut slots = self.slots.lock();
         let Some(slots) = &mut *slots else { return bytes };
@@ -135,7 +135,7 @@ impl Table {
         spare
     }
 
-    /// Forgets the segments that have ended; answers their bytes.
+    /// Forgets the segments that have ended; returns their bytes.
     pub(crate) fn forget_but(&self, mut segments: Vec<u64>) -> usize {
         segments.sort_unstable();
         if std::mem::replace(&mut *self.segments.lock(), segments.clone()) == segments {
@@ -165,7 +165,7 @@ impl Table {
         self.slots.lock().as_ref().and_then(|slots| slots.get(&slot)).map_or(0, |column| column.before)
     }
 
-    /// The slot that was not used for longest, behind its last use.
+    /// The slot that was least recently used, behind its last use.
     fn oldest(&self) -> Option<(u64, Slot)> {
         let slots = self.slots.lock();
         let kept = slots.iter().flatten().filter(|(_, column)| column.bytes > 0);

@@ -24,21 +24,21 @@ use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::task::JoinHandle;
 
-/// The least memory that queries together get: below it no sort can even spill.
+/// The minimum memory that queries together get: below it no sort can even spill.
 const LEAST_MEMORY: usize = 64 << 20;
 /// Memory that a sort keeps back for merging its spilled runs.
 const SORT_RESERVE: usize = 1 << 20;
 
 /// Memory that a query over large tables should find; so many of them run at once.
 const MEMORY_OF_ONE: usize = 64 << 20;
-/// A query that has waited so long for its turn runs anyway: its session may hold locks that others wait for.
-/// Nobody who waits for a lock keeps a turn: queries that lock rows need none, and one whose rows are not
-/// fetched meanwhile gives its own away (`UNREAD`).
+/// A query that has waited this long for a slot runs anyway: its session may hold locks that others wait for. No query holds a
+/// slot while it waits for a lock: queries that lock rows need none, and one whose rows are not fetched meanwhile releases its
+/// slot (`UNREAD`).
 const PATIENCE: Duration = Duration::from_secs(300);
-/// A query whose rows nobody has fetched for so long gives its turn away.
+/// A query whose rows nobody has fetched for so long gives its slot away.
 const UNREAD: Duration = Duration::from_secs(1);
 
-/// Calls of the user's functions that queries may wait for at once: each holds a thread.
+/// Calls of user-defined functions that queries may wait for at once: each holds a thread.
 const MOST_CALLS: usize = 8192;
 
 /// One thread builds a join's hash table for all, up to so many rows divided by the threads that wait for it. Beyond,
@@ -56,16 +56,16 @@ const BATCHES_AHEAD: usize = 2;
 
 /// Runs the queries of the batch executor. One per node.
 pub struct Engine {
-    /// For short queries: their rows come in the order in which the query is written, as far as it tells one.
+    /// For short queries: their rows come in the order in which the query is written, as far as it implies one.
     short: SessionState,
     /// For what runs more than once inside a query, and for queries of which one thread is enough.
     single: SessionState,
     /// For queries over large tables.
     parallel: SessionState,
-    /// Those that may run at once: more would only take memory and processors from each other.
+    /// Those that may run at once: more would only take memory and CPUs from each other.
     turns: Arc<Semaphore>,
     calls: Semaphore,
-    /// The most places of a join's array.
+    /// The maximum length of a join's array.
     array_places: usize,
     /// Queries compute, and wait for the disk, on threads of their own: the network's stay free.
     normal: ThreadSet,
@@ -97,9 +97,8 @@ impl fmt::Debug for Engine {
 }
 
 impl Engine {
-    /// `memory` bytes for queries, kept columns and what the store holds (`store_holds`). Half of it is for
-    /// the operators of all running queries together; what does not fit spills to the system's temporary
-    /// directory, or fails with 53200.
+    /// `memory` bytes for queries, cached columns and what the store holds (`store_holds`). Half of it is for the operators of
+    /// all running queries together; what does not fit spills to the system's temporary directory, or fails with 53200.
     pub fn new(memory: usize, planner: MakePlanner) -> Result<Engine> {
         let memory = memory.max(LEAST_MEMORY);
         let runtime = RuntimeEnvBuilder::new()
@@ -152,7 +151,7 @@ impl Engine {
         tokio::join!(self.normal.stop(), self.low.stop());
     }
 
-    /// To be kept while a thread of a query waits for a function.
+    /// To be held while a thread of a query waits for a function.
     pub(crate) fn waiting_call(&self) -> Result<SemaphorePermit<'_>> {
         self.calls.try_acquire().map_err(|_| {
             let message = "too many queries are waiting for functions that they call";

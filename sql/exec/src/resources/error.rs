@@ -11,7 +11,7 @@ pub(crate) fn to_df(error: SqlError) -> DataFusionError {
     DataFusionError::External(Box::new(error))
 }
 
-/// What the client is told of an error that came out of DataFusion.
+/// Converts a DataFusion error into the error that the client receives.
 pub(crate) fn from_df(error: DataFusionError) -> SqlError {
     if let Some(ours) = causes(&error).find_map(|cause| cause.downcast_ref::<SqlError>()) {
         return ours.clone();

@@ -1,9 +1,8 @@
 //! The memory of running queries: one pool per node, with the columns that scans keep (`columns`) and what the
 //! store holds for open transactions and for rows that were read last.
 //!
-//! An operator gets what it asks for while there is plenty. When three quarters of the operators' part are
-//! taken, one that can spill is held to a fair share. Kept columns take what nobody else needs, and go before
-//! anybody fails.
+//! An operator gets what it requests while there is plenty. When three quarters of the operators' part are taken, one that can
+//! spill is held to a fair share. Cached columns take what nobody else needs, and go before anybody fails.
 
 use super::columns::ColumnStore;
 use datafusion::common::{DataFusionError, Result as DfResult};
@@ -14,7 +13,7 @@ use std::fmt;
 #[derive(Debug)]
 pub(crate) struct QueryMemory {
     size: usize,
-    /// The most that operators may have.
+    /// The memory limit of the operators.
     operators: usize,
     state: Mutex<State>,
     pub columns: ColumnStore,
@@ -22,7 +21,7 @@ pub(crate) struct QueryMemory {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Bytes of operators, of kept columns, and of everything outside of the pool.
+    /// Bytes of operators, of cached columns, and of everything outside of the pool.
     operators: usize,
     columns: usize,
     others: usize,
@@ -30,9 +29,9 @@ struct State {
     spillers: usize,
 }
 
-/// Why an operator does not get what it asks for.
+/// Why an operator does not get what it requests.
 enum Refused {
-    /// Kept columns have it.
+    /// Cached columns have it.
     Columns,
     /// There is no more; so much is free.
     Full(usize),
@@ -68,7 +67,7 @@ impl QueryMemory {
         self.state.lock().columns -= bytes;
     }
 
-    /// So much is held outside of the pool now. Columns give way to it.
+    /// So much is held outside of the pool now. Cached columns are evicted to make room.
     pub(super) fn others_hold(&self, bytes: usize) {
         self.state.lock().others = bytes;
         while self.state.lock().sum() > self.size {
@@ -99,7 +98,7 @@ impl QueryMemory {
 }
 
 impl State {
-    /// Operators use about half as much again beside what they reserve: batches on their way between them.
+    /// Operators use about half as much again beside what they reserve: batches in flight between them.
     fn sum(&self) -> usize {
         self.operators + self.operators / 2 + self.columns + self.others
     }

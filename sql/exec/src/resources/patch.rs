@@ -13,7 +13,7 @@ pub struct Patch {
     pub(crate) settled: Settled,
     /// Places of rows that are deleted.
     pub gone: Vec<usize>,
-    /// Rows that stand for one of the segment, and their places.
+    /// Rows that represent one of the segment, and their places.
     pub(crate) replacing: KvBlock,
     pub places: Vec<usize>,
     /// Rows whose keys the segment does not have.

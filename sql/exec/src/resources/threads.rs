@@ -1,5 +1,4 @@
-//! The threads on which queries compute, in two sets: the system gives those of the second the processors that all
-//! others leave.
+//! The threads on which queries compute, in two sets: the system gives those of the second the CPUs that all others leave.
 
 use super::aside::Aside;
 use super::engine::STACK;
@@ -9,10 +8,10 @@ use std::time::Duration;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
-/// How long a query may go on that was told to end.
+/// How long a cancelled query may keep running.
 const END: Duration = Duration::from_secs(10);
 
-/// How work competes for processors.
+/// How work competes for CPUs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
     /// As transactions do: for short work, and for work that holds locks which others may wait for.
@@ -53,13 +52,13 @@ impl ThreadSet {
     pub(super) async fn stop(&self) {
         let Some(threads) = self.0.lock().take() else { return };
         let stopped = tokio::task::spawn_blocking(move || threads.shutdown_timeout(END));
-        // It has nothing to answer.
+        // It has nothing to return.
         let _ = stopped.await;
     }
 }
 
 impl Drop for ThreadSet {
-    /// A runtime may not be dropped on another one's thread, but told to end.
+    /// A runtime may not be dropped on another runtime's thread, but it may be shut down.
     fn drop(&mut self) {
         if let Some(threads) = self.0.get_mut().take() {
             threads.shutdown_background();
@@ -70,10 +69,10 @@ impl Drop for ThreadSet {
 /// What a new thread calls to run below the one that calls this. Linux keeps a nice value for each thread.
 #[cfg(target_os = "linux")]
 fn giving_way() -> impl Fn() + Send + Sync {
-    /// Leaves a thread a tenth of a processor that a normal one wants too. With less, one that is interrupted inside of
-    /// the store's short locks would keep commits waiting for long.
+    /// Leaves a thread a tenth of a CPU that a normal one wants too. With less, one that is interrupted inside the store's
+    /// short locks would keep commits waiting for long.
     const NICER: libc::c_int = 10;
-    // SAFETY: takes and answers plain numbers, and cannot fail for the calling thread.
+    // SAFETY: takes and returns plain numbers, and cannot fail for the calling thread.
     let low = unsafe { libc::getpriority(libc::PRIO_PROCESS, 0) } + NICER;
     move || {
         // SAFETY: takes plain numbers. One beyond the lowest priority means the lowest.

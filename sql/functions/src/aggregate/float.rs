@@ -1,6 +1,6 @@
 //! Aggregates of one float argument. They share one state, Youngs and Cramer's recurrence, as PostgreSQL computes them.
 //!
-//! PostgreSQL promises no order of addition: states of parts of a group can be merged.
+//! PostgreSQL guarantees no order of addition: states of parts of a group can be merged.
 
 use super::AggregateState;
 use super::spread::Spread;
@@ -10,7 +10,7 @@ use sql_types::types::Datum;
 use sql_types::types::order::float_order;
 use sql_types::{Oid, Result, SqlError, SqlState};
 
-/// What a float aggregate answers.
+/// What a float aggregate returns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FloatWork {
     /// `sum(float4)` adds in single precision.
@@ -131,7 +131,7 @@ impl FloatWork {
         Ok(())
     }
 
-    /// The answer; `None` is null.
+    /// The result; `None` is null.
     pub fn finish(self, of: &Moments) -> Option<f64> {
         let Moments { count, sum, spread } = *of;
         if count == 0.0 {

@@ -1,4 +1,4 @@
-//! Aggregates that keep every row: string_agg, array_agg, json_agg and their kin.
+//! Aggregates that keep every row: string_agg, array_agg, json_agg and similar ones.
 
 use super::AggregateState;
 use crate::{KernelContext, args, json, xml};
@@ -74,7 +74,7 @@ pub(super) enum ListResult {
     Xml,
 }
 
-/// array_agg, json_agg and their kin: every row is kept.
+/// array_agg, json_agg and similar aggregates: every row is kept.
 pub(super) struct List {
     result: ListResult,
     rows: Vec<Datum>,
@@ -92,7 +92,7 @@ fn size(value: &Datum) -> usize {
         }
 }
 
-/// Whether an array can stand beside the first one; 22004 or 2202E when it cannot.
+/// Whether an array can appear beside the first one; 22004 or 2202E when it cannot.
 fn fits(first: Option<&Datum>, next: &Datum) -> Result<()> {
     let wrong = |message: &str| Err(SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message));
     match (first, next) {

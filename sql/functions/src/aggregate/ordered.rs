@@ -32,7 +32,7 @@ pub(super) fn kernels() -> impl Iterator<Item = (u32, Box<dyn AggregateKernel>)>
     })
 }
 
-/// The hypothetical-set aggregates: where a row of the direct arguments would stand among the sorted ones.
+/// The hypothetical-set aggregates: where a row of the direct arguments would sort among the sorted ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hypothetical {
     Rank,
@@ -41,7 +41,7 @@ pub enum Hypothetical {
     CumeDist,
 }
 
-/// What a function answers of a row that is not there; `None` for any other function.
+/// The result of a function for the hypothetical row; `None` for any other function.
 pub fn hypothetical(function: Oid) -> Option<Hypothetical> {
     Some(match function.0 {
         3986 => Hypothetical::Rank,

@@ -17,10 +17,10 @@ struct Sums {
     xy: f64,
 }
 
-/// What one of the aggregates answers; `None` is NULL.
+/// What one of the aggregates returns; `None` is NULL.
 type Answer = fn(&Sums) -> Option<f64>;
 
-/// Function OID and answer. The count apart, which is an integer.
+/// Function OID and final function, except for the count, which is an integer.
 const ANSWERS: [(u32, Answer); 11] = [
     (2819, |s| Some(s.xx)),
     (2820, |s| Some(s.yy)),

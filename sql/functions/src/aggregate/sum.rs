@@ -6,7 +6,7 @@ use crate::{KernelContext, datetime, money};
 use sql_types::Result;
 use sql_types::types::{Datum, Interval, Numeric};
 
-/// What a sum over integers answers.
+/// What a sum over integers returns.
 #[derive(Clone, Copy)]
 pub(super) enum IntegerResult {
     /// `sum(int2)`, `sum(int4)`.

@@ -1,7 +1,7 @@
 //! Messages of OpenPGP under a password (RFC 4880).
 //!
-//! A message is a packet with the way from the password to the key, and one with the encrypted content: a prefix by which a
-//! wrong password shows, a packet of the text or the bytes, and a digest of it all. Contents are not compressed.
+//! A message is a packet with the string-to-key specifier, and one with the encrypted content: a prefix by which a wrong
+//! password shows, a packet of the text or the bytes, and a digest of it all. Contents are not compressed.
 
 use super::algorithm;
 use super::cipher::{Cipher, aes, blowfish, failed, mix};
@@ -33,7 +33,7 @@ fn corrupt() -> SqlError {
     failed("Wrong key or corrupt data")
 }
 
-/// The way from a password to a key.
+/// The string-to-key specifier: how a key is derived from a password.
 struct KeyRecipe {
     /// 0: the password's digest; 1: with a salt; 3: of both many times.
     mode: u8,
@@ -170,7 +170,7 @@ fn take_part(bytes: &mut &[u8], length: usize, content: &mut Vec<u8>) -> Result<
     Ok(())
 }
 
-/// What the last argument of the functions asks for: `cipher-algo=aes256, s2k-mode=1`.
+/// The options in the functions' last argument: `cipher-algo=aes256, s2k-mode=1`.
 struct Options {
     cipher: u8,
     key_cipher: Option<u8>,

@@ -122,12 +122,12 @@ fn zone_part(unit: Unit, east: i64) -> Option<Part> {
     }
 }
 
-/// What `extract` answers for a finite date; `None` for a field that dates do not have.
+/// What `extract` returns for a finite date; `None` for a field that dates do not have.
 pub fn field_of_date(unit: Unit, days: i32) -> Option<Units> {
     day_part(unit, days)?.units()
 }
 
-/// What `extract` answers for a finite timestamp, with or without a time zone; `None` if that is no short numeric.
+/// What `extract` returns for a finite timestamp, with or without a time zone; `None` if that is no short numeric.
 #[inline]
 pub fn field_of_timestamp(unit: Unit, micros: i64, zone: Option<&jiff::tz::TimeZone>) -> Option<Units> {
     timestamp_part(unit, micros, zone)?.units()

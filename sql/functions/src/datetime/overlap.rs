@@ -1,4 +1,4 @@
-//! `(a, b) OVERLAPS (c, d)`: an end may be null, and the ends of a pair may stand in any order.
+//! `(a, b) OVERLAPS (c, d)`: an end may be null, and the ends of a pair may appear in any order.
 
 use super::shift;
 use crate::args::interval;

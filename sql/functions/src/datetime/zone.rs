@@ -1,4 +1,4 @@
-//! AT TIME ZONE, and `time with time zone`, whose offset a zone gives only for a moment.
+//! AT TIME ZONE, and `time with time zone`, whose offset a zone gives only for a given timestamp.
 
 use super::{checked_timestamp, finite, midnight, to_local, to_utc};
 use crate::args::{date, interval, invalid, text, time, timestamp};

@@ -305,8 +305,8 @@ impl Fields {
         name(&cased_era(ROMAN[(month - 1) as usize], word), 4, fill)
     }
 
-    /// The last digits of the ISO year, all of them where four are asked for. A minus sign takes one of their places,
-    /// unless the year itself has one.
+    /// The last digits of the ISO year, all of them where four are requested. A minus sign takes one of their places, unless
+    /// the year itself has one.
     fn iso_year(&self, digits: usize, fill: bool) -> String {
         let year = self.shown(self.iso_year_day().0);
         let year = if digits < 4 { year % 10i64.pow(digits as u32) } else { year };

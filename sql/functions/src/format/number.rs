@@ -20,7 +20,7 @@ pub(super) struct Shape {
     pub(super) pre: usize,
     pub(super) post: usize,
     sign: Option<SignPlace>,
-    /// Digits before the `S` that stands before.
+    /// Digits before a leading `S`.
     digits_before_sign: usize,
     /// Digits behind `V`.
     pub(super) multi: usize,
@@ -44,7 +44,7 @@ fn syntax(message: &str) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, message)
 }
 
-/// Answers an error when the condition holds.
+/// Returns an error when the condition holds.
 fn refuse(condition: bool, message: &str) -> Result<()> {
     if condition { Err(syntax(message)) } else { Ok(()) }
 }
@@ -146,7 +146,7 @@ impl Shape {
         Ok(())
     }
 
-    /// What stands for a number that has no scientific form: not a number, infinite.
+    /// The output for NaN and infinity, which have no scientific notation.
     fn hashes_exponent(&self) -> String {
         let (pre, post) = (self.pre, self.post);
         format!(" {}.{}", "#".repeat(pre), "#".repeat((post + 4).max(1)))

@@ -72,7 +72,7 @@ impl Word {
         }
     }
 
-    /// Whether one of the parts stands there.
+    /// Whether one of the parts appears there.
     fn has(&self, at: isize, parts: &[&str]) -> bool {
         let stands = |part: &&str| (at..).zip(part.bytes()).all(|(at, letter)| self.at(at) == letter);
         at >= 0 && parts.iter().any(stands)

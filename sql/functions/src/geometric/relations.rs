@@ -1,4 +1,4 @@
-//! How circles lie to each other and to boxes, and whether polygons meet.
+//! Spatial relations of circles, boxes and polygons.
 
 use super::{Point, Shape, centre, circle, corners, distance, inside, less, on_segment, polygon_of, same};
 use crate::Table;

@@ -1,4 +1,4 @@
-//! SQL values as JSON: `to_json`, the builders, the aggregates' answers.
+//! SQL values as JSON: `to_json`, the builders, the aggregates' results.
 
 use super::{stored, text_of};
 use crate::args::{self, array, boolean, invalid, text};
@@ -72,7 +72,7 @@ pub(crate) fn iso(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> String {
     shown
 }
 
-/// What stands between the members of the outermost value.
+/// What is between the members of the outermost value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Layout {
     Plain,
@@ -151,7 +151,7 @@ pub(crate) fn list(cx: &KernelContext<'_>, rows: &[Datum], binary: bool) -> Resu
     let mut out = vec![b'['];
     for (at, row) in rows.iter().enumerate() {
         if at > 0 {
-            // Rows and arrays stand in lines of their own.
+            // Rows and arrays appear in lines of their own.
             let structured = matches!(row, Datum::Array(_) | Datum::Record(_));
             out.extend_from_slice(if structured { b", \n " } else { b", " });
         }
@@ -246,7 +246,7 @@ fn to_json(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(text_of(out))
 }
 
-/// The keys and values of `json_object`: one list of both by turns, pairs, or two lists.
+/// The keys and values of `json_object`: one alternating list, pairs, or two lists.
 fn text_pairs(args: &[Datum]) -> Result<Vec<(String, Option<String>)>> {
     let wrong = |message: &str| SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message);
     let owned =

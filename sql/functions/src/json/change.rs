@@ -237,7 +237,7 @@ fn strip_nulls(value: Json) -> Json {
     }
 }
 
-/// A json text without null members: no blanks, strings as JSON writes them, numbers as they stand.
+/// A json text without null members: no blanks, strings as JSON writes them, numbers as they appear.
 fn strip_text(value: &str, out: &mut Vec<u8>) -> Result<()> {
     let value = value.trim_matches([' ', '\t', '\n', '\r']);
     match json::parts(value)? {

@@ -146,7 +146,7 @@ fn value_of(cx: &KernelContext<'_>, ty: TypeRef, value: Source<'_>) -> Result<Da
                 return cx.caller.check_domain(ty.oid, &read).map(|()| read);
             }
             match (cx.caller.row_shape(ty.oid), value.text()?) {
-                // A row type's own text form does as well.
+                // A row type's own text format does as well.
                 (Some(shape), _) if !value.is_string()? => {
                     let columns = fields(&shape);
                     return match value.shape()? {

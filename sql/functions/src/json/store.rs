@@ -7,7 +7,7 @@ use sql_types::types::json::Json;
 use sql_types::types::{Datum, jsonb};
 use sql_types::{Result, SqlError, SqlState};
 
-/// Most elements of an array, as in PostgreSQL.
+/// Maximum number of elements of an array, as in PostgreSQL.
 const MAX_ELEMENTS: usize = 33_554_431;
 
 /// See `ir::JSONB_STORE` for the arguments; the letter `i` says that the first step is a number.

@@ -1,4 +1,4 @@
-//! `ts_rank_cd`: a document ranks by its covers, the shortest stretches of it that satisfy the query.
+//! `ts_rank_cd`: a document ranks by its covers, the shortest extents of it that satisfy the query.
 
 use super::matching::{found, matches};
 use super::rank::given_weights;
@@ -8,7 +8,7 @@ use sql_types::types::Datum;
 use sql_types::types::textsearch::query::of;
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 
-/// One place of a document where a word of the query stands.
+/// One place of a document where a word of the query appears.
 type Place<'v> = (Position, &'v str);
 
 /// Places of a document from one to another, both counted.
@@ -70,7 +70,7 @@ pub(super) fn rank(
     Ok(Datum::Float4(rank as f32))
 }
 
-/// Where words of the query stand, in the document's order.
+/// Where words of the query appear, in the document's order.
 fn places<'v>(vector: &'v Vector, query: &Query) -> Vec<Place<'v>> {
     let mut words = Vec::new();
     query_words(query, &mut words);

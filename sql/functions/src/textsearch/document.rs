@@ -5,14 +5,14 @@ use regex::Regex;
 use sql_types::types::textsearch::vector::LONGEST_WORD;
 use std::sync::OnceLock;
 
-/// One piece of a text.
+/// One token of a text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Token<'t> {
     pub(super) text: &'t str,
     pub(super) class: Class,
 }
 
-/// What a piece is.
+/// The class of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Class {
     /// Blanks and punctuation.
@@ -156,7 +156,7 @@ pub(super) fn pieces(text: &str) -> Vec<Token<'_>> {
 mod tests {
     use super::*;
 
-    /// The answers are those of `ts_debug` in PostgreSQL 15.
+    /// The results are those of `ts_debug` in PostgreSQL 15.
     #[test]
     fn parts_texts_as_postgres() {
         for (text, answer) in [

@@ -1,7 +1,7 @@
 //! `ts_headline`: the part of a text that fits a query best, with the query's words marked.
 //!
-//! The text is cut into pieces; `options` says how much is shown. Without fragments the best stretch around one cover
-//! of the query is taken, with them several short ones (`fragments`).
+//! The text is cut into tokens; `options` says how much is shown. Without fragments the best extent around one cover of the
+//! query is taken, with them several short ones (`fragments`).
 
 mod fragments;
 mod options;
@@ -18,7 +18,7 @@ use sql_types::types::textsearch::vector::LAST_POSITION;
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 use sql_types::{Oid, Result};
 
-/// A piece of the text. One that means several words of the query stands several times, all but the first `repeated`.
+/// A token of the text. A token that matches several query words appears several times, all but the first as `repeated`.
 struct Piece<'t> {
     text: &'t str,
     class: Class,
@@ -105,7 +105,7 @@ fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<Piece<'t
 }
 
 impl Headline<'_> {
-    /// The first shortest stretch from `from` on that satisfies the query.
+    /// The first shortest extent from `from` on that satisfies the query.
     fn cover(&self, from: usize, longest: usize) -> Option<(usize, usize)> {
         let query = self.query.as_ref()?;
         let wanted = |from: usize| (from..self.pieces.len()).find(|at| self.pieces[*at].found.is_some());
@@ -140,7 +140,7 @@ impl Headline<'_> {
         }
     }
 
-    /// The best stretch around one cover.
+    /// The best extent around one cover.
     fn show_best(&mut self) {
         let mut best: Option<(bool, usize, bool, usize, usize)> = None;
         let mut from = 0;
@@ -162,7 +162,7 @@ impl Headline<'_> {
         }
     }
 
-    /// A cover made longer or shorter until it has as many words as are asked for: start, end, words of the query.
+    /// A cover made longer or shorter until it has as many words as are requested: start, end, words of the query.
     fn stretched(&self, first: usize, last: usize) -> (usize, usize, usize) {
         let Options { least, most, short, .. } = self.options;
         let count = |at: usize| usize::from(!self.pieces[at].is_no_word());

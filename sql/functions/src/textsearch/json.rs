@@ -1,4 +1,4 @@
-//! Documents in json: its strings, or what flags ask for, as the words of one text.
+//! Documents in json: its strings, or the values that flags select, as the words of one text.
 
 use super::{Config, words_of};
 use crate::KernelContext;

@@ -1,4 +1,4 @@
-//! `ts_rank`: how well a document fits a query, by how often and how near its words stand.
+//! `ts_rank`: how well a document fits a query, by how often and how near its words appear.
 
 use super::matching::found;
 use crate::args::{array, int4, invalid};
@@ -59,7 +59,7 @@ pub(super) fn given_weights(value: Option<&Datum>) -> Result<[f32; 4]> {
     Ok(weights)
 }
 
-/// The query's words, each once. The weights that it asks for do not count here.
+/// The query's words, each once. The weights that it requests do not count here.
 fn distinct_words(query: &Query, out: &mut Vec<Query>) {
     match query {
         Query::Word { word, prefix, .. } => {
@@ -98,7 +98,7 @@ fn by_count(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> f32 {
 }
 
 fn by_distance(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> f32 {
-    // Without places a word stands at the far end.
+    // Without places a word is at the far end.
     let nowhere = || vec![Position { at: 0, weight: 0 }];
     let all: Vec<(Vec<Position>, bool)> = words
         .iter()

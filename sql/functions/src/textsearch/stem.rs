@@ -115,7 +115,7 @@ mod tests {
         assert_eq!(Language::named("english").unwrap().load_stop_words().len(), 127);
     }
 
-    /// The answers are those of `ts_lexize('english_stem', …)` in PostgreSQL 15.
+    /// The results are those of `ts_lexize('english_stem', …)` in PostgreSQL 15.
     #[test]
     fn stems_as_postgres() {
         for (word, stem) in [

@@ -7,7 +7,7 @@ use crate::system::{self, SystemContext};
 use crate::types::Datum;
 use crate::{Oid, Result};
 
-/// The code of a function that answers `T`: a value, or rows.
+/// The code of a function that returns `T`: a value, or rows.
 #[derive(Clone)]
 pub(super) enum Builtin<T> {
     Kernel(fn(&KernelContext<'_>, &[Datum]) -> Result<T>),

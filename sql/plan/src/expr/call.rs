@@ -25,16 +25,16 @@ pub struct CallContext<'a> {
     pub session: &'a SessionInfo,
     pub fmt: &'a OutputFormat,
     pub catalog: &'a CatalogSnapshot,
-    /// Where the expression may call functions of the user.
+    /// Where the expression may call user-defined functions.
     pub users: Option<&'a dyn UserFunctions>,
-    /// Where the expression stands in the body of one.
+    /// Where the expression is in the body of one.
     pub around: Option<&'a Calls<'a>>,
 }
 
-/// Runs the statements of the user's functions for an expression.
+/// Runs the statements of user-defined functions for an expression.
 pub trait UserFunctions: std::fmt::Debug + Sync {
-    /// The answers for arguments of the declared types: one, unless the function returns a set. Fails as it does.
-    /// `types` is what `bind::call_types` gives.
+    /// The results for arguments of the declared types: one, unless the function returns a set. Fails as it does. `types` is
+    /// what `bind::call_types` gives.
     fn call(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values>;
 
     /// The first `most` rows of a query in a function, at the snapshot of the calling one; `None`: it takes the session.
@@ -64,7 +64,7 @@ impl<'a> CallContext<'a> {
         }
     }
 
-    /// Lets the session call a function of the user.
+    /// Lets the session call a user-defined function.
     pub fn answers(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values> {
         let users = self.users;
         let users =
@@ -164,7 +164,7 @@ impl Caller for CallContext<'_> {
     }
 }
 
-/// Where the caller stands on its thread's stack.
+/// Where the caller is on its thread's stack.
 #[inline(never)]
 pub(crate) fn stack_address() -> usize {
     let here = 0_u8;

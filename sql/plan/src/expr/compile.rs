@@ -21,7 +21,7 @@ pub fn compile(expr: &Expr, slots: Slots<'_>) -> Result<Compiled> {
     Compiler { slots }.expr(expr).map(Compiled)
 }
 
-/// `format(text, VARIADIC "any")`: to it no array is one without elements; the others answer NULL.
+/// `format(text, VARIADIC "any")`: to it no array is one without elements; the others return NULL.
 const FORMAT: Oid = Oid(3539);
 
 struct Compiler<'a> {
@@ -29,7 +29,7 @@ struct Compiler<'a> {
 }
 
 impl Compiler<'_> {
-    /// A flat match over the expression kinds: every kind stands once.
+    /// A flat match over the expression kinds: every kind appears once.
     fn expr(&self, expr: &Expr) -> Result<Node> {
         Ok(match &expr.kind {
             ExprKind::Const(value) => Node::Const(value.clone()),

@@ -1,4 +1,4 @@
-//! Values of domains: the conditions that they have to meet, compiled once per catalog snapshot.
+//! Values of domains: the constraints that they have to meet, compiled once per catalog snapshot.
 
 use super::call::stack_address;
 use super::{Compiled, EvalContext, compile};
@@ -10,7 +10,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::cell::Cell;
 use std::sync::Arc;
 
-/// Bytes of stack that checks inside of each other may take: a function in one may make a value of the same domain.
+/// Bytes of stack that checks inside each other may take: a function in one may make a value of the same domain.
 const MOST_STACK: usize = 2 << 20;
 
 thread_local! {
@@ -43,7 +43,7 @@ impl Drop for Inside {
 pub struct DomainCheck(Compiled);
 
 impl DomainCheck {
-    /// Whether a value passes: the condition is true or null.
+    /// Whether a value passes: the constraint is true or null.
     pub fn holds(&self, eval: &EvalContext<'_>, value: &Datum) -> Result<bool> {
         let _inside = Inside::enter()?;
         let verdict = self.0.eval(eval, std::slice::from_ref(value))?;
@@ -60,7 +60,7 @@ pub(crate) fn domain_condition(catalog: &CatalogSnapshot, base: TypeRef, text: &
     bind_stored_condition(catalog, text, &domain_row(base), Kept::Check)
 }
 
-/// Everything that a domain asks of a value, its base domains' conditions first.
+/// Everything that a domain requires of a value, its base domains' constraints first.
 #[derive(Debug)]
 pub struct DomainRules {
     oid: Oid,
@@ -75,7 +75,7 @@ struct Level {
 }
 
 impl DomainRules {
-    /// The conditions of a domain, compiled once per snapshot.
+    /// The constraints of a domain, compiled once per snapshot.
     pub fn of(catalog: &CatalogSnapshot, domain: Oid) -> Result<Arc<DomainRules>> {
         catalog.compiled.get_or_make(domain, || DomainRules::new(catalog, domain).map(Arc::new))
     }

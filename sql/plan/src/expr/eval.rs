@@ -60,7 +60,7 @@ pub(super) enum Node {
         args: Vec<Node>,
         null_is_empty: bool,
     },
-    /// A function of the user.
+    /// A user-defined function.
     User {
         function: Oid,
         types: Box<[Oid]>,
@@ -202,7 +202,7 @@ struct Evaluation<'e, 'a> {
 }
 
 impl Evaluation<'_, '_> {
-    /// A flat match over the node kinds, longer than other functions because every kind stands once.
+    /// A flat match over the node kinds, longer than other functions because every kind appears once.
     fn node(&self, node: &Node, operand: &Datum) -> Result<Datum> {
         match node {
             Node::Const(value) => Ok(value.clone()),

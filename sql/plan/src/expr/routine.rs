@@ -1,7 +1,7 @@
-//! The user's functions in PL/pgSQL and SQL, as far as they only compute.
+//! User-defined functions in PL/pgSQL and SQL, as far as they only compute.
 //!
 //! A body is a `Program`, and a `machine` runs it until it is done or needs a statement. It has two drivers. `in_place` runs it
-//! inside of an expression, on the thread that evaluates this; what it cannot do there is begun anew by the other one,
+//! inside an expression, on the thread that evaluates this; what it cannot do there is restarted by the other one,
 //! `crate::plpgsql`, which has the session's transaction. That is safe because nothing that happens in place leaves a trace.
 //!
 //! - `signature`: what a function takes and gives. `store`: the routines of a catalog snapshot.

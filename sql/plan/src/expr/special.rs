@@ -17,7 +17,7 @@ pub(super) fn bool_of(value: &Datum) -> Option<bool> {
     }
 }
 
-/// IS [NOT] NULL; of a row it asks every field.
+/// IS [NOT] NULL; of a row it checks every field.
 pub(super) fn is_null(value: &Datum, negated: bool) -> bool {
     match value {
         Datum::Record(fields) => fields.iter().all(|(_, field)| field.is_null() != negated),
@@ -194,7 +194,7 @@ fn slice_items(array: &ArrayValue, ranges: &[(usize, usize)]) -> Vec<Datum> {
         .collect()
 }
 
-/// CURRENT_DATE and its like: all tell the start of the transaction.
+/// CURRENT_DATE and its like: all return the start of the transaction.
 pub(super) fn session_value(value: SessionValue, cx: &CallContext<'_>) -> Datum {
     let now = cx.session.transaction_start;
     match value {

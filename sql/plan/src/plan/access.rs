@@ -1,4 +1,4 @@
-//! Ways to the rows of one table, with the values that name them.
+//! Access paths to the rows of one table, with the values that name them.
 
 use super::TermSearch;
 use crate::expr::{Compiled, EvalContext};
@@ -21,11 +21,11 @@ pub struct TableRead {
     pub recheck: Option<Compiled>,
     /// Positions of the columns to decode.
     pub wanted: Vec<usize>,
-    /// Whether rows come in the order asked for.
+    /// Whether rows come in the requested order.
     pub ordered: bool,
     /// A LIMIT may end it.
     pub(super) limited: bool,
-    /// Other ways to the same rows: see `cost`.
+    /// Other access paths to the same rows: see `cost`.
     pub(super) rivals: Vec<TableRead>,
 }
 
@@ -34,15 +34,15 @@ pub struct TableRead {
 pub enum Access {
     /// One row by its whole key.
     Key(Vec<Bound>),
-    /// Rows whose key, or the beginning of it or of an index, stands in a list.
+    /// Rows whose key, or the beginning of it or of an index, is in a list.
     List(KeyList),
-    /// The row where the cursor of that name stands.
+    /// The row where the cursor of that name is located.
     Current(String),
     /// A span of the primary index.
     Rows(RangeBound),
     /// A span of a secondary index, by position among the table's indexes.
     Index { index: usize, range: RangeBound },
-    /// The candidates of an inverted index: the filter is asked of each.
+    /// The candidates of an inverted index: the filter is evaluated on each.
     Terms(TermSearch),
 }
 
@@ -89,7 +89,7 @@ pub enum Inclusive {
     No,
 }
 
-/// A value to compare a key column with, of a type that the key column's can stand for.
+/// A value to compare a key column with, of a type that the key column's can represent.
 #[derive(Debug)]
 pub struct Bound {
     pub value: Compiled,
@@ -112,7 +112,7 @@ impl Access {
         }
     }
 
-    /// As EXPLAIN tells it: a table lies in the order of its primary key, and only a read of all of it is sequential.
+    /// As EXPLAIN shows it: a table lies in the order of its primary key, and only a read of all of it is sequential.
     pub fn through(&self) -> Through {
         match self.index() {
             Some(index) => Through::Index(index),
@@ -138,15 +138,15 @@ impl TableRead {
         self.codec.table.partitioned.is_some()
     }
 
-    /// Makes it the read of the row where a cursor stands.
+    /// Makes it the read of the row where a cursor is located.
     pub(crate) fn stand_at(&mut self, cursor: &str) {
         self.filter = self.recheck.take().or(self.filter.take());
         self.access = Access::Current(cursor.to_owned());
         self.rivals.clear();
     }
 
-    /// The whole condition on a row that changed since it was found: an index access guaranteed some
-    /// conjuncts of the old row only.
+    /// The whole predicate on a row that changed since it was found: an index access guaranteed some conjuncts of the old row
+    /// only.
     pub fn fits(&self, eval: &EvalContext<'_>, values: &[Datum]) -> Result<bool> {
         let condition = self.recheck.as_ref().or(self.filter.as_ref());
         condition.map_or(Ok(true), |condition| condition.passes(eval, values))

@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 use std::any::Any;
 use std::sync::{Arc, Weak};
 
-/// Bodies whose plans are kept; a new one beyond them empties the store.
+/// Bodies whose plans are cached; a new one beyond them empties the store.
 const MOST_BODIES: usize = 1000;
 
 /// By function; those of all DO blocks are together. They cannot stay with the catalog snapshot, which they hold.
@@ -39,7 +39,7 @@ impl Bodies {
         planned(&plans, text, params, catalog, info)
     }
 
-    /// The plan of a piece that has been bound with this catalog and this session's outlook.
+    /// The plan of a fragment that has been bound with this catalog and this session's plan cache key.
     pub fn of_piece(
         &self,
         function: Option<Oid>,

@@ -1,5 +1,5 @@
-//! `SELECT f(…)` where `f` is a function of the user: its statements run in the place of the query, without an
-//! executor around them. And CALL, which runs a procedure.
+//! `SELECT f(…)` where `f` is a user-defined function: its statements run in the place of the query, without an executor around
+//! them. And CALL, which runs a procedure.
 
 use super::select::{is_one_select, is_scalar};
 use super::{PlanContext, PlanKind};
@@ -27,11 +27,11 @@ pub struct ProcedurePlan {
     /// Of the types that it takes.
     pub args: Vec<Compiled>,
     pub types: Vec<Oid>,
-    /// Which of the values that the statement gives stand where answers go; `None`: none does.
+    /// Which of the statement's arguments are output arguments; `None`: there are none.
     pub answers: Vec<Option<usize>>,
 }
 
-/// Plans `CALL name(…)`; its columns are what the procedure answers.
+/// Plans `CALL name(…)`; its columns are what the procedure returns.
 pub(super) fn plan_procedure(
     cx: &PlanContext,
     text: &str,

@@ -17,7 +17,7 @@ pub struct CatalogRead {
     pub relation: Oid,
     /// The narrowest of them chooses the rows.
     pub keys: Vec<CatalogKey>,
-    /// All conditions, over the whole row.
+    /// All predicates, over the whole row.
     pub filter: Option<Compiled>,
 }
 
@@ -32,7 +32,7 @@ pub struct CatalogKey {
 }
 
 impl CatalogRead {
-    /// The way to rows that meet conditions over `range` alone.
+    /// The access path to rows that meet predicates over `range` alone.
     pub fn choose(relation: Oid, range: FromIndex, conditions: Vec<Expr>) -> Result<CatalogRead> {
         let slots = |column| slot_of(column, range, usize::from(u16::MAX));
         let key = |e: &Expr| {
@@ -61,7 +61,7 @@ impl CatalogRead {
         self.keys.iter().map(values).collect()
     }
 
-    /// Calls `visit` for the rows that meet the conditions; answers how many were looked at.
+    /// Calls `visit` for the rows that meet the predicates; returns how many were looked at.
     pub fn each(
         &self,
         rows: &CatalogRows,
@@ -85,7 +85,7 @@ impl CatalogRead {
     }
 }
 
-/// How many rows of a system catalog conditions over it alone may let through, and how many have to be looked at.
+/// How many rows of a system catalog predicates over it alone may let through, and how many have to be looked at.
 pub(super) fn expected(relation: Oid, range: FromIndex, conditions: &[&Expr]) -> (f64, f64) {
     let Some(table) = virtual_table_by_oid(relation) else { return (1.0, 1.0) };
     let size = table.usual_size() as f64;
@@ -106,11 +106,11 @@ pub(super) fn expected(relation: Oid, range: FromIndex, conditions: &[&Expr]) ->
     (looks, (looks * share).max(0.1))
 }
 
-/// Rows of a catalog that have one name or belong to one object, and the share that another condition lets through.
+/// Rows of a catalog that have one name or belong to one object, and the share that another predicate lets through.
 const FEW: f64 = 8.0;
 const OTHER: f64 = 0.5;
 
-/// Whether a condition names rows by the value of a column.
+/// Whether a predicate names rows by the value of a column.
 pub(super) fn is_key(condition: &Expr, range: FromIndex) -> bool {
     equality(condition, range).is_some()
 }

@@ -1,5 +1,5 @@
-//! Which executor runs a query. Both gates are here: `plan_query` goes by its shape when it is planned, `begins_in_batch` and
-//! `may_be_short` by the sizes of its tables and the values of its parameters each time that it starts.
+//! Which executor runs a query. Both decisions are here: `plan_query` goes by its shape when it is planned, `begins_in_batch`
+//! and `may_be_short` by the sizes of its tables and the values of its parameters each time that it starts.
 
 use super::cost::{LARGE_TABLE, Reader};
 use super::nested::plan_nested;
@@ -63,9 +63,9 @@ fn may_gain(select: &SelectPlan, query: &Query) -> bool {
         && !counts.any(has_volatile)
 }
 
-/// What the batch executor has to gain, in the unit of `cost`: its planning, and the doubt of an estimate.
+/// What the batch executor has to gain, in the unit of `cost`: its planning, and the uncertainty of an estimate.
 const BATCH_START: f64 = 4.0 * MOST_ROWS as f64;
-/// A row on its way out of the batch executor, and through its sort.
+/// The cost of returning a row from the batch executor, and of sorting it there.
 const HAND_OVER: f64 = 1.0;
 const SORT: f64 = 1.0;
 
@@ -108,7 +108,7 @@ fn wanted_rows(select: &SelectPlan, eval: &EvalContext<'_>, max_rows: Option<u64
     Some(most + count(&select.offset).unwrap_or(0.0))
 }
 
-/// What reading all its rows costs by the cheapest way; `None`: that is not known.
+/// What reading all its rows costs by the cheapest access path; `None`: that is not known.
 fn least_cost(read: &TableRead, contents: &Contents<'_>, reader: Reader) -> Option<f64> {
     let (cost, named) = contents.cost(&read.access, reader);
     if cost < BATCH_START {

@@ -9,7 +9,7 @@ use crate::ir::{Bound, Expr, ExprKind, rewrite};
 use crate::parse::Statement;
 use crate::registry::{Registry, Volatility};
 
-/// Whether a query has a constant that ends in an error. To be asked when it has failed: it is planned for that.
+/// Whether a query has a constant that ends in an error. To be called when it has failed: it is planned for that.
 pub fn has_failing_constant(cx: &PlanContext, statement: &Statement) -> bool {
     let mut types = ParamTypes::default();
     let Ok(Bound::Query(mut query)) = bind::bind(&mut cx.bind_context(&mut types), statement) else {

@@ -1,7 +1,8 @@
-//! What a way to a table's rows costs, and the cheapest of several.
+//! What an access path to a table's rows costs, and the cheapest of several.
 //!
-//! A plan holds for all values of its parameters and outlives statistics. So it has the access that its conditions suggest and
-//! the others as its rivals, and each execution chooses among them. The unit is a stored row that a scan reads and decodes.
+//! A plan holds for all values of its parameters and outlives statistics. So it has the access that its predicates suggest and
+//! the others as its alternatives, and each execution chooses among them. The unit is a stored row that a scan reads and
+//! decodes.
 
 use super::access::{Access, TableRead};
 use super::size::{Contents, Named};
@@ -17,7 +18,7 @@ const IN_COLUMNS: f64 = 0.05;
 const OPEN_COLUMNS: f64 = 1000.0;
 /// Rows from which a table may be read by columns.
 pub(super) const LARGE_TABLE: f64 = 50_000.0;
-/// What a rival has to save: less is within the error of the estimates.
+/// What an alternative has to save: less is within the error of the estimates.
 const WORTH: f64 = 500.0;
 /// Added for a whole table, which may have grown since its statistics.
 const GROWN: f64 = 2000.0;
@@ -28,7 +29,7 @@ const MOST_ASSUMED: f64 = 10_000.0;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reader {
     Row,
-    /// The row executor under a LIMIT: nothing tells how soon a wider way finds the first rows.
+    /// The row executor under a LIMIT: it is not known in advance how soon a wider access path finds the first rows.
     FirstRows,
     Batch,
 }
@@ -40,7 +41,7 @@ impl Reader {
     }
 }
 
-/// The place of a rival; `None`: the planned access.
+/// The place of an alternative; `None`: the planned access.
 pub type Way = Option<usize>;
 
 impl Contents<'_> {
@@ -75,7 +76,7 @@ impl Contents<'_> {
             return None;
         }
         let is_wide = named.is_known || (reader == Reader::Batch && named.rows > MOST_ASSUMED);
-        // An index is read by one thread, a scan of columns by all: the batch executor need not doubt a rival.
+        // An index is read by one thread, a scan of columns by all: the batch executor needs no safety margin for an alternative.
         let doubt = if reader == Reader::Batch { 1.0 } else { 2.0 };
         for (at, rival) in rivals.enumerate() {
             let (cost, named) = self.cost(rival, reader);
@@ -90,7 +91,7 @@ impl Contents<'_> {
 }
 
 impl TableRead {
-    /// The way for one execution in the row executor. Without statistics it is the planned one.
+    /// The access path for one execution in the row executor. Without statistics it is the planned one.
     pub fn cheapest(&self, store: &StatisticsStore, view: &ReadView, eval: &EvalContext<'_>) -> Result<Way> {
         if self.rivals.is_empty() {
             return Ok(None);
@@ -100,7 +101,7 @@ impl TableRead {
         Ok(contents.cheapest(&self.access, self.rivals.iter().map(|rival| &rival.access), reader))
     }
 
-    /// It gives the same rows, and in the order asked for if this one does.
+    /// It gives the same rows, and in the requested order if this one does.
     pub fn by(&self, way: Way) -> &TableRead {
         way.and_then(|at| self.rivals.get(at)).unwrap_or(self)
     }

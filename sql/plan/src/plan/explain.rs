@@ -21,7 +21,7 @@ pub const OPERATOR_COST: f64 = 0.0025;
 pub struct ExplainPlan {
     pub options: Options,
     pub plan: Arc<Plan>,
-    /// The bound query behind a plan of the row executor, for its conditions.
+    /// The bound query behind a plan of the row executor, for its predicates.
     pub query: Option<Query>,
     /// The statement that makes a relation of the plan's rows.
     pub creation: Option<Arc<Plan>>,
@@ -44,9 +44,9 @@ pub struct Options {
 pub struct Node {
     /// `Hash Join`: the step's kind alone.
     pub kind: String,
-    /// The first line of the text form, `Hash Left Join`; empty: the kind.
+    /// The first line of the text format, `Hash Left Join`; empty: the kind.
     pub title: String,
-    /// What tells the step from others of its kind, for the formats with names: `Strategy`, `Operation`.
+    /// What distinguishes the step from others of its kind, for the formats with names: `Strategy`, `Operation`.
     pub traits: Vec<(&'static str, String)>,
     /// `Inner`, `Left`, `Semi`.
     pub join: Option<&'static str>,
@@ -56,7 +56,7 @@ pub struct Node {
     pub backward: bool,
     pub relation: Option<Relation>,
     pub index: Option<String>,
-    /// Conditions, keys, figures: what stands below the first line.
+    /// Predicates, keys, statistics: what is below the first line.
     pub details: Vec<(String, Detail)>,
     pub estimate: Estimate,
     pub actual: Option<Actual>,

@@ -1,4 +1,4 @@
-//! How to reach the rows of a family: which members are read, and each of them in its own way.
+//! How to reach the rows of a partition tree: which child tables are read, and each of them by its own access path.
 
 use super::Pruning;
 use super::access::TableRead;
@@ -12,7 +12,7 @@ use parking_lot::RwLock;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-/// What is planned for a member when it is first read: a plan costs nothing for those that never are.
+/// What is planned for a child table when it is first read: a plan costs nothing for those that never are.
 #[derive(Debug)]
 pub(super) struct ByMember<T>(RwLock<FxHashMap<Oid, Arc<T>>>);
 
@@ -31,14 +31,14 @@ impl<T> ByMember<T> {
     }
 }
 
-/// The rows that a nested loop reads of a family, which is range 0 of its conditions.
+/// The rows that a nested loop reads of a partition tree, which is range 0 of its predicates.
 #[derive(Debug)]
 pub struct FamilyRead {
     /// How the named table itself would be read. Its partitions have its keys and indexes.
     pub model: TableRead,
     pub pruning: Pruning,
     filter: Option<Expr>,
-    /// The order in which rows are wanted; members may have them so.
+    /// The order in which rows are wanted; child tables may have them so.
     pub order_by: Vec<SortKey>,
     limited: bool,
     members: ByMember<MemberRead>,
@@ -48,7 +48,7 @@ pub struct FamilyRead {
 pub struct MemberRead {
     /// Its wanted columns are those of the model, in the same order.
     pub read: TableRead,
-    /// The condition over the member's own columns.
+    /// The predicate over the child table's own columns.
     pub filter: Option<Expr>,
 }
 
@@ -83,14 +83,14 @@ impl FamilyRead {
     }
 }
 
-/// An expression over a range as one over a member of its family.
+/// An expression over a range as one over a child table.
 pub fn in_member(expr: &Expr, range: FromIndex, columns: &ColumnMap) -> Result<Expr> {
     let mut own = expr.clone();
     rewrite::expr(&mut own, 0, &mut |e, depth| renumber(e, depth, range, columns))?;
     Ok(own)
 }
 
-/// Gives a column of a range the number that it has in a member.
+/// Gives a column of a range the number that it has in a child table.
 pub(super) fn renumber(e: &mut Expr, depth: u16, range: FromIndex, columns: &ColumnMap) -> Result<()> {
     if let ExprKind::Column(c) = &mut e.kind
         && (c.levels_up, c.range) == (depth, range)

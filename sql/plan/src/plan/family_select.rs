@@ -1,4 +1,4 @@
-//! SELECT over one family in the row executor: the same SELECT over one member after the other.
+//! SELECT over one partition tree in the row executor: the same SELECT over one child table after the other.
 
 use super::family_read::{ByMember, renumber};
 use super::select::plan_select;
@@ -21,7 +21,7 @@ pub struct FamilySelect {
 }
 
 impl FamilySelect {
-    /// `None`: the query does more than to read one family in any order.
+    /// `None`: the query does more than to read one partition tree in any order.
     pub(super) fn of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<FamilySelect>> {
         let ([FromItem::Range(range)], []) = (&query.from[..], &query.order_by[..]) else { return Ok(None) };
         let (range, at) = (*range, range.0 as usize);
@@ -42,7 +42,7 @@ impl FamilySelect {
         })
     }
 
-    /// The query over a member alone.
+    /// The query over a child table alone.
     pub fn query_of(&self, member: Oid, catalog: &CatalogSnapshot) -> Result<Query> {
         let (Some(named), Some(own), Some(descriptor)) =
             (catalog.table(self.table), catalog.table(member), catalog.get(member))
@@ -55,7 +55,7 @@ impl FamilySelect {
         Ok(query)
     }
 
-    /// What the statement calls the family.
+    /// What the statement calls the partition tree.
     pub fn alias(&self) -> &str {
         &self.query.ranges[self.range.0 as usize].alias
     }

@@ -1,4 +1,4 @@
-//! Plans of statements inside of a statement. Their texts stay the same, so whoever has them keeps their plans.
+//! Plans of statements inside a statement. Their texts stay the same, so whoever has them keeps their plans.
 
 use crate::bind::ParamTypes;
 use crate::catalog::CatalogSnapshot;
@@ -15,13 +15,13 @@ use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
-/// Texts whose plans are kept in one place: EXECUTE may bring any number of them.
+/// Texts whose plans are cached in one place: EXECUTE may bring any number of them.
 const MOST_PLANS: usize = 1000;
 
 /// Plans of one text: there are roles, search paths and types of parameters.
 const MOST_VIEWS: usize = 16;
 
-/// Plans of pieces by their text, each for the parameters that were in sight and the session that it was made for.
+/// Plans of fragments by their text, each for the parameters that were in sight and the session that it was made for.
 pub type Plans = Mutex<HashMap<Piece, Vec<Arc<Planned>>>>;
 
 #[derive(Debug)]
@@ -65,7 +65,7 @@ impl Planned {
     }
 }
 
-/// SET and NOTIFY as the functions that do the same: only the session itself changes its settings, and tells others.
+/// SET and NOTIFY as the functions that do the same: only the session itself changes its settings, and notifies others.
 fn as_call(statement: &Statement) -> Result<Option<Statement>> {
     let Body::Session(session) = &statement.body else { return Ok(None) };
     let call = match &**session {
@@ -95,7 +95,7 @@ fn needs_session(statement: &Statement) -> bool {
     }
 }
 
-/// The plan of a statement, kept or new.
+/// The plan of a statement, cached or new.
 pub fn plan_inner(
     plans: &Plans,
     text: &Piece,

@@ -1,4 +1,4 @@
-//! Uncorrelated subqueries whose answers can choose the keys that a table is read by.
+//! Uncorrelated subqueries whose results can choose the keys that a table is read by.
 
 use crate::catalog::Descriptor;
 use crate::ir::{Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind};
@@ -108,7 +108,7 @@ pub fn readers(query: &Query, wanted: u32) -> usize {
     count
 }
 
-/// `column = ANY (array)`, given values of type `ty`; `values` makes the array of the type that it is told.
+/// `column = ANY (array)`, given values of type `ty`; `values` makes the array of the given type.
 pub fn in_list(
     column: &Expr,
     ty: TypeRef,

@@ -1,10 +1,10 @@
 //! INSERT, UPDATE and DELETE: the rows to change, and everything a changed row has to pass.
 //!
-//! `first`: subqueries that name the rows to change; `listed`: joins that do the same. `by_query`: what FROM, USING, WITH and subqueries ask of the batch executor. `merge`: MERGE. `default`: the values
-//! of columns that no statement gives. `family`: partitions and heirs of the target.
-//! `foreign_key`: the keys that a changed row may break. `trigger`: when triggers run.
-//! `row_check`: what policies and views ask of rows.
-//! `effects`: which expressions wait for their row; `steps`: how they are evaluated; `stages`: those of INSERT ... SELECT.
+//! `first`: subqueries that name the rows to change; `listed`: joins that do the same. `by_query`: what FROM, USING, WITH and
+//! subqueries require of the batch executor. `merge`: MERGE. `default`: the values of columns that no statement gives.
+//! `family`: partitions and inheritance children of the target. `foreign_key`: the keys that a changed row may break.
+//! `trigger`: when triggers run. `row_check`: what policies and views require of rows. `effects`: which expressions wait for
+//! their row; `steps`: how they are evaluated; `stages`: those of INSERT ... SELECT.
 
 mod by_query;
 mod default;
@@ -74,7 +74,7 @@ pub struct ModifyPlan {
     pub not_null: Vec<usize>,
     /// Name and expression of every CHECK, over the table's row.
     pub checks: Vec<(String, Compiled)>,
-    /// What policies and the check options of views ask.
+    /// What policies and the check options of views require.
     pub row_checks: Vec<RowCheckPlan>,
     /// Generated columns: position and expression over the table's row.
     pub generated: Vec<(usize, Compiled)>,
@@ -89,9 +89,9 @@ pub struct ModifyPlan {
     pub triggers: Vec<Arc<TriggerPlan>>,
     /// Over the new row (the old one in DELETE) and what came with it from other tables.
     pub returning: Option<RowExprs>,
-    /// The system columns that RETURNING reads and only the change of a row tells.
+    /// The system columns that RETURNING reads and only the change of a row determines.
     pub shows: Shows,
-    /// What a partition asks of its rows.
+    /// What a partition requires of its rows.
     pub belonging: Belonging,
     /// The tables below the target, where they take or have the rows.
     pub family: Option<Box<FamilyPlan>>,
@@ -102,7 +102,7 @@ pub struct ModifyPlan {
 pub struct Shows {
     /// In an INSERT.
     pub xmax: Option<usize>,
-    /// In a change of a family.
+    /// In a change of a partition tree.
     pub table: Option<usize>,
 }
 
@@ -110,7 +110,7 @@ pub struct Shows {
 #[derive(Debug)]
 pub enum TargetRows {
     Table(TableRead),
-    /// In each member of a family by a read of its own. This is the one that the target would have if it stored them all.
+    /// In each child table by a read of its own. This is the one that the target would have if it stored them all.
     Members(TableRead),
     Query(Box<TargetQuery>),
 }
@@ -136,7 +136,7 @@ impl ModifyPlan {
         columns.iter().any(|number| self.action.sets(*number as usize - 1))
     }
 
-    /// How many rows to ask of its query at once: side effects that are left in the query must not run ahead.
+    /// How many rows to fetch from its query at once: side effects that are left in the query must not run ahead.
     pub fn fetch_size(&self) -> Option<u64> {
         self.has_side_effects.then_some(1)
     }

@@ -31,7 +31,7 @@ pub struct Part {
     /// Of the WITH query.
     pub name: Option<String>,
     pub kind: PlanKind,
-    /// Positions of later parts whose BEFORE statement triggers fire before this one runs, since they ask for its rows.
+    /// Positions of later parts whose BEFORE statement triggers fire before this one runs, since they request its rows.
     pub begins: Vec<usize>,
     /// For an INSERT that takes each row of the part before it at once, as in PostgreSQL: this replaces its source.
     pub piped: Option<RowStage>,
@@ -166,7 +166,7 @@ fn all_of(before: &[Cte], cte: Cte) -> Query {
     }
 }
 
-/// The WITH queries of the statement in the FROM of a query that stands `depth` levels inside of it.
+/// The WITH queries of the statement in the FROM of a query that is `depth` levels inside it.
 fn ctes_read(query: &Query, depth: u16) -> impl Iterator<Item = u32> {
     query.ranges.iter().filter_map(move |entry| match entry.kind {
         FromKind::Cte { levels_up, index } if levels_up == depth => Some(index),

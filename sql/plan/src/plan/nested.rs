@@ -1,14 +1,14 @@
-//! Queries over a few rows, whatever they are made of: joins by key and index, system catalogs, functions, groups,
-//! sorted rows, and queries inside of queries.
+//! Queries over a few rows, whatever they are made of: joins by key and index, system catalogs, functions, groups, sorted rows,
+//! and queries inside queries.
 //!
-//! The items of FROM are read one inside the other (a nested loop). The columns of a row that was read are constants for
-//! what comes after it: they follow the statement's parameters, item after item. So each table is read by the
-//! key or index that its conditions name, as the row executor reads it, and a subquery finds the row around it among its
-//! parameters. `order` finds the order of the items, `source` how each is read, `asked` plans subqueries, `number` window
-//! functions, `sets` functions that return sets, `extremes` `min` and `max`, `union` UNION ALL, `lift` subqueries in FROM.
+//! The items of FROM are read one inside the other (a nested loop). The columns of a row that was read are constants for what
+//! comes after it: they follow the statement's parameters, item after item. So each table is read by the key or index that its
+//! predicates name, as the row executor reads it, and a subquery finds the row around it among its parameters. `order` finds
+//! the order of the items, `source` how each is read, `asked` plans subqueries, `number` window functions, `sets` functions
+//! that return sets, `extremes` `min` and `max`, `union` UNION ALL, `lift` subqueries in FROM.
 //!
-//! Nothing tells before how many rows that will be. When they are too many, the statement starts anew on the
-//! batch executor (`exec::row::nested`).
+//! It is not known in advance how many rows that will be. When they are too many, the statement restarts on the batch executor
+//! (`exec::row::nested`).
 
 mod asked;
 mod extremes;
@@ -41,15 +41,15 @@ pub struct NestedPlan {
     pub otherwise: BatchPlan,
 }
 
-/// Expressions see no row: all that they need are parameters. A row grows from left to right: what is given, the
-/// columns of each item of FROM, the answers of `asked` and `inner`, the aggregates, the numbers.
+/// Expressions see no row: all that they need are parameters. A row grows from left to right: what is given, the columns of
+/// each item of FROM, the results of `asked` and `inner`, the aggregates, the numbers.
 #[derive(Debug)]
 pub struct NestedQuery {
     /// Parameters that the statement uses; in a subquery the whole row around it.
     pub given: usize,
     /// In the order in which they are read.
     pub tables: Vec<NestedTable>,
-    /// Conditions that no item could be asked alone.
+    /// Predicates that cannot be evaluated on any single item.
     pub filter: Option<Compiled>,
     /// Subqueries that `late` reads, for rows that pass `filter`.
     pub asked: Vec<AskedQuery>,
@@ -58,9 +58,9 @@ pub struct NestedQuery {
     pub inner: Vec<AskedQuery>,
     pub groups: Option<GroupPlan>,
     pub numbers: Vec<Numbering>,
-    /// Empty: rows come in the order asked for.
+    /// Empty: rows come in the requested order.
     pub order: Vec<(Compiled, CallOrder)>,
-    /// The order is that of the family that gives the rows: its first rows in that order give the first ones of all.
+    /// The order is that of the partition tree that gives the rows: its first rows in that order give the first ones of all.
     pub is_led: bool,
     /// Of equal rows one is left.
     pub distinct: bool,
@@ -175,7 +175,7 @@ fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option
         Distinct::No | Distinct::All => vec![],
     };
     let sorted = sorted && groups.is_none() && numbers.is_empty();
-    // The rows of several members are sorted together.
+    // The rows of several child tables are sorted together.
     let leads =
         |table: &NestedTable| matches!(&table.source, NestedSource::Family(own) if !own.order_by.is_empty());
     let has_leader = tables.iter().any(leads);
@@ -298,7 +298,7 @@ fn highest_param(query: &Query) -> Result<usize> {
     Ok(highest)
 }
 
-/// Takes the aggregates out of what stands above the groups: their results are parameters behind `known`.
+/// Takes the aggregates out of what is above the groups: their results are parameters behind `known`.
 fn take_calls(query: &mut Query, known: usize) -> Result<Vec<GroupCall>> {
     let mut calls = vec![];
     rewrite::query(query, 0, &mut |expr, _| {

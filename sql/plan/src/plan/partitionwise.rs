@@ -31,7 +31,7 @@ struct Keys<'c> {
 }
 
 impl Partitionwise {
-    /// `None`: the query cannot run so, or the session has not asked for it. The columns of joins are expanded.
+    /// `None`: the query cannot run so, or the session has not requested it. The columns of joins are expanded.
     pub fn of(query: &Query, catalog: &CatalogSnapshot, info: &SessionInfo) -> Result<Option<Partitionwise>> {
         if !query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Family(_))) || !is_plain(query) {
             return Ok(None);
@@ -58,7 +58,7 @@ impl Partitionwise {
     }
 }
 
-/// A query over one family that needs only its first rows in some order: for LIMIT, or for `min` or `max`.
+/// A query over one partition tree that needs only its first rows in some order: for LIMIT, or for `min` or `max`.
 pub struct FirstRows {
     pub range: FromIndex,
     pub table: Oid,
@@ -103,7 +103,7 @@ fn end_of(call: &Aggregate) -> Option<SortKey> {
     })
 }
 
-/// Whether nothing in it would be computed anew for each partition.
+/// Whether nothing in it would be recomputed for each partition.
 fn is_plain(query: &Query) -> bool {
     let mut plain = query.samples.is_empty() && query.locking.is_empty();
     query.for_each_expr(&mut |e| plain &= !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_))));
@@ -157,7 +157,7 @@ impl Keys<'_> {
             && query.from.iter().flat_map(|item| ranges_of(item, always_there)).any(is_grouped)
     }
 
-    /// Whether conditions that hold for all joined rows keep those of some items within one partition.
+    /// Whether predicates that hold for all joined rows keep those of some items within one partition.
     fn link<'q>(&self, mut items: Vec<&'q FromItem>, mut conditions: Vec<&'q Expr>) -> bool {
         let mut apart = vec![];
         while let Some(item) = items.pop() {

@@ -1,5 +1,5 @@
-//! Which queries mean the same on another node that has the same rows, definitions and settings: those that stored
-//! tables and a list of functions answer. Views, policies and functions in SQL stand in the tree by now.
+//! Follower-safe queries: those that mean the same on another node with the same rows, catalog and settings, because they use
+//! only stored tables and listed functions. Views, policies and SQL functions are already inlined.
 
 use super::PlanContext;
 use super::table_read::is_volatile;
@@ -17,7 +17,7 @@ use crate::{Oid, system};
 use rustc_hash::FxHashSet;
 use std::sync::Arc;
 
-/// `prosrc` of the functions of `system` that need no more than definitions, roles and settings.
+/// `prosrc` of the functions of `system` that need no more than catalog entries, roles and settings.
 const OF_SESSION: [&str; 8] = [
     "current_database",
     "current_schema",
@@ -131,7 +131,7 @@ impl<'c> Look<'c> {
         });
     }
 
-    /// The conditions of all domains.
+    /// The constraints of all domains.
     fn domains(&mut self) {
         let catalog = self.catalog;
         for object in catalog.objects() {
@@ -147,11 +147,11 @@ impl<'c> Look<'c> {
     }
 }
 
-/// One node, without its operands. A flat match: a new kind of expression has to be judged here.
+/// One node, without its operands. A flat match: a new kind of expression has to be classified here.
 fn is_portable(kind: &ExprKind) -> bool {
     let all = |functions: &[Oid]| functions.iter().copied().all(is_portable_function);
     match kind {
-        // The other columns of the system tell of transactions.
+        // The other system columns depend on transactions.
         ExprKind::Column(column) => column.column >= 0 || column.column == TABLE_OID,
         ExprKind::Call { function, .. }
         | ExprKind::SetCall { function, .. }
@@ -192,7 +192,7 @@ fn is_portable(kind: &ExprKind) -> bool {
     }
 }
 
-/// A kernel sees of its caller only times, settings and definitions. `Oid::NONE`: a comparison that needs no function.
+/// A kernel sees of its caller only times, settings and catalog entries. `Oid::NONE`: a comparison that needs no function.
 fn is_portable_function(function: Oid) -> bool {
     let Some(row) = Registry::get().proc(function) else { return function == Oid::NONE };
     if system::scalar(function).is_some() || system::set_returning(function).is_some() {

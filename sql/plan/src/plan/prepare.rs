@@ -38,8 +38,8 @@ impl PlanContext {
     }
 }
 
-/// Binds and plans one statement. `params` are the types that the client declared; the plan tells
-/// all of them, inferred ones included.
+/// Binds and plans one statement. `params` are the types that the client declared; the plan shows all of them, inferred ones
+/// included.
 pub fn prepare(cx: &PlanContext, statement: &Statement, params: &[Oid]) -> Result<Arc<Plan>> {
     prepare_with(cx, statement, ParamTypes::declared(params))
 }
@@ -64,7 +64,7 @@ pub(crate) fn prepare_with(
             locks = locks_of(&bound);
             effort = Effort::of(&bound);
             match need::check(&cx.catalog, cx.info.role, &bound) {
-                // What cannot be planned may not be run either: that is what the role is told.
+                // A statement that cannot be planned may also lack privileges: the role gets that error.
                 Err(denied) => (PlanKind::Denied(denied), columns_of(&bound)),
                 Ok(()) => {
                     portable = Portable::of(cx, &bound);

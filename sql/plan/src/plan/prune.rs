@@ -1,10 +1,10 @@
-//! Pruning: which members of a family may have rows that a condition lets pass.
+//! Pruning: which child tables may have rows that a predicate lets pass.
 //!
-//! `clause` keeps of a condition what compares something with values, and makes a `Test` of it when these are known. For a
+//! `clause` keeps of a predicate what compares something with values, and makes a `Test` of it when these are known. For a
 //! partitioned table, `level` finds the `slots` of its bounds in which the test may hold, with the values on the `scale` of the
 //! key. Tables that inherit are ruled out by their `checks`. `carried`: what follows from joins.
 //!
-//! What is not understood rules out nothing, and the condition is still asked of every row that is read.
+//! What is not understood rules out nothing, and the predicate is still evaluated on every row that is read.
 
 mod carried;
 mod checks;
@@ -26,7 +26,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-/// Made when a statement is planned, asked each time that it runs: parameters and stable functions count.
+/// Made when a statement is planned, evaluated each time that it runs: parameters and stable functions count.
 #[derive(Debug)]
 pub struct Pruning {
     table: Oid,
@@ -38,7 +38,7 @@ pub struct Pruning {
 }
 
 impl Pruning {
-    /// `conjuncts` are over `range`, which is the family of `table`.
+    /// `conjuncts` are over `range`, which is the partition tree of `table`.
     pub fn new(
         catalog: &CatalogSnapshot,
         table: Oid,
@@ -51,7 +51,7 @@ impl Pruning {
         Ok(Pruning { table, top: top.transpose()?, condition, below: Mutex::default() })
     }
 
-    /// The members that store rows and are not ruled out, in the order in which they are read.
+    /// The child tables that store rows and are not ruled out, in the order in which they are read.
     pub fn members(&self, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
         self.passing(&self.test(eval, Values::All), eval)
     }
@@ -61,13 +61,13 @@ impl Pruning {
         self.passing(&self.test(eval, Values::Constant), eval)
     }
 
-    /// Whether the condition says anything of the table's partition key.
+    /// Whether the predicate says anything of the table's partition key.
     pub(crate) fn narrows(&self) -> bool {
         self.top.as_ref().is_some_and(Level::is_asked)
     }
 
-    /// `members` in runs, for rows that are wanted in an order. The first run has those whose rows may stand anywhere. Of
-    /// the others, each has only rows that come after those of the one before.
+    /// `members` in runs, for rows that are wanted in an order. The first run has those whose rows may appear anywhere. Of the
+    /// others, each has only rows that come after those of the one before.
     pub fn runs(&self, order: &[SortKey], eval: &EvalContext<'_>) -> Result<Vec<Vec<Oid>>> {
         let test = self.test(eval, Values::All);
         let Some(top) = &self.top else { return Ok(vec![self.passing(&test, eval)?]) };

@@ -1,6 +1,6 @@
-//! Queries in FROM that only choose rows and compute columns become a part of the query around them: its conditions
-//! choose their keys, and what they compute is computed for the rows that are left. Row locks move up with their
-//! tables, so that only the rows that come out are locked. `push_down`: predicates for the queries that remain.
+//! Queries in FROM that only choose rows and compute columns become a part of the query around them: its predicates choose
+//! their keys, and what they compute is computed for the rows that are left. Row locks move up with their tables, so that only
+//! the rows that come out are locked. `push_down`: predicates for the queries that remain.
 
 mod push_down;
 
@@ -17,10 +17,10 @@ use crate::{Oid, Result, SqlError};
 use push_down::push_predicates;
 use rustc_hash::FxHashMap;
 
-/// Where in FROM a query stands.
+/// Where in FROM a query is located.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Place {
-    /// Every row of the answer has a row of it.
+    /// Every row of the result has a row of it.
     Free,
     /// It is the side of an outer join that may have no row.
     Optional,
@@ -96,7 +96,7 @@ fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<Place> {
     }
 }
 
-/// Whether a range is a query that can stand in the one around it.
+/// Whether a range is a query that can appear in the one around it.
 fn fits(query: &Query, range: FromIndex, place: Place, catalog: &CatalogSnapshot) -> bool {
     let FromKind::Subquery { query: inner, .. } = &query.ranges[range.0 as usize].kind else { return false };
     let properties = inner.properties(None);
@@ -183,7 +183,7 @@ fn merge(query: &mut Query, range: FromIndex, place: Place) -> Result<()> {
     let item = from.into_iter().reduce(cross).ok_or_else(|| SqlError::internal("a query without FROM"))?;
     let (mut item, mut filter) = (Some(item), filter);
     query.from.iter_mut().for_each(|from| put(from, range, &mut item, &mut filter, place));
-    // Its own conditions come first: they may keep errors away from the others.
+    // Its own predicates come first: they may keep errors away from the others.
     query.filter = both(filter, query.filter.take());
     rewrite::query(query, 0, &mut |e, depth| {
         let ExprKind::Column(ColumnRef { levels_up, range: of, column }) = e.kind else { return Ok(()) };
@@ -197,7 +197,7 @@ fn merge(query: &mut Query, range: FromIndex, place: Place) -> Result<()> {
     })
 }
 
-/// Puts `new` in the place of a range; below an outer join the join asks `filter`.
+/// Puts `new` in the place of a range; below an outer join the join evaluates `filter`.
 fn put(
     item: &mut FromItem,
     range: FromIndex,

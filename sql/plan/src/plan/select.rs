@@ -21,7 +21,7 @@ pub struct SelectPlan {
     pub sequences: Box<[Compiled]>,
     pub limit: Option<Compiled>,
     pub offset: Option<Compiled>,
-    /// One row by its key and plain expressions: memory alone can answer.
+    /// One row by its key and plain expressions: it can be served from memory.
     pub immediate: bool,
     /// The clause that locks the table's rows.
     pub lock: Option<RowLock>,
@@ -102,7 +102,7 @@ fn source_of(query: &Query) -> Option<Source<'_>> {
     }
 }
 
-/// Whether the row executor has everything that the query asks for.
+/// Whether the row executor has everything that the query requests.
 fn fits(query: &Query) -> bool {
     let exprs =
         query.targets.iter().map(|t| &t.expr).chain(&query.filter).chain(&query.limit).chain(&query.offset);
@@ -142,7 +142,7 @@ pub(super) fn is_one_select(query: &Query) -> bool {
         && query.ctes.is_empty()
 }
 
-/// Whether an expression can be evaluated a row at a time without waiting: a function of the user runs statements.
+/// Whether an expression can be evaluated a row at a time without waiting: a user-defined function runs statements.
 pub(super) fn is_scalar(expr: &Expr) -> bool {
     let mut scalar = true;
     expr.walk(&mut |e| {

@@ -1,6 +1,6 @@
 //! What the planner expects of a table in FROM: from its statistics or, without them, from its bytes.
 //!
-//! `passing`: the rows for which conditions are true. `named`: those that an access reads.
+//! `passing`: the rows for which predicates are true. `named`: those that an access reads.
 
 mod named;
 mod passing;
@@ -21,14 +21,14 @@ use txn::ReadView;
 
 #[derive(Clone, Debug, Default)]
 pub struct TableSize {
-    /// Rows of the whole table, and those that pass its own conditions.
+    /// Rows of the whole table, and those that pass its own predicates.
     pub all: f64,
     pub passing: f64,
     /// Distinct values by column number.
     pub distinct: FxHashMap<i16, f64>,
     /// Columns of each unique key.
     pub keys: Vec<Vec<i16>>,
-    /// Distinct combinations of several columns, ascending, where CREATE STATISTICS asked for them.
+    /// Distinct combinations of several columns, ascending, where CREATE STATISTICS requested them.
     pub groups: Vec<(Vec<i16>, f64)>,
 }
 
@@ -47,7 +47,7 @@ impl TableSize {
         (together * others).min(self.all).max(1.0)
     }
 
-    /// Adds a member to the size of a family, whose values are taken to be those of the others.
+    /// Adds a child table to the size of a partition tree, whose values are taken to be those of the others.
     pub fn add_member(&mut self, member: &TableSize, named: &TableDescriptor, columns: &ColumnMap) {
         self.all += member.all;
         self.passing += member.passing;
@@ -63,7 +63,7 @@ impl TableSize {
         }
     }
 
-    /// Ends the size of a family with what is known of it as a whole.
+    /// Ends the size of a partition tree with what is known of it as a whole.
     pub fn settle_family(
         &mut self,
         store: &StatisticsStore,
@@ -91,7 +91,7 @@ fn unique_keys(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Vec<Vec<i1
     unique.map(|index| index.columns.iter().map(|c| c.column).collect()).collect()
 }
 
-/// Shares for conditions that the statistics say nothing of, as PostgreSQL assumes them.
+/// Shares for predicates that the statistics say nothing of, as PostgreSQL assumes them.
 const EQUAL: f64 = 0.005;
 const UNEQUAL: f64 = 0.333;
 const OTHER: f64 = 0.25;
@@ -119,7 +119,7 @@ fn rows_by(
     Ok(rows.max(1.0))
 }
 
-/// What is known of a table's rows, with the values of one execution to ask for.
+/// The statistics of a table's rows, with the parameter values of one execution.
 pub struct Contents<'a> {
     codec: &'a TableCodec,
     statistics: Option<Arc<TableStatistics>>,
@@ -138,7 +138,7 @@ impl<'a> Contents<'a> {
         Ok(Contents { codec, rows: rows_by(statistics.as_deref(), store, view, codec)?, statistics, eval })
     }
 
-    /// `None`: it has no statistics. That is told without a look at the store.
+    /// `None`: it has no statistics. This is known without reading the store.
     pub(super) fn analyzed(
         store: &StatisticsStore,
         view: &ReadView,

@@ -77,7 +77,7 @@ pub fn choose(
     Ok(read)
 }
 
-/// An access, the conjuncts that it guarantees, and those that are left to ask.
+/// An access, the conjuncts that it guarantees, and those that are left to evaluate.
 pub struct Reached {
     pub read: TableRead,
     pub bounds: Vec<Expr>,
@@ -96,7 +96,7 @@ pub fn reach(
     Ok(chooser.reach(chooser.planned(false)?.0, &[], false, vec![]))
 }
 
-/// As `reach`, by the way that costs least for these very values.
+/// As `reach`, by the access path that costs least for these very values.
 pub fn reach_cheapest(
     codec: &Arc<TableCodec>,
     range: FromIndex,
@@ -109,7 +109,7 @@ pub fn reach_cheapest(
     })
 }
 
-/// As `reach`, by the way that a read takes.
+/// As `reach`, by the access path that a read takes.
 pub fn reach_as(read: &TableRead, range: FromIndex, conjuncts: &[Expr]) -> Result<Reached> {
     let kind = |access: &Access| (discriminant(access), access.index());
     reach_by(&read.codec, range, conjuncts, |_, others| {
@@ -117,7 +117,7 @@ pub fn reach_as(read: &TableRead, range: FromIndex, conjuncts: &[Expr]) -> Resul
     })
 }
 
-/// `other` names a way that is taken instead of the planned one.
+/// `other` names an access path that is taken instead of the planned one.
 fn reach_by(
     codec: &Arc<TableCodec>,
     range: FromIndex,
@@ -149,8 +149,8 @@ struct Choice {
 }
 
 impl Chooser<'_> {
-    /// The conjuncts that the planned way answers and that cannot fail. Another way asks them first: a statement must not
-    /// begin to meet errors in rows that it does not want when statistics change.
+    /// The conjuncts that the planned access path guarantees and that cannot fail. Another access path evaluates them first: a
+    /// statement must not begin to meet errors in rows that it does not want when statistics change.
     fn guards(&self, planned: &Choice) -> Vec<usize> {
         let is_harmless = |at: &usize| !rewrite::any(self.conjuncts[*at], &|part| !part.is_leakproof());
         planned.consumed.iter().copied().filter(is_harmless).collect()
@@ -176,7 +176,7 @@ impl Chooser<'_> {
         let mut rest: Vec<usize> = rest.collect();
         rest.sort_by_key(|at| !first.contains(at));
         let rest = rest.into_iter().map(|at| self.conjuncts[at].clone()).collect();
-        // In the order of the key's columns; one condition may bound both ends.
+        // In the order of the key's columns; one predicate may bound both ends.
         consumed.dedup();
         let bounds = consumed.iter().map(|at| self.conjuncts[*at].clone()).collect();
         let (codec, rivals) = (self.codec.clone(), vec![]);
@@ -204,7 +204,7 @@ impl Chooser<'_> {
         self.compile(&Expr::new(ExprKind::And(all), TypeRef::of(Oid::BOOL))).map(Some)
     }
 
-    /// The narrowest way by its conditions, of equal ones the first, and the others.
+    /// The narrowest access path by its predicates, of equal ones the first, and the others.
     fn planned(&self, limited: bool) -> Result<(Choice, Vec<Choice>)> {
         let mut all = self.choices()?;
         let mut best = (0..all.len()).min_by_key(|at| std::cmp::Reverse(all[*at].score)).unwrap_or(0);
@@ -214,7 +214,7 @@ impl Chooser<'_> {
         Ok((all.remove(best), all))
     }
 
-    /// Every way, the first by the primary key; one that names rows by their whole keys is the only one.
+    /// Every access path, the first by the primary key; one that names rows by their whole keys is the only one.
     fn choices(&self) -> Result<Vec<Choice>> {
         let comparisons = self.comparisons();
         let key = self.key_parts();
@@ -306,7 +306,7 @@ impl Chooser<'_> {
         parts.collect()
     }
 
-    /// Whether the access gives the rows in the order asked for, and in which direction.
+    /// Whether the access gives the rows in the requested order, and in which direction.
     fn order(&self, access: &Access) -> (bool, Direction) {
         let (parts, bound) = match access {
             Access::Key(_) | Access::Current(_) => return (true, Direction::Forward),
@@ -340,7 +340,7 @@ impl Chooser<'_> {
     }
 }
 
-/// Which way an index column must be walked for a sort key; `None`: its nulls are at the other end.
+/// In which direction an index column must be walked for a sort key; `None`: its nulls are at the other end.
 fn way(key: &SortKey, order: ColumnOrder) -> Option<Direction> {
     let descending = order.sort == SortOrder::Descending;
     let way = if key.descending == descending { Direction::Forward } else { Direction::Reverse };

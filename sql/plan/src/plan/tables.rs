@@ -26,11 +26,11 @@ pub struct Locks {
     pub tables: Vec<TableUse>,
     /// How many of `tables` are views.
     views: usize,
-    /// The strongest lock of rows that a query asks for.
+    /// The strongest lock of rows that a query requests.
     pub rows: Option<LockStrength>,
-    /// One of the tables stands for the rows of its partitions or heirs, too.
+    /// One of the tables represents the rows of its partitions or inheritance children, too.
     pub names_family: bool,
-    /// It calls a built-in function whose effect a second run would repeat, so it cannot begin again after a wait.
+    /// It calls a built-in function whose effect a second run would repeat, so it cannot restart after a wait.
     pub leaves_trace: bool,
 }
 
@@ -40,7 +40,7 @@ impl TableUse {
     }
 }
 
-/// The locks of a statement; its plan adds those that foreign keys ask for.
+/// The locks of a statement; its plan adds those that foreign keys request.
 pub fn locks_of(bound: &Bound) -> Locks {
     let mut locks = Locks::default();
     match bound {
@@ -98,7 +98,7 @@ impl Locks {
         }
         let sets_at = |columns: &[usize]| columns.iter().any(|at| sets(&[*at as i16 + 1]));
         for link in plan.referenced_by.iter().filter(|link| takes || sets_at(&link.parent_columns)) {
-            // An action that had to wait for a change of its table could not be planned again.
+            // An action that had to wait for a change of its table could not be replanned.
             let action = if takes { link.key.on_delete } else { link.key.on_update };
             let only_checks = matches!(action, ReferentialAction::NoAction | ReferentialAction::Restrict);
             self.add(
@@ -114,7 +114,7 @@ impl Locks {
         self
     }
 
-    /// Each table stands once: the modes that occur here contain each other.
+    /// Each table appears once: the modes that occur here contain each other.
     fn add(&mut self, table: &TableDescriptor, mode: TableMode) {
         match self.tables.iter_mut().find(|known| known.table == table.oid) {
             Some(known) => known.mode = known.mode.max(mode),

@@ -1,4 +1,4 @@
-//! The conditions of a filter that an inverted index can find candidates for. It guarantees none of them.
+//! The predicates of a filter that an inverted index can find candidates for. It guarantees none of them.
 
 use super::table_read::{comparable, depends_on_rows, slot_of};
 use crate::Result;
@@ -9,7 +9,7 @@ use crate::kernels::trigram;
 use crate::registry::Registry;
 use crate::table::{Class, IndexSource, Inverted, InvertedColumn, Operator, Search, Side, TableCodec};
 
-/// Rows that may pass some conditions, by the terms that they have in an inverted index. They come in key order.
+/// Rows that may pass some predicates, by the terms that they have in an inverted index. They come in key order.
 #[derive(Debug)]
 pub struct TermSearch {
     /// Position among the table's indexes.
@@ -64,7 +64,7 @@ impl Condition {
         match self {
             Condition::Asks { column, class, operator, operand } => {
                 let threshold = |setting: &str| trigram::threshold(&eval.call, setting);
-                // Whether its error is due, the filter tells.
+                // The filter decides whether its error is raised.
                 let Ok(operand) = operand.eval(eval, &[]) else { return Ok(Search::Everything) };
                 class.search(*column, *operator, &operand, &threshold)
             }

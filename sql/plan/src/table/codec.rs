@@ -35,7 +35,7 @@ struct CompiledLayout {
     place: Vec<Option<usize>>,
 }
 
-/// A row in work. What is not set is null.
+/// A row being processed. What is not set is null.
 pub struct RowEncoder<'c> {
     types: &'c [TypeRef],
     user_types: &'c UserTypes,
@@ -85,7 +85,7 @@ pub struct TableCodec {
     key: Vec<KeyColumn>,
     layouts: Vec<CompiledLayout>,
     user_types: UserTypes,
-    /// Those of the table, then what its writers keep of its successor.
+    /// Those of the table, then what its writers keep of its shadow table.
     pub indexes: Vec<IndexCodec>,
     pub(super) usage: OnceLock<TableUsage>,
     copy_form: OnceLock<CopyForm>,
@@ -101,7 +101,7 @@ impl TableCodec {
         })
     }
 
-    /// Compiles a descriptor. Fails on a key column of a type without key form.
+    /// Compiles a descriptor. Fails on a key column of a type without key encoding.
     pub fn new(table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<Arc<TableCodec>> {
         catalog.refuse_unmigrated(table)?;
         let types: Vec<TypeRef> = table.columns.iter().map(|c| catalog.base_type(c.ty)).collect();
@@ -120,7 +120,7 @@ impl TableCodec {
             .filter(|index| index.has_entries())
             .map(|index| IndexCodec::new(index, table, catalog))
             .collect::<Result<Vec<_>>>()?;
-        // The successor's own codec has none.
+        // The shadow table's own codec has none.
         let successor = catalog.successor_of(table.oid).filter(|s| s.table.storage_id != table.storage_id);
         if let Some(successor) = successor {
             indexes.extend(Successor::new(successor, table, catalog)?.parts());
@@ -233,7 +233,7 @@ impl TableCodec {
         self.row_key_in(self.search_key().finish(), values, row_id)
     }
 
-    /// As `row_key`, in memory that begins with the table's prefix, whatever stands behind it.
+    /// As `row_key`, in memory that begins with the table's prefix, whatever follows it.
     pub fn row_key_in(&self, mut memory: Vec<u8>, values: &[Datum], row_id: i64) -> Result<Vec<u8>> {
         memory.truncate(self.prefix.len());
         let mut key = KeyWriter::after(memory);
@@ -308,7 +308,7 @@ impl TableCodec {
         Ok(())
     }
 
-    /// The value of a column, which stands in slot `i` of a row.
+    /// The value of a column, which is in slot `i` of a row.
     pub fn value(&self, row: &RowReader<'_>, i: usize, column: usize) -> Result<Datum> {
         let ty = self.types[column];
         let stored = from_row(row, i, ty)?;

@@ -15,7 +15,7 @@ const SEGMENT_ROWS: &str = "segment_rows";
 const USUAL_SEGMENT_ROWS: usize = 65_536;
 const SEGMENT_ROWS_ALLOWED: RangeInclusive<usize> = 16..=262_144;
 
-/// Rows from which a table gets a copy without asking for one.
+/// Rows from which a table gets a copy without requesting one.
 const AUTO_ROWS: f64 = 50_000.0;
 
 /// Segments hold values as the batch executor does (`exec::batch::column`, `types::opaque`). A build that holds them in

@@ -1,4 +1,4 @@
-//! What an exclusion constraint asks of two rows, and how its index is sorted.
+//! What an exclusion constraint requires of two rows, and how its index is sorted.
 //!
 //! The index of a constraint has the columns that have to be equal, then the place where the range begins that must
 //! not overlap. So the rows that may conflict with a new one lie together, as in `EXCLUDE USING gist (room WITH =,
@@ -24,7 +24,7 @@ pub struct Exclusion {
     operators: Vec<Compiled>,
     /// Parts of the index that have to be equal.
     pub equal: usize,
-    /// Which column is the range whose begin stands behind them in the index.
+    /// Which column is the range whose begin follows them in the index.
     pub range: Option<usize>,
     /// Two rows that are both allowed never overlap in `range` where the rest is equal.
     pub is_disjoint: bool,

@@ -63,7 +63,7 @@ pub struct IndexCodec {
     pub predicate: Option<IndexExpr>,
     pub(super) nulls_not_distinct: bool,
     pub(super) prefix: Vec<u8>,
-    /// It is no index of the table, but something of the table's successor.
+    /// It is no index of the table, but something of the shadow table.
     pub(super) next: Option<Part>,
 }
 
@@ -233,7 +233,7 @@ impl IndexCodec {
         Ok(&key[..key.len() - reader.rest().len()])
     }
 
-    /// The key form of each part of an entry's key.
+    /// The key encoding of each part of an entry's key.
     pub(super) fn values<'k>(&self, key: &'k [u8]) -> Result<Vec<(&IndexPart, KeyDatum<'k>)>> {
         let mut reader = KeyReader::new(&key[self.prefix.len()..]);
         self.parts.iter().map(|part| Ok((part, reader.read(part.kind, part.order)?))).collect()

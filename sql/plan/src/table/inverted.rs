@@ -6,11 +6,11 @@
 //! A row with more terms than `MOST_TERMS`, or than fit into `MOST_BYTES` with its key, has a single entry instead, with
 //! the column 255 and the empty term. Such rows are candidates of every search.
 //!
-//! `class`: which terms a value has, and which of them an operator asks for; `json`, `words`: the same for documents and
-//! texts. `term`: their bytes. `search`: conditions over terms.
+//! `class`: which terms a value has, and which of them an operator requests; `json`, `words`: the same for documents and texts.
+//! `term`: their bytes. `search`: predicates over terms.
 //!
-//! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a new mark in
-//! `IndexDescriptor`: an index that was built without them must not be asked for them.
+//! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a new mark in `IndexDescriptor`:
+//! an index that was built without them must not be searched for them.
 
 mod class;
 mod json;
@@ -36,7 +36,7 @@ use term::Terms;
 const MOST_TERMS: usize = 16_384;
 const MOST_BYTES: usize = 4 << 20;
 
-/// The column of the entry that stands for all terms of a row. Index columns from here on have no terms.
+/// The column of the entry that represents all terms of a row. Index columns from here on have no terms.
 const ALL_TERMS: u8 = u8::MAX;
 
 /// What an inverted index has beside what all indexes have.
@@ -110,7 +110,7 @@ impl Inverted {
         Ok(entries)
     }
 
-    /// Whether two versions of a row have the same entries, as far as can be told without making them.
+    /// Whether two versions of a row have the same entries, as far as can be determined without making them.
     pub fn is_untouched(&self, old: &[Datum], new: &[Datum]) -> bool {
         self.reads.iter().all(|at| match (&old[*at], &new[*at]) {
             (Datum::Null, Datum::Null) => true,
@@ -125,7 +125,7 @@ impl Inverted {
         })
     }
 
-    /// What stands before the row key in the entries of a term.
+    /// What precedes the row key in the entries of a term.
     pub fn rows_of(&self, column: u8, term: &[u8]) -> Vec<u8> {
         let mut key = KeyWriter::after(self.beginning_with(column, &[]));
         key.push_bytes(term, ColumnOrder::KEY);

@@ -14,9 +14,9 @@
 //! | `"char"` | its byte |
 //! | anything else | its own key (`storage::key`), ascending, never null |
 //!
-//! Numbers are big-endian u32, lower bounds with the sign bit flipped; the number of dimensions is one byte. Every form
-//! ends itself. As a column of a key the whole is `KeyKind::Bytes`. A row type may get attributes: a row without
-//! them has the key of one where they are null.
+//! Numbers are big-endian u32, lower bounds with the sign bit flipped; the number of dimensions is one byte. Every format ends
+//! itself. As a column of a key the whole is `KeyKind::Bytes`. A row type may get attributes: a row without them has the key of
+//! one where they are null.
 
 use super::value::{any_from_key, push_key};
 use crate::catalog::CatalogSnapshot;
@@ -54,7 +54,7 @@ pub fn push_value(value: &Datum, ty: Oid, out: &mut Vec<u8>) -> Result<()> {
     }
 }
 
-/// Appends a value that stands in another.
+/// Appends a value that is nested in another.
 pub(crate) fn push_item(item: &Datum, ty: Oid, out: &mut Vec<u8>) -> Result<()> {
     if item.is_null() {
         out.push(NULL);
@@ -158,7 +158,7 @@ fn push_member(value: &Json, out: &mut Vec<u8>) -> Result<()> {
     Ok(())
 }
 
-/// A value that stands for a key in messages, as `any_from_key`.
+/// A value that represents a key in messages, as `any_from_key`.
 pub(super) fn read_value(key: &[u8], ty: Oid, catalog: &CatalogSnapshot) -> Result<Datum> {
     Reader { rest: key, catalog }.value(ty)
 }

@@ -1,9 +1,9 @@
-//! A table's successor: what each row is to be when the table's ALTER TABLE is done. Writers keep it as they keep
-//! indexes, the job fills it as one.
+//! A shadow table: each row as it will be when ALTER TABLE is done. Writers maintain it and the job backfills it, like an
+//! index.
 //!
-//! A row has one entry for its next version and those of the indexes of that, where the table's next storage has them. A
-//! row that cannot be in the next table has a *refusal* instead, key `table prefix (next storage, index 2³² - 1) · row
-//! key`: whoever removes or corrects it takes that away, and while one is left the change cannot happen.
+//! A row has one entry for its next version and those of the indexes of that, where the table's next storage has them. A row
+//! that cannot be in the next table has a *rejection* instead, key `table prefix (next storage, index 2³² - 1) · row key`:
+//! whoever removes or corrects it takes that away, and while one is left the change cannot happen.
 
 use super::codec::{TableCodec, position};
 use super::index::{Entries, Entry, IndexCodec, IndexExpr, IndexSource};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use storage::engine::Span;
 use storage::key::{prefix_span, table_prefix};
 
-/// The index number of refusals.
+/// The index number of rejections.
 const REFUSALS: u32 = u32::MAX;
 
 #[derive(Debug)]
@@ -57,7 +57,7 @@ impl Change {
     }
 }
 
-/// One of the things that are kept of each next row: itself, or an entry of one of its indexes.
+/// One of the things that are stored of each next row: itself, or an entry of one of its indexes.
 #[derive(Clone, Debug)]
 pub(super) struct Part {
     successor: Arc<Successor>,
@@ -79,7 +79,7 @@ impl Successor {
         }))
     }
 
-    /// What stands beside the indexes of the table as it is.
+    /// What is beside the indexes of the table as it is.
     pub(super) fn parts(self: &Arc<Successor>) -> impl Iterator<Item = IndexCodec> {
         let indexes = (0..self.next.indexes.len()).map(Some);
         std::iter::once(None).chain(indexes).map(|index| {
@@ -111,12 +111,12 @@ impl Successor {
         span.lo[..] <= *key && *key < span.hi[..]
     }
 
-    /// Where refusals stand.
+    /// Where rejections are located.
     pub fn refusals(&self) -> Span {
         prefix_span(&self.refusal(&[]))
     }
 
-    /// The row key's columns of a refusal.
+    /// The row key's columns of a rejection.
     pub fn refused<'k>(&self, refusal: &'k [u8]) -> &'k [u8] {
         &refusal[self.refusal(&[]).len()..]
     }

@@ -9,17 +9,17 @@
 //! | citext | bytes | Text in lower case | no |
 //! | bytea, inet, cidr, macaddr(8), pg_lsn, tid, hstore | bytes | Bytes | yes |
 //! | bit, varbit | bytes (digits) | Text | yes |
-//! | ltree | bytes (text form) | Text | yes |
+//! | ltree | bytes (text format) | Text | yes |
 //! | money, xid8 | fixed | I64 | yes |
-//! | tsvector | bytes (text form) | Bytes (`Vector::sort_key`) | no |
-//! | jsonpath, tsquery, pg_snapshot, lquery, ltxtquery | bytes (text form) | none | - |
+//! | tsvector | bytes (text format) | Bytes (`Vector::sort_key`) | no |
+//! | jsonpath, tsquery, pg_snapshot, lquery, ltxtquery | bytes (text format) | none | - |
 //! | jsonb | bytes | `nested` | no |
-//! | numeric | bytes (binary form) | Numeric | no (scale) |
+//! | numeric | bytes (binary format) | Numeric | no (scale) |
 //! | interval | Fixed16 | Interval | no ('1 mon' = '30 days') |
-//! | timetz | bytes (binary form) | TimeTz | no |
+//! | timetz | bytes (binary format) | TimeTz | no |
 //! | enum | bytes (`types::opaque`) | F32 (the label's place) | no |
 //! | arrays and rows of user-defined types | bytes (`types::opaque`) | `nested` | no |
-//! | other arrays, ranges, multiranges | bytes (binary form) | `nested` | no |
+//! | other arrays, ranges, multiranges | bytes (binary format) | `nested` | no |
 
 use super::nested;
 use crate::catalog::key_kind;
@@ -60,7 +60,7 @@ pub fn storable(ty: Oid) -> bool {
     )
 }
 
-/// Whether the key form of a type gives the exact value back.
+/// Whether the key encoding of a type gives the exact value back.
 pub(super) fn key_round_trips(ty: Oid) -> bool {
     let is_lossy = matches!(
         ty,
@@ -125,7 +125,7 @@ fn decimal_parts(v: &Numeric) -> Result<DecimalParts<'_>> {
     Ok(DecimalParts { class, weight, digits: Cow::Borrowed(&v.digits[..]) })
 }
 
-/// The value of a key column whose key form round-trips.
+/// The value of a key column whose key encoding round-trips.
 pub(super) fn from_key(value: KeyDatum<'_>, ty: Oid) -> Result<Datum> {
     Ok(match (value, ty) {
         (KeyDatum::Null, _) => Datum::Null,
@@ -146,7 +146,7 @@ pub(super) fn from_key(value: KeyDatum<'_>, ty: Oid) -> Result<Datum> {
     })
 }
 
-/// A value that stands for a key column in messages: exact but for scale, blanks and the like.
+/// A value that represents a key column in messages: exact but for scale, blanks and the like.
 pub(super) fn any_from_key(value: KeyDatum<'_>, ty: Oid) -> Result<Datum> {
     Ok(match value {
         KeyDatum::F32(v) => Datum::Float4(v),

@@ -64,7 +64,7 @@ pub(crate) async fn vacuum(
     Ok(())
 }
 
-/// Who asks for statistics is about to ask for rows. Queries do without a copy, so a full disk is no error.
+/// ANALYZE is usually followed by queries. They work without a columnar copy, so a full disk is not an error.
 async fn complete_copy(
     catalog: &CatalogSnapshot,
     table: Oid,
@@ -99,13 +99,13 @@ fn table_of(relation: &Descriptor) -> Result<Oid> {
     }
 }
 
-/// Catalogs are made from the definitions when they are read: there is nothing to clean or to count.
+/// Catalogs are generated from descriptors when they are read: there is nothing to clean or to count.
 fn is_catalog(name: &[String]) -> bool {
     let parts: Vec<&str> = name.iter().map(String::as_str).collect();
     virtual_named(&parts).is_some()
 }
 
-/// Whether the session's role has the rights of the table's owner, or of the database's.
+/// Whether the session's role has the privileges of the table's owner, or of the database's.
 fn owns(catalog: &CatalogSnapshot, info: &SessionInfo, table: Oid) -> bool {
     let owner = |oid: Oid| Object::of(catalog.get(oid)?).map(|object| object.owner);
     let owners = [owner(table), owner(info.database)];

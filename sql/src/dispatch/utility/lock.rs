@@ -38,7 +38,7 @@ pub(crate) async fn lock_tables(lock: &LockTable, sees_newest: bool, cx: &mut Ex
     Ok(())
 }
 
-/// A view stands among them in the shape of a table.
+/// A view is represented as a table here.
 fn relations_to_lock(
     name: &[String],
     only: bool,

@@ -16,14 +16,14 @@ use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
-/// Rows that a loop reads ahead: at first, and then. They are PostgreSQL's numbers, which the query's functions can tell.
+/// Rows that a loop reads ahead: at first, and then. They are PostgreSQL's numbers, which the query's functions can observe.
 const AHEAD: [usize; 2] = [10, 50];
 
 /// Rows that RETURN QUERY converts at once.
 const ANSWERS_AT_ONCE: usize = 1024;
 
 impl Run {
-    /// Moves a cursor; the first of the rows on its way, and how many it were.
+    /// Moves a cursor; returns the first row that it passes, and the row count.
     async fn moved(
         &mut self,
         cursor: &mut Cursor,
@@ -120,7 +120,7 @@ impl Run {
         self.watch();
     }
 
-    /// For the innermost loop. A cursor that has a name stands on the row of each turn.
+    /// For the innermost loop. A cursor that has a name is on the row of each iteration.
     pub(super) async fn more_rows(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         let (depth, mut held) =
             self.held.pop().ok_or_else(|| SqlError::internal("a loop without its rows"))?;
@@ -156,7 +156,7 @@ impl Run {
         loop {
             let mut first = FirstRows { most: ANSWERS_AT_ONCE, ..FirstRows::default() };
             let forward = FetchDirection::Forward(Some(ANSWERS_AT_ONCE as i64));
-            // The rows before an error stay answers, if a handler catches it.
+            // The rows before an error stay results, if a handler catches it.
             let fetched = self.fetch_into(&mut cursor, forward, &mut first, cx).await;
             let rows = first.rows;
             let (read, answers) = (rows.len(), &mut self.answers);

@@ -95,7 +95,7 @@ impl Run {
         if self.is_outdated(&ready, cx).await? { self.of_piece(piece, cx).map(Some) } else { Ok(Some(ready)) }
     }
 
-    /// Whether a statement has to be planned again, since definitions have changed by the time it has its locks.
+    /// Whether a statement has to be replanned, since catalog entries have changed by the time it has its locks.
     async fn is_outdated(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<bool> {
         let plan = &ready.planned.plan;
         if plan.locks.tables.is_empty() || !self.body.routine.signature.is_volatile {
@@ -233,7 +233,7 @@ impl Run {
             if !has_waited {
                 break progress;
             }
-            // It has the lock of one more member now, and sees what it has waited for.
+            // It has the lock of one more child table now, and sees what it has waited for.
             renew(cx);
             self.body.follow(cx)?;
             let (types, params) = (ready.planned.params.clone(), std::mem::take(&mut ready.params));
@@ -255,7 +255,7 @@ impl Run {
         Ok(first)
     }
 
-    /// The first call of a statement, and whether it is to begin again: then `ready` still has its parameters.
+    /// The first call of a statement, and whether it is to restart: then `ready` still has its parameters.
     async fn try_to_run(
         &mut self,
         ready: &mut Ready,
@@ -281,7 +281,7 @@ impl Run {
         (progress, has_waited)
     }
 
-    /// The value of an expression that takes a statement. ROW_COUNT does not tell of it.
+    /// The value of an expression that takes a statement. ROW_COUNT does not report it.
     pub(super) async fn value(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<()> {
         let (mut ready, count) = (
             Ready { began: None, ..self.ready(Source::Query(piece), cx).await? },
@@ -305,7 +305,7 @@ impl Run {
         self.body.machine.set_found(&self.body.routine, found);
     }
 
-    /// A statement as it stands, or EXECUTE, which leaves FOUND alone.
+    /// A statement as written, or EXECUTE, which leaves FOUND alone.
     pub(super) async fn statement(
         &mut self,
         source: Source,
@@ -343,7 +343,7 @@ impl Run {
         }
     }
 
-    /// The answer of a body in SQL.
+    /// The result of a body in SQL.
     pub(super) async fn last_statement(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<Datum> {
         let mut ready = self.ready(Source::Query(piece), cx).await?;
         let first = self.run(&mut ready, Some(1), cx).await?;
@@ -352,7 +352,7 @@ impl Run {
             .map_or(Ok(Datum::Null), |rows| self.body.with(cx, |_, env| env.first_as_answer(rows)))
     }
 
-    /// Runs a procedure; what it answers goes into the variables that were given for it.
+    /// Runs a procedure; what it returns goes into the variables that were given for it.
     pub(super) async fn call(
         &mut self,
         piece: PieceId,

@@ -26,7 +26,7 @@ const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The shortest time between two backups of a schedule.
 const SHORTEST: Duration = Duration::from_secs(1);
 
-/// Of the row that BACKUP answers.
+/// Of the row that BACKUP returns.
 pub(super) fn columns() -> Arc<[OutputColumn]> {
     let all = [
         ("backup", Oid::TEXT),

@@ -137,7 +137,7 @@ impl Session {
         })
     }
 
-    /// Moves a cursor on, and does what the functions of its query ask of the session.
+    /// Moves a cursor on, and does what the functions of its query require of the session.
     async fn pass(
         &mut self,
         cursor: &mut Cursor,

@@ -70,7 +70,7 @@ impl Session {
             let message = format!("cannot PREPARE a transaction that has {what}");
             Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
         };
-        // Sagas are found without being told of, too.
+        // Sagas are found without a notification too.
         if self.txn.deferred.iter().any(|deferred| *deferred != Deferred::Sagas) {
             return refused("executed LISTEN, UNLISTEN, or NOTIFY");
         }

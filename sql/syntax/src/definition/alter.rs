@@ -12,7 +12,7 @@ use sql_types::{Result, SqlError};
 use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Token;
 
-/// ALTER of what this family reads; `None`: of something else.
+/// Parses the ALTER statements of this module; `None` for any other.
 pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     c.expect(&["alter"])?;
     if c.take(&["statistics"]) {

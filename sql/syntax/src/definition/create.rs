@@ -14,7 +14,7 @@ use sql_types::{Result, SqlError};
 use sqlparser::ast::ColumnOption;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-/// CREATE of what this family reads.
+/// Parses the CREATE statements of this module.
 pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     c.expect(&["create"])?;
     if c.word() == Some("schema") {

@@ -1,4 +1,4 @@
-//! What CREATE and ALTER say of a function or procedure besides its arguments and its body.
+//! The options of a function or procedure in CREATE and ALTER.
 
 use crate::cursor::Cursor;
 use crate::session::{assignment, setting_name, setting_or_all};
@@ -19,7 +19,7 @@ pub struct RoutineOptions {
     pub cost: Option<f32>,
     pub rows: Option<f32>,
     pub settings: Vec<SettingClause>,
-    /// Where the first option stands that a procedure does not have.
+    /// Where the first option is that a procedure does not have.
     pub of_function: Option<usize>,
 }
 
@@ -37,7 +37,7 @@ pub enum SettingClause {
 }
 
 impl RoutineOptions {
-    /// Reads one more; `false`: none stands here.
+    /// Reads one more; `false`: none appears here.
     pub(super) fn take(&mut self, c: &mut Cursor<'_>) -> Result<bool> {
         let at = c.offset();
         let is_of_function = if let Some(strict) = strictness(c) {

@@ -26,7 +26,7 @@ pub struct Parameter {
     value: Value,
 }
 
-/// Which of them a value is, its parameter's name tells.
+/// The parameter's name determines the kind of its value.
 #[derive(Clone, Debug)]
 enum Value {
     Type(DataType),
@@ -69,7 +69,7 @@ impl Parameters {
         self.0.iter().filter(move |parameter| !known.contains(&&*parameter.name))
     }
 
-    /// 42601 for a parameter that an object of that kind does not have, or that stands twice.
+    /// 42601 for a parameter that an object of that kind does not have, or that appears twice.
     pub fn require_known(&self, kind: &str, known: &[&str]) -> Result<()> {
         if let Some(other) = self.beside(known).next() {
             return Err(other.unknown(kind));

@@ -18,7 +18,7 @@ const CALL: &str = "http_post";
 
 #[derive(Clone, Debug)]
 pub struct CreateSaga {
-    /// What stands before the name: its schema, and perhaps its database.
+    /// What comes before the name: its schema, and perhaps its database.
     pub qualifiers: Vec<String>,
     pub name: String,
     pub or_replace: bool,
@@ -44,7 +44,7 @@ pub struct SagaStep {
     pub is_pivot: bool,
 }
 
-/// What a step does. `$name` stands in it for a parameter of the saga, `$step.column` for what a step gave.
+/// What a step does. `$name` stands for a parameter of the saga, `$step.column` for what a step gave.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Work {
     Sql(String),

@@ -39,7 +39,7 @@ pub(super) struct Scope {
     pub(super) depth: usize,
     /// Of a loop: the regions that are open in its body.
     pub(super) turn_depth: Option<usize>,
-    /// Jumps to its end, and to its next turn.
+    /// Jumps to its end, and to its next iteration.
     pub(super) exits: Vec<Address>,
     pub(super) continues: Vec<Address>,
 }
@@ -66,7 +66,7 @@ impl<'a> Compiler<'a> {
         compiler
     }
 
-    /// The line that stands here, from 1. The cursor does not go back behind a place that it was asked for.
+    /// The current line, from 1. The cursor never moves back before a position whose line was computed.
     pub(super) fn line(&mut self) -> u32 {
         let ((from, line), to) = (self.counted, self.c.offset());
         let passed = self.c.text.get(from..to).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What decides where a body goes on: IF, CASE, loops, EXIT, CONTINUE and RETURN.
+//! Control flow: IF, CASE, loops, EXIT, CONTINUE and RETURN.
 
 use super::compiler::Compiler;
 use super::pieces::{find, outside, token, whole, word};
@@ -109,7 +109,7 @@ impl Compiler<'_> {
         Ok(targets)
     }
 
-    /// `FOR targets IN …`. What stands behind IN tells whether the loop has a variable of its own.
+    /// `FOR targets IN …`. What comes after IN indicates whether the loop has a variable of its own.
     fn over_values(&mut self) -> Result<Vec<Target>> {
         self.c.at += 1;
         let (first, at) = (self.c.at, self.c.offset());
@@ -146,7 +146,7 @@ impl Compiler<'_> {
         Ok(targets)
     }
 
-    /// `[REVERSE] from .. to [BY step]` up to LOOP, if it stands here. The second point may begin a number.
+    /// `[REVERSE] from .. to [BY step]` up to LOOP, if it appears here. The second point may begin a number.
     fn over_numbers(&mut self) -> Result<bool> {
         let c = &self.c;
         let (text, end) = (c.text, find(c, &["loop"])?);

@@ -18,7 +18,7 @@ pub(super) struct BoundCursor {
 }
 
 impl Compiler<'_> {
-    /// `[[NO] SCROLL] CURSOR [(name type, …)] {FOR | IS} query` behind a name, if it stands here.
+    /// `[[NO] SCROLL] CURSOR [(name type, …)] {FOR | IS} query` behind a name, if it appears here.
     pub(super) fn bound_cursor(&mut self, name: &str) -> Result<bool> {
         let start = self.c.at;
         let scroll = self.scroll();
@@ -78,7 +78,7 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// `cursor [(value, …)]` before the LOOP of FOR, if it stands here.
+    /// `cursor [(value, …)]` before the LOOP of FOR, if it appears here.
     pub(super) fn over_cursor(&mut self) -> Result<bool> {
         let (start, at) = (self.c.at, self.c.offset());
         if let Ok(slot) = self.cursor() {

@@ -1,4 +1,4 @@
-//! Where the pieces of SQL in a body begin and end.
+//! Where the SQL fragments in a body begin and end.
 
 use super::wrong;
 use crate::Cursor;

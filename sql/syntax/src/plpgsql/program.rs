@@ -1,7 +1,7 @@
 //! A body as a flat list of instructions over numbered variables. SQL inside of it stays text, with the variables that it
 //! names: it is bound when it first runs.
 //!
-//! An instruction computes one expression at most, so that whoever runs it can stop before any of them and go on later.
+//! An instruction computes one expression at most, so that the interpreter can stop before any of them and resume later.
 //! Several values go over a stack of operands. Loops with a state and blocks with handlers are regions, on another stack.
 
 use crate::words::Ending;
@@ -10,7 +10,7 @@ use sqlparser::ast::{DataType, ObjectName};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// A piece of SQL.
+/// An SQL fragment.
 pub type Piece = Arc<str>;
 
 /// A place in `Program::variables`.
@@ -38,7 +38,7 @@ pub struct Header<'a> {
 /// Why a body is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reading {
-    /// It is new, and is refused wherever PostgreSQL refuses it.
+    /// It is new, and is rejected wherever PostgreSQL rejects it.
     ToCheck,
     /// The catalog has it. Version 0.1 took a value behind a RETURN that needs none, a name that is declared twice, and a
     /// RAISE with the wrong number of arguments: such functions go on working.
@@ -97,7 +97,7 @@ pub enum Declared {
     RowOf(ObjectName),
     /// A cursor that is declared with its query. Its name is that of the variable, unless it gets another one.
     Cursor,
-    /// Whoever gives it its value tells.
+    /// The assigned value determines the type.
     Given,
 }
 
@@ -110,7 +110,7 @@ pub struct Sql {
     pub names: Vec<(String, Slot)>,
     /// Each `n` of `$n`.
     pub numbers: Vec<usize>,
-    /// WHERE CURRENT OF a variable: where its name stands.
+    /// WHERE CURRENT OF a variable: where its name appears.
     pub current_of: Option<(Range<usize>, Slot)>,
 }
 
@@ -122,7 +122,7 @@ pub enum SqlKind {
     Assignment(String),
 }
 
-/// What stands before an expression in its query.
+/// What comes before an expression in its query.
 pub const SELECT: &str = "SELECT ";
 
 /// What `label.variable` is called among the names of a piece.
@@ -138,7 +138,7 @@ pub struct Instruction {
     pub op: Op,
 }
 
-/// Where an instruction is from, as the context of errors tells it.
+/// Where an instruction is from, for the error context.
 #[derive(Clone, Copy, Debug)]
 pub enum Place {
     /// A line, and the kind of the statement that begins on it.
@@ -151,7 +151,7 @@ pub enum Place {
 
 #[derive(Debug)]
 pub enum Op {
-    /// The variable begins anew, with the value if there is one.
+    /// The variable is reinitialized, with the value if there is one.
     Declare(Slot),
     /// The subscripts of the target are operands.
     Assign(Target),
@@ -177,7 +177,7 @@ pub enum Op {
         slice: usize,
         first: Target,
     },
-    /// The next turn of the innermost region, if it has one.
+    /// The next iteration of the innermost region, if it has one.
     Turn {
         targets: Vec<Target>,
         end: Address,
@@ -215,11 +215,11 @@ pub enum Command {
         source: Source,
         into: Option<Into>,
     },
-    /// PERFORM, and the statements of a body in SQL: nobody wants their rows.
+    /// PERFORM, and the statements of a body in SQL: their rows are discarded.
     Perform(PieceId),
-    /// The last statement of a body in SQL: its first row is the answer.
+    /// The last statement of a body in SQL: its first row is the result.
     Answer(PieceId),
-    /// RETURN QUERY: all its rows are answers.
+    /// RETURN QUERY: all its rows are returned.
     Answers(Source),
     /// CALL, with the variable that each of its values is, where it is one.
     Call {
@@ -244,7 +244,7 @@ pub enum Command {
     Close(Slot),
     /// COMMIT and ROLLBACK.
     End(Ending),
-    /// PG_CONTEXT, and with `stacked` PG_EXCEPTION_CONTEXT: they tell of the callers too.
+    /// PG_CONTEXT, and with `stacked` PG_EXCEPTION_CONTEXT: they include the callers too.
     Context {
         target: Target,
         stacked: bool,
@@ -304,7 +304,7 @@ pub struct Raise {
     pub options: Vec<String>,
 }
 
-/// What GET DIAGNOSTICS tells.
+/// What GET DIAGNOSTICS reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Diagnostic {
     RowCount,

@@ -1,4 +1,4 @@
-//! Statements: which one stands here, and those that neither branch nor have to do with cursors.
+//! Statements: which one appears here, and those that neither branch nor have to do with cursors.
 
 use super::compiler::Compiler;
 use super::pieces::{
@@ -227,7 +227,7 @@ impl Compiler<'_> {
                 }
                 None => return Err(near(&self.c, "unrecognized GET DIAGNOSTICS item")),
             };
-            // The context of the running statement may be asked for in both forms.
+            // The context of the running statement may be requested in both forms.
             if name != "pg_context" && stacked == (name == "row_count") {
                 let (name, form) = (name.to_uppercase(), if stacked { "STACKED" } else { "CURRENT" });
                 return Err(wrong(

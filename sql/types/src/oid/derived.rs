@@ -1,5 +1,5 @@
-//! OIDs of objects that have no descriptor of their own. They are computed, so that every node
-//! gives the same answer without storing anything; the counter of real OIDs stays below them all.
+//! OIDs of objects that have no descriptor of their own. They are computed, so that every node gives the same result without
+//! storing anything; the counter of real OIDs stays below them all.
 //!
 //! | object | OID |
 //! |---|---|

@@ -46,7 +46,7 @@ impl Flat {
         (flat.0.len() <= MOST_STEPS).then_some(flat)
     }
 
-    /// Answers how many steps of open length it has added.
+    /// Returns how many steps of open length it has added.
     fn push(&mut self, node: &Node) -> Option<usize> {
         if let Some(word) = word(node) {
             match self.0.last_mut() {

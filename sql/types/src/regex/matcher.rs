@@ -1,9 +1,8 @@
 //! Where a match ends and what its groups took.
 //!
-//! `ends` answers from where to where a node can match, as sets of places; the choice among them is made from the
-//! outside in: first the whole match, then each part of it from the left, longest or shortest as the part wants it.
-//! Without back references a part that can match a stretch of text always can be taken apart over it, so nothing is
-//! tried twice.
+//! `ends` computes from where to where a node can match, as sets of places; the choice among them is made from the outside in:
+//! first the whole match, then each part of it from the left, longest or shortest as the part wants it. Without back references
+//! a part that can match a span of text always can be taken apart over it, so nothing is tried twice.
 
 use super::Span;
 use super::tree::{Node, Taste};
@@ -105,7 +104,7 @@ impl Matcher<'_> {
         all
     }
 
-    /// Notes what the groups inside a node took, when the node matched exactly this stretch.
+    /// Notes what the groups inside a node took, when the node matched exactly this span.
     fn take_apart(&self, node: &Node, (start, end): Span, found: &mut [Option<Span>]) {
         if !node.has_groups() {
             return;
@@ -181,8 +180,8 @@ impl Matcher<'_> {
         false
     }
 
-    /// The last of a repetition's rounds, each as long (or short) as it can be, the first one first. A round takes
-    /// nothing only where the least number asks for it.
+    /// The last of a repetition's rounds, each as long (or short) as it can be, the first one first. A round takes nothing only
+    /// where the minimum count requires it.
     fn last_round(&self, rounds: &Rounds<'_>, start: usize) -> Option<Span> {
         let mut dead: FxHashSet<(u32, usize)> = FxHashSet::default();
         // Each open round: where it began, and the ends still to try, the best one last.

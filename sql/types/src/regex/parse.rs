@@ -4,7 +4,7 @@ use super::tree::{Node, Place, Set, Taste};
 use super::{Flags, invalid};
 use crate::Result;
 
-/// Most repetitions in braces.
+/// Maximum number of repetitions in braces.
 const MOST_REPEATS: u32 = 255;
 /// Deepest nesting of groups.
 const MOST_DEPTH: usize = 500;
@@ -207,7 +207,7 @@ impl Parser<'_> {
         Ok(match kind {
             None => node,
             Some((behind, negative)) => {
-                // Groups inside a condition never capture.
+                // Groups inside a lookaround never capture.
                 self.groups = groups.0;
                 self.closed.truncate(groups.1);
                 Node::Look { node: Box::new(without_groups(node)), behind, negative }
@@ -248,7 +248,7 @@ impl Parser<'_> {
         self.repeated(atom, least, most, fixed)
     }
 
-    /// `{m}`, `{m,}`, `{m,n}`; the reader stands before the brace.
+    /// `{m}`, `{m,}`, `{m,n}`; the reader comes before the brace.
     fn counted(&mut self, atom: Node) -> Result<Node> {
         self.next();
         let closing = if self.flags.basic { "\\}" } else { "}" };

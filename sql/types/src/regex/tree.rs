@@ -8,7 +8,7 @@ pub(super) enum Node {
     Empty,
     /// One character out of a set.
     Set(Set),
-    /// A condition on the place that takes no characters.
+    /// A zero-width assertion.
     Place(Place),
     /// `(?=…)`, `(?!…)`, `(?<=…)`, `(?<!…)`.
     Look {
@@ -148,7 +148,7 @@ impl Set {
 }
 
 impl Place {
-    /// Whether the condition holds between two characters.
+    /// Whether the assertion holds between two characters.
     pub(super) fn holds(self, before: Option<char>, after: Option<char>) -> bool {
         let words = |of: Alphabet| [before, after].map(|c| c.is_some_and(|c| of.is_word(c)));
         match self {

@@ -1,7 +1,7 @@
 //! The extensions that CREATE EXTENSION knows.
 //!
 //! Two ways to bring something, and one extension may use both:
-//! - `script` makes functions in SQL, over functions of the server's own, which stand in the places of their calls,
+//! - `script` makes functions in SQL, over functions of the server's own, which are inlined,
 //!   and views over them.
 //! - `rows` are types, functions, operators, casts, operator classes and aggregates whose work kernels do. They are part of
 //!   the registry, so that execution, storage and clients treat them as built-in ones, but names find them only in databases

@@ -1,5 +1,5 @@
-//! The OIDs of the user's range types. They say what the elements are, so that values are compared, printed and made
-//! keys without a catalog at hand.
+//! The OIDs of user-defined range types. They say what the elements are, so that values are compared, printed and made keys
+//! without a catalog at hand.
 //!
 //! | bits | |
 //! |---|---|
@@ -24,7 +24,7 @@ impl RangeRow {
         RangeRow { range: Oid(range), element, multirange: Oid(range | 1) }
     }
 
-    /// What the OID of a range or multirange type of the user says; `None` for every other type.
+    /// What the OID of a user-defined range or multirange type encodes; `None` for every other type.
     pub fn of_user(ty: Oid) -> Option<RangeRow> {
         (ty.0 >> 30 == 1).then(|| RangeRow::numbered(ty.0 >> 15, Oid(ty.0 >> 1 & ELEMENTS)))
     }

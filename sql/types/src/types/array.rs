@@ -1,7 +1,7 @@
-//! Arrays: `{1,2}`, `{{a,b},{c,d}}`, `[0:1]={1,2}`, `{"a b",NULL}`; binary form.
+//! Arrays: `{1,2}`, `{{a,b},{c,d}}`, `[0:1]={1,2}`, `{"a b",NULL}`; binary format.
 //!
-//! Binary form (big-endian i32): dimensions, has-nulls flag, element OID, then length and lower
-//! bound of each dimension, then length (-1: null) and binary value of each element.
+//! Binary format (big-endian i32): dimensions, has-nulls flag, element OID, then length and lower bound of each dimension, then
+//! length (-1: null) and binary value of each element.
 
 use super::io::{Io, invalid_syntax, is_space, item, same_sent, word};
 use super::{ArrayDim, ArrayValue, Datum, TypeRef};
@@ -9,11 +9,11 @@ use crate::{Oid, Result, SqlError, SqlState};
 use smallvec::SmallVec;
 use std::sync::Arc;
 
-/// Most dimensions of an array.
+/// Maximum number of dimensions of an array.
 pub const MAX_DIMS: usize = 6;
-/// Most elements of an array (an array takes at most 1 GB).
+/// Maximum number of elements of an array (an array takes at most 1 GB).
 pub const MAX_ITEMS: i64 = 134_217_727;
-/// Most elements that `array_fill` and an assignment behind an array's end make.
+/// Maximum number of elements that `array_fill` and an assignment behind an array's end make.
 const MOST_MADE: i64 = 10_000_000;
 
 /// 22P02 with a detail.
@@ -155,7 +155,7 @@ struct Reader<'a> {
     delimiter: char,
     items: Vec<Option<String>>,
     lengths: SmallVec<[i32; 1]>,
-    /// The depth at which elements stand, once known.
+    /// The depth at which elements appear, once known.
     leaf: Option<usize>,
 }
 
@@ -168,7 +168,7 @@ impl Reader<'_> {
         malformed(self.whole, "Multidimensional arrays must have sub-arrays with matching dimensions.")
     }
 
-    /// One pair of braces at a depth; the reader stands before the opening one.
+    /// One pair of braces at a depth; the reader comes before the opening one.
     fn level(&mut self, depth: usize) -> Result<()> {
         if depth >= MAX_DIMS {
             return Err(too_many_dims(depth + 1));

@@ -1,6 +1,6 @@
 //! bit(n) and bit varying(n): a value is the text of its digits.
 //!
-//! Binary form: the number of bits as a big-endian i32, then the bits, filled up with zeros to whole bytes. The digits
+//! Binary format: the number of bits as a big-endian i32, then the bits, filled up with zeros to whole bytes. The digits
 //! compare as the bits do, a shorter string before a longer one that begins with it.
 
 use super::family::Family;

@@ -3,7 +3,7 @@
 //! - `calendar`: days and microseconds against the civil calendar; limits.
 //! - `zone`: time zones by name, abbreviation or offset; local time against UTC. `abbreviation`: their short names.
 //! - `field`: the fields that a text is cut into; `unit`: the units of time and their names.
-//! - `parse`: the text input of everything but intervals: `reader` tells what fields mean, `word` what words do.
+//! - `parse`: the text input of everything but intervals: `reader` decides what fields mean, `word` what words do.
 //! - `interval`: an interval's input and its four output styles.
 //! - `print`: the text output under each DateStyle.
 

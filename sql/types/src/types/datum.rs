@@ -1,5 +1,5 @@
-//! A value of any type, cheap to clone. Which type it is stands beside it (`TypeRef`): one variant
-//! serves every type of the same representation.
+//! A value of any type, cheap to clone. Its type is passed separately (`TypeRef`): one variant serves every type of the same
+//! representation.
 
 use crate::Oid;
 use bytes::Bytes;

@@ -1,8 +1,8 @@
-//! The type families that stand in a file of their own each: one line of `FAMILIES` a family.
+//! The type families that appear in a file of their own each: one line of `FAMILIES` a family.
 //!
-//! `io` knows the types of every statement by heart and asks here for the others. A family's values use the variant of
-//! `Datum` that orders, hashes and stores them rightly as they are, so that no other code knows the family:
-//! `Text` and `Bytes` compare by their bytes, `Int8` as a number.
+//! `io` handles the common types itself and looks the others up here. A family's values use the variant of `Datum` that orders,
+//! hashes and stores them rightly as they are, so that no other code knows the family: `Text` and `Bytes` compare by their
+//! bytes, `Int8` as a number.
 
 use super::io::Io;
 use super::{
@@ -15,7 +15,7 @@ use crate::{Oid, Result};
 /// How the values of some types are read and printed.
 pub(super) struct Family {
     pub(super) types: &'static [Oid],
-    /// Reads the text form. A modifier is applied afterwards.
+    /// Reads the text format. A modifier is applied afterwards.
     pub(super) input: fn(&Io<'_>, Oid, &str) -> Result<Datum>,
     pub(super) output: fn(&Io<'_>, Oid, &Datum, &mut Vec<u8>),
     pub(super) recv: fn(&Io<'_>, Oid, &[u8]) -> Result<Datum>,

@@ -1,4 +1,4 @@
-//! float4 and float8: text forms.
+//! float4 and float8: text formats.
 
 use super::io::{invalid_syntax, is_space};
 use crate::{Result, SqlError, SqlState};

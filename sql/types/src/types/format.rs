@@ -53,7 +53,7 @@ pub enum IntervalStyle {
     Iso8601,
 }
 
-/// How bytes stand in XML: `xmlbinary`.
+/// How bytes appear in XML: `xmlbinary`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum XmlBinary {
     Base64,

@@ -1,4 +1,4 @@
-//! point, lseg, line, box, path, polygon, circle. A value is its binary form: big-endian doubles.
+//! point, lseg, line, box, path, polygon, circle. A value is its binary format: big-endian doubles.
 //!
 //! | type | bytes |
 //! |---|---|
@@ -187,7 +187,7 @@ impl Shape {
         }
     }
 
-    /// Reads a type's text form, in any of its notations.
+    /// Reads a type's text format, in any of its notations.
     fn parse(ty: Oid, text: &str) -> Result<Shape> {
         let invalid = || invalid_syntax(name(ty), text);
         let reader = Reader { rest: text.trim_matches(is_space) };
@@ -283,7 +283,7 @@ impl Reader<'_> {
     /// Points with or without brackets around all of them; square ones mean an open path.
     fn points(mut self) -> Option<(Vec<Point>, bool)> {
         let open = self.eat('[');
-        // A parenthesis stands around everything when another one follows, or when more than a pair is inside.
+        // A parenthesis is around everything when another one follows, or when more than a pair is inside.
         let inner = self.rest.trim_start_matches(is_space);
         let nested = inner.strip_prefix('(').is_some_and(|rest| {
             rest.trim_start_matches(is_space).starts_with('(')

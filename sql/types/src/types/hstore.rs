@@ -125,8 +125,7 @@ pub fn null_key() -> SqlError {
     SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, "null value not allowed for hstore key")
 }
 
-/// Reads `key => value, …`: a text stands in double quotes or ends at a blank, and a backslash takes the next character as
-/// it is.
+/// Reads `key => value, …`: a text is in double quotes or ends at a blank, and a backslash takes the next character as it is.
 struct Parser<'t> {
     text: &'t str,
     at: usize,

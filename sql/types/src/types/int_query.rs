@@ -37,7 +37,7 @@ pub enum IntQuery {
     Or(Box<[IntQuery; 2]>),
 }
 
-/// What a part of a query stands in.
+/// What a part of a query is in.
 #[derive(Clone, Copy, PartialEq)]
 enum Around {
     Nothing,

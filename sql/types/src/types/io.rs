@@ -1,4 +1,4 @@
-//! Text and binary form of every type: the dispatch by type OID to the families' files.
+//! Text and binary format of every type: the dispatch by type OID to the families' files.
 
 use super::{
     ArrayValue, Datum, EnumLabels, Numeric, RowShape, TypeRef, array, bytea, datetime, family, float, json,
@@ -96,8 +96,8 @@ impl<'a> Io<'a> {
         ArrayValue::element_for(declared, self.base_of(declared))
     }
 
-    /// Reads a type's text form. A modifier is enforced as the type's input function does: a
-    /// too long `varchar(n)` is an error.
+    /// Reads a type's text format. A modifier is enforced as the type's input function does: a too long `varchar(n)` is an
+    /// error.
     pub fn input(&self, ty: TypeRef, text: &str) -> Result<Datum> {
         let value = match ty.oid {
             Oid::BOOL => scalar::bool_in(text)?,
@@ -173,7 +173,7 @@ impl<'a> Io<'a> {
         Err(SqlError::not_built(format!("type {name}")))
     }
 
-    /// A null of a type: a domain may refuse it.
+    /// A null of a type: a domain may reject it.
     pub fn null(&self, ty: TypeRef) -> Result<Datum> {
         if ty.oid >= Oid::FIRST_USER && self.lookup.domain_base(ty.oid).is_some() {
             self.lookup.check_domain(ty.oid, &Datum::Null)?;
@@ -189,7 +189,7 @@ impl<'a> Io<'a> {
         super::typmod::format_type_be(oid)
     }
 
-    /// Appends a value's text form; nothing for null.
+    /// Appends a value's text format; nothing for null.
     pub fn output(&self, ty: Oid, value: &Datum, out: &mut Vec<u8>) {
         match value {
             Datum::Null => {}
@@ -242,7 +242,7 @@ impl<'a> Io<'a> {
         }
     }
 
-    /// A value's text form; `None` for null.
+    /// A value's text format; `None` for null.
     pub fn to_text(&self, ty: Oid, value: &Datum) -> Option<String> {
         if value.is_null() {
             return None;
@@ -252,7 +252,7 @@ impl<'a> Io<'a> {
         Some(String::from_utf8_lossy(&out).into_owned())
     }
 
-    /// Reads a type's binary form.
+    /// Reads a type's binary format.
     pub fn recv(&self, ty: TypeRef, bytes: &[u8]) -> Result<Datum> {
         let value = match ty.oid {
             Oid::BOOL => Datum::Bool(fixed::<1>(bytes)?[0] != 0),
@@ -314,7 +314,7 @@ impl<'a> Io<'a> {
         Err(SqlError::not_built(format!("binary input of type {name}")))
     }
 
-    /// Appends a value's binary form; nothing for null.
+    /// Appends a value's binary format; nothing for null.
     pub fn send(&self, ty: Oid, value: &Datum, out: &mut Vec<u8>) {
         match value {
             Datum::Null => {}

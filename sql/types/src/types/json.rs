@@ -12,7 +12,7 @@ pub(super) fn too_deep() -> SqlError {
         .with_hint("Increase the configuration parameter \"max_stack_depth\" (currently 2048kB), after ensuring the platform's stack depth limit is adequate.")
 }
 
-/// A JSON value. Object members stand in the order of the text, or in jsonb's.
+/// A JSON value. Object members appear in the order of the text, or in jsonb's.
 #[derive(Clone, Debug)]
 pub enum Json {
     Null,
@@ -23,7 +23,7 @@ pub enum Json {
     Object(Vec<(String, Json)>),
 }
 
-/// A JSON text is kept as it is.
+/// A JSON text is stored as it is.
 pub(super) fn input(text: &str) -> Result<Datum> {
     parse(text)?;
     Ok(Datum::text(text))
@@ -63,7 +63,7 @@ pub fn parts(text: &str) -> Result<Parts<'_>> {
 struct Parser<'a> {
     text: &'a str,
     at: usize,
-    /// Where the values of the outermost level stand, when wanted.
+    /// Where the values of the outermost level appear, when wanted.
     spans: Option<Vec<(usize, usize)>>,
 }
 
@@ -310,7 +310,7 @@ impl Parser<'_> {
             }
             code => code,
         };
-        // `\u0000` is valid json; jsonb refuses it when it stores the string.
+        // `\u0000` is valid json; jsonb rejects it when it stores the string.
         out.push(char::from_u32(code).unwrap_or('\u{fffd}'));
         Ok(())
     }

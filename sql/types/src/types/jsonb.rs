@@ -1,4 +1,4 @@
-//! jsonb: a canonical binary form, its text and order.
+//! jsonb: a canonical binary format, its text and order.
 //!
 //! A value is a tag byte and a body; lengths and counts are big-endian u32:
 //!
@@ -34,7 +34,7 @@ pub(super) fn recv(bytes: &[u8]) -> Result<Bytes> {
     }
 }
 
-/// Sorts members, the last of equal keys wins; refuses the zero character.
+/// Sorts members, the last of equal keys wins; rejects the zero character.
 pub fn canonical(value: Json) -> Result<Json> {
     let check = |text: &str| {
         if text.contains('\0') {
@@ -245,7 +245,7 @@ fn compare_nested(a: &Json, b: &Json) -> Ordering {
 /// Whether `a` contains `b` (`a @> b`).
 pub fn contains(a: &Json, b: &Json) -> bool {
     match (a, b) {
-        // A scalar stands in an array, at the top only.
+        // A scalar is in an array, at the top only.
         (Json::Array(items), scalar) if !matches!(scalar, Json::Array(_) | Json::Object(_)) => {
             items.iter().any(|item| compare_nested(item, scalar).is_eq())
         }

@@ -3,7 +3,7 @@
 //!
 //! - `pattern`: lquery, a pattern over whole paths. `words`: ltxtquery, a condition on the labels of a path.
 //!
-//! The binary form of all three is the version 1 and the text.
+//! The binary format of all three is the version 1 and the text.
 
 pub mod pattern;
 pub mod words;
@@ -31,9 +31,9 @@ pub(super) const FAMILY: Family = Family {
     },
 };
 
-/// Most labels of a path, items of a pattern, and labels that one item stands for.
+/// Maximum number of labels of a path, items of a pattern, and labels that one item stands for.
 const MOST: usize = 65_535;
-/// Most characters of a label.
+/// Maximum number of characters of a label.
 const LONGEST_LABEL: usize = 255;
 
 fn name(ty: Oid) -> &'static str {
@@ -119,7 +119,7 @@ fn refuse_long(letters: usize, end: usize) -> Result<()> {
     Err(SqlError::new(SqlState::NAME_TOO_LONG, "label string is too long").with_detail(detail))
 }
 
-/// What stands between the underscores of a label.
+/// What is between the underscores of a label.
 fn parts(label: &str) -> impl Iterator<Item = &str> {
     label.split('_').filter(|part| !part.is_empty())
 }

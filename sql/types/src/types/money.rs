@@ -57,7 +57,7 @@ fn lsn_in(text: &str) -> Result<u64> {
     halves.map(|(high, low)| high << 32 | low).ok_or_else(|| invalid_syntax("pg_lsn", text))
 }
 
-/// What follows blanks and a dollar sign, which may stand before the sign or behind it.
+/// What follows blanks and a dollar sign, which may come before the sign or behind it.
 fn after_currency(text: &str) -> &str {
     let rest = text.trim_start_matches(is_space);
     rest.strip_prefix('$').unwrap_or(rest).trim_start_matches(is_space)

@@ -7,7 +7,7 @@
 //! | inet, cidr | family (2, 3), address without its host part, length of the mask, address |
 //! | macaddr, macaddr8 | the 6 or 8 octets |
 //!
-//! Binary form of inet: family, mask length, whether it is a cidr, length of the address, address.
+//! Binary format of inet: family, mask length, whether it is a cidr, length of the address, address.
 
 use super::Datum;
 use super::family::Family;
@@ -126,7 +126,7 @@ impl Inet {
         Ipv6Addr::from(self.address).to_string()
     }
 
-    /// The text form; an inet leaves out a full mask.
+    /// The text format; an inet leaves out a full mask.
     pub fn show(&self, with_bits: bool) -> String {
         if with_bits || self.bits != self.width() {
             return format!("{}/{}", self.host(), self.bits);

@@ -1,10 +1,10 @@
-//! `numeric`: text and binary form, order, conversion. The value itself is `datum::Numeric`.
+//! `numeric`: text and binary format, order, conversion. The value itself is `datum::Numeric`.
 //!
 //! - `arith`: the four operations, remainder, rounding, square root, with PostgreSQL's scales.
 //! - `transcend`: exp, ln, log, power. `units`: short values as integers.
 //!
-//! Binary form (all big-endian i16): digit count, weight, sign (0x0000 +, 0x4000 -, 0xC000 NaN,
-//! 0xD000 Infinity, 0xF000 -Infinity), display scale, then base-10000 digits.
+//! Binary format (all big-endian i16): digit count, weight, sign (0x0000 +, 0x4000 -, 0xC000 NaN, 0xD000 Infinity, 0xF000
+//! -Infinity), display scale, then base-10000 digits.
 
 pub mod arith;
 pub mod transcend;
@@ -15,7 +15,7 @@ use crate::{Result, SqlError, SqlState};
 use smallvec::SmallVec;
 use std::cmp::Ordering;
 
-/// Most decimal digits after the point.
+/// Maximum number of decimal digits after the point.
 pub const MAX_SCALE: i32 = 16383;
 /// Largest exponent (base 10000) of the first digit.
 pub const MAX_WEIGHT: i32 = 32767;
@@ -179,7 +179,7 @@ impl Numeric {
         self.to_i128().and_then(|value| value.try_into().ok())
     }
 
-    /// Reads PostgreSQL's text form.
+    /// Reads PostgreSQL's text format.
     pub fn parse(text: &str) -> Result<Numeric> {
         let invalid = || super::io::invalid_syntax("numeric", text);
         let trimmed = text.trim_matches(super::io::is_space);
@@ -277,7 +277,7 @@ impl Numeric {
         Ok(value)
     }
 
-    /// Appends the binary form.
+    /// Appends the binary format.
     pub fn send(&self, out: &mut Vec<u8>) {
         let sign: u16 = match self.sign {
             NumericSign::Positive => 0,
@@ -297,7 +297,7 @@ impl Numeric {
         }
     }
 
-    /// Reads the binary form.
+    /// Reads the binary format.
     pub fn recv(bytes: &[u8]) -> Result<Numeric> {
         let invalid = |what: &str| {
             SqlError::new(
@@ -383,7 +383,7 @@ fn from_decimal(negative: bool, whole: &str, fraction: &str, exponent: i32) -> R
 }
 
 impl std::fmt::Display for Numeric {
-    /// PostgreSQL's text form: exactly `scale` digits after the point.
+    /// PostgreSQL's text format: exactly `scale` digits after the point.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.sign {
             NumericSign::NaN => return f.write_str("NaN"),

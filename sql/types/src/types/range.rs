@@ -1,10 +1,10 @@
 //! Ranges `[1,5)` and multiranges `{[1,3),[5,7)}`.
 //!
-//! Binary form of a range: a byte of flags (1 empty, 2 and 4 the lower and upper end belong to it, 8 and 16 there is no
-//! lower or upper end), then each end that is there as length and binary value. A multirange: the number of ranges,
-//! then each as length and binary form.
+//! Binary format of a range: a byte of flags (1 empty, 2 and 4 the lower and upper end belong to it, 8 and 16 there is no lower
+//! or upper end), then each end that is there as length and binary value. A multirange: the number of ranges, then each as
+//! length and binary format.
 //!
-//! The discrete ranges (int4range, int8range, daterange) are kept as `[a,b)`, so that equal sets of values are equal.
+//! The discrete ranges (int4range, int8range, daterange) are stored as `[a,b)`, so that equal sets of values are equal.
 
 use super::array::send_item;
 use super::family::Family;
@@ -58,7 +58,7 @@ pub(super) const FAMILY: Family = Family {
     },
 };
 
-/// Whether the type is a multirange. By number: every array that is printed asks.
+/// Whether the type is a multirange. It compares OIDs, because it runs for every printed array.
 pub fn is_multirange(ty: Oid) -> bool {
     matches!(ty.0, 4451 | 4532..=4536) || RangeRow::of_user(ty).is_some_and(|row| row.multirange == ty)
 }

@@ -1,9 +1,9 @@
-//! Rows: `(a,"b c",)`; binary form.
+//! Rows: `(a,"b c",)`; binary format.
 //!
-//! Binary form (big-endian): number of fields, then type OID, length (-1: null) and binary value of each.
+//! Binary format (big-endian): number of fields, then type OID, length (-1: null) and binary value of each.
 //!
-//! The type `record` says nothing of its fields. Where their names are known when a statement is bound, the type's
-//! modifier is the number of a `shape`, as in PostgreSQL; the values carry the names to those who ask (JSON).
+//! The type `record` says nothing of its fields. Where their names are known when a statement is bound, the type's modifier is
+//! the number of a `shape`, as in PostgreSQL; the values carry the names for the functions that need them (JSON).
 
 use super::datum::{FieldNames, Record};
 use super::io::{Io, is_space, item, word};
@@ -110,7 +110,7 @@ pub(super) fn output(io: &Io<'_>, fields: &[(Oid, Datum)], out: &mut Vec<u8>) {
     out.push(b')');
 }
 
-/// Reads the text form of a row type's value.
+/// Reads the text format of a row type's value.
 pub(super) fn input(io: &Io<'_>, shape: &RowShape, text: &str) -> Result<Datum> {
     let mut reader = Reader { whole: text, rest: text.trim_start_matches(is_space) };
     reader.pass('(', "Missing left parenthesis.")?;
@@ -147,8 +147,8 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// A field's text up to its comma or the closing parenthesis: nothing at all is null. Quotes may stand
-    /// around any part of it, doubled ones for themselves; a backslash keeps what follows.
+    /// A field's text up to its comma or the closing parenthesis: nothing at all is null. Quotes may appear around any part of
+    /// it, doubled ones for themselves; a backslash keeps what follows.
     fn field(&mut self) -> Result<Option<String>> {
         if self.rest.starts_with([',', ')']) {
             return Ok(None);
@@ -174,7 +174,7 @@ impl Reader<'_> {
     }
 }
 
-/// Reads the binary form of a row type's value.
+/// Reads the binary format of a row type's value.
 pub(super) fn recv(io: &Io<'_>, shape: &RowShape, bytes: &[u8]) -> Result<Datum> {
     let mut rest = bytes;
     let mismatch = |message: String| SqlError::new(SqlState::DATATYPE_MISMATCH, message);

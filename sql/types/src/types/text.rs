@@ -57,7 +57,7 @@ pub(super) fn char_in(text: &str) -> Datum {
     bytes.first().map_or_else(|| Datum::text(""), |byte| char_recv(*byte))
 }
 
-/// The datum of a `"char"`: its text form.
+/// The datum of a `"char"`: its text format.
 pub fn char_recv(byte: u8) -> Datum {
     match byte {
         0 => Datum::text(""),
@@ -66,7 +66,7 @@ pub fn char_recv(byte: u8) -> Datum {
     }
 }
 
-/// The byte behind a `"char"`'s text form.
+/// The byte behind a `"char"`'s text format.
 pub fn char_byte(text: &str) -> u8 {
     match text.as_bytes() {
         [] => 0,

@@ -2,10 +2,10 @@
 //!
 //! - `vector`: words with their places. `query`: words with operators.
 //!
-//! Binary forms. tsvector: the number of words, then each with a zero byte behind, the number of its places (i16) and
-//! the places (weight in the upper 2 bits, position in the lower 14). tsquery: the number of items, operators before
-//! their operands, the right one first: 1, weights, prefix flag, the word and a zero byte; or 2, the operator (1 not,
-//! 2 and, 3 or, 4 phrase) and for a phrase the distance (i16).
+//! Binary formats. tsvector: the number of words, then each with a zero byte behind, the number of its places (i16) and the
+//! places (weight in the upper 2 bits, position in the lower 14). tsquery: the number of items, operators before their
+//! operands, the right one first: 1, weights, prefix flag, the word and a zero byte; or 2, the operator (1 not, 2 and, 3 or, 4
+//! phrase) and for a phrase the distance (i16).
 
 pub mod query;
 pub mod vector;
@@ -56,7 +56,7 @@ fn quote(word: &str, out: &mut String) {
     out.push('\'');
 }
 
-/// Reads binary forms.
+/// Reads binary formats.
 struct Reader<'b> {
     rest: &'b [u8],
 }

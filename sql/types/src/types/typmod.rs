@@ -25,8 +25,7 @@ pub fn numeric_typmod(precision: i32, scale: i32) -> i32 {
     ((precision << 16) | (scale & 0x7ff)) + HEADER
 }
 
-/// Brings a value to the type's modifier. `Explicit` cuts strings silently; the others refuse to
-/// cut anything but blanks.
+/// Brings a value to the type's modifier. `Explicit` cuts strings silently; the others reject to cut anything but blanks.
 pub fn apply_typmod(ty: TypeRef, value: Datum, coercion: Coercion) -> Result<Datum> {
     if ty.typmod < 0 {
         return Ok(value);
@@ -173,7 +172,7 @@ pub fn interval_typmod(fields: i32, precision: Option<i32>) -> Result<i32> {
     }
 }
 
-/// A modifier as it stands behind the type's name: `(10)`, `(5,2)`; empty for -1.
+/// A modifier as it comes after the type's name: `(10)`, `(5,2)`; empty for -1.
 pub fn typmod_out(oid: Oid, typmod: i32) -> String {
     if typmod < 0 {
         return String::new();

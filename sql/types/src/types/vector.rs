@@ -3,7 +3,7 @@
 //! A value is the numbers one after the other, big-endian, negative ones with all bits turned, others with the first one:
 //! so vectors compare as their bytes do. There is no negative zero.
 //!
-//! Binary form: the count of numbers and a zero (16 bits each), then the numbers in IEEE 754's form.
+//! Binary format: the count of numbers and a zero (16 bits each), then the numbers in IEEE 754's form.
 
 use super::Datum;
 use super::family::Family;
@@ -53,7 +53,7 @@ pub trait Number: Copy + PartialEq + 'static {
     /// From IEEE 754's form, big-endian.
     fn from_wire(bytes: &[u8]) -> Self;
     fn push_wire(self, out: &mut Vec<u8>);
-    /// From the form in which vectors are kept.
+    /// From the form in which vectors are stored.
     fn from_kept(bytes: &[u8]) -> Self;
     fn push_kept(self, out: &mut Vec<u8>);
 }
@@ -115,7 +115,7 @@ fn bits(bytes: &[u8]) -> u32 {
 number!(f32, u32, "vector", |value| value, |value| value);
 number!(f16, u16, "halfvec", f16::from_f32, f16::to_f32);
 
-/// The numbers of a kept vector.
+/// The numbers of a stored vector.
 #[inline]
 pub fn numbers<N: Number>(kept: &[u8]) -> impl ExactSizeIterator<Item = f32> {
     kept.chunks_exact(N::BYTES).map(|bytes| N::from_kept(bytes).wide())

@@ -1,4 +1,4 @@
-//! xml: a text that is kept as it was written, once it is known to be well formed. `scan` looks at it. No entity is ever
+//! xml: a text that is stored as it was written, once it is known to be well formed. `scan` looks at it. No entity is ever
 //! expanded and nothing outside of the text is read.
 
 mod scan;

@@ -1,7 +1,6 @@
 //! Edge values by type.
 //!
-//! Integers stay small or at the ends of their range: a length or a count of a few millions would measure memory, not
-//! answers.
+//! Integers stay small or at the ends of their range: a length or a count of a few millions would measure memory, not results.
 
 /// Type name and its edge values.
 pub(super) const BY_TYPE: &[(&str, &[&str])] = &[

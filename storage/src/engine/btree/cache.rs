@@ -1,7 +1,7 @@
 //! The page cache: nodes and overflowing values as they are in the file, by their first page, within a budget of bytes.
 //!
-//! A page does not change while anybody can reach it, and leaves the cache before it is used again: nothing here is ever
-//! stale. Eviction is CLOCK, so a hit takes a shared lock only. What a cursor stands on lives on outside of the budget.
+//! A page does not change while anybody can reach it, and leaves the cache before it is used again: nothing here is ever stale.
+//! Eviction is CLOCK, so a hit takes a shared lock only. A cursor's current page stays in memory outside of the budget.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Ways through one tree: down to a key, and from entry to entry. Leaves have no links to their neighbours, which
-//! copying could not keep: a cursor remembers its path.
+//! Traversal of one tree: down to a key, and from entry to entry. Leaves have no links to their neighbours, which copying could
+//! not keep: a cursor remembers its path.
 
 use std::sync::Arc;
 
@@ -54,7 +54,7 @@ impl Tree<'_> {
 /// Always used with the same tree.
 #[derive(Default)]
 pub(super) struct Cursor {
-    /// Nodes from the root to a leaf, and the position in each; empty when it stands nowhere.
+    /// Nodes from the root to a leaf, and the position in each; empty when the cursor is not positioned.
     path: Vec<(Arc<Node>, usize)>,
 }
 
@@ -87,7 +87,7 @@ impl Cursor {
         self.step(tree, Direction::Reverse)
     }
 
-    /// Stands in a leaf at the first entry at or after `key`, or behind the last one.
+    /// Seeks in a leaf to the first entry at or after `key`, or behind the last one.
     fn seek(&mut self, tree: Tree<'_>, key: &[u8], route: impl Fn(&Inner, &[u8]) -> usize) -> Result<()> {
         // Scans skip old versions by seeking, mostly within their leaf.
         if let Some((node, at)) = self.path.last_mut()

@@ -137,7 +137,7 @@ impl<'d> Draft<'d> {
         let (mut entries, touched) = (file.cursor(), self.touched.len());
         while entries.advance()? {
             self.put(space, entries.key(), entries.value())?;
-            // A file has any number of keys; its leaves are collected in their turn.
+            // A file has any number of keys; its leaves are collected later.
             self.touched.truncate(touched);
         }
         self.view.applied_bytes += file.summary().bytes;

@@ -89,7 +89,7 @@ impl Editor<'_> {
         Ok(())
     }
 
-    /// Answers where the children are that have lost a part: at that position and the next.
+    /// Returns where the children are that have lost a part: at that position and the next.
     fn remove_children(&mut self, inner: &mut Inner, lo: Option<&[u8]>, hi: Option<&[u8]>) -> Result<usize> {
         let (first, last) = (lo.map(|lo| inner.route(lo)), hi.map(|hi| inner.route_before(hi)));
         if let Some(only) = first.filter(|_| first == last) {

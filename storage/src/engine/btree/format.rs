@@ -17,7 +17,7 @@
 //! | 44 | 460 | zeros |
 //! | 504 | 8 | checksum of all before |
 //!
-//! Everything else lies in an **extent**: pages in a row, filled up with zeros. Who refers to one holds its checksum, so a
+//! Everything else lies in an **extent**: pages in a row, filled up with zeros. Whoever refers to one holds its checksum, so a
 //! write that was lost or went astray is noticed like a flipped bit.
 //!
 //! | part | fields |

@@ -1,4 +1,4 @@
-//! Which pages may be written.
+//! The allocator of free pages.
 //!
 //! Changes are numbered. An extent that change `b` wrote and change `d` dropped is a part of the trees `b..d`. It is retired
 //! at `d`, and free once nobody can read any of these trees: no snapshot, and no checkpoint that a crash could bring back.
@@ -174,7 +174,7 @@ impl Allocator {
         }
     }
 
-    /// Takes out the run that begins at `first`, and answers its end.
+    /// Takes out the run that begins at `first`, and returns its end.
     fn take_run(&mut self, first: u64) -> Option<u64> {
         let end = self.runs.remove(&first)?;
         self.by_length.remove(&(end - first, first));

@@ -1,11 +1,11 @@
 //! Collecting old versions and deleted keys, leaf by leaf.
 //!
 //! A version at or below the safe point covers all older ones of its key. They are neighbours here, so all of them can go in
-//! one change, and then a delete marker has nothing left to hide and goes with them. As for a purge, no older
-//! version may arrive later. Only a copy of other data brings such versions, in key order and so right behind their marker:
-//! a turn that puts any version at or below the safe point collects nothing.
+//! one change, and then a tombstone has nothing left to hide and goes with them. As for a purge, no older version may arrive
+//! later. Only a copy of other data brings such versions, in key order and so right behind their tombstone: an iteration that
+//! puts any version at or below the safe point collects nothing.
 //!
-//! Every parent knows from which safe point on there is garbage below each child. So each turn of the log can go straight
+//! Every parent knows from which safe point on there is garbage below each child. So each iteration of the log can go straight
 //! to leaves that nobody touches any more, like the used up head of a queue, and looks at nothing when there is none.
 
 use super::cursor::Cursor;
@@ -14,7 +14,7 @@ use super::node::Summary;
 use crate::engine::{Direction, Space, Span, versioned};
 use crate::{Result, Ts, mvcc};
 
-/// A turn collects one leaf that it has not touched, and one more for so many effects: a leaf holds more versions than
+/// An iteration collects one leaf that it has not touched, and one more for so many effects: a leaf holds more versions than
 /// that, so collection keeps up with keys that come and go in order.
 const EFFECTS_PER_LEAF: usize = 8;
 /// Leaves that `compact` looks at while the writer waits.
@@ -30,7 +30,7 @@ struct Visit {
 }
 
 impl Draft<'_> {
-    /// Ends a turn of so many effects.
+    /// Ends an iteration of so many effects.
     pub(super) fn collect_after(&mut self, effects: usize) -> Result<()> {
         let Some(safe_point) = self.safe_point.filter(|_| effects > 0) else { return Ok(()) };
         for key in std::mem::take(&mut self.touched) {
@@ -43,7 +43,7 @@ impl Draft<'_> {
         Ok(())
     }
 
-    /// Collects the first leaves of a span, and answers the rest of it.
+    /// Collects the first leaves of a span, and returns the rest of it.
     pub(super) fn collect_span(&mut self, mut span: Span) -> Result<Option<Span>> {
         let Some(safe_point) = self.safe_point else { return Ok(None) };
         for _ in 0..LEAVES_AT_A_TIME {
@@ -72,7 +72,7 @@ impl Draft<'_> {
         Ok(Some(key))
     }
 
-    /// Collects the leaf in which `key` belongs, and answers where the next one began.
+    /// Collects the leaf in which `key` belongs, and returns where the next one began.
     fn collect_leaf(&mut self, key: &[u8], safe_point: Ts) -> Result<Option<Vec<u8>>> {
         let visit = self.visit(key, safe_point)?;
         if visit.summary.is_ripe(safe_point) {

@@ -127,7 +127,7 @@ impl Leaf {
         self.inserted = None;
     }
 
-    /// Moves the later entries to a new leaf, and answers it with the shortest key that parts the two. Needs two entries.
+    /// Moves the later entries to a new leaf, and returns it with the shortest key that parts the two. Needs two entries.
     pub(super) fn split(&mut self) -> (Vec<u8>, Leaf) {
         let cut = self.cut().clamp(1, self.len() - 1);
         let (last, first) = (self.keys.get(cut - 1), self.keys.get(cut));
@@ -159,8 +159,8 @@ impl Leaf {
         self.find_ripe();
     }
 
-    /// The runs of entries that no reader at or above `safe_point` needs: versions below one at or below it, and that one
-    /// if it is a delete marker. Who removes them has to remove the last key's versions in later leaves, too.
+    /// The runs of entries that no reader at or above `safe_point` needs: versions below one at or below it, and that one if it
+    /// is a tombstone. Whoever removes them has to remove the last key's versions in later leaves, too.
     pub(super) fn garbage(&self, safe_point: Ts) -> Vec<Range<usize>> {
         let mut runs: Vec<Range<usize>> = vec![];
         let mut settled = None;

@@ -166,7 +166,7 @@ impl Node {
         }
     }
 
-    /// Answers the separator and the right part.
+    /// Returns the separator and the right part.
     pub(super) fn split(&mut self) -> (Vec<u8>, Node) {
         match self {
             Node::Leaf(leaf) => {

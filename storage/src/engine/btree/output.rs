@@ -46,8 +46,8 @@ impl<'o> Output<'o> {
         self.placed.clear();
     }
 
-    /// Whether all are stored now. A part is taken from changing places, or the same nodes would be written again and
-    /// again while idle ones fill the memory.
+    /// Whether all are stored now. A part is taken from changing places, or the same nodes would be written repeatedly while
+    /// idle ones fill the memory.
     fn write_children(&mut self, children: &mut [Child]) -> Result<bool> {
         let is_part = children.iter().map(|child| child.summary.dirty).sum::<u64>() > self.wanted;
         let turn = (self.number + self.placed.len() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;

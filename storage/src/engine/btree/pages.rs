@@ -70,12 +70,12 @@ impl Pages {
         Ok(Some(value))
     }
 
-    /// Past the cache.
+    /// Bypasses the cache.
     pub(super) fn read_node(&self, extent: &Extent) -> Result<Node> {
         format::decode_node(&self.read(extent)?).ok_or_else(|| self.damaged(extent.page, "is no node"))
     }
 
-    /// Past the cache.
+    /// Bypasses the cache.
     pub(super) fn read(&self, extent: &Extent) -> Result<Vec<u8>> {
         let mut bytes = vec![0; extent.bytes as usize];
         if self.file.read_at(self.offset(extent.page), &mut bytes)? < bytes.len() {

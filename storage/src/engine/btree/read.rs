@@ -81,7 +81,7 @@ impl Snapshot for BtreeSnapshot {
     }
 }
 
-/// Lends keys and values from the leaf that it stands on.
+/// Lends keys and values from the leaf that it is positioned at.
 pub struct BtreeIter {
     view: Arc<View>,
     space: Space,

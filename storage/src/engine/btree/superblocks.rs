@@ -1,8 +1,8 @@
-//! The way from one durable tree to the next, and back to the last one after a crash.
+//! Superblocks: the switch from one durable tree to the next, and recovery of the last one after a crash.
 //!
-//! A checkpoint syncs its pages, then writes and syncs the first superblock, then the second. At every moment one of the two
-//! is whole, and names a tree whose pages are on the disk and are not written again (`free`). At rest both name the same
-//! tree: a damaged one is mended from its twin. If they took turns instead, a flipped bit would silently bring back the
+//! A checkpoint syncs its pages, then writes and syncs the first superblock, then the second. At every point in time one of the
+//! two is whole, and names a tree whose pages are on the disk and are not written again (`free`). At rest both name the same
+//! tree: a damaged one is repaired from its twin. If they took turns instead, a flipped bit would silently bring back the
 //! checkpoint before, for which the log is gone.
 
 use std::path::Path;
@@ -18,7 +18,7 @@ use crate::{Error, Result};
 
 pub(super) const FILE: &str = "pages";
 
-/// Opens the file in `dir`, or makes one with empty trees. Answers its manifest, and where that lies.
+/// Opens the file in `dir`, or makes one with empty trees. Returns its manifest, and where that lies.
 pub(super) fn open(vfs: &dyn Vfs, dir: &Path, options: &BtreeOptions) -> Result<(Pages, Manifest, Extent)> {
     vfs.create_dir_all(dir)?;
     let (lock, path) = (vfs.lock(&dir.join("LOCK"))?, dir.join(FILE));

@@ -1,4 +1,4 @@
-//! What the B+tree was given and its checkpoint does not hold yet, kept in the LSM.
+//! The journal, stored in the LSM: writes to the B+tree that its checkpoint does not hold yet.
 //!
 //! The entries lie in the LSM's data space where the tree's keys would: no reader and no removed span comes there.
 //!
@@ -49,8 +49,8 @@ pub(super) fn durable(btree: &BtreeEngine) -> Result<u64> {
     Ok(btree.persisted(RANGE)?.unwrap_or_default().applied)
 }
 
-/// Gives a tree that was just opened in `dir` what it lacks. Answers the numbers of the first entry that is stored, or will
-/// be, and of the last one.
+/// Gives a tree that was just opened in `dir` what it lacks. Returns the numbers of the first entry that is stored, or will be,
+/// and of the last one.
 pub(super) fn replay(lsm: &LsmEngine, btree: &BtreeEngine, dir: &Path) -> Result<(u64, u64)> {
     let mismatch = |what: String| Error::Corruption { path: dir.to_owned(), what };
     let (span, mut held) = (btree_span(), durable(btree)?);

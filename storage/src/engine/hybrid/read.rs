@@ -1,4 +1,4 @@
-//! Snapshots of both stores at one turn, and cursors that go from one store into the other.
+//! Snapshots of both stores at one iteration, and cursors that go from one store into the other.
 
 use std::sync::Arc;
 
@@ -74,7 +74,7 @@ impl Snapshot for HybridSnapshot {
 pub struct HybridIter {
     /// Ascending; only the last one may lack an upper bound.
     parts: Vec<Part>,
-    /// The one that stands at an entry.
+    /// The one that is positioned at an entry.
     at: Option<usize>,
 }
 

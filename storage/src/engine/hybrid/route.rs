@@ -1,10 +1,10 @@
-//! Which store holds a key. The B+tree has one stretch of the data space, the keys of the storage ids from `BTREE_SIDS` up
-//! to `UNLOGGED_SIDS`. The LSM has all before and behind it, and the whole intent space.
+//! Which store holds a key. The B+tree has one key range of the data space, the keys of the storage ids from `BTREE_SIDS` up to
+//! `UNLOGGED_SIDS`. The LSM has all before and behind it, and the whole intent space.
 
 use super::super::{Op, Space, Span, WriteBatch};
 use crate::key::TABLE_BYTE;
 
-/// The first key of the stretch: an id of four bytes, whose highest bit is set.
+/// The first key of the key range: an id of four bytes, whose highest bit is set.
 const LO: &[u8] = &[TABLE_BYTE, 0xF3, 0x80];
 /// The first key behind it: an id of five bytes.
 const HI: &[u8] = &[TABLE_BYTE, 0xF4];
@@ -57,7 +57,7 @@ pub(super) fn touches_btree(batch: &WriteBatch) -> bool {
     batch.iter().any(is_for_btree)
 }
 
-/// Adds the tree's effects to `for_btree`, and answers the others.
+/// Adds the tree's effects to `for_btree`, and returns the others.
 pub(super) fn split(batch: &WriteBatch, for_btree: &mut WriteBatch) -> WriteBatch {
     let mut for_lsm = WriteBatch::new();
     for op in batch.iter() {

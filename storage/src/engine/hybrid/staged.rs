@@ -1,5 +1,5 @@
-//! Staged files whose entries belong to both stores. The LSM stages its own; those of the B+tree wait in a sorted export
-//! file (`kvf`), `load-<n>` in the tree's folder with n in 16 hexadecimal digits, and reach it through the journal.
+//! Staged files whose entries belong to both stores. The LSM stages its own; those of the B+tree wait in a sorted export file
+//! (`kvf`), `load-<n>` in the tree's directory with n in 16 hexadecimal digits, and reach it through the journal.
 //!
 //! A batch names the two as `<the LSM's>+<the tree's>`; the first may be empty, the second is left out with its sign. The
 //! file stays until the apply state behind it is durable: the log may name it again.

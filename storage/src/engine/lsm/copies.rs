@@ -1,17 +1,17 @@
 //! Columnar copies of tables: segments, and the delta that says which of their rows have changed.
 //!
-//! A `Segment` holds, of every key in its span, the newest version that one view of the engine had. From that view on
-//! every write to the span marks its key in the segment, or ends the segment. So for a reader at or above the
-//! segment's newest timestamp an unmarked key is what the file says, and a marked one is asked of the rows (`Delta`).
-//! What lies between segments is read from the rows. Losing a segment loses nothing.
+//! A `Segment` holds, of every key in its span, the newest version that one view of the engine had. From that view on every
+//! write to the span adds its key to the segment's delta keys, or ends the segment. So for a reader at or above the segment's
+//! newest timestamp any other key is what the file says, and a delta key is read from the rows (`Delta`). What lies between
+//! segments is read from the rows. Losing a segment loses nothing.
 //!
 //! - `directory` is the segments in memory, and hears of every write before the database does.
-//! - `record` keeps entries and marks in the database, in the batch of the rows: a crash leaves one prefix of both.
-//! - `draft` reads the rows for a new segment, and collects the marks that it will begin with.
+//! - `record` keeps entries and delta keys in the database, in the batch of the rows: a crash leaves one prefix of both.
+//! - `draft` reads the rows for a new segment, and collects the delta keys that it will begin with.
 //!
 //! Copies are each node's own: no log and no snapshot for another node has them.
 //!
-//! Locks, in order: the engine's `writer`, the directory, the marks of a segment or draft.
+//! Locks, in order: the engine's `writer`, the directory, the delta keys of a segment or builder.
 
 mod directory;
 mod draft;
@@ -39,12 +39,12 @@ pub struct Copies<'e>(pub(super) &'e LsmEngine);
 pub struct CopyTotals {
     pub segments: usize,
     pub file_bytes: u64,
-    /// Memory of the marks.
+    /// Memory of the delta keys.
     pub delta_bytes: usize,
 }
 
 impl Copies<'_> {
-    /// Those that reach into a span, ascending. Their marks cover every write that was applied before the call.
+    /// Those that reach into a span, ascending. Their delta keys cover every write that was applied before the call.
     pub fn segments(&self, span: &Span) -> Vec<Arc<Segment>> {
         self.0.copies.within(span)
     }
@@ -68,9 +68,9 @@ impl Copies<'_> {
         Draft::open(&snapshot, watch)
     }
 
-    /// Makes a segment of all rows that a draft has shown, in the place of those that it meets. It reaches to `hi`, or
-    /// to the next row if the draft has more. `shape` is the caller's name for the set of columns. `false`: so much
-    /// has changed meanwhile that it would be of no use.
+    /// Makes a segment of all rows that a builder has shown, in the place of those that it meets. It reaches to `hi`, or to the
+    /// next row if the builder has more. `shape` is the caller's name for the set of columns. `false`: so much has changed
+    /// meanwhile that it would be of no use.
     pub fn publish(&self, draft: Draft, hi: &[u8], shape: u64, columns: &[NewColumn]) -> Result<bool> {
         let (span, newest, watch) = draft.end(hi)?;
         let (id, path) = self.0.copies.new_file()?;

@@ -1,8 +1,8 @@
 //! Collecting old versions while RocksDB compacts.
 //!
-//! A version goes when this compaction has shown a newer version of the same key at or below the
-//! safe point: no reader at or above the safe point can see it. Delete markers never go here: a
-//! put below the marker may lie in a level outside this compaction and would come back to life.
+//! A version goes when this compaction has shown a newer version of the same key at or below the safe point: no reader at or
+//! above the safe point can see it. Tombstones never go here: a put below the tombstone may lie in a level outside this
+//! compaction and would come back to life.
 //!
 //! RocksDB calls the filter across a C boundary, so it must not panic: bytes it does not understand
 //! are kept.

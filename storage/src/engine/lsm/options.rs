@@ -42,7 +42,7 @@ impl LsmOptions {
         }
     }
 
-    /// Options of the database and of its families.
+    /// Options of the database and of its column families.
     pub(super) fn build(&self, garbage: &Arc<Garbage>) -> Families {
         // An estimated charge of 0 lets the cache find out the size of its entries by itself.
         let cache = Cache::new_hyper_clock_cache(self.cache_bytes, 0);
@@ -130,7 +130,7 @@ impl LsmOptions {
     }
 }
 
-/// Options of the database and its families.
+/// Options of the database and its column families.
 pub(super) struct Families {
     pub(super) db: Options,
     pub(super) data: Options,
@@ -140,7 +140,7 @@ pub(super) struct Families {
     pub(super) cache: BlockCache,
 }
 
-/// Settings that the library has no setters for; the families take them once they are open.
+/// Settings that the library has no setters for; the column families take them once they are open.
 ///
 /// Files at the last level are rewritten when their entries can lose their sequence numbers. Some snapshot
 /// is always held here, so every loaded or compacted file would soon be written twice, for nothing: a file
@@ -151,8 +151,8 @@ pub(super) const LASTING_FILES: (&str, &str) = ("bottommost_file_compaction_dela
 pub(super) const WARM_WRITES: (&str, &str) =
     ("block_based_table_factory", "{prepopulate_block_cache=kFlushAndCompaction;}");
 
-/// For families of small entries. After a full disk RocksDB goes on writing when there is room for the largest memtable
-/// of any family, so theirs are small.
+/// For column families of small entries. After a full disk RocksDB goes on writing when there is room for the largest memtable
+/// of any column family, so theirs are small.
 fn meta(cache: &Cache) -> Options {
     let mut options = Options::default();
     options.set_block_based_table_factory(&blocks(cache, 4 * KIB));

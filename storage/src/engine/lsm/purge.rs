@@ -8,11 +8,12 @@ use super::LsmEngine;
 use crate::engine::Engine as _;
 use crate::{Result, mvcc};
 
-/// Finds the versions that the purges of one turn remove. For who holds the writer's lock.
+/// Finds the versions that the purges of one iteration remove. For who holds the writer's lock.
 pub(super) struct Purges<'t> {
     engine: &'t LsmEngine,
     turn: &'t [(RangeId, &'t WriteBatch, ApplyState)],
-    /// Versions that the turn puts, and the database does not have yet. A node that catches up takes a row's whole life at once.
+    /// Versions that the iteration puts, and the database does not have yet. A node that catches up takes a row's whole life at
+    /// once.
     puts: OnceCell<BTreeSet<&'t [u8]>>,
 }
 

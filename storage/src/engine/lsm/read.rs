@@ -204,7 +204,7 @@ struct Cursor {
 impl Cursor {
     fn new(view: &View, mode: ReadMode) -> Cursor {
         let mut options = read_options(mode);
-        // All versions of a key share its prefix: the filters of files without it answer the seek.
+        // All versions of a key share its prefix: filters let the seek skip files without it.
         options.set_prefix_same_as_start(true);
         Cursor { iter: view.snapshot.iter(Family::Data, options), version: view.version }
     }

@@ -64,7 +64,7 @@ impl StagedFiles {
         written
     }
 
-    /// Answers the whole name, if the file has any entries.
+    /// Returns the whole name, if the file has any entries.
     fn write_to(&self, name: &str, space: Space, fill: Fill<'_>) -> Result<Option<String>> {
         let writer = SstFileWriter::create(self.store.file_options(space));
         writer.open(self.path(name)).map_err(|e| self.store.error("create", e))?;
@@ -157,7 +157,7 @@ fn spelled(key: &[u8]) -> String {
         .collect()
 }
 
-/// A span that has all user keys of a file. The name tells, because the log may name a file again after a crash.
+/// A span that has all user keys of a file. It comes from the name, because the log may name a file again after a crash.
 pub(super) fn reach(name: &str) -> Span {
     let bytes = |digits: &str| -> Option<Vec<u8>> {
         (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(digits.get(at..at + 2)?, 16).ok()).collect()
@@ -186,7 +186,7 @@ impl Sorted for Table<'_> {
             }
             None => self.span = Some(Span { lo: key.to_vec(), hi: key.to_vec() }),
         }
-        // RocksDB refuses keys out of order.
+        // RocksDB rejects keys out of order.
         self.writer.put(key, value).map_err(|e| self.store.error("write", e))
     }
 }

@@ -1,7 +1,7 @@
 //! The RocksDB database in its directory.
 //!
-//! Beside RocksDB's own files lies `FORMAT`: the line `phantomdb lsm <version>`. Family `meta` maps
-//! the range id (u64, big-endian) to `applied · term`, two little-endian u64.
+//! Beside RocksDB's own files lies `FORMAT`: the line `phantomdb lsm <version>`. Column family `meta` maps the range id (u64,
+//! big-endian) to `applied · term`, two little-endian u64.
 
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
@@ -53,7 +53,7 @@ impl Family {
 pub(super) struct Store {
     db: DB,
     dir: PathBuf,
-    /// Options of the families that take staged files, for the files' filters and blocks.
+    /// Options of the column families that take staged files, for the files' filters and blocks.
     data: Options,
     intent: Options,
     cache: BlockCache,
@@ -128,7 +128,7 @@ impl Store {
     }
 
     /// Writes a batch without a log. RocksDB may hold it up while flushes and compactions lag behind; with
-    /// `ReadMode::CacheOnly` it refuses the batch instead.
+    /// `ReadMode::CacheOnly` it rejects the batch instead.
     pub(super) fn write(&self, batch: WriteBatch, mode: ReadMode) -> Result<()> {
         let mut options = WriteOptions::default();
         options.disable_wal(true);
@@ -136,7 +136,7 @@ impl Store {
         self.db.write_opt(batch, &options).map_err(|e| self.error("write", e))
     }
 
-    /// Makes everything written durable. All families in one call: only then is the flush atomic.
+    /// Makes everything written durable. All column families in one call: only then is the flush atomic.
     pub(super) fn flush(&self) -> Result<()> {
         let mut options = FlushOptions::default();
         options.set_wait(true);
@@ -144,7 +144,7 @@ impl Store {
         self.db.flush_cfs_opt(&families, &options).map_err(|e| self.error("flush", e))
     }
 
-    /// Reads past the memtables: what the files hold.
+    /// Reads bypassing the memtables: what the files hold.
     pub(super) fn persisted(&self, range: RangeId) -> Result<Option<ApplyState>> {
         let mut options = ReadOptions::default();
         options.set_read_tier(ReadTier::Persisted);
@@ -282,7 +282,7 @@ pub(super) fn encode_state(state: ApplyState) -> [u8; 16] {
     bytes
 }
 
-/// Reads an entry of family `meta`.
+/// Reads an entry of column family `meta`.
 pub(super) fn decode_entry(store: &Store, key: &[u8], value: &[u8]) -> Result<(RangeId, ApplyState)> {
     let decode = || {
         let range = u64::from_be_bytes(key.try_into().ok()?);

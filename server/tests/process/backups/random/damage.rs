@@ -54,7 +54,7 @@ pub(super) async fn check(whole: &Desk, history: &[Checkpoint], random: &mut Std
     }
 }
 
-/// Answers the file that it has chosen.
+/// Returns the file that it has chosen.
 fn apply(damage: Damage, location: &str, foreign: &str, random: &mut StdRng) -> String {
     let [own, other] = [location, foreign].map(|folder| {
         let mut files: Vec<_> =

@@ -99,7 +99,7 @@ impl<'q> DomainTrace<'q> {
         Some(self.catalog.function(*function)?.columns.get(at)?.ty.oid)
     }
 
-    /// Of an output of a query that stands inside the first `depth` queries.
+    /// Of an output of a query that is inside the first `depth` queries.
     fn of_output(&self, depth: usize, query: &'q Query, at: usize) -> Option<Oid> {
         if let Some(Descriptor::View(view)) = query.view.as_deref() {
             return Some(view.columns.get(at)?.ty.oid);

@@ -23,7 +23,7 @@ const GROUPED: FromIndex = FromIndex(u32::MAX);
 struct GroupedValues(Vec<Target>);
 
 impl GroupedValues {
-    /// Replaces `e`, which stands `depth` queries inside, with the column that holds `value`.
+    /// Replaces `e`, which is `depth` queries inside, with the column that holds `value`.
     fn replace(&mut self, e: &mut Expr, depth: u16, value: Expr) {
         let known = self.0.iter().position(|target| same(&target.expr, &value));
         let column = known.unwrap_or(self.0.len()) as i16 + 1;
@@ -66,7 +66,7 @@ impl GroupedValues {
     }
 }
 
-/// Whether `e`, which stands `depth` queries inside, is a grouping key.
+/// Whether `e`, which is `depth` queries inside, is a grouping key.
 pub(super) fn is_key(e: &Expr, depth: u16, key: &Expr) -> bool {
     if depth == 0 {
         return same(e, key);

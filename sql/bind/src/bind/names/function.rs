@@ -1,4 +1,4 @@
-//! The names of functions of the user.
+//! The names of user-defined functions.
 
 use super::Names;
 use crate::catalog::FunctionDescriptor;

@@ -118,7 +118,7 @@ fn no_function(text: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("function \"{text}\" does not exist"))
 }
 
-/// Places of characters that stand in no quotes; the test also gets how many parentheses are open.
+/// Positions of unquoted characters; the test also gets how many parentheses are open.
 pub(super) fn outside_quotes(text: &str, test: impl Fn(char, u32) -> bool) -> Vec<usize> {
     let (mut places, mut quoted, mut depth) = (vec![], false, 0_u32);
     for (at, c) in text.char_indices() {

@@ -40,7 +40,7 @@ pub(super) fn input(names: &Names<'_>, ty: Oid, text: &str) -> Result<Option<Oid
     }
 }
 
-/// The operators that a name finds, which may stand behind a schema and a dot.
+/// The operators that a name finds, which may be schema-qualified.
 fn operators(names: &Names<'_>, name: &str) -> Vec<&'static OperatorRow> {
     let (schemas, name) = match name.trim().rsplit_once('.') {
         Some((schema, name)) => (names.catalog.schema(schema).into_iter().collect(), name),

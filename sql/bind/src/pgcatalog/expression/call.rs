@@ -24,7 +24,7 @@ impl<'a> Printer<'a> {
             self.list(args, true);
             return self.text(", 'pg_largeobject'::name)");
         }
-        // The collation behind a text is told by the text.
+        // The collation that follows a text argument is derived from that text.
         let args = if without_collation(function) == function { args } else { &args[..1] };
         self.text(&format!("{}(", self.function_name(function)));
         self.arguments(function, args);
@@ -46,7 +46,7 @@ impl<'a> Printer<'a> {
                 self.operand(arg, true, expr, true);
                 self.plain(")");
             }
-            // Behind the operands may stand the collation that they meet under.
+            // The operands may be followed by their common collation.
             (_, [left, right, ..]) => self.infix(expr, left, &format!(" {name} "), right, false),
             (_, args) => self.list(args, true),
         }

@@ -64,7 +64,7 @@ impl<'a> Printer<'a> {
         self.text(")");
     }
 
-    /// `items` has names and values in turns.
+    /// `items` alternates names and values.
     fn xml_items(&mut self, start: &str, items: &'a [Expr]) {
         for (at, pair) in items.chunks_exact(2).enumerate() {
             self.enclosed(

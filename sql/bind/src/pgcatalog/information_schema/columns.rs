@@ -15,7 +15,7 @@ use crate::{Oid, Result};
 
 /// Bytes that a character may take.
 const BYTES_A_CHARACTER: i32 = 4;
-/// The longest text in bytes.
+/// Maximum length of the text in bytes.
 const LONGEST: i32 = 1 << 30;
 /// Digits after the second's point.
 const MICROSECONDS: i32 = 6;

@@ -1,5 +1,5 @@
-//! What holds for the rows of a partition, as SQL in the shape that PostgreSQL gives it. Rows are checked by
-//! `table::Belonging`, not by this text.
+//! The partition constraint, as SQL in the shape that PostgreSQL gives it. Rows are checked by `table::Belonging`, not by this
+//! text.
 
 use crate::Result;
 use crate::catalog::{CatalogSnapshot, Partition, PartitionBound, RangeEdge, TableDescriptor};

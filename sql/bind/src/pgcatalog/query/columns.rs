@@ -1,6 +1,6 @@
 //! What the columns of FROM are called in the text of a view. The text has to mean the same when it is read again, though
-//! tables have got new columns and new names since: both sides of USING keep one name, and no other column takes it. Where
-//! that needs other names than a relation gives, they stand in a list behind its alias.
+//! tables have got new columns and new names since: both sides of USING keep one name, and no other column takes it. Where that
+//! needs other names than a relation gives, they appear in a list behind its alias.
 
 use crate::catalog::{CatalogSnapshot, Descriptor, StoredRelation};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Query};

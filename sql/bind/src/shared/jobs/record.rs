@@ -1,4 +1,4 @@
-//! What is kept of a job: a row of its own, which changes with every block of work.
+//! The persistent state of a job: a row of its own, which changes with every block of work.
 //!
 //! Value: format byte 1, then JSON of `JobRecord`. Fields are only added, with a default.
 
@@ -12,13 +12,13 @@ const FORMAT: u8 = 1;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct JobRecord {
-    /// That of the index which the job builds, or of the successor which it fills.
+    /// The OID of the index that the job builds, or of the shadow table that it backfills.
     pub id: Oid,
     #[serde(default)]
     pub kind: JobKind,
     pub database: Oid,
     pub table: Oid,
-    /// Who began it.
+    /// The role that started the job.
     pub owner: Oid,
     /// The index whose place the new one takes at the end; `Oid::NONE`: it is an index of its own.
     #[serde(default)]
@@ -47,7 +47,7 @@ pub enum JobState {
     #[default]
     Running,
     Paused,
-    /// It ended with this error and nobody was there to hear it.
+    /// The job failed with this error while no session was waiting for it.
     Failed(String),
 }
 

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-/// Relations below which nobody looks for dropped ones.
+/// Minimum number of relations before dropped ones are swept.
 const FEW_RELATIONS: usize = 256;
 
 #[derive(Clone, Copy, Debug)]
@@ -85,7 +85,7 @@ impl DatabaseUsage {
         by_oid.entry(relation).or_insert_with(|| Arc::new(RelationUsage::new(kind))).clone()
     }
 
-    /// The counters of a relation, if anything has asked for them.
+    /// The counters of a relation, if they exist.
     pub fn counted(&self, relation: Oid) -> Option<Arc<RelationUsage>> {
         self.relations.lock().by_oid.get(&relation).cloned()
     }

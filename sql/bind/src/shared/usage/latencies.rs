@@ -5,7 +5,7 @@ use super::striped::Sums;
 use cluster::latency::{BOUNDS, Latencies, bucket};
 use std::time::Duration;
 
-/// Behind the buckets stand the microseconds of all statements.
+/// The total microseconds of all statements follow the buckets.
 const TOTAL: usize = BOUNDS.len() + 1;
 
 /// A histogram in which threads do not meet. It is never reset.

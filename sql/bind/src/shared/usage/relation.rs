@@ -36,7 +36,7 @@ pub struct RelationUsage {
 pub(crate) struct Upkeep {
     /// `None`: what the stored statistics say.
     rows: Option<i64>,
-    /// How often the counts of changes have begun anew.
+    /// How often the change counters have been reset.
     restarts: u64,
     pub analyzed: Option<i64>,
     pub(crate) analyzes: u64,
@@ -46,7 +46,7 @@ pub(crate) struct Upkeep {
     pub(crate) vacuums: u64,
 }
 
-/// The counts of changes at one moment.
+/// A snapshot of the change counters.
 #[derive(Clone, Copy, Debug)]
 pub struct Mark {
     restarts: u64,

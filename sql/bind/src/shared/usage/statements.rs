@@ -19,7 +19,7 @@ pub struct StatementKey {
     pub role: Oid,
     pub database: Oid,
     pub id: i64,
-    /// A client sent it; otherwise it stands in a function.
+    /// A client sent it; otherwise it is in a function.
     pub(crate) is_top_level: bool,
 }
 
@@ -28,7 +28,7 @@ pub struct StatementUsage {
     pub text: String,
     /// An outline of the plan that was made last.
     pub plan: Mutex<Option<String>>,
-    /// It was evicted or reset: who has kept it has to ask for it again.
+    /// The entry was evicted or reset: a holder must look it up again.
     is_gone: AtomicBool,
     planning: Timing,
     /// With the rows.
@@ -66,7 +66,7 @@ impl Timing {
             }
         }
         let square = micros as f64 * micros as f64;
-        // The closure always answers: there is no failure to look at.
+        // The closure always returns a value, so the update cannot fail.
         let _ =
             self.squares.fetch_update(Relaxed, Relaxed, |sum| Some((f64::from_bits(sum) + square).to_bits()));
         self.total.fetch_add(micros, Relaxed);
@@ -183,7 +183,7 @@ impl Statements {
         (table.evictions, table.reset_at)
     }
 
-    /// Forgets some statements. If none is left, all begins anew.
+    /// Removes some statements. Removing all of them is a full reset.
     pub fn reset(&self, goes: impl Fn(&StatementKey) -> bool) {
         let mut table = self.0.write();
         table.entries.retain(|key, _| !goes(key));

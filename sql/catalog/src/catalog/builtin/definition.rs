@@ -44,7 +44,7 @@ impl VirtualTable {
         if self.schema == Oid::PG_CATALOG { builtin::rows(self.name).len().max(1) } else { OF_VIEW }
     }
 
-    /// Whether its rows say where sequences stand.
+    /// Whether its rows show sequence positions.
     pub fn shows_sequences(&self) -> bool {
         self.schema == Oid::PG_CATALOG && self.name == "pg_sequences"
     }

@@ -106,7 +106,7 @@ fn words(text: &str, separator: char) -> Vec<&str> {
     text.split(separator).filter(|word| !word.is_empty()).collect()
 }
 
-/// The items of a one-dimensional array's text form.
+/// The items of a one-dimensional array's text format.
 fn items(text: &str) -> Vec<String> {
     let inner = text.strip_prefix('{').and_then(|t| t.strip_suffix('}')).unwrap_or(text);
     let (mut out, mut item, mut quoted) = (Vec::new(), String::new(), false);

@@ -1,4 +1,4 @@
-//! Aggregates of the user: what their function's descriptor has instead of a body.
+//! User-defined aggregates: what their function's descriptor has instead of a body.
 
 use crate::Oid;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UserAggregate {
     pub plain: AggregateMode,
-    /// For frames that move. It has to give the answers of `plain`, which is what runs.
+    /// For frames that move. It has to give the results of `plain`, which is what runs.
     pub moving: Option<AggregateMode>,
     /// Takes a row out of the state of `moving`.
     pub inverse: Option<Oid>,
@@ -15,7 +15,7 @@ pub struct UserAggregate {
     pub sort_operator: Option<Oid>,
 }
 
-/// One way from rows to an answer.
+/// One implementation of the aggregate.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct AggregateMode {
     /// The type of the state.
@@ -24,13 +24,13 @@ pub struct AggregateMode {
     pub initial: Option<String>,
     /// The function from a state and a row's arguments to the next state.
     pub transition: Oid,
-    /// The function from the last state to the answer.
+    /// The function from the last state to the result.
     pub finish: Option<Oid>,
-    /// `finish` also takes a null for each argument, which tells it their types.
+    /// `finish` also takes a null for each argument, to resolve their types.
     pub finish_extra: bool,
     /// PostgreSQL's letter for what `finish` does to the state: r, s or w.
     pub finish_modify: char,
-    /// Estimated bytes of a state; 0: not told.
+    /// Estimated bytes of a state; 0: not specified.
     pub space: i32,
 }
 

@@ -1,4 +1,4 @@
-//! Casts of the user. They belong to their database: no schema has them.
+//! User-defined casts. They belong to their database: no schema has them.
 
 use crate::Oid;
 use crate::registry::CastContext;

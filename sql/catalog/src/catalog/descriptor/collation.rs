@@ -1,4 +1,4 @@
-//! Collations of the user.
+//! User-defined collations.
 
 use crate::Oid;
 use serde::{Deserialize, Serialize};

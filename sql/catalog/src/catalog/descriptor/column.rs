@@ -19,7 +19,7 @@ pub struct Column {
     /// `GENERATED ALWAYS AS (…) STORED`: the expression's SQL text.
     #[serde(default)]
     pub generated: Option<String>,
-    /// The value that rows written before the column existed show, in text form.
+    /// The value that rows written before the column existed show, in text format.
     #[serde(default)]
     pub missing: Option<String>,
     #[serde(default)]
@@ -34,12 +34,12 @@ pub struct Column {
     /// It is there only because a parent of its table has it, and goes with the last of these.
     #[serde(default)]
     pub inherited: bool,
-    /// `n_distinct` and `n_distinct_inherited`: kept and shown, as `hints` are.
+    /// `n_distinct` and `n_distinct_inherited`: stored and shown, as `hints` are.
     #[serde(default)]
     pub options: Vec<(String, String)>,
 }
 
-/// What somebody has set for a column that changes no answer: it is kept, shown and dumped. PostgreSQL's letters.
+/// Column options that affect no result: they are stored, shown and dumped. The codes are PostgreSQL's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ColumnHints {
     /// Of `ANALYZE`.

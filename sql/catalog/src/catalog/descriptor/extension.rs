@@ -10,7 +10,7 @@ pub struct ExtensionDescriptor {
     pub database: Oid,
     pub name: String,
     pub version: String,
-    /// Where its functions stand.
+    /// The schema of its functions.
     pub schema: Oid,
     pub owner: Oid,
     #[serde(default)]

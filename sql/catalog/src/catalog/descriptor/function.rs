@@ -1,4 +1,4 @@
-//! Functions of the user.
+//! User-defined functions.
 
 use super::{AclItem, UserAggregate};
 use crate::Oid;
@@ -7,7 +7,7 @@ use crate::words::FunctionLanguage;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-/// A function of the user.
+/// A user-defined function.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct FunctionDescriptor {
     pub oid: Oid,
@@ -28,7 +28,7 @@ pub struct FunctionDescriptor {
     /// SETOF and TABLE: any number of rows.
     #[serde(default)]
     pub returns_set: bool,
-    /// The columns of its answer that have names: those declared OUT and INOUT, or those of TABLE.
+    /// The columns of its result that have names: those declared OUT and INOUT, or those of TABLE.
     #[serde(default)]
     pub columns: Vec<FunctionColumn>,
     pub language: FunctionLanguage,
@@ -86,12 +86,12 @@ impl FunctionDescriptor {
         declared.chain([self.returns]).map(|ty| ty.oid).chain(states)
     }
 
-    /// Whether the body runs in another picture of the session than its caller.
+    /// Whether the body runs with a different session state than its caller.
     pub fn has_own_session(&self) -> bool {
         self.for_owner || !self.settings.is_empty()
     }
 
-    /// What the planner is told of a call's cost.
+    /// The declared cost of a call.
     pub fn cost(&self) -> f32 {
         self.cost.unwrap_or(Self::USUAL_COST)
     }
@@ -104,12 +104,12 @@ impl FunctionDescriptor {
     pub const USUAL_COST: f32 = 100.0;
     pub const USUAL_ROWS: f32 = 1000.0;
 
-    /// What tells functions of one name apart.
+    /// The signature that distinguishes overloads.
     pub fn arg_types(&self) -> Vec<Oid> {
         self.args.iter().map(|arg| arg.ty.oid).collect()
     }
 
-    /// The shape of its answers, when they are rows of columns that it declares itself.
+    /// The shape of its results, when they are rows of columns that it declares itself.
     pub fn row(&self, base_type: impl Fn(TypeRef) -> TypeRef) -> Option<RowShape> {
         if self.columns.len() < 2 {
             return None;
@@ -148,7 +148,7 @@ impl FunctionDescriptor {
     }
 }
 
-/// A named column of a function's answer.
+/// A named column of a function's result.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FunctionColumn {
     pub name: String,

@@ -51,7 +51,7 @@ pub struct IndexDescriptor {
     /// Whether a replica knows the table's rows by it.
     #[serde(default)]
     pub replica_identity: bool,
-    /// SET STATISTICS of expressions, by their places from 1. It is kept and shown.
+    /// SET STATISTICS of expressions, by their places from 1. It is stored and shown.
     #[serde(default)]
     pub statistics_targets: Vec<(i16, i16)>,
     /// Of a partition: the index of the partitioned table that it is a part of.
@@ -101,7 +101,7 @@ impl IndexDescriptor {
         self.holds_rows() || self.has_entries()
     }
 
-    /// What its columns are called: by column, by function, or `expr`; a number tells equal ones apart.
+    /// What its columns are called: by column, by function, or `expr`; a number distinguishes equal ones.
     pub fn column_names(&self, table: &TableDescriptor) -> Vec<String> {
         let mut names: Vec<String> = vec![];
         let included =
@@ -130,8 +130,8 @@ pub struct IndexColumn {
     /// OID of the operator class, `Oid::NONE`: the type's default one.
     #[serde(default)]
     pub class: Oid,
-    /// The collation that was asked for, `Oid::NONE`: the column's. The entries lie in the order of bytes all the same:
-    /// they serve equality, not an order by language.
+    /// The collation that was requested, `Oid::NONE`: the column's. The entries lie in the order of bytes all the same: they
+    /// serve equality, not an order by collation.
     #[serde(default)]
     pub collation: Oid,
 }
@@ -157,8 +157,8 @@ impl IndexColumn {
     }
 }
 
-/// How an index finds rows. Those that are neither sorted nor inverted have no entries: they are kept and shown, and queries read
-/// the table.
+/// How an index finds rows. Those that are neither sorted nor inverted have no entries: they are stored and shown, and queries
+/// read the table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AccessMethod {
     #[default]
@@ -205,7 +205,7 @@ impl AccessMethod {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IndexState {
-    /// Takes writes, answers no reads: being built.
+    /// Being built: the index receives writes but serves no reads.
     WriteOnly,
     #[default]
     Public,

@@ -4,7 +4,7 @@ use super::IndexColumn;
 use crate::Oid;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-/// What tells the partition that a row is in.
+/// The key that determines a row's partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionKey {
     pub strategy: PartitionStrategy,
@@ -73,7 +73,7 @@ pub struct Partition {
     pub has_rows: bool,
 }
 
-/// The values of the key that a partition takes, in neutral text form.
+/// The values of the key that a partition takes, in neutral text format.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartitionBound {
     /// Those that no other partition takes.

@@ -34,7 +34,7 @@ pub struct Policy {
     pub check_relations: Vec<StoredRelation>,
 }
 
-/// A condition of a policy, with what its names mean.
+/// A predicate of a policy, with what its names mean.
 #[derive(Clone, Copy, Debug)]
 pub struct PolicyCondition<'p> {
     pub text: &'p str,

@@ -44,7 +44,7 @@ impl SequenceDescriptor {
     }
 }
 
-/// Where a sequence begins to count anew.
+/// The position at which a sequence restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SequencePosition {
     /// Names the row that keeps the count from then on.

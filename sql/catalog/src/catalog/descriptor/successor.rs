@@ -1,11 +1,11 @@
-//! What a table is to become.
+//! Shadow tables of online ALTER TABLE.
 
 use super::TableDescriptor;
 use crate::Oid;
 use serde::{Deserialize, Serialize};
 
-/// A table as an ALTER TABLE leaves it that is still under way: until then the table's writers keep both. It is
-/// nobody's to see; the job that fills it has its OID.
+/// A shadow table: the table as a running ALTER TABLE will leave it. Until then writers maintain both. It is invisible to
+/// users, and the job that backfills it has its OID.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct SuccessorDescriptor {
     pub oid: Oid,

@@ -67,7 +67,7 @@ pub struct TableDescriptor {
 }
 
 impl TableDescriptor {
-    /// The storage id that is made of an OID. It tells the store, and whether a log holds the rows.
+    /// The storage id that is made of an OID. It encodes the store, and whether a log holds the rows.
     pub fn storage_for(oid: Oid, persistence: Persistence, method: TableMethod) -> u64 {
         let first = match (persistence, method) {
             (Persistence::Temporary, _) => UNLOGGED_SIDS,
@@ -120,8 +120,7 @@ impl TableDescriptor {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RowLayout {
     pub id: u16,
-    /// Column numbers stored in the row value. Primary-key columns whose key form gives the value
-    /// back are not repeated.
+    /// Column numbers stored in the row value. Primary-key columns whose key format gives the value back are not repeated.
     pub columns: Vec<i16>,
 }
 

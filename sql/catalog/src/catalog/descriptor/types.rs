@@ -45,7 +45,7 @@ pub enum TypeDefinition {
         values: Vec<EnumValue>,
     },
     Domain(Domain),
-    /// Its OID tells its elements and its multirange (`RangeRow::of_user`).
+    /// Its OID encodes its elements and its multirange (`RangeRow::of_user`).
     Range {
         collation: Oid,
         /// The function for how far apart two elements are.

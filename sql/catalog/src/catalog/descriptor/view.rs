@@ -1,4 +1,4 @@
-//! Views, and the queries that are kept.
+//! Views and their stored queries.
 
 use super::{AclItem, Column, RowLayout, TableDescriptor, Trigger};
 use crate::Oid;
@@ -28,7 +28,7 @@ pub struct ViewDescriptor {
     pub triggers: Vec<Trigger>,
 }
 
-/// Whose conditions a row has to meet that is written through a view.
+/// Which views' predicates a row written through a view must satisfy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CheckOption {
     /// The view's own.
@@ -49,12 +49,12 @@ impl ViewDescriptor {
         self.option(name).is_some_and(|v| begins("true", &v) || begins("yes", &v) || v == "on" || v == "1")
     }
 
-    /// Whether its relations are used with the rights of who runs the statement, not with its owner's.
+    /// Whether its relations are used with the privileges of the role that runs the statement, not with its owner's.
     pub fn is_security_invoker(&self) -> bool {
         self.is_on("security_invoker")
     }
 
-    /// Whether no condition from outside may see a row that it hides.
+    /// Whether no predicate from outside may see a row that it hides.
     pub fn is_security_barrier(&self) -> bool {
         self.is_on("security_barrier")
     }
@@ -109,7 +109,7 @@ pub struct StoredQuery {
     /// Types, collations, casts and the objects in `reg…` literals, under the keys of `catalog::bindings`.
     #[serde(default)]
     pub types: Vec<(String, Oid)>,
-    /// Functions of the user, each by the place in the text where it is called.
+    /// User-defined functions, each by the place in the text where it is called.
     #[serde(default)]
     pub functions: Vec<(usize, Oid)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -4,8 +4,8 @@
 //! a function that existed when the leader started needs none. A row without its function would block the signature.
 //!
 //! Version 0.1 keeps these rows among the other names, in the class `function` with one column per argument, where the key of
-//! `f(int)` is a prefix of that of `f(int, int)`. Each build ignores the other's rows. They can lead in turn during a rolling
-//! upgrade, because this build erases the rows of both formats that could be stale.
+//! `f(int)` is a prefix of that of `f(int, int)`. Each build ignores the other's rows. Leadership can alternate between them
+//! during a rolling upgrade, because this build erases the rows of both formats that could be stale.
 
 use super::DESCRIPTORS;
 use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor};

@@ -1,6 +1,6 @@
-//! Subqueries of an expression, with the conditions under which it asks for their values.
+//! The subqueries of an expression, with the guards under which they are evaluated.
 //!
-//! `CASE WHEN a THEN (SELECT …) END` asks for rows with `a` only: for others the subquery may be slow, or fail.
+//! `CASE WHEN a THEN (SELECT …) END` evaluates the subquery for rows with `a` only: for others the subquery may be slow, or fail.
 
 use super::{any, children, set_case_operand};
 use crate::Oid;
@@ -15,8 +15,8 @@ pub struct Asked {
     pub guard: Option<Expr>,
 }
 
-/// Takes the subquery that is asked for first and stands in no other one; DEFAULT, which no scalar expression holds,
-/// marks its place. The guard is a copy of conditions in `e`, which has to allow `Rewrite::Move`.
+/// Takes the outermost subquery that is evaluated first; DEFAULT, which no scalar expression holds, marks its place. The guard
+/// is a copy of predicates in `e`, which has to allow `Rewrite::Move`.
 pub fn take_subquery(e: &mut Expr) -> Option<Asked> {
     let mut conditions = vec![];
     let (subquery, ty) = take(e, &mut conditions)?;
@@ -91,7 +91,7 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
     found
 }
 
-/// Items of which each is asked for while the ones before it have not decided.
+/// Short-circuit evaluation: each item is evaluated only if the earlier ones have not decided the result.
 fn in_turn(items: &mut [Expr], goes_on: BoolTest, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
     for item in items {
         if let Some(found) = take(item, conditions) {

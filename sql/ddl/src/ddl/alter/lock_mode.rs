@@ -9,7 +9,7 @@ use txn::TableMode;
 /// The mode that an action begins with.
 pub(in crate::ddl) fn of(action: &AlterAction) -> TableMode {
     match action {
-        // Statements that run with the old definition stay correct.
+        // Statements that run with the old schema stay correct.
         AlterAction::ValidateConstraint(_)
         | AlterAction::ClusterOn(_)
         | AlterAction::SetOptions(_)

@@ -1,5 +1,5 @@
 //! ADD COLUMN. Existing rows show the default's value of now, stored once beside the column, as long as it is the same for
-//! every row; else every row is written again.
+//! every row; else every row is rewritten.
 
 use super::definition::{Definition, handed_down, push, settle_generated};
 use super::neutral_text;
@@ -129,7 +129,7 @@ fn missing(cx: &ExecContext<'_>, column: &Column, has_sequence: bool) -> Result<
     let is_domain = cx.txn.catalog().snapshot().domain(column.ty.oid).is_some();
     let text = match &column.default {
         Some(text) => text.as_str(),
-        // A domain has a default and conditions of its own.
+        // A domain has a default and constraints of its own.
         None if is_domain => return Ok(Missing::Own),
         None => return Ok(Missing::Same(None)),
     };

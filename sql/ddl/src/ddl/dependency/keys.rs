@@ -1,4 +1,4 @@
-//! What hangs on indexes, foreign keys and triggers: their parts and copies in partitions, and the keys that rely on them.
+//! What depends on indexes, foreign keys and triggers: their parts and copies in partitions, and the keys that rely on them.
 
 use super::{Bond, Object};
 use crate::catalog::CatalogSnapshot;

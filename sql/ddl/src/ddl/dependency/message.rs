@@ -10,7 +10,7 @@ use crate::quote::quote_identifier;
 use crate::{Oid, SqlError, SqlState};
 use std::collections::HashSet;
 
-/// Lines of an error's detail; a note tells how many more there are.
+/// Lines of an error's detail; a note shows how many more there are.
 const MOST_LINES: usize = 100;
 
 /// An object as messages name it.
@@ -127,7 +127,7 @@ pub(in crate::ddl) fn confirm(
     cascade: bool,
 ) -> crate::Result<()> {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
-    // PostgreSQL tells of what was found last first.
+    // PostgreSQL reports what was found last first.
     let users = all.iter().rev().filter(|d| d.bond == Bond::Use && d.on.is_some());
     let whole: HashSet<Oid> = all.iter().filter_map(|d| d.object.whole()).collect();
     // What is part of an object that goes is not worth a word.
@@ -183,7 +183,7 @@ fn type_used(names: &Names<'_>, user: Object, on: Object) -> Option<String> {
     uses.then(|| format!("type {}", names.format_type(ty, -1)))
 }
 
-/// The constraint that an index stands for: only the constraint can be dropped.
+/// The constraint that an index represents: only the constraint can be dropped.
 fn constraint_of(names: &Names<'_>, object: Object) -> Option<String> {
     let Object::Whole(oid) = object else { return None };
     let index = names.catalog.index(oid).filter(|index| index.constraint != Oid::NONE)?;

@@ -1,4 +1,4 @@
-//! Dependents whose kept text names an object: found by binding the text, if need be also without the object.
+//! Dependents whose stored text names an object: found by binding the text, if need be also without the object.
 
 use super::bound::{holder, holders};
 use super::{Bond, Object, stored_queries};
@@ -51,7 +51,7 @@ pub(super) fn of_collation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn Fn
     of_name(catalog, oid, add);
 }
 
-/// The views that were made with a cast, and the kept expressions that mean something else without it.
+/// The views that were made with a cast, and the stored expressions that mean something else without it.
 pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(Object, Bond)) {
     super::bound::of_object(catalog, cast, add);
     let Some(Descriptor::Database(mut database)) =
@@ -72,7 +72,7 @@ pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(
 pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn FnMut(Object, Bond)) {
     let kept = kept_function(function);
     let calls = |text: &str, kind: TextKind<'_>| {
-        // Older builds kept the name in the condition of a trigger.
+        // Older builds stored the name in the condition of a trigger.
         let by_name = || kept_mentions(catalog, text, kind).functions.iter().any(|(_, it)| *it == function);
         text.contains(&kept)
             || matches!(kind, TextKind::Trigger(_)) && may_name(catalog, text, function) && by_name()

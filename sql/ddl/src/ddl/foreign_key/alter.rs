@@ -90,8 +90,8 @@ fn derived_from(
         .with_hint("You may alter the constraint it derives from, instead.")
 }
 
-/// Before DROP CONSTRAINT: 42P16 for a key, foreign or unique, that stands for another one; 55006 while a copy of it has
-/// checks that wait.
+/// Before DROP CONSTRAINT: 42P16 for a key, foreign or unique, that represents another one; 55006 while a copy of it has checks
+/// that wait.
 pub(in crate::ddl) fn refuse_drop(cx: &ExecContext<'_>, table: &TableDescriptor, name: &str) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let derived = catalog.derived_keys(table);

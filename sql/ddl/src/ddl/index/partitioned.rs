@@ -129,7 +129,7 @@ fn part_for(
 ) -> Result<IndexDescriptor> {
     let table = current(cx, index.table)?;
     let catalog = cx.txn.catalog().snapshot();
-    // One that names its table is written anew.
+    // One that names its table is rewritten.
     let text = |text: &String, kind: Kind| match bind_stored_expr(catalog, text, Some(partition), None) {
         Ok(_) => Ok(text.clone()),
         Err(_) => {
@@ -160,7 +160,7 @@ fn part_for(
     })
 }
 
-/// Whether two indexes of a table find and refuse the same rows, whatever their order and the spelling of their texts.
+/// Whether two indexes of a table find and reject the same rows, whatever their order and the spelling of their texts.
 fn is_same(cx: &ExecContext<'_>, table: &TableDescriptor, a: &IndexDescriptor, b: &IndexDescriptor) -> bool {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     let shown = |index: &IndexDescriptor| {
@@ -189,7 +189,7 @@ pub(in crate::ddl) async fn attach(
         let message = format!("\"{}\" is not an index", found.name());
         return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
     };
-    // The indexes above may become valid too. From the top down, as every statement about a whole family locks.
+    // The indexes above may become valid too. From the top down, as every statement about a whole partition tree locks.
     let above: Vec<_> = cx.txn.catalog().snapshot().partitioned_above(&table).cloned().collect();
     for table in above.iter().rev() {
         change::exclude_definitions(cx, table).await?;

@@ -1,4 +1,4 @@
-//! REINDEX: the entries are made again, in a place of their own.
+//! REINDEX: the entries are rebuilt, in a place of their own.
 
 use super::{current, for_build};
 use crate::catalog::Descriptor;
@@ -140,7 +140,7 @@ fn indexes_in(what: Reindexed, name: &ObjectName, cx: &ExecContext<'_>) -> Resul
                 return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
             };
             change::require_owner(cx, "database", &name, database.owner)?;
-            // The catalogs are made from the definitions: they have no indexes.
+            // System catalogs are generated from descriptors: they have no indexes.
             let found = catalog.objects().filter(|_| what == Reindexed::Database);
             found.filter(|found| matches!(&***found, Descriptor::Index(_))).map(|index| index.oid()).collect()
         }

@@ -1,4 +1,4 @@
-//! The definitions that the partitions of an unmigrated table get.
+//! The catalog entries that the partitions of an unmigrated table get.
 //!
 //! A partition stores rows as its table did: the same column numbers, row layouts, key and index numbers.
 
@@ -15,8 +15,8 @@ use crate::quote::quote_identifier;
 use crate::shared::backups::Image;
 use crate::{Oid, Result};
 
-/// Makes the partitions of `whole` tables of their own in `catalog`, and answers with what is new or changed there,
-/// each table before its indexes. The rows are still where `image` has them, in the storage of `whole`.
+/// Makes the partitions of `whole` tables of their own in `catalog`, and returns what is new or changed there, each table
+/// before its indexes. The rows are still where `image` has them, in the storage of `whole`.
 pub(in crate::ddl) async fn separate(
     catalog: &mut CatalogSnapshot,
     whole: &TableDescriptor,
@@ -39,7 +39,7 @@ pub(in crate::ddl) async fn separate(
     Ok(changed)
 }
 
-/// For the rows that have outlived their partition: it was temporary, or a trigger kept them when it was dropped.
+/// For the rows that have outlived their partition: it was temporary, or a trigger preserved them when it was dropped.
 async fn default_partition(
     catalog: &CatalogSnapshot,
     whole: &TableDescriptor,
@@ -135,7 +135,7 @@ async fn copy_of(
 
 /// The name that PostgreSQL would give a partition's part of an index.
 fn name_of(catalog: &CatalogSnapshot, index: &IndexDescriptor, table: &TableDescriptor) -> String {
-    // An expression has the user's functions by OID.
+    // An expression has user-defined functions by OID.
     let shown = |name: String| {
         let called = functions_kept(&quote_identifier(&name)).next().and_then(|oid| catalog.function(oid));
         called.map_or(name, |function| function.name.clone())

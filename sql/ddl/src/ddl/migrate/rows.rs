@@ -91,7 +91,7 @@ pub(super) async fn spread(
     Ok(rows)
 }
 
-/// Its entries cannot be told from a row without calling functions.
+/// Its entries cannot be derived from a row without calling functions.
 fn is_computed(index: &IndexCodec) -> bool {
     index.predicate.is_some()
         || index.parts.iter().any(|part| matches!(part.source, IndexSource::Expression(_)))
@@ -140,7 +140,7 @@ impl Spreader<'_> {
     /// Each entry of an index goes where its row has gone.
     async fn entries(&mut self, number: usize, index: &IndexCodec, cx: &mut ExecContext<'_>) -> Result<()> {
         let (codec, wanted) = (self.codec, key_columns(self.partitions));
-        // What a row does not store, its key tells: then the row need not be looked up.
+        // Columns that a row does not store are decoded from its key: then the row need not be looked up.
         let stored = layout_columns(&codec.table);
         let is_in_key = wanted.iter().all(|column| !stored.contains(&(*column as i16 + 1)));
         let (mut scan, mut block) = (Image::scan(self.view, index.span()), KvBlock::default());

@@ -19,7 +19,7 @@ use rustc_hash::FxHashSet;
 use sqlparser::ast::Expr;
 use std::collections::BTreeMap;
 
-/// The bounds as they are kept: their expressions are computed now.
+/// The bounds as they are stored: their expressions are computed now.
 pub(super) fn read(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,

@@ -1,4 +1,4 @@
-//! PARTITION BY: the columns and expressions that tell a row's partition.
+//! PARTITION BY: the columns and expressions that determine a row's partition.
 
 use super::invalid;
 use crate::bind::{self, Names, bind_stored_expr, output_type, system_column_number};

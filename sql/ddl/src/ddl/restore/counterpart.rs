@@ -1,4 +1,4 @@
-//! What a table of the backup needs and does not bring along: the object of the same name here, if it can stand for it.
+//! What a table of the backup needs and does not bring along: the object of the same name here, if it can represent it.
 
 use super::oids::Renumbering;
 use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, TypeDefinition, schema_name};
@@ -14,7 +14,7 @@ pub(super) struct Counterparts<'c> {
     pub(super) here: &'c CatalogSnapshot,
     /// Of the table, in the backup.
     pub(super) owner: Oid,
-    /// Gets each one that is found, and the types inside of types.
+    /// Gets each one that is found, and the types inside types.
     pub(super) oids: &'c mut Renumbering,
 }
 

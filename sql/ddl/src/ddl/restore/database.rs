@@ -1,4 +1,4 @@
-//! RESTORE DATABASE. Objects keep their OIDs, as in a copy of a template, but for those that a role or a database has here.
+//! RESTORE DATABASE. Objects keep their OIDs, as in a copy of a template, except for those that a role or a database has here.
 
 use super::oids::Renumbering;
 use super::roles::Roles;

@@ -47,7 +47,7 @@ impl Renumbering {
     }
 }
 
-/// The OIDs that stand in some descriptors, but for that of their database.
+/// The OIDs that are in some descriptors, except for that of their database.
 pub(super) fn mentioned(objects: &[Descriptor]) -> BTreeSet<Oid> {
     let mut all = BTreeSet::new();
     let mut note = |oid: &mut Oid| {
@@ -225,7 +225,7 @@ impl Visitor<'_> {
         types.into_iter().for_each(|ty| self.all([&mut ty.oid, &mut ty.collation]));
     }
 
-    /// Kept texts have bindings, name functions by OID, and a default its sequence (`StoredText::nextval`).
+    /// Stored texts have bindings, name functions by OID, and a default its sequence (`StoredText::nextval`).
     fn texts<'t>(&mut self, texts: impl IntoIterator<Item = &'t mut String>) {
         for text in texts {
             let mut bindings = Bindings::of(text);

@@ -1,7 +1,7 @@
 //! A role of the backup is the role of the same name here; the built-in ones are themselves.
 //!
-//! What was granted to a role that is gone is forgotten. What belonged to it is refused: its triggers, views and functions
-//! would run with the rights of whoever took it over.
+//! What was granted to a role that is gone is forgotten. What belonged to it is rejected: its triggers, views and functions
+//! would run with the privileges of whoever took it over.
 
 use super::notice;
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor, TableDescriptor};
@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub(super) struct Roles<'s> {
     then: &'s CatalogSnapshot,
     here: Arc<CatalogSnapshot>,
-    /// Those that were asked for and are not here.
+    /// Those that were requested and are not here.
     gone: BTreeSet<Oid>,
     notices: Vec<SqlError>,
 }
@@ -129,7 +129,7 @@ impl<'s> Roles<'s> {
         Ok(())
     }
 
-    /// Tells the client what has changed.
+    /// Reports the changes to the client.
     pub(super) fn tell(self, cx: &mut ExecContext<'_>) {
         for role in &self.gone {
             let message = format!("role \"{}\" of the backup does not exist", self.name(*role));

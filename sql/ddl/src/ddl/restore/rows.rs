@@ -1,5 +1,5 @@
-//! The rows of restored tables. They are written anew, value by value, where a stored value of a user's type holds OIDs, or a
-//! key the place of an enum's label, and where the backup has those of all partitions in one place. The entries of indexes
+//! The rows of restored tables. They are rewritten, value by value, where a stored value of a user-defined type holds OIDs, or
+//! a key the place of an enum's label, and where the backup has those of all partitions in one place. The entries of indexes
 //! are made from the new values then.
 
 use super::oids::Renumbering;
@@ -143,7 +143,7 @@ impl Translation<'_> {
     }
 }
 
-/// What a domain and those below it ask: NOT NULL, and checks, each with whether it is NOT VALID.
+/// What a domain and those below it require: NOT NULL, and checks, each with whether it is NOT VALID.
 fn rules(catalog: &CatalogSnapshot, ty: Oid) -> Vec<(bool, Vec<(bool, &str)>)> {
     let chain = std::iter::successors(catalog.domain(ty), |domain| catalog.domain(domain.base.oid));
     chain

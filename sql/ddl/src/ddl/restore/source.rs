@@ -1,6 +1,6 @@
 //! One database as a backup has it. `database_scope` lists what is read of it: the two change together.
 //!
-//! No record has a feature that this build does not know: the files of a backup name theirs, and are refused for them.
+//! No record has a feature that this build does not know: the files of a backup name theirs, and are rejected for them.
 
 use super::notice;
 use crate::catalog::store::{
@@ -64,7 +64,7 @@ impl Source {
         Ok(Source { image, catalog, unfinished, counts, holders: HashSet::new() })
     }
 
-    /// Gives the partitions of a table the definitions of today, if an older build has stored it.
+    /// Gives the partitions of a table the catalog entries of today, if an older build has stored it.
     pub(super) async fn migrate(&mut self, table: Oid, cx: &ExecContext<'_>) -> Result<()> {
         let whole = self.catalog.table(table).filter(|table| self.catalog.is_unmigrated(table)).cloned();
         let Some(whole) = whole else { return Ok(()) };

@@ -1,5 +1,5 @@
-//! RESTORE TABLE: a table with its partitions, indexes and sequences, under new OIDs and in one schema. One that was
-//! a partition, or inherited from others, stands alone.
+//! RESTORE TABLE: a table with its partitions, indexes and sequences, under new OIDs and in one schema. One that was a
+//! partition, or inherited from others, is standalone.
 
 use super::counterpart::Counterparts;
 use super::oids::{Renumbering, mentioned};
@@ -136,7 +136,7 @@ fn parts(then: &CatalogSnapshot, table: Oid, own: &BTreeSet<Oid>) -> Vec<Descrip
         stand_alone(part, table);
         let Descriptor::Table(table) = part else { continue };
         table.foreign_keys.retain(|key| own.contains(&key.referenced_table));
-        // Of a dropped column only the form counts in which old rows have it.
+        // Of a dropped column only the format counts in which old rows have it.
         for column in table.columns.iter_mut().filter(|column| column.dropped) {
             let base = then.base_type(column.ty).oid;
             let is_bytes = base >= Oid::FIRST_USER || then.schema_by_extension(base).is_some();
@@ -232,7 +232,7 @@ fn free_name(name: &str, (old, new): (&str, &str), is_taken: impl Fn(&str) -> bo
     (0..).map(numbered).find(|name| !is_taken(name)).expect("some number is free")
 }
 
-/// The functions and types that it names may give other answers here: the entries are made anew.
+/// The functions and types that it names may give other results here: the entries are rebuilt.
 fn is_computed(index: &IndexDescriptor) -> bool {
     index.predicate.is_some() || index.columns.iter().any(|column| column.expr.is_some())
 }

@@ -94,8 +94,8 @@ fn columns(catalog: &CatalogSnapshot, relation: Oid) -> &[Column] {
     catalog.row_columns(derived::row_type(relation)).unwrap_or_default()
 }
 
-/// Fails with the name of a column that is gone and may stand in `texts`: there it could come to mean a column of the
-/// policy's own table.
+/// Fails with the name of a column that is gone and may appear in `texts`: there it could come to mean a column of the policy's
+/// own table.
 fn renumber(
     relation: &mut StoredRelation,
     old: &[Column],

@@ -17,7 +17,7 @@ fn shows_rows_with_tables(trigger: &Trigger) -> bool {
     trigger.each_row && (trigger.old_table.is_some() || trigger.new_table.is_some())
 }
 
-/// Refuses a new trigger that the place of its table in a family does not allow.
+/// Rejects a new trigger that the place of its table in a partition tree does not allow.
 pub(super) fn refuse_new(table: &TableDescriptor, trigger: &Trigger, or_replace: bool) -> Result<()> {
     let unbuilt = |message: String| SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message);
     let not_on = |what: &str| format!("ROW triggers with transition tables are not supported on {what}");
@@ -118,7 +118,7 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<Lacking>, or_replace: 
     Ok(())
 }
 
-/// A copy takes the rights that a trigger of the partition's own would.
+/// A copy takes the privileges that a trigger of the partition's own would.
 fn require_rights(cx: &ExecContext<'_>, partition: &TableDescriptor, trigger: &Trigger) -> Result<()> {
     let (catalog, role) = (cx.txn.catalog().snapshot(), cx.info.role);
     privilege::Object::table(partition).require(catalog, role, Privileges::TRIGGER, &partition.name)?;

@@ -1,4 +1,4 @@
-//! Which relation takes which trigger. A view stands here in the shape of a table.
+//! Which kinds of relation accept which triggers. A view is represented as a table here.
 
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
 use crate::ddl::dependency::kind_word;
@@ -51,7 +51,7 @@ pub(super) fn require_trigger(catalog: &CatalogSnapshot, role: Oid, table: &Tabl
     object.unwrap_or_else(|| Object::table(table)).require(catalog, role, Privileges::TRIGGER, &table.name)
 }
 
-/// Refuses the parts of a definition that do not go together.
+/// Rejects the parts of a definition that do not go together.
 pub(super) fn refuse_misplaced(
     create: &CreateTrigger,
     catalog: &CatalogSnapshot,

@@ -1,4 +1,4 @@
-//! Work for the owner of a relation, whoever's statement leads to it, with the owner's rights:
+//! Security context: work that runs with the privileges of a relation's owner, whichever role's statement causes it:
 //! - what keeps the relation in order (REFRESH MATERIALIZED VIEW, the entries of an index) leaves nothing behind in the session;
 //! - what happens to rows whose foreign key follows a row that they refer to (`referential`);
 //! - the bodies of SECURITY DEFINER functions, and with their settings those that have some.

@@ -1,8 +1,8 @@
 //! The rows that an inverted index names for a search, in key order.
 //!
-//! All terms stand at or behind one place in the table. A condition that needs n of its parts cannot hold before the n-th
-//! of their places, so that is where all go next; where they stay is a candidate. Intersections, unions and the
-//! thresholds of similarity are this one rule.
+//! All terms are at or behind one place in the table. A predicate that needs n of its parts cannot hold before the n-th of
+//! their places, so that is where all go next; where they stay is a candidate. Intersections, unions and the thresholds of
+//! similarity are this one rule.
 //!
 //! Every row that is passed over lacks an entry in a span that was read. So a SERIALIZABLE transaction has remembered what
 //! a new match would change.
@@ -19,7 +19,7 @@ use txn::{Key, KvBlock, ReadView};
 
 /// Terms that a search follows side by side. Those beyond are taken to be in every row.
 const MOST_TERMS: usize = 1024;
-/// Bytes of the blocks of all terms together, and as many for the rows of rare terms that prefixes stand for.
+/// Bytes of the blocks of all terms together, and as many for the rows of rare terms that prefixes represent.
 const MOST_BYTES: usize = 4 << 20;
 /// What a listed row takes beside its bytes.
 const LISTED_BYTES: usize = 24;
@@ -27,7 +27,7 @@ const LISTED_BYTES: usize = 24;
 const COMMON: usize = 128;
 /// Candidates that are looked up singly. Further ones may lie so close that a scan beside them is faster.
 const SINGLES: usize = 1024;
-/// Seeks of terms after which others have their turn, and a cancel is heard.
+/// The number of term seeks after which the task yields and checks for cancellation.
 const TURN: usize = 8192;
 
 pub(super) struct Candidates {
@@ -51,7 +51,7 @@ enum Formula {
 }
 
 impl Formula {
-    /// The first row that it may hold for, from where the terms stand.
+    /// The first row that it may hold for, from where the terms are located.
     fn earliest<'t>(&self, terms: &'t [Postings]) -> Option<&'t [u8]> {
         match self {
             Formula::Term(at) => terms[*at].row(),

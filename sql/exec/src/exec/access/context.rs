@@ -18,7 +18,7 @@ pub struct ExecContext<'a> {
     pub info: &'a Arc<SessionInfo>,
     pub cancel: &'a CancelToken,
     pub notices: &'a mut Vec<Notice>,
-    /// How many functions of the user are running inside each other.
+    /// How many user-defined functions are running inside each other.
     pub depth: u16,
     pub runner: &'static dyn Runner,
 }
@@ -29,7 +29,7 @@ impl ExecContext<'_> {
         CallContext::new(self.info, self.txn.catalog().snapshot())
     }
 
-    /// Takes over the notices of functions that have run inside of expressions.
+    /// Takes over the notices of functions that have run inside expressions.
     pub fn take_notices(&mut self) {
         self.info.effects.take_notices(self.notices);
     }

@@ -1,4 +1,4 @@
-//! A cursor: a query under way at the snapshot of its opening, and a position among its rows. It reads no further than it is
+//! A cursor: a query in progress at the snapshot of its opening, and a position among its rows. It reads no further than it is
 //! moved, and keeps rows only to go back to them.
 
 use super::scroll::{CursorRows, Forward};
@@ -21,7 +21,7 @@ pub struct Cursor {
     pub shape: Arc<RowShape>,
     plan: Arc<Plan>,
     params: Vec<Datum>,
-    /// Tables whose rows' keys stand behind the columns of each row.
+    /// Tables whose rows' keys follow the columns of each row.
     tables: Vec<Oid>,
     state: State,
     /// `None` once no row will be read any more.
@@ -127,7 +127,7 @@ impl Cursor {
         self.keeps = true;
     }
 
-    /// Tells WHERE CURRENT OF of the row that it stands on.
+    /// Records the current row for WHERE CURRENT OF.
     fn place(&self, cx: &ExecContext<'_>, row: Option<&[Datum]>) {
         if !self.name.is_empty() {
             let keys = row.map(|row| &row[row.len() - self.tables.len()..]);
@@ -143,7 +143,7 @@ impl Cursor {
         }
     }
 
-    /// Moves on by `most` rows at most, which go to the sink if there is one; how many it were.
+    /// Moves on by `most` rows at most, which go to the sink if there is one; their count.
     pub async fn pass(
         &mut self,
         cx: &mut ExecContext<'_>,
@@ -162,7 +162,7 @@ impl Cursor {
         Ok((passed.rows, progress))
     }
 
-    /// Moves among rows that it keeps; those on its way.
+    /// Moves among the buffered rows; returns those that it passes.
     pub async fn scroll(
         &mut self,
         cx: &mut ExecContext<'_>,
@@ -195,7 +195,7 @@ impl Cursor {
         self.pass(cx, take, Some(sink)).await.map(drop)
     }
 
-    /// Reads all rows that are left, and keeps them. One that has kept none so far can only go forward from here.
+    /// Reads all rows that are left, and keeps them. One that has buffered none so far can only go forward from here.
     pub async fn read_to_end(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         if !std::mem::replace(&mut self.keeps, true) {
             (self.rows.position, self.back) = (0, Back::Never);
@@ -203,7 +203,7 @@ impl Cursor {
         self.fill(cx, usize::MAX).await
     }
 
-    /// Reads until so many rows are kept, or there are no more.
+    /// Reads until so many rows are buffered, or there are no more.
     async fn fill(&mut self, cx: &mut ExecContext<'_>, count: usize) -> Result<()> {
         let mut rows = std::mem::take(&mut self.rows);
         let mut read = Ok(Progress::Paused);
@@ -264,7 +264,7 @@ impl RowSink for Keep<'_> {
     }
 }
 
-/// Counts rows on their way, or swallows them. The keys behind their columns stay here.
+/// Counts the rows that pass through, or discards them. Strips the keys that follow their columns.
 struct Passed<'a> {
     sink: Option<&'a mut dyn RowSink>,
     rows: u64,

@@ -1,4 +1,4 @@
-//! Runs statements inside of a statement: those of functions, and those that the server runs for itself.
+//! Runs statements inside a statement: those of functions, and those that the server runs for itself.
 
 use super::newest::Again;
 use super::sink::AllRows;

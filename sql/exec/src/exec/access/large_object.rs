@@ -1,9 +1,9 @@
-//! Large objects: bytes under an OID of their own, which transactions read and write in pieces.
+//! Large objects: bytes under an OID of their own, which transactions read and write in chunks.
 //!
-//! The way of `\lo_import`: libpq asks for `lo_creat`, `lo_open` and many `lowrite`, one function call a message.
+//! The path of `\lo_import`: libpq requests `lo_creat`, `lo_open` and many `lowrite`, one function call a message.
 //! - `functions`: those calls, as the executor runs them. `open`: descriptors, which last as long as their transaction.
-//! - `bytes`: a piece read, written or cut off, page by page.
-//! - `store`: where owners, pages and comments are kept.
+//! - `bytes`: a chunk read, written or cut off, page by page.
+//! - `store`: where owners, pages and comments are stored.
 //! - `shown`: the catalogs over them.
 //!
 //! Who may have them, and COMMENT and ALTER, are in `ddl::large_object`.
@@ -20,7 +20,7 @@ pub use shown::rows;
 
 use crate::{Oid, SqlError, SqlState};
 
-/// `pg_largeobject`, by which comments on large objects are told from others.
+/// `pg_largeobject`, by which comments on large objects are distinguished from others.
 pub(crate) const PG_LARGEOBJECT: Oid = Oid(2613);
 
 pub fn missing(object: Oid) -> SqlError {

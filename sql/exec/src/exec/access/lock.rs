@@ -1,8 +1,7 @@
 //! Row locks of statements, and what the row is once the lock is there.
 //!
-//! Under READ COMMITTED a row may have changed between the statement's snapshot and the lock. Then its
-//! newest version counts, under whatever key it is now (`follow`): the condition is asked again of it, and a row that
-//! no longer fits is left out.
+//! Under READ COMMITTED a row may have changed between the statement's snapshot and the lock. Then its newest version counts,
+//! under whatever key it is now (`follow`): the predicate is rechecked on it, and a row that no longer fits is left out.
 
 use super::ExecContext;
 use crate::catalog::store::{descriptor_key, name_key};
@@ -42,9 +41,9 @@ pub fn policy(wait: LockWait, info: &SessionInfo) -> WaitPolicy {
 /// What is known of a row before it is locked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Known {
-    /// Nothing: the answer has to hold it.
+    /// Nothing: the result has to hold it.
     Nothing,
-    /// The running statement has read it: the answer holds it if it has changed since.
+    /// The running statement has read it: the result holds it if it has changed since.
     Seen,
 }
 
@@ -57,7 +56,7 @@ async fn lock_row(
     wait: WaitPolicy,
     known: Known,
 ) -> Result<Locked> {
-    // Advisory locks that the row's predicate has asked for come first.
+    // Advisory locks that the row's predicate has requested come first.
     cx.info.locks.settle(cx.info.lock_timeout()).await?;
     let txn = cx.txn.open(cx.node);
     let locked = match known {
@@ -96,7 +95,7 @@ pub(crate) async fn lock_target(
     locked
 }
 
-/// Locks a table until the transaction ends. The definition that its last holder gave it is known then.
+/// Locks a table until the transaction ends. The schema that its last holder gave it is known then.
 pub async fn lock_relation(
     cx: &mut ExecContext<'_>,
     table: &str,
@@ -121,7 +120,7 @@ pub async fn lock_relation(
     }
 }
 
-/// Locks the tables of a plan that runs inside of another statement.
+/// Locks the tables of a plan that runs inside another statement.
 pub async fn lock_tables(cx: &mut ExecContext<'_>, plan: &Plan) -> Result<()> {
     match cx.txn.try_lock_tables(cx.node, &plan.locks.tables) {
         true => Ok(()),
@@ -139,10 +138,10 @@ pub async fn wait_for_tables(cx: &mut ExecContext<'_>, plan: &Plan) -> Result<()
     Ok(())
 }
 
-/// Definitions are published a moment after the commit that made them, whose locks may not conflict with the caller's.
+/// Catalog entries are published a moment after the commit that made them, whose locks may not conflict with the caller's.
 pub(super) async fn await_definition(cx: &mut ExecContext<'_>, object: LockObject) -> Result<()> {
     let LockObject::Table { database, table } = object else { return Ok(()) };
-    // A table that joins or leaves a family rewrites the name of its parent, not the descriptor.
+    // A table that joins or leaves a partition tree rewrites the name of its parent, not the descriptor.
     let name = cx.txn.catalog().snapshot().get(Oid(table)).map(|table| name_key(table)).transpose()?;
     for key in std::iter::once(descriptor_key(Oid(database), Oid(table))).chain(name) {
         let newest = cx.txn.begin(cx.node).latest(&key).await.map_err(txn_error)?;
@@ -259,8 +258,8 @@ pub(crate) async fn take_definition(cx: &mut ExecContext<'_>, relation: Oid, loc
     Ok(!locked.skipped && (locked.newest.is_some() || !locked.changed_since_snapshot))
 }
 
-/// Locks a row that a read has found; `values` become those of its newest version. Answers its key; `None`: the row is
-/// left out.
+/// Locks a row that a read has found; `values` become those of its newest version. Returns its key; `None`: the row is left
+/// out.
 pub(crate) async fn take_found(
     cx: &mut ExecContext<'_>,
     read: &TableRead,

@@ -1,5 +1,5 @@
-//! The members of a family that a statement reads. It has locked the table that it names before it began; these it locks when
-//! it knows them, before a row goes out.
+//! The child tables that a statement reads. It has locked the table that it names before it began; these it locks when it knows
+//! them, before a row goes out.
 
 use super::ExecContext;
 use super::lock::lock_relation;
@@ -9,13 +9,13 @@ use crate::plan::TableUse;
 use crate::{Oid, Result, SqlError};
 use txn::{Isolation, TableMode, WaitPolicy};
 
-/// A member that a query reads, locking its rows or not.
+/// A child table that a query reads, locking its rows or not.
 pub(crate) fn read_of(catalog: &CatalogSnapshot, member: Oid, lock: Option<&RowLock>) -> TableUse {
     let mode = if lock.is_some() { TableMode::RowShare } else { TableMode::AccessShare };
     TableUse { database: catalog.database, table: member, mode }
 }
 
-/// Takes the locks of members, and under SERIALIZABLE holds on to their definitions. `false`: one of them is not free.
+/// Takes the locks of child tables, and under SERIALIZABLE holds on to their schemas. `false`: one of them is not free.
 pub(crate) fn try_enter(cx: &mut ExecContext<'_>, members: &[TableUse]) -> bool {
     if members.is_empty() {
         return true;
@@ -27,7 +27,7 @@ pub(crate) fn try_enter(cx: &mut ExecContext<'_>, members: &[TableUse]) -> bool 
     cx.txn.is_unopened() || cx.txn.try_lock_tables(cx.node, members)
 }
 
-/// As `try_enter`, with waiting. `catalog` is the plan's: the statement begins again if it has waited, and can.
+/// As `try_enter`, with waiting. `catalog` is the plan's: the statement restarts if it has waited, and can.
 pub(crate) async fn enter(
     cx: &mut ExecContext<'_>,
     catalog: &CatalogSnapshot,
@@ -45,7 +45,7 @@ pub(crate) async fn enter(
     let Some(newest) = cx.node.catalog.snapshot(catalog.database) else { return Ok(()) };
     let storage =
         |of: &CatalogSnapshot, member: &TableUse| of.table(member.table).map(|table| table.storage_id);
-    // Who cannot begin again reads the rows of his snapshot; locks on these would hold nothing.
+    // A statement that cannot restart reads the rows of its snapshot; locks on these would protect nothing.
     let is_outdated = |member: &TableUse| {
         storage(catalog, member) != storage(&newest, member)
             && storage(&newest, member).is_some()

@@ -1,7 +1,7 @@
-//! Going on to the newest definitions in the middle of a transaction.
+//! Going on to the newest catalog entries in the middle of a transaction.
 //!
-//! Under READ COMMITTED each statement gets them with its snapshot, also in a volatile function. A statement over a family
-//! may need them while it runs: its rows may be in a member that has come since.
+//! Under READ COMMITTED each statement gets them with its snapshot, also in a volatile function. A statement over a partition
+//! tree may need them while it runs: its rows may be in a child table that has come since.
 
 use super::ExecContext;
 use super::lock::{await_definition, lock_tables};
@@ -13,7 +13,7 @@ use std::sync::Arc;
 use storage::Ts;
 use txn::Isolation;
 
-/// Whether the running statement can begin again, with a new snapshot.
+/// Whether the running statement can restart, with a new snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Again {
     /// It has changed a row or run a function, or its transaction keeps its snapshot.
@@ -33,13 +33,13 @@ impl Again {
         }
     }
 
-    /// When its first call has ended: whether it wants to begin again.
+    /// When its first call has ended: whether it wants to restart.
     pub fn end(&mut self) -> bool {
         std::mem::replace(self, Again::Impossible) == Again::Asked
     }
 
-    /// The statement has waited for a member of a family, after it took its snapshot. It begins again if it can, with
-    /// the lock, to see what it has waited for.
+    /// The statement has waited for a child table, after it took its snapshot. It restarts if it can, with the lock, to see
+    /// what it has waited for.
     pub(crate) fn after_waiting(&mut self) -> Result<()> {
         if *self != Again::Possible {
             return Ok(());
@@ -54,13 +54,13 @@ impl Again {
     }
 }
 
-/// Whether the families that a plan names may have other members by now.
+/// Whether the partition trees that a plan names may have other child tables by now.
 pub fn may_miss_members(plan: &Plan, node: &SqlNode) -> bool {
     plan.locks.names_family && !node.catalog.is_unchanged_since(plan.catalog.version)
 }
 
-/// Gives the transaction a catalog with all members of the families that a plan names and has locked; `true`: it is newer
-/// than the plan's.
+/// Gives the transaction a catalog with all child tables of the partition trees that a plan names and has locked; `true`: it is
+/// newer than the plan's.
 pub async fn learn_members(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
     if cx.txn.options().isolation.keeps_snapshot() {
         return Ok(false);
@@ -71,13 +71,13 @@ pub async fn learn_members(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool
     Ok(newer_than(plan.catalog.version, cx).is_some())
 }
 
-/// Locks the tables of a statement inside of another; `true`: the transaction has a newer catalog than the plan then.
+/// Locks the tables of a statement inside another; `true`: the transaction has a newer catalog than the plan then.
 pub async fn lock_and_learn(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
     lock_tables(cx, plan).await?;
     if may_miss_members(plan, cx.node) { learn_members(plan, cx).await } else { Ok(follow_catalog(cx)) }
 }
 
-/// Gives a READ COMMITTED transaction the definitions that others have committed; `false`: there are none.
+/// Gives a READ COMMITTED transaction the catalog entries that others have committed; `false`: there are none.
 pub fn follow_catalog(cx: &mut ExecContext<'_>) -> bool {
     let known = cx.txn.catalog().snapshot().version;
     !cx.txn.options().isolation.keeps_snapshot()

@@ -1,7 +1,7 @@
-//! The rows that have one term of an inverted index, in key order, read only where somebody asks.
+//! The rows that have one term of an inverted index, in key order, read on demand.
 //!
-//! Each block is a scan of its own that begins at the row which is asked for. Blocks grow while their entries are used
-//! and shrink while they are jumped over, so a common term beside a rare one costs a seek for each row of the rare one.
+//! Each block is a scan of its own that begins at the row which is requested. Blocks grow while their entries are used and
+//! shrink while they are jumped over, so a common term beside a rare one costs a seek for each row of the rare one.
 
 use crate::{Result, txn_error};
 use storage::engine::{Direction, Span};
@@ -19,11 +19,11 @@ const MOST_REMEMBERED: usize = 256;
 /// A row is the columns' part of its key.
 #[derive(Default)]
 pub(super) struct Postings {
-    /// What stands before the row in the keys of `block`.
+    /// What precedes the row in the keys of `block`.
     prefix: Vec<u8>,
     block: KvBlock,
     at: usize,
-    /// How often the block had the answer to a seek that moved.
+    /// How often a seek that moved was served from the block.
     uses: usize,
     /// Entries that the block was to have.
     ahead: usize,

@@ -28,7 +28,7 @@ pub struct Cursor {
     /// Rows of the next block.
     ahead: usize,
     direction: Direction,
-    /// Spans that come after the one in work.
+    /// Spans that come after the current one.
     later: std::vec::IntoIter<Span>,
     /// What its rows count for.
     counted: Option<Through>,
@@ -139,7 +139,7 @@ impl Cursor {
         true
     }
 
-    /// The next row of the block in hand: key and row bytes.
+    /// The next row of the current block: key and row bytes.
     pub(crate) fn next_in_block(&mut self) -> Option<(&[u8], &[u8])> {
         if self.at >= self.block.len() {
             return None;
@@ -149,12 +149,12 @@ impl Cursor {
         Some((self.block.key(at), self.block.row(at)))
     }
 
-    /// Whether the block in hand has a next row.
+    /// Whether the current block has a next row.
     pub(crate) fn has_row(&self) -> bool {
         self.at < self.block.len()
     }
 
-    /// The rows of the block in hand.
+    /// The rows of the current block.
     pub fn block(&self) -> &KvBlock {
         &self.block
     }

@@ -5,7 +5,7 @@ use crate::Result;
 use crate::plan::{Plan, PlanKind, may_be_short, rows_of};
 use crate::settings::ReadFrom;
 
-/// Rows of its tables from which a query counts as large: the way to a follower is little beside reading them.
+/// Rows of its tables from which a query counts as large: the round trip to a follower costs little compared with reading them.
 const LARGE: f64 = 50_000.0;
 
 /// Whether a query that is about to begin is one for a follower.
@@ -13,7 +13,7 @@ pub fn is_for_follower(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
     let Some(portable) = plan.portable.as_ref().filter(|portable| portable.binds_alike(cx.info)) else {
         return Ok(false);
     };
-    // Own writes and definitions, and those of the past, are in this process alone.
+    // The transaction's own writes and DDL, and historical catalogs, exist only in this process.
     if !cx.txn.is_untouched() || plan.catalog.local_version != 0 || !cx.node.options.cluster.has_follower() {
         return Ok(false);
     }

@@ -1,4 +1,4 @@
-//! The one way up from the executors. SQL is recursive: a query calls a function, whose statements fire a trigger, whose
+//! The only upward call from the executors. SQL is recursive: a query calls a function, whose statements fire a trigger, whose
 //! body makes a table from a query. `dispatch` knows all of them and implements this.
 
 use super::variables::{Returned, Variables};
@@ -11,7 +11,7 @@ use crate::types::Datum;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 
-/// Runs what a statement has inside of it, in its transaction.
+/// Runs what a statement has inside it, in its transaction.
 pub trait Runner: Sync {
     /// Runs a plan to its end, into a sink that is never full; its command tag.
     fn run_plan<'r>(
@@ -25,7 +25,7 @@ pub trait Runner: Sync {
     /// A plan that is about to run, a part at a time.
     fn start(&self, plan: &Arc<Plan>, params: Vec<Datum>) -> Box<dyn Running>;
 
-    /// Calls a function that runs statements: one answer, unless it returns a set. `types` are the arguments'.
+    /// Calls a function that runs statements: one result, unless it returns a set. `types` are the arguments'.
     fn call_function<'r>(
         &self,
         function: Oid,
@@ -43,7 +43,7 @@ pub trait Runner: Sync {
     ) -> BoxFuture<'r, Result<Returned>>;
 }
 
-/// A plan under way.
+/// A plan in progress.
 pub trait Running: Send {
     /// Goes on for at most `max_rows` rows; `None`: all.
     fn go_on<'r>(

@@ -27,7 +27,7 @@ pub(crate) struct CursorRows {
 }
 
 impl CursorRows {
-    /// How many rows have to be kept before `scroll`, as far as there are any; `usize::MAX`: all.
+    /// How many rows have to be buffered before `scroll`, as far as there are any; `usize::MAX`: all.
     pub(crate) fn needed(&self, direction: FetchDirection) -> usize {
         let count = |n: i64| usize::try_from(n.max(0)).unwrap_or(usize::MAX);
         match direction {

@@ -1,4 +1,4 @@
-//! Many look-ups in key order: by a scan beside them while they lie close together, singly otherwise.
+//! Many lookups in key order: by a scan beside them while they lie close together, singly otherwise.
 
 use crate::{Result, txn_error};
 use bytes::Bytes;
@@ -8,16 +8,16 @@ use txn::{KvBlock, ReadView, Scan};
 
 /// Keys that are looked up singly before a scan is tried, again.
 const SINGLES: usize = 16;
-/// Rows read at once. A scan that passes so many without meeting a key costs more than single look-ups.
+/// Rows read at once. A scan that passes so many without meeting a key costs more than single lookups.
 const BLOCK: usize = 512;
 const BLOCK_BYTES: usize = 1 << 20;
 
-/// Answers keys that are asked for in ascending order.
+/// Looks up keys in ascending order.
 pub(crate) struct AscendingSearch {
     view: ReadView,
-    /// Above every key that will be asked for.
+    /// Above every key that will be requested.
     hi: Vec<u8>,
-    /// Single look-ups that are left before the next scan.
+    /// Single lookups that are left before the next scan.
     singles: usize,
     scan: Option<Scan>,
     ended: bool,
@@ -31,7 +31,7 @@ impl AscendingSearch {
         AscendingSearch { view, hi, singles, scan: None, ended: false, block, at: 0 }
     }
 
-    /// The row of a key, which must not lie below the one asked for before.
+    /// The row of a key, which must not lie below the one requested before.
     pub(crate) async fn find(&mut self, key: &[u8]) -> Result<Option<Bytes>> {
         if self.singles > 0 {
             self.singles -= 1;

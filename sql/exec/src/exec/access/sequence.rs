@@ -21,7 +21,7 @@ pub fn lock_object(sequence: &SequenceDescriptor) -> LockObject {
     LockObject::Table { database: sequence.database.0, table: sequence.oid.0 }
 }
 
-/// Locks a sequence of `catalog` for counting, and answers its newest definition, at every isolation level: ALTER SEQUENCE
+/// Locks a sequence of `catalog` for counting, and returns its newest definition, at every isolation level: ALTER SEQUENCE
 /// moves the count to a new row, and the old row would give the same values again.
 async fn lock<'c>(
     node: &SqlNode,
@@ -35,7 +35,7 @@ async fn lock<'c>(
         return Ok(Cow::Borrowed(known));
     }
     match node.catalog.snapshot(known.database) {
-        // A transaction with definitions of its own may have created it.
+        // A transaction with catalog entries of its own may have created it.
         Some(newest) if catalog.local_version == 0 || newest.sequence(known.oid).is_some() => {
             sequence_of(&newest, known.oid).cloned().map(Cow::Owned)
         }

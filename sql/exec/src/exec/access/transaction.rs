@@ -19,10 +19,10 @@ use std::sync::Arc;
 use storage::Ts;
 use txn::{Access, Lookup, ReadView, SavepointId, TableMode, ToTheEnd, Transaction, TxnOptions};
 
-/// Bytes of writes that commit in moments.
+/// Bytes of writes that commit quickly.
 const FEW_WRITES: usize = 256 << 10;
 
-/// Whether a change of definitions happens at once.
+/// Whether a schema change happens at once.
 #[derive(Clone, Debug, Default)]
 pub enum Steps {
     /// With the commit of the transaction, as everything else in it.
@@ -41,7 +41,7 @@ pub struct TxnHandle {
     options: TxnOptions,
     catalog: TxnCatalog,
     view: Option<ReadView>,
-    /// Tables whose definition cannot change before the transaction ends, and when it changed last.
+    /// Tables whose schema cannot change before the transaction ends, and when it changed last.
     pinned: SmallVec<[(Oid, Ts); 4]>,
     /// When constraints are checked, and what waits for the end.
     pub constraints: ConstraintState,
@@ -61,7 +61,7 @@ pub struct TxnHandle {
     pub again: Again,
     /// The bodies around the running statement, the outermost first.
     pub callers: Vec<Caller>,
-    /// The tables of the modifications that are under way, the innermost last. Their triggers may not redefine them.
+    /// The tables of the modifications that are in progress, the innermost last. Their triggers may not redefine them.
     pub changing: SmallVec<[Oid; 2]>,
 }
 
@@ -81,7 +81,7 @@ pub struct Savepoint {
     changing: usize,
 }
 
-/// What a statement sees, while statements of functions and triggers run inside of it.
+/// What a statement sees, while statements of functions and triggers run inside it.
 pub struct OuterStatement {
     /// Of which transaction it is.
     ended: u32,
@@ -162,7 +162,7 @@ impl TxnHandle {
         }
     }
 
-    /// To be called before others run inside of the running statement.
+    /// To be called before others run inside the running statement.
     pub fn outer_statement(&self) -> OuterStatement {
         let running = self.open.as_ref().and_then(|txn| txn.running_statement());
         OuterStatement { ended: self.ended, running, view: self.view.clone() }
@@ -193,7 +193,7 @@ impl TxnHandle {
     pub fn open(&mut self, node: &SqlNode) -> &mut Transaction {
         if self.open.is_none() {
             if self.options.isolation.keeps_snapshot() {
-                // Asked before the snapshot is taken: what has ended by now is seen.
+                // Checked before the snapshot is taken: what has ended by now is seen.
                 let sees = node.xids.seen_since(node.xids.ended()).ok();
                 let ts = self.begin(node).start_statement();
                 self.locks.identity.reads_at(ts, sees);
@@ -238,7 +238,7 @@ impl TxnHandle {
         view.clone()
     }
 
-    /// The transaction for a write; refuses in a read-only one.
+    /// The transaction for a write; rejects in a read-only one.
     pub fn write(&mut self, node: &SqlNode, command: &str) -> Result<&mut Transaction> {
         self.check_writable(format_args!("{command}"))?;
         let xid = self.locks.identity.assign(&node.xids)?;
@@ -247,7 +247,7 @@ impl TxnHandle {
         Ok(txn)
     }
 
-    /// Refuses `command` in a read-only transaction.
+    /// Rejects `command` in a read-only transaction.
     pub fn check_writable(&self, command: std::fmt::Arguments<'_>) -> Result<()> {
         if self.options.access == Access::ReadOnly {
             return Err(SqlError::new(
@@ -258,15 +258,15 @@ impl TxnHandle {
         Ok(())
     }
 
-    /// Under SERIALIZABLE the definitions of the tables that a statement reads must last until the commit:
-    /// a change of the definition can move a table's rows elsewhere.
+    /// Under SERIALIZABLE the schemas of the tables that a statement reads must last until the commit: a schema change can move
+    /// a table's rows elsewhere.
     pub fn require_tables(&mut self, node: &SqlNode, tables: &[TableUse]) {
         let catalog = self.catalog.shared().clone();
         let txn = self.open(node);
         let seen = txn.statement_ts();
         for table in tables {
             txn.require(descriptor_key(table.database, table.table).into(), seen);
-            // A table that joins a family brings rows, and rewrites the name of its parent.
+            // A table that joins a partition tree brings rows, and rewrites the name of its parent.
             let is_read = matches!(table.mode, TableMode::AccessShare | TableMode::RowShare);
             let head = catalog.table(table.table).filter(|head| is_read && catalog.heads_family(head));
             if let Some(Ok(name)) = head.and_then(|head| catalog.get(head.oid)).map(|head| name_key(head)) {
@@ -309,12 +309,12 @@ impl TxnHandle {
         }
     }
 
-    /// When the definition of a pinned table changed last.
+    /// When the schema of a pinned table changed last.
     pub fn pinned(&self, table: Oid) -> Option<Ts> {
         self.pinned.iter().find(|(pinned, _)| *pinned == table).map(|(_, changed)| *changed)
     }
 
-    /// The transaction holds the definition of a table.
+    /// The transaction holds the schema of a table.
     pub fn pin(&mut self, table: Oid, changed: Ts) {
         self.pinned.push((table, changed));
     }
@@ -422,7 +422,7 @@ impl TxnHandle {
         Ok(std::mem::replace(self, next))
     }
 
-    /// Whether a commit or rollback takes moments, but for what it waits for: few writes, no checks to be done.
+    /// Whether a commit or rollback is quick, apart from waits: few writes, no checks to be done.
     pub fn ends_soon(&self) -> bool {
         let few = self.open.as_ref().is_none_or(|txn| txn.buffered_bytes() <= FEW_WRITES);
         few && !self.constraints.has_waiting()
@@ -468,14 +468,14 @@ impl TxnHandle {
             self.audit.settle(Outcome::of_commit(&committed));
             committed?;
             self.tally.commit();
-            // Who is told of the commit finds its locks free.
+            // The locks are released before the commit is acknowledged.
             drop(self);
             Ok(then())
         };
         ToTheEnd::new(commit).await
     }
 
-    /// Whether the transaction can be prepared: 0A000 for what cannot be kept yet.
+    /// Whether the transaction can be prepared: 0A000 for what cannot be persisted yet.
     pub fn check_preparable(&self) -> Result<()> {
         if !self.catalog.changes().is_empty() {
             return Err(SqlError::not_built("PREPARE TRANSACTION after DDL"));

@@ -19,7 +19,7 @@ pub struct Record {
 }
 
 impl Record {
-    /// A row that is null, with fields to ask for.
+    /// A null row whose fields can still be referenced.
     pub fn null(ty: Oid, fields: Vec<(String, TypeRef)>) -> Record {
         let values = vec![Datum::Null; fields.len()];
         Record { ty, fields, values, is_null: true }
@@ -56,10 +56,10 @@ impl Variables {
 /// What a body gives back.
 #[derive(Debug)]
 pub enum Returned {
-    /// It is a procedure that answers nothing.
+    /// It is a procedure that returns nothing.
     Nothing,
     Value(Datum),
-    /// All answers of a function that returns a set.
+    /// All results of a function that returns a set.
     Set(Spool),
     /// NEW or OLD as it was given.
     Record(Record),

@@ -49,7 +49,7 @@ const GROUP_BYTES: usize = 96;
 #[derive(Clone)]
 pub(super) enum Compute {
     Kernel(Arc<dyn AggregateKernel>),
-    /// Where the direct arguments would stand among the sorted rows.
+    /// Where the direct arguments would appear among the sorted rows.
     Hypothetical(Hypothetical),
 }
 
@@ -141,7 +141,7 @@ struct Groups {
 
 enum Group {
     Kernel(Box<dyn AggregateState>),
-    /// Rows are kept and sorted at the end: keys and arguments.
+    /// Rows are buffered and sorted at the end: keys and arguments.
     Sorted(Vec<(Vec<Datum>, Vec<Datum>)>),
     Distinct(FxHashSet<Vec<u8>>, Box<Group>),
 }
@@ -201,7 +201,7 @@ impl Groups {
 }
 
 impl Group {
-    /// Adds one row (arguments, then sort keys); answers the bytes that the state grew by.
+    /// Adds one row (arguments, then sort keys); returns the bytes that the state grew by.
     fn add(&mut self, call: &Call, row: &[Datum]) -> Result<usize> {
         let (args, keys) = row.split_at(call.args.len());
         match self {

@@ -1,4 +1,4 @@
-//! Apply: runs a subquery for every row of its input and adds what it answers to the row.
+//! Apply: runs a subquery for every row of its input and adds what it returns to the row.
 
 use super::column::ColumnReader;
 use super::env::QueryEnv;
@@ -41,7 +41,7 @@ pub(super) struct OuterColumns {
     pub(super) columns: Vec<OuterColumn>,
     /// How many of them are that side.
     pub(super) left: usize,
-    /// A condition: where it is not true nobody asks for the value.
+    /// A predicate: where it is not true nobody requests the value.
     pub(super) guard: Option<Column>,
 }
 
@@ -188,7 +188,7 @@ struct Recipe {
     /// Positions in the input, and types.
     outer: Vec<(usize, Oid)>,
     left: usize,
-    /// The position of the condition.
+    /// The position of the predicate.
     guard: Option<usize>,
     added: Vec<PlanColumn>,
     env: Arc<QueryEnv>,
@@ -289,7 +289,7 @@ struct Running {
     input: SendableRecordBatchStream,
     recipe: Arc<Recipe>,
     runner: Runner,
-    /// An outer row, and the rest of its volatile lateral subquery: that runs as far as its rows are asked for.
+    /// An outer row, and the rest of its volatile lateral subquery: that runs as far as its rows are requested.
     unread: Option<(RecordBatch, SendableRecordBatchStream)>,
     constant: Arc<OnceCell<RecordBatch>>,
     schema: SchemaRef,

@@ -1,4 +1,4 @@
-//! Columns of values: PostgreSQL's types on Arrow's, and the way between `Datum` and arrays.
+//! Columns of values: PostgreSQL's types on Arrow's, and conversion between `Datum` and arrays.
 //!
 //! | type | Arrow | Arrow's order is PostgreSQL's |
 //! |---|---|---|
@@ -33,8 +33,8 @@ use datafusion::arrow::datatypes::{
 use datafusion::scalar::ScalarValue;
 use std::sync::Arc;
 
-/// Bytes that long values are gathered in. By themselves builders take more with each batch, up to 2 MiB for a
-/// column of a few thousand rows, and kept columns would hold on to it.
+/// Bytes that long values are gathered in. By themselves builders take more with each batch, up to 2 MiB for a column of a few
+/// thousand rows, and cached columns would hold on to it.
 const LONG_BYTES: u32 = 64 << 10;
 
 /// Bytes of a uuid.

@@ -1,8 +1,8 @@
 //! Builds and drops the columnar copies of tables. `scan` reads them.
 //!
-//! Scans `wish` for what they have missed, and tables with the parameter `columnar` are looked at in turns (`start`).
-//! One task serves both, below everything else in priority. ANALYZE does not leave it to that one (`complete`).
-//! `due` finds the stretches of a table that want new segments, `build` makes them, `stored` is how values lie there.
+//! Scans `wish` for what they have missed, and tables with the parameter `columnar` are looked at in rounds (`start`). One task
+//! serves both, below everything else in priority. ANALYZE does not leave it to that one (`complete`). `due` finds the key
+//! ranges of a table that want new segments, `build` makes them, `stored` is how values lie there.
 
 mod build;
 mod due;
@@ -21,18 +21,18 @@ use std::time::{Duration, Instant};
 
 /// Between two looks at the tables that have a parameter.
 const TURN: Duration = Duration::from_secs(1);
-/// After a table that had work: one that changes all the time must not take a processor for itself.
+/// After a table that had work: one that changes all the time must not take a CPU for itself.
 const REST: Duration = Duration::from_millis(200);
 /// After an error, which is a full disk most of the time.
 const LONG_REST: Duration = Duration::from_secs(30);
 /// Between two looks at what ANALYZE waits for.
 const POLL: Duration = Duration::from_millis(10);
-/// A copy goes that nobody has used between two looks that lie so far apart. One that is `on` is used by every turn.
+/// A copy goes that nobody has used between two looks that lie so far apart. One that is `on` is used by every round.
 const UNUSED: Duration = Duration::from_secs(8 * 24 * 3600);
 /// Segments that are worth a flush of the engine, so that a crash does not take them.
 const WORTH_FLUSH: usize = 8;
 
-/// Takes turns until the node stops.
+/// Runs rounds until the node stops.
 pub fn start(node: &Arc<SqlNode>) -> Result<()> {
     let weak = Arc::downgrade(node);
     let turns = async move {
@@ -80,7 +80,7 @@ async fn serve(node: Weak<SqlNode>) {
         let rest = match tend(&node, &codec).await {
             Ok(0) => continue,
             Ok(_) => REST,
-            // Rows of a newer definition: the next wish brings it.
+            // Rows of a newer schema: the next wish brings it.
             Err(error) if error.code() == SqlState::SERIALIZATION_FAILURE => REST,
             Err(error) => {
                 tracing::warn!(%error, table = codec.table.name, "a columnar copy is not built, and rows are read instead");
@@ -92,7 +92,7 @@ async fn serve(node: Weak<SqlNode>) {
     }
 }
 
-/// Answers how many segments were made.
+/// Returns how many segments were made.
 async fn tend(node: &Arc<SqlNode>, wished: &Arc<TableCodec>) -> Result<usize> {
     let Some(codec) = committed(node, wished)? else { return Ok(0) };
     let Some(_mine) = node.columnar.begin(&codec) else { return Ok(0) };
@@ -104,7 +104,7 @@ async fn tend(node: &Arc<SqlNode>, wished: &Arc<TableCodec>) -> Result<usize> {
     finish(node, work.await.map_err(ended_early)??)
 }
 
-/// Builds all that a table of so many rows lacks of its copy, on all processors.
+/// Builds all that a table of so many rows lacks of its copy, on all CPUs.
 pub async fn complete(
     node: &Arc<SqlNode>,
     database: Oid,
@@ -170,8 +170,8 @@ fn finish(node: &SqlNode, built: usize) -> Result<usize> {
     Ok(built)
 }
 
-/// The table as everybody knows it: a scan's own definition may be rolled back. A follower has no catalog, and is
-/// given committed definitions only.
+/// The table as everybody knows it: a scan's own schema may be rolled back. A follower has no catalog, and is given committed
+/// definitions only.
 fn committed(node: &SqlNode, wished: &Arc<TableCodec>) -> Result<Option<Arc<TableCodec>>> {
     if node.catalog.is_empty() {
         return Ok(Some(wished.clone()));

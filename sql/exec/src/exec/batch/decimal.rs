@@ -1,4 +1,4 @@
-//! Columns of numeric: a BinaryView in the form of `opaque`, where nearly every value is short.
+//! Columns of numeric: a BinaryView in the format of `opaque`, where nearly every value is short.
 //!
 //! A short value lies inside its view, without a buffer: from the low bits on, length 12 (32 bits), tag
 //! 21 (8), scale (8), zeros (16), units (64). Two values of one scale differ in nothing but the units.
@@ -11,7 +11,7 @@ use datafusion::arrow::buffer::{Buffer, NullBuffer};
 use std::cmp::Ordering;
 use std::sync::Arc;
 
-/// Length and tag as they stand in a view.
+/// Length and tag as they are in a view.
 const HEAD: u64 = 12 | (opaque::SHORT_NUMERIC as u64) << 32;
 const SCALE_AT: u32 = 40;
 
@@ -32,7 +32,7 @@ pub(crate) fn count(view: u128) -> i64 {
     (view >> 64) as i64
 }
 
-/// A column, or one value that stands for all rows.
+/// A column, or one value that represents all rows.
 pub(crate) struct Numerics<'a> {
     array: &'a BinaryViewArray,
     step: usize,

@@ -13,7 +13,7 @@ use std::ops::Range;
 use storage::row::RowReader;
 use txn::KvBlock;
 
-/// Rows decoded at once: their readers stay in the processor's cache while the columns pass over them.
+/// Rows decoded at once: their readers stay in the CPU's cache while the columns pass over them.
 const RUN: usize = 512;
 
 /// Collects columns of one table.
@@ -21,7 +21,7 @@ pub(super) struct RowDecoder {
     /// Position in the table, type, values so far.
     columns: Vec<(usize, TypeRef, ColumnBuilder)>,
     rows: usize,
-    /// Of the block in work, by row: the transactions that `xmin` shows.
+    /// Of the current block, by row: the transactions that `xmin` shows.
     writers: Vec<u32>,
 }
 
@@ -98,7 +98,7 @@ pub(super) fn system_type(at: usize, width: usize) -> Option<TypeRef> {
     }
 }
 
-/// Whether one of the slots is `xmin`, which the rows' bytes do not tell.
+/// Whether one of the slots is `xmin`, which the rows' bytes do not show.
 pub(super) fn shows_writers(positions: &[usize], width: usize) -> bool {
     positions.contains(&(width + usize::from(XMIN.unsigned_abs())))
 }
@@ -121,7 +121,7 @@ fn push_system(
     Ok(())
 }
 
-/// Where a column's values stand.
+/// Where a column's values are located.
 #[derive(Clone, Copy)]
 struct Source<'c> {
     codec: &'c TableCodec,
@@ -129,7 +129,7 @@ struct Source<'c> {
     slot: usize,
 }
 
-/// Appends one column of many rows; a flat match over the frequent forms.
+/// Appends one column of many rows; a flat match over the frequent formats.
 fn push_slot(
     builder: &mut ColumnBuilder,
     ty: TypeRef,

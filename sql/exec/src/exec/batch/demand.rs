@@ -1,8 +1,8 @@
-//! A query with side effects computes a row only when it is asked for.
+//! A query with side effects computes a row only when it is requested.
 //!
-//! Its lazy operators (row programs, row locks) emit batches of one row, so that the operators above them take turns row by
-//! row and a LIMIT stops them. `Gather` makes larger batches again where many rows are sure to be wanted: below sorts,
-//! aggregates and joins, and for the client.
+//! Its lazy operators (row programs, row locks) emit batches of one row, so that the operators above them alternate row by row
+//! and a LIMIT stops them. `Gather` makes larger batches again where many rows are sure to be wanted: below sorts, aggregates
+//! and joins, and for the client.
 
 use super::in_order::in_written_order;
 use super::leaf::adapt_df;
@@ -27,7 +27,7 @@ use tokio::sync::Notify;
 /// Rows that are gathered into one batch. Until then each may hold some kilobytes of buffers.
 pub(super) const GATHERED_ROWS: usize = 1024;
 
-/// How the query's driver asks for the next batch.
+/// How the query's driver requests the next batch.
 #[derive(Default)]
 pub(super) struct Demand {
     rows: AtomicUsize,
@@ -82,7 +82,7 @@ fn buffers_input(node: &Plan) -> bool {
         || node.downcast_ref::<UnaryExec>().is_some_and(|unary| matches!(*unary.recipe.work, Work::Window(_)))
 }
 
-/// The rows of a lazy plan in batches: as `demand` asks for them, or all of them.
+/// The rows of a lazy plan in batches: as `demand` requests them, or all of them.
 pub(super) fn gathered(plan: Plan, demand: Option<Arc<Demand>>) -> Plan {
     if is_lazy(&plan) { Gather(demand).over(plan) } else { plan }
 }

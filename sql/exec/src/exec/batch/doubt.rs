@@ -6,11 +6,11 @@
 //! - Where each branch of a union has a constant of its own it sorts without that key, and a `LIMIT` then holds one branch's
 //!   rows against another's.
 //!
-//! So `Forget` stands at each such place. It stays in the plan: what is above it draws its conclusions anew whenever it gets
-//! another input.
+//! So `Forget` is inserted at each such place. It stays in the plan: what is above it draws its conclusions again whenever it
+//! gets another input.
 //!
-//! DataFusion also moves sorts below joins, below an `OFFSET`, below a `LIMIT` over rows whose order it does not know, and into a
-//! union's branches, whose orders it then cannot add up. A `Fence` stands above each while sorts are placed.
+//! DataFusion also moves sorts below joins, below an `OFFSET`, below a `LIMIT` over rows whose order it does not know, and into
+//! a union's branches, whose orders it then cannot add up. A `Fence` is inserted above each while sorts are placed.
 
 use super::wrap::{Plan, WrapExec, Wrapping};
 use datafusion::common::config::ConfigOptions;
@@ -34,7 +34,7 @@ enum Forget {
 }
 
 impl Wrapping for Forget {
-    /// Nothing promises the order of a subquery behind a join or a union, but PostgreSQL's users see it.
+    /// Nothing guarantees the order of a subquery behind a join or a union, but PostgreSQL's users see it.
     const KEEPS_SORTS: bool = true;
 
     fn renewed(&self) -> Forget {
@@ -61,7 +61,7 @@ impl Wrapping for Fence {
     }
 }
 
-/// DataFusion's rules. Ours stand around the one that places sorts and exchanges, when the sides of joins are settled.
+/// DataFusion's rules. Ours run before and after the one that places sorts and exchanges, when the sides of joins are settled.
 pub(super) fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Sync>> {
     let mut rules = PhysicalOptimizer::new().rules;
     let sorts =

@@ -1,8 +1,8 @@
 //! The batch executor's plans as EXPLAIN shows them: operators under the names that PostgreSQL has for
 //! them, columns under those of their tables.
 //!
-//! DataFusion's projections, exchanges between threads and the two halves of an aggregate have no line of
-//! their own. Its names of columns (`c17`) are unique in a plan, so one table says what each stands for.
+//! DataFusion's projections, exchanges between threads and the two halves of an aggregate have no line of their own. Its names
+//! of columns (`c17`) are unique in a plan, so one table says what each represents.
 
 mod family;
 mod names;
@@ -103,12 +103,12 @@ struct Printer<'a> {
     env: &'a Arc<QueryEnv>,
     names: Names,
     options: &'a Options,
-    /// Policies or a barrier view do: which segments a condition rules out would tell their values.
+    /// Policies or a barrier view do: which segments a predicate rules out would show their values.
     hides_rows: bool,
 }
 
 impl Printer<'_> {
-    /// An operator with everything below it. A flat list: every operator stands once.
+    /// An operator with everything below it. A flat list: every operator appears once.
     fn node(&self, plan: &Arc<dyn ExecutionPlan>) -> Result<Node> {
         let node = if let Some(scan) = plan.downcast_ref::<ScanExec>() {
             return Ok(self.scan(plan, scan));
@@ -371,7 +371,7 @@ fn all(conditions: Vec<String>) -> String {
     }
 }
 
-/// The name of an operator that stands in no list above.
+/// The name of an operator that is in no list above.
 fn described(plan: &Arc<dyn ExecutionPlan>) -> String {
     struct Display<'a>(&'a dyn ExecutionPlan);
     impl std::fmt::Display for Display<'_> {

@@ -1,4 +1,4 @@
-//! What the user's functions get from the query that calls them: rows at its snapshot, on the thread that computes, and for
+//! What user-defined functions get from the query that calls them: rows at its snapshot, on the thread that computes, and for
 //! all else the session.
 
 use super::env::QueryEnv;

@@ -1,5 +1,5 @@
-//! Conditions that guard other expressions, over columns: an operand is computed only for the rows that reach it, so
-//! that `x <> 0 AND 1 / x > 2` cannot fail.
+//! Predicates that guard other expressions, over columns: an operand is computed only for the rows that reach it, so that `x <>
+//! 0 AND 1 / x > 2` cannot fail.
 //!
 //! To DataFusion the whole is one function of the columns that it reads. Its optimizer would turn a CASE into AND and
 //! OR, whose operands it computes for all rows, in any order.
@@ -56,7 +56,7 @@ pub(super) fn guarded(
 
 #[derive(Debug)]
 struct Guarded {
-    /// Tells it from every other one of the process.
+    /// Identifies the expression within the process.
     name: String,
     chain: Chain,
     operands: Vec<Arc<dyn PhysicalExpr>>,

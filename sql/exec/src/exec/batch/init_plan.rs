@@ -1,6 +1,5 @@
-//! Uncorrelated subqueries, evaluated before planning. Where a key or an index column is compared with a subquery
-//! that reads nothing of the query around it, its answer becomes a constant, and the table is read by
-//! that key instead of from end to end.
+//! Uncorrelated subqueries, evaluated before planning. Where a key or an index column is compared with a subquery that reads
+//! nothing of the query around it, its result becomes a constant, and the table is read by that key instead of from end to end.
 
 use super::column::ColumnReader;
 use super::env::QueryEnv;
@@ -15,7 +14,7 @@ use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
-/// Runs such subqueries of a query and puts their answers in their places.
+/// Runs such subqueries of a query and puts their results in their places.
 pub(super) async fn answer_first(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
     let mut around = vec![];
     let mut query = query;
@@ -29,7 +28,7 @@ pub(super) async fn answer_first(query: &mut Query, env: &Arc<QueryEnv>, engine:
             }
             query.filter = Some(Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL)));
         }
-        // A query that only stands inside of WITH clauses is looked into.
+        // A query that is merely wrapped in WITH clauses is searched too.
         let own = query.ctes.clone();
         let [FromItem::Range(range)] = query.from[..] else { return Ok(()) };
         let FromKind::Subquery { query: inner, .. } = &mut query.ranges[range.0 as usize].kind else {
@@ -67,7 +66,7 @@ fn can_run_first(subquery: &Query, query: &Query, catalog: &CatalogSnapshot) -> 
     })
 }
 
-/// The conjunct with its subquery's answer.
+/// The conjunct with its subquery's result.
 async fn answer(
     conjunct: &Expr,
     query: &Query,

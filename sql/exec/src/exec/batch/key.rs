@@ -1,7 +1,7 @@
 //! Columns that compare as PostgreSQL compares: bytes in order, equal exactly for equal values.
 //!
-//! Where Arrow's own order is PostgreSQL's, the column itself is the key. Floats and numerics have keys
-//! of their own (`number`). For the rest the key is the store's key form (see `table::nested` and `storage::key`).
+//! Where Arrow's own order is PostgreSQL's, the column itself is the key. Floats and numerics have keys of their own
+//! (`number`). For the rest the key is the store's key encoding (see `table::nested` and `storage::key`).
 
 mod number;
 

@@ -34,8 +34,8 @@ use std::sync::Arc;
 /// Rows of a batch: DataFusion's own default, which segments are read in.
 pub(super) const BATCH_ROWS: usize = storage::segment::BATCH_ROWS;
 
-/// Behind a table's own columns in the row that a scan reads stand its storage key, then the system columns: number -1
-/// at slot 1, and so on.
+/// Behind a table's own columns in the row that a scan reads are its storage key, then the system columns: number -1 at slot 1,
+/// and so on.
 pub(super) const ROW_KEY_SLOT: usize = 0;
 
 /// A column of a leaf or an operator: its name in the plan and its type.
@@ -75,7 +75,7 @@ pub(super) struct TableSource {
     pub(super) family: Option<Arc<Family>>,
     /// Positions in the table's row, one per column.
     pub(super) positions: Vec<usize>,
-    /// Conditions over the columns, asked in their order.
+    /// Predicates over the columns, evaluated in their order.
     pub(super) filters: Vec<Expr>,
     pub(super) size: TableSize,
     pub(super) shown: Arc<ShownScan>,
@@ -85,7 +85,7 @@ pub(super) struct TableSource {
 #[derive(Debug)]
 pub(super) struct ShownScan {
     pub(super) alias: String,
-    /// Conditions that the access guarantees, and those that are asked for each row.
+    /// Predicates that the access guarantees, and those that are evaluated for each row.
     pub(super) bounds: Vec<IrExpr>,
     pub(super) rest: Vec<IrExpr>,
 }
@@ -198,7 +198,7 @@ impl Leaf {
     }
 }
 
-/// A source with the columns that are asked for.
+/// A source with the columns that are requested.
 #[derive(Debug)]
 enum LeafSource {
     Values { rows: Arc<Vec<Vec<Compiled>>>, step: usize, kept: Vec<usize> },
@@ -297,7 +297,7 @@ impl ExecutionPlan for LeafExec {
             }
             LeafSource::Functions { calls, ordinality, kept } => {
                 let (calls, ordinality, kept) = (calls.clone(), *ordinality, kept.clone());
-                // The functions are called when the first row is asked for.
+                // The functions are called when the first row is requested.
                 let batches = async move {
                     let rows = side_by_side(&calls, ordinality, &env.eval(&params), &[])?;
                     let state = FunctionScan { rows, kept, env, builder };

@@ -13,7 +13,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub(super) struct LimitWork {
     pub(super) ties: bool,
-    /// One row: the offset, then the limit. It runs before the first row of the input is asked for.
+    /// One row: the offset, then the limit. It runs before the first row of the input is requested.
     pub(super) counts: Arc<SubPlan>,
 }
 

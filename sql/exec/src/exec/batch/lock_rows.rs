@@ -1,9 +1,9 @@
 //! Locks the rows of a query in their order, above its joins and its sort and below its limit, as
 //! PostgreSQL does: a row that the limit does not reach is not locked.
 //!
-//! The transaction belongs to the driver of the query, so every lock is a request to it (`requests`). A row that
-//! has changed since the snapshot is asked again as a whole: the query runs once more for the parts that
-//! the row was made of, the changed ones in their newest version (PostgreSQL's EvalPlanQual).
+//! The transaction belongs to the driver of the query, so every lock is a request to it (`requests`). A row that has changed
+//! since the snapshot is rechecked as a whole: the query runs once more for the parts that the row was made of, the changed
+//! ones in their newest version (PostgreSQL's EvalPlanQual).
 
 use super::column::ColumnReader;
 use super::env::QueryEnv;
@@ -90,7 +90,7 @@ impl LockRows {
         let shown = ColumnMap::between(&named.table, &table.table)?.up(&decoded);
         let mut part: FxHashMap<i16, Datum> = (1..).zip(shown).collect();
         for number in TABLE_OID..=CTID {
-            // Not every table has all of them: what a query asks for in vain it has heard of before.
+            // Not every table has all of them: a reference to a missing one has been rejected earlier.
             if let Ok(value) = system_value(table, number, &key, writer) {
                 part.insert(number, value);
             }
@@ -121,7 +121,7 @@ fn row_key(source: &RowSource, values: &[Datum]) -> Option<Key> {
     }
 }
 
-/// The table that has the row: the one that is named, or a member of its family.
+/// The table that has the row: the one that is named, or a child table.
 fn stored_in(
     env: &QueryEnv,
     source: &RowSource,

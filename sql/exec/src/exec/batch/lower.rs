@@ -1,16 +1,16 @@
 //! From the typed tree to a plan of DataFusion: columns named by id, every cast explicit.
 //!
 //! - `expr`: scalar expressions; `columnwise`: those of them that can fail. `from`: FROM and WHERE; `family`: partitions; `lateral`: items that read others. `group`: aggregates
-//!   and GROUP BY; `simpler_groups`: the same answers from less work for each row.
+//!   and GROUP BY; `simpler_groups`: the same results from less work for each row.
 //! - `order`: the order of joins, by `statistics`. `fold`: constants. `effort`: whether several threads are worth it.
 //! - `nullable`: what an outer join may leave null. `locking`: row locks. `window`: window functions. `set`: UNION, INTERSECT, EXCEPT. `unnest`: subqueries as joins, `subquery`: as
 //!   Apply.
-//! - `input_order`: sorted subqueries whose order shows in the answer.
+//! - `input_order`: sorted subqueries whose order shows in the result.
 //! - `effects`: volatile expressions stay in their places, as a `row_program`. `output`: select list, DISTINCT, ORDER BY.
 //! - `cte`: WITH. Here: a query's clauses in their order, LIMIT.
 //!
-//! A column that planning makes (an aggregate, a subquery's value) gets a range of its own, above
-//! `FIRST_MADE`, and stands in the expression where the call stood.
+//! A column that planning makes (an aggregate, a subquery's value) gets a range of its own, above `FIRST_MADE`, and replaces
+//! the call in the expression.
 
 mod columnwise;
 mod cte;
@@ -111,7 +111,7 @@ pub(super) struct Lowered {
 enum Cte {
     /// Read at most once: planned where it is read, among the frames of its definition.
     Inline(Arc<Query>, usize),
-    /// The same for one that reads itself: its rounds come as they are asked for, and a LIMIT ends them.
+    /// The same for one that reads itself: its rounds come as they are requested, and a LIMIT ends them.
     Recursive(Arc<Query>, usize),
     Shared(Arc<SharedPlan>, Vec<PlanColumn>, Properties),
     /// The recursive CTE whose body is being planned.
@@ -127,13 +127,13 @@ pub(super) struct Lowerer {
     params: usize,
     /// CTEs of the queries around, outermost first.
     frames: Vec<Vec<Option<Cte>>>,
-    /// Shared by everything of one statement, so that no name stands twice.
+    /// Shared by everything of one statement, so that no name appears twice.
     next: Arc<std::sync::atomic::AtomicU32>,
     effort: Arc<Effort>,
     depth: Cell<u32>,
-    /// Rows that stand for FROM items of the query that is planned next.
+    /// Rows that represent FROM items of the query that is planned next.
     pins: Pins,
-    /// The answer shows the order of the rows of the query that is planned next.
+    /// The result shows the order of the rows of the query that is planned next.
     order_is_seen: bool,
     /// Of the outermost query.
     statement: Properties,
@@ -141,7 +141,7 @@ pub(super) struct Lowerer {
     root: u32,
 }
 
-/// Queries inside queries: deeper ones are refused before the stack ends.
+/// Queries inside queries: deeper ones are rejected before the stack ends.
 const MOST_DEPTH: u32 = 100;
 
 impl Lowerer {
@@ -179,7 +179,7 @@ impl Lowerer {
         format!("{what}{}", self.id())
     }
 
-    /// A new column that stands for `expr`'s value, as an expression of the tree.
+    /// A new column that represents `expr`'s value, as an expression of the tree.
     fn made(&self, name: &str, ty: TypeRef, scope: &mut Scope) -> Expr {
         let range = FromIndex(FIRST_MADE + self.id());
         scope.add(range, 1, name, ty);

@@ -1,5 +1,5 @@
-//! The way from a running query to its transaction, which the query's driver (`run`) holds: row locks and calls of
-//! the user's functions are requests to it, served one after the other.
+//! The channel from a running query to its transaction, which the query's driver (`run`) holds: row locks and calls of
+//! user-defined functions are requests to it, served one after the other.
 
 use crate::exec::access::ExecContext;
 use crate::exec::access::lock::{Taken, lock_tables, take_definition, take_selected};
@@ -24,9 +24,9 @@ pub(super) struct SessionRequests {
     requests: mpsc::UnboundedSender<Request>,
     /// Whether calls of `nextval` are allowed: not in a read-only transaction.
     pub(super) writable: bool,
-    /// Others may wait for its transaction, so it does not give way to them.
+    /// Others may wait for its transaction, so it does not yield to them.
     pub(super) holds_locks: Arc<AtomicBool>,
-    /// Members of families that the query was planned to read, and that the driver has not locked yet.
+    /// Child tables that the query was planned to read, and that the driver has not locked yet.
     pub(super) members: Arc<Mutex<Vec<TableUse>>>,
     /// The driver's task: it cannot wait for itself.
     driver: Option<task::Id>,
@@ -123,7 +123,7 @@ impl Request {
     }
 }
 
-/// Waits for `work`, a query or a part of one, and does what it asks for.
+/// Waits for `work`, a query or a part of one, and does what it requests.
 pub(super) async fn serving<T>(
     work: impl Future<Output = T>,
     requests: &mut mpsc::UnboundedReceiver<Request>,

@@ -28,7 +28,7 @@ pub(super) struct RowProgram {
     pub(super) outputs: Vec<usize>,
     pub(super) steps: Vec<Step>,
     pub(super) subplans: Vec<Arc<SubPlan>>,
-    /// The statement has side effects: a row is evaluated only when it is asked for.
+    /// The statement has side effects: a row is evaluated only when it is requested.
     pub(super) is_lazy: bool,
 }
 
@@ -116,7 +116,7 @@ impl ProgramRun {
         }
     }
 
-    /// Goes on in the current batch until it ends, a row fails, or as many have passed as are asked for.
+    /// Goes on in the current batch until it ends, a row fails, or as many have passed as are requested.
     async fn evaluate_batch(&mut self) -> Result<RecordBatch> {
         let ProgramRun { recipe, batch, at, row, error, schema, .. } = self;
         let Work::RowProgram(program) = &*recipe.work else {

@@ -1,5 +1,5 @@
-//! Running a relational plan: planned at its first call for the values of its parameters, then
-//! batches come in and rows go out until the sink is full.
+//! Running a batch plan: planned at its first call for the values of its parameters, then batches come in and rows go out until
+//! the sink is full.
 
 use super::column::ColumnReader;
 use super::demand::Demand;
@@ -25,7 +25,7 @@ use txn::Access;
 /// How often a waiting query looks whether it was cancelled.
 const CANCEL_POLL: Duration = Duration::from_millis(20);
 
-/// A relational query between two calls.
+/// A batch query between two calls.
 #[derive(Default)]
 pub struct BatchState {
     given: GivenRows,
@@ -104,7 +104,7 @@ async fn open(
     let lowered = lowerer.query(&query)?;
     let read = std::mem::take(&mut *env.session.members.lock());
     members::enter(cx, &plan.catalog, &read).await?;
-    // The query around a function may have the last turn that there is.
+    // The query around a function may have the last slot that there is.
     let effort = lowerer.effort();
     let threads = if cx.depth == 0 { effort.threads() } else { effort.single_thread() };
     let demand = Arc::new(Demand::default());
@@ -156,7 +156,7 @@ impl Running {
         }
     }
 
-    /// Sends rows of the batch in hand; `None`: all are out.
+    /// Sends rows of the current batch; `None`: all are out.
     fn send(
         &mut self,
         now: &mut u64,

@@ -35,12 +35,12 @@ struct RowExpression {
     signature: Signature,
     /// Gives a new value for every row, even without arguments.
     volatile: bool,
-    /// Answers for values of the only argument that were seen before.
+    /// Cached results for values of the only argument that were seen before.
     memo: Mutex<Memo>,
 }
 
-/// Values of one integer-like argument and what the expression answers for them: days, keys and codes
-/// repeat, and an answer costs more than looking it up.
+/// Values of one integer-like argument and what the expression returns for them: days, keys and codes repeat, and a result
+/// costs more than looking it up.
 #[derive(Debug, Default)]
 struct Memo {
     /// The parameters it holds for; an Apply changes them.
@@ -48,7 +48,7 @@ struct Memo {
     answers: FxHashMap<i64, Datum>,
 }
 
-/// Most answers that an expression keeps.
+/// The maximum number of results that an expression caches.
 const MEMO: usize = 10_000;
 
 /// A number that no other function of a plan has.

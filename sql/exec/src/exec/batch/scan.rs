@@ -1,9 +1,9 @@
 //! Reads a table into columns, by several threads when it is large.
 //!
-//! `input` goes through the tables: one scan reads all members of a `family`. A large one is `cut` into `pieces`, each a
-//! `segment` of its columnar copy, which its `zone`s may rule out, or a `piece` of rows (`decode`). Columns of both stay
-//! in memory (`resources::columns`), and updated rows `overlay` a segment's. All pass the `sieve`, and `run` gathers what is
-//! left into full batches. A query for the ends of an order has segments `lead` that promise most.
+//! `input` goes through the tables: one scan reads all child tables of a `family`. A large one is `cut` into `pieces`, each a
+//! `segment` of its columnar copy, which its `zone`s may rule out, or a `piece` of rows (`decode`). Columns of both stay in
+//! memory (`resources::columns`), and updated rows `overlay` a segment's. All pass the `sieve`, and `run` gathers what is left
+//! into full batches. A top-k query reads the segments with the best bounds first (`lead`).
 
 mod cut;
 mod family;
@@ -62,11 +62,11 @@ pub(super) struct ScanPlan {
     /// Columns to decode, and their positions in the table.
     pub(super) columns: Vec<PlanColumn>,
     pub(super) positions: Vec<usize>,
-    /// Conditions over the decoded columns, asked one after the other.
+    /// Predicates over the decoded columns, evaluated one after the other.
     pub(super) filters: Vec<Arc<dyn PhysicalExpr>>,
     /// Which of the decoded columns go out.
     pub(super) output: Vec<usize>,
-    /// Conditions over the columns that go out, of operators above: rows that fail them are not needed.
+    /// Predicates over the columns that go out, of operators above: rows that fail them are not needed.
     pub(super) dynamic_filters: Vec<Arc<dyn PhysicalExpr>>,
     pub(super) size: TableSize,
     pub(super) shown: Arc<ShownScan>,
@@ -83,9 +83,9 @@ pub(super) struct ScanExec {
     plan: Arc<ScanPlan>,
     env: Arc<QueryEnv>,
     partitions: usize,
-    /// There are so many rows that tables are read in pieces, whose columns may be in memory.
+    /// There are so many rows that tables are read in morsels, whose columns may be in memory.
     large: bool,
-    /// Told when the whole plan is there.
+    /// Set once the whole plan is built.
     wanted: OnceLock<Wanted>,
     /// What the partitions of one run share.
     shared: Arc<Shared>,
@@ -129,7 +129,7 @@ impl ScanExec {
         Manner { large: self.large, parallel: self.is_parallel() }
     }
 
-    /// Whether it reads the columnar copy of its table, or of a member.
+    /// Whether it reads the columnar copy of its table, or of a child table.
     pub(super) fn reads_copy(&self, member: Option<&Member>) -> bool {
         self.manner().reads_copy(&self.plan, member, &self.env)
     }
@@ -234,7 +234,8 @@ impl ExecutionPlan for ScanExec {
         _: &ConfigOptions,
     ) -> DfResult<FilterPushdownPropagation<Arc<dyn ExecutionPlan>>> {
         let filters: Vec<_> = result.parent_filters.into_iter().map(|parent| parent.filter).collect();
-        // Dynamic filters end with a run. A condition of the query, one over parameters alone, holds for every run: it stays above.
+        // Dynamic filters end with a run. A predicate of the query, one over parameters alone, holds for every run: it stays
+        // above.
         if matches!(phase, FilterPushdownPhase::Pre) {
             let left = vec![PushedDown::No; filters.len()];
             return Ok(FilterPushdownPropagation::with_parent_pushdown_result(left));

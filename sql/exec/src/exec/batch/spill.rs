@@ -28,7 +28,7 @@ use table::Table;
 /// How often rows are split. Keys that are still too many then are mostly one and the same.
 const MOST_SPLITS: u64 = 3;
 
-/// Stands above a hash join, and gives its rows.
+/// Wraps a hash join, and returns its rows.
 #[derive(Default)]
 pub(super) struct Spill {
     /// Those that its rows have been through.
@@ -113,7 +113,7 @@ async fn choose(
     }
 }
 
-/// Runs a piece of work for each partition: on threads of their own, or in their order if the query has only one.
+/// Runs a task for each partition: on threads of their own, or in their order if the query has only one.
 async fn each<T: Send + 'static>(
     work: Vec<BoxFuture<'static, DfResult<T>>>,
     context: &TaskContext,

@@ -24,7 +24,7 @@ use futures::StreamExt;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::{Arc, OnceLock};
 
-/// Answers kept for outer values seen before.
+/// Results cached for outer values seen before.
 const MEMO: usize = 10_000;
 
 /// What the rows of a subquery become.
@@ -87,7 +87,7 @@ pub(super) struct Runner {
 
 /// All rows of one run, for quantified comparisons.
 struct Rows {
-    /// Empty when `keys` and `has_null` tell all: hashed rows of one column.
+    /// Empty when `keys` and `has_null` suffice: hashed rows of one column.
     values: Vec<Vec<Datum>>,
     /// Keys of the rows without nulls.
     keys: FxHashSet<Vec<u8>>,
@@ -120,7 +120,7 @@ impl Runner {
                 Some(rows) => rows.clone(),
                 None => {
                     let rows = Arc::new(self.quantified_rows(outer, left).await?);
-                    // One set of rows may be large: only an uncorrelated subquery's is worth keeping.
+                    // One set of rows may be large: only an uncorrelated subquery's is worth caching.
                     self.rows.clear();
                     self.rows.insert(key, rows.clone());
                     rows
@@ -288,8 +288,8 @@ impl Runner {
         Ok(found.map_or(Datum::Null, |v| Datum::Bool(v != *negated)))
     }
 
-    /// `left = ANY (rows)` by hash, in three-valued logic; `None`: nulls in rows of several columns ask
-    /// for a comparison with each.
+    /// `left = ANY (rows)` by hash, in three-valued logic; `None`: nulls in rows of several columns require a comparison with
+    /// each.
     fn hashed(&self, rows: &Rows, left: &[Datum]) -> Result<Option<Option<bool>>> {
         if rows.keys.is_empty() && !rows.has_null {
             return Ok(Some(Some(false)));

@@ -1,6 +1,6 @@
-//! Joins and groups partition by partition (`plan::partitionwise`): one plan runs again and again, and each time its scans
-//! read the partitions whose turn it is. So its hash tables hold the rows of one partition, and a query for
-//! the first rows in the order of the key ends with the partition that has the last of them.
+//! Joins and groups partition by partition (`plan::partitionwise`): one plan runs once per round, and its scans read the
+//! partitions of that round. So its hash tables hold the rows of one partition, and a query for the first rows in the order of
+//! the key ends with the partition that has the last of them.
 
 use super::leaf::adapt_df;
 use crate::Oid;
@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 pub(super) struct Turns {
     /// Of partitions, and so of all below them.
     numbers: FxHashMap<Oid, usize>,
-    /// No turn begins once those behind number 0 have given so many rows.
+    /// No round begins once those behind number 0 have given so many rows.
     enough: usize,
     /// Those in which a scan has something to read.
     needed: Mutex<BTreeSet<usize>>,
@@ -32,7 +32,7 @@ impl Turns {
         Arc::new(Turns { numbers, enough, needed: Mutex::default(), current: AtomicUsize::new(0) })
     }
 
-    /// The turn of a member of the family of `named`, which is needed from now on.
+    /// The round of a child table of `named`, which is needed from now on.
     pub(super) fn take(
         &self,
         member: &TableDescriptor,
@@ -52,7 +52,7 @@ impl Turns {
         self.current.load(Ordering::Acquire)
     }
 
-    /// The rows of all turns. Each begins when the one before has ended, without the filters that joins made in it.
+    /// The rows of all rounds. Each begins when the one before has ended, without the filters that joins made in it.
     pub(super) fn run(
         self: Arc<Self>,
         plan: Arc<dyn ExecutionPlan>,

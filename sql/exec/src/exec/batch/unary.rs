@@ -46,14 +46,14 @@ pub(super) enum Work {
     FirstOfRun,
     /// Changes nothing: it is there to require one partition, and the sort below it.
     KeepOrder,
-    /// Changes nothing, and no condition from above is evaluated below it, where rows are that policies hide.
+    /// Changes nothing, and no predicate from above is evaluated below it, where rows are that policies hide.
     Barrier,
     /// Repeats each row as often as the only column says.
     Repeat,
     /// Adds the values of set-returning functions over the columns; short ones are filled with nulls.
     ProjectSet(SetCalls),
-    /// Repeats each row for every grouping set. Added: the keys, null where the set (a flag a key) leaves
-    /// them out, the set's number, and false in a row that stands for an empty input.
+    /// Repeats each row for every grouping set. Added: the keys, null where the set (a flag a key) leaves them out, the set's
+    /// number, and false in a row that represents an empty input.
     GroupingSets(Vec<Vec<bool>>),
     /// Ends after a number of rows that is known when it starts.
     Limit(LimitWork),
@@ -92,7 +92,7 @@ impl Work {
         }
     }
 
-    /// Whether it emits only the rows that are asked for: see `demand`.
+    /// Whether it emits only the rows that are requested: see `demand`.
     pub(super) fn is_lazy(&self) -> bool {
         !self.properties().allows(Rewrite::Prefetch)
     }

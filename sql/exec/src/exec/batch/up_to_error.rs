@@ -18,7 +18,7 @@ use futures::{StreamExt, stream};
 use std::fmt;
 use std::sync::Arc;
 
-/// A select list or a condition over the rows of another plan.
+/// A select list or a predicate over the rows of another plan.
 #[derive(Debug)]
 struct UpToErrorExec {
     work: Work,
@@ -29,11 +29,11 @@ struct UpToErrorExec {
 #[derive(Clone, Debug)]
 enum Work {
     Project(Vec<Arc<dyn PhysicalExpr>>),
-    /// The condition, and the columns that stay.
+    /// The predicate, and the columns that stay.
     Filter(Arc<dyn PhysicalExpr>, Option<Vec<usize>>),
 }
 
-/// A plan whose outermost select list and conditions give all rows before an error.
+/// A plan whose outermost select list and predicates give all rows before an error.
 pub(crate) fn up_to_errors(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
     let work = if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
         Work::Project(projection.expr().iter().map(|column| column.expr.clone()).collect())

@@ -1,9 +1,9 @@
 //! Functions over whole columns, for those that analytical queries call most.
 //!
-//! The scalar kernels (`kernels`) define what a function answers. A form here gives the same answer for every row,
-//! which the tests compare, or none: a batch with a row that fails, or with arguments that the form is not made for,
-//! goes to the scalar kernel, so errors have one home. A function is found by PostgreSQL's internal name, so one line
-//! serves every signature. What has no line runs a row at a time (`scalar`).
+//! The scalar kernels (`kernels`) define what a function returns. A vectorized implementation gives the same result for every
+//! row, which the tests compare, or none: a batch with a row that fails, or with arguments that it is not made for, goes to the
+//! scalar kernel, so errors have one home. A function is found by PostgreSQL's internal name, so one line serves every
+//! signature. What has no line runs a row at a time (`scalar`).
 //!
 //! - `input`: arguments, and the loops over them.
 //! - The families: `integer`, `float`, `numeric`, `datetime`, `text`, `pattern`.
@@ -64,7 +64,7 @@ const TABLES: &[(Failure, &[Line])] = &[
     (Failure::Possible, pattern::FALLIBLE),
 ];
 
-/// The form of a function for columns, if there is one.
+/// The vectorized implementation of a function, if there is one.
 pub(super) fn find(function: Oid) -> Option<&'static Vector> {
     static VECTORS: LazyLock<FxHashMap<Oid, Vector>> = LazyLock::new(|| {
         let lines = TABLES
@@ -93,13 +93,13 @@ pub(super) struct Vector {
 }
 
 impl Vector {
-    /// Whether the form is for columns of these types.
+    /// Whether the implementation accepts columns of these types.
     pub(super) fn fits(&self, args: impl Iterator<Item = Oid>, returns: Oid) -> bool {
         args.map(arrow_type).eq(self.row.args.iter().copied().map(arrow_type))
             && arrow_type(returns) == arrow_type(self.row.ret)
     }
 
-    /// Whether this collation of an argument changes the result. The forms for columns know only collation C.
+    /// Whether this collation of an argument changes the result. The vectorized implementations know only collation C.
     pub(super) fn depends_on(&self, collation: Oid) -> bool {
         crate::bind::with_language(collation).is_some() && kernels::regexp::takes_pattern(self.row)
     }

@@ -23,7 +23,7 @@ pub(super) struct VirtualRead {
     pub(super) columns: Vec<i16>,
     /// Only of `pg_class`, whose first column is the OID.
     pub(super) lock: Option<RowLock>,
-    /// All rows, computed once however often the query asks for them.
+    /// All rows, computed once however often the query requests them.
     pub(super) all: OnceCell<Arc<CatalogRows>>,
 }
 
@@ -90,8 +90,8 @@ fn oid_of(row: &Row) -> Option<Oid> {
     if let Some(Datum::Oid(oid)) = row.first() { Some(*oid) } else { None }
 }
 
-/// A column of a row. Of the system columns only `tableoid` differs between rows: what stands in the
-/// catalogs counts as written by the first transaction.
+/// A column of a row. Of the system columns only `tableoid` differs between rows: what is in the catalogs counts as written by
+/// the first transaction.
 fn value<'r>(row: &'r Row, number: i16, tableoid: &'r Datum) -> &'r Datum {
     const TABLEOID: i16 = -6;
     const XMIN: i16 = -2;

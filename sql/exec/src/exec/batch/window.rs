@@ -90,7 +90,7 @@ impl What {
 /// Rows with the values that the calls add to each.
 pub(super) type Done = Option<(RecordBatch, Vec<Vec<Datum>>)>;
 
-/// A running window: the batches of the partition in hand.
+/// A running window: the batches of the current partition.
 pub(super) struct WindowRun {
     schema: SchemaRef,
     held: Vec<RecordBatch>,
@@ -104,7 +104,7 @@ impl WindowRun {
         WindowRun { schema, held: vec![], rows: vec![], memory }
     }
 
-    /// Takes a batch; answers the rows of the partitions that it completes.
+    /// Takes a batch; returns the rows of the partitions that it completes.
     pub(super) fn push(
         &mut self,
         work: &WindowWork,
@@ -368,7 +368,7 @@ impl Partition<'_> {
         }
     }
 
-    /// An aggregate over every row's frame. A frame that only grows is added to, not computed again.
+    /// An aggregate over every row's frame. A frame that only grows is added to, not recomputed.
     fn aggregate(&self, call: &WindowFunction, kernel: &dyn AggregateKernel) -> Result<Vec<Datum>> {
         let params = [];
         let eval = self.env.eval(&params);

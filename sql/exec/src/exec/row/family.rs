@@ -1,4 +1,4 @@
-//! SELECT over one family in the row executor: its members one after the other, each as `select` reads a table.
+//! SELECT over one partition tree in the row executor: its child tables one after the other, each as `select` reads a table.
 
 use super::select::{self, Running};
 use crate::exec::access::{ExecContext, Progress, RowSink, members};
@@ -14,7 +14,7 @@ use txn::ReadView;
 pub struct FamilyState(Option<Box<Reading>>);
 
 struct Reading {
-    /// Members that come later are read as they were when the query began.
+    /// Child tables that come later are read as they were when the query began.
     view: ReadView,
     later: std::vec::IntoIter<Oid>,
     member: Option<Arc<SelectPlan>>,

@@ -1,5 +1,5 @@
 //! Queries over a few rows (`plan::nested`): a nested loop, then groups, order and projection. `source` reads the items of
-//! FROM, `family` those with members, `asked` answers subqueries, `group` collects aggregates, `number` numbers rows.
+//! FROM, `family` those with child tables, `asked` evaluates subqueries, `group` collects aggregates, `number` numbers rows.
 //!
 //! All rows are found before the first goes out. Once more than `MOST_ROWS`, `MOST_BYTES` or `MOST_LOOKS` had to be read
 //! nothing has happened that the batch executor could not do again, and it takes over.
@@ -42,7 +42,7 @@ pub struct NestedState {
 /// What a row has so far: see `NestedQuery`.
 type Row = Vec<Datum>;
 
-/// Why a query ends before its answer.
+/// Why a query ends before its result.
 enum Stop {
     /// There are too many rows for this path.
     TooMany,
@@ -138,7 +138,7 @@ struct Search<'s, 'c> {
     memory: Memory,
     /// System catalogs that were read.
     catalogs: FxHashMap<Oid, Arc<CatalogRows>>,
-    /// Members of families that were read.
+    /// Child tables that were read.
     members: Vec<TableUse>,
 }
 
@@ -157,7 +157,7 @@ impl<'s> Search<'s, '_> {
         if over { Err(Stop::TooMany) } else { Ok(()) }
     }
 
-    /// The rows of a query's answer, `most` at most; `first` is what each of its rows begins with.
+    /// The rows of a query's result, `most` at most; `first` is what each of its rows begins with.
     fn answer<'f>(&'f mut self, query: &'f NestedQuery, first: Row, most: u64) -> Finding<'f, Vec<Row>> {
         Box::pin(async move {
             let skip = row_count(query.offset.as_ref(), &self.over(&first), "OFFSET")?.unwrap_or(0);
@@ -201,7 +201,7 @@ impl<'s> Search<'s, '_> {
         query.targets.iter().map(|(target, _)| target.eval(&eval, &[])).collect()
     }
 
-    /// The row that stands for none, in a group without rows.
+    /// The row that represents none, in a group without rows.
     async fn no_row(&mut self, query: &NestedQuery, mut first: Row) -> Found<Row> {
         let columns: usize = query.tables.iter().map(|table| table.wanted.len()).sum();
         first.resize(first.len() + columns + query.asked.len(), Datum::Null);

@@ -78,8 +78,8 @@ pub async fn run(
     }
 }
 
-/// One row by its key, from memory: the shortest way, without cursor, state or pause. `None`: nothing has
-/// happened, `run` may wait for the row.
+/// One row by its key, from memory: the fast path, without cursor, state or pause. `None`: nothing has happened, `run` may wait
+/// for the row.
 pub fn run_now(
     plan: &Plan,
     select: &SelectPlan,

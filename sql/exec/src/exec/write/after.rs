@@ -1,8 +1,8 @@
 //! What happens when a statement has changed all its rows: AFTER triggers, and the checks and actions of foreign keys.
 //!
-//! A statement has one queue, which its WITH parts and the actions of foreign keys share. Events fire first in, first out,
-//! as in PostgreSQL, so the events of cascaded rows come after all those of the statement's own rows. A statement inside of
-//! a trigger or function has its own queue.
+//! A statement has one queue, which its WITH parts and the actions of foreign keys share. Events fire first in, first out, as
+//! in PostgreSQL, so the events of cascaded rows come after all those of the statement's own rows. A statement inside a trigger
+//! or function has its own queue.
 //!
 //! `enqueue`: the events of a changed row and of a finished command. `command`: statement triggers and transition tables.
 

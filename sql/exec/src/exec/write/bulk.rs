@@ -1,8 +1,8 @@
 //! Many new rows of one statement, written in bulk: gathered in runs, compared with what is there in key
 //! order, and written past the transaction's buffer.
 //!
-//! Unique keys are claimed together (`txn::Load::claim`): who is writing one is waited for. What the rows refer to is
-//! looked up at the end (`references`), as PostgreSQL does.
+//! Unique keys are locked in bulk (`txn::Load::claim`): the statement waits for any transaction that is writing one. What the
+//! rows refer to is looked up at the end (`references`), as PostgreSQL does.
 
 use super::{Hold, References, exclusion};
 use crate::catalog::CatalogSnapshot;
@@ -24,7 +24,7 @@ pub struct BulkRows {
     places: FxHashMap<Oid, usize>,
     /// The place of the table that got the last row.
     last: usize,
-    /// Rows that exclusion constraints look at when they are written: their table's place, key and mark.
+    /// Rows that exclusion constraints look at when they are written: their table's place, key and row number.
     watched: Vec<(usize, Key, u64)>,
     row: Vec<u8>,
 }
@@ -39,7 +39,7 @@ struct Loaded {
     key: Vec<u8>,
 }
 
-/// A key that exists already, and the mark of the row that brought it again.
+/// A key that exists already, and the row number of the row that brought it again.
 pub struct Taken {
     pub mark: u64,
     pub error: SqlError,
@@ -69,8 +69,8 @@ impl BulkRows {
         }
     }
 
-    /// Takes a complete row, its stored columns being set, and encodes its keys. Of `values` only those count
-    /// that keys are made of. Marks ascend; the lowest one is named in errors.
+    /// Takes a complete row, its stored columns being set, and encodes its keys. Of `values` only those count that keys are
+    /// made of. Row numbers ascend; the lowest one is named in errors.
     pub fn gather(
         &mut self,
         eval: &EvalContext<'_>,
@@ -127,7 +127,7 @@ impl BulkRows {
         Ok(None)
     }
 
-    /// Answers the first duplicate up to a mark; nothing more is to come.
+    /// Returns the first duplicate up to a row number; nothing more is to come.
     pub async fn first_taken(
         &mut self,
         catalog: &CatalogSnapshot,
@@ -212,7 +212,7 @@ impl BulkRows {
     }
 }
 
-/// Of a sorted run the write with the lowest mark, up to `upto`, whose key came before, or is in the view.
+/// Of a sorted run the write with the lowest row number, up to `upto`, whose key came before, or is in the view.
 pub async fn first_taken<'r>(
     view: &ReadView,
     run: &'r Run,

@@ -1,7 +1,7 @@
 //! The rows that refer to a key.
 //!
-//! Who writes a new one locks the row that it refers to, so the holder of that row's lock, who is about to take the key
-//! away, needs no other. Where an index tells of new rows, the commit looks there once more: locks live in memory.
+//! A transaction that writes a new one locks the referenced row, so the holder of that row's lock, which is about to remove the
+//! key, needs no other lock. Where an index can reveal new rows, the commit rechecks it, because locks are only in memory.
 
 use super::key_side::{Leaf, Side, enter_referencing};
 use super::key_value::as_key;
@@ -77,7 +77,7 @@ async fn has_children_in(side: Side<'_>, key: &[&Datum], cx: &mut ExecContext<'_
     }
 }
 
-/// No row comes to refer to the key between the view that this answers and the commit.
+/// No row comes to refer to the key between the view that this returns and the commit.
 pub(super) fn keep_out_new(side: Side<'_>, key: &[Datum], cx: &mut ExecContext<'_>) -> Result<ReadView> {
     let span = child_span(side, &key.iter().collect::<Vec<_>>())?;
     let txn = cx.txn.open(cx.node);

@@ -47,15 +47,15 @@ pub(super) async fn pin_table(
     if newest > catalog.version { Err(SqlError::schema_changed()) } else { Ok(()) }
 }
 
-/// An index that is being built comes, and may go, without a change of its table's descriptor; so does a successor.
-/// An index build waits for every transaction that holds the table's lock and planned with the newest index list.
+/// An index that is being built comes, and may go, without a change of its table's descriptor; so does a shadow table. An index
+/// build waits for every transaction that holds the table's lock and planned with the newest index list.
 fn refuse_other_indexes(
     planned: &CatalogSnapshot,
     table: &TableDescriptor,
     cx: &ExecContext<'_>,
 ) -> Result<()> {
     let Some(newest) = cx.node.catalog.snapshot(table.database) else { return Ok(()) };
-    // Of a table that is gone its descriptor tells.
+    // A dropped table is detected through its descriptor.
     if newest.version == planned.version || newest.table(table.oid).is_none() {
         return Ok(());
     }
@@ -70,7 +70,7 @@ fn refuse_other_indexes(
     if all(planned) == all(&newest) { Ok(()) } else { Err(SqlError::schema_changed()) }
 }
 
-/// Where a row is written: to the table that a statement names, or to a member of its family.
+/// Where a row is written: to the table that a statement names, or to a child table.
 #[derive(Clone, Copy)]
 pub struct Written<'p> {
     pub statement: &'p ModifyPlan,
@@ -106,7 +106,7 @@ pub(super) fn generate(modify: &ModifyPlan, eval: &EvalContext<'_>, values: &mut
     Ok(())
 }
 
-/// Fills generated columns and asks NOT NULL and CHECK.
+/// Fills generated columns and checks NOT NULL and CHECK.
 pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
     let modify = to.plan();
     generate(modify, eval, values)?;

@@ -1,10 +1,10 @@
 //! Exclusion constraints: no two rows may meet all of their operators.
 //!
-//! A new row looks for those that conflict with it where they can stand in the constraint's index
-//! (`table::exclusion`), and for new rows of transactions that are still open (`node::PendingRows`): it waits for them. That much
-//! are hints. When the transaction commits, the places where conflicts could stand are read once more and required to
-//! stay as they are: so of two rows that do not know of each other only one gets through. While it commits, a
-//! transaction holds the group of rows that are equal to its own, so that nobody fails for a row beside his.
+//! A new row looks for those that conflict with it where they can appear in the constraint's index (`table::exclusion`), and
+//! for new rows of transactions that are still open (`node::PendingRows`): it waits for them. These checks are only hints. When
+//! the transaction commits, the places where conflicts could appear are read once more and required to stay as they are: so of
+//! two rows that do not know of each other only one gets through. While it commits, a transaction holds the group of rows that
+//! are equal to its own, so that no transaction fails because of a neighbouring row.
 
 use crate::catalog::schema_name;
 use crate::exec::access::deferred::Excluded;
@@ -97,8 +97,8 @@ impl<'c> Candidate<'c> {
         Ok((found, Span { lo, hi: ahead.hi }))
     }
 
-    /// Looks at the rows of a span. Backwards, where no two of them overlap, those that begin next decide: the
-    /// answer's second part is their begin.
+    /// Looks at the rows of a span. Backwards, where no two of them overlap, those that begin next decide: the result's second
+    /// part is their begin.
     async fn look(
         &self,
         view: &ReadView,
@@ -130,7 +130,7 @@ impl<'c> Candidate<'c> {
                 }
             }
         }
-        // Nothing stands before the nearest: a new row could.
+        // No entry precedes the nearest one, but a new row could.
         Ok((None, None))
     }
 
@@ -268,7 +268,7 @@ pub(super) async fn admit(
     note(cx, codec, index, row, unchecked)
 }
 
-/// As `admit`, for a row that is written already, and all constraints; the error is the answer.
+/// As `admit`, for a row that is written already, and all constraints; the error is the result.
 pub(super) async fn admit_written(
     cx: &mut ExecContext<'_>,
     codec: &Arc<TableCodec>,

@@ -1,8 +1,8 @@
 //! Foreign keys: looking up the row that a key refers to. `children`: the rows that refer to a key.
 //!
-//! A referenced row is locked KEY SHARE, and that lock's validation at commit is what makes the check
-//! hold. A key whose row is not there yet is a `Missing`: it is asked again when the statement has
-//! changed all its rows, or, for a deferred constraint, when the transaction ends.
+//! A referenced row is locked KEY SHARE, and that lock's validation at commit is what makes the check hold. A key whose row is
+//! not there yet is a `Missing`: it is rechecked when the statement has changed all its rows, or, for a deferred constraint,
+//! when the transaction ends.
 
 use super::children::has_children;
 use super::key_side::{Leaf, Side, enter_referenced, referenced_leaf};
@@ -54,7 +54,7 @@ pub(super) async fn referenced_row_exists(missing: &Missing, cx: &mut ExecContex
     parent_exists(&missing.reference, &key, cx).await
 }
 
-/// Asks a key again: 23503 when rows refer to it and its own row is still not there.
+/// Rechecks a key: 23503 when rows refer to it and its own row is still not there.
 pub(super) async fn settle(
     missing: &Missing,
     eval: &EvalContext<'_>,
@@ -160,9 +160,8 @@ async fn lock_referenced(
     Ok(false)
 }
 
-/// The key that tells whether the referenced row is there: its own, or that of its entry in the unique
-/// index, whose value leads to the row. `None`: no row can be there, the referenced column's type does
-/// not hold the value.
+/// The key that determines whether the referenced row is there: its own, or that of its entry in the unique index, whose value
+/// leads to the row. `None`: no row can be there, the referenced column's type does not hold the value.
 pub(super) fn lookup_key(side: Side<'_>, index: Oid, key: &[&Datum]) -> Result<Option<Vec<u8>>> {
     let parent = side.codec;
     let typed = side.columns.iter().zip(key);
@@ -264,7 +263,7 @@ fn texts(codec: &TableCodec, columns: &[usize], key: &[&Datum], eval: &EvalConte
     row_text(columns.iter().zip(key).map(|(c, v)| (codec.column_type(*c).oid, (*v).clone())), eval)
 }
 
-/// Where the keys stand that a foreign key may refer to.
+/// Where the keys are that a foreign key may refer to.
 fn referenced_spans(reference: &ForeignKeyPlan, catalog: &CatalogSnapshot) -> Result<Vec<Span>> {
     let span = |table: Oid| {
         let (codec, index) =

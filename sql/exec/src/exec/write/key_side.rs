@@ -1,7 +1,7 @@
 //! The two sides of a foreign key where tables are partitioned: the leaves that a key's rows can be in.
 //!
-//! A statement has locked the partitioned table. A leaf is locked when it is first looked into; if its definition is then
-//! no longer the one that the statement knows, the search begins again by the newest catalog.
+//! A statement has locked the partitioned table. A leaf is locked when it is first looked into; if its schema is then no longer
+//! the one that the statement knows, the search restarts by the newest catalog.
 
 use super::key_value::as_key;
 use crate::catalog::store::{descriptor_key, name_key};
@@ -40,7 +40,7 @@ pub(super) struct Leaf {
 }
 
 impl Leaf {
-    /// What stands for a side in a member of its table's family.
+    /// What represents a side in a child table.
     pub(super) fn new(catalog: &CatalogSnapshot, side: Side<'_>, member: Oid) -> Result<Leaf> {
         if side.codec.table.oid == member {
             return Ok(Leaf { codec: side.codec.clone(), columns: side.columns.into() });
@@ -104,7 +104,7 @@ pub(super) fn referenced_leaf(
     }
 }
 
-/// As `referenced_leaf`, by the transaction's catalog afterwards. The leaf's definition stays.
+/// As `referenced_leaf`, by the transaction's catalog afterwards. The leaf's schema stays.
 pub(super) async fn enter_referenced(
     reference: &ForeignKeyPlan,
     key: &[&Datum],
@@ -121,8 +121,8 @@ pub(super) async fn enter_referenced(
     }
 }
 
-/// The leaves of the referencing table that may have rows with a key, oldest first, by the transaction's catalog
-/// afterwards. Their definitions stay.
+/// The leaves of the referencing table that may have rows with a key, oldest first, by the transaction's catalog afterwards.
+/// Their schemas stay.
 pub(super) async fn enter_referencing(
     reference: &ForeignKeyPlan,
     key: &[&Datum],
@@ -162,7 +162,7 @@ async fn referencing_leaves(
     Ok(leaves)
 }
 
-/// Keeps the definition of a leaf as the statement knows it, until the transaction ends.
+/// Keeps the schema of a leaf as the statement knows it, until the transaction ends.
 async fn enter(table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     if !cx.txn.open(cx.node).try_lock_table(object, TableMode::RowShare) {

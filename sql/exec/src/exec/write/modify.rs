@@ -1,15 +1,14 @@
 //! INSERT, UPDATE and DELETE: rows change in the transaction's buffer, with every check passed.
 //!
-//! A row is locked before it is changed, and its newest version decides: when it is newer than the
-//! statement's snapshot, the WHERE clause is asked again and SET sees the newest row, as PostgreSQL's
-//! READ COMMITTED does. Unique keys are locked and probed when the row is written, so that a second
-//! inserter waits for the first one; validation at commit stays the truth.
+//! A row is locked before it is changed, and its newest version decides: when it is newer than the statement's snapshot, the
+//! WHERE clause is rechecked and SET sees the newest row, as PostgreSQL's READ COMMITTED does. Unique keys are locked and
+//! probed when the row is written, so that a second inserter waits for the first one; validation at commit stays the truth.
 //!
 //! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer.
 //! - `first`: subqueries that run before. `targets`: the rows to change; `claim`: their locks and newest versions.
-//! - `conflict`: ON CONFLICT. `part`: a modification in a statement with data-modifying CTEs; `pipe`: two in turns.
-//! - `merge`: MERGE, which does all three. `members`: partitions and heirs, and rows that move between partitions.
-//! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views ask of rows.
+//! - `conflict`: ON CONFLICT. `part`: a modification in a statement with data-modifying CTEs; `pipe`: two that alternate.
+//! - `merge`: MERGE, which does all three. `members`: partitions and inheritance children, and rows that move between partitions.
+//! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views require of rows.
 //! - `deferrable`: constraints that are checked when all rows have changed, or later.
 //! - `copied`: rows of a COPY that triggers want to hear of.
 //! - `expressions`: SET, RETURNING and the like; `steps`: those with subqueries or side effects.
@@ -71,11 +70,11 @@ pub(super) struct Change<'e, 'c> {
     pub(super) plan: &'e Plan,
     /// That of the table that the statement names.
     pub(super) statement: &'e ModifyPlan,
-    /// That of the table in hand: the same, or `member`'s.
+    /// That of the current table: the same, or `member`'s.
     pub(super) modify: &'e ModifyPlan,
     pub(super) member: Option<&'e Member>,
     router: Router,
-    /// The members that may have rows to change.
+    /// The child tables that may have rows to change.
     to_search: Vec<Oid>,
     pub(super) eval: EvalContext<'e>,
     pub(super) cx: &'e mut ExecContext<'c>,
@@ -91,7 +90,7 @@ pub(super) struct Change<'e, 'c> {
     reader: Option<Box<PipedInsert<'e>>>,
     /// The columns that the action of a foreign key sets.
     pub(super) action_sets: Option<&'e [usize]>,
-    /// Kept where both the statement itself and its functions may reach a row a second time.
+    /// Tracked where both the statement itself and its functions may reach a row a second time.
     changed_keys: Option<ChangedKeys>,
     /// The values of uncorrelated subqueries, which run once.
     subqueries: FxHashMap<SubqueryId, Datum>,
@@ -99,7 +98,7 @@ pub(super) struct Change<'e, 'c> {
     pub(super) returned: Vec<Vec<Datum>>,
     pub(super) after: &'e mut AfterQueue,
     pub(super) returning: VecDeque<Vec<Datum>>,
-    /// The memory of the rows that are kept.
+    /// The memory of the rows that are buffered.
     pub(super) held: HeldRows,
     /// Set once many rows have been inserted.
     pub(super) bulk: Option<BulkRows>,
@@ -138,7 +137,7 @@ pub async fn run(
     drain(state, modify, max_rows, sink)
 }
 
-/// Pins the table's definition and runs the subqueries that come first; if there are any, the parameters with their answers.
+/// Pins the table's schema and runs the subqueries that come first; if there are any, the parameters with their results.
 async fn prepare(
     plan: &Plan,
     modify: &ModifyPlan,

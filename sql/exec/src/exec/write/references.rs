@@ -118,8 +118,7 @@ impl References {
         Ok(())
     }
 
-    /// Looks up what has been gathered if it is much. What is missing is asked for again later: its row may
-    /// still come.
+    /// Looks up what has been gathered if it is much. What is missing is rechecked later: its row may still come.
     pub(crate) async fn check_if_many(
         &mut self,
         references: &[Arc<ForeignKeyPlan>],

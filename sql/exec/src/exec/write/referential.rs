@@ -62,7 +62,7 @@ pub(super) struct Rule {
 pub(super) type Rules = HashMap<Oid, Rule>;
 
 impl Change<'_, '_> {
-    /// The foreign keys to the partition in hand itself: a row that moves to another one is deleted for them.
+    /// The foreign keys to the current partition itself: a row that moves to another one is deleted for them.
     pub(super) fn keys_to_partition(&self) -> Result<Vec<Arc<ForeignKeyPlan>>> {
         let (target, catalog) = (&self.statement.codec.table, self.eval.call.catalog);
         let mut keys = vec![];
@@ -117,7 +117,7 @@ impl Change<'_, '_> {
         self.end_commands()
     }
 
-    /// The same in the table in hand, which stores rows.
+    /// The same in the current table, which stores rows.
     async fn change_side(&mut self, side: Side<'_>, key: &[Datum], set: Option<&Assignments>) -> Result<()> {
         let Some(read) = referring(side, key, self.eval.call.catalog)? else { return Ok(()) };
         keep_out_new(side, key, self.cx)?;

@@ -1,8 +1,8 @@
-//! The way of a row to its partition, and the locks of the members of a family.
+//! Tuple routing: finding a row's partition, and locking child tables.
 //!
-//! A statement locks the table that it names when it begins, and a member when it first has to do with it: who changes
-//! the definition of one partition stops nobody who uses the others. A partition may thus have changed while the
-//! statement ran. Under READ COMMITTED the row then takes its way again, by the newest catalog.
+//! A statement locks the named table when it begins, and a child table at its first use, so DDL on one partition does not block
+//! users of the others. A partition may thus have changed while the statement ran. Under READ COMMITTED the row is then
+//! rerouted with the newest catalog.
 
 use super::constraint::{partition_violation, pin_table};
 use crate::catalog::{CatalogSnapshot, IndexColumn, TableDescriptor, schema_name};
@@ -19,17 +19,17 @@ use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
 use txn::{TableMode, WaitPolicy};
 
-/// What one execution of a statement knows of the family that it changes.
+/// What one execution of a statement knows of the partition tree that it changes.
 #[derive(Debug, Default)]
 pub struct Router {
-    /// Members that are locked, and whose definitions stay.
+    /// Child tables that are locked, and whose schemas stay.
     held: FxHashSet<Oid>,
     /// How often it has gone on to a newer catalog.
     renewals: usize,
 }
 
 impl Router {
-    /// The family as the statement knows it by now.
+    /// The partition tree as the statement knows it by now.
     pub fn family<'p>(&self, statement: &'p ModifyPlan) -> Result<&'p FamilyPlan> {
         let mut all = std::iter::successors(statement.family.as_deref(), |family| family.newer());
         all.nth(self.renewals).ok_or_else(|| SqlError::internal("a change of one table looks for others"))
@@ -81,7 +81,7 @@ impl Router {
         }
     }
 
-    /// A member in which rows are found, held. It has to be as the statement's snapshot knows it.
+    /// A child table in which rows are found, held. It has to be as the statement's snapshot knows it.
     pub async fn member<'p>(
         &mut self,
         statement: &'p ModifyPlan,
@@ -114,7 +114,7 @@ impl Router {
     }
 }
 
-/// Locks a member, and the tables that it refers to; `true`: it had to wait.
+/// Locks a child table, and the tables that it refers to; `true`: it had to wait.
 async fn lock(member: &Member, cx: &mut ExecContext<'_>) -> Result<bool> {
     let (table, mut has_waited) = (&member.plan.codec.table, false);
     let referenced = table.foreign_keys.iter().map(|key| (key.referenced_table, TableMode::RowShare));

@@ -1,9 +1,8 @@
 //! Unique keys of deferrable constraints: a transaction may have one several times until it is checked.
 //!
-//! The first row has the key for its own. The entries of further rows stand beside it (`table::index`), and
-//! `ConstraintState` knows of them until the check. When the first row goes, the next one takes its place: that is how
-//! `UPDATE t SET id = id + 1` gets through. So every key is there once when the transaction commits, and the commit
-//! validates it as any other unique key.
+//! The first row has the key for its own. The entries of further rows are beside it (`table::index`), and `ConstraintState`
+//! knows of them until the check. When the first row goes, the next one takes its place: that is how `UPDATE t SET id = id + 1`
+//! gets through. So every key is there once when the transaction commits, and the commit validates it as any other unique key.
 
 use crate::exec::access::deferred::shared::Shared;
 use crate::exec::access::{ExecContext, Timing};
@@ -12,7 +11,7 @@ use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
 use txn::{Key, LockMode, WaitPolicy};
 
-/// What stands under a unique key.
+/// What is under a unique key.
 enum Place {
     Free,
     Taken,

@@ -1,4 +1,4 @@
-//! Triggers: functions of the user that run before or after rows change, or once per statement.
+//! Triggers: user-defined functions that run before or after rows change, or once per statement.
 
 use super::modify::Change;
 use crate::bind::Names;
@@ -120,8 +120,8 @@ impl Change<'_, '_> {
         self.modify.triggers.iter().filter(fires).cloned().collect()
     }
 
-    /// Whether `UPDATE OF` a column of the table in hand fires. A generated column is updated with the columns that it
-    /// reads, and as in PostgreSQL always by MERGE or if a BEFORE trigger could change those.
+    /// Whether `UPDATE OF` a column of the current table fires. A generated column is updated with the columns that it reads,
+    /// and as in PostgreSQL always by MERGE or if a BEFORE trigger could change those.
     fn updates(&self, column: usize) -> bool {
         let modify = self.modify;
         let may_change_row =
@@ -194,7 +194,7 @@ impl Change<'_, '_> {
     }
 }
 
-/// A row of a table as NEW or OLD; without one it is null, and its fields are there to ask for.
+/// A row of a table as NEW or OLD; without one it is null, and its fields can still be referenced.
 pub(super) fn record(codec: &TableCodec, row: Option<&[Datum]>) -> Record {
     let place = |c: &Column| c.number as usize - 1;
     let fields = codec.table.live_columns().map(|c| (c.name.clone(), codec.column_type(place(c))));

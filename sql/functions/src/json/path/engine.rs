@@ -40,7 +40,7 @@ fn plain(value: &Json) -> Item<'_> {
     Item { value, moment: None }
 }
 
-/// An item that is kept.
+/// An owned item.
 type Kept = (Json, Option<Moment>);
 
 type Sink<'s> = &'s mut dyn FnMut(Item<'_>) -> Found<Flow>;
@@ -418,8 +418,8 @@ impl Run<'_> {
         }))
     }
 
-    /// Whether a test holds for any pair of items from the two sides. The strict mode looks at all of them: one that
-    /// cannot be compared makes the answer unknown.
+    /// Whether a test holds for any pair of items from the two sides. The strict mode looks at all of them: one that cannot be
+    /// compared makes the result unknown.
     fn any_pair(
         &self,
         left: &Expr,

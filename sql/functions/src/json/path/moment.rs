@@ -1,4 +1,4 @@
-//! What `.datetime()` makes of a string: an item that compares as a date or time, and is a string again in the answer.
+//! What `.datetime()` makes of a string: an item that compares as a date or time, and is a string again in the result.
 
 use crate::KernelContext;
 use crate::format::{Moment, Template};

@@ -1,4 +1,4 @@
-//! Where a container stands inside a jsonb value as PostgreSQL stores it: the `id` that `keyvalue()` gives it.
+//! The offset of a container inside a jsonb value as PostgreSQL stores it: the `id` that `keyvalue()` gives it.
 //!
 //! A container is a header of 4 bytes, 4 bytes for each element (for each key and value of an object), then their data:
 //! an object's keys first. Numbers and containers begin at multiples of 4.

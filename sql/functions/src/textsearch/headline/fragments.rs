@@ -1,8 +1,8 @@
-//! Headlines of several short stretches: `MaxFragments`.
+//! Headlines of several short extents: `MaxFragments`.
 
 use super::Headline;
 
-/// A stretch that begins and ends with words of the query.
+/// An extent that begins and ends with words of the query.
 struct Stretch {
     first: usize,
     last: usize,
@@ -73,7 +73,7 @@ impl Headline<'_> {
         Stretch { first, last: at, words, wanted: found, taken: false }
     }
 
-    /// A stretch with words around it, as many as fit.
+    /// An extent with words around it, as many as fit.
     fn widened(&self, stretch: &Stretch) -> (usize, usize) {
         let (most, short) = (self.options.most, self.options.short);
         let mut words = stretch.words;

@@ -61,7 +61,7 @@ impl Options {
         Ok(options)
     }
 
-    /// Longer stretches are not looked at.
+    /// Longer extents are not looked at.
     pub(super) fn longest_cover(&self) -> usize {
         (self.most * 10).max(100).saturating_mul(self.fragments.max(1))
     }
@@ -74,7 +74,7 @@ fn integer(value: &str) -> Result<i32> {
     })
 }
 
-/// `name = value` with commas between; values may stand in quotes.
+/// `name = value` with commas between; values may appear in quotes.
 fn pairs(text: &str) -> Result<Vec<(String, String)>> {
     let wrong =
         || SqlError::new(SqlState::SYNTAX_ERROR, format!("invalid parameter list format: \"{text}\""));
@@ -101,7 +101,7 @@ fn pairs(text: &str) -> Result<Vec<(String, String)>> {
     Ok(pairs)
 }
 
-/// What stands before the closing quote, which is doubled inside, and what follows.
+/// What comes before the closing quote, which is doubled inside, and what follows.
 fn quoted(text: &str, quote: char) -> Option<(String, &str)> {
     let mut value = String::new();
     let mut rest = text;

@@ -43,7 +43,7 @@ impl Typed {
         Typed { domain, row: catalog.row_shape(base.oid), ..Typed::plain(base) }
     }
 
-    /// As `of`, for fields and elements, which are asked at every assignment.
+    /// As `of`, for fields and elements, which are checked at every assignment.
     pub(super) fn of_part(catalog: &CatalogSnapshot, ty: TypeRef) -> Typed {
         if ty.oid < Oid::FIRST_USER { Typed::plain(ty) } else { Typed::of(catalog, ty) }
     }
@@ -109,7 +109,7 @@ impl Frame {
         };
     }
 
-    /// Lets a variable begin anew.
+    /// Resets a variable.
     pub(super) fn declare(&mut self, env: &Env<'_>, slot: Slot, value: Option<Value>) -> Result<()> {
         let variable = &env.routine.program.variables[slot];
         self.types[slot] = match &variable.ty {

@@ -1,7 +1,7 @@
-//! A call inside of an expression, on the thread that evaluates it.
+//! A call inside an expression, on the thread that evaluates it.
 //!
 //! A body goes as far as it computes and, if neither it nor a caller is volatile, reads single tables at the query's snapshot.
-//! At anything else the outermost call is given up, with the notices that it had, and the session makes it anew.
+//! At anything else the outermost call is given up, with the notices that it had, and the session restarts it.
 
 use super::machine::TURNS_AT_ONCE;
 use super::piece::Way;
@@ -16,19 +16,19 @@ use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
-/// Turns of loops and calls that one call may take in place, about a tenth of a second: timers wait for the thread.
+/// Iterations of loops and calls that one call may take in place, about a tenth of a second: timers wait for the thread.
 const MOST_TURNS: u32 = 1 << 21;
 
 /// What a query or a handled error counts as.
 const TURNS_OF_MUCH: u32 = 16;
 
-/// Bytes of stack that calls inside of each other may take. `resources::STACK` leaves as much beside the deepest expression.
+/// Bytes of stack that calls inside each other may take. `resources::STACK` leaves as much beside the deepest expression.
 const MOST_STACK: usize = 4 << 20;
 
 /// Rows of one statement that are read in place.
 const MOST_ROWS: usize = 1024;
 
-/// What the calls inside of one call share. One thread uses it: it has atomics only to be part of what threads may share.
+/// What the calls inside one call share. One thread uses it: it has atomics only to be part of what threads may share.
 #[derive(Debug)]
 pub struct Calls<'a> {
     /// That of the outermost routine, and so of all.
@@ -177,7 +177,7 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
     Ok(None)
 }
 
-/// The first rows of a query. `MOST_ROWS` stands for all.
+/// The first rows of a query. `MOST_ROWS` represents all.
 fn read(machine: &Machine, env: &Env<'_>, piece: PieceId, most: usize) -> Result<Rows> {
     let (bound, program) = (machine.frame.bound(env, piece)?, &env.routine.program);
     let sql = &program.pieces[piece];

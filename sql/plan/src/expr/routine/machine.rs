@@ -9,10 +9,10 @@ use crate::parse::plpgsql::program::{Address, Failure, Op, PieceId, Slot};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// Turns of loops after which the driver looks whether the body may go on.
+/// Iterations of loops after which the driver looks whether the body may go on.
 pub(super) const TURNS_AT_ONCE: u32 = 1024;
 
-/// What a machine works with. It is made anew whenever a statement may have changed it.
+/// What a machine works with. It is rebuilt whenever a statement may have changed it.
 pub struct Env<'a> {
     pub routine: &'a Routine,
     /// Its `around` is `calls`.
@@ -23,20 +23,20 @@ pub struct Env<'a> {
 #[derive(Debug)]
 pub struct Machine {
     pub frame: Frame,
-    /// The instruction in hand, and the one after it.
+    /// The current instruction, and the one after it.
     pub at: Address,
     pub(super) next: Address,
     pub operands: Vec<Value>,
     pub(super) regions: Vec<Region>,
     /// So many of the outermost regions are not left without a stop: the driver keeps something for the last of them.
     pub watched: usize,
-    /// The value that `Stop::Value` has asked for.
+    /// The value that `Stop::Value` has requested.
     pub(super) given: Option<Value>,
     /// Rows of the last statement.
     pub row_count: u64,
     /// Since the last `Stop::Pause`.
     pub(super) turns: u32,
-    /// The error on its way tells already where in this body it came from.
+    /// The propagating error already has the context line of this body.
     pub(super) is_placed: bool,
 }
 
@@ -45,11 +45,11 @@ pub struct Machine {
 pub enum Stop {
     /// It has returned. A function that returns a set has no value of its own.
     Done(Datum),
-    /// One more answer of a set.
+    /// One more result of a set.
     Next(Datum),
     /// The value of an expression takes a statement: `take_value`.
     Value(PieceId),
-    /// The instruction in hand is a command.
+    /// The current instruction is a command.
     Command,
     /// The innermost region has used up its rows: `more_rows`.
     Rows,
@@ -126,7 +126,7 @@ impl Machine {
         }
     }
 
-    /// A flat match over the operations: every one stands once.
+    /// A flat match over the operations: every one appears once.
     #[inline]
     fn apply(&mut self, env: &Env<'_>, op: &Op, value: Option<Value>) -> Result<Option<Stop>> {
         match (op, value) {

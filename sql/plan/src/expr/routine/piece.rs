@@ -1,4 +1,4 @@
-//! A piece of SQL for the types that its variables have: its parameters, and whether it is computed without a statement.
+//! A SQL fragment for the types that its variables have: its parameters, and whether it is computed without a statement.
 
 use super::frame::Frame;
 use super::{Env, shape_of};
@@ -31,7 +31,7 @@ pub struct BoundSql {
 
 #[derive(Debug)]
 pub(super) enum Way {
-    /// An expression whose parameters are the frame's values. `calls`: it has functions of the user.
+    /// An expression whose parameters are the frame's values. `calls`: it has user-defined functions.
     Computed {
         value: Compiled,
         ty: TypeRef,
@@ -63,7 +63,7 @@ fn is_same(one: Option<&Arc<RowShape>>, other: Option<&Arc<RowShape>>) -> bool {
 }
 
 impl Frame {
-    /// A piece for the variables as they are.
+    /// A fragment for the variables as they are.
     #[inline]
     pub fn bound<'r>(&self, env: &Env<'r>, piece: PieceId) -> Result<Cow<'r, Arc<BoundSql>>> {
         let fits = |bound: &BoundSql| {
@@ -139,7 +139,7 @@ impl Frame {
         BoundSql { guards, tables, params, sources, way: Way::Statement, plan: Mutex::default() }
     }
 
-    /// The values of a piece's parameters.
+    /// The values of a fragment's parameters.
     pub fn arguments(&self, bound: &BoundSql) -> Vec<Datum> {
         let value = |source: &Option<(Slot, Option<usize>)>| {
             let (slot, field) = (*source)?;
@@ -201,7 +201,7 @@ impl BoundSql {
     }
 }
 
-/// Whether a built-in function needs its statement. Those of the user tell when they run.
+/// Whether a built-in function needs its statement. For user-defined functions this is decided at run time.
 fn is_call_with_trace(expr: &Expr) -> bool {
     let (ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. }) = &expr.kind else {
         return false;
@@ -224,7 +224,7 @@ fn only_value(query: &Query) -> Option<&Target> {
     }
 }
 
-/// An error with the piece whose statement has failed.
+/// An error with the fragment whose statement has failed.
 pub fn within_piece(error: SqlError, sql: &Sql) -> SqlError {
     let value = sql.text.get(SELECT.len()..).unwrap_or_default();
     let (what, shown) = match &sql.kind {

@@ -1,4 +1,4 @@
-//! What a body tells: RAISE, GET DIAGNOSTICS, the extra checks, and where an error came from.
+//! What a body reports: RAISE, GET DIAGNOSTICS, the extra checks, and where an error came from.
 
 use super::{Env, Machine, Value};
 use crate::error::Notice;
@@ -32,7 +32,7 @@ pub fn shown_place(cx: &CallContext<'_>, function: Option<Oid>, place: Place) ->
     }
 }
 
-/// Which of `extra_errors` and `extra_warnings` asks for a check.
+/// Which of `extra_errors` and `extra_warnings` requests a check.
 pub fn extra_check(session: &SessionInfo, check: &str) -> Option<&'static str> {
     let asks = |list: &String| {
         list.split(',')
@@ -57,7 +57,7 @@ impl Env<'_> {
         value.ok().map(|value| matches!(value, Datum::Bool(true)))
     }
 
-    /// Fails or warns, if the session asks for a check.
+    /// Fails or warns, if the session requests a check.
     pub(super) fn extra(&self, check: &str, error: impl FnOnce() -> SqlError) -> Result<()> {
         let Some(setting) = extra_check(self.call.session, check) else { return Ok(()) };
         let error = match check {
@@ -90,7 +90,7 @@ impl Env<'_> {
 }
 
 impl Machine {
-    /// An error with the place of the instruction in hand, told once.
+    /// Adds the location of the current instruction to an error, once.
     pub(super) fn placed(&mut self, env: &Env<'_>, error: SqlError) -> SqlError {
         if std::mem::take(&mut self.is_placed) {
             return error;
@@ -99,7 +99,7 @@ impl Machine {
         error.unplaced().within(shown_place(&env.call, env.routine.signature.function, place))
     }
 
-    /// The error in hand, for what only a handler can do.
+    /// The current error, for what only a handler can do.
     pub fn in_handler(&self, what: &str) -> Result<&SqlError> {
         self.handled().ok_or_else(|| {
             let message = format!("{what} cannot be used outside an exception handler");
@@ -146,7 +146,7 @@ impl Machine {
     }
 }
 
-/// What RAISE tells, from its message and the values of its options.
+/// What RAISE reports, from its message and the values of its options.
 fn raised(raise: &Raise, message: Option<String>, values: Vec<Option<String>>) -> Result<SqlError> {
     let mut options: Vec<(&str, String)> = vec![];
     options.extend(message.map(|message| ("message", message)));

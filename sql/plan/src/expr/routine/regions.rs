@@ -105,7 +105,7 @@ impl Machine {
         self.begin_loop(Over::Rows { shape, rows: rows.into_iter(), has_more });
     }
 
-    /// The answer to `Stop::Rows`; none at the end.
+    /// The response to `Stop::Rows`; none at the end.
     pub fn more_rows(&mut self, more: Vec<Vec<Datum>>) {
         if let Some(Region::Loop { over: Over::Rows { rows, has_more, .. }, .. }) = self.regions.last_mut() {
             (*has_more, *rows) = (!more.is_empty(), more.into_iter());
@@ -175,7 +175,7 @@ impl Machine {
         })
     }
 
-    /// The instruction in hand has failed. The machine goes on with the handler of the error, in what is now its innermost
+    /// The current instruction has failed. The machine goes on with the handler of the error, in what is now its innermost
     /// region; without one the error comes back, and knows its place.
     pub fn recover(&mut self, env: &Env<'_>, error: SqlError) -> Result<()> {
         let error = self.placed(env, error);

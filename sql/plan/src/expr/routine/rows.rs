@@ -1,4 +1,4 @@
-//! What becomes of the rows of statements and the values of RETURN: variables, and answers of the declared type.
+//! What becomes of the rows of statements and the values of RETURN: variables, and results of the declared type.
 
 use super::{Env, Machine, Typed, Value, shown_place};
 use crate::expr::CallContext;
@@ -28,7 +28,7 @@ fn typed_values(shape: &RowShape, row: Vec<Datum>) -> impl ExactSizeIterator<Ite
 }
 
 impl Machine {
-    /// The answer to `Stop::Value`: the first two rows of the expression's query.
+    /// The response to `Stop::Value`: the first two rows of the expression's query.
     pub fn take_value(&mut self, sql: &Sql, Rows { shape, mut rows }: Rows) -> Result<()> {
         let (code, message) = match (&shape.fields[..], rows.len()) {
             ([only], 0 | 1) => {
@@ -64,7 +64,7 @@ impl Machine {
         self.put_row(env, &into.targets, &shape, rows.into_iter().next())
     }
 
-    /// The variables of a piece with their values.
+    /// The variables of a fragment with their values.
     pub fn variables_of(&self, env: &Env<'_>, sql: &Sql) -> Vec<(String, Value)> {
         let scalars = sql.names.iter().filter(|(_, slot)| !self.frame.types[*slot].is_row());
         let value = |slot: usize| (self.frame.values[slot].clone(), self.frame.types[slot].ty);
@@ -142,7 +142,7 @@ impl Machine {
         Ok(())
     }
 
-    /// Puts what a procedure has answered into the variables that were given for it.
+    /// Puts what a procedure has returned into the variables that were given for it.
     pub fn put_answers(&mut self, env: &Env<'_>, targets: &[&Target], rows: Rows) -> Result<()> {
         let values = typed_values(&rows.shape, rows.rows.into_iter().next().unwrap_or_default());
         targets.iter().zip(values).try_for_each(|(target, value)| self.frame.assign(env, target, &[], value))
@@ -168,7 +168,7 @@ impl Machine {
         }
     }
 
-    /// The answer that the variables make.
+    /// The result that the variables make.
     fn own_answer(&self, env: &Env<'_>) -> Datum {
         let answer = &env.routine.signature.answer;
         let value = |slot: &usize| self.frame.values[*slot].clone();
@@ -187,7 +187,7 @@ impl Env<'_> {
         1 + usize::from(into.single || super::extra_check(self.call.session, "too_many_rows").is_some())
     }
 
-    /// The value of an expression as an answer. `mismatch`: the message for a row with other fields.
+    /// The value of an expression as a result. `mismatch`: the message for a row with other fields.
     #[inline]
     fn answer(&self, value: Value, mismatch: &str) -> Result<Datum> {
         let answer = &self.routine.signature.answer;
@@ -207,7 +207,7 @@ impl Env<'_> {
         self.converted(value, &answer.typed)
     }
 
-    /// Refuses a query whose rows cannot be answers. In SQL the values are converted.
+    /// Rejects a query whose rows cannot be results. In SQL the values are converted.
     pub fn check_answers(&self, shape: &RowShape) -> Result<()> {
         let typed = &self.routine.signature.answer.typed;
         let wanted = match &typed.row {
@@ -226,14 +226,14 @@ impl Env<'_> {
         )
     }
 
-    /// Whether the only column of a body in SQL is the row that it answers.
+    /// Whether the only column of a body in SQL is the row that it returns.
     fn is_whole_answer(&self, shape: &RowShape) -> bool {
         let typed = &self.routine.signature.answer.typed;
         let is_one = |ty: Oid| ty == typed.ty.oid || ty == Oid::RECORD && typed.is_row();
         self.routine.program.is_sql && matches!(&shape.fields[..], [only] if is_one(only.base.oid))
     }
 
-    /// A row of a query as an answer, after `check_answers`.
+    /// A row of a query as a result, after `check_answers`.
     pub fn row_as_answer(&self, shape: &RowShape, row: Vec<Datum>) -> Result<Datum> {
         let typed = &self.routine.signature.answer.typed;
         match (&typed.row, self.is_whole_answer(shape)) {
@@ -246,7 +246,7 @@ impl Env<'_> {
         }
     }
 
-    /// The first row of the last statement of a body in SQL as its answer.
+    /// The first row of the last statement of a body in SQL as its result.
     pub fn first_as_answer(&self, Rows { shape, rows }: Rows) -> Result<Datum> {
         self.check_answers(&shape)?;
         rows.into_iter().next().map_or(Ok(Datum::Null), |row| self.row_as_answer(&shape, row))

@@ -1,4 +1,4 @@
-//! Routines: bodies with what has been bound of them. They are kept with the catalog snapshot, for each outlook on it.
+//! Routines: bodies with what has been bound of them. They are cached with the catalog snapshot, for each plan cache key on it.
 
 use super::signature::Signature;
 use super::{BoundSql, Typed};
@@ -17,17 +17,17 @@ use std::borrow::Cow;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
-/// Outlooks on one snapshot whose routines are kept; a new one beyond them ends the oldest.
+/// Plan cache keys on one snapshot whose routines are cached; a new one beyond them ends the oldest.
 const MOST_OUTLOOKS: usize = 64;
 
-/// Forms that are kept of one thing: of a function for the types of its arguments, of a piece for those of its variables.
+/// The maximum number of cached specializations: of a function for its argument types, of a fragment for its variable types.
 const MOST_FORMS: usize = 64;
 
 #[derive(Debug)]
 pub struct Routine {
     pub program: Arc<Program>,
     pub signature: Arc<Signature>,
-    /// The number of the `Shelf` whose outlook it is bound with.
+    /// The number of the `Shelf` whose plan cache key it is bound with.
     pub(super) shelf: u64,
     pub(super) pieces: Box<[Forms<BoundSql>]>,
     /// The types that declarations name.
@@ -40,7 +40,7 @@ pub struct Routine {
 #[derive(Debug)]
 pub(super) struct Forms<T>(OnceLock<Box<(Arc<T>, Forms<T>)>>);
 
-/// The routines of one outlook.
+/// The routines of one plan cache key.
 struct Shelf {
     number: u64,
     outlook: Outlook,
@@ -55,11 +55,11 @@ struct Shelves(Mutex<Vec<Arc<Shelf>>>);
 pub(in crate::expr) struct Site {
     /// For its first caller, when that is a statement.
     outer: OnceLock<(Caller, Arc<Routine>)>,
-    /// When it stands in a routine, which may be the one that it calls.
+    /// When it is in a routine, which may be the one that it calls.
     inner: OnceLock<Weak<Routine>>,
 }
 
-/// What an outlook is made from: quick to compare.
+/// What a plan cache key is made from: quick to compare.
 #[derive(Clone, Debug)]
 struct Caller {
     numbers: (i32, Oid, u32),

@@ -1,13 +1,13 @@
-//! The reads of a family's members as one step.
+//! The reads of child tables as one step.
 
 use super::{Detail, Estimate, Node};
 
-/// What PostgreSQL calls the member at a position, of `all` that it has planned.
+/// What PostgreSQL calls the child table at a position, of `all` that it has planned.
 pub fn member_alias(alias: &str, at: usize, all: usize) -> String {
     if all == 1 { alias.to_owned() } else { format!("{alias}_{}", at + 1) }
 }
 
-/// `removed`: members that only values of the run have ruled out.
+/// `removed`: child tables that only values of the run have ruled out.
 pub fn append(mut members: Vec<Node>, removed: usize) -> Node {
     if removed == 0 && members.len() < 2 {
         return members.pop().unwrap_or_else(|| Node::new("Result").detail("One-Time Filter", "false"));

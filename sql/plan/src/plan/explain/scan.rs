@@ -19,7 +19,7 @@ const PAGE: f64 = 8192.0;
 pub struct Shown<'a> {
     pub read: &'a TableRead,
     pub alias: &'a str,
-    /// Conditions that the access guarantees, and those that are asked for each row.
+    /// Predicates that the access guarantees, and those that are evaluated for each row.
     pub bounds: &'a [Expr],
     pub rest: &'a [Expr],
     pub size: &'a TableSize,

@@ -27,7 +27,7 @@ pub(super) const TARGET: FromIndex = FromIndex(0);
 pub struct TargetQuery {
     /// Its columns: the row's key, the table's live columns, then columns of elsewhere.
     pub rows: BatchPlan,
-    /// The conditions on the target, over a found row: evaluated again for a row that changed after the snapshot.
+    /// The predicates on the target, over a found row: evaluated again for a row that changed after the snapshot.
     pub recheck: RowExprs,
     /// The target's system columns among those of elsewhere: position and number.
     pub system: Vec<(usize, i16)>,
@@ -47,7 +47,7 @@ pub enum RowExprs {
     },
 }
 
-/// The WITH clauses around a modification: queries planned for it stand inside of them.
+/// The WITH clauses around a modification: queries planned for it are inside them.
 #[derive(Clone, Copy, Default)]
 pub struct Around<'a>(pub(crate) Option<&'a [Cte]>);
 
@@ -60,7 +60,7 @@ impl Around<'_> {
         })
     }
 
-    /// The source of an INSERT: it stands one level inside the statement's own WITH clause.
+    /// The source of an INSERT: it is one level inside the statement's own WITH clause.
     pub(super) fn source(self, own: &[Cte], query: &Query) -> Query {
         let query = match own.is_empty() && self.0.is_none() {
             true => return query.clone(),
@@ -107,7 +107,7 @@ pub(super) struct Elsewhere {
     /// The range that the moved columns join, and its own width.
     range: FromIndex,
     width: usize,
-    /// What the moved columns stand for, in terms of the modification's own query.
+    /// What the moved columns represent, in terms of the modification's own query.
     pub(super) columns: Vec<Expr>,
 }
 
@@ -121,7 +121,7 @@ impl Elsewhere {
         Elsewhere { range, ..Elsewhere::new(0) }
     }
 
-    /// Adds an expression of the modification's query; gives the column that stands for it.
+    /// Adds an expression of the modification's query; gives the column that represents it.
     pub(super) fn add(&mut self, expr: Expr) -> Result<Expr> {
         let at = self.width + self.columns.len() + 1;
         let number = i16::try_from(at).map_err(|_| SqlError::internal("too many columns"))?;

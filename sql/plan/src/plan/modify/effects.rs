@@ -17,7 +17,7 @@ pub(in crate::plan) enum Effect {
     Varies,
     /// It changes the session or a sequence: `nextval`, `set_config`.
     Session,
-    /// It calls a volatile function of the user that only computes, and may raise notices.
+    /// It calls a volatile user-defined function that only computes, and may raise notices.
     Function,
     /// It runs statements, which see the rows that the modification has written, and may write others.
     Statements,
@@ -47,7 +47,7 @@ impl Effect {
         })
     }
 
-    /// Of an expression and some of its subqueries, as far as these call functions of the user.
+    /// Of an expression and some of its subqueries, as far as these call user-defined functions.
     fn with_subqueries(expr: &Expr, catalog: &CatalogSnapshot, counts: fn(&Subquery) -> bool) -> Effect {
         Effect::highest(expr, &|e| match &e.kind {
             ExprKind::Subquery(it) if counts(it) => match Effect::of_query(&it.query, catalog) {

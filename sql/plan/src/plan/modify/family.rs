@@ -1,5 +1,5 @@
-//! A modification of a table with partitions or heirs. Its expressions are over the rows of the table that it names; what a
-//! row has to pass where it is stored is planned for each member when the first one comes there.
+//! A modification of a table with partitions or inheritance children. Its expressions are over the rows of the table that it
+//! names; what a row has to pass where it is stored is planned for each child table when the first one comes there.
 
 use super::{ModifyAction, ModifyPlan, RowCompiler, TargetRows, nothing};
 use crate::bind::conjuncts_of;
@@ -23,7 +23,7 @@ pub struct FamilyPlan {
     pub partitions: Option<Arc<Partitions>>,
     /// Where rows to change are looked for; `None`: nowhere.
     pub pruning: Option<Pruning>,
-    /// The condition on them, over the target.
+    /// The predicate on them, over the target.
     filter: Option<Expr>,
     /// By their places in the roster.
     members: Box<[OnceLock<Box<Member>>]>,
@@ -31,18 +31,18 @@ pub struct FamilyPlan {
     newer: OnceLock<Box<FamilyPlan>>,
 }
 
-/// What all statements need to know of a family without looking at each member.
+/// What all statements need to know of a partition tree without looking at each child table.
 #[derive(Debug, Default)]
 pub struct Roster {
     places: FxHashMap<Oid, usize>,
     by_storage: FxHashMap<u64, Oid>,
-    /// Some member has triggers or deferrable keys: its rows cannot go in bulk.
+    /// Some child table has triggers or deferrable keys: its rows cannot go in bulk.
     pub takes_rows_singly: bool,
-    /// Foreign keys lead to some member.
+    /// Foreign keys lead to some child table.
     pub is_referenced: bool,
 }
 
-/// One table of the family.
+/// One table of the partition tree.
 #[derive(Debug)]
 pub struct Member {
     /// From the target to it.
@@ -51,7 +51,7 @@ pub struct Member {
     pub partitions: Option<Arc<Partitions>>,
     /// What its rows have to pass.
     pub plan: ModifyPlan,
-    /// For `TargetRows::Members`: how its rows are found, and the condition in its own terms.
+    /// For `TargetRows::Members`: how its rows are found, and the predicate in its own terms.
     pub read: Option<(TableRead, Option<Expr>)>,
 }
 
@@ -74,7 +74,7 @@ impl Roster {
         self.places.contains_key(&table)
     }
 
-    /// The member that stores the row of a key.
+    /// The child table that stores the row of a key.
     pub fn holder(&self, key: &[u8]) -> Option<Oid> {
         self.by_storage.get(&split_table_prefix(key).ok()?.0.sid).copied()
     }
@@ -122,7 +122,7 @@ impl FamilyPlan {
         Ok(self.newer.get_or_init(|| newer))
     }
 
-    /// A table of the family. `statement` is the plan that this is a part of.
+    /// A table of the partition tree. `statement` is the plan that this is a part of.
     pub fn member(&self, statement: &ModifyPlan, table: Oid, info: &Arc<SessionInfo>) -> Result<&Member> {
         let place = self.roster.places.get(&table);
         let member = &self.members[*place.ok_or_else(SqlError::schema_changed)?];
@@ -176,7 +176,7 @@ pub(super) fn reaches_below(modify: &Modify) -> bool {
     }
 }
 
-/// Leaves out the foreign keys to a member whose referenced rows the statement cannot take away.
+/// Leaves out the foreign keys to a child table whose referenced rows the statement cannot take away.
 fn forget_untouched_keys(plan: &mut ModifyPlan, statement: &ModifyPlan, columns: &ColumnMap) {
     let target: &TableDescriptor = &statement.codec.table;
     let may_move = target.partitioned.is_some() && matches!(statement.action, ModifyAction::Update { .. });

@@ -1,6 +1,6 @@
-//! Subqueries whose answers name the rows that an UPDATE or DELETE changes. They run before it, and their answers are
-//! parameters behind the statement's own: so `DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id LIMIT 1 FOR
-//! UPDATE SKIP LOCKED)` looks at few rows, however many there are.
+//! Subqueries whose results name the rows that an UPDATE or DELETE changes. They run before it, and their results are
+//! parameters behind the statement's own: so `DELETE FROM jobs WHERE id = (SELECT id FROM jobs ORDER BY id LIMIT 1 FOR UPDATE
+//! SKIP LOCKED)` looks at few rows, however many there are.
 
 use super::by_query::is_plain;
 use crate::catalog::CatalogSnapshot;
@@ -18,7 +18,7 @@ pub struct First {
     /// Parameters that the statement uses itself.
     pub params: usize,
     pub queries: Vec<FirstQuery>,
-    /// The modification's query with the answers in it, as EXPLAIN shows it.
+    /// The modification's query with the results in it, as EXPLAIN shows it.
     pub query: Query,
 }
 
@@ -27,7 +27,7 @@ pub struct FirstQuery {
     pub select: SelectPlan,
     /// What it was planned from.
     pub query: Query,
-    /// The type of its values if the answer is all of them, as an array, and not the only one.
+    /// The type of its values if the result is all of them, as an array, and not the only one.
     pub all: Option<Oid>,
 }
 
@@ -42,7 +42,7 @@ pub(super) fn take_first(modify: &Modify, catalog: &CatalogSnapshot) -> Result<O
     for conjunct in &mut conjuncts {
         let Some((column, subquery, list)) = key_subquery(&modify.query, conjunct) else { continue };
         if list && subquery.query.limit.is_none() {
-            // The answer may be larger than the table.
+            // The result may be larger than the table.
             continue;
         }
         let Some(select) = plan_select(&subquery.query, catalog)? else { continue };

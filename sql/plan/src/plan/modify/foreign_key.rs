@@ -1,11 +1,11 @@
-//! The foreign keys of a table and those that lead to it, compiled for look-ups.
+//! The foreign keys of a table and those that lead to it, compiled for lookups.
 
 use crate::catalog::{CatalogSnapshot, ForeignKey, TableDescriptor};
 use crate::table::TableCodec;
 use crate::{Result, SqlError};
 use std::sync::Arc;
 
-/// One foreign key, compiled for look-ups from either side.
+/// One foreign key, compiled for lookups from either side.
 #[derive(Debug)]
 pub struct ForeignKeyPlan {
     pub key: ForeignKey,

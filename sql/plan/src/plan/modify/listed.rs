@@ -1,6 +1,6 @@
-//! Changes of rows that a query with LIMIT names, whichever way they are written: `WITH job AS (SELECT id … LIMIT 1 FOR
-//! UPDATE SKIP LOCKED) DELETE FROM jobs USING job WHERE jobs.id = job.id` asks for the same rows as `WHERE id IN
-//! (SELECT id …)`, which needs no join.
+//! Changes of rows that a query with LIMIT names, whichever way they are written: `WITH job AS (SELECT id … LIMIT 1 FOR UPDATE
+//! SKIP LOCKED) DELETE FROM jobs USING job WHERE jobs.id = job.id` requests the same rows as `WHERE id IN (SELECT id …)`, which
+//! needs no join.
 
 use crate::bind::conjuncts_of;
 use crate::ir::{
@@ -105,8 +105,8 @@ fn join_of(conjunct: &Expr) -> Option<Join> {
     (is_equality && plain).then(|| Join { key: key.clone(), names, equality: *function })
 }
 
-/// The modification of its target alone: the column that it is joined by stands for the one it is equal to. `None`: it
-/// reads others as well.
+/// The modification of its target alone: the column that it is joined by represents the one it is equal to. `None`: it reads
+/// others as well.
 fn replaced(modify: &Modify, conjuncts: Vec<Expr>, join: &Join) -> Result<Option<Modify>> {
     let mut modify = modify.clone();
     let set = match &mut modify.kind {

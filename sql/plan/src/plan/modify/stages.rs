@@ -66,8 +66,8 @@ pub(super) fn split(
     Ok(Some((query, vec![RowStage { filter, values: RowExprs::new(exprs, catalog, plan)? }])))
 }
 
-/// The whole source of an INSERT as one stage, if it only filters and maps the rows of a WITH query of the statement.
-/// The INSERT stands `depth` levels inside of the statement.
+/// The whole source of an INSERT as one stage, if it only filters and maps the rows of a WITH query of the statement. The
+/// INSERT is `depth` levels inside the statement.
 pub(in crate::plan) fn over_cte(
     modify: &Modify,
     depth: u16,

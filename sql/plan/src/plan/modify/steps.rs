@@ -1,4 +1,4 @@
-//! Expressions over one row that have to wait: for a function of the user, a sequence, a lock or a subquery.
+//! Expressions over one row that have to wait: for a user-defined function, a sequence, a lock or a subquery.
 //!
 //! A compiled expression cannot wait, so these are cut into steps in the order of evaluation. Each step appends its value
 //! to the row as a slot. An operand of CASE, COALESCE, AND or OR has a guard: a slot that says whether it is reached.
@@ -50,7 +50,7 @@ pub enum StepWork {
     },
 }
 
-/// Plans a query that stands where the expressions do, inside of the same WITH clauses.
+/// Plans a query at the level of the expressions, inside the same WITH clauses.
 pub(super) type PlanQuery<'a> = &'a dyn Fn(Query) -> BatchPlan;
 
 impl RowExprs {
@@ -90,7 +90,7 @@ struct StepBuilder<'a> {
     plan: PlanQuery<'a>,
     width: usize,
     steps: Vec<Step>,
-    /// The guard and the slot of each subquery: its copies stand for one value.
+    /// The guard and the slot of each subquery: its copies represent one value.
     subqueries: Vec<(SubqueryId, Option<usize>, usize)>,
 }
 

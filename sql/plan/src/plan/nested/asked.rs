@@ -1,4 +1,4 @@
-//! Subqueries in expressions: their answers are parameters behind the columns of the row that asks.
+//! Subqueries in expressions: their results are parameters behind the columns of the outer row.
 
 use super::order::parameter;
 use super::{NestedQuery, constant, has_subquery, plan};
@@ -11,14 +11,14 @@ use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 
-/// A subquery that a row asks.
+/// A subquery that is evaluated per row.
 #[derive(Debug)]
 pub struct AskedQuery {
     pub question: Question,
     /// Only where this is true; NULL elsewhere.
     pub guard: Option<Compiled>,
     pub query: NestedQuery,
-    /// Places in the row that it reads: the answer is the same where they are.
+    /// Places in the row that it reads: the result is the same where they are.
     pub reads: Vec<usize>,
 }
 
@@ -46,7 +46,7 @@ pub(super) struct Asking<'c> {
     catalog: &'c CatalogSnapshot,
     /// Values of a row so far.
     known: usize,
-    /// Copies of one subquery are one value, where it was asked for.
+    /// Copies of one subquery are one value, where it was requested.
     answers: Vec<(SubqueryId, Option<String>, ExprKind)>,
 }
 
@@ -152,7 +152,7 @@ pub(super) fn reads_of(query: &Query, known: usize) -> Result<Vec<usize>> {
     Ok(reads)
 }
 
-/// A condition as one without subqueries, and what is left.
+/// A predicate as one without subqueries, and what is left.
 pub(super) fn split(filter: Expr) -> (Option<Expr>, Option<Expr>) {
     let (late, plain) = conjuncts_of(&filter).into_iter().cloned().partition(has_subquery);
     (super::order::all_of(plain), super::order::all_of(late))

@@ -1,4 +1,4 @@
-//! `min` and `max` of columns that a key or an index has in order: its first or last row tells.
+//! `min` and `max` of columns that a key or an index has in order: its first or last row has the result.
 
 use super::has_subquery;
 use super::order::all_of;
@@ -61,7 +61,7 @@ fn table_of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Arc<Table
     }
 }
 
-/// The query for the row at one end of an index, if the conditions name all rows before it.
+/// The query for the row at one end of an index, if the predicates name all rows before it.
 fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Option<Query>> {
     let descending = match Registry::get().proc(call.function).map(|row| row.name) {
         Some("min") => false,

@@ -1,13 +1,13 @@
-//! Subqueries in the conditions of LEFT JOIN, and in what functions in FROM get, are items of FROM themselves: one row with
-//! their answer, read before the item that asks.
+//! Subqueries in the predicates of LEFT JOIN, and in what functions in FROM get, are items of FROM themselves: one row with
+//! their result, read before the item that uses it.
 
 use crate::Result;
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromKind, Query, Target, rewrite,
 };
 
-/// Replaces a subquery that is an operand of its own in a condition or call; what stands deeper may not be asked at all.
-/// `asker`: the item that the condition is about. What asks about its rows stays.
+/// Replaces a subquery that is an operand of its own in a predicate or call; what is deeper may not be evaluated at all.
+/// `asker`: the item that the predicate is about. A subquery that references its rows stays.
 pub(super) fn lift(
     e: &mut Expr,
     asker: Option<FromIndex>,

@@ -37,7 +37,7 @@ pub(super) fn number_of(call: &WindowCall) -> Option<Number> {
     }
 }
 
-/// Whether no window of a query asks a subquery.
+/// Whether no window of a query evaluates a subquery.
 pub(super) fn are_plain(query: &Query) -> bool {
     query.windows.iter().all(|window| {
         let keys = window.order_by.iter().map(|key| &key.expr);

@@ -1,9 +1,8 @@
 //! The order in which a nested loop reads the items of FROM.
 //!
-//! A table that its conditions name by a key or an index comes next; what was read are constants in the conditions of
-//! the others. Where no table is named so, one may be read from its beginning, if it is the first to give more than
-//! one row. System catalogs, functions and queries lie in memory: those may be read whole at any time, if nothing better
-//! is left.
+//! A table that its predicates name by a key or an index comes next; what was read are constants in the predicates of the
+//! others. Where no table is named so, one may be read from its beginning, if it is the first to give more than one row. System
+//! catalogs, functions and queries lie in memory: those may be read whole at any time, if nothing better is left.
 
 use super::has_subquery;
 use super::lift::lift;
@@ -32,7 +31,7 @@ const MOST_TRIED: usize = 3;
 #[derive(Clone)]
 struct State<'c> {
     catalog: &'c CatalogSnapshot,
-    /// What is still to be done: conditions, targets, sort keys. Columns of items that were read are parameters.
+    /// What is still to be done: predicates, targets, sort keys. Columns of items that were read are parameters.
     rest: Query,
     /// Columns that anything reads, in subqueries too.
     wanted: FxHashMap<FromIndex, Vec<i16>>,
@@ -42,7 +41,7 @@ struct State<'c> {
     known: usize,
     /// An item that may give more than one row was read.
     many: bool,
-    /// Rows come in the order asked for.
+    /// Rows come in the requested order.
     sorted: bool,
     /// The first item of FROM, if it is a subquery whose order the rows have to keep.
     leader: Option<FromIndex>,
@@ -55,7 +54,7 @@ struct State<'c> {
 #[derive(Clone)]
 struct Open {
     range: FromIndex,
-    /// Of a LEFT JOIN: its condition, which decides about this item alone.
+    /// Of a LEFT JOIN: its predicate, which decides about this item alone.
     optional: Option<Vec<Expr>>,
 }
 
@@ -130,7 +129,7 @@ impl State<'_> {
         if self.many {
             return Ok(None);
         }
-        // Those that give the fewest rows are tried, the way with the least work is taken.
+        // Those that give the fewest rows are tried, the order with the lowest cost is taken.
         let mut first = vec![];
         for (at, open) in self.open.iter().enumerate().filter(|(_, open)| open.optional.is_none()) {
             first.extend(self.rank(open)?.map(|(_, looks, found)| (found, looks, at)));
@@ -149,7 +148,7 @@ impl State<'_> {
         Ok(best)
     }
 
-    /// Conditions over an item alone; `None`: it waits for another one.
+    /// Predicates over an item alone; `None`: it waits for another one.
     fn conditions<'a>(&'a self, open: &'a Open) -> Result<Option<Vec<&'a Expr>>> {
         if waits(entry(&self.rest, open.range)?)? {
             return Ok(None);
@@ -159,7 +158,7 @@ impl State<'_> {
             Some(on) => Some(on.iter().collect()),
             None => {
                 let rest: Vec<&Expr> = self.rest.filter.iter().flat_map(conjuncts_of).collect();
-                // What is known before the item is read may guard a condition of its own: it is asked here too.
+                // What is known before the item is read may guard a predicate of its own: it is evaluated here too.
                 let guarded = rest.iter().rposition(|e| is_own(e, open.range) && may_fail(e)).unwrap_or(0);
                 let is_asked = |(at, e): &(usize, &Expr)| {
                     is_own(e, open.range) || (*at < guarded && is_constant(e) && !may_fail(e))
@@ -222,8 +221,8 @@ impl State<'_> {
         Ok(true)
     }
 
-    /// An item alone, with the conditions and sort keys that concern nothing else that is open. `None`: it waits for
-    /// another one.
+    /// An item alone, with the predicates and sort keys that concern nothing else that is open. `None`: it waits for another
+    /// one.
     fn step(&self, open: &Open) -> Result<Option<Step>> {
         let range = open.range;
         let Some(conditions) = self.conditions(open)? else { return Ok(None) };
@@ -269,7 +268,7 @@ pub(in crate::plan) fn parameter(before: usize) -> Result<ExprKind> {
     Ok(ExprKind::Param(number))
 }
 
-/// The items of FROM, if it has inner and left joins only. Conditions of inner joins become a part of the filter.
+/// The items of FROM, if it has inner and left joins only. Predicates of inner joins become a part of the filter.
 fn flatten(query: &mut Query) -> Option<Vec<Open>> {
     fn collect(item: &FromItem, tables: &mut Vec<Open>, conditions: &mut Vec<Expr>) -> bool {
         match item {
@@ -314,7 +313,7 @@ fn flatten(query: &mut Query) -> Option<Vec<Open>> {
     Some(tables)
 }
 
-/// Subqueries that items ask become items, see `lift`.
+/// Subqueries that items evaluate become items, see `lift`.
 fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>) -> Result<()> {
     let (mut known, mut items) = (query.ranges.len() as u32, vec![]);
     for Open { range, optional } in open.iter_mut() {
@@ -343,7 +342,7 @@ fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>) -> Result<()> {
     Ok(())
 }
 
-/// Whether a condition compares the key of a family with a subquery that can run first.
+/// Whether a predicate compares the key of a partition tree with a subquery that can run first.
 fn names_partitions(query: &Query, condition: &Expr) -> bool {
     let Some((Expr { kind: ExprKind::Column(key), .. }, _, false)) = key_subquery(query, condition) else {
         return false;
@@ -351,7 +350,7 @@ fn names_partitions(query: &Query, condition: &Expr) -> bool {
     entry(query, key.range).is_ok_and(|entry| matches!(entry.kind, FromKind::Family(_)))
 }
 
-/// Whether no subquery is left in what items ask.
+/// Whether no subquery is left in what items evaluate.
 fn are_plain(query: &Query, open: &[Open]) -> bool {
     let mut plain = !open.iter().flat_map(|open| open.optional.iter().flatten()).any(has_subquery);
     for entry in &query.ranges {

@@ -6,7 +6,7 @@ use crate::ir::{
     TableFunction, rewrite,
 };
 
-/// Moves such calls to FROM, behind everything else. Calls inside of calls, and those above groups, stay.
+/// Moves such calls to FROM, behind everything else. Calls inside calls, and those above groups, stay.
 pub(super) fn move_to_from(query: &mut Query) -> Result<()> {
     let gathers = query.aggregated || !query.group_by.is_empty() || !query.windows.is_empty();
     // DISTINCT ON chooses among the rows before the functions multiply them.

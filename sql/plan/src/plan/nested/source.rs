@@ -21,7 +21,7 @@ pub struct NestedTable {
     pub wanted: Vec<usize>,
     /// Of a LEFT JOIN: without a row its columns are null.
     pub optional: bool,
-    /// The item alone with its conditions, as EXPLAIN shows it.
+    /// The item alone with its predicates, as EXPLAIN shows it.
     pub step: Query,
 }
 
@@ -66,7 +66,7 @@ impl NestedSource {
     }
 }
 
-/// An item with its conditions, which stand over it as range 0.
+/// An item with its predicates, which are over it as range 0.
 #[derive(Clone)]
 pub(super) struct Step {
     pub(super) query: Query,
@@ -75,7 +75,7 @@ pub(super) struct Step {
     pub(super) limited: bool,
 }
 
-/// How narrow a way to the rows of an item is.
+/// How narrow an access path to the rows of an item is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     /// Everything is read, from the disk if need be.
@@ -108,7 +108,7 @@ impl Step {
         self.query.filter.iter().flat_map(conjuncts_of).cloned().collect()
     }
 
-    /// Of a stored table: whether rows come in the order asked for, and whether there is one at most.
+    /// Of a stored table: whether rows come in the requested order, and whether there is one at most.
     pub(super) fn stored_order(&self, catalog: &CatalogSnapshot) -> Result<Option<(bool, bool)>> {
         let table = match &self.entry()?.kind {
             FromKind::Table(table) => table,
@@ -125,7 +125,7 @@ impl Step {
         Ok(is_one_row(self.entry()?))
     }
 
-    /// The way to its rows, for a row that has `known` values. `None`: a query in it needs the batch executor.
+    /// The access path to its rows, for a row that has `known` values. `None`: a query in it needs the batch executor.
     pub(super) fn source(&self, catalog: &CatalogSnapshot, known: usize) -> Result<Option<NestedSource>> {
         let slots = |column| slot_of(column, FromIndex(0), usize::from(u16::MAX));
         let filter = || all_of(self.conditions()).map(|e| compile(&e, &slots)).transpose();
@@ -162,7 +162,7 @@ impl Step {
     }
 }
 
-/// How an item with conditions over it alone is found, the rows that have to be looked at, and those that are left.
+/// How an item with predicates over it alone is found, the rows that have to be looked at, and those that are left.
 pub(super) fn rank(
     entry: &FromEntry,
     range: FromIndex,

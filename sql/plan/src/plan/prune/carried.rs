@@ -1,5 +1,5 @@
-//! Conditions that a join carries from one table to another: of `a.day = b.day AND a.day > x` follows `b.day > x`. They
-//! serve to rule out members, and are not asked of rows.
+//! Predicates that a join carries from one table to another: of `a.day = b.day AND a.day > x` follows `b.day > x`. They serve
+//! to rule out child tables, and are not evaluated on rows.
 
 use super::clause::Op;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, rewrite};
@@ -8,7 +8,7 @@ use crate::plan::table_read::depends_on_rows;
 /// Equalities that are followed; more would cost more than they save.
 const MOST_EQUALITIES: usize = 64;
 
-/// What `conjuncts`, which hold together, say of the columns of a range by way of other ranges.
+/// What `conjuncts`, which hold together, say of the columns of a range through other ranges.
 pub fn carried_to(range: FromIndex, conjuncts: &[&Expr]) -> Vec<Expr> {
     let equalities: Vec<_> = conjuncts.iter().copied().filter_map(equality).take(MOST_EQUALITIES).collect();
     let both_ways = || equalities.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]);

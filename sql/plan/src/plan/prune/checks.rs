@@ -20,8 +20,7 @@ struct Checked {
 /// A column by its name, with the type in whose order it is compared.
 type Compared = (String, Oid);
 
-/// The members of the family of `table` that may have rows for which `test` holds. Temporary tables of other sessions
-/// are none.
+/// The child tables of `table` that may have rows for which `test` holds. Temporary tables of other sessions are none.
 pub(super) fn passing(
     eval: &EvalContext<'_>,
     table: Oid,

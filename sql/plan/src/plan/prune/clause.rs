@@ -1,4 +1,4 @@
-//! What a condition says of single columns and expressions: comparisons with values that need no row, under AND and OR.
+//! What a predicate says of single columns and expressions: comparisons with values that need no row, under AND and OR.
 
 use crate::Oid;
 use crate::catalog::CatalogSnapshot;
@@ -9,7 +9,7 @@ use crate::registry::{Registry, Volatility};
 use crate::types::{Datum, TypeRef};
 use std::cmp::Ordering;
 
-/// A condition over one range, before its values are known.
+/// A predicate over one range, before its values are known.
 #[derive(Debug)]
 pub(super) struct Condition {
     pub(super) range: FromIndex,
@@ -60,7 +60,7 @@ struct Value {
     is_constant: bool,
 }
 
-/// It holds for every row that the condition lets pass, and maybe for others.
+/// It holds for every row that the predicate lets pass, and maybe for others.
 #[derive(Clone, Debug)]
 pub(super) enum Test {
     All(Vec<Test>),
@@ -92,7 +92,7 @@ pub(super) enum Op {
     Ge,
 }
 
-/// Which values of a condition count.
+/// Which values of a predicate count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Values {
     All,
@@ -194,7 +194,7 @@ impl Clause {
 }
 
 impl Value {
-    /// `None`: it is not known. An error is due only when a row asks for the value.
+    /// `None`: it is not known. An error is due only when a row requests the value.
     fn get(&self, eval: &EvalContext<'_>, values: Values) -> Option<Datum> {
         (self.is_constant || values == Values::All).then(|| self.compiled.eval(eval, &[]).ok())?
     }

@@ -14,7 +14,7 @@ use crate::{Oid, Result, SqlError};
 use smallvec::{SmallVec, smallvec};
 use std::sync::Arc;
 
-/// A partitioned table of the family, as one condition sees it.
+/// A partitioned table of the partition tree, as one predicate sees it.
 #[derive(Debug)]
 pub(super) struct Level {
     slots: Arc<Slots>,
@@ -50,7 +50,7 @@ impl Level {
         Ok(level)
     }
 
-    /// Whether the condition says anything of the key.
+    /// Whether the predicate says anything of the key.
     pub(super) fn is_asked(&self) -> bool {
         self.parts.iter().any(Option::is_some)
     }

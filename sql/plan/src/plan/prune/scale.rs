@@ -51,7 +51,7 @@ pub(super) fn scaled(value: &Datum, ty: Oid, key: Oid, eval: &EvalContext<'_>) -
     Some(if is_exact { Scaled::Exact(low) } else { Scaled::Between(low, high) })
 }
 
-/// The least and the greatest local time that may stand for an instant. Where clocks are set, local times do not lie in the
+/// The smallest and the greatest local time that may represent an instant. Where clocks are set, local times do not lie in the
 /// order of their instants.
 fn local(instant: i64, eval: &EvalContext<'_>) -> Option<(i64, i64)> {
     let (mut low, mut high) = (i64::MAX, i64::MIN);

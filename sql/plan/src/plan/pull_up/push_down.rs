@@ -75,7 +75,7 @@ fn copy<'e>(
     Ok(())
 }
 
-/// Over one subquery, a predicate with side effects sees the same rows inside of it, where PostgreSQL evaluates it: before the
+/// Over one subquery, a predicate with side effects sees the same rows inside it, where PostgreSQL evaluates it: before the
 /// select list. The other predicates go along if they can, because they come first. Returns those that stay.
 fn move_side_effects(
     filter: Option<Expr>,

@@ -1,5 +1,5 @@
 //! How many rows an access names, for the values of one execution. A value costs a binary search: statements that take
-//! microseconds ask this.
+//! microseconds call this.
 
 use super::{Contents, UNEQUAL};
 use crate::bind::conjuncts_of;

@@ -1,4 +1,4 @@
-//! The share of a table's rows for which conditions are true.
+//! The share of a table's rows for which predicates are true.
 
 use super::{Contents, EQUAL, OTHER, UNEQUAL};
 use crate::Oid;
@@ -12,7 +12,7 @@ use crate::types::Datum;
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-/// What conditions say of one column's values.
+/// What predicates say of one column's values.
 struct Asked<'e> {
     /// The share of its narrowest equality.
     equal: Option<f64>,
@@ -22,7 +22,7 @@ struct Asked<'e> {
 }
 
 impl Contents<'_> {
-    /// `conditions` are over the table alone. Those of one column are judged together; columns count as independent, but for
+    /// `conditions` are over the table alone. Those of one column are estimated together; columns count as independent, but for
     /// what CREATE STATISTICS has found.
     pub(crate) fn share_passing(&self, conditions: &[&Expr]) -> f64 {
         let (mut by_column, mut share) = (BTreeMap::<i16, Vec<&Expr>>::new(), 1.0);
@@ -132,7 +132,7 @@ fn operator_name(operator: Oid) -> &'static str {
     Registry::get().operator(operator).map_or("", |row| row.name)
 }
 
-/// The column of the table that a condition reads, if it reads no other.
+/// The column of the table that a predicate reads, if it reads no other.
 fn only_column(condition: &Expr) -> Option<i16> {
     let mut first = None;
     condition.walk(&mut |e| {
@@ -158,7 +158,7 @@ fn comparison(condition: &Expr, ty: Oid) -> Option<(&'static str, &Expr)> {
         ExprKind::ArrayOp { operator, all: false, left, array, .. }
             if operator_name(*operator) == "=" && is_column(left) =>
         {
-            // An array of a type of the user's is compared with that type only.
+            // An array of a user-defined type is compared with that type only.
             ("in", &**array, Registry::get().type_by_oid(array.ty.oid).map_or(ty, |row| row.elem))
         }
         _ => return None,

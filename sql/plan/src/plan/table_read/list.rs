@@ -1,4 +1,4 @@
-//! Conjuncts that name several keys at once: `column = ANY (array)`, and conditions under OR that all name one.
+//! Conjuncts that name several keys at once: `column = ANY (array)`, and predicates under OR that all name one.
 
 use super::range::{Comparison, bound};
 use super::{Choice, Chooser, Part, comparable, depends_on_rows};
@@ -60,7 +60,7 @@ impl Chooser<'_> {
         Ok(Some((KeyItems::Array { before: equal, array: bound(array, part)? }, columns, consumed)))
     }
 
-    /// Conditions of which one has to hold, each with values for the first columns.
+    /// Predicates of which one has to hold, each with values for the first columns.
     fn arms(
         &self,
         conjunct: usize,

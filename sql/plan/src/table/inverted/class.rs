@@ -1,4 +1,4 @@
-//! Operator classes: the terms of a value, and the terms that an operator asks for.
+//! Operator classes: the terms of a value, and the terms that an operator requests.
 
 use super::term::{Hashed, Tag, Term, Terms, of_key, of_lexeme};
 use super::{Search, json, words};
@@ -35,7 +35,7 @@ pub enum Class {
     Whole(Oid),
 }
 
-/// What is asked of an indexed value, with an operand.
+/// A test of an indexed value against an operand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operator {
     Contains,
@@ -76,7 +76,7 @@ impl Class {
         }
     }
 
-    /// What a function asks, by its internal name; `None`: the terms of this class cannot answer it.
+    /// What a function checks, by its internal name; `None`: the terms of this class cannot serve it.
     pub fn operator(self, function: &str, side: Side) -> Option<Operator> {
         use Class::{Document, Elements, Lexemes, Pairs, Paths, Trigrams};
         use Side::{Left, Right};

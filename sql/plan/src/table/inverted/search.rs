@@ -1,4 +1,4 @@
-//! Conditions over the terms of a row. One holds for every row that its operator is true of, and may hold for others.
+//! Predicates over the terms of a row. One holds for every row that its operator is true of, and may hold for others.
 
 use super::term::Term;
 
@@ -7,7 +7,7 @@ const MOST_OF_ALL: usize = 32;
 
 #[derive(Debug)]
 pub enum Search {
-    /// Terms tell nothing: any row may fit.
+    /// The terms rule out nothing: any row may match.
     Everything,
     /// The row has this term in a column of the index.
     Term(u8, Term),

@@ -7,20 +7,20 @@
 //! | array without elements | none |
 //! | all others | the hash of their parts |
 //!
-//! The hash is FNV-1a of 64 bits, big-endian, over each part's tag byte, its length as a big-endian u32 and its bytes.
-//! Values that share a hash cost time and change no answer: every candidate is checked.
+//! The hash is FNV-1a of 64 bits, big-endian, over each part's tag byte, its length as a big-endian u32 and its bytes. Values
+//! that share a hash cost time and change no result: every candidate is checked.
 
 use smallvec::SmallVec;
 
 pub(crate) type Term = SmallVec<[u8; 24]>;
 
-/// Bytes of a lexeme that stand in its term.
+/// Bytes of a lexeme that are in its term.
 pub(super) const KEPT_OF_LEXEME: usize = 16;
 
 /// What a part of a term is. The numbers are on disk.
 #[derive(Clone, Copy)]
 pub(super) enum Tag {
-    /// The key form of a value; of an integer of any size, its eight bytes.
+    /// The key encoding of a value; of an integer of any size, its eight bytes.
     Value = 0,
     /// What `?` finds.
     Key = 1,

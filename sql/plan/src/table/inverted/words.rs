@@ -1,4 +1,4 @@
-//! What text search and trigram operators ask of the terms of a text.
+//! What text search and trigram operators require of the terms of a text.
 
 use super::Search;
 use super::term::{KEPT_OF_LEXEME, Term, of_lexeme};

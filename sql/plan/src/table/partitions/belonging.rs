@@ -1,4 +1,4 @@
-//! Whether a row may be in a partition: every partitioned table above it would send the row its way.
+//! Whether a row may be in a partition: every partitioned table above it would route the row to it.
 
 use super::Partitions;
 use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor};
@@ -18,7 +18,7 @@ struct Level {
     partitions: Arc<Partitions>,
     /// The one among them that the row has to go to.
     own: Oid,
-    /// From the partitioned table to the table whose rows are asked about.
+    /// From the partitioned table to the table whose rows are checked.
     columns: ColumnMap,
 }
 

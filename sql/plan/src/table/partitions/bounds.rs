@@ -89,7 +89,7 @@ impl Bounds {
         Ok(())
     }
 
-    /// The partitions by their least keys; that of null last.
+    /// The partitions by their smallest keys; that of null last.
     pub(super) fn in_order(&self) -> Vec<Oid> {
         match self {
             Bounds::List { values, null } => {

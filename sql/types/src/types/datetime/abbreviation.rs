@@ -1,6 +1,6 @@
 //! Abbreviations of time zones: PostgreSQL's default set.
 //!
-//! Some always mean the same offset. The others mean what their zone used them for at a moment, or nearest to it.
+//! Some always mean the same offset. The others mean what their zone used them for at a given time, or nearest to it.
 
 use super::calendar::MICROS_PER_SECOND;
 use super::zone;

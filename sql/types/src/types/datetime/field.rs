@@ -2,7 +2,7 @@
 
 use super::word::Word;
 
-/// Most fields of a text.
+/// Maximum number of fields of a text.
 const MAX_FIELDS: usize = 25;
 
 #[derive(Clone, Debug, PartialEq)]

@@ -1,7 +1,7 @@
-//! What the fields of a text (`field`) say of a date and time.
+//! Interprets the fields of a text (`field`) as a date and time.
 //!
-//! A field's meaning depends on the parts that are known when it comes, and no part may be given twice. So odd texts
-//! are taken, or refused, as PostgreSQL takes them: `20240105 1030`, `mon 5 jan 10:00 2024`, `y2024m3d5`.
+//! A field's meaning depends on the parts that are known when it comes, and no part may be given twice. So odd texts are taken,
+//! or rejected, as PostgreSQL takes them: `20240105 1030`, `mon 5 jan 10:00 2024`, `y2024m3d5`.
 
 use super::abbreviation::{self, Meaning};
 use super::calendar::{self, Civil, MICROS_PER_DAY, MICROS_PER_SECOND, days_in_month};
@@ -13,7 +13,7 @@ use crate::types::format::DateOrder;
 use crate::types::io::Io;
 use jiff::tz::TimeZone;
 
-/// Longest text that is read; PostgreSQL's limit is of the same size.
+/// Maximum length of the text that is read; PostgreSQL's limit is of the same size.
 const MAX_LEN: usize = 128;
 
 /// Why a text is no date or time.
@@ -34,7 +34,7 @@ pub(super) enum Fault {
 pub(super) enum Wanted {
     /// A date, perhaps with a time.
     Date,
-    /// A time of day, perhaps with a date that tells a zone's offset.
+    /// A time of day, perhaps with a date that determines a zone's offset.
     Time,
 }
 
@@ -70,7 +70,7 @@ pub(super) enum Meant {
     NegInfinity,
 }
 
-/// Where a time stands against UTC.
+/// A time's relation to UTC.
 #[derive(Clone, Debug)]
 pub(super) enum ZoneField {
     /// Seconds east.
@@ -136,13 +136,13 @@ struct Reader<'a> {
     julian: bool,
     era: Era,
     half: Option<Half>,
-    /// Seconds east of UTC, unless `zone` tells.
+    /// Seconds east of UTC, unless `zone` is set.
     east: i32,
     zone: Option<ZoneField>,
 }
 
 impl Reader<'_> {
-    /// Takes a field and answers the parts that it gives.
+    /// Takes a field and returns the parts that it gives.
     fn take(&mut self, fields: &[Field], at: usize) -> Result<Parts, Fault> {
         match &fields[at] {
             Field::Time(text) => {
@@ -218,7 +218,7 @@ impl Reader<'_> {
         };
         let (numbers, names): (Vec<&str>, Vec<&str>) =
             runs.into_iter().partition(|run| run.starts_with(|c: char| c.is_ascii_digit()));
-        // The name tells which number is which.
+        // The name indicates which number is which.
         for name in names {
             let Some(Word::Month(month)) = Word::named(name) else { return Err(Fault::Format) };
             (self.civil.month, text_month) = (month, true);

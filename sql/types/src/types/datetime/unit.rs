@@ -27,7 +27,7 @@ pub enum Unit {
     TimezoneMinute,
 }
 
-/// Words are told apart by that many letters.
+/// Words are distinguished by that many letters.
 const SIGNIFICANT: usize = 10;
 
 fn significant(word: &str) -> &str {

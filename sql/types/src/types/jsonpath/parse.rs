@@ -7,7 +7,7 @@ use crate::{Result, SqlError, SqlState};
 
 /// Deepest nesting of an expression.
 const MOST_DEPTH: usize = 500;
-/// Most operators but comparisons: chains of them nest to the left.
+/// Maximum number of operators but comparisons: chains of them nest to the left.
 const MOST_JOINED: usize = 1000;
 
 #[derive(Clone, Debug, PartialEq)]

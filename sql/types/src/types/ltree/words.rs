@@ -6,7 +6,7 @@ use crate::types::textsearch::query::too_deep;
 use crate::{Result, SqlError, SqlState};
 use std::fmt::{Display, Formatter};
 
-/// Most operators and parentheses inside each other: each takes some of the stack.
+/// Maximum number of operators and parentheses inside each other: each takes some of the stack.
 const DEEPEST: usize = 1000;
 
 pub enum Condition {

@@ -120,7 +120,7 @@ impl Numeric {
         Numeric::build(value.is_negative(), value.weight, scale, value.digits)
     }
 
-    /// The answers that involve NaN, infinities or a zero divisor.
+    /// The results that involve NaN, infinities or a zero divisor.
     fn div_special(&self, other: &Numeric) -> Result<Option<Numeric>> {
         if self.is_nan() || other.is_nan() {
             return Ok(Some(Numeric::nan()));

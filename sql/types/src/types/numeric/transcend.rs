@@ -249,7 +249,7 @@ fn rounded(value: f64, places: i32) -> f64 {
     (value * unit).round() / unit
 }
 
-/// The answers of POSIX pow() for NaN and infinities, and the errors.
+/// The results of POSIX pow() for NaN and infinities, and the errors.
 fn power_special(base: &Numeric, exponent: &Numeric) -> Result<Option<Numeric>> {
     let one = Numeric::from_i64(1);
     if base.is_nan() || exponent.is_nan() {

@@ -11,7 +11,7 @@ pub struct Units {
     pub scale: u8,
 }
 
-/// Most digits after the point of a value kept in units: all powers of ten up to it fit into 64 bits.
+/// Maximum number of digits after the point of a value stored in units: all powers of ten up to it fit into 64 bits.
 pub const MOST_UNIT_SCALE: u8 = 18;
 
 /// 10^n, for n up to 38.
@@ -32,7 +32,7 @@ impl Units {
         Some(Units { count: i64::try_from(count).ok()?, scale })
     }
 
-    /// Of the binary form that `send` writes and rows hold.
+    /// Of the binary format that `send` writes and rows hold.
     pub fn of_binary(bytes: &[u8]) -> Option<Units> {
         let (head, digits) = bytes.split_first_chunk::<8>()?;
         let word = |at: usize| u16::from_be_bytes([head[at], head[at + 1]]);

@@ -11,7 +11,7 @@ use crate::{Result, SqlError, SqlState};
 const MOST_DISTANCE: u16 = 16384;
 /// Deepest nesting.
 const MOST_DEPTH: usize = 1000;
-/// Most words that operators join: such chains nest to the left.
+/// Maximum number of words that operators join: such chains nest to the left.
 pub const MOST_JOINED: usize = 2000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub enum Query {
     Not(Box<Query>),
     And(Box<Query>, Box<Query>),
     Or(Box<Query>, Box<Query>),
-    /// The right side stands that far behind the left one.
+    /// The right side is that far behind the left one.
     Phrase(Box<Query>, Box<Query>, u16),
 }
 

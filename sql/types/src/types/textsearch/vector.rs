@@ -5,11 +5,11 @@ use crate::types::Datum;
 use crate::types::io::is_space;
 use crate::{Result, SqlError, SqlState};
 
-/// The last position that is told apart.
+/// The last position that is distinguished.
 pub const LAST_POSITION: u16 = 16383;
-/// Most places kept for a word.
+/// Maximum number of places kept for a word.
 const MOST_POSITIONS: usize = 255;
-/// Longest word in bytes.
+/// Maximum length of the word in bytes.
 pub const LONGEST_WORD: usize = 2046;
 
 /// A place with its weight: 3 A, 2 B, 1 C, 0 D.

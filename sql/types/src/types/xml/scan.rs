@@ -1,4 +1,4 @@
-//! Whether a text is well formed, in one pass and without recursion. What is wrong is told in the words of libxml2, which
+//! Whether a text is well formed, in one pass and without recursion. Errors are reported in the words of libxml2, which
 //! PostgreSQL's clients know, with the line and a mark under the place.
 
 use super::XmlOption;
@@ -6,7 +6,7 @@ use rustc_hash::FxHashSet;
 
 /// Elements inside of each other.
 const MOST_OPEN: usize = 256;
-/// Faults that are told.
+/// Maximum number of reported errors.
 const MOST_FAULTS: usize = 20;
 /// Bytes of a line that are shown.
 const SHOWN: usize = 80;

@@ -1,8 +1,7 @@
 //! The segments of an engine, and what writes do to them.
 //!
-//! Memory changes first. What the database has to learn of it waits as records, and goes with every batch until one is
-//! written: no row gets there without its mark, whatever failed in between. All that changes it holds the engine's
-//! writer's lock.
+//! Memory changes first. What the database has to learn of it waits as records, and goes with every batch until one is written:
+//! no row gets there without its delta key, whatever failed in between. All that changes it holds the engine's writer's lock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -21,13 +20,13 @@ use crate::engine::{ApplyState, Op, RangeId, ReadMode, Space, Span, versioned};
 use crate::vfs::{RealVfs, Room, Vfs};
 use crate::{Error, Result};
 
-/// The folder of the files, inside of the database's.
+/// The directory of the files, inside of the database's.
 const FOLDER: &str = "col";
 
 pub(in crate::engine::lsm) struct Directory {
     folder: PathBuf,
     next_id: AtomicU64,
-    /// Bytes that all marks together may take.
+    /// Bytes that all delta keys together may take.
     budget: usize,
     shared: Arc<Shared>,
     state: RwLock<State>,
@@ -112,7 +111,7 @@ impl Directory {
         watch
     }
 
-    /// Takes a segment with the marks of its draft; `false`: it has ended at once.
+    /// Takes a segment with the delta keys of its builder; `false`: it has ended at once.
     pub(super) fn add(
         &self,
         segment: &Arc<Segment>,
@@ -162,7 +161,7 @@ impl Directory {
                 Op::DeleteRange { space: Space::Data, lo, hi } => {
                     state.outdate(&Span { lo: lo.to_vec(), hi: hi.to_vec() }, &mut unwritten);
                 }
-                // A purge removes a delete marker below every reader: the key stays without a row.
+                // A purge removes a tombstone below every reader: the key stays without a row.
                 _ => {}
             }
         }

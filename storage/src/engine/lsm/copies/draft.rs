@@ -8,12 +8,12 @@ use super::super::{LsmIter, LsmSnapshot};
 use crate::engine::{Iter as _, ReadMode, Snapshot as _, Space, Span};
 use crate::{Result, Ts, mvcc};
 
-/// Bytes of written keys that a draft takes before it is spoiled.
+/// Bytes of written keys that a builder takes before it is spoiled.
 const MOST_WRITTEN_BYTES: usize = 4 << 20;
 /// Older versions of a key that are stepped over before seeking.
 const STEPS: usize = 8;
 
-/// What writers tell a draft.
+/// What writers report to a builder.
 pub(super) struct Watch {
     pub(super) span: Span,
     /// The keys and their bytes; `None`: there are too many, or unknown ones.
@@ -48,10 +48,10 @@ impl Watch {
 /// A cursor over the rows of a span. It pins files and memory: keep it for seconds at most.
 pub struct Draft {
     iter: LsmIter,
-    /// The iterator stands on the newest version of a key.
+    /// The iterator is positioned at the newest version of a key.
     valid: bool,
     watch: Arc<Watch>,
-    /// Of all versions that were shown or passed, delete markers too.
+    /// Of all versions that were shown or passed, tombstones too.
     newest: Ts,
     /// Memory of the key that is left.
     key: Vec<u8>,

@@ -1,13 +1,13 @@
-//! The directory and the marks as the family `Delta` holds them. Ids are big-endian u64.
+//! The directory and the delta keys as the column family `Delta` holds them. Ids are big-endian u64.
 //!
 //! | key | value |
 //! |---|---|
-//! | `0x01 · range` | the range's apply state, as in the family `meta`: the witness |
+//! | `0x01 · range` | a copy of the range's apply state, as in the column family `meta` |
 //! | `0x02 · segment` | format 1, lower and upper bound, newest timestamp, shape, then the file's contents (`segment`) |
-//! | `0x02 · segment · user key` | nothing: a mark |
+//! | `0x02 · segment · user key` | nothing: a delta key |
 //!
-//! A build without copies opens the same directory and writes rows without marks. It leaves the witnesses behind too,
-//! so a start that finds one of them unlike its apply state gives up all segments.
+//! A build without copies opens the same directory and writes rows without delta keys. It does not update the copied apply
+//! states either, so a start that finds one of them unlike its apply state gives up all segments.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -25,10 +25,10 @@ const WITNESS: u8 = 1;
 const SEGMENT: u8 = 2;
 const FORMAT: u64 = 1;
 
-/// A change of the family.
+/// A change of the column family.
 pub(super) enum Record {
     Put(Vec<u8>, Vec<u8>),
-    /// A segment goes with its marks.
+    /// A segment goes with its delta keys.
     Erase(u64),
 }
 
@@ -67,7 +67,7 @@ fn key(kind: u8, id: u64, rest: &[u8]) -> Vec<u8> {
     [&[kind][..], &id.to_be_bytes(), rest].concat()
 }
 
-/// All segments by id, with their marks as of the engine's change `version`. `None` stands for one that cannot be trusted.
+/// All segments by id, with their delta keys as of the engine's change `version`. `None` represents one that cannot be trusted.
 pub(super) fn read(
     store: &Store,
     states: &[(RangeId, ApplyState)],

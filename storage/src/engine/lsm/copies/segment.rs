@@ -13,11 +13,11 @@ use crate::segment::{ColumnId, Contents, read_column};
 use crate::vfs::RealVfs;
 use crate::{Result, Ts, mvcc};
 
-/// Memory of a mark beside its key.
+/// Memory overhead of a delta key, beyond its bytes.
 const MARK_BYTES: usize = 48;
 /// A segment ends when more than this part of its rows is marked: reading the rows is cheaper then.
 const MOST_MARKED_PART: usize = 8;
-/// Marks that a segment of any size takes.
+/// Delta keys that a segment of any size takes.
 const FEW_MARKS: usize = 64;
 
 /// See `copies`.
@@ -34,7 +34,7 @@ pub struct Segment {
     path: PathBuf,
     /// Each key with the version of the engine that has written it last.
     marks: Mutex<BTreeMap<Box<[u8]>, u64>>,
-    /// The version of the engine whose write came last; 0: there is no mark. Changes under `marks`.
+    /// The version of the engine whose write came last; 0: there is no delta key. Changes under `marks`.
     changed: AtomicU64,
     toll: AtomicU64,
 }
@@ -87,7 +87,7 @@ impl Segment {
         self.marks.lock().len()
     }
 
-    /// Adds to what readers have paid for its marks, in a unit of theirs; answers the sum.
+    /// Adds to what readers have paid for its delta keys, in a unit of theirs; returns the sum.
     pub fn pay(&self, toll: u64) -> u64 {
         self.toll.fetch_add(toll, Relaxed) + toll
     }
@@ -96,7 +96,7 @@ impl Segment {
         self.contents.rows / MOST_MARKED_PART + FEW_MARKS
     }
 
-    /// Marks a key that the engine's change `version` writes; answers the memory that this takes.
+    /// Adds a delta key that the engine's change `version` writes; returns the memory that this takes.
     pub(super) fn mark(&self, key: &[u8], version: u64) -> usize {
         let mut marks = self.marks.lock();
         self.changed.store(version, SeqCst);
@@ -112,7 +112,7 @@ impl Segment {
         self.marks.lock().keys().map(|key| key.len() + MARK_BYTES).sum()
     }
 
-    /// The snapshot is from before the look at the marks: a change that it shows has made all of its marks.
+    /// The snapshot is from before the look at the delta keys: a change that it shows has made all of its delta keys.
     pub(super) fn delta(&self, snapshot: &LsmSnapshot, ts: Ts, known: Settled) -> Result<Delta> {
         let (keys, changed): (Vec<_>, _) = {
             let marks = self.marks.lock();

@@ -149,7 +149,7 @@ pub struct Missing {
     pub cause: Cause,
 }
 
-/// Which table's change the error tells of.
+/// Which table's change the error reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
     /// A row came that refers to the key.

@@ -1,4 +1,4 @@
-//! The bytes of a large object: pieces of it, page by page.
+//! The bytes of a large object: chunks of it, page by page.
 
 use super::store::{PAGE, numbers_of, page_key, pages_from, remove_pages};
 use crate::exec::access::context::ExecContext;
@@ -6,7 +6,7 @@ use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use storage::engine::Direction;
 use txn::{KvBlock, LockMode, ReadView, WaitPolicy};
 
-/// The most bytes that one can have: PostgreSQL numbers pages by 31 bits.
+/// The maximum size of a large object: PostgreSQL numbers pages by 31 bits.
 pub(super) const MOST: u64 = i32::MAX as u64 * PAGE as u64;
 
 /// The page of a place below `MOST`, and the place in it.
@@ -88,8 +88,8 @@ pub(super) async fn write(cx: &mut ExecContext<'_>, object: Oid, from: u64, byte
     Ok(())
 }
 
-/// Ends an object that is locked at a place, which may lie behind its end. The page there stays, however little it holds:
-/// it tells the size.
+/// Ends an object that is locked at a place, which may lie behind its end. The page there stays, however little it holds: it
+/// determines the size.
 pub(super) async fn truncate(cx: &mut ExecContext<'_>, object: Oid, length: u64) -> Result<()> {
     let (page, start) = split(length)?;
     remove_pages(cx, object, page + 1).await?;

@@ -37,7 +37,7 @@ fn invalid(message: String) -> SqlError {
     SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
 }
 
-/// The answer of one of them.
+/// The result of one of them.
 pub async fn call(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Result<Datum> {
     if args.iter().any(Datum::is_null) {
         return Ok(Datum::Null);
@@ -164,7 +164,7 @@ async fn read(descriptor: i32, count: i32, cx: &mut ExecContext<'_>) -> Result<V
     Ok(piece)
 }
 
-/// The object behind a descriptor that may write, and where it stands.
+/// The object behind a descriptor that may write, and where it is located.
 fn to_write(descriptor: i32, cx: &mut ExecContext<'_>) -> Result<(Oid, u64)> {
     let open = cx.txn.large_objects.get(descriptor)?;
     if open.mode == Mode::ReadAndWrite {
@@ -204,7 +204,7 @@ fn tell(descriptor: i32, cx: &mut ExecContext<'_>) -> Result<i64> {
     cx.txn.large_objects.get(descriptor).map(|open| open.at as i64)
 }
 
-/// 22003 for a place that the older function cannot answer.
+/// 22003 for a place that the older function cannot return.
 fn narrow(at: i64, function: &str, descriptor: i32) -> Result<Datum> {
     i32::try_from(at).map(Datum::Int4).map_err(|_| {
         let message = format!("{function} result out of range for large-object descriptor {descriptor}");

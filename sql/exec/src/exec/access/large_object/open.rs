@@ -11,7 +11,7 @@ const MOST: usize = 100_000;
 #[derive(Clone)]
 pub(crate) struct Open {
     pub(super) object: Oid,
-    /// Where the next piece begins.
+    /// Where the next chunk begins.
     pub(super) at: u64,
     pub(super) mode: Mode,
     /// What one that only reads sees, whatever happens later.
@@ -29,7 +29,7 @@ pub(crate) struct OpenObjects {
     made: Option<Oid>,
 }
 
-/// A moment to go back to.
+/// A savepoint to roll back to.
 #[derive(Clone, Copy)]
 pub(crate) struct Since(u64);
 

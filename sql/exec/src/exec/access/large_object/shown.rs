@@ -41,7 +41,7 @@ pub async fn rows(source: &CatalogSource<'_>, relation: Oid, keys: &[KeyValues])
     }))
 }
 
-/// All pages, or those of the objects that a condition names.
+/// All pages, or those of the objects that a predicate names.
 async fn pages(source: &CatalogSource<'_>, keys: &[KeyValues]) -> Result<Vec<Row>> {
     let database = source.catalog.database;
     let [_, all, _] = store::spans(database);

@@ -25,7 +25,7 @@ pub(in crate::exec::batch) fn float_aggregate(function: Oid, returns: Oid) -> Op
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct FloatAggregate {
     work: FloatWork,
-    /// The answer is a float4.
+    /// The result is a float4.
     single: bool,
     signature: Signature,
 }

@@ -260,7 +260,7 @@ fn masked(array: &ArrayRef, filter: Option<&BooleanArray>) -> DfResult<ArrayRef>
     })
 }
 
-/// The least or greatest value so far.
+/// The smallest or greatest value so far.
 #[derive(Clone)]
 enum Extreme {
     Short(Units),

@@ -8,7 +8,7 @@ use datafusion::scalar::ScalarValue;
 use parking_lot::Mutex;
 use std::fmt;
 
-/// An accumulator that can be told of groups without rows.
+/// An accumulator that can be notified of groups without rows.
 pub(super) trait Grouped: GroupsAccumulator {
     /// Makes room for `groups` groups; new ones are empty.
     fn resize(&mut self, groups: usize);

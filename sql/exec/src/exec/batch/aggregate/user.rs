@@ -1,4 +1,4 @@
-//! Aggregates of the user: a value that a function folds the rows into.
+//! User-defined aggregates: a value that a function folds the rows into.
 
 use crate::bind::{BindContext, ParamTypes, aggregate_steps};
 use crate::exec::batch::env::QueryEnv;

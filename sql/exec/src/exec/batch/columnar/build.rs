@@ -29,7 +29,7 @@ struct Gathered {
     last_key: Vec<u8>,
 }
 
-/// Makes the first segment of a stretch, and leaves the rest of it. `false`: no more can be made.
+/// Makes the first segment of a key range, and leaves the rest of it. `false`: no more can be made.
 pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, stretch: &mut Stretch) -> Result<bool> {
     let Some(copies) = node.db.copies().filter(|_| stretch.span.lo < stretch.span.hi) else {
         return Ok(false);

@@ -1,4 +1,4 @@
-//! Which stretches of a table want new segments.
+//! Which key ranges of a table want new segments.
 
 use crate::table::{Columnar, CopyForm, TableCodec};
 use crate::{Result, txn_error};
@@ -7,10 +7,10 @@ use storage::engine::Span;
 use storage::engine::lsm::{Copies, Segment};
 use txn::TxnDb;
 
-/// A segment is made again when this part of its rows has changed.
+/// A segment is rebuilt when this part of its rows has changed.
 const CHANGED_PART: usize = 32;
-/// Making a segment costs as much as reading its rows so many times. It is made again once readers have paid that much
-/// for its changes: at most twice the least that could have been paid.
+/// Making a segment costs as much as reading its rows so many times. It is rebuilt once readers have paid that much for its
+/// changes: at most twice the optimal cost.
 const BUILD_COST: u64 = 4;
 /// Rows outside of segments that are not worth one.
 const FEW_ROWS: usize = 1024;
@@ -56,7 +56,7 @@ pub(super) fn stretches(db: &TxnDb, codec: &TableCodec, care: Care) -> Result<Ve
     }
     let least = if care == Care::All || segments.is_empty() { 1 } else { least_rows(form) };
     let (mut due, mut from) = (vec![], whole.lo.clone());
-    // A small segment goes into the stretch behind it.
+    // A small segment goes into the key range behind it.
     let mut small: Option<Stretch> = None;
     for segment in segments.iter().map(Some).chain([None]) {
         let gap = Span { lo: from.clone(), hi: segment.map_or(&whole.hi, |next| &next.span.lo).clone() };
@@ -95,7 +95,7 @@ fn has_rows(copies: Copies<'_>, span: &Span, least: usize) -> Result<bool> {
     Ok(true)
 }
 
-/// Deals stretches out to threads; long ones are cut for it.
+/// Deals key ranges out to threads; long ones are cut for it.
 pub(super) fn shares(db: &Arc<TxnDb>, stretches: Vec<Stretch>, threads: usize) -> Result<Vec<Vec<Stretch>>> {
     let view = db.view(db.snapshot_ts());
     let mut all = vec![];

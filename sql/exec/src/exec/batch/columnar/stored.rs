@@ -1,5 +1,5 @@
-//! How a column's values lie in a segment. Form 0: as the executor has them. Form 1 + s: numerics that are all short
-//! and of scale s, as their units; those take a fraction of the bytes.
+//! How a column's values lie in a segment. Format 0: as the executor has them. Format 1 + s: numerics that are all short and of
+//! scale s, as their units; those take a fraction of the bytes.
 
 use crate::exec::batch::decimal::{NumericBuilder, units};
 use crate::resources::error::from_df;
@@ -9,10 +9,10 @@ use datafusion::arrow::array::{Array, ArrayRef, AsArray, BinaryViewArray, Int64A
 use datafusion::arrow::datatypes::Int64Type;
 use std::sync::Arc;
 
-/// The form of values that are stored as they are.
+/// The format of values that are stored as they are.
 pub(in crate::exec::batch) const PLAIN: u8 = 0;
 
-/// The form and the batches to write.
+/// The format and the batches to write.
 pub(super) fn to_file(ty: Oid, batches: Vec<ArrayRef>) -> (u8, Vec<ArrayRef>) {
     let short = (ty == Oid::NUMERIC).then(|| as_units(&batches)).flatten();
     short.unwrap_or((PLAIN, batches))

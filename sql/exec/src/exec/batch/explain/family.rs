@@ -1,4 +1,4 @@
-//! The scan of a family as an Append over its members.
+//! The scan of a partition tree as an Append over its child tables.
 
 use super::{Printer, of_copy};
 use crate::exec::batch::scan::{Family, Member, ScanExec};
@@ -25,7 +25,7 @@ impl Printer<'_> {
         node
     }
 
-    /// Members have rows of their own, and the time of the `whole`.
+    /// Child tables have rows of their own, and the time of the `whole`.
     fn member(&self, member: &Member, alias: &str, whole: Option<Actual>) -> Node {
         let Member { read, bounds, rest, size, counts, .. } = member;
         let shown = Shown { read, alias, bounds, rest, size, qualified: self.options.verbose };

@@ -1,4 +1,4 @@
-//! What the columns of a plan stand for.
+//! What the columns of a plan represent.
 
 use crate::Oid;
 use crate::exec::batch::column::ColumnReader;
@@ -21,12 +21,12 @@ use std::sync::Arc;
 pub(super) struct Names {
     known: FxHashMap<String, String>,
     types: FxHashMap<String, Oid>,
-    /// Whether columns stand behind the name of their table.
+    /// Whether columns follow the name of their table.
     qualified: bool,
 }
 
 impl Names {
-    /// Columns are told apart by their tables when there are several, or when it is asked for.
+    /// Columns are distinguished by their tables when there are several, or when it is requested.
     pub(super) fn new(plan: &Arc<dyn ExecutionPlan>, verbose: bool) -> Names {
         let mut names = Names { qualified: verbose || tables(plan) > 1, ..Names::default() };
         names.learn(plan);
@@ -39,7 +39,7 @@ impl Names {
         if let Some(scan) = plan.downcast_ref::<ScanExec>() {
             let plan = scan.plan();
             for (column, at) in plan.columns.iter().zip(&plan.positions) {
-                // Beyond the table's own columns stand the row's key and the table's number.
+                // Beyond the table's own columns are the row's key and the table's number.
                 let Some(own) = plan.read.codec.table.columns.get(*at) else { continue };
                 let name = &own.name;
                 let shown = match self.qualified {
@@ -83,7 +83,7 @@ impl Names {
         }
     }
 
-    /// An expression as PostgreSQL prints conditions.
+    /// An expression as PostgreSQL prints predicates.
     pub(super) fn expr(&self, e: &Arc<dyn PhysicalExpr>) -> String {
         if let Some(column) = e.downcast_ref::<Column>() {
             return self.known.get(column.name()).cloned().unwrap_or_else(|| column.name().to_owned());
@@ -118,7 +118,7 @@ impl Names {
         let args: Vec<String> = call.args().iter().map(|arg| self.expr(arg)).collect();
         match (operator_of(call.fun()), &args[..]) {
             (Some(operator), [left, right]) => format!("({left} {operator} {right})"),
-            // A key or a cast stands for the value itself.
+            // A key or a cast represents the value itself.
             _ if matches!(call.name(), "key" | "int2_numeric" | "int4_numeric" | "int8_numeric") => {
                 args.join(", ")
             }

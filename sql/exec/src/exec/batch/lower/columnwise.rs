@@ -75,8 +75,8 @@ fn tested(value: DfExpr, test: BoolTest) -> DfExpr {
     }
 }
 
-/// A simple CASE or a NULLIF with its operand written wherever it is read. Not of one inside of another, where the
-/// copies would multiply.
+/// A simple CASE or a NULLIF with its operand written wherever it is read. Not of one inside another, where the copies would
+/// multiply.
 fn as_searched_case(e: &Expr) -> Result<Option<Expr>> {
     let repeats =
         |e: &Expr| matches!(e.kind, ExprKind::Case { operand: Some(_), .. } | ExprKind::NullIf { .. });

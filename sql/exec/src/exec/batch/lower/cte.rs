@@ -9,7 +9,8 @@ use crate::{Result, SqlError};
 use std::sync::Arc;
 
 impl Lowerer {
-    /// CTEs that are read more than once, or asked to be, become shared results. A volatile one runs once, whatever it asks for.
+    /// CTEs that are read more than once, or declared MATERIALIZED, become shared results. A volatile one runs once, however it
+    /// is declared.
     pub(super) fn ctes(&mut self, query: &Query) -> Result<()> {
         let here = self.frames.len() - 1;
         for (index, cte) in query.ctes.iter().enumerate() {
@@ -54,7 +55,7 @@ impl Lowerer {
         self.frames.iter().flatten().flatten().any(is_recursive) && reads_outer_cte(body)
     }
 
-    /// Inside of a recursive term, what reads other CTEs is computed again in every round.
+    /// Inside a recursive term, what reads other CTEs is recomputed in every round.
     fn shared(&self, lowered: Lowered, body: &Query, properties: Properties) -> Cte {
         let reads_ctes = reads_outer_cte(body);
         let around = self.frames.iter().flatten().filter_map(|cte| match cte {

@@ -34,9 +34,9 @@ impl Lowerer {
             && (!self.properties(e).allows(Rewrite::Move) || (ranges(e).len() == 1 && !has_subquery(e)))
     }
 
-    /// Adds the values of the pinned ones of `exprs` to the rows; columns stand in their places.
+    /// Adds the values of the pinned ones of `exprs` to the rows; columns replace them.
     pub(super) fn pinned_values(&self, rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
-        // Beside a change of settings, all that depends on one keeps its turn.
+        // Beside a change of settings, all that depends on one keeps its evaluation order.
         let change = exprs
             .iter()
             .filter(|e| self.is_pinned(e))

@@ -377,7 +377,7 @@ fn integer(ty: Oid) -> bool {
     matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8)
 }
 
-/// varchar values stand for text without a cast.
+/// varchar values represent text without a cast.
 fn text_like(declared: Oid, given: Oid) -> bool {
     declared == Oid::TEXT && matches!(given, Oid::VARCHAR | Oid::NAME)
 }

@@ -1,4 +1,4 @@
-//! A table with those below it: one scan over the members that are not ruled out, each reached in its own way.
+//! A table with those below it: one scan over the child tables that are not ruled out, each reached by its own access path.
 
 use super::{Lowerer, Pins, Rel};
 use crate::Result;
@@ -17,19 +17,19 @@ use crate::table::TableCodec;
 use datafusion::logical_expr::LogicalPlanBuilder;
 use std::sync::Arc;
 
-/// What the families of one FROM go by, beside the conditions over each alone.
+/// What the partition trees of one FROM go by, beside the predicates over each alone.
 #[derive(Default)]
 pub(super) struct Families {
     /// In which they are read, if partition by partition.
     pub(super) turns: Option<Arc<Turns>>,
     /// The conjuncts of WHERE and of the inner joins.
     pub(super) of_all_rows: Vec<Expr>,
-    /// The condition of the join that the next one enters, if its rows count only where that holds.
+    /// The predicate of the join that the next one enters, if its rows count only where that holds.
     pub(super) on: Option<Expr>,
 }
 
 impl Lowerer {
-    /// The members that may have rows for `conditions`, which are over `range` alone, and their size together.
+    /// The child tables that may have rows for `conditions`, which are over `range` alone, and their size together.
     pub(super) fn family(
         &self,
         named: &TableCodec,
@@ -62,7 +62,7 @@ impl Lowerer {
         }
         all.settle_family(store, catalog, &named.table);
         self.effort.scans(scanned as u64);
-        // Parameters that are left stand for the values of a query around this one.
+        // Parameters that are left represent the values of a query around this one.
         let varies = known.iter().any(|e| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Param(_))));
         let mut family = Family::new(members, varies.then_some(pruning), scanned);
         if let Some(turns) = &around.turns {
@@ -93,7 +93,7 @@ impl Lowerer {
         self.in_turns(rel, turns.filter(|_| groups_too))
     }
 
-    /// Turns in the order in which a query wants rows, if it wants the first ones only.
+    /// Rounds in the order in which a query wants rows, if it wants the first ones only.
     fn up_to_enough(&self, query: &Query) -> Result<Option<Arc<Turns>>> {
         let Some(FirstRows { range, table, order }) = FirstRows::of(query) else { return Ok(None) };
         let Some(enough) = (if query.aggregated { Some(1) } else { self.most_rows(query)? }) else {

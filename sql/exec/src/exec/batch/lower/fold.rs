@@ -1,5 +1,5 @@
-//! Constant expressions become their values, so that scans and joins can compare with them. One that
-//! ends in an error stays: the error is due only when a row asks for it.
+//! Constant expressions become their values, so that scans and joins can compare with them. One that ends in an error stays:
+//! the error is due only when a row requests it.
 
 use super::Lowerer;
 use crate::Oid;

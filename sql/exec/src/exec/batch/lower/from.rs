@@ -1,5 +1,5 @@
-//! FROM and WHERE. Conjuncts over one table go into its read, where they choose the access and are
-//! asked in their order; the rest goes above the joins, for DataFusion to push down. Volatile conjuncts stay there, and come last.
+//! FROM and WHERE. Conjuncts over one table go into its read, where they choose the access and are evaluated in their order;
+//! the rest goes above the joins, for DataFusion to push down. Volatile conjuncts stay there, and come last.
 
 use super::effects::{is_lazy, is_prelude};
 use super::expr::{is_volatile, ranges};
@@ -39,7 +39,7 @@ pub(super) struct FromCx {
     pub(super) conjuncts: Vec<Expr>,
     /// Tables that have been read.
     sizes: Sizes,
-    /// Rows that stand for FROM items.
+    /// Rows that represent FROM items.
     pins: Pins,
     families: Families,
     /// The items whose order the joined rows keep, if one of them is sorted. Empty where nothing is joined.
@@ -191,7 +191,7 @@ impl Lowerer {
         self.row_program(rel, pinned, vec![])
     }
 
-    /// Joins one more item to the rows so far. `filterable`: WHERE may be asked at its scans.
+    /// Joins one more item to the rows so far. `filterable`: WHERE may be evaluated at its scans.
     #[expect(clippy::too_many_arguments, reason = "one recursive walk over FROM with its whole state")]
     pub(super) fn join_item(
         &mut self,
@@ -230,7 +230,7 @@ impl Lowerer {
         };
         let Some(left) = left else { return Ok(right) };
         let is_inner = matches!(kind, JoinKind::Inner | JoinKind::Cross);
-        // Conditions of WHERE come down to the join later.
+        // Predicates of WHERE come down to the join later.
         let conjuncts = on.map(conjuncts_of).unwrap_or_default().into_iter().chain(&cx.conjuncts);
         match is_inner && self.effort.is_short() && looks_up(conjuncts, &left, &right) {
             true => self.join(right, left, kind, on),
@@ -392,7 +392,7 @@ impl Lowerer {
         if names.is_empty() {
             return scan.build().map_err(from_df);
         }
-        // The table's name goes: columns are told apart by their own names.
+        // The table's name goes: columns are distinguished by their own names.
         let columns = names.iter().map(|name| {
             datafusion::logical_expr::Expr::Column(datafusion::common::Column::new(
                 Some(table.as_str()),
@@ -425,7 +425,7 @@ impl Lowerer {
         let width = codec.width();
         let positions = wanted.iter().map(|n| slot(*n, width)).collect::<Result<Vec<_>>>()?;
         let is_family = matches!(query.ranges[range.0 as usize].kind, FromKind::Family(_));
-        // Each member has an access of its own: all conditions are asked of what these give.
+        // Each child table has an access of its own: all predicates are evaluated on what these give.
         let Reached { read, bounds, mut rest } = match is_family {
             true => Reached { rest: taken.clone(), ..reach(&codec, range, &[], Indexes::Primary)? },
             false => self.reach(&codec, range, &taken)?,
@@ -475,7 +475,7 @@ impl Lowerer {
         Ok(Rel { plan, scope })
     }
 
-    /// The cheapest way to a table's rows.
+    /// The cheapest access path to a table's rows.
     pub(super) fn reach(
         &self,
         codec: &Arc<TableCodec>,
@@ -487,8 +487,8 @@ impl Lowerer {
         reach_cheapest(codec, range, conditions, &contents, Reader::of_batches(&env.view))
     }
 
-    /// Conditions of a scan in their order: those that cannot fail pass over whole columns; from the first
-    /// other one on they are asked row by row, one after the other.
+    /// Predicates of a scan in their order: those that cannot fail pass over whole columns; from the first other one on they
+    /// are evaluated row by row, one after the other.
     fn scan_filters(&self, conjuncts: Vec<Expr>, scope: &Scope) -> Result<Vec<DfExpr>> {
         let mut safe: Option<DfExpr> = None;
         let mut rest = conjuncts.into_iter().peekable();
@@ -532,7 +532,7 @@ fn free_items<'f>(from: &'f [FromItem], query: &Query) -> Result<Option<Vec<&'f 
     Ok(Some(items))
 }
 
-/// The place of a column in the row that a scan reads: system columns stand behind the table's own.
+/// The place of a column in the row that a scan reads: system columns follow the table's own.
 fn slot(number: i16, width: usize) -> Result<usize> {
     match number {
         ROW_KEY => Ok(width + ROW_KEY_SLOT),
@@ -570,7 +570,7 @@ pub(super) fn wanted_columns(query: &mut Query) -> Result<FxHashMap<FromIndex, V
     Ok(wanted)
 }
 
-/// Whether a condition speaks of both sides of a join and of nothing else, so that rows of the one are looked up for the
+/// Whether a predicate references both sides of a join and of nothing else, so that rows of the one are looked up for the
 /// other's.
 fn looks_up<'e>(mut conjuncts: impl Iterator<Item = &'e Expr>, left: &Rel, right: &Rel) -> bool {
     conjuncts.any(|conjunct| {
@@ -580,7 +580,7 @@ fn looks_up<'e>(mut conjuncts: impl Iterator<Item = &'e Expr>, left: &Rel, right
     })
 }
 
-/// Conditions of inner joins are conditions of WHERE, as long as no outer join is above them.
+/// Predicates of inner joins are predicates of WHERE, as long as no outer join is above them.
 pub(super) fn take_inner_conditions(item: &mut FromItem, out: &mut Vec<Expr>) {
     let FromItem::Join { kind, left, right, on, .. } = item else { return };
     match kind {
@@ -597,8 +597,8 @@ pub(super) fn take_inner_conditions(item: &mut FromItem, out: &mut Vec<Expr>) {
     }
 }
 
-/// Conjuncts in an order of evaluation that is safe: one that may fail also asks those that stand
-/// before it and read no other ranges, as PostgreSQL asks them one after the other.
+/// Conjuncts in an order of evaluation that is safe: one that may fail also evaluates those that precede it and read no other
+/// ranges, as PostgreSQL evaluates them one after the other.
 fn guarded(conjuncts: &[Expr]) -> Vec<Expr> {
     let mut out: Vec<Expr> = vec![];
     for (i, conjunct) in conjuncts.iter().enumerate() {

@@ -30,7 +30,7 @@ use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
 impl Lowerer {
-    /// One row a group. What stands above reads grouping expressions and aggregates as columns.
+    /// One row a group. What is above reads grouping expressions and aggregates as columns.
     pub(super) fn group(&mut self, rel: Rel, query: &mut Query) -> Result<Rel> {
         let mut rel = self.grouped_set_calls(rel, query)?;
         simplify(query, &self.env.catalog)?;
@@ -273,7 +273,7 @@ impl Lowerer {
             ("sum", [Oid::INT8]) | (_, [Oid::NUMERIC]) if !call.distinct => {
                 Some((Arc::new(numeric_aggregate(name)?), exprs.to_vec()))
             }
-            // The least of values is the least of distinct ones.
+            // The smallest of values is the smallest of distinct ones.
             (_, [ty @ (Oid::FLOAT4 | Oid::FLOAT8)]) if !call.distinct || matches!(name, "min" | "max") => {
                 let single = *ty == Oid::FLOAT4 && matches!(name, "sum" | "min" | "max");
                 let returns = if single { Oid::FLOAT4 } else { Oid::FLOAT8 };
@@ -378,7 +378,7 @@ impl Lowerer {
     }
 }
 
-/// If the only output counts distinct values: these, and the output that counts them once each stands in one row.
+/// If the only output counts distinct values: these, and the output that counts them once each is in one row.
 fn distinct_count(outputs: &[DfExpr]) -> Option<(DfExpr, DfExpr)> {
     let [DfExpr::Alias(output)] = outputs else { return None };
     let DfExpr::AggregateFunction(AggregateFunction { params, .. }) = &*output.expr else { return None };

@@ -14,9 +14,8 @@ use datafusion::common::Column;
 use datafusion::logical_expr::{Expr as DfExpr, LogicalPlanBuilder};
 
 impl Lowerer {
-    /// Repeats the rows for every set. `keys` become the repeated rows' keys, the set's number last.
-    /// Answers the column that is false in the row that stands for an empty input: `GROUP BY ()` has a
-    /// group without rows too.
+    /// Repeats the rows for every set. `keys` become the repeated rows' keys, the set's number last. Returns the column that is
+    /// false in the row that represents an empty input: `GROUP BY ()` has a group without rows too.
     pub(super) fn grouping_sets(
         &mut self,
         rel: &mut Rel,

@@ -1,8 +1,8 @@
-//! Queries whose answer shows the order of their input: `SELECT json_agg(t) FROM (SELECT … ORDER BY …) t`.
+//! Queries whose result shows the order of their input: `SELECT json_agg(t) FROM (SELECT … ORDER BY …) t`.
 //!
-//! SQL promises nothing here, but PostgreSQL keeps the order and API generators build on it. DataFusion drops a sort that no
-//! operator requires, and deals sorted rows out to its threads. So a sort whose order is required gets `Work::KeepOrder`,
-//! later sorts are stable, and rows are numbered before a join and sorted by their numbers after it.
+//! SQL guarantees nothing here, but PostgreSQL keeps the order and API generators build on it. DataFusion drops a sort that no
+//! operator requires, and deals sorted rows out to its threads. So a sort whose order is required gets `Work::KeepOrder`, later
+//! sorts are stable, and rows are numbered before a join and sorted by their numbers after it.
 
 use super::{Lowerer, Rel, Scope, column};
 use crate::exec::batch::leaf::PlanColumn;

@@ -1,4 +1,4 @@
-//! Items of FROM that read what stands before them, and subqueries in the conditions of joins.
+//! Items of FROM that read what precedes them, and subqueries in the predicates of joins.
 
 use super::expr::ranges;
 use super::from::{FromCx, has_subquery};
@@ -59,7 +59,7 @@ impl Lowerer {
         }
     }
 
-    /// Applies the condition of an inner join, with its subqueries.
+    /// Applies the predicate of an inner join, with its subqueries.
     fn filter_joined(&mut self, rel: Rel, on: Option<&Expr>) -> Result<Rel> {
         let Some(on) = on.filter(|on| !always(on)) else { return Ok(rel) };
         let mut on = [on.clone()];
@@ -183,7 +183,7 @@ fn read_outside(item: &FromItem, query: &Query) -> Result<Vec<FromIndex>> {
             _ => {}
         }
     }
-    // The conditions of a lateral query that has become a part of this one.
+    // The predicates of a lateral query that has become a part of this one.
     let mut joins = vec![item];
     while let Some(join) = joins.pop() {
         if let FromItem::Join { left, right, on, .. } = join {
@@ -194,7 +194,7 @@ fn read_outside(item: &FromItem, query: &Query) -> Result<Vec<FromIndex>> {
     Ok(read)
 }
 
-/// The items of FROM that inner joins without conditions of their own connect.
+/// The items of FROM that inner joins without predicates of their own connect.
 pub(super) fn inner_items(from: &[FromItem]) -> Vec<&FromItem> {
     let (mut items, mut left_over) = (vec![], from.iter().rev().collect::<Vec<_>>());
     while let Some(item) = left_over.pop() {
@@ -274,7 +274,7 @@ fn filtered(range: FromIndex, on: Option<&Expr>, query: &Query) -> Result<Query>
         Query { ranges: vec![FromEntry { ..entry.clone() }], filter: on.cloned(), ..Query::default() };
     rewrite::shift_ctes(&mut body, 0)?;
     let own = FromIndex(0);
-    // What the item and the condition read of the outer query is one level further out now.
+    // What the item and the predicate read of the outer query is one level further out now.
     rewrite::query(&mut body, 0, &mut |e, depth| {
         if let ExprKind::Column(c) = &mut e.kind
             && c.levels_up >= depth

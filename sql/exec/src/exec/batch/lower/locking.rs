@@ -1,5 +1,4 @@
-//! Row locks of a query: what its rows have to carry so that they can be locked and, when one of them has
-//! changed, asked again.
+//! Row locks of a query: what its rows have to carry so that they can be locked and, when one of them has changed, rechecked.
 
 use super::from::wanted_columns;
 use super::{Cte, Lowered, Lowerer};
@@ -22,11 +21,11 @@ use std::sync::atomic::AtomicU32;
 /// found none.
 pub(in crate::exec::batch) type Pins = FxHashMap<FromIndex, Option<FxHashMap<i16, Datum>>>;
 
-/// A FROM item of a query that locks rows, and where its part of a row stands in the output.
+/// A FROM item of a query that locks rows, and where its part of a row is in the output.
 #[derive(Debug)]
 pub(in crate::exec::batch) struct RowSource {
     pub(in crate::exec::batch) range: FromIndex,
-    /// Column number and position in the output. A table has its row's key only, a family its member too.
+    /// Column number and position in the output. A table has its row's key only, a partition tree its child table too.
     pub(in crate::exec::batch) columns: Vec<(i16, usize)>,
     pub(in crate::exec::batch) table: Option<Arc<TableCodec>>,
     pub(in crate::exec::batch) lock: Option<RowLock>,
@@ -54,7 +53,7 @@ pub(super) struct Marked {
 }
 
 impl Lowerer {
-    /// Adds to the output of a query that locks rows what tells their parts. `None`: it locks none.
+    /// Adds the columns that identify each row's parts to the output of a locking query. `None`: it locks no rows.
     pub(super) fn mark_rows(&self, query: &mut Query) -> Result<Option<Marked>> {
         let is_table = |range: FromIndex| stored(&query.ranges[range.0 as usize].kind).table().is_some();
         // Rows that policies allow are locked by the query that names their table.

@@ -1,5 +1,5 @@
-//! The order of inner joins: the two items whose join gives the fewest rows come together first, then
-//! the next two, until one is left. Conditions are used where both of their sides are there.
+//! The order of inner joins: the two items whose join gives the fewest rows come together first, then the next two, until one
+//! is left. Predicates are used where both of their sides are there.
 //!
 //! `derived`: the sizes of items that are not tables.
 
@@ -70,7 +70,7 @@ impl Lowerer {
             let left = parts.remove(a);
             // The left side is the one that a hash table is made of: of many rows the smaller one.
             let keeps = match left.rows.max(right.rows) < FEW_ROWS {
-                // Without a condition there is no looking up: all rows of one side go with each of the other's.
+                // Without a predicate there is no looking up: all rows of one side go with each of the other's.
                 true => is_conditional(conjuncts, &left, &right) == (left.place > right.place),
                 false => left.rows <= right.rows,
             };
@@ -109,7 +109,7 @@ impl Lowerer {
     }
 }
 
-/// Whether a condition speaks of two parts and of nothing else.
+/// Whether a predicate references two parts and of nothing else.
 fn is_conditional(conjuncts: &[Expr], a: &Part, b: &Part) -> bool {
     conjuncts.iter().any(|conjunct| {
         let reads = ranges(conjunct);
@@ -123,8 +123,8 @@ fn connects(edge: &Edge, a: &Part, b: &Part) -> bool {
     holds(a, edge.left) && holds(b, edge.right) || holds(b, edge.left) && holds(a, edge.right)
 }
 
-/// Positions of the pair to join next (ascending), and the rows that it gives. Pairs with a condition
-/// between them come before all others.
+/// Positions of the pair to join next (ascending), and the rows that it gives. Pairs with a predicate between them come before
+/// all others.
 fn cheapest(parts: &[Part], edges: &[Edge], sizes: &Sizes) -> (usize, usize, f64) {
     let mut best: Option<(bool, f64, usize, usize)> = None;
     for b in 1..parts.len() {

@@ -1,5 +1,5 @@
 //! Expressions as the steps of a `RowProgram`. An expression is one step, unless a part of it has to wait: a subquery, a
-//! sequence, a lock. Then its operands become steps of their own, in their order and under their conditions.
+//! sequence, a lock. Then its operands become steps of their own, in their order and under their predicates.
 
 use super::expr::columns_of;
 use super::{Lowerer, Rel, Scope};
@@ -16,7 +16,7 @@ use crate::{Oid, Result};
 use datafusion::common::Column;
 use rustc_hash::FxHashMap;
 
-/// Ranges from here on stand for slots.
+/// Ranges from here on represent slots.
 const FIRST_SLOT: u32 = 1 << 31;
 
 /// Prefixes of the functions that leave a wait or a write to their statement.

@@ -101,12 +101,12 @@ impl Lowerer {
         let columns: Vec<PlanColumn> =
             types.iter().map(|ty| PlanColumn { name: self.name("w"), ty: *ty }).collect();
         let table = Arc::new(WorkTable::default());
-        // The body's own level, then the reference's: the CTE stands in the frame around the body.
+        // The body's own level, then the reference's: the CTE is in the frame around the body.
         let frame = self.frames.len() - 1;
         self.frames.push(vec![]);
         self.ctes(body)?;
         let first = self.query(&set_op.left);
-        // In its own right side the name stands for the work table.
+        // In its own right side the name represents the work table.
         let names = self.frames[frame].clone();
         self.frames[frame].truncate(index);
         self.frames[frame].push(Some(Cte::Work(table.clone(), columns.clone())));
@@ -173,7 +173,7 @@ fn adds_nothing(query: &Query) -> bool {
         && query.locking.is_empty()
 }
 
-/// All sides one after the other; `counts` names two columns that tell the first side from the second.
+/// All sides one after the other; `counts` names two columns that distinguish the first side from the second.
 fn union(
     sides: Vec<Lowered>,
     columns: &[PlanColumn],

@@ -27,7 +27,7 @@ use std::cell::Cell;
 use std::sync::{Arc, OnceLock};
 
 impl Lowerer {
-    /// Adds the values of all subqueries and volatile expressions in `exprs` to the rows; columns stand in their places.
+    /// Adds the values of all subqueries and volatile expressions in `exprs` to the rows; columns replace them.
     pub(super) fn subqueries(&mut self, rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
         let rel = self.movable_subqueries(rel, exprs)?;
         self.pinned_values(rel, exprs)
@@ -43,7 +43,7 @@ impl Lowerer {
             while let Some(Asked { subquery, ty, guard }) = rewrite::take_subquery(e) {
                 let id = subquery.id;
                 let print = guard.as_ref().map(rewrite::fingerprint).transpose()?;
-                // Copies of one subquery are one value, where it was asked for.
+                // Copies of one subquery are one value, where it was requested.
                 let same = |of: &&(SubqueryId, Option<String>, Expr)| {
                     of.0 == id && (of.1.is_none() || of.1 == print)
                 };
@@ -181,7 +181,7 @@ impl Lowerer {
         Ok(columns)
     }
 
-    /// Turns the columns of this query that `query` reads into parameters; answers them in order.
+    /// Turns the columns of this query that `query` reads into parameters; returns them in order.
     fn outer_columns(&self, query: &mut Query, scope: &Scope) -> Result<Vec<OuterColumn>> {
         let mut found: Vec<ColumnRef> = vec![];
         let mut outer = vec![];
@@ -250,7 +250,7 @@ impl Lowerer {
         }))
     }
 
-    /// `left [LEFT] JOIN LATERAL (query)`; a condition only without LEFT.
+    /// `left [LEFT] JOIN LATERAL (query)`; a predicate only without LEFT.
     pub(super) fn lateral(
         &mut self,
         left: Rel,
@@ -278,8 +278,8 @@ impl Lowerer {
         }
     }
 
-    /// Set-returning functions of a select list: rows multiply, columns stand in the calls' places.
-    /// Calls inside of calls run first; those of one depth run side by side.
+    /// Set-returning functions of a select list: rows multiply, columns replace the calls. Calls inside calls run first; those
+    /// of one depth run side by side.
     pub(super) fn set_calls(&mut self, mut rel: Rel, exprs: &mut [Expr]) -> Result<Rel> {
         loop {
             let calls = innermost_calls(exprs)?;

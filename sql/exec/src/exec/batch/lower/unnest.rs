@@ -22,13 +22,13 @@ use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};
 /// A subquery cut off the query around it.
 struct Cut {
     query: Query,
-    /// What tied them together; the subquery's columns stand one level down.
+    /// What tied them together; the subquery's columns are one level down.
     ties: Vec<Expr>,
 }
 
 impl Lowerer {
-    /// Rows for which a conjunct of WHERE with a subquery is true, by a join. `None`: not of a form that
-    /// a join can answer. `around` is the query that the conjunct belongs to.
+    /// Rows for which a conjunct of WHERE with a subquery is true, by a join. `None`: not of a form that a join can implement.
+    /// `around` is the query that the conjunct belongs to.
     pub(super) fn unnest_filter(
         &mut self,
         rel: &Rel,
@@ -230,7 +230,7 @@ impl Lowerer {
     }
 }
 
-/// Stands for the outputs of a subquery, by their place from 1.
+/// Represents the outputs of a subquery, by their place from 1.
 const OUTPUTS: crate::ir::FromIndex = crate::ir::FromIndex(u32::MAX);
 
 fn output_column(at: usize) -> ColumnRef {
@@ -267,8 +267,8 @@ fn raise(e: &mut Expr) -> Result<()> {
     })
 }
 
-/// A tie as a condition beside both sides: columns of the subquery by what they are called outside,
-/// columns around it on their own level.
+/// A tie as a predicate beside both sides: columns of the subquery by what they are called outside, columns around it on their
+/// own level.
 fn lower_tie(tie: &mut Expr, made: &[(ColumnRef, Expr)]) -> Result<()> {
     rewrite::expr(tie, 0, &mut |e, _| {
         let ExprKind::Column(c) = &mut e.kind else { return Ok(()) };
@@ -295,7 +295,7 @@ fn split_equality(tie: &Expr) -> Option<(Expr, Expr)> {
         });
         !levels.is_empty() && levels.iter().all(|l| *l == level)
     };
-    // Two types may call equal what one of them tells apart, but not integers.
+    // Two types may call equal what one of them distinguishes, but not integers.
     let integer = |ty| matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8);
     if row.name != "=" || !(row.left == row.right || integer(row.left) && integer(row.right)) {
         return None;

@@ -1,4 +1,4 @@
-//! Scans of virtual tables: their conditions are asked before rows become columns.
+//! Scans of virtual tables: their predicates are evaluated before rows become columns.
 
 use super::expr::{is_volatile, ranges};
 use super::from::{FromCx, has_subquery};

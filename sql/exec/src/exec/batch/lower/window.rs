@@ -28,7 +28,7 @@ struct Found {
 }
 
 impl Lowerer {
-    /// Adds the values of all window calls; columns stand in their places.
+    /// Adds the values of all window calls; columns replace them.
     pub(super) fn windows(&mut self, mut rel: Rel, query: &mut Query) -> Result<Rel> {
         let mut found: Vec<Found> = vec![];
         query.for_each_output(&mut |e| {

@@ -1,4 +1,4 @@
-//! Cuts what is read of a table into pieces: the segments of its columnar copy, and spans of rows between them.
+//! Cuts what is read of a table into morsels: the segments of its columnar copy, and spans of rows between them.
 
 use super::input::Part;
 use crate::exec::access::read::row_span;
@@ -13,14 +13,14 @@ use storage::engine::Span;
 use storage::engine::lsm::Segment;
 use txn::ReadView;
 
-/// Rows that a piece should have, and the most pieces of a span.
+/// Rows that a morsel should have, and the most morsels of a span.
 const PIECE_ROWS: f64 = 65_536.0;
 const MOST_PIECES: f64 = 4096.0;
-/// Bytes in the store that make a piece, where rows are not counted.
+/// Bytes in the store that make a morsel, where rows are not counted.
 const PIECE_BYTES: f64 = 4e6;
 
 pub(super) struct Cut {
-    /// Pinned: pieces are opened one after the other.
+    /// Pinned: morsels are opened one after the other.
     pub(super) view: ReadView,
     /// What is read; segments may reach beyond it.
     pub(super) span: Span,
@@ -33,7 +33,7 @@ pub(super) struct Cut {
 
 pub(super) enum Piece {
     Rows(Span),
-    /// Rows under a stamp, by their place among the kept table's spans.
+    /// Rows under a stamp, by their place among the cached table's spans.
     Stamped(usize),
     Segment(Arc<Segment>),
 }
@@ -101,7 +101,7 @@ impl Cut {
         self.view.pieces(span, pieces.clamp(1.0, MOST_PIECES) as usize + 1).map_err(txn_error)
     }
 
-    /// The pieces of an earlier scan, if the table's rows are the same.
+    /// The morsels of an earlier scan, if the table's rows are the same.
     async fn without_copy(&mut self, part: &Part, memory: &QueryMemory) -> Result<()> {
         let codec = &part.read.codec;
         let stamp = if self.span == codec.span() { self.view.stamp(&self.span).await } else { None };

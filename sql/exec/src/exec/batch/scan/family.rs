@@ -1,4 +1,4 @@
-//! The members of a family that one scan reads.
+//! The child tables that one scan reads.
 
 use crate::catalog::{CatalogSnapshot, ColumnMap};
 use crate::exec::batch::turns::Turns;
@@ -13,21 +13,21 @@ use std::sync::atomic::AtomicU64;
 #[derive(Debug)]
 pub(in crate::exec::batch) struct Family {
     pub(in crate::exec::batch) members: Vec<Member>,
-    /// For conditions whose values change from run to run; with the position of each member.
+    /// For predicates whose values change from run to run; with the position of each child table.
     pruning: Option<(Pruning, FxHashMap<Oid, usize>)>,
-    /// Where partitions are read in turns: the positions of the members of each.
+    /// Where partitions are read in rounds: the positions of the child tables of each.
     turns: Option<(Arc<Turns>, FxHashMap<usize, Vec<usize>>)>,
-    /// Rows of the members that are read in the order of their keys.
+    /// Rows of the child tables that are read in the order of their keys.
     pub(super) scanned: f64,
 }
 
 #[derive(Debug)]
 pub(in crate::exec::batch) struct Member {
     pub(in crate::exec::batch) read: Arc<TableRead>,
-    /// From the named table to the member.
+    /// From the named table to the child table.
     pub(in crate::exec::batch) columns: ColumnMap,
     pub(in crate::exec::batch) size: TableSize,
-    /// Conditions that the access guarantees, and the others.
+    /// Predicates that the access guarantees, and the others.
     pub(in crate::exec::batch) bounds: Vec<Expr>,
     pub(in crate::exec::batch) rest: Vec<Expr>,
     pub(in crate::exec::batch) counts: Counts,
@@ -51,7 +51,7 @@ impl Family {
         Family { pruning: pruning.map(|pruning| (pruning, places())), members, turns: None, scanned }
     }
 
-    /// The same, read in turns; `named` heads it.
+    /// The same, read in rounds; `named` heads it.
     pub(in crate::exec::batch) fn in_turns(
         self,
         turns: &Arc<Turns>,
@@ -69,7 +69,7 @@ impl Family {
         Ok(Family { turns: Some((turns.clone(), places)), ..self })
     }
 
-    /// Positions of the members that one run reads.
+    /// Positions of the child tables that one run reads.
     pub(super) fn of_run(&self, eval: &EvalContext<'_>) -> Result<Vec<usize>> {
         if let Some((turns, places)) = &self.turns {
             return Ok(places.get(&turns.current()).cloned().unwrap_or_default());
@@ -80,7 +80,7 @@ impl Family {
 }
 
 impl Member {
-    /// Where slots of the named table's row, which is `width` wide, stand in the member's.
+    /// Where slots of the named table's row, which is `width` wide, are in the child table's.
     pub(super) fn positions(&self, above: &[usize], width: usize) -> Result<Vec<usize>> {
         let own = |at: &usize| match at.checked_sub(width) {
             Some(system) => Ok(self.read.codec.width() + system),

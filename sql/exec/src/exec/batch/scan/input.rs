@@ -1,7 +1,7 @@
 //! Where a scan's columns come from.
 //!
-//! Small reads, and reads by key or index, go through a `Cursor`, block by block. A large table, and one that asks for a
-//! columnar copy, is read in `pieces`. The members of a family are read so one after the other.
+//! Small reads, and reads by key or index, go through a `Cursor`, block by block. A large table, and one that requests a
+//! columnar copy, is read in `pieces`. The child tables are read so one after the other.
 
 use super::cut::{copy_of, is_allowed, serves};
 use super::lead::Best;
@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use storage::segment::{Chunk, Contents};
 use tokio::sync::OnceCell;
 
-/// What is left of some rows behind the sieve.
+/// What is left of some rows behind the filter.
 pub(super) struct Sifted {
     pub(super) batches: Vec<RecordBatch>,
     /// How many were looked at.
@@ -63,12 +63,12 @@ impl Manner {
     fn by_pieces(self, Part { read, positions, rows, .. }: &Part) -> bool {
         let asks =
             read.codec.copy_form().mode == Columnar::On && !shows_writers(positions, read.codec.width());
-        // A part of a table may be a few rows, read again and again by one thread.
+        // A part of a table may be a few rows, read repeatedly by one thread.
         let is_long = self.large && ((self.parallel && *rows >= ONE_PARTITION) || read.access.is_whole());
         matches!(read.access, Access::Rows(_)) && (is_long || asks)
     }
 
-    /// Whether a scan that began now would read segments of the table, or of a member.
+    /// Whether a scan that began now would read segments of the table, or of a child table.
     pub(super) fn reads_copy(self, plan: &ScanPlan, member: Option<&Member>, env: &QueryEnv) -> bool {
         Part::of(plan, 0, member).is_ok_and(|part| {
             let codec = &part.read.codec;
@@ -90,7 +90,7 @@ pub(super) struct Shared {
 /// A table of one run.
 #[derive(Debug)]
 struct Share {
-    /// Its position in the family, if there is one.
+    /// Its position in the partition tree, if there is one.
     member: usize,
     is_begun: AtomicBool,
     pieces: Arc<Pieces>,
@@ -118,7 +118,7 @@ pub(super) struct Part {
 }
 
 impl Part {
-    /// The scan's table, or the member at that place of its family.
+    /// The scan's table, or the child table at that place of its partition tree.
     fn of(plan: &ScanPlan, place: usize, member: Option<&Member>) -> Result<Part> {
         let (read, rows) = member.map_or((&plan.read, plan.size.all), |own| (&own.read, own.size.all));
         let positions = match member {
@@ -160,7 +160,7 @@ impl Input {
         self.sieve.has_first_rows()
     }
 
-    /// The member of the family that what came last is of.
+    /// The child table that what came last is of.
     pub(super) fn member(&self) -> Option<&Member> {
         self.plan.family.as_ref()?.members.get(self.reading.as_ref()?.0.member)
     }

@@ -1,8 +1,8 @@
-//! Queries that want only the ends of a column's order: `ORDER BY … LIMIT`, `min` and `max`. Their scan begins with the
-//! segments that promise most, so that the bounds which these set rule the others out.
+//! Top-k pruning, for queries that want only the ends of a column's order: `ORDER BY … LIMIT`, `min` and `max`. Their scan
+//! begins with the segments that have the best bounds, so that the bounds which these set rule the others out.
 //!
-//! A sort tells its bound through DataFusion's dynamic filter. Extremes keep theirs here, in `Best`: DataFusion's filter for
-//! them forgets a column that has had nothing but nulls so far, and with it the rows that it would want.
+//! A sort publishes its bound through DataFusion's dynamic filter. Extremes keep theirs here, in `Best`: DataFusion's filter
+//! for them forgets a column that has had nothing but nulls so far, and with it the rows that it would want.
 
 use super::ScanExec;
 use super::cut::Piece;
@@ -42,11 +42,11 @@ pub(super) enum Wanted {
     Extremes(Vec<Lead>),
 }
 
-/// By lead, the extreme of the rows that have gone out in one run.
+/// For each top-k key, the extreme of the rows that have gone out in one run.
 #[derive(Debug, Default)]
 pub(super) struct Best(Mutex<Vec<Option<i64>>>);
 
-/// Tells the scans of a plan what is wanted of them.
+/// Passes the top-k keys to the scans of a plan.
 pub(in crate::exec::batch) fn lead_scans(plan: &Plan) {
     if let Some((scan, wanted)) = first_rows(plan).or_else(|| extremes(plan)) {
         scan.wanted.get_or_init(|| wanted);
@@ -100,8 +100,8 @@ impl Wanted {
         }
     }
 
-    /// The best segment for each lead, then the second best, and so on. Rows outside of segments have to be read anyway, and
-    /// come first. `output` are the decoded columns that go out.
+    /// The best segment for each top-k key, then the second best, and so on. Rows outside of segments have to be read anyway,
+    /// and come first. `output` are the decoded columns that go out.
     pub(super) fn order(&self, pieces: &mut Vec<Piece>, part: &Part, output: &[usize]) {
         if self.leads().is_empty() {
             return;
@@ -123,7 +123,7 @@ impl Wanted {
 }
 
 impl Lead {
-    /// `Less`: the first promises more.
+    /// `Less`: the first has the better bound.
     fn ranks(self, a: Option<&Zone>, b: Option<&Zone>) -> Ordering {
         let kind = |zone: Option<&Zone>| {
             zone.map(|zone| match zone {

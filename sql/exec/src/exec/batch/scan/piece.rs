@@ -1,8 +1,7 @@
-//! One piece of rows, batch by batch: columns that are in memory, beside those that have to be read.
+//! One morsel of rows, batch by batch: columns that are in memory, beside those that have to be read.
 //!
-//! What is read is kept as far as there is memory for it (`columns`), a batch at a time, so that a piece that
-//! is not kept costs no more than the batch in hand. Batches end at the same rows in each scan: after
-//! `BATCH_ROWS` of them.
+//! What is read is cached as far as there is memory for it (`columns`), a batch at a time, so that a morsel that is not cached
+//! costs no more than the current batch. Batches end at the same rows in each scan: after `BATCH_ROWS` of them.
 
 use crate::exec::batch::decode::RowDecoder;
 use crate::exec::batch::env::QueryEnv;
@@ -50,7 +49,7 @@ impl PieceReader {
         PieceReader { known, batches: 0, rows: 0, source, keeper: None }
     }
 
-    /// Piece `at` of a table whose columns are kept.
+    /// Morsel `at` of a table whose columns are cached.
     pub(super) async fn of_table(
         codec: &TableCodec,
         env: &QueryEnv,
@@ -116,7 +115,7 @@ impl PieceReader {
     }
 }
 
-/// Rows of the store on their way to columns.
+/// Stored rows that are being decoded into columns.
 struct Rows {
     scan: Scan,
     decoder: RowDecoder,

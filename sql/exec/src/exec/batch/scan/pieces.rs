@@ -1,4 +1,4 @@
-//! A table that is read in pieces: each partition, if there are several, takes the next one until none is left.
+//! A table that is read in morsels: each partition, if there are several, takes the next one until none is left.
 
 use super::cut::{self, Cut, Piece};
 use super::input::{Origin, Part, Sifted};
@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Poll;
 use tokio::sync::OnceCell;
 
-/// The pieces of a table, and which one is next.
+/// The morsels of a table, and which one is next.
 #[derive(Default)]
 pub(super) struct Pieces {
     cut: OnceCell<Cut>,
@@ -28,11 +28,11 @@ impl std::fmt::Debug for Pieces {
     }
 }
 
-/// One partition's way through them.
+/// One partition's cursor over the morsels.
 pub(super) struct Taker {
     pieces: Arc<Pieces>,
     pool: Arc<dyn MemoryPool>,
-    /// The piece of rows in hand.
+    /// The morsel of rows being processed.
     reader: Option<PieceReader>,
     /// There are other partitions.
     is_parallel: bool,

@@ -1,4 +1,4 @@
-//! A running scan: what has passed the sieve goes out in full batches, and is counted.
+//! A running scan: what has passed the filter goes out in full batches, and is counted.
 
 use super::input::{Input, Origin, Sifted};
 use super::sieve::of_arrow;

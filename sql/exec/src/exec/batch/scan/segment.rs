@@ -1,7 +1,7 @@
 //! One segment of a columnar copy, with the rows that have changed laid over it.
 //!
-//! Nothing of a segment goes out before all of it has passed the sieve: when its file turns out to be damaged, its span
-//! can still be read from the rows.
+//! Nothing of a segment goes out before all of it has passed the filter: when its file turns out to be damaged, its span can
+//! still be read from the rows.
 
 use super::cut::Cut;
 use super::input::{Origin, Part, Sifted};

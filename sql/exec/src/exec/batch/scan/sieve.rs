@@ -1,5 +1,5 @@
-//! A scan's conditions over one batch, `step` by step. A column is fetched when somebody needs it, and the rows that pass
-//! are gathered once, of the columns that go out.
+//! A scan's predicates over one batch, `step` by step. A column is fetched when somebody needs it, and the rows that pass are
+//! gathered once, of the columns that go out.
 
 use super::ScanPlan;
 use super::cut::Piece;

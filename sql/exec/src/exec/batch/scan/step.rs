@@ -1,4 +1,4 @@
-//! One condition of a scan over one batch.
+//! One predicate of a scan over one batch.
 //!
 //! It sees only the rows that those before it have let through, unless it cannot fail and costs less than gathering them.
 //! So the operands of an AND are steps of their own: DataFusion's AND would gather every column for the second one.
@@ -23,25 +23,25 @@ use storage::segment::Chunk;
 
 type Expr = Arc<dyn PhysicalExpr>;
 
-/// With fewer rows left than this part, every condition gets them gathered.
+/// With fewer rows left than this part, every predicate gets them gathered.
 const FEW_PART: usize = 16;
 /// So many values are compared faster than looked up.
 const SHORT_LIST: usize = 4;
-/// A part of a dynamic filter that removes less than this part of a batch is not asked for so many batches.
+/// A part of a dynamic filter that removes less than this part of a batch is skipped for this many batches.
 const WORTH_PART: usize = 4;
 const REST: u8 = 15;
 
 pub(super) struct Step {
     condition: Expr,
-    /// By the condition's numbers of columns: the decoded column, where it reads one.
+    /// By the predicate's numbers of columns: the decoded column, where it reads one.
     inputs: Vec<Option<usize>>,
     schema: SchemaRef,
-    /// Of a dynamic filter, by operand of its AND: the batches for which that is not asked.
+    /// Of a dynamic filter, by operand of its AND: the batches for which that is not evaluated.
     rests: Mutex<Vec<u8>>,
 }
 
 impl Step {
-    /// The condition's columns are those of `schema`, and lie at `decoded` among the scan's.
+    /// The predicate's columns are those of `schema`, and lie at `decoded` among the scan's.
     pub(super) fn all_of(condition: &Expr, schema: &Schema, decoded: &[usize]) -> Vec<Step> {
         let step =
             |part: &Expr| Step::new(as_comparisons(part).unwrap_or_else(|| part.clone()), schema, decoded);
@@ -68,7 +68,7 @@ impl Step {
         !zone::may_pass(&self.condition, rows, &|at| chunk((*self.inputs.get(at)?)?))
     }
 
-    /// Takes rows out of `chosen` for which the condition is not true: all of them, unless it is a dynamic filter.
+    /// Takes rows out of `chosen` for which the predicate is not true: all of them, unless it is a dynamic filter.
     pub(super) fn narrow(&self, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
         let Some(now) = zone::current(&self.condition) else {
             return self.ask(&self.condition, chosen, fetch);

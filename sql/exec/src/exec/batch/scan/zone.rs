@@ -1,7 +1,7 @@
-//! Whether a condition can be true for any row of a segment, by the bounds of its columns.
+//! Whether a predicate can be true for any row of a segment, by the bounds of its columns.
 //!
-//! Only DataFusion's own comparisons are looked at. They go by Arrow's order, as the bounds do; `lower` uses them only
-//! where that is PostgreSQL's order too. Of everything else the answer is yes.
+//! Only DataFusion's own comparisons are looked at. They go by Arrow's order, as the bounds do; `lower` uses them only where
+//! that is PostgreSQL's order too. Of everything else the result is yes.
 
 use crate::exec::batch::columnar::stored::PLAIN;
 use datafusion::arrow::datatypes::DataType;
@@ -17,7 +17,7 @@ use storage::segment::{Chunk, Zone};
 
 type Expr = Arc<dyn PhysicalExpr>;
 
-/// Describes a condition's column of that number.
+/// Describes a predicate's column of that number.
 type Chunks<'f, 'c> = &'f dyn Fn(usize) -> Option<&'c Chunk>;
 
 pub(super) fn may_pass(condition: &Expr, rows: usize, chunks: Chunks<'_, '_>) -> bool {

@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// A smaller table is not worth files: it takes its chance with the memory that is left.
 const SMALL: usize = 1 << 20;
 
-/// Stands between a hash join and the side that it makes its table of.
+/// An operator between a hash join and its build side.
 #[derive(Default)]
 pub(super) struct Table {
     /// By partition, from `gather` until the join takes them.
@@ -39,7 +39,7 @@ impl Wrapping for Table {
 }
 
 impl Table {
-    /// Reads the rows for the join. If they do not fit it answers them instead, by partition, with those that are yet to come.
+    /// Reads the rows for the join. If they do not fit it returns them instead, by partition, with those that are yet to come.
     pub(super) async fn gather(
         &self,
         input: &Plan,
@@ -82,7 +82,7 @@ async fn hold(
     Ok(adapt_df(input.schema(), handed_over(held, reservation).chain(rest)))
 }
 
-/// Each batch's memory is free just before its reader asks for it, and that of the hashes after the last one.
+/// Each batch's memory is free just before its reader requests it, and that of the hashes after the last one.
 fn handed_over(
     held: Vec<(usize, RecordBatch)>,
     reservation: MemoryReservation,

@@ -203,7 +203,7 @@ impl Running {
         concat_batches(&self.schema, &parts).map_err(|e| from_df(e.into()))
     }
 
-    /// One row for each set without keys; what stands in its other columns is not looked at.
+    /// One row for each set without keys; what is in its other columns is not looked at.
     fn groups_of_nothing(&self, sets: &[Vec<bool>]) -> Result<RecordBatch> {
         let empty: Vec<i32> =
             (0..).zip(sets).filter(|(_, kept)| !kept.contains(&true)).map(|(number, _)| number).collect();

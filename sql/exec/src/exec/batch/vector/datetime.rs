@@ -85,7 +85,7 @@ fn compare(input: &Input<'_>, test: impl Fn(Ordering) -> bool) -> Option<ArrayRe
     Some(input.booleans(|row| test(left[a.row(row)].cmp(&right[b.row(row)]))))
 }
 
-/// Microseconds of each value. A day beyond all timestamps stands between them and infinity.
+/// Microseconds of each value. A day beyond all timestamps is between them and infinity.
 fn micros(arg: &Arg) -> Option<Vec<i64>> {
     let Some(days) = arg.array.as_primitive_opt::<Int32Type>() else {
         return Some(arg.array.as_primitive_opt::<Int64Type>()?.values().to_vec());

@@ -100,7 +100,7 @@ fn is_less(a: f64, b: f64) -> bool {
     (a < b) | (!a.is_nan() & b.is_nan())
 }
 
-/// Only a result that is zero, tiny or no number can stand for an error.
+/// Only a result that is zero, tiny or no number can represent an error.
 fn double(input: &Input<'_>, op: char, plain: impl Fn(f64, f64) -> f64) -> Option<ArrayRef> {
     input.binary(|a, b| Some(plain(a, b)).filter(|v| v.is_normal()).or_else(|| compute8(op, a, b).ok()))
 }

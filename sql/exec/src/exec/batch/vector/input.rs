@@ -17,7 +17,7 @@ use std::sync::Arc;
 /// Bytes that the long texts of a result are gathered in.
 const TEXT_BLOCK: u32 = 64 << 10;
 
-/// An argument: a column, or an array of one value that stands for all rows.
+/// An argument: a column, or an array of one value that represents all rows.
 pub(super) struct Arg {
     pub(super) array: ArrayRef,
     pub(super) constant: bool,
@@ -61,7 +61,7 @@ lanes!(i16: Int16Type, i32: Int32Type, i64: Int64Type, f32: Float32Type, f64: Fl
 pub(super) struct Input<'a> {
     pub(super) args: &'a [Arg],
     pub(super) rows: usize,
-    /// Rows for which an argument is null. What stands in their places is any value.
+    /// Rows for which an argument is null. Their values are arbitrary.
     pub(super) nulls: Option<NullBuffer>,
     /// The session's.
     pub(super) zone: &'a TimeZone,
@@ -149,7 +149,7 @@ impl<'a> Input<'a> {
         Some(self.numbers(values?))
     }
 
-    /// A condition over two numbers, both widened to `T`.
+    /// A predicate over two numbers, both widened to `T`.
     pub(super) fn comparison<T: Lane>(&self, test: impl Fn(T, T) -> bool) -> Option<ArrayRef> {
         let (a, b) = self.two::<T>()?;
         Some(match (&a[..], &b[..]) {
@@ -164,12 +164,12 @@ impl<'a> Input<'a> {
         widened(&a.array).zip(widened(&b.array))
     }
 
-    /// The answers of a test that cannot fail.
+    /// The results of a test that cannot fail.
     pub(super) fn booleans(&self, test: impl FnMut(usize) -> bool) -> ArrayRef {
         Arc::new(BooleanArray::new(BooleanBuffer::collect_bool(self.rows, test), self.nulls.clone()))
     }
 
-    /// The answers of a test that is asked for rows without nulls.
+    /// The results of a test that is evaluated on rows without nulls.
     pub(super) fn tested(&self, mut test: impl FnMut(usize) -> Option<bool>) -> Option<ArrayRef> {
         let mut failed = false;
         let values = self.booleans(|row| {

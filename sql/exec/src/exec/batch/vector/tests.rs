@@ -1,4 +1,4 @@
-//! The forms for columns answer what the scalar kernels answer.
+//! The vectorized implementations return what the scalar kernels return.
 
 use super::find;
 use super::input::{Arg, Input};
@@ -97,7 +97,7 @@ fn column(values: &[Datum], ty: Oid, constant: bool) -> Arg {
     Arg { array: builder.finish(), constant }
 }
 
-/// Text form of an answer, or the error's code.
+/// Text format of a result, or the error's code.
 fn show(value: crate::Result<Datum>) -> String {
     value.map_or_else(|e| e.code().code().to_owned(), |v| format!("{v:?}"))
 }

@@ -1,4 +1,4 @@
-//! Subqueries of expressions: asked for a row, answered once for equal rows.
+//! Subqueries in expressions: evaluated per row, and memoized for equal rows.
 
 use super::{Finding, Found, Row, Search, Stop};
 use crate::kernels::aggregate::nest;
@@ -8,12 +8,12 @@ use crate::{Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-/// Rows of queries inside of the statement, by the query and what it read of the row around it.
+/// Rows of queries inside the statement, by the query and what it read of the row around it.
 #[derive(Default)]
 pub(super) struct Memory(FxHashMap<(usize, Vec<u8>), Arc<Vec<Row>>>);
 
 impl Search<'_, '_> {
-    /// Appends the answers of subqueries to rows.
+    /// Appends the results of subqueries to rows.
     pub(super) async fn ask(&mut self, asked: &[AskedQuery], rows: &mut [Row]) -> Found<()> {
         for row in rows {
             for question in asked {

@@ -1,4 +1,4 @@
-//! A family as an item of a nested loop: the members that the row before it does not rule out.
+//! A partition tree as an item of a nested loop: the child tables that the row before it does not rule out.
 
 use super::source::without;
 use super::{Found, Row, Search};
@@ -8,11 +8,11 @@ use crate::exec::access::read::Cursor;
 use crate::plan::{FamilyRead, MemberRead, NestedQuery, NestedTable};
 use std::sync::Arc;
 
-/// What beginning to read a member counts for.
+/// What beginning to read a child table counts for.
 const MEMBER_LOOKS: usize = 32;
 
 impl Search<'_, '_> {
-    /// All rows of a family that go with a row.
+    /// All rows of a partition tree that go with a row.
     pub(super) async fn family(
         &mut self,
         table: &NestedTable,
@@ -27,8 +27,9 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// The joined rows, where a family gives them and `others` are joined to it. They include the first `enough` in the order
-    /// that the family is wanted in: members whose rows come later are not read, nor later rows of one that has them in order.
+    /// The joined rows, where a partition tree gives them and `others` are joined to it. They include the first `enough` in the
+    /// order that the partition tree is wanted in: child tables whose rows come later are not read, nor later rows of one that
+    /// has them in order.
     pub(super) async fn led_by(
         &mut self,
         query: &NestedQuery,

@@ -54,7 +54,7 @@ impl<'p> Groups<'p> {
         calls.iter().zip(&mut group.calls).try_for_each(|(call, state)| state.add(call, &eval))
     }
 
-    /// A row a group: its first one, with the aggregates behind it. `none` stands for the first one of no rows.
+    /// A row a group: its first one, with the aggregates behind it. `none` represents the first one of no rows.
     pub(super) fn finish(mut self, none: Vec<Datum>, call: CallContext<'_>) -> Result<Vec<Vec<Datum>>> {
         let GroupPlan { keys, calls, having } = self.plan;
         if keys.is_empty() && self.groups.is_empty() {

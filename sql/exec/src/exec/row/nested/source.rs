@@ -14,7 +14,7 @@ use crate::types::Datum;
 const FUNCTION_LOOKS: usize = 8;
 
 impl Search<'_, '_> {
-    /// The joined rows that pass all conditions, `enough` at least if there are so many.
+    /// The joined rows that pass all predicates, `enough` at least if there are so many.
     pub(super) async fn join(&mut self, query: &NestedQuery, first: Row, enough: u64) -> Found<Vec<Row>> {
         let is_single = |table: &&NestedTable| {
             table.source.stored().is_some_and(|read| matches!(read.access, Access::Key(_)))
@@ -163,7 +163,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// The way to a table's rows for the values that a row has so far.
+    /// The access path to a table's rows for the values that a row has so far.
     pub(super) fn cheapest<'r>(&self, read: &'r TableRead, row: &Row) -> Result<&'r TableRead> {
         Ok(read.by(read.cheapest(&self.cx.node.statistics, &self.view, &self.over(row))?))
     }
@@ -214,7 +214,7 @@ impl Search<'_, '_> {
         let mut values = vec![Datum::Null; read.codec.width()];
         read.codec.decode(found.0, found.1, &read.wanted, &mut values)?;
         if passes(read, &self.over(row), &values)? {
-            // A member of a family has the item's columns in places of its own.
+            // A child table has the item's columns in places of its own.
             let mut longer = Vec::with_capacity(row.len() + table.wanted.len());
             longer.extend_from_slice(row);
             longer.extend(read.wanted.iter().map(|at| values[*at].clone()));

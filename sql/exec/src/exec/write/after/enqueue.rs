@@ -48,7 +48,7 @@ impl Change<'_, '_> {
         Ok(())
     }
 
-    /// Queues all that follows from the change of a row of the table in hand.
+    /// Queues all that follows from the change of a row of the current table.
     pub(in crate::exec::write) async fn queue_row(
         &mut self,
         event: TriggerEvent,

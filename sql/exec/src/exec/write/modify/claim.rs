@@ -2,7 +2,7 @@
 //!
 //! | Changed by | Outcome |
 //! |---|---|
-//! | another transaction | the newest version counts if it still meets the condition, with the same rows of other tables |
+//! | another transaction | the newest version counts if it still meets the predicate, with the same rows of other tables |
 //! | the statement itself | the first change stays; MERGE fails with 21000 |
 //! | a trigger or function of the statement | 27000 |
 
@@ -19,7 +19,7 @@ use std::collections::HashSet;
 use std::hash::BuildHasher;
 use txn::{Key, LockMode, WaitPolicy};
 
-/// Hashes of the keys whose rows the statement itself has updated or deleted. They only tell its changes from those of
+/// Hashes of the keys whose rows the statement itself has updated or deleted. They only distinguish its changes from those of
 /// its functions: a collision skips a row that should have raised 27000.
 #[derive(Default)]
 pub(super) struct ChangedKeys {
@@ -36,14 +36,14 @@ impl ChangedKeys {
 /// What a found row is once it is locked.
 pub(super) enum Claimed {
     Unchanged,
-    /// Its key and newest version, which meets the condition too.
+    /// Its key and newest version, which meets the predicate too.
     Newer(Key, Vec<Datum>),
-    /// It is deleted, or fails the condition now.
+    /// It is deleted, or fails the predicate now.
     Gone,
 }
 
 impl Change<'_, '_> {
-    /// The locked row that an UPDATE or DELETE changes, with its table in hand; `None`: the row is left alone.
+    /// The locked row that an UPDATE or DELETE changes, with its table being processed; `None`: the row is left alone.
     pub(super) async fn claim(
         &mut self,
         rows: &TargetRows,
@@ -72,7 +72,7 @@ impl Change<'_, '_> {
         Box::pin(self.holds(filter, &self.as_named(row))).await
     }
 
-    /// Locks a row of the table in hand. One that the statement has written is left to `is_first_change`.
+    /// Locks a row of the current table. One that the statement has written is left to `is_first_change`.
     pub(super) async fn lock_found(
         &mut self,
         rows: &TargetRows,
@@ -109,7 +109,7 @@ impl Change<'_, '_> {
         Ok(if fits { Claimed::Newer(key, newest) } else { Claimed::Gone })
     }
 
-    /// Whether the newest version of a row meets a query's condition. Updates what the query had computed from the row.
+    /// Whether the newest version of a row meets a query's predicate. Updates what the query had computed from the row.
     async fn recheck_joined(&mut self, query: &TargetQuery, key: &Key, row: &mut [Datum]) -> Result<bool> {
         let width = self.codec().width();
         for (at, number) in &query.system {

@@ -1,4 +1,4 @@
-//! ON CONFLICT: the row that stands in the way, and its update.
+//! ON CONFLICT: finding the conflicting row, and updating it.
 
 use super::Change;
 use crate::catalog::schema_name;
@@ -33,7 +33,7 @@ impl UniqueKey {
 }
 
 impl Change<'_, '_> {
-    /// The row that stands in the way of a new one, if ON CONFLICT handles it: key and values.
+    /// The row that conflicts with a new one, if ON CONFLICT handles it: key and values.
     pub(super) async fn find_conflict(
         &mut self,
         key: &Key,
@@ -132,7 +132,7 @@ impl Change<'_, '_> {
         }
     }
 
-    /// The index that stands for one of the target's in the table in hand.
+    /// The index that represents one of the target's in the current table.
     fn arbiter_here(&self, arbiter: Oid) -> Result<Oid> {
         if self.member.is_none() {
             return Ok(arbiter);

@@ -10,8 +10,8 @@ use crate::{Result, SqlError};
 use futures::future::BoxFuture;
 
 impl Change<'_, '_> {
-    /// All rows of a query, over what is handed to it. The future's type is erased: with the batch executor's inside of it,
-    /// those of the callers would be nested deeper than the compiler follows.
+    /// All rows of a query, over what is handed to it. The future's type is erased: with the batch executor's inside it, those
+    /// of the callers would be nested deeper than the compiler follows.
     pub(super) fn query_rows<'q>(
         &'q mut self,
         plan: &'q BatchPlan,

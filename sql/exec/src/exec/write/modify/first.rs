@@ -6,7 +6,7 @@ use crate::plan::{First, Plan};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 
-/// The parameters of the statement with the answers behind them.
+/// The parameters of the statement with the results behind them.
 pub(super) async fn answer(
     first: &First,
     plan: &Plan,
@@ -17,7 +17,7 @@ pub(super) async fn answer(
     answered.resize(first.params, Datum::Null);
     for query in &first.queries {
         let (mut state, mut found) = (SelectState::default(), AllRows::default());
-        // One row more than there may be tells that there are too many.
+        // One row more than there may be shows that there are too many.
         let most = if query.all.is_some() { None } else { Some(2) };
         select::run(&mut state, plan, &query.select, params, cx, most, &mut found).await?;
         let mut values = found.0.into_iter().filter_map(|mut row| row.pop());

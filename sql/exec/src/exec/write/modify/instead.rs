@@ -7,8 +7,8 @@ use crate::types::Datum;
 use crate::words::{TriggerEvent, TriggerTiming};
 
 impl Change<'_, '_> {
-    /// Runs the triggers for one row. It counts as changed unless one of them answers null; RETURNING sees the last answer,
-    /// or the row that was to be deleted.
+    /// Runs the triggers for one row. It counts as changed unless one of them returns null; RETURNING sees the last result, or
+    /// the row that was to be deleted.
     pub(super) async fn instead(
         &mut self,
         event: TriggerEvent,

@@ -1,6 +1,6 @@
-//! Changes of a family: the statement goes from member to member, and rows from partition to partition.
+//! Changes of a partition tree: the statement goes from child table to child table, and rows from partition to partition.
 //!
-//! While it is in a member, `Change::modify` is that one's plan and rows have its columns. What the statement itself says
+//! While it is in a child table, `Change::modify` is that one's plan and rows have its columns. What the statement itself says
 //! (SET, RETURNING, policies, transition tables) sees them as rows of the table that it names.
 
 use super::Change;
@@ -16,14 +16,14 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::borrow::Cow;
 use txn::Key;
 
-/// Holds the members that a part of a statement will search, before any part has changed a row.
+/// Holds the child tables that a part of a statement will search, before any part has changed a row.
 pub(in crate::exec::write) async fn hold_members(
     plan: &Plan,
     modify: &ModifyPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    // What runs first has not told its parameters yet.
+    // The subqueries that run first have not produced their parameters yet.
     if modify.family.is_none() || modify.first.is_some() {
         return Ok(());
     }
@@ -41,7 +41,7 @@ impl<'e> Change<'e, '_> {
         (self.modify, self.member) = (self.statement, None);
     }
 
-    /// Enters a member by its OID.
+    /// Enters a child table by its OID.
     pub(in crate::exec::write) async fn enter_table(&mut self, table: Oid) -> Result<()> {
         if self.member.is_none() || self.modify.codec.table.oid != table {
             let member = self.router.member(self.statement, table, self.cx).await?;
@@ -50,7 +50,7 @@ impl<'e> Change<'e, '_> {
         Ok(())
     }
 
-    /// Enters the member that stores a row, if the statement changes a family.
+    /// Enters the child table that stores a row, if the statement changes a partition tree.
     pub(super) async fn enter_holder(&mut self, key: &Key) -> Result<()> {
         let Some(family) = &self.statement.family else { return Ok(()) };
         if self.member.is_some() && key.starts_with(self.codec().prefix()) {
@@ -67,13 +67,13 @@ impl<'e> Change<'e, '_> {
         Ok(member.columns.down(row))
     }
 
-    /// The members in which the statement may find rows.
+    /// The child tables in which the statement may find rows.
     pub(super) fn searched(&self) -> Result<Vec<Oid>> {
         let pruning = self.statement.family.as_ref().and_then(|family| family.pruning.as_ref());
         pruning.map_or(Ok(vec![]), |pruning| pruning.members(&self.eval))
     }
 
-    /// Holds them before anything has happened: if one has changed, the statement can still be planned again.
+    /// Holds them before anything has happened: if one has changed, the statement can still be replanned.
     pub(super) async fn hold_searched(&mut self) -> Result<()> {
         self.to_search = self.searched()?;
         for at in 0..self.to_search.len() {
@@ -97,13 +97,13 @@ impl<'e> Change<'e, '_> {
         }
     }
 
-    /// Where a column of the target stands in the rows of the table in hand.
+    /// Where a column of the target is in the rows of the current table.
     pub(super) fn place_of(&self, column: usize) -> Result<usize> {
         let Some(member) = self.member else { return Ok(column) };
         member.columns.position(column).ok_or_else(|| SqlError::internal("a value for a dropped column"))
     }
 
-    /// Whether an UPDATE gives a value to one of these columns of the table in hand.
+    /// Whether an UPDATE gives a value to one of these columns of the current table.
     pub(in crate::exec::write) fn sets_any(&self, columns: &[usize]) -> bool {
         let above = self.member.map(|member| member.columns.above(columns));
         above.as_deref().unwrap_or(columns).iter().any(|column| match self.action_sets {
@@ -112,7 +112,7 @@ impl<'e> Change<'e, '_> {
         })
     }
 
-    /// Whether a changed row is outside the bounds of the table in hand.
+    /// Whether a changed row is outside the bounds of the current table.
     pub(super) fn leaves_partition(&self, values: &mut [Datum]) -> Result<bool> {
         if !self.modify.belonging.asks() {
             return Ok(false);

@@ -1,5 +1,5 @@
-//! `WITH moved AS (DELETE … RETURNING *) INSERT … SELECT * FROM moved`: each returned row is inserted before the next one
-//! is changed. The two parts take turns in one `Change`.
+//! `WITH moved AS (DELETE … RETURNING *) INSERT … SELECT * FROM moved`: each returned row is inserted before the next one is
+//! changed. The two parts alternate in one `Change`.
 
 use super::Change;
 use crate::exec::write::Router;

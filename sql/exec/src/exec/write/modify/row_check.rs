@@ -1,4 +1,4 @@
-//! What policies and the check options of views ask of a row.
+//! What policies and the check options of views require of a row.
 
 use super::Change;
 use crate::exec::write::constraint::{generate, with_row};

@@ -1,4 +1,4 @@
-//! Rows and index entries of the table in hand in the transaction's buffer, and their locks.
+//! Rows and index entries of the current table in the transaction's buffer, and their locks.
 
 use super::Change;
 use crate::exec::access::lock::{Known, lock_target};
@@ -136,7 +136,7 @@ impl Change<'_, '_> {
         Ok(values)
     }
 
-    /// Whether this statement, or one inside of it, wrote the key already.
+    /// Whether this statement, or one inside it, wrote the key already.
     pub(super) async fn wrote(&mut self, key: &Key) -> Result<bool> {
         self.cx.txn.open(self.cx.node).wrote_in_statement(key).await.map_err(txn_error)
     }

@@ -19,7 +19,7 @@ pub(super) enum Targets {
         state: Box<BatchState>,
         ended: bool,
     },
-    /// In one member after the other: those that are left, and the one in work.
+    /// In one child table after the other: those that are left, and the current one.
     Members(std::vec::IntoIter<Oid>, Option<(Oid, Box<Targets>)>),
 }
 
@@ -27,7 +27,7 @@ pub(super) enum Targets {
 pub(super) enum Found {
     /// As the snapshot has it.
     Unlocked(Key, Vec<Datum>),
-    /// In its newest version, which meets the whole condition.
+    /// In its newest version, which meets the whole predicate.
     Locked(Key, Vec<Datum>),
     /// A row of a view, or a source row of MERGE without a match.
     Keyless(Vec<Datum>),
@@ -60,7 +60,7 @@ impl Targets {
         }
         if let Access::Current(cursor) = &read.access {
             let key = change.cx.info.locks.identity.current_row(cursor, &change.statement.codec.table)?;
-            // A cursor over a family stands in one of its members.
+            // A cursor over a partition tree is in one of its child tables.
             return Ok(Targets::Key(Some(key).filter(|key| key.starts_with(read.codec.prefix()))));
         }
         let view = match change.sees_latest {
@@ -200,7 +200,7 @@ impl Change<'_, '_> {
         Ok(found)
     }
 
-    /// The row of a whole key, if it meets the condition.
+    /// The row of a whole key, if it meets the predicate.
     async fn found_by_key(&mut self, read: &TableRead, key: Key, mode: LockMode) -> Result<Option<Found>> {
         // A row that the snapshot does not have is no target, and is not waited for.
         let is_seen = self.sees(&key).await?;
@@ -208,7 +208,7 @@ impl Change<'_, '_> {
         if !is_seen {
             return Ok(None);
         }
-        // Neither is a row that fails a further condition, and one that the statement has changed counts as it was.
+        // Neither is a row that fails a further predicate, and one that the statement has changed counts as it was.
         if !self.sees_latest && (read.filter.is_some() || self.statement.filter.is_some() || self.is_part) {
             let values = Box::pin(self.seen_row(&key)).await?;
             return Ok(passes(read, &self.eval, &values)?.then_some(Found::Unlocked(key, values)));
@@ -232,7 +232,7 @@ impl Change<'_, '_> {
         self.decode(key, &row.ok_or_else(|| SqlError::internal("a row that was found is not there"))?)
     }
 
-    /// The row of a key, if the table in hand has columns that the target lacks: no query shows these.
+    /// The row of a key, if the current table has columns that the target lacks: no query shows these.
     async fn beyond_target(&mut self, key: &Key) -> Result<Option<Vec<Datum>>> {
         if self.codec().live_columns().len() == self.statement.codec.live_columns().len() {
             return Ok(None);
@@ -240,7 +240,7 @@ impl Change<'_, '_> {
         Box::pin(self.seen_row(key)).await.map(Some)
     }
 
-    /// A found row as one of the table in hand, over its `stored` values; then what came with it.
+    /// A found row as one of the current table, over its `stored` values; then what came with it.
     fn as_stored(&self, found: &[Datum], stored: Option<Vec<Datum>>) -> Vec<Datum> {
         let mut row = self.whole(found);
         let Some(member) = self.member.filter(|member| !member.columns.is_same()) else { return row };

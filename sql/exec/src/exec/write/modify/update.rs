@@ -35,7 +35,7 @@ impl Change<'_, '_> {
         Ok(())
     }
 
-    /// A row of the table in hand with the values of SET, which are evaluated over `input`.
+    /// A row of the current table with the values of SET, which are evaluated over `input`.
     pub(super) async fn assigned(
         &mut self,
         old: &[Datum],
@@ -88,7 +88,7 @@ impl Change<'_, '_> {
         Ok(())
     }
 
-    /// Writes `values` in place of `old`: only what changed is written again.
+    /// Writes `values` in place of `old`: only what changed is rewritten.
     pub(super) async fn replace(
         &mut self,
         key: &Key,

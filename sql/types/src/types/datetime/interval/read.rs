@@ -13,7 +13,7 @@ use crate::types::format::{IntervalStyle, OutputFormat};
 use crate::types::io::invalid_syntax;
 use crate::{Result, SqlError, SqlState};
 
-/// Longest text that is read.
+/// Maximum length of the text that is read.
 const MAX_LEN: usize = 240;
 
 enum Fault {
@@ -166,7 +166,7 @@ fn read(text: &str, range: i32, style: IntervalStyle) -> Result<Sum, Fault> {
     let mut seen = Seen::default();
     let mut ago = false;
     let mut unit: Option<Unit> = None;
-    // From the end: a unit stands behind its number, and holds until another one comes.
+    // From the end: a unit comes after its number, and holds until another one comes.
     for field in fields.iter().rev() {
         let time = match field {
             Field::Time(text) => Some(clock(text, range)?),

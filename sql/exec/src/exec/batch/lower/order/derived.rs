@@ -14,7 +14,7 @@ use crate::table::TableCodec;
 use crate::types::Datum;
 use std::collections::BTreeMap;
 
-/// The share that a condition lets through which the statistics of a table cannot judge.
+/// The share that a predicate lets through which the statistics of a table cannot estimate.
 const PASSING: f64 = 0.333;
 /// Queries inside each other that are looked into. Each is sized again for all those around it.
 const MOST_DEPTH: u32 = 4;

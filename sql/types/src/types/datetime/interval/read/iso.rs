@@ -24,7 +24,7 @@ impl Rest<'_> {
         Some(first)
     }
 
-    /// A number, with an exponent where one stands.
+    /// A number, with an exponent where one appears.
     fn number(&mut self) -> Result<Number, Fault> {
         let bytes = self.0.as_bytes();
         let digits = |at: usize| bytes.iter().skip(at).take_while(|b| b.is_ascii_digit()).count();
