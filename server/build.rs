@@ -19,15 +19,15 @@ fn main() {
     if variable("TARGET") != variable("HOST") || !variable("TARGET").ends_with("-linux-gnu") {
         return;
     }
-    let folder = PathBuf::from(variable("OUT_DIR"));
-    for argument in SMALLER.into_iter().filter(|argument| works(argument, &folder)) {
+    let directory = PathBuf::from(variable("OUT_DIR"));
+    for argument in SMALLER.into_iter().filter(|argument| works(argument, &directory)) {
         println!("cargo::rustc-link-arg-bins={argument}");
     }
 }
 
 /// Links as cargo will link the binary.
-fn works(argument: &str, folder: &Path) -> bool {
-    let (source, program) = (folder.join("probe.rs"), folder.join("probe"));
+fn works(argument: &str, directory: &Path) -> bool {
+    let (source, program) = (directory.join("probe.rs"), directory.join("probe"));
     std::fs::write(&source, "fn main() {}").expect("the folder is this script's");
     let mut rustc = Command::new(env::var_os("RUSTC").expect("cargo sets it"));
     let flags = env::var("CARGO_ENCODED_RUSTFLAGS").unwrap_or_default();

@@ -44,7 +44,7 @@ pub(crate) struct SegmentFile {
 }
 
 impl Stint {
-    fn folder(&self) -> String {
+    fn directory(&self) -> String {
         let parts = [self.start, self.parent.unwrap_or_default(), self.from, self.base.unwrap_or_default()];
         format!("{ARCHIVE}/{}", parts.map(|ts| format!("{:016x}", ts.0)).join("-"))
     }
@@ -53,7 +53,7 @@ impl Stint {
 impl SegmentFile {
     pub(crate) fn name(&self) -> String {
         let last = if self.is_last { LAST } else { "" };
-        format!("{}/{:016x}-{:016x}-{:x}{last}", self.stint.folder(), self.to.0, self.from.0, self.number)
+        format!("{}/{:016x}-{:016x}-{:x}{last}", self.stint.directory(), self.to.0, self.from.0, self.number)
     }
 
     /// Whether its segment has all versions of the other's.

@@ -112,7 +112,7 @@ impl Contents {
     /// Leaves out of plans the backup whose file the error is about. Any other error is given back.
     pub(crate) fn mark_damaged(&mut self, repository: &Repository, error: Error) -> Result<()> {
         let has_file = |id: &&BackupId| {
-            error.lost_file().is_some_and(|file| file.starts_with(&repository.store.show(&id.folder())))
+            error.lost_file().is_some_and(|file| file.starts_with(&repository.store.show(&id.directory())))
         };
         match self.backups.iter().map(|backup| &backup.id).find(has_file) {
             Some(id) if !self.damaged.contains_key(id) => self.damaged.insert(id.clone(), error),

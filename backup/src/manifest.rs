@@ -62,16 +62,16 @@ impl BackupId {
         format!("{MANIFESTS}/{self}")
     }
 
-    pub(crate) fn folder(&self) -> String {
+    pub(crate) fn directory(&self) -> String {
         format!("{BACKUPS}/{self}")
     }
 
     pub(crate) fn rows_file(&self, part: usize) -> String {
-        format!("{}/rows-{part:06}", self.folder())
+        format!("{}/rows-{part:06}", self.directory())
     }
 
     pub(crate) fn chunks_file(&self, part: usize) -> String {
-        format!("{}/chunks-{part:06}", self.folder())
+        format!("{}/chunks-{part:06}", self.directory())
     }
 }
 

@@ -11,7 +11,7 @@ use crate::error::wrong;
 use crate::{BackupId, ClusterId, Contents, Error, Manifest, Result, time};
 
 /// Spans of time that a message lists.
-const MOST_TOLD: usize = 5;
+const MAX_TOLD: usize = 5;
 
 /// Without `at` and `backup`: the newest state that there is.
 #[derive(Clone, Debug, Default)]
@@ -262,7 +262,7 @@ impl Contents {
     /// With what there is instead.
     fn nothing(&self, what: &str) -> Error {
         let spans = self.restorable();
-        let told = spans.iter().rev().take(MOST_TOLD).map(|(from, to)| match from == to {
+        let told = spans.iter().rev().take(MAX_TOLD).map(|(from, to)| match from == to {
             true => format!("; there is {}", time(*from)),
             false => format!("; there is {} to {}", time(*from), time(*to)),
         });

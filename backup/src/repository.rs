@@ -31,7 +31,7 @@ use crate::{Error, Result, Work};
 const MARKER: &str = "PHANTOMDB-BACKUPS";
 /// Of PBKDF2-HMAC-SHA256, as OWASP advises: a fifth of a second.
 const ROUNDS: NonZeroU32 = NonZeroU32::new(600_000).expect("not zero");
-const LONGEST_PASSPHRASE: u64 = 4096;
+const MAX_PASSPHRASE_LENGTH: u64 = 4096;
 /// Files, and their bytes, that are fetched at once.
 const FILES_AT_ONCE: usize = 32;
 const BYTES_AT_ONCE: u64 = 32 << 20;
@@ -212,15 +212,15 @@ fn passphrase(file: &str) -> Result<Vec<u8>> {
     let (mut bytes, shown) = (vec![], file.escape_debug());
     // Opening a pipe would wait for good.
     let read = std::fs::metadata(file).and_then(|metadata| match metadata.is_file() {
-        true => std::fs::File::open(file)?.take(LONGEST_PASSPHRASE + 1).read_to_end(&mut bytes),
+        true => std::fs::File::open(file)?.take(MAX_PASSPHRASE_LENGTH + 1).read_to_end(&mut bytes),
         false => Ok(0),
     });
     read.map_err(|error| Error::Wrong(format!("could not read the passphrase file \"{shown}\": {error}")))?;
-    let is_long = bytes.len() as u64 > LONGEST_PASSPHRASE;
+    let is_long = bytes.len() as u64 > MAX_PASSPHRASE_LENGTH;
     while bytes.pop_if(|last| matches!(last, b'\n' | b'\r')).is_some() {}
     if bytes.is_empty() || is_long {
         return wrong(format!(
-            "the passphrase file \"{shown}\" must be a file of 1 to {LONGEST_PASSPHRASE} bytes"
+            "the passphrase file \"{shown}\" must be a file of 1 to {MAX_PASSPHRASE_LENGTH} bytes"
         ));
     }
     Ok(bytes)

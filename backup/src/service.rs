@@ -21,7 +21,7 @@ use crate::store::Location;
 use crate::{Claim, ClusterId, Error, Features, Place, Repository, Result, Schedule, Work};
 
 /// Each archive copies all commits.
-const MOST_SCHEDULES: usize = 8;
+const MAX_SCHEDULES: usize = 8;
 
 /// See the module.
 pub struct Service {
@@ -225,8 +225,8 @@ fn check_room(schedules: &[Scheduled], new: &Scheduled) -> Result<()> {
             return Err(Error::Taken(format!("backup schedule \"{name}\" already writes to this location")));
         }
     }
-    if schedules.len() >= MOST_SCHEDULES {
-        wrong(format!("there can be {MOST_SCHEDULES} backup schedules"))
+    if schedules.len() >= MAX_SCHEDULES {
+        wrong(format!("there can be {MAX_SCHEDULES} backup schedules"))
     } else {
         Ok(())
     }

@@ -27,7 +27,7 @@ use crate::{BackupId, ClusterId, Place, Result};
 
 const SID: u64 = 7;
 /// Locations whose last backup is remembered, besides those of schedules. The next one to a forgotten location is full.
-const MOST_REMEMBERED: usize = 64;
+const MAX_REMEMBERED: usize = 64;
 
 #[derive(Clone, Copy)]
 enum Row {
@@ -110,7 +110,7 @@ impl State {
         self.last.retain(|other| other.target != last.target);
         self.last.push(last);
         let is_idle = |last: &Last| self.schedules.iter().all(|scheduled| scheduled.target != last.target);
-        if self.last.len() > MOST_REMEMBERED + self.schedules.len()
+        if self.last.len() > MAX_REMEMBERED + self.schedules.len()
             && let Some(oldest) = self.last.iter().position(is_idle)
         {
             self.last.remove(oldest);

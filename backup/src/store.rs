@@ -1,6 +1,6 @@
-//! Files by name at a `location`: in a `folder`, or in an object store. A file is there whole or not at all.
+//! Files by name at a `location`: in a `directory`, or in an object store. A file is there whole or not at all.
 
-mod folder;
+mod directory;
 mod location;
 
 pub(crate) use location::Location;
@@ -28,7 +28,7 @@ pub(crate) struct Store {
 }
 
 enum Kind {
-    Folder(PathBuf),
+    Directory(PathBuf),
     Bucket(Arc<dyn ObjectStore>),
 }
 
@@ -43,7 +43,7 @@ pub(crate) struct Listed {
 impl Store {
     pub(crate) fn open(location: &Location) -> Result<Store> {
         let kind = match location {
-            Location::Folder(path) => Kind::Folder(path.clone()),
+            Location::Directory(path) => Kind::Directory(path.clone()),
             Location::Bucket(bucket) => {
                 let prefix = Path::parse(&bucket.prefix).map_err(|error| Error::Wrong(error.to_string()))?;
                 Kind::Bucket(Arc::new(PrefixStore::new(bucket.connect()?, prefix)))
@@ -65,7 +65,7 @@ impl Store {
     pub(crate) fn put(&self, work: &Work, file: &str, bytes: Vec<u8>, mode: PutMode) -> Result<()> {
         work.check()?;
         match &self.kind {
-            Kind::Folder(root) => folder::put(&root.join(file), &bytes, mode == PutMode::Create),
+            Kind::Directory(root) => directory::put(&root.join(file), &bytes, mode == PutMode::Create),
             Kind::Bucket(bucket) => work.wait(async {
                 let written = put_object(bucket, &Path::from(file), bytes.into(), mode).await;
                 written.map_err(|error| self.failed("write", file, error))
@@ -77,7 +77,7 @@ impl Store {
     pub(crate) fn get(&self, work: &Work, files: &[&str]) -> Result<Vec<Option<Vec<u8>>>> {
         work.check()?;
         let bucket = match &self.kind {
-            Kind::Folder(root) => return files.iter().map(|file| folder::get(&root.join(file))).collect(),
+            Kind::Directory(root) => return files.iter().map(|file| directory::get(&root.join(file))).collect(),
             Kind::Bucket(bucket) => bucket,
         };
         let get = async |file: &&str| {
@@ -92,20 +92,20 @@ impl Store {
     }
 
     /// All files below a directory, in any order.
-    pub(crate) fn list(&self, work: &Work, folder: &str) -> Result<Vec<Listed>> {
+    pub(crate) fn list(&self, work: &Work, directory: &str) -> Result<Vec<Listed>> {
         work.check()?;
         match &self.kind {
-            Kind::Folder(root) => {
+            Kind::Directory(root) => {
                 let mut found = vec![];
-                folder::list(root, folder, &mut found).map(|()| found)
+                directory::list(root, directory, &mut found).map(|()| found)
             }
             Kind::Bucket(bucket) => {
-                let listed = bucket.list(Some(&Path::from(folder))).map_ok(|object| Listed {
+                let listed = bucket.list(Some(&Path::from(directory))).map_ok(|object| Listed {
                     name: object.location.to_string(),
                     bytes: object.size,
                     written: Ts::from_millis(object.last_modified.timestamp_millis().max(0) as u64),
                 });
-                work.wait(listed.map_err(|error| self.failed("list", folder, error)).try_collect())
+                work.wait(listed.map_err(|error| self.failed("list", directory, error)).try_collect())
             }
         }
     }
@@ -113,10 +113,10 @@ impl Store {
     /// One that is gone already is no error.
     pub(crate) fn remove(&self, work: &Work, files: &[&str]) -> Result<()> {
         let bucket = match &self.kind {
-            Kind::Folder(root) => {
+            Kind::Directory(root) => {
                 return files
                     .iter()
-                    .try_for_each(|file| work.check().and_then(|()| folder::remove(&root.join(file))));
+                    .try_for_each(|file| work.check().and_then(|()| directory::remove(&root.join(file))));
             }
             Kind::Bucket(bucket) => bucket,
         };

@@ -28,7 +28,7 @@ use pace::Pace;
 use parts::{CHUNK_BYTES, Parts};
 
 /// A chunk of the parent that has grown to this is written whole without a look at its end.
-const MOST_UNDECIDED: usize = 32 * CHUNK_BYTES;
+const MAX_UNDECIDED: usize = 32 * CHUNK_BYTES;
 /// Rows between two looks up from the work.
 const LOOK_UP_EVERY: u64 = 128;
 
@@ -81,7 +81,7 @@ pub(crate) fn take(
 
 /// Whether all parts are there, by their names: `prune` takes those of a backup that has stalled for leftovers.
 pub(crate) fn check_files(work: &Work, repository: &Repository, backup: &Manifest) -> Result<()> {
-    let listed = repository.store.list(work, &backup.id.folder())?;
+    let listed = repository.store.list(work, &backup.id.directory())?;
     let listed: HashSet<String> = listed.into_iter().map(|file| file.name).collect();
     let mut files =
         (0..backup.parts.len()).flat_map(|part| [backup.id.rows_file(part), backup.id.chunks_file(part)]);
@@ -150,7 +150,7 @@ impl<'b> Comparison<'b> {
         if ts <= self.since {
             self.old_keys.add(user);
         }
-        if self.rows.bytes() >= MOST_UNDECIDED { self.decide(|_| true) } else { Ok(()) }
+        if self.rows.bytes() >= MAX_UNDECIDED { self.decide(|_| true) } else { Ok(()) }
     }
 
     fn finish(mut self) -> Result<Vec<Part>> {

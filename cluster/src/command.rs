@@ -87,7 +87,7 @@ mod tests {
     use storage::engine::Space;
 
     #[test]
-    fn entries_read_back_and_unknown_versions_are_refused() {
+    fn entries_read_back_and_unknown_versions_are_rejected() {
         let mut batch = WriteBatch::new();
         batch.put(Space::Data, b"k", b"v");
         let split = Split { key: b"m".to_vec(), child: RangeId(300) };

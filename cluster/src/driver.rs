@@ -123,7 +123,7 @@ pub enum Step {
     /// The engine holds what became committed; replies wait to be taken.
     Applied,
     /// The device is full: what was to be appended is rejected, nothing of it is in the log.
-    Refused,
+    Rejected,
     /// Nothing is left to do.
     Idle,
 }
@@ -148,7 +148,7 @@ pub enum PlantedBug {
     /// A node votes at once after its start.
     RestartForgetsPromise,
     /// Entries go to the followers before the leader's log has had room for them.
-    SentBeforeRefused,
+    SentBeforeRejected,
     /// A follower cuts the log of each range without regard to the others.
     CutAcrossLine,
     /// Ranges change their voters by way of one set of the old and the new ones.
@@ -293,7 +293,7 @@ impl<W> Driver<W> {
     /// `DiskFull`, which comes from the engine alone: `advance` may then be called again later.
     pub fn advance(&mut self) -> Result<Step> {
         let step = self.next_step();
-        if matches!(step, Ok(Step::Refused) | Err(crate::Error::Storage(storage::Error::DiskFull { .. }))) {
+        if matches!(step, Ok(Step::Rejected) | Err(crate::Error::Storage(storage::Error::DiskFull { .. }))) {
             self.shared.liveness.lacks_room();
             self.make_room()?;
         }
@@ -364,7 +364,7 @@ impl<W> Driver<W> {
         let any_term = self.planted == Some(PlantedBug::TermUnchecked);
         let names_files = matches!(&command, Command::Write(batch) if batch.is_load())
             && self.planted != Some(PlantedBug::FilesByName);
-        let refused = match self.groups.get(&route.range).map(|group| group.lead) {
+        let rejected = match self.groups.get(&route.range).map(|group| group.lead) {
             _ if !self.lease().is_some_and(|lease| any_term || lease.term() == term) => {
                 ProposeError::LeadLost
             }
@@ -381,7 +381,7 @@ impl<W> Driver<W> {
             _ if self.is_full() => ProposeError::DiskFull,
             _ => ProposeError::NotLeader,
         };
-        self.answer(Origin::Client(waiter), Err(refused));
+        self.answer(Origin::Client(waiter), Err(rejected));
     }
 
     fn propose(&mut self, range: RangeId, command: Command, origin: Origin<W>) {
@@ -408,11 +408,11 @@ impl<W> Driver<W> {
         match origin {
             Origin::Client(waiter) => self.answers.push((waiter, result)),
             _ if result.is_ok() => {}
-            Origin::TsoLimit(_) => self.tso.refused(),
+            Origin::TsoLimit(_) => self.tso.rejected(),
             Origin::Descriptor | Origin::Opening { .. } => self.resign(None),
         }
         if result.is_err() {
-            Counters::add(&self.shared.counters.refused, 1);
+            Counters::add(&self.shared.counters.rejected, 1);
         }
     }
 

@@ -27,7 +27,7 @@ pub const TSO_AHEAD: Duration = Duration::from_secs(2);
 /// Room for values above the last one that a stored limit leaves at least: 26 million.
 pub const TSO_ROOM: Duration = Duration::from_millis(100);
 /// How long a caller waits for a timestamp while the limit cannot be moved on.
-pub const TSO_PATIENCE: Duration = Duration::from_secs(10);
+pub const TSO_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause before an engine that reports a full device is retried.
 pub const ENGINE_FULL_PAUSE: Duration = Duration::from_millis(200);
 /// How long proposals are rejected after the log's device was full, before it is retried.

@@ -56,7 +56,7 @@ pub struct Liveness {
 #[derive(Default)]
 struct State {
     /// No lease of a lower term is acknowledged: this node has voted in it, or the leader before it has left.
-    least_term: u64,
+    min_term: u64,
     promise: Promise,
     lead: Option<Lead>,
     /// The nodes to which a leader sends heartbeats.
@@ -105,7 +105,7 @@ pub(crate) struct Ballot<'l>(MutexGuard<'l, State>);
 impl Ballot<'_> {
     /// Raft is in `term` now, and may have voted.
     pub(crate) fn cast(mut self, term: u64) {
-        self.0.least_term = self.0.least_term.max(term);
+        self.0.min_term = self.0.min_term.max(term);
     }
 }
 
@@ -200,7 +200,7 @@ impl Liveness {
                 self.renew(&state);
             }
             Pulse::Release { term, successor } => {
-                state.least_term = state.least_term.max(term.saturating_add(1));
+                state.min_term = state.min_term.max(term.saturating_add(1));
                 let promise = &mut state.promise;
                 if promise.to == Some(from) && promise.term == term {
                     (promise.until, promise.successor) = (promise.until.min(now), successor);
@@ -224,7 +224,7 @@ impl Liveness {
     pub(crate) fn opened(&self, meta_term: Option<u64>) {
         let mut state = self.state.lock();
         state.is_blank = meta_term.is_none();
-        state.least_term = state.least_term.max(meta_term.unwrap_or(0));
+        state.min_term = state.min_term.max(meta_term.unwrap_or(0));
     }
 
     pub(crate) fn set_peers(&self, peers: Vec<NodeId>) {
@@ -263,7 +263,7 @@ impl Liveness {
     fn support(&self, state: &mut State, promise: Promise, sent: Duration, now: Duration) {
         let Promise { to: Some(leader), term, .. } = promise else { return };
         let own_term = state.lead.as_ref().map_or(0, Lead::term);
-        if term < state.least_term.max(state.promise.term).max(own_term) {
+        if term < state.min_term.max(state.promise.term).max(own_term) {
             return;
         }
         self.end_lead(state, None, now);

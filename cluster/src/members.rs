@@ -96,10 +96,10 @@ impl FromStr for Locality {
 
     /// `region=R,zone=Z`, or one of the two, or nothing. An empty name is none.
     fn from_str(text: &str) -> Result<Locality, String> {
-        const LONGEST: usize = 63;
+        const MAX_LENGTH: usize = 63;
         let is_name = |name: &str| {
             let is_plain = name.chars().all(|c| c.is_ascii_alphanumeric() || "-_.".contains(c));
-            is_plain && name.len() <= LONGEST
+            is_plain && name.len() <= MAX_LENGTH
         };
         let mut locality = Locality::default();
         for pair in text.split(',').map(str::trim).filter(|pair| !pair.is_empty()) {

@@ -17,7 +17,7 @@ pub struct NodeMetrics {
     /// Bytes of those batches.
     pub bytes: u64,
     /// Proposals rejected: overload, a full device, no leadership.
-    pub refused: u64,
+    pub rejected: u64,
     /// Engine checkpoints.
     pub checkpoints: u64,
     /// Times of the loop, nanoseconds: whole iterations, and the parts spent in sync and in apply.
@@ -41,7 +41,7 @@ pub(crate) struct Counters {
     pub(crate) entries: AtomicU64,
     pub(crate) batches: AtomicU64,
     pub(crate) bytes: AtomicU64,
-    pub(crate) refused: AtomicU64,
+    pub(crate) rejected: AtomicU64,
     pub(crate) checkpoints: AtomicU64,
     pub(crate) turn_nanos: AtomicU64,
     pub(crate) apply_nanos: AtomicU64,
@@ -65,7 +65,7 @@ impl Counters {
             entries: get(&self.entries),
             batches: get(&self.batches),
             bytes: get(&self.bytes),
-            refused: get(&self.refused),
+            rejected: get(&self.rejected),
             checkpoints: get(&self.checkpoints),
             turn_nanos: get(&self.turn_nanos),
             sync_nanos: u64::try_from(syncs.sum.as_nanos()).unwrap_or(u64::MAX),

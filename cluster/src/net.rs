@@ -42,7 +42,7 @@ pub use forms::FormError;
 pub use gate::{Gate, Pass};
 pub use identity::{ClusterId, Identity, Security};
 pub use join::{Entrance, enter};
-pub use link::{Link, Refusal};
+pub use link::{Link, Rejection};
 pub use request::{Operator, Status};
 
 /// Why something did not happen between two nodes.
@@ -51,7 +51,7 @@ pub enum NetError {
     #[error(transparent)]
     Io(#[from] std::io::Error),
     #[error(transparent)]
-    Refused(#[from] Refusal),
+    Rejected(#[from] Rejection),
     #[error(transparent)]
     Node(#[from] crate::Error),
 }
@@ -90,7 +90,7 @@ pub struct Net {
     /// Held over a change of the members; and over a snapshot, from its first byte until it is installed.
     changing: tokio::sync::Mutex<()>,
     importing: tokio::sync::Mutex<()>,
-    expelled: watch::Sender<Option<Refusal>>,
+    expelled: watch::Sender<Option<Rejection>>,
     sent_bytes: AtomicU64,
     dropped_frames: AtomicU64,
     pulse: Handle,
@@ -159,9 +159,9 @@ impl Net {
     }
 
     /// Waits until the cluster has said that it will never have this node with this directory.
-    pub async fn expelled(&self) -> Refusal {
+    pub async fn expelled(&self) -> Rejection {
         let mut told = self.expelled.subscribe();
-        let told = told.wait_for(Option::is_some).await.ok().and_then(|refusal| refusal.clone());
+        let told = told.wait_for(Option::is_some).await.ok().and_then(|rejection| rejection.clone());
         told.expect("the sender is part of this")
     }
 
@@ -194,16 +194,16 @@ impl Net {
             purpose,
         )
         .await;
-        if let Err(NetError::Refused(refusal)) = &dialed {
-            self.heed(refusal);
+        if let Err(NetError::Rejected(rejection)) = &dialed {
+            self.heed(rejection);
         }
         dialed
     }
 
     /// Only members can say what counts here: these rejections come over authenticated connections.
-    fn heed(&self, refusal: &Refusal) {
-        if matches!(refusal, Refusal::Removed { .. } | Refusal::Stale { .. } | Refusal::TooOld { .. }) {
-            self.expelled.send_replace(Some(refusal.clone()));
+    fn heed(&self, rejection: &Rejection) {
+        if matches!(rejection, Rejection::Removed { .. } | Rejection::Stale { .. } | Rejection::TooOld { .. }) {
+            self.expelled.send_replace(Some(rejection.clone()));
         }
     }
 }

@@ -243,7 +243,7 @@ pub struct Proposal(State);
 
 #[derive(Debug)]
 enum State {
-    Refused(ProposeError),
+    Rejected(ProposeError),
     Waiting(oneshot::Receiver<Result<Applied, ProposeError>>),
 }
 
@@ -251,7 +251,7 @@ impl Proposal {
     /// Waits on the calling thread, which must not be one of an async runtime.
     pub fn wait(self) -> Result<Applied, ProposeError> {
         match self.0 {
-            State::Refused(error) => Err(error),
+            State::Rejected(error) => Err(error),
             State::Waiting(receiver) => receiver.blocking_recv().unwrap_or(Err(ProposeError::Unknown)),
         }
     }
@@ -262,7 +262,7 @@ impl Future for Proposal {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.0 {
-            State::Refused(error) => Poll::Ready(Err(*error)),
+            State::Rejected(error) => Poll::Ready(Err(*error)),
             State::Waiting(receiver) => {
                 Pin::new(receiver).poll(context).map(|answer| answer.unwrap_or(Err(ProposeError::Unknown)))
             }

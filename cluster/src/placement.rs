@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use crate::NodeId;
 use crate::members::Locality;
 
-const MOST_VOTERS: usize = 5;
+const MAX_VOTERS: usize = 5;
 
 /// How a node is, as its leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -43,7 +43,7 @@ impl Candidate {
 /// The voters that there should be, `leader` among them. Those of now, unless a majority of the new ones is caught up.
 pub(crate) fn voters(nodes: &[Candidate], leader: NodeId) -> BTreeSet<NodeId> {
     let count = |which: fn(&Candidate) -> bool| nodes.iter().filter(|node| which(node)).count();
-    let odd = |n: usize| (n.saturating_sub(1) & !1 | 1).min(MOST_VOTERS);
+    let odd = |n: usize| (n.saturating_sub(1) & !1 | 1).min(MAX_VOTERS);
     // Deaths do not shrink the set: a majority of fewer disks would guarantee less.
     let size = odd(count(Candidate::is_fit)).max(count(|node| node.votes)).min(odd(count(|node| node.stays)));
     let mut chosen: Vec<&Candidate> = nodes.iter().filter(|node| node.id == leader).collect();

@@ -15,10 +15,10 @@ const ROUNDS: usize = 4;
 /// Neither side may be lighter than this part of the whole: a quarter.
 const LIGHTEST: u64 = 4;
 
-/// The key to split a span at, if it holds more than `most` bytes and has one.
-pub(crate) fn choose(engine: &AnyEngine, span: &Span, most: u64) -> Result<Option<Vec<u8>>> {
+/// The key to split a span at, if it holds more than `max` bytes and has one.
+pub(crate) fn choose(engine: &AnyEngine, span: &Span, max: u64) -> Result<Option<Vec<u8>>> {
     let whole = engine.approx_bytes(span)?;
-    if whole <= most {
+    if whole <= max {
         return Ok(None);
     }
     let Some(span) = occupied(engine, span)? else { return Ok(None) };
@@ -57,7 +57,7 @@ impl Search<'_> {
             };
             let left = self.engine.approx_bytes(&Span { lo: self.span.lo.clone(), hi: key.clone() })?;
             let off = left.abs_diff(self.half);
-            if key > self.span.lo && self.best.as_ref().is_none_or(|(least, _)| off < *least) {
+            if key > self.span.lo && self.best.as_ref().is_none_or(|(min, _)| off < *min) {
                 self.best = Some((off, key.clone()));
             }
             if left < self.half {

@@ -15,7 +15,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use storage::Ts;
 
-use crate::limits::{TSO_AHEAD, TSO_PATIENCE, TSO_ROOM};
+use crate::limits::{TSO_AHEAD, TSO_TIMEOUT, TSO_ROOM};
 use crate::{Env, Error, Result};
 
 /// How often a waiting caller looks again by itself.
@@ -65,7 +65,7 @@ impl Tso {
         if let Some(ts) = self.try_next()? {
             return Ok(ts);
         }
-        let deadline = self.env.mono() + TSO_PATIENCE;
+        let deadline = self.env.mono() + TSO_TIMEOUT;
         let mut waiting = self.waiting.lock();
         loop {
             if let Some(ts) = self.try_next()? {
@@ -132,7 +132,7 @@ impl Tso {
     }
 
     /// A limit that was requested will not come; the next caller repeats the request.
-    pub(crate) fn refused(&self) {
+    pub(crate) fn rejected(&self) {
         self.asked.store(false, SeqCst);
     }
 

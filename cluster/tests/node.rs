@@ -58,7 +58,7 @@ fn a_proposed_batch_is_in_the_engine_when_it_is_answered() {
 }
 
 #[test]
-fn what_cannot_be_replicated_is_refused() {
+fn what_cannot_be_replicated_is_rejected() {
     let node = start_in_memory();
     let large = put("k", &"x".repeat(MAX_BATCH_BYTES));
     assert_eq!(node.propose(FIRST_DATA, large).wait(), Err(ProposeError::TooLarge));
@@ -120,7 +120,7 @@ async fn ids_are_given_once() {
 }
 
 #[test]
-fn a_log_and_an_engine_that_do_not_belong_together_are_refused() {
+fn a_log_and_an_engine_that_do_not_belong_together_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let node = start_on_disk(dir.path());
     node.propose(FIRST_DATA, put("k", "v")).wait().unwrap();
@@ -128,17 +128,17 @@ fn a_log_and_an_engine_that_do_not_belong_together_are_refused() {
     drop(node);
 
     let log = open_log(Arc::new(RealVfs), &dir.path().join("log"));
-    let refused = start(AnyEngine::from(MemEngine::new()), log);
-    assert!(matches!(refused, Err(Error::Mismatch { .. })), "an empty engine behind a cut log");
+    let rejected = start(AnyEngine::from(MemEngine::new()), log);
+    assert!(matches!(rejected, Err(Error::Mismatch { .. })), "an empty engine behind a cut log");
 
     let engine = LsmEngine::open(&dir.path().join("lsm"), &LsmOptions::within(32 << 20)).unwrap();
     let log = open_log(Arc::new(SimVfs::new(1)), Path::new("/log"));
-    let refused = start(AnyEngine::from(engine), log);
-    assert!(matches!(refused, Err(Error::Mismatch { .. })), "an engine without its log");
+    let rejected = start(AnyEngine::from(engine), log);
+    assert!(matches!(rejected, Err(Error::Mismatch { .. })), "an engine without its log");
 }
 
 #[test]
-fn a_full_disk_refuses_and_room_brings_the_node_back() {
+fn a_full_disk_rejects_and_room_brings_the_node_back() {
     let vfs = SimVfs::new(1);
     let log = RaftLog::open(
         Arc::new(vfs.clone()),
@@ -149,8 +149,8 @@ fn a_full_disk_refuses_and_room_brings_the_node_back() {
     node.propose(FIRST_DATA, put("before", "v")).wait().unwrap();
     vfs.set_faults(Faults { space: Some(vfs.used()), ..Faults::default() });
     let big = || put("k", &"x".repeat(40 << 10));
-    let refused = (0..20).find_map(|_| node.propose(FIRST_DATA, big()).wait().err());
-    assert_eq!(refused, Some(ProposeError::DiskFull));
+    let rejected = (0..20).find_map(|_| node.propose(FIRST_DATA, big()).wait().err());
+    assert_eq!(rejected, Some(ProposeError::DiskFull));
     assert_eq!(get(&node, "before").as_deref(), Some("v"), "reads go on");
     vfs.set_faults(Faults::default());
     let back = (0..500).any(|_| {
@@ -201,13 +201,13 @@ fn a_full_disk_gets_room_from_a_checkpoint() {
     let options = NodeOptions { checkpoint_bytes: u64::MAX, ..NodeOptions::default() };
     let engine = Arc::new(AnyEngine::from(MemEngine::new()));
     let node = Node::start(options, engine, log, env).unwrap().leader().unwrap();
-    let mut refused = 0;
+    let mut rejected = 0;
     let mut done = 0;
     for _ in 0..1000 {
         match node.propose(FIRST_DATA, put("k", &"x".repeat(40 << 10))).wait() {
             Ok(_) => done += 1,
             Err(ProposeError::DiskFull) => {
-                refused += 1;
+                rejected += 1;
                 std::thread::sleep(std::time::Duration::from_millis(10));
             }
             Err(error) => panic!("{error}"),
@@ -216,7 +216,7 @@ fn a_full_disk_gets_room_from_a_checkpoint() {
             break;
         }
     }
-    assert!(done == 100 && refused > 0, "{done} done, {refused} refused: 4 MB went through a log of 1 MiB");
+    assert!(done == 100 && rejected > 0, "{done} done, {rejected} refused: 4 MB went through a log of 1 MiB");
     assert!(node.metrics().checkpoints > 0);
 }
 

@@ -11,7 +11,7 @@ use tempfile::{NamedTempFile, TempDir};
 use tokio_postgres::{Client, Config, NoTls};
 
 /// Far above what anything here takes: a server that does not respond fails the test instead of holding it up.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub struct Server {
     child: Child,
@@ -98,12 +98,12 @@ impl Server {
     }
 
     pub async fn client(&self) -> Client {
-        tokio::time::timeout(PATIENCE, connect(&self.login())).await.expect("a login is answered").unwrap()
+        tokio::time::timeout(TIMEOUT, connect(&self.login())).await.expect("a login is answered").unwrap()
     }
 
     /// An HTTP response, with its headers.
     pub fn page(&self, path: &str) -> String {
-        crate::http::get(self.http, path, PATIENCE).expect("the server responds")
+        crate::http::get(self.http, path, TIMEOUT).expect("the server responds")
     }
 }
 
@@ -146,7 +146,7 @@ pub fn code(error: &tokio_postgres::Error) -> String {
 
 /// The only value of a query.
 pub async fn value(client: &Client, query: &str) -> String {
-    let answer = tokio::time::timeout(PATIENCE, client.simple_query(query)).await.expect("an answer");
+    let answer = tokio::time::timeout(TIMEOUT, client.simple_query(query)).await.expect("an answer");
     let rows = answer.unwrap();
     let row = rows.iter().find_map(|message| match message {
         tokio_postgres::SimpleQueryMessage::Row(row) => Some(row.get(0).unwrap_or_default().to_owned()),
@@ -162,7 +162,7 @@ pub async fn comes<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T
         if let Some(found) = look().await {
             return found;
         }
-        assert!(began.elapsed() < PATIENCE, "{what} does not come");
+        assert!(began.elapsed() < TIMEOUT, "{what} does not come");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

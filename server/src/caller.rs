@@ -56,7 +56,7 @@ impl SagaTargets {
     async fn post(&self, request: Request) -> Result<Response, CallError> {
         let base = self.urls.get(&request.target).ok_or_else(|| {
             let message = format!("the target \"{}\" is not among the server's saga-urls", request.target);
-            CallError::Refused(message)
+            CallError::Rejected(message)
         })?;
         let mut headers = self.headers.get(&request.target).cloned().unwrap_or_default();
         headers.entry(CONTENT_TYPE).or_insert(HeaderValue::from_static("application/json"));
@@ -91,9 +91,9 @@ fn client(config: &Config) -> Result<Client, Box<dyn Error>> {
 /// Appends a step's path to the configured URL, and rejects a path that could leave it.
 fn url_below(base: &Url, path: &str) -> Result<Url, CallError> {
     if has_parent_segment(path) {
-        return Err(CallError::Refused(format!("the path \"{path}\" must not contain a \"..\" segment")));
+        return Err(CallError::Rejected(format!("the path \"{path}\" must not contain a \"..\" segment")));
     }
-    let invalid = |error: &dyn Error| CallError::Refused(format!("the path \"{path}\": {error}"));
+    let invalid = |error: &dyn Error| CallError::Rejected(format!("the path \"{path}\": {error}"));
     // `Url` would read a backslash as a slash, and drop the tabs and line breaks that `PathAndQuery` rejects.
     let absolute = format!("/{}", path.strip_prefix('/').unwrap_or(path).replace('\\', "%5C"));
     let checked: PathAndQuery = absolute.parse().map_err(|error| invalid(&error))?;
@@ -141,7 +141,7 @@ fn call_error(base: &Url, error: reqwest::Error) -> CallError {
     let error = error.without_url();
     let message = format!("{}: {}", base.authority(), root_cause(&error));
     if error.is_builder() {
-        CallError::Refused(message)
+        CallError::Rejected(message)
     } else if error.is_connect() {
         CallError::NotSent(message)
     } else {

@@ -329,7 +329,7 @@ fn address(name: &str, text: &str) -> Result<SocketAddr, ConfigError> {
 
 /// `25%` of the machine's memory, or of the container's if that has less, or a size with a unit.
 fn memory(text: &str) -> Result<u64, ConfigError> {
-    const LEAST: u64 = 64 << 20;
+    const MIN_BYTES: u64 = 64 << 20;
     let percent = text.strip_suffix('%').map(|percent| percent.trim().parse().ok());
     let bytes = match percent {
         Some(percent) => percent.filter(|p| (1..=100).contains(p)).map(|p: u64| machine::memory() / 100 * p),
@@ -337,15 +337,15 @@ fn memory(text: &str) -> Result<u64, ConfigError> {
     };
     let bad = || ConfigError(format!("memory: \"{text}\" is neither a size like 4GiB nor a share like 25%"));
     let bytes = bytes.ok_or_else(bad)?;
-    if bytes < LEAST {
+    if bytes < MIN_BYTES {
         return wrong("memory: at least 64MiB are needed");
     }
     Ok(bytes)
 }
 
 fn range_size(text: &str) -> Result<u64, ConfigError> {
-    const LEAST: u64 = 4 << 10;
-    let bytes = size(text).filter(|bytes| *bytes >= LEAST);
+    const MIN_BYTES: u64 = 4 << 10;
+    let bytes = size(text).filter(|bytes| *bytes >= MIN_BYTES);
     bytes.ok_or_else(|| {
         ConfigError(format!("range-size: \"{text}\" is not a size like 512MiB, or below 4KiB"))
     })
@@ -455,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn insecure_stays_on_loopback_and_bad_values_are_refused() {
+    fn insecure_stays_on_loopback_and_bad_values_are_rejected() {
         let open = |anywhere| Options {
             insecure: Some(true),
             insecure_anywhere: Some(anywhere),

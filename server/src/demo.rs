@@ -14,7 +14,7 @@ use std::fmt::Write;
 const CUSTOMERS: usize = 60;
 const ORDERS: usize = 200;
 /// Most lines of an order.
-const MOST_LINES: usize = 4;
+const MAX_LINES: usize = 4;
 
 const TABLES: [&str; 4] = [
     "CREATE TABLE customers (
@@ -130,7 +130,7 @@ fn orders() -> Vec<String> {
 fn order_items() -> Vec<String> {
     let mut rows = Vec::new();
     for order in 0..ORDERS {
-        for line in 0..=order * 3 % MOST_LINES {
+        for line in 0..=order * 3 % MAX_LINES {
             // The factors share no divisor with the number of products: the lines of an order differ.
             let product = (order * 5 + line * 3) % PRODUCTS.len();
             let mut row = format!("({}, {}, {}, ", order + 1, line + 1, product + 1);

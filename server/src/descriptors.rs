@@ -6,7 +6,7 @@ pub(crate) const LOGINS: usize = 64;
 /// The log, the HTTP port, event queues, files of large sorts, calls of sagas.
 const OTHERS: usize = 192;
 /// Fewer make the engine open its files repeatedly.
-const LEAST_ENGINE: usize = 128;
+const MIN_ENGINE: usize = 128;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Shares {
@@ -20,7 +20,7 @@ impl Shares {
     /// The shares of a process that may have `limit` open files and is configured for so many sessions.
     pub(crate) fn of(limit: usize, sessions: usize) -> Shares {
         // Where everything is scarce, half of it is for the clients.
-        let left = limit.saturating_sub(LOGINS + OTHERS + LEAST_ENGINE).max(limit / 2);
+        let left = limit.saturating_sub(LOGINS + OTHERS + MIN_ENGINE).max(limit / 2);
         let sessions = sessions.min(left);
         Shares { sessions, engine: limit.saturating_sub(sessions + LOGINS + OTHERS).max(limit / 4) }
     }

@@ -142,7 +142,7 @@ fn log_and_engine(page: &mut Page, node: &cluster::Node) {
     page.counter(
         "phantomdb_proposals_refused",
         "Proposals refused because of overload or a full disk",
-        total.refused,
+        total.rejected,
     );
     let ranges = node.ranges().all().len();
     page.gauge(

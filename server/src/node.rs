@@ -31,7 +31,7 @@ use storage::vfs::{DirLock, RealVfs, Vfs};
 use txn::Limits;
 
 /// More than this in one write buffer makes nothing faster.
-const MOST_OF_ONE_TRANSACTION: usize = 64 << 20;
+const MAX_OF_ONE_TRANSACTION: usize = 64 << 20;
 const LOG: &str = "log";
 /// The reserve on the disk has room for a checkpoint, which writes the memtables; of a small disk it takes this part at most.
 const RESERVE_BYTES: RangeInclusive<usize> = 64 << 20..=256 << 20;
@@ -166,7 +166,7 @@ impl Budget {
         let part = |percent: usize| all / 100 * percent;
         let txn = Limits {
             cache_bytes: part(20),
-            buffer_bytes: (part(15) / 2).min(MOST_OF_ONE_TRANSACTION),
+            buffer_bytes: (part(15) / 2).min(MAX_OF_ONE_TRANSACTION),
             buffers_bytes: part(15),
             gc_ttl: config.gc_ttl,
             btree_gc_ttl: config.btree_gc_ttl,

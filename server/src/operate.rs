@@ -7,7 +7,7 @@ use crate::cli::{ClusterCommand, NodeCommand, OneNode, Show, Target};
 use crate::config::{rpc_address, security};
 use crate::start::{StartError, failed, print};
 use cluster::members::MemberState;
-use cluster::net::{NetError, Operator, Refusal, Status};
+use cluster::net::{NetError, Operator, Rejection, Status};
 use cluster::{NodeId, NodeStatus};
 use std::path::Path;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 const ASK_EVERY: Duration = Duration::from_millis(100);
 /// How long a request waits for a leader, and for a node that responds.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// When a command says what it is waiting for.
 const TELL_AFTER: Duration = Duration::from_secs(10);
 
@@ -52,9 +52,9 @@ fn operator(target: &Target) -> Result<Operator, StartError> {
     Ok(Operator { address: rpc_address("host", host).map_err(failed)?, security: security.map_err(failed)? })
 }
 
-fn refused(operator: &Operator, error: &NetError) -> StartError {
+fn rejected(operator: &Operator, error: &NetError) -> StartError {
     match error {
-        NetError::Refused(Refusal::Never(why)) => failed(why),
+        NetError::Rejected(Rejection::Never(why)) => failed(why),
         _ => failed(format!("{}: {error}", operator.address)),
     }
 }
@@ -72,8 +72,8 @@ async fn patiently<T>(
     let began = Instant::now();
     loop {
         match ask().await {
-            Err(NetError::Refused(Refusal::Later(_))) if began.elapsed() < PATIENCE => sleep(ASK_EVERY).await,
-            answer => return answer.map_err(|error| refused(operator, &error)),
+            Err(NetError::Rejected(Rejection::Later(_))) if began.elapsed() < TIMEOUT => sleep(ASK_EVERY).await,
+            answer => return answer.map_err(|error| rejected(operator, &error)),
         }
     }
 }
@@ -92,7 +92,7 @@ async fn order(node: &OneNode, state: MemberState, done: &str) -> Result<(), Sta
             // The contacted node may be the one that leaves.
             Err(_) => operator.address = others.pop().unwrap_or(operator.address),
         }
-        if heard_at.elapsed() > PATIENCE {
+        if heard_at.elapsed() > TIMEOUT {
             return Err(failed(
                 "no leader answers; the order stands, and the same command waits for it again",
             ));

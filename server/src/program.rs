@@ -10,7 +10,7 @@ use std::time::Duration;
 
 /// Threads for statements that compute at the same time (`sql::resources::aside`), and for reads of the disk. Each session may need
 /// one, and none may wait for another's.
-const MOST_THREADS: usize = 300_000;
+const MAX_THREADS: usize = 300_000;
 /// How long the end waits for such threads: one may hang on a mounted directory of backups.
 const LAST_THREADS: Duration = Duration::from_secs(10);
 
@@ -54,7 +54,7 @@ fn block_on(serve: impl Future<Output = Result<(), StartError>>) -> Result<(), S
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .thread_stack_size(sql::resources::STACK)
-        .max_blocking_threads(MOST_THREADS)
+        .max_blocking_threads(MAX_THREADS)
         .build()
         .map_err(|error| format!("cannot start the runtime: {error}"))?;
     let served = runtime.block_on(serve);

@@ -29,7 +29,7 @@ use tokio::sync::{Notify, watch};
 /// How often a leader checks whether it has been instructed to step down.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// Above what the hand-over of a lease takes.
-const HAND_OVER_PATIENCE: Duration = Duration::from_secs(2);
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Where sessions run.
 #[derive(Clone)]
@@ -181,7 +181,7 @@ impl Role {
     /// For one lease. The leader services start once: work that the first instance had begun would meet the second one's.
     async fn lead(self: &Arc<Role>, leader: Leader) -> Result<(), String> {
         if let Some(net) = &self.node.net {
-            net.check_own_forms(leader.members()).map_err(|refusal| refusal.to_string())?;
+            net.check_own_forms(leader.members()).map_err(|rejection| rejection.to_string())?;
         }
         self.serving.send_replace(Serving::Soon);
         let leading = match Leading::start(self, leader.clone()).await {
@@ -265,6 +265,6 @@ async fn hand_over(leader: &Leader) -> bool {
     leader.hand_over();
     let mut seat = leader.seat();
     let is_elsewhere = seat.wait_for(|seat| seat.term().is_some_and(|term| term != leader.lease().term()));
-    drop(tokio::time::timeout(HAND_OVER_PATIENCE, is_elsewhere).await);
+    drop(tokio::time::timeout(HAND_OVER_TIMEOUT, is_elsewhere).await);
     leader.lease().is_over()
 }

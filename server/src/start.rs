@@ -125,7 +125,7 @@ impl Server {
         };
         let Some(running) = &mut self.running else { return failed("the node has stopped") };
         let ended = tokio::select! {
-            refusal = expelled => return failed(refusal),
+            rejection = expelled => return failed(rejection),
             ended = running => ended,
         };
         self.running = None;

@@ -168,15 +168,15 @@ mod tests {
     const LATER: Feature = Feature { name: "later", is_in: |_, _| false };
 
     #[test]
-    fn a_newer_format_and_other_files_are_refused() {
+    fn a_newer_format_and_other_files_are_rejected() {
         let dir = tempfile::tempdir().unwrap();
         let store = Store::open(dir.path()).unwrap();
         assert!(store.is_new());
         store.complete().unwrap();
         assert!(!Store::open(dir.path()).unwrap().is_new());
         fs::write(dir.path().join("STORE"), "phantomdb-store 3\n").unwrap();
-        let refused = Store::open(dir.path()).unwrap_err();
-        assert!(refused.ends_with("a newer version (format 3, this binary knows 2)"), "{refused}");
+        let rejected = Store::open(dir.path()).unwrap_err();
+        assert!(rejected.ends_with("a newer version (format 3, this binary knows 2)"), "{rejected}");
         fs::write(dir.path().join("STORE"), "\0\0").unwrap();
         assert!(Store::open(dir.path()).is_err());
     }
@@ -196,8 +196,8 @@ mod tests {
         store.require(&FEATURES[0]).unwrap();
         assert_eq!(file("FEATURES"), first.replace(VERSION, "0.0.1"));
         store.require(&LATER).unwrap();
-        let refused = Store::open(dir.path()).unwrap_err();
+        let rejected = Store::open(dir.path()).unwrap_err();
         let tells = format!("later, written by PhantomDB {VERSION}, which this PhantomDB {VERSION}");
-        assert!(refused.contains(&tells), "{refused}");
+        assert!(rejected.contains(&tells), "{rejected}");
     }
 }

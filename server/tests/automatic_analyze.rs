@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 use tokio_postgres::Client;
 
 /// Far above what anything here takes.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 async fn until(client: &Client, sql: &str, answer: &str) {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while one(client, sql).await != answer {
         assert!(Instant::now() < end, "{sql} is not {answer}");
         tokio::time::sleep(Duration::from_millis(50)).await;

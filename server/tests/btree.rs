@@ -37,8 +37,8 @@ async fn a_table_keeps_its_method_and_its_rows() {
     .await;
     run(&client, "alter table jobs add primary key (id), alter note type varchar(9) using upper(note)").await;
     run(&client, "alter table low set access method heap; alter table high set access method btree").await;
-    let refused = ask(&client, "alter table own set access method btree").await.unwrap_err();
-    assert_eq!(refused, "0A000 temporary tables cannot use access method \"btree\"");
+    let rejected = ask(&client, "alter table own set access method btree").await.unwrap_err();
+    assert_eq!(rejected, "0A000 temporary tables cannot use access method \"btree\"");
     run(&client, "begin; alter table jobs set access method heap; delete from plain where id = 0; rollback")
         .await;
     drop(client);
@@ -60,8 +60,8 @@ async fn a_table_keeps_its_method_and_its_rows() {
     server.shutdown().await.unwrap();
 
     std::fs::remove_dir_all(dir.path().join("btree")).unwrap();
-    let refused = server::start::Server::start(&options(dir.path()).load().unwrap()).await.err().unwrap();
-    assert!(refused.to_string().contains("the B+tree is lost"), "{refused}");
+    let rejected = server::start::Server::start(&options(dir.path()).load().unwrap()).await.err().unwrap();
+    assert!(rejected.to_string().contains("the B+tree is lost"), "{rejected}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

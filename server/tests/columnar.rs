@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use tokio_postgres::Client;
 
 /// Far above what anything here takes.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 const TABLE: &str = "
     create type mood as enum ('low', 'high');
@@ -63,7 +63,7 @@ async fn segments_read(client: &Client) -> usize {
 }
 
 async fn until_read(client: &Client, is_right: impl Fn(usize) -> bool) {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while !is_right(segments_read(client).await) {
         assert!(Instant::now() < end, "{}", analyzed(client, "select * from t").await);
     }
@@ -170,9 +170,9 @@ async fn copies_follow_changes_of_the_definition_by_themselves() {
     }
     run(&client, "alter table t set (columnar = off)").await;
     assert_eq!(segments_read(&client).await, 0);
-    for refused in ["columnar = sometimes", "segment_rows = 3"] {
+    for rejected in ["columnar = sometimes", "segment_rows = 3"] {
         assert!(
-            ask(&client, &format!("alter table t set ({refused})")).await.unwrap_err().starts_with("22023")
+            ask(&client, &format!("alter table t set ({rejected})")).await.unwrap_err().starts_with("22023")
         );
     }
     drop(client);

@@ -20,8 +20,8 @@ async fn objects_go_by_name_and_domains_in_arrays_are_checked() {
     client.batch_execute(schema).await.unwrap();
     let line = "t\tpositive\t{1}\n";
     assert_eq!(copy_in(&client, line).await.unwrap(), 1);
-    let refused = copy_in(&client, "t\tpositive\t{0}\n").await.unwrap_err();
-    assert_eq!(refused.code().unwrap().code(), "23514");
+    let rejected = copy_in(&client, "t\tpositive\t{0}\n").await.unwrap_err();
+    assert_eq!(rejected.code().unwrap().code(), "23514");
     let out: Vec<_> = client.copy_out("copy t to stdout").await.unwrap().try_collect().await.unwrap();
     assert_eq!(out.concat(), line.as_bytes());
     drop(client);
@@ -38,12 +38,12 @@ async fn rows_find_their_partitions_and_errors_their_lines() {
         create table high (note text, id int not null);
         alter table t attach partition high for values from (10) to (20)";
     client.batch_execute(schema).await.unwrap();
-    let refusals = [("1\ta\n11\tb\n2\tc\n11\td\n", "23505", "line 4"), ("1\ta\n20\tb\n", "23514", "line 2")];
-    for (lines, code, place) in refusals {
-        let refused = copy_in(&client, lines).await.unwrap_err();
-        let refused = refused.as_db_error().unwrap();
-        assert_eq!(refused.code().code(), code);
-        assert!(refused.where_().unwrap().contains(place), "{refused:?}");
+    let rejections = [("1\ta\n11\tb\n2\tc\n11\td\n", "23505", "line 4"), ("1\ta\n20\tb\n", "23514", "line 2")];
+    for (lines, code, place) in rejections {
+        let rejected = copy_in(&client, lines).await.unwrap_err();
+        let rejected = rejected.as_db_error().unwrap();
+        assert_eq!(rejected.code().code(), code);
+        assert!(rejected.where_().unwrap().contains(place), "{rejected:?}");
     }
     assert_eq!(copy_in(&client, "1\ta\n11\tb\n2\tc\n").await.unwrap(), 3);
     let trigger = "create function loud() returns trigger language plpgsql

@@ -99,11 +99,11 @@ async fn many_rows_go_to_the_batch_executor_at_once(client: &Client) {
     }
     // A nested loop that gave up would have counted its rows too.
     let read = "select seq_tup_read + idx_tup_fetch from pg_stat_user_tables";
-    for (query, most) in
+    for (query, max) in
         [("* from t order by plain limit 10", ROWS), ("sum(plain) from t where id > 100", ROWS)]
     {
         through(client, &format!("select {query}")).await;
-        assert!(one(client, read).await.parse::<usize>().unwrap() <= most, "{query}");
+        assert!(one(client, read).await.parse::<usize>().unwrap() <= max, "{query}");
     }
     // A cursor finds its rows again.
     let cursor = "begin; declare c cursor for select id from t where plain = 5; move all in c";

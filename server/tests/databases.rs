@@ -20,7 +20,7 @@ async fn a_temporary_table_that_cannot_be_read_keeps_no_node_from_starting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn definitions_that_would_break_or_change_others_are_refused() {
+async fn definitions_that_would_break_or_change_others_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
@@ -40,8 +40,8 @@ async fn definitions_that_would_break_or_change_others_are_refused() {
             "42501 must be owner",
         ),
     ] {
-        let refused = ask(&client, statement).await.unwrap_err();
-        assert!(refused.starts_with(code), "{statement}: {refused}");
+        let rejected = ask(&client, statement).await.unwrap_err();
+        assert!(rejected.starts_with(code), "{statement}: {rejected}");
     }
     drop(client);
     server.shutdown().await.unwrap();

@@ -29,8 +29,8 @@ async fn keys_of_a_deferred_constraint_stay_within_the_budget() {
     let missing = client.batch_execute("set constraints all immediate").await.unwrap_err();
     assert_eq!(missing.code().unwrap().code(), "23503");
     client.batch_execute("rollback; begin").await.unwrap();
-    let refused = client.batch_execute(&insert(TOO_MANY)).await.unwrap_err();
-    assert_eq!(refused.code().unwrap().code(), "53200");
+    let rejected = client.batch_execute(&insert(TOO_MANY)).await.unwrap_err();
+    assert_eq!(rejected.code().unwrap().code(), "53200");
     client.batch_execute("rollback").await.unwrap();
     drop(client);
     server.shutdown().await.unwrap();

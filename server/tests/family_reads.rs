@@ -111,8 +111,8 @@ async fn a_serializable_reader_notices_rows_that_come_with_a_partition() {
         .batch_execute("alter table day attach partition late for values from (100) to (110)")
         .await
         .unwrap();
-    let refused = ask(&reader, "commit").await.unwrap_err();
-    assert!(refused.starts_with("40001"), "{refused}");
+    let rejected = ask(&reader, "commit").await.unwrap_err();
+    assert!(rejected.starts_with("40001"), "{rejected}");
     drop((reader, other));
     server.shutdown().await.unwrap();
 }

@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio_postgres::{AsyncMessage, Client, Config, NoTls, SimpleQueryMessage};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Who somebody is to the server.
 const WHO: &str =
@@ -100,19 +100,19 @@ fn shown(error: &tokio_postgres::Error) -> String {
 async fn start_up_options_get_the_checks_of_set() {
     let world = World::new("create role app login; create role grp; grant grp to app").await;
     let who = async |role, options| world.who(role, "postgres", options).await;
-    let refused = async |options| who("app", options).await.unwrap_err();
-    assert_eq!(refused("-c role=postgres").await, "FATAL 42501 permission denied to set role \"postgres\"");
-    assert_eq!(refused("-c role=nobody").await, "FATAL 22023 role \"nobody\" does not exist");
+    let rejected = async |options| who("app", options).await.unwrap_err();
+    assert_eq!(rejected("-c role=postgres").await, "FATAL 42501 permission denied to set role \"postgres\"");
+    assert_eq!(rejected("-c role=nobody").await, "FATAL 22023 role \"nobody\" does not exist");
     assert_eq!(
-        refused("-c session_authorization=postgres").await,
+        rejected("-c session_authorization=postgres").await,
         "FATAL 42501 permission denied to set session authorization \"postgres\""
     );
     assert_eq!(
-        refused("-c is_superuser=on").await,
+        rejected("-c is_superuser=on").await,
         "FATAL 55P02 parameter \"is_superuser\" cannot be changed"
     );
     assert_eq!(
-        refused("-c log_statement=all").await,
+        rejected("-c log_statement=all").await,
         "FATAL 42501 permission denied to set parameter \"log_statement\""
     );
     assert_eq!(who("app", "-c role=grp").await.unwrap(), "grp|app|grp|off");
@@ -209,7 +209,7 @@ async fn a_saga_runs_as_who_started_it() {
     app.ask("create saga tell() as (step who do $$ insert into said values (current_user) $$)").await;
     app.ask("select saga_start('tell', row())").await;
     let postgres = world.guest("postgres", "postgres", "").await.unwrap();
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while postgres.ask("select who from said").await.is_empty() {
         assert!(Instant::now() < end, "{}", postgres.ask("select state, error from pg_sagas").await);
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -221,10 +221,10 @@ async fn a_saga_runs_as_who_started_it() {
 async fn template0_accepts_no_connection() {
     let world = World::new("create role app login; create database fresh template template0").await;
     for role in ["app", "postgres"] {
-        let refused = world.who(role, "template0", "").await.unwrap_err();
+        let rejected = world.who(role, "template0", "").await.unwrap_err();
         assert!(
-            refused.ends_with("55000 database \"template0\" is not currently accepting connections"),
-            "{refused}"
+            rejected.ends_with("55000 database \"template0\" is not currently accepting connections"),
+            "{rejected}"
         );
         world.who(role, "template1", "").await.unwrap();
         world.who(role, "fresh", "").await.unwrap();

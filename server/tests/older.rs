@@ -113,7 +113,7 @@ async fn directories_of_earlier_builds_answer_as_they_did() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_directory_with_a_feature_of_a_later_build_is_refused() {
+async fn a_directory_with_a_feature_of_a_later_build_is_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let config = options(dir.path()).load().unwrap();
     let server = Server::start(&config).await.unwrap();
@@ -129,9 +129,9 @@ async fn a_directory_with_a_feature_of_a_later_build_is_refused() {
     server.shutdown().await.unwrap();
     Server::start(&config).await.unwrap().shutdown().await.unwrap();
     fs::write(dir.path().join("FEATURES"), file("FEATURES") + "time-travel 9.9\n").unwrap();
-    let refused = Server::start(&config).await.err().unwrap().to_string();
+    let rejected = Server::start(&config).await.err().unwrap().to_string();
     let told = format!("time-travel, written by PhantomDB 9.9, which this PhantomDB {version}");
-    assert!(refused.contains(&told), "{refused}");
+    assert!(rejected.contains(&told), "{rejected}");
 }
 
 /// Without the check, a body gets into the catalog as it did in version 0.1.

@@ -63,8 +63,8 @@ async fn as_of_system_time_shows_rows_and_definitions_of_then() {
     assert_eq!(one(&client, "select t::text from t").await, "(3)");
     client.batch_execute(&format!("begin read only as of system time '{then}'")).await.unwrap();
     assert_eq!(one(&client, "select old from t").await, "a");
-    let refused = ask(&client, "insert into t values (4)").await.unwrap_err();
-    assert_eq!(refused, "25006 cannot execute INSERT in a read-only transaction");
+    let rejected = ask(&client, "insert into t values (4)").await.unwrap_err();
+    assert_eq!(rejected, "25006 cannot execute INSERT in a read-only transaction");
     client.batch_execute("rollback").await.unwrap();
 
     let before = ask(&client, "select * from t as of system time '-1 year'").await.unwrap_err();

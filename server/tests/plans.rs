@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use tokio_postgres::Client;
 
 /// Far above what anything here takes.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn start(dir: &std::path::Path) -> (Server, Client) {
     let options = Options { memory: Some("512MiB".to_owned()), ..support::options(dir) };
@@ -75,7 +75,7 @@ async fn aggregates_of_large_tables_read_kept_columns_on_all_threads() {
     for aggregate in ["sum(d)", "array_agg(ok)"] {
         let again = format!("explain (analyze, costs off) select g, {aggregate} from m group by g");
         // Nothing is kept until the rows of a large INSERT have moved to their places, which happens behind its commit.
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         loop {
             let plan = lines(&client, &again).await;
             if plan.contains("Rows from Kept Columns: 120000") {

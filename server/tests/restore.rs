@@ -91,7 +91,7 @@ impl Session {
     }
 
     /// `error` is how SQLSTATE and message begin.
-    async fn refuses(&self, sql: &str, error: &str) {
+    async fn rejects(&self, sql: &str, error: &str) {
         let answer = ask(&self.client, sql).await;
         assert!(answer.as_ref().is_err_and(|found| found.starts_with(error)), "{sql}: {answer:?}");
     }

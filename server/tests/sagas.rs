@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use tokio_postgres::{Client, NoTls};
 
 /// Longer than any saga here takes.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Another system: it does what it is told once for each key, however often it hears it.
 #[derive(Default)]
@@ -25,7 +25,7 @@ struct FarSide {
     /// Deliveries by path and key.
     heard: Mutex<HashMap<(String, String), u32>>,
     /// Paths that are rejected.
-    refused: Mutex<Vec<String>>,
+    rejected: Mutex<Vec<String>>,
     /// Slow responses that have gone out.
     answered: AtomicU32,
 }
@@ -54,7 +54,7 @@ async fn hear(
     headers: HeaderMap,
     body: String,
 ) -> (StatusCode, String) {
-    if far.refused.lock().unwrap().contains(&path) {
+    if far.rejected.lock().unwrap().contains(&path) {
         return (StatusCode::UNPROCESSABLE_ENTITY, "no".to_owned());
     }
     let key = headers.get("idempotency-key").map(|key| key.to_str().unwrap().to_owned());
@@ -93,7 +93,7 @@ async fn start(dir: &std::path::Path, saga_urls: String) -> (Server, Client) {
 
 /// Waits until a query returns that.
 pub(crate) async fn becomes(client: &Client, sql: &str, wanted: &str) {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     loop {
         let found = one(client, sql).await;
         if found == wanted {
@@ -158,7 +158,7 @@ async fn a_saga_happens_as_a_whole_or_is_taken_back() {
     assert_eq!(one(&client, "select what from said").await, "{\"said\": {\"seat\": 1, \"trip\": 7}}");
     assert_eq!((far.done("hotel"), far.done("flaky"), far.done("pay")), ((1, 1), (1, 2), (1, 1)));
 
-    far.refused.lock().unwrap().push("broke".to_owned());
+    far.rejected.lock().unwrap().push("broke".to_owned());
     let saga = one(&client, "select saga_start('trip', row(9, 'broke'))").await;
     ends(&client, &saga, "compensated").await;
     assert_eq!(one(&client, "select count(held_by), (select count(*) from said) from seat").await, "1|1");
@@ -186,7 +186,7 @@ async fn a_person_helps_a_saga_that_is_stuck() {
             STEP mail DO CALL http_post('far', 'mail') RETRY (max 2, backoff '1ms') COMPENSATE CALL http_post('far', 'sorry'),
             STEP last DO $$ INSERT INTO done VALUES ('last ' || $n) $$)";
     client.batch_execute(saga).await.unwrap();
-    far.refused.lock().unwrap().push("mail".to_owned());
+    far.rejected.lock().unwrap().push("mail".to_owned());
     let mut sagas = vec![];
     for n in 1..=3 {
         sagas.push(one(&client, &format!("select saga_start('send', row({n}))")).await);
@@ -200,7 +200,7 @@ async fn a_person_helps_a_saga_that_is_stuck() {
     client.batch_execute(&format!("select saga_abort({}, 'nobody is there')", sagas[1])).await.unwrap();
     ends(&client, &sagas[0], "completed").await;
     ends(&client, &sagas[1], "compensated").await;
-    far.refused.lock().unwrap().clear();
+    far.rejected.lock().unwrap().clear();
     client.batch_execute(&format!("select saga_retry({}, 'mail works again')", sagas[2])).await.unwrap();
     ends(&client, &sagas[2], "completed").await;
     assert_eq!(
@@ -294,7 +294,7 @@ async fn start_process(dir: &std::path::Path, port: u16, url: &str) -> (Process,
         .spawn()
         .unwrap();
     let process = Process(child);
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     loop {
         if let Some(client) = connect(port).await {
             return (process, client);
@@ -310,7 +310,7 @@ async fn sagas_outlive_kill_9() {
     const KILLS: u32 = 4;
     let dir = tempfile::tempdir().unwrap();
     let (far, url) = FarSide::start().await;
-    far.refused.lock().unwrap().push("broke".to_owned());
+    far.rejected.lock().unwrap().push("broke".to_owned());
     let port = launcher::free_port().unwrap();
     let (mut process, mut client) = start_process(dir.path(), port, &url).await;
     client
@@ -331,7 +331,7 @@ async fn sagas_outlive_kill_9() {
     for kill in 1..=KILLS {
         // Some have come so far: the others are in the middle.
         let some = SAGAS / 8 * kill as usize;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + TIMEOUT;
         while far.done("slow").0 < some {
             assert!(Instant::now() < end, "sagas stand still");
             tokio::time::sleep(Duration::from_millis(1)).await;

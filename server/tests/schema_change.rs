@@ -167,8 +167,8 @@ async fn a_snapshot_never_reads_a_copy_that_was_being_filled() {
     assert_eq!(change.end().await, None);
     assert_eq!(rows(&early).await, "1:text:1");
     for late in [&early, &during] {
-        let refused = late.execute("update t set v = 'all'", &[]).await.unwrap_err();
-        assert_eq!(refused.code().unwrap().code(), "40001");
+        let rejected = late.execute("update t set v = 'all'", &[]).await.unwrap_err();
+        assert_eq!(rejected.code().unwrap().code(), "40001");
     }
     drop((client, early, during));
     server.shutdown().await.unwrap();

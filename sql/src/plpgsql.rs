@@ -1,6 +1,6 @@
 //! Bodies that run statements: `DO`, functions, procedures and triggers.
 //!
-//! `parse::plpgsql` makes a program of a body's text, and the machine of `expr::routine` runs it as far as it only computes.
+//! `syntax::plpgsql` makes a program of a body's text, and the machine of `expr::routine` runs it as far as it only computes.
 //! Here is the driver that does the rest in the session's transaction.
 //!
 //! - `run`: from one stop of the machine to the next, with savepoints for handlers.

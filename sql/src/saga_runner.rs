@@ -9,8 +9,8 @@ mod site;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::exec::access::ExecContext;
 use crate::node::{Sagas, SqlNode};
-use crate::parse::Isolation;
-use crate::privilege::system::refuse_untrusted;
+use crate::syntax::Isolation;
+use crate::privilege::system::reject_untrusted;
 use crate::saga::call::{CallError, Caller, Request, Response};
 use crate::saga::definition::Definition;
 use crate::saga::drive::{Lost, drive};
@@ -31,11 +31,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 /// Sagas that are driven at once; the others wait in their table.
-const MOST_DRIVEN: usize = 10_000;
+const MAX_DRIVEN: usize = 10_000;
 /// Sagas taken up by one transaction.
 const BATCH: usize = 256;
 /// Calls of other systems at once: each has a socket.
-const MOST_CALLS: usize = 256;
+const MAX_CALLS: usize = 256;
 /// Somebody may have started a saga without ringing: a prepared transaction that has committed.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 const COUNT_EVERY: Duration = Duration::from_secs(10);
@@ -77,8 +77,8 @@ pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, caller: Arc<dyn Call
             node,
             caller,
             owner,
-            driven: Arc::new(Semaphore::new(MOST_DRIVEN)),
-            calls: Semaphore::new(MOST_CALLS),
+            driven: Arc::new(Semaphore::new(MAX_DRIVEN)),
+            calls: Semaphore::new(MAX_CALLS),
         };
         Arc::new(runner).run().await;
     });
@@ -133,12 +133,12 @@ impl Runner {
             freed.insert(database);
         }
         loop {
-            let most = self.driven.available_permits().min(BATCH);
-            if most == 0 {
+            let max = self.driven.available_permits().min(BATCH);
+            if max == 0 {
                 // Who ends then rings.
                 return Ok(None);
             }
-            let Answer::Claimed(sagas, due) = self.ask(database, Question::Claim(most)).await? else {
+            let Answer::Claimed(sagas, due) = self.ask(database, Question::Claim(max)).await? else {
                 return Ok(None);
             };
             let count = sagas.len();
@@ -148,7 +148,7 @@ impl Runner {
                     tokio::spawn(self.clone().keep_driving(database, saga, place));
                 }
             }
-            if count < most {
+            if count < max {
                 return Ok(due);
             }
         }
@@ -255,12 +255,12 @@ impl Runner {
     }
 
     async fn answer(&self, question: Question, cx: &mut ExecContext<'_>) -> Result<Answer> {
-        refuse_untrusted(cx.txn.catalog().snapshot())?;
+        reject_untrusted(cx.txn.catalog().snapshot())?;
         let owner = self.owner;
         Ok(match question {
             Question::FreeOrphans => log::free_orphans(owner, now(), cx).await.map(|()| Answer::Done)?,
-            Question::Claim(most) => {
-                let claimed = log::claim(owner, most, now(), cx).await?;
+            Question::Claim(max) => {
+                let claimed = log::claim(owner, max, now(), cx).await?;
                 Answer::Claimed(claimed, log::next_due(cx).await?)
             }
             Question::Count(state) => Answer::Count(log::count(state, cx).await?),

@@ -11,7 +11,7 @@ use sql::copy::{CopyIn, CopyOut, CopyRows, CopyStep, plan_copy};
 use sql::exec::access::TxnHandle;
 use sql::info::SessionInfo;
 use sql::node::SqlNode;
-use sql::parse::{self, Body};
+use sql::syntax::{self, Body};
 use sql::plan::PlanContext;
 use sql::types::TypeRef;
 use sql::{Oid, SqlError};
@@ -91,14 +91,14 @@ impl World {
     }
 
     fn plan(&self, sql: &str) -> Result<Arc<sql::copy::CopyPlan>, SqlError> {
-        let statement = parse::parse(sql)?.remove(0);
+        let statement = syntax::parse(sql)?.remove(0);
         let Body::Copy(copy) = &statement.body else { panic!("not COPY") };
         let cx = PlanContext { catalog: self.catalog.clone(), info: self.info.clone() };
         plan_copy(&cx, copy, &statement)
     }
 
     /// Expects `code: message [detail] [CONTEXT]` of a COPY FROM.
-    async fn refuses(&self, sql: &str, input: &str, expected: &str) {
+    async fn rejects(&self, sql: &str, input: &str, expected: &str) {
         let error = self.copy_in(sql, &[input.as_bytes()]).await.expect_err(sql);
         let fields = error.fields();
         let mut shown = format!("{:?}: {}", fields.code, fields.message);
@@ -278,49 +278,49 @@ fn errors_name_line_and_column() {
     run(async {
         let w = World::start().await;
         let t = "copy t from stdin";
-        w.refuses(t, "1\n", "22P04: missing data for column \"b\" | COPY t, line 1: \"1\"").await;
-        w.refuses(
+        w.rejects(t, "1\n", "22P04: missing data for column \"b\" | COPY t, line 1: \"1\"").await;
+        w.rejects(
             t,
             "1\ta\t2\t3\n",
             "22P04: extra data after last expected column | COPY t, line 1: \"1\ta\t2\t3\"",
         )
         .await;
-        w.refuses(
+        w.rejects(
             t,
             "1\ta\t2\nx\ta\t2\n",
             "22P02: invalid input syntax for type integer: \"x\" | COPY t, line 2, column a: \"x\"",
         )
         .await;
-        w.refuses(
+        w.rejects(
             "copy t (a,b) from stdin csv",
             "1,\"a\n",
             "22P04: unterminated CSV quoted field | COPY t, line 1: \"1,\"a\n\"",
         )
         .await;
         let header = "copy t (a,b) from stdin (format csv, header match)";
-        w.refuses(header, "a,c\n", "22P04: column name mismatch in header line field 2: got \"c\", expected \"b\" | COPY t, line 1: \"a,c\"").await;
-        w.refuses(
+        w.rejects(header, "a,c\n", "22P04: column name mismatch in header line field 2: got \"c\", expected \"b\" | COPY t, line 1: \"a,c\"").await;
+        w.rejects(
             header,
             "a\n",
             "22P04: wrong number of fields in header line: got 1, expected 2 | COPY t, line 1: \"a\"",
         )
         .await;
-        w.refuses(header, ",b\n", "22P04: column name mismatch in header line field 1: got null value (\"\"), expected \"a\" | COPY t, line 1: \",b\"").await;
-        w.refuses("copy u from stdin", "\\N\tx\n", "23502: null value in column \"a\" of relation \"u\" violates not-null constraint | Failing row contains (null, x). | COPY u, line 1: \"\\N\tx\"").await;
-        w.refuses("copy u from stdin", "1\ta\n2\tb\n1\tc\n", "23505: duplicate key value violates unique constraint \"u_pkey\" | Key (a)=(1) already exists. | COPY u, line 3").await;
+        w.rejects(header, ",b\n", "22P04: column name mismatch in header line field 1: got null value (\"\"), expected \"a\" | COPY t, line 1: \",b\"").await;
+        w.rejects("copy u from stdin", "\\N\tx\n", "23502: null value in column \"a\" of relation \"u\" violates not-null constraint | Failing row contains (null, x). | COPY u, line 1: \"\\N\tx\"").await;
+        w.rejects("copy u from stdin", "1\ta\n2\tb\n1\tc\n", "23505: duplicate key value violates unique constraint \"u_pkey\" | Key (a)=(1) already exists. | COPY u, line 3").await;
         assert_eq!(w.copy_in("copy u from stdin", &[b"7\ta\n5\tb\n"]).await.unwrap(), 2);
-        w.refuses("copy u from stdin", "6\ta\n7\tb\n", "23505: duplicate key value violates unique constraint \"u_pkey\" | Key (a)=(7) already exists. | COPY u, line 2").await;
-        w.refuses("copy nosuch from stdin", "", "42P01: relation \"nosuch\" does not exist").await;
-        w.refuses("copy u (zz) from stdin", "", "42703: column \"zz\" of relation \"u\" does not exist")
+        w.rejects("copy u from stdin", "6\ta\n7\tb\n", "23505: duplicate key value violates unique constraint \"u_pkey\" | Key (a)=(7) already exists. | COPY u, line 2").await;
+        w.rejects("copy nosuch from stdin", "", "42P01: relation \"nosuch\" does not exist").await;
+        w.rejects("copy u (zz) from stdin", "", "42703: column \"zz\" of relation \"u\" does not exist")
             .await;
-        w.refuses("copy u (a, a) from stdin", "", "42701: column \"a\" specified more than once").await;
-        w.refuses(
+        w.rejects("copy u (a, a) from stdin", "", "42701: column \"a\" specified more than once").await;
+        w.rejects(
             "copy u (a) from stdin (format csv, force_null (b))",
             "",
             "42P10: FORCE_NULL column \"b\" not referenced by COPY",
         )
         .await;
-        w.refuses("copy u_pkey from stdin", "", "42809: \"u_pkey\" is an index").await;
+        w.rejects("copy u_pkey from stdin", "", "42809: \"u_pkey\" is an index").await;
     });
 }
 
@@ -331,11 +331,11 @@ fn foreign_keys_hold() {
         w.copy_in("copy u from stdin", &[b"1\ta\n2\tb\n"]).await.unwrap();
         assert_eq!(w.copy_in("copy child from stdin", &[b"1\t1\n2\t1\n3\t2\n4\t\\N\n"]).await.unwrap(), 4);
         let missing = "23503: insert or update on table \"child\" violates foreign key constraint \"child_fkey\" | Key (parent)=(3) is not present in table \"u\".";
-        w.refuses("copy child from stdin", "5\t1\n6\t3\n", missing).await;
+        w.rejects("copy child from stdin", "5\t1\n6\t3\n", missing).await;
         // A row may come before the one that it refers to.
         assert_eq!(w.copy_in("copy tree from stdin", &[b"1\t2\n2\t\\N\n3\t3\n"]).await.unwrap(), 3);
         let missing = "23503: insert or update on table \"tree\" violates foreign key constraint \"tree_fkey\" | Key (up)=(9) is not present in table \"tree\".";
-        w.refuses("copy tree from stdin", "4\t9\n", missing).await;
+        w.rejects("copy tree from stdin", "4\t9\n", missing).await;
     });
 }
 
@@ -364,16 +364,16 @@ fn defaults_checks_generated_columns_and_where() {
         let (out, _, rows) =
             w.copy_out("copy (select g, a from k where a > 2) to stdout csv header").await.unwrap();
         assert_eq!((String::from_utf8(out).unwrap().as_str(), rows), ("g,a\n6,3\n8,4\n", 2));
-        w.refuses("copy k from stdin", "1\tx\n200\tb\n", "23514: new row for relation \"k\" violates check constraint \"k_a_check\" | Failing row contains (200, b, 400). | COPY k, line 2: \"200\tb\"").await;
-        w.refuses(
+        w.rejects("copy k from stdin", "1\tx\n200\tb\n", "23514: new row for relation \"k\" violates check constraint \"k_a_check\" | Failing row contains (200, b, 400). | COPY k, line 2: \"200\tb\"").await;
+        w.rejects(
             "copy k (g) from stdin",
             "",
             "42P10: column \"g\" is a generated column | Generated columns cannot be used in COPY.",
         )
         .await;
-        w.refuses("copy k from stdin where g > 1", "", "42P10: generated columns are not supported in COPY FROM WHERE conditions | Column \"g\" is a generated column.").await;
-        w.refuses("copy k from stdin where nosuch > 1", "", "42703: column \"nosuch\" does not exist").await;
-        w.refuses(
+        w.rejects("copy k from stdin where g > 1", "", "42P10: generated columns are not supported in COPY FROM WHERE conditions | Column \"g\" is a generated column.").await;
+        w.rejects("copy k from stdin where nosuch > 1", "", "42703: column \"nosuch\" does not exist").await;
+        w.rejects(
             "copy k from stdin where a",
             "",
             "42804: argument of WHERE must be type boolean, not type integer",

@@ -14,8 +14,8 @@ fn layer(module: &Path) -> Option<usize> {
     LAYERS.split_whitespace().position(|layer| module.starts_with(layer))
 }
 
-fn sources(folder: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+fn sources(directory: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let files = paths.flat_map(|path| if path.is_dir() { sources(&path) } else { vec![path] });
     files.filter(|file| file.extension().is_some_and(|e| e == "rs") && !file.ends_with("tests.rs")).collect()
 }

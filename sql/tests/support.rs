@@ -142,12 +142,12 @@ impl Client {
     }
 
     /// Execute: its rows, and how it ends.
-    pub(crate) async fn fetch(&mut self, portal: &mut Portal, most: Option<u64>) -> Result<(String, Step)> {
+    pub(crate) async fn fetch(&mut self, portal: &mut Portal, max: Option<u64>) -> Result<(String, Step)> {
         let types = portal.columns.iter().flat_map(|all| all.iter().map(|column| column.ty.oid)).collect();
         let mut sink = Lines { info: self.0.info()?, types, lines: vec![] };
-        let mut step = self.0.run_now(portal, most, &mut sink).unwrap_or(Ok(Step::Paused))?;
+        let mut step = self.0.run_now(portal, max, &mut sink).unwrap_or(Ok(Step::Paused))?;
         while let Step::Paused = step {
-            step = self.0.run(portal, most.map(|most| most - sink.lines.len() as u64), &mut sink).await?;
+            step = self.0.run(portal, max.map(|max| max - sink.lines.len() as u64), &mut sink).await?;
         }
         Ok((sink.lines.join("\n"), step))
     }

@@ -250,7 +250,7 @@ fn older_builds_are_kept_out_from_the_trees_first_entry_on() {
 }
 
 #[test]
-fn stores_of_different_times_are_refused() {
+fn stores_of_different_times_are_rejected() {
     let place = tempfile::tempdir().unwrap();
     let [live, early, late, mixed] = ["live", "early", "late", "mixed"].map(|name| place.path().join(name));
     let engine = open(&live).unwrap();

@@ -38,7 +38,7 @@ use futures::executor::block_on;
 use storage::Ts;
 use storage::engine::{RangeId, ReadMode, Snapshot as _, WriteBatch};
 
-use crate::backend::{QUEUE_PAUSE, Refused};
+use crate::backend::{QUEUE_PAUSE, Rejected};
 use crate::buffer::Write;
 use crate::commit::Stamped;
 use crate::db::off_thread;
@@ -82,7 +82,7 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
         let traces = traces(&commit, &parts);
         match prewrite(&commit, &parts, &traces).await {
             Ok(()) => break traces,
-            Err(Refused::Busy | Refused::Moved) => {
+            Err(Rejected::Busy | Rejected::Moved) => {
                 // A range has split: its keys want another part, which the record does not name.
                 if let Err(error) = take_back(&db, &traces, &commit.work.keys).await {
                     take_back_later(commit, traces, pin);
@@ -91,12 +91,12 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
                 db.backend.pause(QUEUE_PAUSE).await;
                 parts = spread(&commit)?;
             }
-            Err(Refused::Not(error)) => {
+            Err(Rejected::Not(error)) => {
                 take_back_later(commit, traces, pin);
                 return Err(error);
             }
             // The next one to serve the ranges goes by what it finds.
-            Err(Refused::Unknown(error)) => {
+            Err(Rejected::Unknown(error)) => {
                 abandon(&commit);
                 return Err(error);
             }
@@ -131,7 +131,7 @@ fn spread(commit: &Stamped) -> Result<Parts> {
 }
 
 /// Step 1: every part in flight at once. All outcomes are known when it returns.
-async fn prewrite(commit: &Stamped, parts: &Parts, traces: &Traces) -> Result<(), Refused> {
+async fn prewrite(commit: &Stamped, parts: &Parts, traces: &Traces) -> Result<(), Rejected> {
     let backend = &commit.db.backend;
     let batch = |at: usize| -> (Route, WriteBatch) {
         let (route, part) = &parts[at];
@@ -148,7 +148,7 @@ async fn prewrite(commit: &Stamped, parts: &Parts, traces: &Traces) -> Result<()
     for (at, mut proposed) in proposed.into_iter().enumerate() {
         let answer = loop {
             match proposed.await {
-                Err(Refused::Busy) => backend.pause(QUEUE_PAUSE).await,
+                Err(Rejected::Busy) => backend.pause(QUEUE_PAUSE).await,
                 answer => break answer,
             }
             let (route, batch) = batch(at);
@@ -156,10 +156,10 @@ async fn prewrite(commit: &Stamped, parts: &Parts, traces: &Traces) -> Result<()
         };
         outcome = match (outcome, answer) {
             // That the node stops weighs most, then that a part was rejected for good.
-            (Err(Refused::Unknown(error)), _) | (_, Err(Refused::Unknown(error))) => {
-                Err(Refused::Unknown(error))
+            (Err(Rejected::Unknown(error)), _) | (_, Err(Rejected::Unknown(error))) => {
+                Err(Rejected::Unknown(error))
             }
-            (Err(Refused::Not(error)), _) | (_, Err(Refused::Not(error))) => Err(Refused::Not(error)),
+            (Err(Rejected::Not(error)), _) | (_, Err(Rejected::Not(error))) => Err(Rejected::Not(error)),
             (Ok(()), answer) => answer,
             (moved, _) => moved,
         };

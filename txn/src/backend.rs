@@ -21,7 +21,7 @@ pub(crate) const QUEUE_PAUSE: Duration = Duration::from_millis(2);
 
 /// How a proposal ended badly.
 #[derive(Debug)]
-pub(crate) enum Refused {
+pub(crate) enum Rejected {
     /// Too much is queued: the batch has not been taken, and may be retried shortly.
     Busy,
     /// The range has split: the batch has not been taken, and its keys have to be looked up again.
@@ -33,7 +33,7 @@ pub(crate) enum Refused {
 }
 
 /// A batch in flight.
-pub(crate) type Proposed = BoxFuture<'static, Result<(), Refused>>;
+pub(crate) type Proposed = BoxFuture<'static, Result<(), Rejected>>;
 
 pub(crate) trait Backend: Send + Sync + 'static {
     /// A timestamp above every one given out before.
@@ -111,12 +111,12 @@ impl dyn Backend {
         loop {
             match self.propose(route, batch()).await {
                 Ok(()) => return Ok(true),
-                Err(Refused::Busy) => self.pause(QUEUE_PAUSE).await,
-                Err(Refused::Moved) => {
+                Err(Rejected::Busy) => self.pause(QUEUE_PAUSE).await,
+                Err(Rejected::Moved) => {
                     self.pause(QUEUE_PAUSE).await;
                     return Ok(false);
                 }
-                Err(Refused::Not(error) | Refused::Unknown(error)) => return Err(error),
+                Err(Rejected::Not(error) | Rejected::Unknown(error)) => return Err(error),
             }
         }
     }

@@ -192,7 +192,7 @@ pub struct Load {
     /// In place of `run`, until it is written.
     claimed: Option<Claim>,
     /// The run is written at the latest when it has so many bytes.
-    most: usize,
+    max: usize,
     memory: Share,
     /// What `memory` knows of, and what it returned.
     noted: usize,
@@ -207,9 +207,9 @@ pub struct Load {
 impl Load {
     pub fn new(db: &TxnDb, indexes: usize) -> Load {
         let memory = db.participant.memory.share();
-        let (run, most) = (Run::new(indexes), FIRST_RUN);
+        let (run, max) = (Run::new(indexes), FIRST_RUN);
         let (claimed, large, running, free) = (None, None, None, None);
-        Load { run, claimed, most, memory, noted: 0, full: false, large, running, free }
+        Load { run, claimed, max, memory, noted: 0, full: false, large, running, free }
     }
 
     /// Adds a write to an index.
@@ -224,7 +224,7 @@ impl Load {
         if bytes >= self.noted + STEP {
             self.noted = bytes;
             // Another run of this size is being written, or will be.
-            self.full = self.memory.set(2 * bytes) || bytes >= self.most;
+            self.full = self.memory.set(2 * bytes) || bytes >= self.max;
         }
         self.full
     }
@@ -278,7 +278,7 @@ impl Load {
             }
         };
         self.settle().await?;
-        (self.most, self.noted, self.full) = (self.most.saturating_mul(2), 0, false);
+        (self.max, self.noted, self.full) = (self.max.saturating_mul(2), 0, false);
         let indexes = self.run().entries.len();
         let next = self.free.take().unwrap_or_else(|| Run::new(indexes));
         let run = Sorted { claim: self.claimed.take(), run: std::mem::replace(&mut self.run, next) };

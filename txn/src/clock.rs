@@ -10,9 +10,9 @@ use storage::engine::WriteBatch;
 use crate::{Error, Result, TxnDb};
 
 /// How far a commit's timestamp may lie behind the clock. A node that commits more often than this requests nothing.
-const MOST_LAG_MILLIS: u64 = 10;
+const MAX_LAG_MILLIS: u64 = 10;
 /// Limits that a reader waits for. One is enough unless the clock steps back or the log takes seconds.
-const MOST_LIMITS: usize = 4;
+const MAX_LIMITS: usize = 4;
 
 impl TxnDb {
     /// The time of this node's clock. Timestamps are ahead of it after a leader whose clock was, and for a short time after a
@@ -24,7 +24,7 @@ impl TxnDb {
     /// From now on no commit takes a timestamp at or below `ts`, under whichever lease and clock. It must not lie above
     /// both `clock` and `snapshot_ts`. May wait for the log.
     pub async fn seal(&self, ts: Ts) -> Result<()> {
-        for _ in 0..MOST_LIMITS {
+        for _ in 0..MAX_LIMITS {
             if self.has_passed(ts)? {
                 return Ok(());
             }
@@ -41,7 +41,7 @@ impl TxnDb {
 
     /// Before a commit takes its timestamp: one from before a pause would show it to readers at times when it had not happened.
     pub(crate) async fn keep_time(&self) {
-        let recent = Ts::from_millis(self.clock().millis().saturating_sub(MOST_LAG_MILLIS));
+        let recent = Ts::from_millis(self.clock().millis().saturating_sub(MAX_LAG_MILLIS));
         if matches!(self.has_passed(recent), Ok(false)) {
             // What fails here fails the commit's own proposal too, which knows what that means for it.
             let _ = self.await_limit().await;

@@ -24,7 +24,7 @@ use storage::Ts;
 use storage::engine::{Direction, ReadMode, Space, Span, WriteBatch};
 use storage::mvcc::{self, TxnTag};
 
-use crate::backend::{self, QUEUE_PAUSE, Refused};
+use crate::backend::{self, QUEUE_PAUSE, Rejected};
 use crate::buffer::{Expect, Write};
 use crate::cursor::Cursor;
 use crate::db::off_thread;
@@ -420,8 +420,8 @@ impl Proposed {
                     }
                     return Ok(());
                 }
-                Err(Refused::Busy) => self.pause().await,
-                Err(Refused::Moved) => {
+                Err(Rejected::Busy) => self.pause().await,
+                Err(Rejected::Moved) => {
                     self.pause().await;
                     let commit = self.commit.as_ref().expect("only its end takes it");
                     match commit.db.backend.spread(&commit.work.keys)? {
@@ -432,7 +432,7 @@ impl Proposed {
                         }
                     }
                 }
-                Err(Refused::Not(error) | Refused::Unknown(error)) => return Err(error),
+                Err(Rejected::Not(error) | Rejected::Unknown(error)) => return Err(error),
             }
             self.propose();
         }

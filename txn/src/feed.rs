@@ -5,7 +5,7 @@
 //! had, the window says so and reads those spans from the engine:
 //! - commits from before the feed was opened, which may be anywhere;
 //! - large transactions, whose versions come by files;
-//! - what has not fitted into `MOST_BYTES`, because nobody took the windows.
+//! - what has not fitted into `MAX_BYTES`, because nobody took the windows.
 //!
 //! A commit that is taken back (`across`) is written over or deleted before its slot ends, and a window waits for that.
 
@@ -23,7 +23,7 @@ use crate::pins::Pin;
 use crate::{Error, Export, Result, TxnDb, key};
 
 /// Bytes of copied versions that wait for their window to be passed.
-const MOST_BYTES: usize = 32 << 20;
+const MAX_BYTES: usize = 32 << 20;
 
 /// The taps of a participant. While there is none, a batch costs one load.
 #[derive(Default)]
@@ -131,7 +131,7 @@ impl TxnDb {
     /// `None`: from now.
     pub async fn feed(self: &Arc<Self>, spans: Vec<Span>, from: Option<Ts>) -> Result<Feed> {
         let (copied, unseen) = (WriteBatch::new(), Unseen::default());
-        let tap = Arc::new(Mutex::new(Tap { spans: spans.clone(), copied, room: MOST_BYTES, unseen }));
+        let tap = Arc::new(Mutex::new(Tap { spans: spans.clone(), copied, room: MAX_BYTES, unseen }));
         self.participant.taps.change(|list| list.push(tap.clone()));
         let mut feed = Feed {
             db: self.clone(),
@@ -208,7 +208,7 @@ impl Feed {
     }
 
     fn room(&self) -> usize {
-        MOST_BYTES.saturating_sub(self.copied.iter().map(|batch| batch.as_bytes().len()).sum())
+        MAX_BYTES.saturating_sub(self.copied.iter().map(|batch| batch.as_bytes().len()).sum())
     }
 }
 

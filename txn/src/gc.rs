@@ -44,7 +44,7 @@ pub(crate) use btree::BtreeGc;
 pub(crate) use covered::{Covered, CoveredKeys};
 
 /// Notes that are kept while something holds the safe point back; older ones are merged.
-const MOST_NOTES: usize = 64;
+const MAX_NOTES: usize = 64;
 
 const SAFE_POINT: u8 = cluster::keys::UPPER_TAGS + 2;
 
@@ -77,7 +77,7 @@ impl History {
         if !idle {
             self.notes.push_back(Note { at, newest, covered });
         }
-        if self.notes.len() > MOST_NOTES {
+        if self.notes.len() > MAX_NOTES {
             self.thin_out();
         }
     }
@@ -232,7 +232,7 @@ mod tests {
         for second in 0..10_000 {
             history.note(at(second), Ts(100 + second), covered(1));
             assert!(history.settle(at(second), TTL, Ts(100)).is_none_or(|safe| safe == Ts(100)));
-            assert!(history.notes.len() <= MOST_NOTES);
+            assert!(history.notes.len() <= MAX_NOTES);
         }
         history.settle(at(20_000), TTL, Ts::MAX);
         assert_eq!(history.due[&vec![3, 1, 0]], Covered { bytes: 10_000, deletes: 10_000 });

@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_that_is_a_prefix_of_another_is_refused() {
+    fn a_key_that_is_a_prefix_of_another_is_rejected() {
         let check = |keys: &str| check_prefix_free(keys.split(' ').map(str::as_bytes));
         assert!(check("aa ab ab b cde").is_ok());
         assert!(check("aa b bc").is_err());

@@ -9,14 +9,14 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use crate::Limits;
 
 /// Below this no transaction has to spill: a file for every few rows would cost more than it gives.
-const LEAST: usize = 256 << 10;
+const MIN_BYTES: usize = 256 << 10;
 
 /// The account.
 #[derive(Debug)]
 pub(crate) struct Memory {
     held: AtomicUsize,
-    most: usize,
-    most_of_one: usize,
+    max: usize,
+    max_of_one: usize,
 }
 
 /// What one holder has in the account; given back when dropped.
@@ -29,7 +29,7 @@ pub(crate) struct Share {
 impl Memory {
     pub(crate) fn new(limits: &Limits) -> Arc<Memory> {
         let held = AtomicUsize::new(0);
-        Arc::new(Memory { held, most: limits.buffers_bytes, most_of_one: limits.buffer_bytes })
+        Arc::new(Memory { held, max: limits.buffers_bytes, max_of_one: limits.buffer_bytes })
     }
 
     pub(crate) fn share(self: &Arc<Self>) -> Share {
@@ -49,7 +49,7 @@ impl Share {
         // Wraps around for a holder that shrinks.
         let change = bytes.wrapping_sub(before);
         let together = memory.held.fetch_add(change, Relaxed).wrapping_add(change);
-        bytes > memory.most_of_one || together > memory.most && bytes > LEAST
+        bytes > memory.max_of_one || together > memory.max && bytes > MIN_BYTES
     }
 }
 

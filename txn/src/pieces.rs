@@ -6,10 +6,10 @@ use storage::mvcc;
 use crate::{ReadView, Result};
 
 impl ReadView {
-    /// Half-open key ranges that together are `span`, at most `most` of them. Their bounds are keys that exist, spread over the
+    /// Half-open key ranges that together are `span`, at most `max` of them. Their bounds are keys that exist, spread over the
     /// distance between the first and the last one: key ranges of evenly spread keys are alike, others need not be. Costs a
     /// seek per key range, and may wait for the disk.
-    pub fn pieces(&self, span: &Span, most: usize) -> Result<Vec<Span>> {
+    pub fn pieces(&self, span: &Span, max: usize) -> Result<Vec<Span>> {
         let snapshot = self.db().backend.snapshot();
         let mut iter = snapshot.iter(Space::Data, span, ReadMode::Block)?;
         let (Some(first), Some(last)) = (key_from(&mut iter, &span.lo)?, last_key(&mut iter, span)?) else {
@@ -17,7 +17,7 @@ impl ReadView {
         };
         let mut pieces = vec![];
         let mut lo = span.lo.clone();
-        for at in between(&first, &last, most) {
+        for at in between(&first, &last, max) {
             if let Some(key) = key_from(&mut iter, &at)?
                 && key > lo
             {

@@ -380,8 +380,8 @@ mod tests {
         let txn = db.restore(&image).unwrap();
         assert_eq!(txn.image(), image);
         let mut other = db.begin(TxnOptions::default());
-        let refused = block_on(other.lock(&[key("b")], LockMode::Share, WaitPolicy::NoWait));
-        assert!(matches!(refused, Err(Error::LockNotAvailable { .. })));
+        let rejected = block_on(other.lock(&[key("b")], LockMode::Share, WaitPolicy::NoWait));
+        assert!(matches!(rejected, Err(Error::LockNotAvailable { .. })));
         assert!(!other.try_lock_table(LockObject::Table { database: 5, table: 7 }, TableMode::RowExclusive));
         block_on(txn.commit()).unwrap();
         let view = db.view(db.snapshot_ts());
@@ -422,8 +422,8 @@ mod tests {
             Err(Error::ReadConflict { .. })
         ));
         for (read, written) in [("c", "a"), ("b", "c")] {
-            let refused = block_on(reads_and_writes(&db, read, written).verify());
-            assert!(matches!(refused, Err(Error::ReadConflict { .. })));
+            let rejected = block_on(reads_and_writes(&db, read, written).verify());
+            assert!(matches!(rejected, Err(Error::ReadConflict { .. })));
         }
         block_on(reads_and_writes(&db, "b", "c").commit()).unwrap();
         // A weaker level is not held up, and does not break the guarantee.

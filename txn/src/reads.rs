@@ -13,7 +13,7 @@ use crate::key::{index_prefix, prefix_end};
 
 /// Single keys that are remembered one by one. More of them become spans of whole indexes: memory stays
 /// bounded, and the transaction fails more often than it had to.
-const MOST_KEYS: usize = 50_000;
+const MAX_KEYS: usize = 50_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct ReadSet(Mutex<Reads>);
@@ -35,7 +35,7 @@ impl ReadSet {
             return;
         }
         reads.keys.insert(Key::copy_from_slice(key));
-        if reads.keys.len() > MOST_KEYS {
+        if reads.keys.len() > MAX_KEYS {
             reads.widen();
         }
     }
@@ -108,7 +108,7 @@ mod tests {
     #[test]
     fn many_keys_become_the_spans_of_their_indexes() {
         let reads = ReadSet::default();
-        for n in 0..=MOST_KEYS as u32 {
+        for n in 0..=MAX_KEYS as u32 {
             let mut key = vec![3, 1, 1];
             key.extend(n.to_be_bytes());
             reads.add_key(&key);

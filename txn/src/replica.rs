@@ -24,7 +24,7 @@ use crate::planted::Bug;
 use crate::{Limits, Participant, Result, TxnDb};
 
 /// Removed spans that wait for `tidy`. The space of further ones comes back when the engine rewrites their files.
-const MOST_REMOVED: usize = 16_384;
+const MAX_REMOVED: usize = 16_384;
 
 /// The transactions of a node that follows. See the module.
 pub struct Replica {
@@ -76,7 +76,7 @@ impl Replica {
         for op in batch.iter() {
             let Op::DeleteRange { space, lo, hi } = op else { continue };
             let mut removed = self.removed.lock();
-            if removed.len() < MOST_REMOVED {
+            if removed.len() < MAX_REMOVED {
                 removed.push((space, Span { lo: lo.to_vec(), hi: hi.to_vec() }));
             }
         }

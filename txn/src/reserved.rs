@@ -46,7 +46,7 @@ impl SpanSet {
         self.0.get(first).is_some_and(|span| reaches_beyond(other, &span.lo))
     }
 
-    fn refuse(&self, writes: &[Span]) -> Result<()> {
+    fn reject(&self, writes: &[Span]) -> Result<()> {
         let met = writes.iter().find(|written| self.overlaps(written));
         met.map_or(Ok(()), |written| Err(Error::ReadConflict { key: Key::copy_from_slice(&written.lo) }))
     }
@@ -67,8 +67,8 @@ impl ReservedReads {
     pub(crate) fn reserve(&self, new: Footprint) -> Result<Arc<Footprint>> {
         let mut all = self.0.write();
         for other in all.iter() {
-            other.reads.refuse(&new.writes)?;
-            new.reads.refuse(&other.writes)?;
+            other.reads.reject(&new.writes)?;
+            new.reads.reject(&other.writes)?;
         }
         let new = Arc::new(new);
         all.push(new.clone());
@@ -86,7 +86,7 @@ impl ReservedReads {
             return Ok(());
         }
         let writes = writes();
-        all.iter().try_for_each(|prepared| prepared.reads.refuse(&writes))
+        all.iter().try_for_each(|prepared| prepared.reads.reject(&writes))
     }
 }
 

@@ -38,11 +38,11 @@ use storage::engine::{
 };
 use tokio::sync::oneshot;
 
-use crate::backend::{Backend, Proposed, Refused};
+use crate::backend::{Backend, Proposed, Rejected};
 use crate::participant::RANGE;
 use crate::{Error, Key, Limits, Participant, Result, TxnDb};
 
-type Answer = oneshot::Sender<Result<(), Refused>>;
+type Answer = oneshot::Sender<Result<(), Rejected>>;
 
 /// A batch as a follower gets it.
 type Entry = (RangeId, WriteBatch, ApplyState);
@@ -175,9 +175,9 @@ impl TestNode {
     }
 
     /// Rejects the oldest held proposal.
-    pub(crate) fn refuse_next(&self) -> bool {
+    pub(crate) fn reject_next(&self) -> bool {
         let Some((.., answer)) = self.queue.lock().pop_front() else { return false };
-        let _ = answer.send(Err(Refused::Not(Error::DiskFull)));
+        let _ = answer.send(Err(Rejected::Not(Error::DiskFull)));
         true
     }
 
@@ -271,7 +271,7 @@ impl Backend for TestNode {
         }
         let current = self.ranges.get(range).map(|descriptor| descriptor.version);
         if version.is_some() && version != current {
-            return futures::future::ready(Err(Refused::Moved)).boxed();
+            return futures::future::ready(Err(Rejected::Moved)).boxed();
         }
         let left = self.left.load(SeqCst);
         if left == 0 {
@@ -286,7 +286,7 @@ impl Backend for TestNode {
         }
         let (answer, outcome) = oneshot::channel();
         self.queue.lock().push_back((range, batch, answer));
-        outcome.map(|o| o.unwrap_or(Err(Refused::Unknown(Error::OutcomeUnknown)))).boxed()
+        outcome.map(|o| o.unwrap_or(Err(Rejected::Unknown(Error::OutcomeUnknown)))).boxed()
     }
 
     fn loads_files(&self) -> bool {

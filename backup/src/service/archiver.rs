@@ -24,7 +24,7 @@ const REMEMBER_EVERY: Duration = Duration::from_secs(5);
 const LAST_TURN: Duration = Duration::from_secs(2);
 /// An archive that is this far behind and fails restarts, with a gap: its old versions would fill the disk. It has to have
 /// failed for a while, too: the node may have been off.
-const PATIENCE: Duration = Duration::from_secs(24 * 3600);
+const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 const A_WHILE: Duration = Duration::from_secs(600);
 /// A round that takes longer shows as an error until it ends.
 const OVERDUE: Duration = Duration::from_secs(15);
@@ -172,7 +172,7 @@ impl Archiver {
                     let _ = timeout(QUIET_TURN, self.run.ending.cancelled()).await;
                     return false;
                 }
-                Err(_) if succeeded.elapsed() > A_WHILE && self.lag() > PATIENCE => return false,
+                Err(_) if succeeded.elapsed() > A_WHILE && self.lag() > TIMEOUT => return false,
                 Err(_) => {}
             }
             let _ = tokio::time::timeout_at(began + TURN, self.run.ending.cancelled()).await;

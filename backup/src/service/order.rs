@@ -15,7 +15,7 @@ use crate::take::{Progress, Source, check_files, take};
 use crate::{BackupId, Claim, ClusterId, Error, Manifest, Place, Repository, Result, Work, contents, time};
 
 /// Backups in a chain, the full one included: a restore reads all of them at once.
-const LONGEST_CHAIN: usize = 32;
+const MAX_CHAIN_LENGTH: usize = 32;
 
 pub struct Order {
     pub place: Place,
@@ -191,7 +191,7 @@ impl Watched {
 /// The backup, unless its chain is as long as one may be. Fails if a file of the chain is missing.
 pub(super) fn usable(work: &Work, repository: &Repository, id: BackupId) -> Result<Option<Manifest>> {
     let (mut last, mut next) = (None, id);
-    for _ in 1..LONGEST_CHAIN {
+    for _ in 1..MAX_CHAIN_LENGTH {
         let name = next.manifest_file();
         let backup = contents::manifest(repository, &name, &repository.get(work, &name)?)?;
         check_files(work, repository, &backup)?;
@@ -207,7 +207,7 @@ pub(super) fn usable(work: &Work, repository: &Repository, id: BackupId) -> Resu
 
 fn remove(work: &Work, repository: &Repository, id: &BackupId) -> Result<()> {
     repository.store.remove(work, &[&id.manifest_file()])?;
-    let parts = repository.store.list(work, &id.folder())?;
+    let parts = repository.store.list(work, &id.directory())?;
     repository.store.remove(work, &parts.iter().map(|part| &part.name[..]).collect::<Vec<_>>())
 }
 

@@ -15,15 +15,15 @@ use url::Url;
 use crate::error::wrong;
 use crate::{Error, Result};
 
-const MOST_BYTES: usize = 2048;
+const MAX_BYTES: usize = 2048;
 /// How long a request is retried. Schedules retry by themselves after that.
-const PATIENCE: Duration = Duration::from_secs(15);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(15);
 /// One request; a part has 8 MiB.
 const TIMEOUT: &str = "60s";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Location {
-    Folder(PathBuf),
+    Directory(PathBuf),
     Bucket(Bucket),
 }
 
@@ -41,15 +41,15 @@ pub(crate) struct Bucket {
 
 impl Location {
     pub(crate) fn parse(text: &str) -> Result<Location> {
-        if text.len() > MOST_BYTES || text.contains(char::is_control) {
-            return wrong(format!("a location has at most {MOST_BYTES} bytes and no control characters"));
+        if text.len() > MAX_BYTES || text.contains(char::is_control) {
+            return wrong(format!("a location has at most {MAX_BYTES} bytes and no control characters"));
         }
         if text.starts_with('/') {
             let path: PathBuf = PathBuf::from(text).components().collect();
             if path.components().any(|part| part == Component::ParentDir) {
                 return wrong("the path of a location cannot have \"..\" in it");
             }
-            return Ok(Location::Folder(path));
+            return Ok(Location::Directory(path));
         }
         match Url::parse(text) {
             Ok(url) if ["s3", "gs", "az"].contains(&url.scheme()) => Bucket::of(&url).map(Location::Bucket),
@@ -60,7 +60,7 @@ impl Location {
     /// The canonical name, the same for all spellings.
     pub(crate) fn name(&self) -> String {
         match self {
-            Location::Folder(path) => path.display().to_string(),
+            Location::Directory(path) => path.display().to_string(),
             Location::Bucket(bucket) => {
                 let name = format!("{}://{}/{}", bucket.scheme, bucket.name, bucket.prefix);
                 name.trim_end_matches('/').to_owned()
@@ -106,7 +106,7 @@ impl Bucket {
 
     pub(crate) fn connect(&self) -> Result<Arc<dyn ObjectStore>> {
         let backoff = BackoffConfig { max_backoff: Duration::from_secs(1), ..BackoffConfig::default() };
-        let retry = RetryConfig { backoff, max_retries: 30, retry_timeout: PATIENCE };
+        let retry = RetryConfig { backoff, max_retries: 30, retry_timeout: RETRY_TIMEOUT };
         let mut client = vec![(ClientConfigKey::Timeout, TIMEOUT)];
         if self.endpoint.as_ref().is_some_and(|endpoint| endpoint.starts_with("http:")) {
             client.push((ClientConfigKey::AllowHttp, "true"));
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_and_guesses_are_refused_without_being_repeated() {
+    fn secrets_and_guesses_are_rejected_without_being_repeated() {
         for text in [
             "backups",
             "/a/../b",
@@ -203,8 +203,8 @@ mod tests {
             "s3://bucket?endpoint=http://key:hush@host",
             "az://box?region=hush",
         ] {
-            let refused = Location::parse(text).unwrap_err().to_string();
-            assert!(!refused.contains("hush"), "{refused}");
+            let rejected = Location::parse(text).unwrap_err().to_string();
+            assert!(!rejected.contains("hush"), "{rejected}");
         }
     }
 }

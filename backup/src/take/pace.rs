@@ -8,7 +8,7 @@ const SLICE: Duration = Duration::from_millis(3);
 /// Other threads count as busy from this part of a core on.
 const BUSY: f64 = 0.2;
 /// No pause is longer, so that the work notices when it is cancelled.
-const LONGEST_REST: Duration = Duration::from_millis(200);
+const MAX_PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Pace {
     /// Cores that the backup may keep busy.
@@ -57,7 +57,7 @@ impl Pace {
             now.others.saturating_sub(self.worked.others) > (now.wall - self.worked.wall).mul_f64(BUSY);
         if is_busy {
             let due = now.own.saturating_sub(self.rested.own).div_f64(self.allowed);
-            std::thread::sleep(due.saturating_sub(now.wall - self.rested.wall).min(LONGEST_REST));
+            std::thread::sleep(due.saturating_sub(now.wall - self.rested.wall).min(MAX_PAUSE));
         }
         (self.worked, self.rested) = (now, Clocks::read());
     }

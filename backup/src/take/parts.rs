@@ -15,7 +15,7 @@ pub(super) const CHUNK_BYTES: usize = 32 << 10;
 /// Bytes of a file at which it ends. A restore holds one of each backup of a chain in memory.
 pub(crate) const FILE_BYTES: u64 = 8 << 20;
 /// Chunks of a part whose rows have hardly changed.
-const MOST_CHUNKS: usize = 32 << 10;
+const MAX_CHUNKS: usize = 32 << 10;
 
 /// A sorted export file in memory.
 pub(crate) struct Draft {
@@ -84,7 +84,7 @@ impl<'b> Parts<'b> {
     }
 
     fn begin_chunk(&mut self, first: &[u8], is_whole: bool) -> Result<()> {
-        if self.rows.writer.bytes() >= FILE_BYTES || self.chunks.len() >= MOST_CHUNKS {
+        if self.rows.writer.bytes() >= FILE_BYTES || self.chunks.len() >= MAX_CHUNKS {
             self.write_part()?;
         }
         self.chunks.push(Chunk { first: first.to_vec(), is_whole, ..Chunk::default() });

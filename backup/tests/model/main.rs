@@ -52,7 +52,7 @@ async fn each_backup_of_a_chain_gives_the_rows_of_its_moment() {
 async fn an_incremental_backup_has_what_changed_and_of_a_deletion_its_chunk() {
     let mut world = filled(1, 20_000, 1000).await;
     let full = world.back_up(false).await;
-    assert!(files(&world.folder().join("backups")).len() > 4, "it has several parts");
+    assert!(files(&world.directory().join("backups")).len() > 4, "it has several parts");
     let changes: Vec<_> = (0..100).map(|n| (key(TABLES[0], n * 199), world.row(1000))).collect();
     world.commit(changes).await;
     let changed = world.back_up(true).await;
@@ -79,10 +79,10 @@ async fn the_archive_leads_to_every_commit_across_splits_restarts_and_a_store_th
             16 | 36 => drop(world.back_up(true).await),
             20 => {
                 world.archived().await;
-                fs::rename(world.folder(), &away).unwrap();
+                fs::rename(world.directory(), &away).unwrap();
             }
             22 => until(|| world.service.schedules()[0].error.is_some()).await,
-            26 => fs::rename(&away, world.folder()).unwrap(),
+            26 => fs::rename(&away, world.directory()).unwrap(),
             _ => {}
         }
     }
@@ -98,13 +98,13 @@ async fn commits_that_outgrow_the_feed_while_the_store_is_gone_come_from_the_eng
     world.change_something().await;
     world.archived().await;
     let away = world.dir.path().join("away");
-    fs::rename(world.folder(), &away).unwrap();
+    fs::rename(world.directory(), &away).unwrap();
     for round in 0..400 {
         let row = world.row(200 << 10);
         world.commit([(key(TABLES[round % 2], round as u32 % 30), row)]).await;
     }
     world.collect_garbage().await;
-    fs::rename(&away, world.folder()).unwrap();
+    fs::rename(&away, world.directory()).unwrap();
     world.archived().await;
     world.past = world.past.iter().skip(1).step_by(100).cloned().collect();
     world.check_past(0).await;
@@ -121,7 +121,7 @@ async fn a_span_that_was_given_up_and_erased_does_not_come_back() {
     world.commit([(record, None)]).await;
     world.archived().await;
     assert_eq!(world.restored(None, txn::lasting()).await.unwrap(), Rows::new());
-    fs::remove_file(world.folder().join("manifests").join(between.id.0)).unwrap();
+    fs::remove_file(world.directory().join("manifests").join(between.id.0)).unwrap();
     assert_eq!(world.restored(None, txn::lasting()).await.unwrap(), Rows::new());
 }
 
@@ -138,8 +138,8 @@ async fn no_file_is_flipped_or_lost_unnoticed_and_none_gives_wrong_rows() {
     world.service.stop().await;
     let (at, rows) = world.past.last().cloned().unwrap();
     let is_sound = async || world.faults().await.is_empty();
-    let mut refused = 0;
-    for file in files(&world.folder()) {
+    let mut rejected = 0;
+    for file in files(&world.directory()) {
         let whole = fs::read(&file).unwrap();
         let mut flipped = whole.clone();
         flipped[whole.len() / 2] ^= 4;
@@ -152,16 +152,16 @@ async fn no_file_is_flipped_or_lost_unnoticed_and_none_gives_wrong_rows() {
         fs::remove_file(&file).unwrap();
         match world.restored(Some(at), txn::lasting()).await {
             Ok(found) => assert!(found == rows, "{file:?}"),
-            Err(_) => refused += 1,
+            Err(_) => rejected += 1,
         }
         assert!(!file.parent().unwrap().parent().unwrap().ends_with("backups/backups") || !is_sound().await);
         fs::write(&file, whole).unwrap();
     }
-    assert!(is_sound().await && refused >= 7, "{refused}");
+    assert!(is_sound().await && rejected >= 7, "{rejected}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_prune_the_newest_state_is_there_and_older_ones_are_refused() {
+async fn after_a_prune_the_newest_state_is_there_and_older_ones_are_rejected() {
     let mut world = filled(5, 500, 100).await;
     world.schedule().await;
     for incremental in [true, false, true] {
@@ -171,13 +171,13 @@ async fn after_a_prune_the_newest_state_is_there_and_older_ones_are_refused() {
     }
     world.change_something().await;
     world.archived().await;
-    let (now, foreign) = (world.db.now().await.unwrap(), world.folder().join("archive/notes.txt"));
+    let (now, foreign) = (world.db.now().await.unwrap(), world.directory().join("archive/notes.txt"));
     fs::write(&foreign, "mine").unwrap();
     let pruned = world
         .with(move |work, repository| backup::prune(work, &repository, now, Duration::ZERO))
         .await
         .unwrap();
-    assert_eq!((pruned.backups, files(&world.folder().join("backups")).len()), (2, 4));
+    assert_eq!((pruned.backups, files(&world.directory().join("backups")).len()), (2, 4));
     assert!(foreign.exists() && world.image(Some(world.past[1].0)).await.is_err());
     world.check_past(world.past.len() - 1).await;
     assert_eq!(world.faults().await, [""; 0]);
@@ -204,7 +204,7 @@ async fn a_schedule_whose_backup_was_removed_takes_a_full_one() {
     world.schedule().await;
     let lost = world.service.schedules()[0].last_backup;
     // In one step: the schedule may be at work in there.
-    fs::rename(world.folder().join("backups"), world.dir.path().join("removed")).unwrap();
+    fs::rename(world.directory().join("backups"), world.dir.path().join("removed")).unwrap();
     world.restart().await;
     until(|| world.service.schedules()[0].last_full_backup > lost).await;
     assert!(world.restored(None, txn::lasting()).await.unwrap() == world.rows);

@@ -33,7 +33,7 @@ async fn prune(world: &World) -> Pruned {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_compaction_keeps_every_commit_also_for_a_restore_that_is_under_way() {
     let world = archived(1).await;
-    let archive = world.folder().join("archive");
+    let archive = world.directory().join("archive");
     let (under_way, inputs) = (world.plan(None).await.unwrap(), files(&archive));
     compact(&world).await.unwrap();
     world.check_past(1).await;
@@ -55,7 +55,7 @@ async fn a_compaction_keeps_every_commit_also_for_a_restore_that_is_under_way() 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_prune_keeps_the_last_whole_backup_and_its_archive() {
     let world = archived(2).await;
-    let file = world.folder().join(format!("backups/{}/rows-000000", world.back_up(false).await.id));
+    let file = world.directory().join(format!("backups/{}/rows-000000", world.back_up(false).await.id));
     let whole = fs::read(&file).unwrap();
     fs::write(&file, vec![0; whole.len()]).unwrap();
     let with_damage = prune(&world).await;
@@ -72,8 +72,8 @@ async fn a_prune_keeps_the_last_whole_backup_and_its_archive() {
 #[tokio::test(flavor = "multi_thread")]
 async fn verify_fails_without_the_archive_and_without_a_backup() {
     let world = archived(3).await;
-    for (folder, fault) in [("archive", "the archive lacks"), ("manifests", "there is no backup")] {
-        fs::remove_dir_all(world.folder().join(folder)).unwrap();
+    for (directory, fault) in [("archive", "the archive lacks"), ("manifests", "there is no backup")] {
+        fs::remove_dir_all(world.directory().join(directory)).unwrap();
         assert!(world.faults().await[0].starts_with(fault));
     }
 }

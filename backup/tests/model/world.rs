@@ -88,7 +88,7 @@ impl World {
         World { disk, node, db, service, dir, place, rows: Rows::new(), past: vec![], random, clock }
     }
 
-    pub(crate) fn folder(&self) -> PathBuf {
+    pub(crate) fn directory(&self) -> PathBuf {
         PathBuf::from(&self.place.location)
     }
 

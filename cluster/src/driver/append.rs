@@ -106,7 +106,7 @@ impl<W> Driver<W> {
     /// Appends the task. A full device rejects all of it and leaves the log as it was.
     pub(super) fn append(&mut self) -> Result<Step> {
         let mut task = std::mem::take(&mut self.work.task);
-        if self.planted == Some(PlantedBug::SentBeforeRefused) {
+        if self.planted == Some(PlantedBug::SentBeforeRejected) {
             self.send(&mut task.early);
         }
         let batch = task.to_batch();
@@ -117,8 +117,8 @@ impl<W> Driver<W> {
         match appended {
             Ok(()) => {}
             Err(storage::Error::DiskFull { .. }) => {
-                self.refuse(task)?;
-                return Ok(Step::Refused);
+                self.reject(task)?;
+                return Ok(Step::Rejected);
             }
             Err(e) => return Err(e.into()),
         }
@@ -199,10 +199,10 @@ impl<W> Driver<W> {
 
     /// Nothing of the task is in the log, and nothing of it has left the node: its groups go back to what the log holds.
     /// A node that is alone keeps its lease and leads them again after a pause; any other makes way for one with room.
-    fn refuse(&mut self, task: Task) -> Result<()> {
+    fn reject(&mut self, task: Task) -> Result<()> {
         self.full_until = Some(self.env.mono() + LOG_FULL_PAUSE);
         self.note_full_disk();
-        let (is_alone, mut refused) = (self.is_alone(), vec![]);
+        let (is_alone, mut rejected) = (self.is_alone(), vec![]);
         let ranges: BTreeSet<_> = task.collected.into_iter().chain(task.hard_states.into_keys()).collect();
         for range in ranges {
             let Some(mut old) = self.groups.remove(&range) else { continue };
@@ -210,7 +210,7 @@ impl<W> Driver<W> {
             let mut group = self.open_group(range, old.applied_index())?;
             let logged = group.last_index();
             let fate = |index| if index > logged { ProposeError::DiskFull } else { ProposeError::Unknown };
-            refused.extend(old.abandon().into_iter().map(|(index, origin)| (origin, fate(index))));
+            rejected.extend(old.abandon().into_iter().map(|(index, origin)| (origin, fate(index))));
             group.lead = if is_alone && old.lead == Lead::Served { Lead::Served } else { Lead::None };
             group.queued = old.queued;
             // Raft takes this commit index for written. A change of the replicas must not be in the log without the news that
@@ -221,7 +221,7 @@ impl<W> Driver<W> {
         if !is_alone {
             self.give_way();
         }
-        refused.into_iter().for_each(|(origin, error)| self.answer(origin, Err(error)));
+        rejected.into_iter().for_each(|(origin, error)| self.answer(origin, Err(error)));
         Ok(())
     }
 

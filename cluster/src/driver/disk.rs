@@ -165,8 +165,8 @@ impl<W> Driver<W> {
             let trouble = |node| self.shared.liveness.trouble(node).filter(|it| it.is_disk_space());
             quorum.is_met(|node| node == self.node || self.is_live(node) && trouble(node) <= *worst)
         };
-        let least = [None, Some(Trouble::DiskLow), Some(Trouble::DiskFull)].into_iter().find(is_met_with);
-        self.disk.quorum_trouble = least.flatten();
+        let min = [None, Some(Trouble::DiskLow), Some(Trouble::DiskFull)].into_iter().find(is_met_with);
+        self.disk.quorum_trouble = min.flatten();
     }
 
     pub(super) fn transfer_leadership_if_low(&mut self, now: Duration) {

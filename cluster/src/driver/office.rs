@@ -47,7 +47,7 @@ impl<W> Driver<W> {
     /// Stores a higher limit for the timestamp oracle.
     pub(super) fn raise_tso_limit(&mut self) {
         if self.lease().is_none() {
-            return self.tso.refused();
+            return self.tso.rejected();
         }
         let limit = self.tso.wanted_limit();
         self.propose(META, Command::Write(tso_limit(limit)), Origin::TsoLimit(limit));
@@ -182,9 +182,9 @@ impl<W> Driver<W> {
     fn successors(&self) -> impl Iterator<Item = NodeId> + use<W> {
         let mut live = self.shared.ranges.get(META).map(|meta| meta.voters()).unwrap_or_default();
         live.retain(|node| *node != self.node && self.is_live(*node) && !self.has_full_disk(*node));
-        let least = live.iter().map(|node| self.unwillingness(*node)).min();
-        let is_better = least == Some(0) || least < Some(self.unwillingness(self.node));
-        live.retain(|node| is_better && Some(self.unwillingness(*node)) == least);
+        let min = live.iter().map(|node| self.unwillingness(*node)).min();
+        let is_better = min == Some(0) || min < Some(self.unwillingness(self.node));
+        live.retain(|node| is_better && Some(self.unwillingness(*node)) == min);
         live.into_iter()
     }
 

@@ -37,8 +37,8 @@ impl<W> Driver<W> {
         // What a follower lacks may be one entry, which it acknowledges only as a whole.
         let lag = self.hunger.keys().filter_map(|node| self.follower(*node).lag_bytes).min().unwrap_or(0);
         let slowness = uncommitted.max(lag.min(MAX_BATCH_BYTES as u64) as usize) / SLOWEST_LINK_BYTES;
-        let patience = STARVED_FOR + Duration::from_secs(slowness as u64);
-        let is_starved = |node| self.hunger.get(&node).is_some_and(|starving| patience <= starving.lasts);
+        let timeout = STARVED_FOR + Duration::from_secs(slowness as u64);
+        let is_starved = |node| self.hunger.get(&node).is_some_and(|starving| timeout <= starving.lasts);
         let can_commit = quorum.is_met(|node| node == self.node || self.is_live(node) && !is_starved(node));
         if !can_commit && self.hunger.keys().copied().any(is_starved) {
             tracing::warn!("this node gives up the lead: its beats reach a majority, its entries do not");

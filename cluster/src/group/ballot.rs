@@ -10,7 +10,7 @@ use crate::NodeId;
 use crate::limits::{ASK_AGAIN, ELECTION};
 
 /// How often the election timeout doubles at most.
-const MOST_DOUBLINGS: u32 = 3;
+const MAX_DOUBLINGS: u32 = 3;
 
 /// When this replica may campaign next.
 #[derive(Default)]
@@ -34,8 +34,8 @@ impl<W> Group<W> {
         }
         let (from, raft) = (NodeId(message.from), &self.raw.raft);
         let before = (raft.term, raft.vote);
-        let is_refusal = message.msg_type == MessageType::MsgRequestPreVoteResponse && message.reject;
-        if is_refusal && message.term <= raft.term && !self.candidacy.ahead.contains(&from) {
+        let is_rejection = message.msg_type == MessageType::MsgRequestPreVoteResponse && message.reject;
+        if is_rejection && message.term <= raft.term && !self.candidacy.ahead.contains(&from) {
             self.candidacy.ahead.push(from);
         }
         if message.msg_type == MessageType::MsgHeartbeat && message.term >= raft.term {
@@ -56,7 +56,7 @@ impl<W> Group<W> {
             candidacy.ahead.clear();
         } else if raft.vote != INVALID_ID && (raft.term, raft.vote) != before {
             // The election may take long, on slow disks: another one would only restart it.
-            candidacy.not_before = now + ELECTION * (1 << candidacy.votes.min(MOST_DOUBLINGS)) + stagger;
+            candidacy.not_before = now + ELECTION * (1 << candidacy.votes.min(MAX_DOUBLINGS)) + stagger;
             candidacy.votes += 1;
         }
     }

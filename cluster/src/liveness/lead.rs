@@ -76,7 +76,7 @@ impl Liveness {
         let (mut state, now) = (self.state.lock(), self.env.mono());
         let lease = state.lead.take().and_then(|lead| lead.lease);
         let answered = BTreeMap::new();
-        state.least_term = state.least_term.max(term);
+        state.min_term = state.min_term.max(term);
         state.lead =
             Some(Lead { term, quorum, answered, lease, beat_at: now, listens_since: now, elected_at: now });
         self.beat(&mut state, now);

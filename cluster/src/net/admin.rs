@@ -6,25 +6,25 @@ use storage::engine::WriteBatch;
 
 use super::link::{self, Caller, HANDSHAKE_LIMIT, Link, Preamble, Purpose, within};
 use super::request::{self, Reply, Request, Status};
-use super::{Net, NetError, Refusal, wire};
+use super::{Net, NetError, Rejection, wire};
 use crate::keys::META;
 use crate::limits::MAX_MEMBERS;
 use crate::members::{Member, MemberState, Profile, Start, put_forms};
 use crate::{Leader, Node, NodeId, Seat};
 
 /// Clocks that differ by more are wrong. They decide nothing, but timestamps follow the leader's, and never go back.
-pub(super) const MOST_CLOCK_OFFSET: Duration = Duration::from_secs(60);
+pub(super) const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(60);
 /// Voters that a cluster which has had them keeps at least.
-const LEAST_VOTERS: usize = 3;
+const MIN_VOTERS: usize = 3;
 
-fn later(why: impl ToString) -> Refusal {
-    Refusal::Later(why.to_string())
+fn later(why: impl ToString) -> Rejection {
+    Rejection::Later(why.to_string())
 }
 
-impl From<NetError> for Refusal {
-    fn from(error: NetError) -> Refusal {
+impl From<NetError> for Rejection {
+    fn from(error: NetError) -> Rejection {
         match error {
-            NetError::Refused(refusal) => refusal,
+            NetError::Rejected(rejection) => rejection,
             other => later(other),
         }
     }
@@ -37,7 +37,7 @@ impl Net {
             (Request::Announce { node, .. }, Caller::Node { id, .. }) if node == id => {
                 self.decide(request).await
             }
-            (Request::Announce { .. }, _) => Err(Refusal::WrongNode),
+            (Request::Announce { .. }, _) => Err(Rejection::WrongNode),
             // It has been passed on once.
             (_, Caller::Node { .. }) => self.decide(request).await,
             (_, Caller::Guest { .. }) => self.pass_on(request).await,
@@ -46,7 +46,7 @@ impl Net {
     }
 
     /// To the leader, wherever that is.
-    pub(super) async fn pass_on(&self, request: Request) -> Result<Reply, Refusal> {
+    pub(super) async fn pass_on(&self, request: Request) -> Result<Reply, Rejection> {
         let seat = self.node()?.seat().borrow().clone();
         let Seat::At(leader, _) = seat else { return self.decide(request).await };
         let link = self.dial(leader, Purpose::Request).await;
@@ -55,7 +55,7 @@ impl Net {
         Ok(request::ask(link, &request).await?)
     }
 
-    async fn decide(&self, request: Request) -> Result<Reply, Refusal> {
+    async fn decide(&self, request: Request) -> Result<Reply, Rejection> {
         let node = self.node()?;
         let leader = node.leader().ok_or_else(|| later("the cluster has no leader"));
         match request {
@@ -66,10 +66,10 @@ impl Net {
         }
     }
 
-    async fn join(&self, leader: &Leader, profile: Profile, wall_millis: u64) -> Result<Reply, Refusal> {
+    async fn join(&self, leader: &Leader, profile: Profile, wall_millis: u64) -> Result<Reply, Rejection> {
         let offset = Duration::from_millis(wall_millis.abs_diff(self.env.wall_millis()));
-        if offset > MOST_CLOCK_OFFSET {
-            return Err(Refusal::Never(format!(
+        if offset > MAX_CLOCK_OFFSET {
+            return Err(Rejection::Never(format!(
                 "this node's clock is {} s off the leader's",
                 offset.as_secs()
             )));
@@ -82,7 +82,7 @@ impl Net {
         // Whoever had this address has lost its directory, or the reply to its joining.
         let mut changed = leader.members().present();
         if changed.len() >= MAX_MEMBERS {
-            return Err(Refusal::Never(format!("a cluster has at most {MAX_MEMBERS} nodes")));
+            return Err(Rejection::Never(format!("a cluster has at most {MAX_MEMBERS} nodes")));
         }
         changed.retain(|member| member.profile.address == profile.address && member.id != leader.id());
         changed.iter_mut().for_each(|member| member.state = MemberState::Decommissioning);
@@ -96,7 +96,7 @@ impl Net {
     }
 
     /// At the address of a node that joins there must be one that is in no cluster yet.
-    async fn call_back(&self, address: &str) -> Result<(), Refusal> {
+    async fn call_back(&self, address: &str) -> Result<(), Rejection> {
         let there = within(HANDSHAKE_LIMIT, async {
             Preamble::of(&self.identity).exchange(&mut link::connect(address).await?).await
         });
@@ -105,7 +105,7 @@ impl Net {
             Ok(Some(_)) => "another member answers there".to_owned(),
             Err(error) => error.to_string(),
         };
-        Err(later(Refusal::Unreachable { address: address.to_owned(), why }))
+        Err(later(Rejection::Unreachable { address: address.to_owned(), why }))
     }
 
     async fn announce(
@@ -114,25 +114,25 @@ impl Net {
         node: NodeId,
         profile: Profile,
         start: Start,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Reply, Rejection> {
         // Connections to its old address may still be open, and would hide a wrong one until the next failover.
         if leader.members().get(node).is_some_and(|known| known.profile.address != profile.address)
             && let Err(error) = self.dial_at(&profile.address, Some(node), Purpose::Request).await
         {
-            return Err(Refusal::Unreachable { address: profile.address, why: error.to_string() });
+            return Err(Rejection::Unreachable { address: profile.address, why: error.to_string() });
         }
         let _only_one = self.changing.lock().await;
         self.check_knows(leader.members(), &profile)?;
         self.check_member(node, start)?;
-        let known = leader.members().get(node).ok_or(Refusal::Removed { node })?;
+        let known = leader.members().get(node).ok_or(Rejection::Removed { node })?;
         let is_back = known.state == MemberState::Draining && known.start != start;
         let state = if is_back { MemberState::Active } else { known.state };
         self.store(leader, &[Member { id: node, state, profile, start }]).await
     }
 
-    async fn set_state(&self, leader: &Leader, node: NodeId, state: MemberState) -> Result<Reply, Refusal> {
+    async fn set_state(&self, leader: &Leader, node: NodeId, state: MemberState) -> Result<Reply, Rejection> {
         let _only_one = self.changing.lock().await;
-        let never = |why: &str| Err(Refusal::Never(format!("node {} {why}", node.0)));
+        let never = |why: &str| Err(Rejection::Never(format!("node {} {why}", node.0)));
         let Some(member) = leader.members().get(node) else {
             return never("is not a member of this cluster");
         };
@@ -156,10 +156,10 @@ impl Net {
             }
             // Without a spare that a voter is waiting for, the others would be too few as well.
             (_, MemberState::Decommissioning)
-                if (voters.contains(&node) || voters.len() > 1) && others.len() < LEAST_VOTERS =>
+                if (voters.contains(&node) || voters.len() > 1) && others.len() < MIN_VOTERS =>
             {
                 never(&format!(
-                    "is needed: fewer than {LEAST_VOTERS} nodes would be left; start another one first"
+                    "is needed: fewer than {MIN_VOTERS} nodes would be left; start another one first"
                 ))
             }
             _ => {
@@ -170,7 +170,7 @@ impl Net {
     }
 
     /// The last step of decommissioning: for nodes that have left all ranges.
-    pub(super) async fn remove_decommissioned(&self, leader: &Leader) -> Result<(), Refusal> {
+    pub(super) async fn remove_decommissioned(&self, leader: &Leader) -> Result<(), Rejection> {
         let _only_one = self.changing.lock().await;
         for member in leader.members().present().into_iter().filter(|member| !member.state.stays()) {
             if leader.ranges().all().values().all(|range| !range.has_replica(member.id)) {
@@ -194,7 +194,7 @@ impl Net {
     }
 
     /// Under `changing`.
-    async fn store(&self, leader: &Leader, members: &[Member]) -> Result<Reply, Refusal> {
+    async fn store(&self, leader: &Leader, members: &[Member]) -> Result<Reply, Rejection> {
         let mut batch = WriteBatch::new();
         members.iter().for_each(|member| member.put(&mut batch));
         put_forms(&mut batch, &self.forms(leader.members()));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use storage::engine::WriteBatch;
 
-use super::{Net, Refusal};
+use super::{Net, Rejection};
 use crate::keys::META;
 use crate::members::{Member, Profile, put_forms};
 use crate::{Leader, Members, NodeId, ProposeError};
@@ -37,13 +37,13 @@ impl Net {
 
     /// Rejects this very node, if its data has a format feature that it does not know. It may have been away when that came,
     /// with another version, and be elected before anybody has heard of its own.
-    pub fn check_own_forms(&self, members: &Members) -> Result<(), Refusal> {
-        self.check_knows(members, &self.profile).inspect_err(|refusal| self.heed(refusal))
+    pub fn check_own_forms(&self, members: &Members) -> Result<(), Rejection> {
+        self.check_knows(members, &self.profile).inspect_err(|rejection| self.heed(rejection))
     }
 
-    pub(super) fn check_knows(&self, members: &Members, profile: &Profile) -> Result<(), Refusal> {
+    pub(super) fn check_knows(&self, members: &Members, profile: &Profile) -> Result<(), Rejection> {
         match self.forms(members).into_iter().find(|name| !profile.knows.contains(name)) {
-            Some(lacks) => Err(Refusal::TooOld { lacks, version: profile.version.clone() }),
+            Some(lacks) => Err(Rejection::TooOld { lacks, version: profile.version.clone() }),
             None => Ok(()),
         }
     }

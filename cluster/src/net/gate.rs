@@ -13,7 +13,7 @@ use std::task::{Context, Poll};
 
 /// See the module.
 pub struct Gate {
-    most: usize,
+    max: usize,
     state: Mutex<State>,
 }
 
@@ -40,8 +40,8 @@ pub struct Pass {
 }
 
 impl Gate {
-    pub fn new(most: usize) -> Arc<Gate> {
-        Arc::new(Gate { most, state: Mutex::default() })
+    pub fn new(max: usize) -> Arc<Gate> {
+        Arc::new(Gate { max, state: Mutex::default() })
     }
 
     pub fn enter(self: &Arc<Gate>) -> Pass {
@@ -50,7 +50,7 @@ impl Gate {
         state.next += 1;
         state.open += 1;
         state.waiting.insert(number, call.clone());
-        if state.open > self.most
+        if state.open > self.max
             && let Some((_, oldest)) = state.waiting.pop_first()
         {
             oldest.was_made.store(true, Ordering::Release);

@@ -15,7 +15,7 @@ use super::bootstrap::{self, CallingCluster};
 use super::identity::Record;
 use super::request::{Operator, Reply, Request, unexpected};
 use super::tls::Credentials;
-use super::{ClusterId, Identity, NetError, Refusal, Security};
+use super::{ClusterId, Identity, NetError, Rejection, Security};
 use crate::members::{Profile, Start};
 use crate::{Env, NodeId};
 
@@ -64,13 +64,13 @@ async fn find(entrance: &Entrance, is_first: bool, caller: &CallingCluster) -> i
         for address in entrance.join.iter().filter(|address| **address != entrance.profile.address) {
             match join_at(entrance, address).await {
                 Ok(record) => return begin(entrance, record, &entrance.security),
-                Err(NetError::Refused(refusal)) if is_final(&refusal) => {
-                    return Err(io::Error::other(format!("cannot join through {address}: {refusal}")));
+                Err(NetError::Rejected(rejection)) if is_final(&rejection) => {
+                    return Err(io::Error::other(format!("cannot join through {address}: {rejection}")));
                 }
                 Err(error) => failures.push((address, error)),
             }
         }
-        if is_first && failures.iter().all(|(_, error)| matches!(error, NetError::Refused(Refusal::Unjoined)))
+        if is_first && failures.iter().all(|(_, error)| matches!(error, NetError::Rejected(Rejection::Unjoined)))
         {
             bootstrap::check_no_cluster_exists(entrance, caller).await?;
             return found(entrance);
@@ -91,15 +91,15 @@ async fn find(entrance: &Entrance, is_first: bool, caller: &CallingCluster) -> i
     }
 }
 
-fn is_final(refusal: &Refusal) -> bool {
-    !matches!(refusal, Refusal::Unjoined | Refusal::Later(_) | Refusal::NoNode)
+fn is_final(rejection: &Rejection) -> bool {
+    !matches!(rejection, Rejection::Unjoined | Rejection::Later(_) | Rejection::NoNode)
 }
 
 async fn join_at(entrance: &Entrance, address: &str) -> Result<Record, NetError> {
     let operator = Operator { address: address.to_owned(), security: entrance.security.clone() };
     if entrance.has_data {
         let cluster = operator.status().await?.cluster;
-        return Err(Refusal::Never(format!(
+        return Err(Rejection::Never(format!(
             "it is in cluster {cluster}, and this node has a database of its own"
         ))
         .into());

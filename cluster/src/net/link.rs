@@ -58,11 +58,11 @@ pub(super) enum Caller {
 }
 
 /// With the host's proof of the token, for a guest.
-pub(super) type Welcome = Result<Vec<u8>, Refusal>;
+pub(super) type Welcome = Result<Vec<u8>, Rejection>;
 
 /// What the other end says, or what this one makes of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
+pub enum Rejection {
     #[error("it is not the rpc port of a PhantomDB node")]
     NoNode,
     #[error("it speaks version {0} of the protocol between nodes, this program version {PROTOCOL}")]
@@ -125,13 +125,13 @@ impl Preamble {
         socket.write_all(&[&MAGIC[..], &[PROTOCOL, u8::from(self.is_secure)], &cluster].concat()).await?;
         let mut head = [0; 9];
         if socket.read_exact(&mut head).await.is_err() || !head.starts_with(MAGIC) {
-            return Err(Refusal::NoNode.into());
+            return Err(Rejection::NoNode.into());
         }
         let theirs = Some(ClusterId(socket.read_u64().await?)).filter(|id| id.0 != 0);
         match (head, self.cluster.zip(theirs)) {
-            ([.., protocol, _], _) if protocol != PROTOCOL => Err(Refusal::Protocol(protocol).into()),
-            (_, Some((own, other))) if own != other => Err(Refusal::Cluster(other).into()),
-            ([.., secure], _) if secure != u8::from(self.is_secure) => Err(Refusal::Security.into()),
+            ([.., protocol, _], _) if protocol != PROTOCOL => Err(Rejection::Protocol(protocol).into()),
+            (_, Some((own, other))) if own != other => Err(Rejection::Cluster(other).into()),
+            ([.., secure], _) if secure != u8::from(self.is_secure) => Err(Rejection::Security.into()),
             _ => Ok(theirs),
         }
     }
@@ -169,7 +169,7 @@ pub(super) async fn dial(address: &str, dialer: Dialer<'_>, purpose: Purpose) ->
             Dialer::Node { identity, .. } => Preamble::of(identity),
             Dialer::Guest(security) => Preamble { is_secure: *security != Security::Insecure, cluster: None },
         };
-        own.exchange(&mut socket).await?.ok_or(Refusal::Unjoined)?;
+        own.exchange(&mut socket).await?.ok_or(Rejection::Unjoined)?;
         let connector = match dialer {
             Dialer::Node { identity, .. } => {
                 identity.secrets.as_ref().map(|secrets| secrets.connector.clone())
@@ -191,7 +191,7 @@ impl Link {
     async fn greet(&mut self, dialer: Dialer<'_>, purpose: Purpose) -> Result<(), NetError> {
         let caller = match (dialer, &*self) {
             (Dialer::Node { to: Some(to), .. }, Link::Tls(stream)) if !tls::is_node(stream, to) => {
-                return Err(Refusal::WrongNode.into());
+                return Err(Rejection::WrongNode.into());
             }
             (Dialer::Node { identity, address, to }, _) => Caller::Node {
                 id: identity.id(),
@@ -200,7 +200,7 @@ impl Link {
                 to,
             },
             (Dialer::Guest(Security::Token(token)), Link::Tls(stream)) => Caller::Guest {
-                proof: tls::prove(stream, token.as_ref().ok_or(Refusal::Token)?, Prover::Guest)?,
+                proof: tls::prove(stream, token.as_ref().ok_or(Rejection::Token)?, Prover::Guest)?,
             },
             (Dialer::Guest(_), _) => Caller::Guest { proof: vec![] },
         };
@@ -211,7 +211,7 @@ impl Link {
             (Dialer::Guest(Security::Token(Some(token))), Link::Tls(stream))
                 if !tls::is_proof(stream, token, Prover::Host, &proof) =>
             {
-                Err(Refusal::Token.into())
+                Err(Rejection::Token.into())
             }
             _ => Ok(()),
         }

@@ -20,8 +20,8 @@ use crate::snapshot::Export;
 use crate::transport::{Frame, Full, Pulse, Transport};
 
 /// Heartbeats of some seconds, and frames of some thousand iterations.
-const MOST_PULSES: usize = 64;
-const MOST_TURNS: usize = 4096;
+const MAX_PULSES: usize = 64;
+const MAX_TURNS: usize = 4096;
 /// Pause after a connection could not be made.
 const REDIAL: Duration = Duration::from_millis(50);
 /// What waits is written together up to this size.
@@ -97,8 +97,8 @@ impl Net {
             Queue { sender, bytes }
         };
         let new = || Peer {
-            pulses: queue(Purpose::Pulses, MOST_PULSES, &self.pulse),
-            frames: queue(Purpose::Frames, MOST_TURNS, &self.rpc),
+            pulses: queue(Purpose::Pulses, MAX_PULSES, &self.pulse),
+            frames: queue(Purpose::Frames, MAX_TURNS, &self.rpc),
         };
         Some(self.peers.0.write().entry(to).or_insert_with(|| Arc::new(new())).clone())
     }

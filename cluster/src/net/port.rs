@@ -12,12 +12,12 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::link::{Caller, HANDSHAKE_LIMIT, Hello, Link, Preamble, Purpose, Welcome, within};
 use super::tls::{self, Prover};
-use super::{Gate, Net, NetError, Refusal, receipt, transfer, wire};
+use super::{Gate, Net, NetError, Rejection, receipt, transfer, wire};
 use crate::NodeId;
 use crate::members::{MemberState, Start};
 
 /// Limit of unauthenticated connections; a further one evicts the oldest.
-const MOST_UNKNOWN: usize = 256;
+const MAX_UNKNOWN: usize = 256;
 /// Pause after an accept that failed, for want of file descriptors say.
 pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Rejections are logged so often at most: a rejected peer keeps retrying.
@@ -29,7 +29,7 @@ pub(super) async fn accept(net: Arc<Net>, port: std::net::TcpListener) {
         Ok(port) => port,
         Err(error) => return tracing::error!(%error, "the rpc port failed"),
     };
-    let (gate, told_at) = (Gate::new(MOST_UNKNOWN), Arc::new(Mutex::new(None)));
+    let (gate, told_at) = (Gate::new(MAX_UNKNOWN), Arc::new(Mutex::new(None)));
     loop {
         let Ok((socket, peer)) = port.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -44,7 +44,7 @@ pub(super) async fn accept(net: Arc<Net>, port: std::net::TcpListener) {
             drop(place);
             match admitted {
                 Ok((link, hello)) => net.clone().dispatch(link, hello).await,
-                Err(error) => net.tell_refusal(&told_at, peer, &error),
+                Err(error) => net.tell_rejection(&told_at, peer, &error),
             }
         });
     }
@@ -71,35 +71,35 @@ impl Net {
     fn welcome(&self, link: &Link, hello: &Hello) -> Welcome {
         match (&hello.caller, link, &self.identity.secrets) {
             (Caller::Node { id, .. }, Link::Tls(stream), _) if !tls::is_node(stream, *id) => {
-                Err(Refusal::WrongNode)
+                Err(Rejection::WrongNode)
             }
-            (Caller::Node { to: Some(to), .. }, ..) if *to != self.identity.id() => Err(Refusal::WrongNode),
+            (Caller::Node { to: Some(to), .. }, ..) if *to != self.identity.id() => Err(Rejection::WrongNode),
             (Caller::Node { id, start, .. }, ..) => self.check_member(*id, *start).map(|()| vec![]),
-            (Caller::Guest { .. }, ..) if hello.purpose != Purpose::Request => Err(Refusal::WrongNode),
+            (Caller::Guest { .. }, ..) if hello.purpose != Purpose::Request => Err(Rejection::WrongNode),
             (Caller::Guest { proof }, Link::Tls(stream), Some(secrets)) => {
                 let is_right = tls::is_proof(stream, &secrets.token, Prover::Guest, proof);
                 tls::prove(stream, &secrets.token, Prover::Host)
                     .ok()
                     .filter(|_| is_right)
-                    .ok_or(Refusal::Token)
+                    .ok_or(Rejection::Token)
             }
             (Caller::Guest { .. }, ..) => Ok(vec![]),
         }
     }
 
     /// A node that this one has no record of has joined while it was away.
-    pub(super) fn check_member(&self, node: NodeId, start: Start) -> Result<(), Refusal> {
+    pub(super) fn check_member(&self, node: NodeId, start: Start) -> Result<(), Rejection> {
         let members = self.node().map(|own| own.members().all()).unwrap_or_default();
         match members.get(&node) {
-            Some(member) if member.state == MemberState::Removed => Err(Refusal::Removed { node }),
-            Some(member) if !start.follows(member.start) => Err(Refusal::Stale { node }),
+            Some(member) if member.state == MemberState::Removed => Err(Rejection::Removed { node }),
+            Some(member) if !start.follows(member.start) => Err(Rejection::Stale { node }),
             _ => Ok(()),
         }
     }
 
-    fn tell_refusal(&self, told_at: &Mutex<Option<Duration>>, peer: SocketAddr, error: &NetError) {
+    fn tell_rejection(&self, told_at: &Mutex<Option<Duration>>, peer: SocketAddr, error: &NetError) {
         let (mut told_at, now) = (told_at.lock(), self.env.mono());
-        if matches!(error, NetError::Refused(_)) && told_at.is_none_or(|at| at + TELL_EVERY <= now) {
+        if matches!(error, NetError::Rejected(_)) && told_at.is_none_or(|at| at + TELL_EVERY <= now) {
             *told_at = Some(now);
             tracing::warn!(%peer, %error, "a connection to the rpc port is refused");
         }
@@ -124,7 +124,7 @@ impl Net {
     }
 
     async fn read_frames(&self, link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
-        read_all(link, wire::LONGEST, |message| {
+        read_all(link, wire::MAX_LENGTH, |message| {
             self.check_member(from, start)?;
             if self.node()?.deliver(from, wire::frames(message)?).is_err() {
                 self.dropped_frames.fetch_add(1, Relaxed);
@@ -136,7 +136,7 @@ impl Net {
 
     async fn read_pulses(self: Arc<Net>, mut link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
         link.move_here()?;
-        read_all(link, wire::LONGEST_SMALL, |message| {
+        read_all(link, wire::MAX_SMALL_LENGTH, |message| {
             self.check_member(from, start)?;
             self.node()?.liveness().receive(from, wire::pulse(message)?);
             Ok(())

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::identity::Record;
 use super::link::{self, Dialer, Link, Purpose, within};
 use super::tls::Credentials;
-use super::{ClusterId, NetError, Refusal, Security, wire};
+use super::{ClusterId, NetError, Rejection, Security, wire};
 use crate::members::{MemberState, Profile, Start};
 use crate::{NodeId, NodeStatus};
 
@@ -54,7 +54,7 @@ pub struct Status {
 
 pub(super) async fn ask(mut link: Link, request: &Request) -> Result<Reply, NetError> {
     wire::write_json(&mut link, request).await?;
-    Ok(within(ANSWER_LIMIT, wire::read_json::<Result<Reply, Refusal>>(&mut link)).await??)
+    Ok(within(ANSWER_LIMIT, wire::read_json::<Result<Reply, Rejection>>(&mut link)).await??)
 }
 
 pub(super) fn unexpected() -> NetError {

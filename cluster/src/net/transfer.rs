@@ -9,7 +9,7 @@ use std::time::Duration;
 use storage::engine::{Engine as _, WriteBatch};
 
 use super::link::{Link, Purpose, within};
-use super::{Net, NetError, Refusal, wire};
+use super::{Net, NetError, Rejection, wire};
 use crate::NodeId;
 use crate::driver::covers;
 use crate::snapshot::{Export, Marks, decode_marks, encode_marks};
@@ -19,7 +19,7 @@ const CHUNK_LIMIT: Duration = Duration::from_secs(30);
 /// Pause after a failure: a full disk, say, would be filled again at once.
 const AFTER_FAILURE: Duration = Duration::from_secs(1);
 
-type Verdict = Result<(), Refusal>;
+type Verdict = Result<(), Rejection>;
 
 pub(super) async fn send(net: Arc<Net>, to: NodeId, export: Export) {
     let sent = try_send(&net, to, export).await;
@@ -55,11 +55,11 @@ async fn try_send(net: &Net, to: NodeId, mut export: Export) -> Result<u64, NetE
 }
 
 pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
-    let marks = within(CHUNK_LIMIT, wire::read_message(&mut link, wire::LONGEST)).await?;
+    let marks = within(CHUNK_LIMIT, wire::read_message(&mut link, wire::MAX_LENGTH)).await?;
     let marks =
         decode_marks(&marks).ok_or_else(|| wire::malformed("the marks of a snapshot are malformed"))?;
     let (only_one, node) = (net.importing.try_lock(), net.node()?);
-    let later = |why: &str| Err(Refusal::Later(why.to_owned()));
+    let later = |why: &str| Err(Rejection::Later(why.to_owned()));
     let wanted: Verdict = match only_one {
         Err(_) => later("it is busy with another snapshot"),
         Ok(_) if !covers(&marks, &node.engine().ranges().map_err(crate::Error::from)?) => {
@@ -83,7 +83,7 @@ async fn take_in(net: &Net, link: &mut Link, marks: Marks) -> Result<(), NetErro
     let inbox = net.inbox.clone();
     let mut import = aside(move || inbox.receive()).await?;
     loop {
-        let chunk = within(CHUNK_LIMIT, wire::read_message(link, wire::LONGEST)).await?;
+        let chunk = within(CHUNK_LIMIT, wire::read_message(link, wire::MAX_LENGTH)).await?;
         if chunk.is_empty() {
             break;
         }

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::admin::MOST_CLOCK_OFFSET;
+use super::admin::MAX_CLOCK_OFFSET;
 use super::link::Purpose;
 use super::request::Request;
-use super::{Net, NetError, Refusal};
+use super::{Net, NetError, Rejection};
 use crate::limits::TICK;
 use crate::{Node, Seat};
 
@@ -39,8 +39,8 @@ pub(super) async fn run(net: Arc<Net>) {
         if !is_announced && !is_vacant {
             match announce(&net).await {
                 Ok(()) => is_announced = true,
-                Err(NetError::Refused(refusal @ Refusal::Unreachable { .. })) => {
-                    bear_unreachable(&net, refusal, &mut unreachable_since);
+                Err(NetError::Rejected(rejection @ Rejection::Unreachable { .. })) => {
+                    bear_unreachable(&net, rejection, &mut unreachable_since);
                 }
                 Err(error) => tracing::debug!(%error, "not announced"),
             }
@@ -64,20 +64,20 @@ pub(super) async fn run(net: Arc<Net>) {
 async fn announce(net: &Arc<Net>) -> Result<(), NetError> {
     let (node, start) = (net.identity.id(), net.identity.record.start);
     let request = Request::Announce { node, profile: net.profile.clone(), start };
-    net.pass_on(request).await.inspect_err(|refusal| net.heed(refusal))?;
+    net.pass_on(request).await.inspect_err(|rejection| net.heed(rejection))?;
     let own = net.clone();
     Ok(tokio::task::spawn_blocking(move || own.identity.announced())
         .await
         .map_err(std::io::Error::other)??)
 }
 
-fn bear_unreachable(net: &Net, refusal: Refusal, since: &mut Option<Duration>) {
+fn bear_unreachable(net: &Net, rejection: Rejection, since: &mut Option<Duration>) {
     let since = *since.get_or_insert_with(|| {
-        tracing::warn!("{refusal}");
+        tracing::warn!("{rejection}");
         net.env.mono()
     });
     if since + UNREACHABLE_FOR <= net.env.mono() {
-        net.expelled.send_replace(Some(refusal));
+        net.expelled.send_replace(Some(rejection));
     }
 }
 
@@ -94,10 +94,10 @@ fn search(net: &Arc<Net>, node: &Node) {
 /// A member does not need the addresses that it was configured to join. If they are strangers, somebody should know.
 async fn check_hints(net: Arc<Net>) {
     for address in net.hints.iter().filter(|address| *address != net.address()) {
-        if let Err(NetError::Refused(refusal @ Refusal::Cluster(_))) =
+        if let Err(NetError::Rejected(rejection @ Rejection::Cluster(_))) =
             net.dial_at(address, None, Purpose::Request).await
         {
-            tracing::warn!("this node stays in its cluster, and does not join {address}: {refusal}");
+            tracing::warn!("this node stays in its cluster, and does not join {address}: {rejection}");
         }
     }
 }
@@ -115,7 +115,7 @@ async fn check_own_address(net: Arc<Net>) {
 fn check_clocks(node: &Node) {
     for member in node.members().present() {
         let offset = node.liveness().heard(member.id).map_or(0, |heard| heard.clock_offset_millis);
-        if Duration::from_millis(offset.unsigned_abs()) > MOST_CLOCK_OFFSET {
+        if Duration::from_millis(offset.unsigned_abs()) > MAX_CLOCK_OFFSET {
             let what = "the clock of a node is far off this one's; no commit is at risk, but now() follows the leader's";
             tracing::warn!(node = member.id.0, seconds = offset / 1000, "{what}");
         }

@@ -34,9 +34,9 @@ use crate::{NodeId, Term};
 
 const HEADER: usize = 8;
 /// Above the entries that one group can have for a follower in one iteration, and above the largest row.
-pub(super) const LONGEST: usize = 256 << 20;
+pub(super) const MAX_LENGTH: usize = 256 << 20;
 /// Of JSON and heartbeats.
-pub(super) const LONGEST_SMALL: usize = 1 << 20;
+pub(super) const MAX_SMALL_LENGTH: usize = 1 << 20;
 
 /// Appends a message with the payload that `fill` appends.
 pub(super) fn put_message(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
@@ -78,7 +78,7 @@ pub(super) async fn write_json(to: &mut (impl AsyncWrite + Unpin), value: &impl 
 }
 
 pub(super) async fn read_json<T: DeserializeOwned>(from: &mut (impl AsyncRead + Unpin)) -> io::Result<T> {
-    Ok(serde_json::from_slice(&read_message(from, LONGEST_SMALL).await?)?)
+    Ok(serde_json::from_slice(&read_message(from, MAX_SMALL_LENGTH).await?)?)
 }
 
 pub(super) fn malformed(what: &str) -> io::Error {
@@ -248,7 +248,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn frames_are_the_documented_picture_and_cut_ones_are_refused() {
+    fn frames_are_the_documented_picture_and_cut_ones_are_rejected() {
         let entry = Entry { term: 6, index: 9, data: Bytes::from_static(b"ab"), ..Entry::default() };
         let (msg_type, entries) = (MessageType::MsgAppend, vec![entry].into());
         let message = Message {
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn pulses_read_back_and_a_flipped_bit_or_a_wild_length_is_refused() {
+    async fn pulses_read_back_and_a_flipped_bit_or_a_wild_length_is_rejected() {
         let sent = Duration::from_nanos(300);
         for sent in [
             Pulse::Beat {
@@ -299,11 +299,11 @@ mod tests {
         ] {
             let mut bytes = vec![];
             put_message(&mut bytes, |out| put_pulse(out, sent));
-            assert_eq!(pulse(read_message(&mut &bytes[..], LONGEST_SMALL).await.unwrap()).unwrap(), sent);
+            assert_eq!(pulse(read_message(&mut &bytes[..], MAX_SMALL_LENGTH).await.unwrap()).unwrap(), sent);
             for at in [3, HEADER] {
                 let mut damaged = bytes.clone();
                 damaged[at] ^= 0x40;
-                assert!(read_message(&mut &damaged[..], LONGEST_SMALL).await.is_err());
+                assert!(read_message(&mut &damaged[..], MAX_SMALL_LENGTH).await.is_err());
             }
         }
     }

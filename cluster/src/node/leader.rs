@@ -70,8 +70,8 @@ impl Leader {
                 (Some(Event::Propose { term, route, batch, waiter }), Proposal(State::Waiting(receiver)))
             }
             Err(error) => {
-                Counters::add(&self.shared.counters.refused, 1);
-                (None, Proposal(State::Refused(error)))
+                Counters::add(&self.shared.counters.rejected, 1);
+                (None, Proposal(State::Rejected(error)))
             }
         }
     }
@@ -89,13 +89,13 @@ impl Leader {
         Ok(child)
     }
 
-    /// Splits every range of tables that holds more than `most` bytes, in the middle; returns how many. To be called now and
+    /// Splits every range of tables that holds more than `max` bytes, in the middle; returns how many. To be called now and
     /// then; reads the engine.
-    pub async fn split_large(&self, most: u64) -> Result<usize> {
+    pub async fn split_large(&self, max: u64) -> Result<usize> {
         let mut count = 0;
         for descriptor in self.ranges().all().into_values().filter(|d| d.range != keys::META) {
             let engine = Arc::clone(&self.engine);
-            let chosen = tokio::task::spawn_blocking(move || split::choose(&engine, &descriptor.span, most));
+            let chosen = tokio::task::spawn_blocking(move || split::choose(&engine, &descriptor.span, max));
             let Some(key) = chosen.await.map_err(|_| Error::ShuttingDown)?? else { continue };
             match self.split(&key).await {
                 Ok(_) => count += 1,

@@ -98,7 +98,7 @@ impl Mailbox {
         let mut inner = self.inner.lock();
         if inner.ending.is_some() {
             drop(inner);
-            events.into_iter().for_each(|event| self.refuse(event));
+            events.into_iter().for_each(|event| self.reject(event));
             return;
         }
         inner.events.extend(events);
@@ -150,7 +150,7 @@ impl Mailbox {
         self.engine_full.store(full, SeqCst);
     }
 
-    fn refuse(&self, event: Event<Ticket>) {
+    fn reject(&self, event: Event<Ticket>) {
         if let Some(waiter) = event.into_waiter() {
             self.release(waiter.bytes);
             // The proposer may have stopped listening.

@@ -85,7 +85,7 @@ pub(super) fn begin(driver: &mut Driver<Ticket>) -> Result<()> {
     driver.step(Event::Tick);
     loop {
         match driver.advance()? {
-            Step::Refused => return Err(super::device_full()),
+            Step::Rejected => return Err(super::device_full()),
             Step::Idle => return Ok(()),
             Step::Appended | Step::Synced | Step::Applied => {}
         }
@@ -170,7 +170,7 @@ impl Loop {
                     self.driver.shared().liveness.waits_for_disk(None);
                     self.answer();
                 }
-                Ok(Step::Refused) => {
+                Ok(Step::Rejected) => {
                     self.answer();
                     self.checkpointer.hurry();
                 }

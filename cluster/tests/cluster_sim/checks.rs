@@ -14,7 +14,7 @@ use crate::ledger::{id_of, key};
 use crate::report::Tally;
 use crate::world::{Verdict, World};
 
-const MOST_VOTERS: usize = 5;
+const MAX_VOTERS: usize = 5;
 
 fn scan(engine: &AnySnapshot, space: Space, span: &Span, mut each: impl FnMut(&[u8], &[u8])) {
     let mut iter = engine.iter(space, span, ReadMode::Block).expect("memory does not fail");
@@ -138,7 +138,7 @@ impl World {
         if let Some(process) = self.processes().find(is_unsettled) {
             return Some(format!("node {} is not ready", process.pid.node.0));
         }
-        let wanted = (live - (1 - live % 2)).min(MOST_VOTERS);
+        let wanted = (live - (1 - live % 2)).min(MAX_VOTERS);
         let is_right =
             voters.len() % 2 == 1 && voters.len() >= wanted && live_voters == voters.len().min(live);
         let zones = |nodes: &[NodeId]| -> BTreeSet<String> {

@@ -6,12 +6,12 @@ use storage::vfs::Faults;
 
 use crate::host::{Ending, Process};
 use crate::net::Weather;
-use crate::operator::{LEAST_NODES, MOST_NODES};
+use crate::operator::{MIN_NODES, MAX_NODES};
 use crate::report::Tally;
 use crate::world::{Due, MS, SECOND, Verdict, World};
 
 /// Thousandths by which a clock may run fast or slow.
-pub(crate) const MOST_DRIFT: u64 = 50;
+pub(crate) const MAX_DRIFT: u64 = 50;
 const HOUR_MILLIS: u64 = 3_600_000;
 
 #[derive(Clone, Copy, Debug)]
@@ -160,7 +160,7 @@ impl World {
             Kind::Split => return self.split(),
             Kind::Member => return self.change_member(),
             Kind::Resize => {
-                self.operator.nodes = self.random(LEAST_NODES as u64..MOST_NODES as u64 + 1) as usize
+                self.operator.nodes = self.random(MIN_NODES as u64..MAX_NODES as u64 + 1) as usize
             }
             Kind::LoseVoter => return self.lose_voter(),
             Kind::Audit => return self.audit_all(),
@@ -170,7 +170,7 @@ impl World {
 
     fn turn_weather(&mut self, lasts: u64) {
         let [dropped, delayed, reordered, repeated] =
-            [40, 10, 30, 30].map(|most| if self.chance(60) { self.random(1..most) } else { 0 });
+            [40, 10, 30, 30].map(|max| if self.chance(60) { self.random(1..max) } else { 0 });
         self.net.weather = Weather { dropped, delayed, reordered, repeated };
         self.after(lasts + SECOND, Due::Fault(Fault::Calm));
     }
@@ -245,7 +245,7 @@ impl World {
 
     /// Mostly to the very edge of what is allowed.
     fn drift(&mut self, node: NodeId) {
-        let (slow, fast) = (1000 - MOST_DRIFT, 1000 + MOST_DRIFT);
+        let (slow, fast) = (1000 - MAX_DRIFT, 1000 + MAX_DRIFT);
         let any = self.random(slow..fast);
         self.host(node).rate = self.pick(&[slow, fast, any]).expect("there are some");
         self.count(Tally::Drift);

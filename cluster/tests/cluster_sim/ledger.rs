@@ -21,7 +21,7 @@ pub(crate) enum Fate {
     Acknowledged {
         index: u64,
     },
-    Refused(ProposeError),
+    Rejected(ProposeError),
     /// A later lease has begun to serve without it.
     Overtaken,
 }
@@ -115,7 +115,7 @@ impl Ledger {
     fn seen(&mut self, id: u64) -> Verdict {
         let command = &mut self.commands[id as usize];
         match command.fate {
-            Fate::Refused(why) => return Err(format!("I3: command {id} is applied, and was refused: {why}")),
+            Fate::Rejected(why) => return Err(format!("I3: command {id} is applied, and was refused: {why}")),
             Fate::Overtaken => return Err(format!("I6: command {id} is applied after a later lease began")),
             Fate::Open => command.fate = Fate::Applied,
             Fate::Applied | Fate::Acknowledged { .. } => {}
@@ -134,8 +134,8 @@ impl Ledger {
         Ok(())
     }
 
-    pub(crate) fn refused(&mut self, id: u64, why: ProposeError) -> Verdict {
-        match std::mem::replace(&mut self.commands[id as usize].fate, Fate::Refused(why)) {
+    pub(crate) fn rejected(&mut self, id: u64, why: ProposeError) -> Verdict {
+        match std::mem::replace(&mut self.commands[id as usize].fate, Fate::Rejected(why)) {
             Fate::Open | Fate::Overtaken => Ok(()),
             _ => Err(format!("I3: command {id} was applied, and is refused: {why}")),
         }
@@ -154,7 +154,7 @@ impl Ledger {
         self.given.entry(term).or_insert(floor);
         for id in 0..self.commands.len() {
             let Command { term: older, fate, .. } = self.commands[id];
-            let is_decided = matches!(fate, Fate::Refused(_) | Fate::Overtaken);
+            let is_decided = matches!(fate, Fate::Rejected(_) | Fate::Overtaken);
             if older >= term || is_decided || self.holds(engine, id as u64) {
                 continue;
             }

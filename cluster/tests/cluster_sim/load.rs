@@ -14,7 +14,7 @@ use crate::report::Tally;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
 /// Ranges that a run tries to split off at most.
-const MOST_SPLITS: u64 = 5;
+const MAX_SPLITS: u64 = 5;
 
 #[derive(Default)]
 pub(crate) struct Load {
@@ -104,13 +104,13 @@ impl World {
             // The injected bug is for the followers to show.
             Ok(_) if names_file && self.planted.is_some() => return Ok(()),
             Err(ProposeError::LocalFiles) if names_file => {
-                (Tally::FilesRefused, self.ledger.refused(id, ProposeError::LocalFiles))
+                (Tally::FilesRejected, self.ledger.rejected(id, ProposeError::LocalFiles))
             }
             Ok(_) if names_file => return Err(format!("command {id} names a file, and is acknowledged")),
             Ok(applied) => (Tally::Commit, self.ledger.acknowledged(id, applied.index)),
             Err(ProposeError::Unknown) => (Tally::Unknown, Ok(())),
-            Err(why) if is_old => (Tally::OldLeaseRefused, self.ledger.refused(id, why)),
-            Err(why) => (Tally::Refused, self.ledger.refused(id, why)),
+            Err(why) if is_old => (Tally::OldLeaseRejected, self.ledger.rejected(id, why)),
+            Err(why) => (Tally::Rejected, self.ledger.rejected(id, why)),
         };
         self.count(tally);
         verdict
@@ -152,7 +152,7 @@ impl World {
 
     pub(crate) fn split(&mut self) -> Verdict {
         let key = vec![3, self.random(0..256) as u8, self.load.splits as u8];
-        let Some(leader) = self.leader().filter(|_| self.load.splits < MOST_SPLITS) else { return Ok(()) };
+        let Some(leader) = self.leader().filter(|_| self.load.splits < MAX_SPLITS) else { return Ok(()) };
         let (pid, term) = (leader.pid, leader.lease.as_ref().expect("it leads").term());
         let route = leader.driver.shared().ranges.find(&key).expect("the ranges tile the keys").route();
         self.load.splits += 1;

@@ -45,7 +45,7 @@ mod world;
 use std::ops::Range;
 
 use cluster::driver::PlantedBug;
-use faults::MOST_DRIFT;
+use faults::MAX_DRIFT;
 use report::{Report, Tally, Times};
 use runs::{Mishap, run};
 use world::{MS, SECOND, Verdict, World};
@@ -91,7 +91,7 @@ fn seeds_hold_the_invariants() {
     if count >= DEFAULT_SEEDS {
         assert_ne!(reports[0].trace, reports[1].trace, "the trace tells runs apart");
         assert_eq!(total.rarer_than(count), [], "each of these should happen once a seed");
-        assert!(total.of(Tally::Commit) > total.of(Tally::Refused) + total.of(Tally::Unknown));
+        assert!(total.of(Tally::Commit) > total.of(Tally::Rejected) + total.of(Tally::Unknown));
     }
 }
 
@@ -239,14 +239,14 @@ fn a_promise_forgotten_in_a_restart_is_caught() {
 }
 
 #[test]
-fn an_entry_that_is_sent_and_refused_is_caught() {
-    caught(PlantedBug::SentBeforeRefused, &["refused"]);
+fn an_entry_that_is_sent_and_rejected_is_caught() {
+    caught(PlantedBug::SentBeforeRejected, &["refused"]);
 }
 
 #[test]
 fn leases_bear_the_drift_that_is_allowed_and_not_much_more() {
-    passes(seeds(CALM_PART), |world| world.drift_apart(MOST_DRIFT));
+    passes(seeds(CALM_PART), |world| world.drift_apart(MAX_DRIFT));
     let mut broken =
-        (0..BUG_SEEDS).filter_map(|seed| run(seed, None, |w| w.drift_apart(2 * MOST_DRIFT)).err());
+        (0..BUG_SEEDS).filter_map(|seed| run(seed, None, |w| w.drift_apart(2 * MAX_DRIFT)).err());
     eprintln!("twice the drift: {}", broken.find(|why| why.contains("I4")).expect("two leases at once"));
 }

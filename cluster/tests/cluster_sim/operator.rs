@@ -14,8 +14,8 @@ use crate::host::{Ending, Waiter};
 use crate::report::Tally;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
-pub(crate) const LEAST_NODES: usize = 3;
-pub(crate) const MOST_NODES: usize = 7;
+pub(crate) const MIN_NODES: usize = 3;
+pub(crate) const MAX_NODES: usize = 7;
 
 pub(crate) struct Operator {
     /// Nodes join while fewer stay.
@@ -74,7 +74,7 @@ impl World {
             let is_due = self.storm_until <= self.now && self.operator.dead_voter.is_none();
             let is_replaced = leaves(member.id) && staying >= self.operator.nodes;
             member.state.stays()
-                && (is_replaced || is_due && self.is_gone(member.id) && staying >= LEAST_NODES)
+                && (is_replaced || is_due && self.is_gone(member.id) && staying >= MIN_NODES)
         };
         if let Some(member) = members.values().find(has_left) {
             self.store(Tally::Removal, Member { state: MemberState::Removed, ..member.clone() })?;
@@ -148,10 +148,10 @@ impl World {
             MemberState::Active if could_lead && !self.is_gone(member.id) && self.chance(50) => {
                 (Tally::Drain, MemberState::Draining)
             }
-            state if state.stays() && others.len() >= LEAST_NODES && !self.chance(20) => {
+            state if state.stays() && others.len() >= MIN_NODES && !self.chance(20) => {
                 (Tally::Decommission, MemberState::Decommissioning)
             }
-            _ if self.is_gone(member.id) || others.len() >= MOST_NODES => return Ok(()),
+            _ if self.is_gone(member.id) || others.len() >= MAX_NODES => return Ok(()),
             _ => (Tally::Recommission, MemberState::Active),
         };
         self.store(change, Member { state, ..member })
@@ -167,7 +167,7 @@ impl World {
         let shared = newest.driver.shared();
         let is_whole = shared.members.present().iter().all(|member| !self.is_gone(member.id));
         let is_wide = |range: &Arc<Descriptor>| {
-            [Incoming, Outgoing].into_iter().all(|role| range.nodes(&[Voter, role]).len() >= LEAST_NODES)
+            [Incoming, Outgoing].into_iter().all(|role| range.nodes(&[Voter, role]).len() >= MIN_NODES)
         };
         is_whole && shared.ranges.get(META).is_some() && shared.ranges.all().values().all(is_wide)
     }

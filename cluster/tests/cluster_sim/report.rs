@@ -15,11 +15,11 @@ macro_rules! tallies {
 tallies! {
     Dropped, Delayed, Reordered, Repeated, QueueFull,
     WholePartition, OneWayPartition, RingPartition, Muffled, Skewed,
-    Pause, Drift, WallClockJump, DiskStall, LoopStall, DiskFull, AppendRefused,
+    Pause, Drift, WallClockJump, DiskStall, LoopStall, DiskFull, AppendRejected,
     Kill, CleanStop, PowerCut, PowerCutOfAll, CutAtDiskOperation, CutBeforeSync, CrashInPromise, CrashInInstall,
     HandOver, Split, Join, Drain, Decommission, Recommission, Removal, DeadVoterReplaced,
     Snapshot, SnapshotFailed, Checkpoint,
-    Lease, Commit, Refused, Unknown, OldLeaseRefused, FilesRefused, Timestamp, LeaseRead, Reached, Audit,
+    Lease, Commit, Rejected, Unknown, OldLeaseRejected, FilesRejected, Timestamp, LeaseRead, Reached, Audit,
 }
 
 #[derive(Clone, Default)]
@@ -46,8 +46,8 @@ impl Report {
     }
 
     /// What has happened less often than that.
-    pub(crate) fn rarer_than(&self, least: u64) -> Vec<Tally> {
-        ALL.iter().copied().filter(|what| self.of(*what) < least).collect()
+    pub(crate) fn rarer_than(&self, min: u64) -> Vec<Tally> {
+        ALL.iter().copied().filter(|what| self.of(*what) < min).collect()
     }
 }
 
@@ -72,10 +72,10 @@ impl Times {
 
 impl fmt::Display for Times {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [least, median, p90, p99, most] = [0, 50, 90, 99, 100].map(|p| self.percentile(p) / 1000);
+        let [min, median, p90, p99, max] = [0, 50, 90, 99, 100].map(|p| self.percentile(p) / 1000);
         write!(
             f,
-            "{} times, ms: least {least}, median {median}, p90 {p90}, p99 {p99}, most {most}",
+            "{} times, ms: least {min}, median {median}, p90 {p90}, p99 {p99}, most {max}",
             self.0.len()
         )
     }

@@ -6,7 +6,7 @@ use cluster::NodeId;
 use cluster::driver::{Event, PlantedBug};
 
 use crate::host::Ending;
-use crate::operator::{LEAST_NODES, MOST_NODES};
+use crate::operator::{MIN_NODES, MAX_NODES};
 use crate::report::{Report, Tally};
 use crate::world::{MS, SECOND, Verdict, World};
 
@@ -25,7 +25,7 @@ pub(crate) fn run<T>(
     planted: Option<PlantedBug>,
     course: impl FnOnce(&mut World) -> Verdict<T>,
 ) -> Verdict<T> {
-    let nodes = LEAST_NODES + [0, 0, 0, 1, 1, 2, 3, MOST_NODES - LEAST_NODES][seed as usize % 8];
+    let nodes = MIN_NODES + [0, 0, 0, 1, 1, 2, 3, MAX_NODES - MIN_NODES][seed as usize % 8];
     let mut world = World::new(seed, nodes, planted);
     let verdict = catch_unwind(AssertUnwindSafe(|| course(&mut world)));
     let verdict = verdict.unwrap_or_else(|_| Err("a node has panicked".to_owned()));
@@ -186,9 +186,9 @@ impl World {
             Mishap::DiskStall => self.stall_disk(node, lasts),
             Mishap::DiskFull => {
                 // From when the log has used up what it had reserved.
-                let (refused, until) = (self.report.of(Tally::AppendRefused), self.now + lasts);
+                let (rejected, until) = (self.report.of(Tally::AppendRejected), self.now + lasts);
                 self.fill_disk(node, lasts);
-                while self.report.of(Tally::AppendRefused) == refused && self.now < until {
+                while self.report.of(Tally::AppendRejected) == rejected && self.now < until {
                     self.run_for(MS)?;
                 }
             }

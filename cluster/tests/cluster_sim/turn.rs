@@ -98,7 +98,7 @@ impl World {
             Ok(Step::Idle) => liveness.turns(None),
             Ok(Step::Appended) => liveness.waits_for_disk(Some(mono)),
             Ok(Step::Applied) => liveness.waits_for_disk(None),
-            Ok(Step::Synced | Step::Refused) => {}
+            Ok(Step::Synced | Step::Rejected) => {}
             Err(Error::Storage(storage::Error::DiskFull { .. })) => {
                 liveness.waits_for_disk(Some(Duration::ZERO));
                 self.observe(pid)?;
@@ -131,9 +131,9 @@ impl World {
                 let micros = self.host(pid.node).sync_micros;
                 Ok(Some(self.random(micros / 2..micros * 3 / 2)))
             }
-            Step::Refused => {
+            Step::Rejected => {
                 self.tell(format_args!("node {}: its log is full", pid.node.0));
-                self.count(Tally::AppendRefused);
+                self.count(Tally::AppendRejected);
                 self.checkpoint(pid);
                 Ok(None)
             }

@@ -20,7 +20,7 @@ use tempfile::TempDir;
 
 use crate::proxy::Proxy;
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// Small, so that a full disk is met soon.
 const LOG: LogOptions = LogOptions { segment_bytes: 64 << 10, cache_bytes: 64 << 10, max_bytes: 64 << 20 };
 const RESERVE_BYTES: u64 = 256 << 10;
@@ -57,14 +57,14 @@ pub(crate) fn comes<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = look() {
             return found;
         }
-        assert!(began.elapsed() < PATIENCE, "{what} does not come");
+        assert!(began.elapsed() < TIMEOUT, "{what} does not come");
         std::thread::sleep(Duration::from_millis(2));
     }
 }
 
 pub(crate) fn run<T>(work: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async { tokio::time::timeout(PATIENCE, work).await }).expect("it ends")
+    runtime.block_on(async { tokio::time::timeout(TIMEOUT, work).await }).expect("it ends")
 }
 
 /// Three voters.

@@ -7,7 +7,7 @@ mod proxy;
 
 use cluster::keys::META;
 use cluster::members::MemberState;
-use cluster::net::{FormError, Refusal};
+use cluster::net::{FormError, Rejection};
 use cluster::{NodeId, ProposeError};
 use machine::{Machine, NEW, OLD, comes, leader, run, three, write};
 use proxy::Proxy;
@@ -58,13 +58,13 @@ fn a_node_that_replaces_a_lost_one_is_settled_when_it_votes_and_a_spare_one_with
     let proxy = all.remove((leader(&all).0 + 1) % 3).proxy.clone();
     // It gets its snapshot, and cannot catch up.
     proxy.hang_all_links();
-    let mut heir = Machine::at(proxy);
-    heir.start(NEW, Some(all[0].address())).unwrap();
-    comes("its snapshot", || heir.node().ranges().get(META).and(heir.node().leader_id()));
-    assert!(!heir.node().is_settled());
-    heir.proxy.hang_open_links();
-    comes("its place", || heir.node().is_settled().then_some(()));
-    assert!(heir.votes());
+    let mut child = Machine::at(proxy);
+    child.start(NEW, Some(all[0].address())).unwrap();
+    comes("its snapshot", || child.node().ranges().get(META).and(child.node().leader_id()));
+    assert!(!child.node().is_settled());
+    child.proxy.hang_open_links();
+    comes("its place", || child.node().is_settled().then_some(()));
+    assert!(child.votes());
     let mut spare = Machine::at(Proxy::start());
     spare.start(NEW, Some(all[0].address())).unwrap();
     comes("the place of the spare", || spare.node().is_settled().then_some(()));
@@ -99,8 +99,8 @@ fn empty_nodes_do_not_bootstrap_beside_a_member_that_dials_any_of_them() {
         format!("cluster {} expects a node at {}", all[0].net().identity().cluster(), second.address());
     let list = join.clone();
     std::thread::spawn(move || second.start(NEW, Some(list)));
-    let refused = first.start(NEW, Some(join)).unwrap_err().to_string();
-    assert!(refused.starts_with(&expected), "{refused}");
+    let rejected = first.start(NEW, Some(join)).unwrap_err().to_string();
+    assert!(rejected.starts_with(&expected), "{rejected}");
 }
 
 fn require(all: &[Machine]) -> Result<(), FormError> {
@@ -124,9 +124,9 @@ fn a_new_form_waits_for_the_last_old_node_which_cannot_come_back_under_any_leade
     let (at, _) = leader(&all);
     all[at].stop();
     let (next, _) = leader(&all);
-    let too_old = Refusal::TooOld { lacks: "novelty".to_owned(), version: OLD.0.to_owned() };
-    let refused = Machine::at(Proxy::start()).start(OLD, Some(all[next].address())).unwrap_err();
-    assert!(refused.to_string().ends_with(&too_old.to_string()), "{refused}");
+    let too_old = Rejection::TooOld { lacks: "novelty".to_owned(), version: OLD.0.to_owned() };
+    let rejected = Machine::at(Proxy::start()).start(OLD, Some(all[next].address())).unwrap_err();
+    assert!(rejected.to_string().ends_with(&too_old.to_string()), "{rejected}");
     all[at].start(OLD, None).unwrap();
     assert_eq!(run(all[at].net().expelled()), too_old);
     assert_eq!(
@@ -151,6 +151,6 @@ fn an_old_node_that_leaves_holds_no_form_up_and_is_not_taken_back() {
     run(all[0].operator().set_state(NodeId(3), MemberState::Decommissioning)).unwrap();
     all[2].stop();
     require(&all).unwrap();
-    let refused = run(all[0].operator().set_state(NodeId(3), MemberState::Active)).unwrap_err();
-    assert!(refused.to_string().contains("cannot read the cluster's data"), "{refused}");
+    let rejected = run(all[0].operator().set_state(NodeId(3), MemberState::Active)).unwrap_err();
+    assert!(rejected.to_string().contains("cannot read the cluster's data"), "{rejected}");
 }

@@ -12,7 +12,7 @@ pub(crate) const KEYS: u64 = 12;
 enum Fate {
     Open,
     Answered,
-    Refused,
+    Rejected,
 }
 
 #[derive(Clone, Debug)]
@@ -68,8 +68,8 @@ impl Model {
     }
 
     /// Rejected for sure: it must never be seen.
-    pub(crate) fn refused(&mut self, range: RangeId, id: u64) {
-        self.set(range, id, Fate::Refused);
+    pub(crate) fn rejected(&mut self, range: RangeId, id: u64) {
+        self.set(range, id, Fate::Rejected);
     }
 
     fn set(&mut self, range: RangeId, id: u64, fate: Fate) {
@@ -105,11 +105,11 @@ impl Model {
                     range.0, lost.id
                 ));
             }
-            if commands.iter().any(|c| c.id == held && c.fate == Fate::Refused) {
+            if commands.iter().any(|c| c.id == held && c.fate == Fate::Rejected) {
                 return Err(format!("range {}: refused command {held} was applied", range.0));
             }
             unknown += commands.iter().filter(|c| c.fate == Fate::Open).count() as u64;
-            commands.retain(|c| c.id <= held && c.fate != Fate::Refused);
+            commands.retain(|c| c.id <= held && c.fate != Fate::Rejected);
             commands.iter_mut().for_each(|c| c.fate = Fate::Answered);
             compare(engine, range, commands)?;
         }

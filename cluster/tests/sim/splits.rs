@@ -10,7 +10,7 @@ use super::world::{Life, World};
 /// Takes the place of a command's id in a ticket.
 pub(crate) const SPLIT: u64 = 0;
 /// Ranges that a run makes at most.
-const MOST: u64 = 12;
+const MAX_SPLITS: u64 = 12;
 
 /// The ranges of tables that must exist.
 pub(crate) struct Splits {
@@ -27,7 +27,7 @@ impl Default for Splits {
 impl World {
     /// Requests a split at a random key; two in a row may meet.
     pub(crate) fn split(&mut self, life: &mut Life) {
-        if self.splits.next > FIRST_DATA.0 + MOST {
+        if self.splits.next > FIRST_DATA.0 + MAX_SPLITS {
             return;
         }
         let key = vec![3, self.random(256) as u8, self.random(256) as u8];

@@ -32,7 +32,7 @@ const BROKEN_RECOVERIES: u32 = 4;
 pub(crate) struct Report {
     pub(crate) seed: u64,
     pub(crate) commits: u64,
-    pub(crate) refused: u64,
+    pub(crate) rejected: u64,
     pub(crate) splits: u64,
     pub(crate) unknown: u64,
     pub(crate) timestamps: u64,
@@ -49,7 +49,7 @@ pub(crate) struct Report {
 impl Report {
     pub(crate) fn add(&mut self, other: &Report) {
         self.commits += other.commits;
-        self.refused += other.refused;
+        self.rejected += other.rejected;
         self.splits += other.splits;
         self.unknown += other.unknown;
         self.timestamps += other.timestamps;
@@ -65,9 +65,9 @@ impl Report {
 
     /// Runs that never meet a fault prove nothing.
     pub(crate) fn assert_covers(&self) {
-        let hit = [self.refused, self.splits, self.unknown, self.cuts, self.errors, self.broken_recoveries];
+        let hit = [self.rejected, self.splits, self.unknown, self.cuts, self.errors, self.broken_recoveries];
         assert!(hit.iter().all(|n| *n > 0) && self.lost > 0 && self.torn > 0 && self.full > 0, "{self}");
-        assert!(self.commits > self.refused + self.unknown, "too few commits: {self}");
+        assert!(self.commits > self.rejected + self.unknown, "too few commits: {self}");
     }
 }
 
@@ -79,7 +79,7 @@ impl fmt::Display for Report {
              broken-recoveries {} checkpoints {} lost-writes {} torn-writes {} disk-full {} trace {:016x}",
             self.seed,
             self.commits,
-            self.refused,
+            self.rejected,
             self.splits,
             self.unknown,
             self.timestamps,
@@ -349,8 +349,8 @@ impl World {
                 }
                 Err(ProposeError::Unknown) => return Err("a one-voter group lost its lead".to_owned()),
                 Err(_) => {
-                    self.model.refused(range, id);
-                    self.report.refused += 1;
+                    self.model.rejected(range, id);
+                    self.report.rejected += 1;
                     self.trace(&[id]);
                 }
             }

@@ -9,7 +9,7 @@ use std::io::Read;
 use std::path::Path;
 
 /// Some 15,000 rules. Those that a client may fit travel to the leader in one message.
-const MOST_BYTES: u64 = 1 << 20;
+const MAX_BYTES: u64 = 1 << 20;
 
 type Line = (i32, Result<Rule, String>);
 
@@ -35,10 +35,10 @@ pub(crate) fn rows(path: &Path, client_ca: Option<&Path>) -> Result<Vec<RuleRow>
 /// Comments may be in any encoding.
 fn read(path: &Path) -> Result<String, String> {
     let mut bytes = Vec::new();
-    match File::open(path).and_then(|file| file.take(MOST_BYTES + 1).read_to_end(&mut bytes)) {
+    match File::open(path).and_then(|file| file.take(MAX_BYTES + 1).read_to_end(&mut bytes)) {
         Err(error) => Err(format!("could not open configuration file \"{}\": {error}", path.display())),
-        Ok(length) if length as u64 > MOST_BYTES => {
-            Err(format!("configuration file \"{}\" is longer than {MOST_BYTES} bytes", path.display()))
+        Ok(length) if length as u64 > MAX_BYTES => {
+            Err(format!("configuration file \"{}\" is longer than {MAX_BYTES} bytes", path.display()))
         }
         Ok(_) => Ok(String::from_utf8_lossy(&bytes).into_owned()),
     }

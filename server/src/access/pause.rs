@@ -15,16 +15,16 @@ const FREE: u32 = 4;
 /// Each pause is twice the one before.
 const FIRST: Duration = Duration::from_millis(250);
 /// Well below the default of `--authentication-timeout`.
-const LONGEST: Duration = Duration::from_secs(16);
+const MAX_PAUSE: Duration = Duration::from_secs(16);
 /// After so long without a wrong password the count restarts.
 const FORGOTTEN: Duration = Duration::from_secs(600);
-/// Beyond so many the source that has failed longest ago is forgotten. With `MOST_ROLES` that is about 5 MB.
-const MOST_SOURCES: usize = 4096;
+/// Beyond so many the source that has failed longest ago is forgotten. With `MAX_ROLES` that is about 5 MB.
+const MAX_SOURCES: usize = 4096;
 /// Further roles of a source share one count: trying other names must not push out a name's own.
-const MOST_ROLES: usize = 16;
+const MAX_ROLES: usize = 16;
 /// Clients that wait for their password check: half of the places for logging in, and a quarter of that from one source.
-const MOST_WAITING: usize = crate::descriptors::LOGINS / 2;
-const MOST_WAITING_OF_ONE: usize = MOST_WAITING / 4;
+const MAX_WAITING: usize = crate::descriptors::LOGINS / 2;
+const MAX_WAITING_OF_ONE: usize = MAX_WAITING / 4;
 
 /// Where passwords come from.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -108,11 +108,11 @@ impl State {
         let of = |role| all.iter().find(|failures| failures.role == role);
         let failures = of(Some(role)).or_else(|| of(None))?;
         let doublings = failures.count.checked_sub(FREE + 1)?;
-        Some(failures.last + FIRST.saturating_mul(2_u32.saturating_pow(doublings)).min(LONGEST))
+        Some(failures.last + FIRST.saturating_mul(2_u32.saturating_pow(doublings)).min(MAX_PAUSE))
     }
 
     fn count(&mut self, source: &Source, role: u64, now: Instant) {
-        if self.failures.len() >= MOST_SOURCES && !self.failures.contains_key(source) {
+        if self.failures.len() >= MAX_SOURCES && !self.failures.contains_key(source) {
             let oldest = self.failures.iter().min_by_key(|(_, all)| all.iter().map(|it| it.last).max());
             if let Some(oldest) = oldest.map(|(source, _)| source.clone()) {
                 self.failures.remove(&oldest);
@@ -121,7 +121,7 @@ impl State {
         let all = self.failures.entry(source.clone()).or_default();
         all.retain(|failures| now < failures.last + FORGOTTEN);
         let has = |role| all.iter().any(|failures| failures.role == role);
-        let role = (has(Some(role)) || (all.len() < MOST_ROLES && !has(None))).then_some(role);
+        let role = (has(Some(role)) || (all.len() < MAX_ROLES && !has(None))).then_some(role);
         match all.iter_mut().find(|failures| failures.role == role) {
             Some(failures) => (failures.count, failures.last) = (failures.count.saturating_add(1), now),
             None => all.push(Failures { role, count: 1, last: now }),
@@ -130,7 +130,7 @@ impl State {
 
     fn wait(&mut self, source: &Source) -> Result<(), Crowded> {
         let own = self.waiting.iter().filter(|other| *other == source).count();
-        if self.waiting.len() >= MOST_WAITING || own >= MOST_WAITING_OF_ONE {
+        if self.waiting.len() >= MAX_WAITING || own >= MAX_WAITING_OF_ONE {
             return Err(Crowded);
         }
         self.waiting.push(source.clone());
@@ -181,11 +181,11 @@ mod tests {
         let (mut state, now) = (State::default(), Instant::now());
         (0..=FREE).for_each(|_| state.count(&source(0), 0, now));
         (1..1000).for_each(|role| state.count(&source(0), role, now));
-        assert_eq!(state.failures[&source(0)].len(), MOST_ROLES + 1);
+        assert_eq!(state.failures[&source(0)].len(), MAX_ROLES + 1);
         assert_eq!(state.turn(&source(0), 0), Some(now + FIRST));
-        assert_eq!(state.turn(&source(0), 5000), Some(now + LONGEST));
-        (1..=MOST_SOURCES).for_each(|number| state.count(&source(number), 0, now + FIRST));
-        assert_eq!(state.failures.len(), MOST_SOURCES);
+        assert_eq!(state.turn(&source(0), 5000), Some(now + MAX_PAUSE));
+        (1..=MAX_SOURCES).for_each(|number| state.count(&source(number), 0, now + FIRST));
+        assert_eq!(state.failures.len(), MAX_SOURCES);
         assert!(!state.failures.contains_key(&source(0)));
     }
 
@@ -204,8 +204,8 @@ mod tests {
                 waiting.push((source, client));
             }
         }
-        assert_eq!(waiting.len(), MOST_WAITING);
-        assert_eq!(waiting.iter().filter(|(from, _)| **from == sources[0]).count(), MOST_WAITING_OF_ONE);
+        assert_eq!(waiting.len(), MAX_WAITING);
+        assert_eq!(waiting.iter().filter(|(from, _)| **from == sources[0]).count(), MAX_WAITING_OF_ONE);
         assert!(pauses.in_turn(&source(11), "ann", || (), |()| false).await.is_ok());
         drop(waiting);
         assert!(pauses.state.lock().waiting.is_empty());

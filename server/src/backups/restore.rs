@@ -27,7 +27,7 @@ const ENGINE_BYTES: usize = 256 << 20;
 /// What may be in a directory that counts as empty: a file system's own, and the lock.
 const NOTHING: [&str; 2] = ["lost+found", "LOCK"];
 /// What a restore makes.
-const FOLDERS: [&str; 3] = ["log", hybrid::FOLDERS[0], hybrid::FOLDERS[1]];
+const DIRECTORIES: [&str; 3] = ["log", hybrid::DIRECTORIES[0], hybrid::DIRECTORIES[1]];
 const FILES: [&str; 2] = ["STORE", "STORE.tmp"];
 
 /// A clock that is past the restored timestamp, whatever this machine's says: new commits must lie above all versions.
@@ -119,7 +119,7 @@ fn begin(dir: &Path) -> backup::Result<DirLock> {
 
 /// Removes what an earlier attempt has left.
 fn clear(dir: &Path) -> storage::Result<()> {
-    for path in FOLDERS.map(|name| dir.join(name)).into_iter().filter(|path| path.exists()) {
+    for path in DIRECTORIES.map(|name| dir.join(name)).into_iter().filter(|path| path.exists()) {
         std::fs::remove_dir_all(&path).map_err(|source| io("remove", &path, source))?;
     }
     FILES

@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_work_is_refused_by_name() {
+    fn what_cannot_work_is_rejected_by_name() {
         for (file, told) in [
             ("locality = 'zone=a'", "locality is for a node of a cluster"),
             ("rpc-addr = '0.0.0.0:7432'", "advertise-addr has to say"),

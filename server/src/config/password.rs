@@ -8,7 +8,7 @@ use std::io::Read;
 use std::path::Path;
 
 /// Bytes of a file: far above any password, and below what a file that was named by mistake may have.
-const LONGEST_FILE: usize = 4096;
+const MAX_FILE_BYTES: usize = 4096;
 
 /// Text that no log and no error shows.
 #[derive(Clone, PartialEq, Eq)]
@@ -41,10 +41,10 @@ impl Password {
 fn read(file: &Path) -> Result<String, ConfigError> {
     let mut bytes = Vec::new();
     File::open(file)
-        .and_then(|opened| opened.take(LONGEST_FILE as u64 + 1).read_to_end(&mut bytes))
+        .and_then(|opened| opened.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes))
         .map_err(|error| ConfigError(format!("password-file: cannot read {}: {error}", file.display())))?;
-    if bytes.len() > LONGEST_FILE {
-        return wrong(format!("password-file {} has more than {LONGEST_FILE} bytes", file.display()));
+    if bytes.len() > MAX_FILE_BYTES {
+        return wrong(format!("password-file {} has more than {MAX_FILE_BYTES} bytes", file.display()));
     }
     String::from_utf8(bytes).or_else(|_| wrong(format!("password-file {} is not UTF-8", file.display())))
 }

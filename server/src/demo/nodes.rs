@@ -226,12 +226,12 @@ impl Demo {
 
 /// The demo's options for one of so many nodes, which share its memory.
 fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
-    const LEAST_MEMORY: u64 = 64 << 20;
+    const MIN_MEMORY: u64 = 64 << 20;
     let urls = config.saga_urls.iter().map(|(name, url)| format!("{name}={url}"));
     let format =
         clap::ValueEnum::to_possible_value(&config.log_format).map(|value| value.get_name().to_owned());
     let texts = [
-        ("--memory", Some((config.memory / nodes as u64).max(LEAST_MEMORY).to_string())),
+        ("--memory", Some((config.memory / nodes as u64).max(MIN_MEMORY).to_string())),
         ("--gc-ttl", Some(format!("{}ms", config.gc_ttl.as_millis()))),
         ("--btree-gc-ttl", Some(format!("{}ms", config.btree_gc_ttl.as_millis()))),
         ("--range-size", config.range_size.map(|bytes| bytes.to_string())),

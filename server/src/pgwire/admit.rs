@@ -1,6 +1,6 @@
 //! Whether a client may come in: the rule that is its own (`access`), and the proof that this requires.
 
-use super::auth::{self, Refusal};
+use super::auth::{self, Rejection};
 use super::listener::Shared;
 use super::startup::Startup;
 use crate::access::{ClientCert, Method, Way};
@@ -27,20 +27,20 @@ pub(super) async fn admit(
     shared: &Shared,
     leading: &Leading,
     startup: &Startup,
-) -> io::Result<Result<(Login, Method), Refusal>> {
+) -> io::Result<Result<(Login, Method), Rejection>> {
     let found = run::login(&leading.sql, &startup.database, &startup.user)
         .and_then(|login| Ok((demand(&visitor.arrival.origin, shared, startup, &login)?, login)));
     let (demand, login) = match found {
         Ok(found) => found,
         Err(error) => return Ok(Err(error.into())),
     };
-    if let Err(refusal) = prove(visitor, shared, leading, startup, &login, demand).await? {
-        return Ok(Err(Refusal { rule: demand.line, ..refusal }));
+    if let Err(rejection) = prove(visitor, shared, leading, startup, &login, demand).await? {
+        return Ok(Err(Rejection { rule: demand.line, ..rejection }));
     }
     Ok(login
         .checked(&startup.database, &startup.user)
         .map(|login| (login, demand.method))
-        .map_err(Refusal::from))
+        .map_err(Rejection::from))
 }
 
 fn demand(origin: &Origin, shared: &Shared, startup: &Startup, login: &Login) -> Result<Demand, SqlError> {
@@ -79,7 +79,7 @@ async fn prove(
     startup: &Startup,
     login: &Login,
     Demand { method, client_cert, .. }: Demand,
-) -> io::Result<Result<(), Refusal>> {
+) -> io::Result<Result<(), Rejection>> {
     let (origin, user) = (&visitor.arrival.origin, &startup.user);
     if client_cert.is_some() && origin.client_name.is_none() {
         return Ok(Err(not_authorized("connection requires a valid client certificate".to_owned()).into()));
@@ -91,12 +91,12 @@ async fn prove(
         Method::Scram | Method::Md5 => auth::password(visitor, shared, startup, login, leading).await?,
         Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(()),
         Method::Peer => {
-            Err(Refusal::because(failed(method, origin, startup), "the system's user has another name"))
+            Err(Rejection::because(failed(method, origin, startup), "the system's user has another name"))
         }
     };
     if proved.is_ok() && is_another {
         let error = failed(method, &visitor.arrival.origin, startup);
-        return Ok(Err(Refusal::because(error, "the certificate has another common name")));
+        return Ok(Err(Rejection::because(error, "the certificate has another common name")));
     }
     Ok(proved)
 }

@@ -21,7 +21,7 @@ const PLAIN: &str = "SCRAM-SHA-256";
 const PLUS: &str = "SCRAM-SHA-256-PLUS";
 
 /// Why a client may not come in.
-pub(crate) struct Refusal {
+pub(crate) struct Rejection {
     pub(super) error: SqlError,
     /// For the log alone: a stranger must not learn which roles there are.
     pub(super) reason: Option<&'static str>,
@@ -29,15 +29,15 @@ pub(crate) struct Refusal {
     pub(super) rule: Option<i32>,
 }
 
-impl Refusal {
-    pub(super) fn because(error: SqlError, reason: &'static str) -> Refusal {
-        Refusal { error, reason: Some(reason), rule: None }
+impl Rejection {
+    pub(super) fn because(error: SqlError, reason: &'static str) -> Rejection {
+        Rejection { error, reason: Some(reason), rule: None }
     }
 }
 
-impl From<SqlError> for Refusal {
-    fn from(error: SqlError) -> Refusal {
-        Refusal { error, reason: None, rule: None }
+impl From<SqlError> for Rejection {
+    fn from(error: SqlError) -> Rejection {
+        Rejection { error, reason: None, rule: None }
     }
 }
 
@@ -48,11 +48,11 @@ pub(super) async fn password(
     startup: &Startup,
     login: &Login,
     leading: &Leading,
-) -> io::Result<Result<(), Refusal>> {
+) -> io::Result<Result<(), Rejection>> {
     let verifier = super::mock::verifier(leading, &startup.user, login);
     Ok(scram(visitor, shared, startup, verifier).await?.map_err(|error| {
         let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login));
-        Refusal { error, reason, rule: None }
+        Rejection { error, reason, rule: None }
     }))
 }
 
@@ -158,7 +158,7 @@ async fn password_message(socket: &mut Socket, input: &mut Input) -> io::Result<
 }
 
 /// Sends the client the reason for its rejection.
-pub(crate) async fn refuse(
+pub(crate) async fn reject(
     socket: &mut Socket,
     out: &mut Vec<u8>,
     error: &SqlError,

@@ -9,7 +9,7 @@ use sql::shared::SessionHandle;
 use tokio::sync::broadcast::{Receiver, Sender, error::TryRecvError};
 
 /// Requests that are kept for a session that waits; older ones are lost.
-const MOST_KEPT: usize = 64;
+const MAX_KEPT: usize = 64;
 
 /// What a cancel request names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub(crate) struct Cancels(Sender<CancelKey>);
 
 impl Default for Cancels {
     fn default() -> Cancels {
-        Cancels(Sender::new(MOST_KEPT))
+        Cancels(Sender::new(MAX_KEPT))
     }
 }
 
@@ -56,6 +56,6 @@ impl Heard {
                 Err(TryRecvError::Empty | TryRecvError::Closed) => break,
             }
         }
-        keys.drain(..keys.len().saturating_sub(MOST_KEPT));
+        keys.drain(..keys.len().saturating_sub(MAX_KEPT));
     }
 }

@@ -559,9 +559,9 @@ impl Connection {
         if !self.session.has_notices() {
             return;
         }
-        let least = self.session.settings().live().notice_level;
+        let min = self.session.settings().live().notice_level;
         for notice in self.session.take_notices() {
-            if NoticeLevel::of(notice.severity) >= least {
+            if NoticeLevel::of(notice.severity) >= min {
                 encode::notice(&mut self.out, notice.severity, &notice.error);
             }
         }

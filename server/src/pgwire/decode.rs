@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn text_that_is_not_utf8_is_refused() {
+    fn text_that_is_not_utf8_is_rejected() {
         let error = text(b"select '\xc3\x28'\0").unwrap_err();
         assert_eq!(error.code(), SqlState::CHARACTER_NOT_IN_REPERTOIRE);
         assert_eq!(error.message(), "invalid byte sequence for encoding \"UTF8\": 0xc3");

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_lengths_and_types_are_refused_before_any_allocation() {
+    fn bad_lengths_and_types_are_rejected_before_any_allocation() {
         for bytes in
             [&b"Q\0\0\0\x03"[..], b"Q\x7f\xff\xff\xff", b"S\0\x01\0\0", b"z\0\0\0\x04", b"B\xff\xff\xff\xff"]
         {

@@ -1,10 +1,10 @@
 //! The connection log: connections, disconnections, and every error sent to a client.
 
-use super::auth::Refusal;
+use super::auth::Rejection;
 use crate::proxy::tunnel::{Arrival, Want};
 use crate::telemetry::errors;
 use sql::log::{CONNECTION, STATEMENT, Who, bounded, bounded_name, millis};
-use sql::parse::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
+use sql::syntax::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
 use sql::session::Session;
 use sql::settings::ErrorLevel;
 use sql::shared::Peer;
@@ -44,7 +44,7 @@ pub(crate) fn stranger(arrival: &Arrival) -> Who {
 }
 
 /// A client is not let in, or is sent away because its node or the leader goes.
-pub(crate) fn refused(who: &Who, Refusal { error, reason, rule }: &Refusal) -> Trace {
+pub(crate) fn rejected(who: &Who, Rejection { error, reason, rule }: &Rejection) -> Trace {
     let (trace, sqlstate, error) = (Trace::of(error), error.code().code(), &*bounded(error.message()));
     let what =
         if sqlstate == SqlState::ADMIN_SHUTDOWN.code() { "session ended" } else { "connection refused" };
@@ -59,7 +59,7 @@ pub(super) fn not_opened(peer: Peer, error: &io::Error) {
     {
         let message = format!("could not accept SSL connection: {cause}");
         let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message);
-        refused(&Who { client: Some(peer), ..Who::default() }, &error.into());
+        rejected(&Who { client: Some(peer), ..Who::default() }, &error.into());
     }
 }
 
@@ -112,7 +112,7 @@ impl<'e> Said<'e> {
     fn of(error: &'e SqlError, text: Option<&'e str>) -> Said<'e> {
         let (fields, code) = (error.fields(), error.code());
         let (detail, context) = (fields.detail.as_deref(), fields.context.as_deref());
-        let least = |statement| Said {
+        let min = |statement| Said {
             message: without_quoted(error.message()),
             detail: None,
             context: None,
@@ -121,7 +121,7 @@ impl<'e> Said<'e> {
         // The statements of functions are in the context, or as the inner text.
         let inner = fields.inner.as_ref().map(|(_, text)| text.as_str());
         if [context, inner].into_iter().flatten().any(may_hold_secret) {
-            return least(text.map(|text| without_strings(text).into()));
+            return min(text.map(|text| without_strings(text).into()));
         }
         // The commit at Sync has no text, and may have been given any.
         let has_parameters = text.is_none_or(|text| text.contains("$1"));
@@ -129,7 +129,7 @@ impl<'e> Said<'e> {
         if text.is_some_and(may_hold_secret)
             || (has_parameters && is_of_class(code, &[SqlState::DATA_EXCEPTION]))
         {
-            return least(statement);
+            return min(statement);
         }
         let shows_row =
             is_of_class(code, &[SqlState::UNIQUE_VIOLATION, SqlState::WITH_CHECK_OPTION_VIOLATION]);

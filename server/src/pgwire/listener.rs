@@ -178,7 +178,7 @@ impl Listener {
         }
         let want = match opened {
             Opened::Closed => return Ok(None),
-            Opened::Refused(error) => Err(error),
+            Opened::Rejected(error) => Err(error),
             Opened::Cancel(key) => {
                 self.shared.cancels.tell(key);
                 if role.cancel(key.pid, &key.secret) {
@@ -197,8 +197,8 @@ impl Listener {
             Ok(want) => Visitor::new(socket, input, out, Arrival::new(origin, want)),
             Err(error) => {
                 let who = sql::log::Who { client: Some(peer), ..Default::default() };
-                let trace = super::journal::refused(&who, &error.clone().into());
-                return super::auth::refuse(&mut socket, &mut out, &error, trace).await.map(|()| None);
+                let trace = super::journal::rejected(&who, &error.clone().into());
+                return super::auth::reject(&mut socket, &mut out, &error, trace).await.map(|()| None);
             }
         };
         match role.leading().filter(|leading| !leading.is_leaving()) {

@@ -1,6 +1,6 @@
 //! A client connection gets its session on this node: a new one, after its password, or the one that it had elsewhere.
 
-use super::auth::Refusal;
+use super::auth::Rejection;
 use super::connection::Connection;
 use super::line::Line;
 use super::listener::Shared;
@@ -44,7 +44,7 @@ async fn begin(
             return Ok(None);
         }
         Want::Resume(image) => {
-            resume(leading, &origin, image).map(|session| (session, None)).map_err(Refusal::from)
+            resume(leading, &origin, image).map(|session| (session, None)).map_err(Rejection::from)
         }
         Want::Start(startup) => {
             let login = log_in(&mut visitor, shared, leading, startup).await?;
@@ -53,9 +53,9 @@ async fn begin(
     };
     let (session, method) = match session {
         Ok(begun) => begun,
-        Err(refusal) => {
-            let trace = journal::refused(&journal::stranger(&visitor.arrival), &refusal);
-            let told = auth::refuse(&mut visitor.socket, &mut visitor.out, &refusal.error, trace);
+        Err(rejection) => {
+            let trace = journal::rejected(&journal::stranger(&visitor.arrival), &rejection);
+            let told = auth::reject(&mut visitor.socket, &mut visitor.out, &rejection.error, trace);
             return tokio::time::timeout(LAST_WORD, told).await?.map(|()| None);
         }
     };
@@ -79,7 +79,7 @@ async fn log_in(
     shared: &Shared,
     leading: &Leading,
     startup: &Startup,
-) -> io::Result<Result<(Login, Method), Refusal>> {
+) -> io::Result<Result<(Login, Method), Rejection>> {
     if let Some(unknown) = &startup.unknown_options {
         encode::negotiate_version(&mut visitor.out, unknown);
     }

@@ -35,7 +35,7 @@ pub(super) enum Opened {
     Cancel(CancelKey),
     /// The client left, or was rejected.
     Closed,
-    Refused(SqlError),
+    Rejected(SqlError),
 }
 
 /// Negotiates until the startup packet is there.
@@ -60,7 +60,7 @@ pub(super) async fn open(
             match input.startup() {
                 Ok(Some(range)) => break range,
                 Ok(None) => {}
-                Err(error) => return Ok((socket, Opened::Refused(error))),
+                Err(error) => return Ok((socket, Opened::Rejected(error))),
             }
             if input.read(&mut socket).await? == 0 {
                 return Ok((socket, Opened::Closed));
@@ -75,7 +75,7 @@ pub(super) async fn open(
                         SqlState::PROTOCOL_VIOLATION,
                         "received unencrypted data after SSL request",
                     );
-                    return Ok((socket, Opened::Refused(error)));
+                    return Ok((socket, Opened::Rejected(error)));
                 }
                 socket.write_all(b"S").await?;
                 socket = socket.encrypted(acceptor).await?;
@@ -93,7 +93,7 @@ pub(super) async fn open(
             version => {
                 let opened = match parse(version, &packet[4..]) {
                     Ok(startup) => Opened::Session(startup),
-                    Err(error) => Opened::Refused(error),
+                    Err(error) => Opened::Rejected(error),
                 };
                 return Ok((socket, opened));
             }
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn bad_startup_packets_are_refused() {
+    fn bad_startup_packets_are_rejected() {
         let code = |version, body: &[u8]| parse(version, body).unwrap_err().code();
         assert_eq!(code(2 << 16, b"user\0a\0\0"), SqlState::FEATURE_NOT_SUPPORTED);
         assert_eq!(code(V3, b"user\0a\0"), SqlState::PROTOCOL_VIOLATION);

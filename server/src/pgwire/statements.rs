@@ -7,8 +7,8 @@ use super::connection::Connection;
 use super::decode::{self, Target};
 use super::input::Frame;
 use sql::log::{STATEMENT, Who, bounded, millis};
-use sql::parse::Statement;
-use sql::parse::secrets::shown_text;
+use sql::syntax::Statement;
+use sql::syntax::secrets::shown_text;
 use sql::session_line;
 use std::sync::Arc;
 use std::time::Instant;
@@ -86,7 +86,7 @@ impl Connection {
     pub(super) fn log_duration(&mut self) {
         let Some(Timed { began, step, text }) = self.timed.take() else { return };
         let (log, took) = (self.session.settings().live().log, began.elapsed());
-        let is_slow = log.slow.is_some_and(|least| took >= least);
+        let is_slow = log.slow.is_some_and(|min| took >= min);
         if is_slow || log.durations {
             let statement = text.filter(|_| is_slow).map(|text| bounded(&shown_text(&text)).into_owned());
             let (who, statement) = (Who::of(self.session.handle()), statement.as_deref());

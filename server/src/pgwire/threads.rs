@@ -12,7 +12,7 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 
 /// A page of metrics that waits for a lock must not keep clients out.
-const LEAST_DOOR_THREADS: usize = 2;
+const MIN_DOOR_THREADS: usize = 2;
 
 /// They end when this is dropped, with the connections that are left.
 pub struct NetworkThreads {
@@ -39,7 +39,7 @@ impl NetworkThreads {
     pub fn start() -> io::Result<NetworkThreads> {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let door = Builder::new_multi_thread()
-            .worker_threads(cores.max(LEAST_DOOR_THREADS))
+            .worker_threads(cores.max(MIN_DOOR_THREADS))
             .thread_name("door")
             .enable_all()
             .build()?;
@@ -60,8 +60,8 @@ impl NetworkThreads {
     /// The thread that has the least to do.
     pub(super) fn freest(&self) -> Seat {
         let seats = self.connections.iter().map(|thread| &thread.seat);
-        let least = seats.min_by_key(|seat| seat.connections.load(Relaxed) + seat.trunks.load(Relaxed));
-        least.expect("there is a thread for each core").clone()
+        let min = seats.min_by_key(|seat| seat.connections.load(Relaxed) + seat.trunks.load(Relaxed));
+        min.expect("there is a thread for each core").clone()
     }
 }
 

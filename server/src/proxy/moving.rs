@@ -5,7 +5,7 @@
 
 use super::tunnel::{Aside, Want, image_json};
 use super::visit::{LAST_WORD, lead_lost};
-use crate::pgwire::auth::{flush, refuse};
+use crate::pgwire::auth::{flush, reject};
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::connection::Connection;
 use crate::pgwire::socket::Socket;
@@ -106,8 +106,8 @@ pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
 
 async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
     out.clear();
-    let trace = crate::pgwire::journal::refused(&sql::log::Who::of(session), &lead_lost().into());
-    tokio::time::timeout(LAST_WORD, refuse(socket, out, &lead_lost(), trace)).await??;
+    let trace = crate::pgwire::journal::rejected(&sql::log::Who::of(session), &lead_lost().into());
+    tokio::time::timeout(LAST_WORD, reject(socket, out, &lead_lost(), trace)).await??;
     socket.shutdown().await
 }
 

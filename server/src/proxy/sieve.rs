@@ -1,7 +1,7 @@
 //! Takes the leader's own messages (`tunnel`) out of what it sends, however the bytes are cut. Those for the client pass as
 //! they come: a large row is never held whole.
 
-use super::tunnel::{Aside, LONGEST};
+use super::tunnel::{Aside, MAX_LENGTH};
 use std::io;
 
 const HEADER: usize = 5;
@@ -57,7 +57,7 @@ impl Sieve {
                 seen(if self.held[HEADER..] == *FATAL { Sifted::Fatal } else { Sifted::Message });
                 out.append(&mut self.held);
                 self.passing = body - looked_at;
-            } else if body > LONGEST {
+            } else if body > MAX_LENGTH {
                 return Err(malformed());
             } else if self.hold(&mut bytes, HEADER + body) {
                 seen(Sifted::Aside(Aside::read(kind, &self.held[HEADER..]).ok_or_else(malformed)?));

@@ -31,7 +31,7 @@ const BEAT_EVERY: Duration = Duration::from_secs(1);
 /// After so many heartbeats of silence the leader ends the link, and with it transactions that hold locks. TCP would wait for a
 /// dead machine for a quarter of an hour, and for a stopped process for ever. Counted, not timed: its own thread may have stood
 /// still.
-const MOST_SILENT_BEATS: u32 = 8;
+const MAX_SILENT_BEATS: u32 = 8;
 
 /// Which node has an end.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -76,7 +76,7 @@ impl Trunk {
     }
 
     async fn beat(&self, end: End) {
-        while self.0.lock().beat() <= MOST_SILENT_BEATS || end == End::Relay {
+        while self.0.lock().beat() <= MAX_SILENT_BEATS || end == End::Relay {
             tokio::time::sleep(BEAT_EVERY).await;
         }
     }

@@ -28,7 +28,7 @@ const REST: u8 = 2;
 const LEAVE: u8 = 3;
 const KEEPALIVE: u8 = 4;
 /// Of a handshake and of the leader's own messages: above the largest serialized state in JSON.
-pub(crate) const LONGEST: usize = 4 << 20;
+pub(crate) const MAX_LENGTH: usize = 4 << 20;
 
 /// A client's connection as the node has it that took it.
 #[derive(Clone, Serialize, Deserialize)]
@@ -118,7 +118,7 @@ impl Arrival {
 
     pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Arrival> {
         let length = from.read_u32().await? as usize;
-        let mut json = vec![0; length.min(2 * LONGEST)];
+        let mut json = vec![0; length.min(2 * MAX_LENGTH)];
         from.read_exact(&mut json).await?;
         Ok(serde_json::from_slice(&json)?)
     }
@@ -182,7 +182,7 @@ pub(crate) fn image_json(image: &SessionImage, lease: LeaseStart) -> Option<Stri
         stamp: Stamp,
     }
     let stamped = Stamped { image, stamp: Stamp { lease_start: Some(lease) } };
-    serde_json::to_string(&stamped).ok().filter(|json| json.len() <= LONGEST)
+    serde_json::to_string(&stamped).ok().filter(|json| json.len() <= MAX_LENGTH)
 }
 
 /// The serialized state, and the lease that made it.

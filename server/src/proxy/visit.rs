@@ -63,7 +63,7 @@ impl Visitor {
 
     /// Serves the client until it leaves or is sent away, on a thread of the network.
     pub(crate) async fn stay(mut self, shared: &Shared, pass: &Pass, elsewhere: &Handle) -> io::Result<()> {
-        let (mut serving, mut patience) = (shared.role.serving(), Patience::default());
+        let (mut serving, mut leader_wait) = (shared.role.serving(), LeaderWait::default());
         loop {
             auth::flush(&mut self.socket, &mut self.out).await?;
             if shared.role.is_closing() {
@@ -78,19 +78,19 @@ impl Visitor {
                         return Ok(());
                     };
                     let Some(moved) = connection.serve(elsewhere.clone()).await? else { return Ok(()) };
-                    (self, patience) = (moved, Patience::default());
+                    (self, leader_wait) = (moved, LeaderWait::default());
                     continue;
                 }
                 Serving::At(leader, term) => match self.relay(shared, (*leader, *term), pass).await {
                     Some(Parting::Over) => return self.send_away_silently().await,
                     Some(Parting::Lost) => return self.send_away(&lead_lost()).await,
-                    Some(Parting::GoesOn) if began.elapsed() > TRY_AGAIN => patience = Patience::default(),
+                    Some(Parting::GoesOn) if began.elapsed() > TRY_AGAIN => leader_wait = LeaderWait::default(),
                     Some(Parting::GoesOn) | None => {}
                 },
                 Serving::Here(_) | Serving::Soon | Serving::Nobody => {}
             }
             let waits = !self.input.is_empty() || !matches!(self.arrival.want, Want::Resume(_));
-            let deadline = waits.then(|| patience.deadline(matches!(place, Serving::Nobody)));
+            let deadline = waits.then(|| leader_wait.deadline(matches!(place, Serving::Nobody)));
             drop(place);
             self.heard.get_or_insert_with(|| shared.cancels.listen());
             tokio::select! {
@@ -172,8 +172,8 @@ impl Visitor {
     }
 
     pub(crate) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
-        let trace = journal::refused(&journal::stranger(&self.arrival), &error.clone().into());
-        tokio::time::timeout(LAST_WORD, auth::refuse(&mut self.socket, &mut self.out, error, trace)).await?
+        let trace = journal::rejected(&journal::stranger(&self.arrival), &error.clone().into());
+        tokio::time::timeout(LAST_WORD, auth::reject(&mut self.socket, &mut self.out, error, trace)).await?
     }
 
     async fn send_away_silently(mut self) -> io::Result<()> {
@@ -200,12 +200,12 @@ async fn replaced(shared: &Shared, term: Term) {
 
 /// Since when a client has been waiting.
 #[derive(Default)]
-struct Patience {
+struct LeaderWait {
     unserved: Option<Instant>,
     without_leader: Option<Instant>,
 }
 
-impl Patience {
+impl LeaderWait {
     fn deadline(&mut self, is_vacant: bool) -> Instant {
         let unserved = *self.unserved.get_or_insert_with(Instant::now) + UNSERVED;
         self.without_leader = is_vacant.then(|| self.without_leader.unwrap_or_else(Instant::now));

@@ -78,8 +78,8 @@ impl Leading {
         if leader.has_network() {
             tokio::spawn(leading.resumption.clone().maintain(db, leading.lease.clone()));
         }
-        if let Some(most) = config.range_size {
-            tokio::spawn(split_ranges(Arc::downgrade(&role.node.cluster), leader.lease().clone(), most));
+        if let Some(max) = config.range_size {
+            tokio::spawn(split_ranges(Arc::downgrade(&role.node.cluster), leader.lease().clone(), max));
         }
         Ok(leading)
     }
@@ -137,14 +137,14 @@ pub(crate) async fn until(limit: Duration, is_true: impl Fn() -> bool) -> bool {
     is_true()
 }
 
-/// Splits ranges that have grown beyond `most` bytes, until the lease is over.
-async fn split_ranges(node: std::sync::Weak<cluster::Node>, lease: Arc<Lease>, most: u64) {
+/// Splits ranges that have grown beyond `max` bytes, until the lease is over.
+async fn split_ranges(node: std::sync::Weak<cluster::Node>, lease: Arc<Lease>, max: u64) {
     loop {
         tokio::time::sleep(SPLIT_EVERY).await;
         let Some(leader) = node.upgrade().and_then(|node| node.leader()).filter(|_| !lease.is_over()) else {
             return;
         };
-        match leader.split_large(most).await {
+        match leader.split_large(max).await {
             Ok(_) => {}
             Err(cluster::Error::ShuttingDown | cluster::Error::Propose(ProposeError::ShuttingDown)) => return,
             Err(_) if lease.is_over() => return,

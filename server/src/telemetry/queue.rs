@@ -51,9 +51,9 @@ impl Queue {
         self.dropped.load(Relaxed)
     }
 
-    pub(super) fn flush(&self, patience: Duration) {
+    pub(super) fn flush(&self, timeout: Duration) {
         let is_busy = |state: &mut State| state.is_writing || !state.waiting.is_empty();
-        self.emptied.wait_while_for(&mut self.state.lock(), is_busy, patience);
+        self.emptied.wait_while_for(&mut self.state.lock(), is_busy, timeout);
     }
 
     fn push(&self, line: &str, room: usize) {

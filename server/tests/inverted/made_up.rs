@@ -49,11 +49,11 @@ impl MadeUp {
     fn some(
         &mut self,
         fewest: usize,
-        most: usize,
+        max: usize,
         between: &str,
         each: impl Fn(&mut MadeUp) -> String,
     ) -> String {
-        let count = fewest + self.below(most - fewest + 1);
+        let count = fewest + self.below(max - fewest + 1);
         (0..count).map(|_| each(self)).collect::<Vec<_>>().join(between)
     }
 

@@ -55,8 +55,8 @@ async fn waits_for_the_prepared_transaction(server: &Server, ending: &str, ledge
         "create table ledger_rest partition of ledger default",
         "delete from payer",
     ] {
-        let refused = ask(&other, sql).await.expect_err(sql);
-        assert!(refused.starts_with("55000 partitioned table"), "{sql}: {refused}");
+        let rejected = ask(&other, sql).await.expect_err(sql);
+        assert!(rejected.starts_with("55000 partitioned table"), "{sql}: {rejected}");
     }
     let copied = ask(&connect(server).await, "create database third template other").await;
     assert!(copied.is_err_and(|error| error.starts_with("55")));

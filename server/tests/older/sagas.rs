@@ -67,7 +67,7 @@ async fn a_directory_and_a_restored_database_lose_the_grants_and_keep_the_sagas(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sagas_run_and_their_tables_refuse_writes_while_the_upgrade_waits() {
+async fn sagas_run_and_their_tables_reject_writes_while_the_upgrade_waits() {
     let dir = tempfile::tempdir().unwrap();
     super::unpack("sagas/kept", dir.path());
     let server = start(options(&dir.path().join("data"))).await;

@@ -5,7 +5,7 @@ mod pause;
 mod rules;
 mod socket;
 
-use super::harness::{PATIENCE, Server, binary, start_words};
+use super::harness::{TIMEOUT, Server, binary, start_words};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -37,9 +37,9 @@ impl Site {
     }
 
     /// Why the server does not start.
-    fn refusal(&self, options: &[&str]) -> String {
+    fn rejection(&self, options: &[&str]) -> String {
         let mut command = Command::new("timeout");
-        command.arg(PATIENCE.as_secs().to_string()).arg(binary());
+        command.arg(TIMEOUT.as_secs().to_string()).arg(binary());
         command.args(start_words(options));
         command.args(["--data-dir", &self.path("other"), "--hba-file", &self.path("hba")]);
         let output = command.args(options).output().unwrap();
@@ -50,7 +50,7 @@ impl Site {
 
 /// The response to a query, or the error. `words` are libpq's, over those of `postgres` without TLS and password.
 pub(super) fn psql(server: &Server, words: &str, query: &str) -> String {
-    let (port, limit) = (server.sql.port(), PATIENCE.as_secs());
+    let (port, limit) = (server.sql.port(), TIMEOUT.as_secs());
     let to = format!(
         "host=127.0.0.1 port={port} user=postgres dbname=postgres sslmode=disable connect_timeout={limit} {words}"
     );
@@ -73,7 +73,7 @@ pub(super) fn system_user() -> String {
 fn until(what: &str, is_so: impl Fn() -> bool) {
     let began = Instant::now();
     while !is_so() {
-        assert!(began.elapsed() < PATIENCE, "{what} does not come");
+        assert!(began.elapsed() < TIMEOUT, "{what} does not come");
         std::thread::sleep(Duration::from_millis(20));
     }
 }

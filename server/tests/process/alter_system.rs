@@ -1,6 +1,6 @@
 //! ALTER SYSTEM: stored at once, in force after a reload or a start.
 
-use super::harness::{PATIENCE, Server, code, connect, value};
+use super::harness::{TIMEOUT, Server, code, connect, value};
 use tokio_postgres::Client;
 
 /// The value of `lock_timeout`, its source, and what RESET gives.
@@ -21,7 +21,7 @@ async fn a_stored_value_wins_over_the_option_after_a_reload_and_after_a_start() 
     assert_eq!(value(&server.client().await, LOCK_TIMEOUT).await, "1000 | command line | 1000");
     server.signal(libc::SIGHUP);
     let changed = async { while value(&client, LOCK_TIMEOUT).await != "2000 | configuration file | 2000" {} };
-    tokio::time::timeout(PATIENCE, changed).await.expect("the running session follows");
+    tokio::time::timeout(TIMEOUT, changed).await.expect("the running session follows");
 
     value(&client, "ALTER SYSTEM SET lock_timeout = '3s'").await;
     server.kill();

@@ -100,10 +100,10 @@ async fn a_lost_machine_comes_back_as_of_a_time_or_with_all_that_was_archived() 
     let goes_on = "INSERT INTO t (n) VALUES (4000); SELECT sum(n) || ' ' || (SELECT count(*) FROM pg_backup_schedules) FROM t";
     assert_eq!(desk.restored("newest", &[], goes_on).await, "4300 0");
     for time in ["2020-01-01 00:00:00", "2999-01-01 00:00:00"] {
-        let refused = desk.restore("never", &["--to", time]).unwrap_err();
+        let rejected = desk.restore("never", &["--to", time]).unwrap_err();
         assert!(
-            refused.contains(&format!("lead to {time}")) && refused.contains("; there is 2"),
-            "{refused}"
+            rejected.contains(&format!("lead to {time}")) && rejected.contains("; there is 2"),
+            "{rejected}"
         );
     }
     assert!(!Path::new(&desk.path("never")).exists());
@@ -125,10 +125,10 @@ async fn a_restore_that_meets_a_flipped_file_leaves_nothing_that_starts_and_can_
     let told = format!("\"{file}\" is damaged");
     assert!(run(&["backup", "verify", &desk.path("backups")]).unwrap_err().contains(&told));
     assert!(desk.restore("data", &[]).unwrap_err().contains(&told));
-    let refused =
+    let rejected =
         run(&[&super::harness::start_words(&[])[..], &["--insecure", "--data-dir", &desk.path("data")]]
             .concat());
-    assert!(refused.unwrap_err().contains("has not ended"));
+    assert!(rejected.unwrap_err().contains("has not ended"));
     fs::write(&file, whole).unwrap();
     assert_eq!(desk.restored("data", &[], "SELECT count(*) FROM t").await, "1000");
 }
@@ -165,7 +165,7 @@ async fn the_command_takes_an_encrypted_backup_over_tls_that_only_its_passphrase
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_location_that_refuses_is_an_error_and_leaves_no_schedule() {
+async fn a_location_that_rejects_is_an_error_and_leaves_no_schedule() {
     let ((server, dir), desk) = (Server::insecure(), Desk::new());
     let client = server.client().await;
     fs::write(desk.path("file"), "").unwrap();
@@ -174,8 +174,8 @@ async fn a_location_that_refuses_is_an_error_and_leaves_no_schedule() {
         [(inside, "22023"), (desk.path("file/below"), "58030"), ("relative".to_owned(), "22023")]
     {
         for statement in ["BACKUP CLUSTER", "CREATE BACKUP SCHEDULE s"] {
-            let refused = client.batch_execute(&format!("{statement} TO '{location}'")).await.unwrap_err();
-            assert_eq!(code(&refused), state, "{refused:?}");
+            let rejected = client.batch_execute(&format!("{statement} TO '{location}'")).await.unwrap_err();
+            assert_eq!(code(&rejected), state, "{rejected:?}");
         }
     }
     assert_eq!(value(&client, "SELECT count(*) FROM pg_backup_schedules").await, "0");
@@ -187,9 +187,9 @@ async fn a_location_has_one_schedule_under_all_its_names_and_gets_its_last_commi
     let (client, [location, link]) = (server.client().await, ["backups", "link"].map(|name| desk.path(name)));
     schedule(&client, &location).await;
     std::os::unix::fs::symlink(&location, &link).unwrap();
-    let refused =
+    let rejected =
         client.batch_execute(&format!("CREATE BACKUP SCHEDULE other TO '{link}'")).await.unwrap_err();
-    assert_eq!(code(&refused), "42710");
+    assert_eq!(code(&rejected), "42710");
     for statement in [
         "CREATE TABLE t AS SELECT 1 n",
         &format!("RESTORE TABLE t AS at_once FROM '{location}'"),

@@ -1,6 +1,6 @@
 //! Clients that keep all CPUs busy hold up nobody who wants to log in, to cancel or to see whether the server is alive.
 
-use super::harness::{PATIENCE, Server, code, value};
+use super::harness::{TIMEOUT, Server, code, value};
 use tokio::time::timeout;
 use tokio_postgres::NoTls;
 
@@ -34,12 +34,12 @@ async fn loops_hold_up_nobody() {
     // A timeout ends a loop beside them.
     another.batch_execute("set statement_timeout = '100ms'").await.unwrap();
     for endless in LOOPS {
-        let ended = timeout(PATIENCE, another.batch_execute(endless)).await.expect("the timeout is kept");
+        let ended = timeout(TIMEOUT, another.batch_execute(endless)).await.expect("the timeout is kept");
         assert_eq!(code(&ended.unwrap_err()), "57014");
     }
     for (_, cancel, running) in busy {
-        timeout(PATIENCE, cancel.cancel_query(NoTls)).await.expect("a cancel is taken").unwrap();
-        let ended = timeout(PATIENCE, running).await.expect("a loop can be cancelled").unwrap();
+        timeout(TIMEOUT, cancel.cancel_query(NoTls)).await.expect("a cancel is taken").unwrap();
+        let ended = timeout(TIMEOUT, running).await.expect("a loop can be cancelled").unwrap();
         assert_eq!(code(&ended.unwrap_err()), "57014");
     }
     server.stop();

@@ -1,6 +1,6 @@
 //! Cancelling, terminating, timeouts: they meet what they mean, and nothing else.
 
-use super::harness::{PATIENCE, Server, code, value};
+use super::harness::{TIMEOUT, Server, code, value};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -67,7 +67,7 @@ async fn wait_for(server: &Server, pid: i32, state: &str) {
             sleep(Duration::from_millis(5)).await;
         }
     };
-    timeout(PATIENCE, reached).await.unwrap_or_else(|_| panic!("session {pid} never was \"{state}\""));
+    timeout(TIMEOUT, reached).await.unwrap_or_else(|_| panic!("session {pid} never was \"{state}\""));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -129,7 +129,7 @@ async fn a_client_that_reads_nothing_is_terminated() {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(PATIENCE, arrives).await.expect("the row is sent");
+    timeout(TIMEOUT, arrives).await.expect("the row is sent");
     let admin = server.client().await;
     assert_eq!(value(&admin, &format!("select pg_terminate_backend({pid})")).await, "t");
     wait_for(&server, pid, "").await;

@@ -1,6 +1,6 @@
 //! More clients than there is room for.
 
-use super::harness::{PATIENCE, Server, code, connect, value};
+use super::harness::{TIMEOUT, Server, code, connect, value};
 use std::process::Command;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
@@ -25,7 +25,7 @@ async fn who_never_logs_in_keeps_nobody_out() {
     let mut silent = vec![];
     for _ in 0..2 * FILES {
         // A server that is gone rejects the connection; one that has no room left accepts nobody.
-        let Ok(Ok(socket)) = timeout(PATIENCE, TcpStream::connect(server.sql)).await else { break };
+        let Ok(Ok(socket)) = timeout(TIMEOUT, TcpStream::connect(server.sql)).await else { break };
         silent.push(socket);
     }
     assert_eq!(server.has_ended(), None);
@@ -49,17 +49,17 @@ async fn the_last_places_are_for_superusers() {
     let mut app = server.login();
     app.user("app");
     let first = connect(&app).await.unwrap();
-    let refused = |error: tokio_postgres::Error| {
+    let rejected = |error: tokio_postgres::Error| {
         (code(&error), error.as_db_error().map(|error| error.message().to_owned()).unwrap_or_default())
     };
     let reserved = "remaining connection slots are reserved for non-replication superuser connections";
-    assert_eq!(refused(connect(&app).await.unwrap_err()), ("53300".into(), reserved.into()));
+    assert_eq!(rejected(connect(&app).await.unwrap_err()), ("53300".into(), reserved.into()));
     let mut admins = vec![];
     for _ in 0..3 {
         admins.push(server.client().await);
     }
     let full = "sorry, too many clients already";
-    assert_eq!(refused(connect(&server.login()).await.unwrap_err()), ("53300".into(), full.into()));
+    assert_eq!(rejected(connect(&server.login()).await.unwrap_err()), ("53300".into(), full.into()));
     drop((first, admins));
     server.stop();
 }
@@ -69,9 +69,9 @@ async fn max_connections_is_what_there_is_room_for() {
     let dir = tempfile::tempdir().unwrap();
     let server = limited(dir.path(), &["--insecure"]);
     let admin = server.client().await;
-    let most: usize = value(&admin, "show max_connections").await.parse().unwrap();
+    let max: usize = value(&admin, "show max_connections").await.parse().unwrap();
     // The log, the row engine and those who are logging in need files too.
-    assert!((FILES / 2..FILES * 3 / 4).contains(&most), "{most}");
+    assert!((FILES / 2..FILES * 3 / 4).contains(&max), "{max}");
     server.stop();
 }
 
@@ -80,7 +80,7 @@ async fn a_login_has_its_time() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path(), &["--insecure", "--authentication-timeout", "1s"]);
     let mut silent = TcpStream::connect(server.sql).await.unwrap();
-    let ended = timeout(PATIENCE, silent.read_u8()).await.expect("it ends");
+    let ended = timeout(TIMEOUT, silent.read_u8()).await.expect("it ends");
     assert!(ended.is_err(), "without a word");
     let client = server.client().await;
     sleep(Duration::from_millis(1500)).await;

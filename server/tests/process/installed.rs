@@ -1,6 +1,6 @@
 //! What packages and deployments rely on: a given first password, word to the service manager, completions and man pages.
 
-use super::harness::{PATIENCE, Server, binary, code, connect, value};
+use super::harness::{TIMEOUT, Server, binary, code, connect, value};
 use std::fs;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
@@ -61,7 +61,7 @@ async fn a_password_from_a_variable_takes_the_place_of_one_that_no_longer_holds(
 }
 
 #[test]
-fn a_password_that_cannot_be_meant_is_a_refusal_to_start() {
+fn a_password_that_cannot_be_meant_is_a_rejection_to_start() {
     let dir = tempfile::tempdir().unwrap();
     let long = "31337".repeat(1000);
     let files: [(&str, &[u8]); 6] = [
@@ -98,7 +98,7 @@ fn a_password_that_cannot_be_meant_is_a_refusal_to_start() {
 async fn the_service_manager_hears_of_readiness_and_of_the_end() {
     let dir = tempfile::tempdir().unwrap();
     let manager = UnixDatagram::bind(dir.path().join("notify")).unwrap();
-    manager.set_read_timeout(Some(PATIENCE)).unwrap();
+    manager.set_read_timeout(Some(TIMEOUT)).unwrap();
     let heard = || {
         let mut message = [0; 256];
         let length = manager.recv(&mut message).unwrap();

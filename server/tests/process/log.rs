@@ -5,7 +5,7 @@ mod errors;
 mod statements;
 mod unread;
 
-use super::harness::{PATIENCE, Server};
+use super::harness::{TIMEOUT, Server};
 use serde_json::{Map, Value};
 use std::time::Duration;
 use tempfile::TempDir;
@@ -39,7 +39,7 @@ async fn line_with(server: &Server, field: &str, value: &str) -> Line {
             }
         }
     };
-    tokio::time::timeout(PATIENCE, found).await.unwrap_or_else(|_| panic!("no line has {field} = {value}"))
+    tokio::time::timeout(TIMEOUT, found).await.unwrap_or_else(|_| panic!("no line has {field} = {value}"))
 }
 
 fn trace(error: &tokio_postgres::Error) -> &str {

@@ -1,6 +1,6 @@
 //! SIGHUP and `pg_reload_conf()` read the configuration again.
 
-use super::harness::{PATIENCE, Server, value};
+use super::harness::{TIMEOUT, Server, value};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -13,7 +13,7 @@ async fn shows(server: &Server, timeout_shown: &str) {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(PATIENCE, changed).await.unwrap_or_else(|_| panic!("it never was {timeout_shown}"));
+    timeout(TIMEOUT, changed).await.unwrap_or_else(|_| panic!("it never was {timeout_shown}"));
 }
 
 /// When the configuration was read last.
@@ -48,7 +48,7 @@ async fn a_changed_file_takes_effect_and_a_broken_one_does_not() {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(PATIENCE, told).await.expect("the log names the fault");
+    timeout(TIMEOUT, told).await.expect("the log names the fault");
     shows(&server, "30s").await;
     config(&file, "authentication-timeout = '50s'");
     assert_eq!(value(&server.client().await, "select pg_reload_conf()").await, "t");

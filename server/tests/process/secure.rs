@@ -150,7 +150,7 @@ async fn a_login_is_bound_to_certificates_of_any_hash_and_to_renewed_ones() {
     assert!(login(&ring::digest::SHA384).await.is_err(), "the server still shows the first certificate");
     server.signal(libc::SIGHUP);
     let renewed = async { while login(&ring::digest::SHA384).await.is_err() {} };
-    tokio::time::timeout(super::harness::PATIENCE, renewed).await.expect("the new certificate is in use");
+    tokio::time::timeout(super::harness::TIMEOUT, renewed).await.expect("the new certificate is in use");
     server.stop();
 }
 

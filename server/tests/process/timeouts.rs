@@ -1,6 +1,6 @@
 //! Sessions that are ended for their time: `transaction_timeout` and `idle_session_timeout`.
 
-use super::harness::{PATIENCE, Server, code, value};
+use super::harness::{TIMEOUT, Server, code, value};
 use tokio_postgres::NoTls;
 
 /// The SQLSTATE that ends a session which sends this and then waits.
@@ -17,7 +17,7 @@ async fn end_of(server: &Server, statements: &[&str]) -> String {
         }
         code(&connection.await.unwrap().unwrap_err())
     };
-    tokio::time::timeout(PATIENCE, ended).await.unwrap_or_else(|_| panic!("no end after {statements:?}"))
+    tokio::time::timeout(TIMEOUT, ended).await.unwrap_or_else(|_| panic!("no end after {statements:?}"))
 }
 
 #[tokio::test(flavor = "multi_thread")]

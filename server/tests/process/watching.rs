@@ -1,6 +1,6 @@
 //! What others see of sessions, and what sessions tell each other.
 
-use super::harness::{PATIENCE, Server, connect, value};
+use super::harness::{TIMEOUT, Server, connect, value};
 use tokio::time::timeout;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,6 +22,6 @@ async fn many_notifications_take_their_time_once() {
     let (server, _dir) = Server::insecure();
     let client = server.client().await;
     let many = "select count(pg_notify('c', (g % 300000)::text)) from generate_series(1, 400000) g";
-    assert_eq!(timeout(PATIENCE, value(&client, many)).await.expect("in time"), "400000");
+    assert_eq!(timeout(TIMEOUT, value(&client, many)).await.expect("in time"), "400000");
     server.stop();
 }

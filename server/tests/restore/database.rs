@@ -52,8 +52,8 @@ async fn assert_works(shop: &Session) {
     ] {
         assert_eq!(shop.rows(question).await, answer, "{question}");
     }
-    shop.refuses("insert into heap values (-1)", "23503").await;
-    shop.refuses("insert into sales.item (n) values (0)", "23514").await;
+    shop.rejects("insert into heap values (-1)", "23503").await;
+    shop.rejects("insert into sales.item (n) values (0)", "23514").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,7 +82,7 @@ async fn in_another_cluster_roles_have_the_oids_of_its_objects() {
     db.run(&(0..roles).map(|n| format!("create role r{n};")).collect::<String>()).await;
     db.run("alter role r5 rename to bob").await;
     let restore = format!("restore database shop from {shelf}");
-    db.refuses(&restore, "42704 role \"ann\" does not exist, and owns").await;
+    db.rejects(&restore, "42704 role \"ann\" does not exist, and owns").await;
     db.run("alter role r6 rename to ann").await;
     assert_eq!(db.run(&restore).await, [""; 0]);
     let shop = here.session("shop").await;

@@ -29,7 +29,7 @@ async fn works_as_pot(db: &Session, pot: &str) {
         db.rows(&format!("select tableoid::regclass, n, note from {pot} order by n")).await,
         format!("{pot}_red|1|A {pot}_red|3|D {pot}_1|11|C {pot}_1|12|B")
     );
-    db.refuses(&format!("insert into {pot}_1 (n, maker) values (13, 9)"), "23503").await;
+    db.rejects(&format!("insert into {pot}_1 (n, maker) values (13, 9)"), "23503").await;
     // The parts of each go with it.
     db.run(&format!(
         "drop index {pot}_note_idx; drop trigger shout on {pot}; alter table {pot} drop constraint pot_maker_fkey;
@@ -52,7 +52,7 @@ async fn a_table_brings_its_partitions_and_a_member_stands_alone() {
     db.run(&format!("restore table pot_1 as lone from {shelf}")).await;
     db.run("insert into lone (n, note) values (99, 'f'); alter table lone drop column hue").await;
     assert_eq!(db.rows("select n, note from lone order by n").await, "11|C 99|F");
-    db.refuses("insert into lone (n, maker) values (1, 9)", "23503").await;
+    db.rejects("insert into lone (n, maker) values (1, 9)", "23503").await;
     db.run("drop index lone_note_idx; alter table lone drop constraint pot_maker_fkey").await;
     db.run(&format!("restore table pot_0 as low from {shelf}")).await;
     assert_eq!(db.rows("select n, pg_partition_root(tableoid) from low order by n").await, "1|low 2|low");
@@ -60,8 +60,8 @@ async fn a_table_brings_its_partitions_and_a_member_stands_alone() {
     db.run("delete from pot where maker = 2; drop table jar, lone; delete from maker where id = 2").await;
     let notices = db.run(&format!("restore table pot as urn from {shelf}")).await;
     assert_eq!(notices, ["foreign key \"pot_maker_fkey\" comes back as NOT VALID"]);
-    db.refuses("alter table urn validate constraint pot_maker_fkey", "23503").await;
-    db.refuses("insert into urn (n, maker) values (5, 2)", "23503").await;
+    db.rejects("alter table urn validate constraint pot_maker_fkey", "23503").await;
+    db.rejects("insert into urn (n, maker) values (5, 2)", "23503").await;
     db.run("delete from urn where maker = 2; alter table urn validate constraint pot_maker_fkey").await;
     assert_eq!(db.rows("select count(*) from pg_constraint where not convalidated").await, "0");
 

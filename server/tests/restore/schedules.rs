@@ -12,7 +12,7 @@ async fn a_schedule_is_a_job_that_superusers_steer() {
         ("keep = '0'", "22023 \"keep\""),
         ("keep = 'long'", "22007"),
     ] {
-        db.refuses(&format!("create backup schedule s to {shelf} with ({options})"), error).await;
+        db.rejects(&format!("create backup schedule s to {shelf} with ({options})"), error).await;
     }
     let other = Shelf::new();
     let warnings =
@@ -20,7 +20,7 @@ async fn a_schedule_is_a_job_that_superusers_steer() {
     assert_eq!(warnings, ["\"keep\" has no unit, and means 7 seconds"]);
     db.run("drop backup schedule s").await;
     db.run(&format!("create backup schedule nightly to {shelf}")).await;
-    db.refuses(&format!("create backup schedule nightly to {}", Shelf::new()), "42710").await;
+    db.rejects(&format!("create backup schedule nightly to {}", Shelf::new()), "42710").await;
     let terms = "select name, every, full_every, keep, archive, encrypted, paused from pg_backup_schedules";
     assert_eq!(db.rows(terms).await, "nightly|01:00:00|1 day|7 days|t|f|f");
     db.until("select last_backup = last_full_backup from pg_backup_schedules").await;
@@ -30,7 +30,7 @@ async fn a_schedule_is_a_job_that_superusers_steer() {
     assert_eq!(db.rows(location).await, "'<insufficient privilege>'");
     db.run("set role watcher").await;
     assert_eq!(db.rows(location).await, shelf.to_string());
-    db.refuses("select pg_cancel_job(jobid) from pg_jobs", "42501").await;
+    db.rejects("select pg_cancel_job(jobid) from pg_jobs", "42501").await;
     db.run("reset role").await;
 
     let state = "select command, state, paused from pg_jobs join pg_backup_schedules using (jobid)";
@@ -41,8 +41,8 @@ async fn a_schedule_is_a_job_that_superusers_steer() {
     assert_eq!(db.rows(state).await, "BACKUP SCHEDULE nightly|running|f");
     assert_eq!(db.rows("select pg_cancel_job(jobid) from pg_jobs").await, "t");
     assert_eq!(db.rows(state).await, "");
-    db.refuses("select pg_cancel_job(1)", "42704").await;
-    db.refuses("drop backup schedule nightly", "42704").await;
+    db.rejects("select pg_cancel_job(1)", "42704").await;
+    db.rejects("drop backup schedule nightly", "42704").await;
     let skipped = db.run("drop backup schedule if exists nightly").await;
     assert_eq!(skipped, ["backup schedule \"nightly\" does not exist, skipping"]);
     site.stop().await;
@@ -61,7 +61,7 @@ async fn a_dropped_table_comes_back_from_the_archive() {
     db.run("drop table t").await;
     let dropped = db.rows("select clock_timestamp()").await;
     db.until(&format!("select archived_until > '{dropped}' from pg_backup_schedules")).await;
-    db.refuses(&format!("restore table t from {shelf}"), "42P01").await;
+    db.rejects(&format!("restore table t from {shelf}"), "42P01").await;
     db.run(&format!("restore table t from {shelf} with (at = '{then}')")).await;
     db.run("insert into t (a) values ('z')").await;
     assert_eq!(db.rows("select a from t order by id").await, "x y z");

@@ -31,7 +31,7 @@ async fn a_backup_answers_one_row_by_both_protocols() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn bad_statements_are_refused() {
+async fn bad_statements_are_rejected() {
     let ((site, db), shelf) = (Site::start().await, Shelf::new());
     db.run("create table t (a int); create view v as table t; create database other").await;
     db.run(&format!("backup database postgres to {shelf}")).await;
@@ -63,7 +63,7 @@ async fn bad_statements_are_refused() {
         ("begin read only; restore table t as u from $", "25006"),
         ("do 'begin execute ''backup cluster to ''''/nowhere''''''; end'", "25001"),
     ] {
-        db.refuses(&statement.replace('$', &shelf.to_string()), error).await;
+        db.rejects(&statement.replace('$', &shelf.to_string()), error).await;
         db.run("rollback").await;
     }
     db.run("create role ann createdb; grant all on schema public to ann; set role ann").await;
@@ -75,7 +75,7 @@ async fn bad_statements_are_refused() {
         "create backup schedule s to $",
         "drop backup schedule if exists s",
     ] {
-        db.refuses(&statement.replace('$', &shelf.to_string()), "42501 must be superuser").await;
+        db.rejects(&statement.replace('$', &shelf.to_string()), "42501 must be superuser").await;
     }
     site.stop().await;
 }
@@ -92,7 +92,7 @@ async fn a_restore_names_its_backup_and_warns_when_that_is_not_the_newest() {
     let newest = back_up().await;
     std::fs::write(shelf.0.path().join(format!("backups/{newest}/rows-000001")), "damaged").unwrap();
     for what in ["table t as back", "database postgres as back"] {
-        db.refuses(&format!("restore {what} from {shelf} with (backup = '{newest}')"), "XX001").await;
+        db.rejects(&format!("restore {what} from {shelf} with (backup = '{newest}')"), "XX001").await;
         let warnings = db.run(&format!("restore {what} from {shelf}")).await;
         assert!(warnings[0].starts_with(&format!("backup {newest} is skipped")), "{warnings:?}");
         assert!(warnings[1].starts_with("commits after") && db.notices.lock()[2].contains(&older));

@@ -53,10 +53,10 @@ async fn a_dropped_table_comes_back_whole() {
         "insert into orders (note, amount) values ('new', 5) returning id > 3000, number > 3000, note";
     assert_eq!(db.rows(added).await, "t|t|NEW");
     assert_eq!(db.rows("select id from orders where number = 17").await, "17");
-    db.refuses("insert into orders (number) overriding system value values (17)", "23505").await;
-    db.refuses("insert into orders (amount) values (0)", "23514").await;
-    db.refuses("insert into orders (parent) values (-1)", "23503").await;
-    db.refuses("delete from customer", "23503").await;
+    db.rejects("insert into orders (number) overriding system value values (17)", "23505").await;
+    db.rejects("insert into orders (amount) values (0)", "23514").await;
+    db.rejects("insert into orders (parent) values (-1)", "23503").await;
+    db.rejects("delete from customer", "23503").await;
     assert_eq!(db.rows("set role bob; select count(*) from orders").await, "2");
     site.stop().await;
 }
@@ -81,7 +81,7 @@ async fn a_table_beside_the_living_one_shares_nothing_with_it() {
         notices,
         ["foreign key \"orders_customer_fkey\" is left out: table \"public.customer\" does not exist"]
     );
-    db.refuses("table orders", "42P01").await;
+    db.rejects("table orders", "42P01").await;
     site.stop().await;
 }
 
@@ -95,7 +95,7 @@ async fn a_restore_that_is_cancelled_leaves_nothing() {
     writer.run("begin; insert into customer values (3)").await;
     let restore = format!("restore table orders as old from {shelf}");
     tokio::join!(
-        restoring.refuses(&restore, "57014"),
+        restoring.rejects(&restore, "57014"),
         db.until("select pg_cancel_backend(pid) from pg_locks where not granted")
     );
     writer.run("commit").await;
@@ -192,7 +192,7 @@ async fn in_another_cluster_everything_is_found_by_name() {
         ("42704 role \"ann\" does not exist, and owns", "create role ann"),
         ("23514", "alter domain small drop constraint low; insert into member values (20, 'bob')"),
     ] {
-        db.refuses(&restore, error).await;
+        db.rejects(&restore, error).await;
         db.run(remedy).await;
     }
     assert_eq!(
@@ -224,11 +224,11 @@ async fn in_another_cluster_everything_is_found_by_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_policy_that_would_lose_its_meaning_refuses_the_new_name() {
+async fn a_policy_that_would_lose_its_meaning_rejects_the_new_name() {
     let ((site, db), shelf) = (Site::start().await, Shelf::new());
     db.run("create table t (a int); create policy own on t using (t.a > 0); create schema other").await;
     db.run(&format!("backup cluster to {shelf}")).await;
-    db.refuses(&format!("restore table t as u from {shelf}"), "42P01 cannot restore policy \"own\"").await;
+    db.rejects(&format!("restore table t as u from {shelf}"), "42P01 cannot restore policy \"own\"").await;
     db.run(&format!("restore table t as other.t from {shelf}")).await;
     site.stop().await;
 }

@@ -78,7 +78,7 @@ pub use names::Names;
 pub use names::function::shown as function_shown;
 pub use procedure::bind_call;
 pub use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
-pub use security::{bind_policy, bind_policy_shown, names_in_policy, refuse_silence};
+pub use security::{bind_policy, bind_policy_shown, names_in_policy, reject_silence};
 pub use stored::bind_unread;
 pub use stored::{bind_stored, bind_stored_again};
 pub use stored::bind_unread;
@@ -92,7 +92,7 @@ pub use walk::{same as same_expr, same_over};
 use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::ir::{Bound, ColumnRef, Expr, ExprKind, FromIndex, Query, Target};
-use crate::parse::{self, Statement};
+use crate::syntax::{self, Statement};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use scope::{Clause, Level};
@@ -127,7 +127,7 @@ pub struct ParamTypes {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum NameConflict {
     #[default]
-    Refused,
+    Rejected,
     Column,
     Variable,
 }
@@ -221,12 +221,12 @@ impl ParamTypes {
 ///
 /// Errors carry PostgreSQL's SQLSTATE, message, hint and the byte offset in the query string.
 pub fn bind(cx: &mut BindContext<'_>, statement: &Statement) -> Result<Bound> {
-    let parse::Body::Bindable(tree) = &statement.body else {
+    let syntax::Body::Bindable(tree) = &statement.body else {
         return Err(SqlError::internal("only queries and modifications are bound"));
     };
     let mut params = std::mem::take(cx.params);
     let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
-    let bound = parse::with_deep_stack(statement.nesting, || {
+    let bound = syntax::with_deep_stack(statement.nesting, || {
         let mut binder = Binder::new(catalog, search_path, session, &mut params, &statement.text);
         binder.statement(tree)
     });
@@ -275,7 +275,7 @@ pub fn bind_expr_text(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    parse::with_expression(text, |tree| {
+    syntax::with_expression(text, |tree| {
         let (binder, expr) = over_table(cx, text, tree, table, Naming::Kept(&[]))?;
         settled(binder, expr, want)
     })
@@ -300,7 +300,7 @@ pub(crate) fn bind_shown(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    parse::with_expression(text, |tree| {
+    syntax::with_expression(text, |tree| {
         let binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
         let (binder, expr) =
             expr_over(Binder { names: Naming::Shown, as_written: true, ..binder }, tree, table)?;
@@ -315,7 +315,7 @@ pub fn bind_with_calls(
     table: Option<&TableDescriptor>,
     want: Option<TypeRef>,
 ) -> Result<Expr> {
-    parse::with_expression(text, |tree| {
+    syntax::with_expression(text, |tree| {
         let (binder, expr) = over_table(cx, text, tree, table, Naming::Shown)?;
         settled(binder, expr, want)
     })
@@ -327,7 +327,7 @@ pub fn functions_called(
     text: &str,
     table: Option<&TableDescriptor>,
 ) -> Result<Vec<(usize, Oid)>> {
-    parse::with_expression(text, |tree| {
+    syntax::with_expression(text, |tree| {
         let (binder, _) = over_table(cx, text, tree, table, Naming::Noted(RefCell::default()))?;
         match binder.names {
             Naming::Noted(noted) => Ok(noted.into_inner().functions),
@@ -388,7 +388,7 @@ pub fn bind_condition(
         Kept::Check => ("CHECK", "check constraint"),
         Kept::Predicate => ("WHERE", "index predicate"),
     };
-    parse::with_expression(text, |tree| {
+    syntax::with_expression(text, |tree| {
         let (mut binder, expr) = over_table(cx, text, tree, Some(table), Naming::Kept(&[]))?;
         let mut has_subquery = false;
         expr.walk(&mut |e| has_subquery |= matches!(e.kind, ExprKind::Subquery(_)));
@@ -481,7 +481,7 @@ pub fn bind_trigger_condition(
     text: &str,
 ) -> Result<Expr> {
     let bind = |tree: &ast::Expr| over_change(catalog, table, text, tree, Oid::NONE, Naming::Shown);
-    let query = parse::with_expression(text, bind)?;
+    let query = syntax::with_expression(text, bind)?;
     let only = query.targets.into_iter().next();
     only.map(|target| target.expr).ok_or_else(|| SqlError::internal("a condition went away"))
 }

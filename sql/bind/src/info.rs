@@ -21,7 +21,7 @@ pub use behalf::Behalf;
 pub use outlook::Outlook;
 
 use crate::catalog::CatalogSnapshot;
-use crate::kernels::random::Random;
+use crate::functions::random::Random;
 use crate::privilege::object::require_schema;
 use crate::settings::{Origins, ReadFrom, SettingsSnapshot, Tracking, split_identifiers};
 use crate::shared::activity::Activity;

@@ -17,6 +17,6 @@ pub mod shared;
 pub mod system;
 
 use sql_catalog::{cancel, catalog, ir, privilege, settings, statistics, txn_error};
-use sql_functions as kernels;
-use sql_syntax::{self as parse, words};
+use sql_functions as functions;
+use sql_syntax::{self as syntax, words};
 use sql_types::{Oid, Result, SqlError, SqlState, error, oid, quote, registry, types};

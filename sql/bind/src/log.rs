@@ -1,6 +1,6 @@
 //! What sessions write to the server's log (`docs/logs.md`): its targets, who a line is about, and the `audit` of DDL.
 //!
-//! Users' text goes into fields, never into a line's message, and through [`bounded`]; statements through `parse::secrets` before.
+//! Users' text goes into fields, never into a line's message, and through [`bounded`]; statements through `syntax::secrets` before.
 
 pub mod audit;
 
@@ -15,22 +15,22 @@ pub const STATEMENT: &str = "statement";
 pub const AUDIT: &str = "audit";
 
 /// Bytes of a statement or a message in the log.
-const LONGEST_TEXT: usize = 8 << 10;
+const MAX_TEXT_LENGTH: usize = 8 << 10;
 /// Bytes of a name: a client that has not logged in may send any.
-const LONGEST_NAME: usize = 128;
+const MAX_NAME_LENGTH: usize = 128;
 
 /// A statement or a message, cut to the length that the log takes.
 pub fn bounded(text: &str) -> Cow<'_, str> {
-    cut(text, LONGEST_TEXT)
+    cut(text, MAX_TEXT_LENGTH)
 }
 
 /// The same for a name.
 pub fn bounded_name(name: &str) -> String {
-    cut(name, LONGEST_NAME).into_owned()
+    cut(name, MAX_NAME_LENGTH).into_owned()
 }
 
-fn cut(text: &str, most: usize) -> Cow<'_, str> {
-    let Some(end) = (0..=most).rfind(|end| text.is_char_boundary(*end)).filter(|end| *end < text.len())
+fn cut(text: &str, max: usize) -> Cow<'_, str> {
+    let Some(end) = (0..=max).rfind(|end| text.is_char_boundary(*end)).filter(|end| *end < text.len())
     else {
         return text.into();
     };

@@ -1,4 +1,4 @@
-//! Functions that need the session, the catalog or the node; all others are `kernels`. As there, a function group's file ends
+//! Functions that need the session, the catalog or the node; all others are `functions`. As there, a function group's file ends
 //! with its table of PostgreSQL's internal names, and a NULL argument of a strict function never gets here.
 //!
 //! - `context`: what such a function knows. `lookup`: from an OID to the function.

@@ -46,7 +46,7 @@ pub use feature::{PREPARED_SERIALIZABLE, SYSTEM_SETTINGS};
 pub use kept_text::{functions_kept, kept_function};
 pub use keys::key_kind;
 pub use keys::{has_key, has_nested_key, storage_of};
-pub use naming::{LONGEST_NAME, made_up_names};
+pub use naming::{MAX_NAME_LENGTH, made_up_names};
 pub use overlay::{Change, TxnCatalog};
 pub use references::KeyOfTable;
 pub use rows::domain_row;

@@ -462,7 +462,7 @@ pub struct Traversal {
 
 #[derive(Clone, Debug)]
 pub struct SearchClause {
-    pub order: crate::parse::traversal::SearchOrder,
+    pub order: crate::syntax::traversal::SearchOrder,
     pub by: Vec<usize>,
     pub sequence: String,
 }

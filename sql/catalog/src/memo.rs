@@ -32,10 +32,10 @@ impl<K: Copy + Eq + Hash> Memo<K> {
         }
     }
 
-    /// Forgets everything once there are `most` values.
-    pub fn clear_at(&self, most: usize) {
+    /// Forgets everything once there are `max` values.
+    pub fn clear_at(&self, max: usize) {
         let mut all = self.0.lock();
-        if all.len() >= most {
+        if all.len() >= max {
             all.clear();
         }
     }

@@ -78,11 +78,11 @@ impl Pass<'_> {
         if !(self.wanted)(table.oid) {
             return Ok(sample);
         }
-        let with_heirs = self.with_heirs(table, &sample).await?;
+        let with_children = self.with_children(table, &sample).await?;
         let codec = TableCodec::of(catalog, table.oid)?;
         let bytes = stretches::bytes_of(&self.view, storage_of(table)).await?;
         let (sample, mut statistics) = aside(move || {
-            let statistics = statistics_of(&codec, &mut sample, with_heirs);
+            let statistics = statistics_of(&codec, &mut sample, with_children);
             Ok((sample, statistics))
         })
         .await?;
@@ -94,7 +94,7 @@ impl Pass<'_> {
     }
 
     /// `None`: no table inherits from it. Temporary ones are left out, as other sessions read what is stored.
-    async fn with_heirs(&self, table: &TableDescriptor, own: &Sample) -> Result<Option<Sample>> {
+    async fn with_children(&self, table: &TableDescriptor, own: &Sample) -> Result<Option<Sample>> {
         if table.partitioned.is_some() || !self.catalog.heads_family(table) {
             return Ok(None);
         }
@@ -103,9 +103,9 @@ impl Pass<'_> {
             Extent::All => Extent::All,
             Extent::Bounded { .. } => Extent::Bounded { counted: 0 },
         };
-        for heir in self.catalog.family(table.oid).into_iter().skip(1) {
-            if heir.schema == table.schema || !self.catalog.is_temporary(heir.schema) {
-                all.add(&self.read(heir.oid, extent).await?, &ColumnMap::between(table, heir)?);
+        for child in self.catalog.family(table.oid).into_iter().skip(1) {
+            if child.schema == table.schema || !self.catalog.is_temporary(child.schema) {
+                all.add(&self.read(child.oid, extent).await?, &ColumnMap::between(table, child)?);
             }
         }
         Ok(Some(all))
@@ -163,9 +163,9 @@ fn columns_of(codec: &TableCodec, sample: &mut Sample, option: &str) -> BTreeMap
     columns
 }
 
-fn statistics_of(codec: &TableCodec, sample: &mut Sample, with_heirs: Option<Sample>) -> TableStatistics {
+fn statistics_of(codec: &TableCodec, sample: &mut Sample, with_children: Option<Sample>) -> TableStatistics {
     const INHERITED: &str = "n_distinct_inherited";
-    let inherited = with_heirs.map(|mut all| columns_of(codec, &mut all, INHERITED)).unwrap_or_default();
+    let inherited = with_children.map(|mut all| columns_of(codec, &mut all, INHERITED)).unwrap_or_default();
     let own = if codec.table.partitioned.is_some() { INHERITED } else { "n_distinct" };
     let columns = columns_of(codec, sample, own);
     let (rows, kept) = (sample.rows, sample.kept());

@@ -14,7 +14,7 @@ pub mod resources;
 
 use sql_bind::{bind, info, log, pgcatalog, shared};
 use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics, txn_error};
-use sql_functions as kernels;
+use sql_functions as functions;
 use sql_plan::{expr, plan, table};
-use sql_syntax::{self as parse, words};
+use sql_syntax::{self as syntax, words};
 use sql_types::{Oid, Result, SqlError, SqlState, error, oid, quote, registry, types};

@@ -77,7 +77,7 @@ const BLOWFISH: &str = "$2a$";
 /// Where the bytes of the salt begin, and where they end.
 const SALT: std::ops::Range<usize> = 7..29;
 /// A hash of more rounds takes seconds in which nothing can cancel it.
-const MOST_ROUNDS: u32 = 15;
+const MAX_ROUNDS: u32 = 15;
 
 fn base_64() -> GeneralPurpose {
     let config = GeneralPurposeConfig::new().with_encode_padding(false).with_decode_allow_trailing_bits(true);
@@ -112,7 +112,7 @@ fn password(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (Some(rounds), Some(bytes), Some("$")) = (rounds, bytes, salt.get(6..7)) else {
         return Err(invalid("invalid salt"));
     };
-    if rounds > MOST_ROUNDS {
+    if rounds > MAX_ROUNDS {
         return Err(SqlError::not_built(format!("crypt() of 2^{rounds} rounds")));
     }
     let hash = bcrypt::hash_with_salt(password, rounds, bytes);

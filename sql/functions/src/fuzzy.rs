@@ -11,9 +11,9 @@ use sql_types::types::Datum;
 use sql_types::{Result, SqlError, SqlState};
 
 /// Maximum characters of an argument, as in PostgreSQL: the running time is quadratic.
-const MOST_CHARACTERS: usize = 255;
+const MAX_CHARACTERS: usize = 255;
 /// Bytes of a word to be coded, and of its code.
-const MOST_BYTES: usize = 255;
+const MAX_BYTES: usize = 255;
 
 /// What each change of a text costs.
 #[derive(Clone, Copy)]
@@ -43,9 +43,9 @@ fn distance(from: &[char], to: &[char], costs: Costs) -> i64 {
 fn levenshtein(args: &[Datum], has_limit: bool) -> Result<Datum> {
     let [from, to] = [0, 1].map(|at| text(&args[at]).map(|text| text.chars().collect::<Vec<char>>()));
     let (from, to) = (from?, to?);
-    if from.len().max(to.len()) > MOST_CHARACTERS {
+    if from.len().max(to.len()) > MAX_CHARACTERS {
         return Err(invalid(format!(
-            "levenshtein argument exceeds maximum length of {MOST_CHARACTERS} characters"
+            "levenshtein argument exceeds maximum length of {MAX_CHARACTERS} characters"
         )));
     }
     let numbers = args[2..].iter().map(|arg| int4(arg).map(i64::from)).collect::<Result<Vec<_>>>()?;
@@ -100,12 +100,12 @@ fn metaphone(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     if word.is_empty() {
         return Ok(args[0].clone());
     }
-    if word.len() > MOST_BYTES {
-        return Err(invalid(format!("argument exceeds the maximum length of {MOST_BYTES} bytes")));
+    if word.len() > MAX_BYTES {
+        return Err(invalid(format!("argument exceeds the maximum length of {MAX_BYTES} bytes")));
     }
     match usize::try_from(length) {
-        Ok(length) if length > MOST_BYTES => {
-            Err(invalid(format!("output exceeds the maximum length of {MOST_BYTES} bytes")))
+        Ok(length) if length > MAX_BYTES => {
+            Err(invalid(format!("output exceeds the maximum length of {MAX_BYTES} bytes")))
         }
         Ok(length) if length > 0 => Ok(Datum::text(metaphone::code(word, length))),
         _ => Err(SqlError::new(SqlState::ZERO_LENGTH_CHARACTER_STRING, "output cannot be empty string")),

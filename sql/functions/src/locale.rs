@@ -9,7 +9,7 @@ use sql_types::{Result, SqlError};
 use std::sync::{Arc, LazyLock};
 
 /// Maximum number of cached locales. One more clears the cache.
-const MOST_KEPT: usize = 2000;
+const MAX_KEPT: usize = 2000;
 
 pub(super) struct Language {
     pub(super) id: LanguageIdentifier,
@@ -24,7 +24,7 @@ impl Language {
         }
         let made = load(locale).ok_or_else(|| SqlError::not_built(format!("ICU locale \"{locale}\"")))?;
         let mut kept = KEPT.write();
-        if kept.len() >= MOST_KEPT {
+        if kept.len() >= MAX_KEPT {
             kept.clear();
         }
         Ok(kept.entry(locale.to_owned()).or_insert(Arc::new(made)).clone())

@@ -8,7 +8,7 @@ use sql_types::types::{Datum, Numeric};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::cmp::Ordering;
 
-fn refused(message: impl Into<String>) -> SqlError {
+fn rejected(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
 }
 
@@ -18,10 +18,10 @@ fn number(place: &Datum) -> Numeric {
 
 fn from_numeric(value: &Numeric) -> Result<Datum> {
     if value.is_nan() {
-        return Err(refused("cannot convert NaN to pg_lsn"));
+        return Err(rejected("cannot convert NaN to pg_lsn"));
     }
     if value.is_infinite() {
-        return Err(refused("cannot convert infinity to pg_lsn"));
+        return Err(rejected("cannot convert infinity to pg_lsn"));
     }
     let whole = value.round(0).to_i128().and_then(|value| u64::try_from(value).ok()).map(lsn);
     whole.ok_or_else(|| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "pg_lsn out of range"))
@@ -31,7 +31,7 @@ fn from_numeric(value: &Numeric) -> Result<Datum> {
 fn moved(place: &Datum, by: &Datum, back: bool) -> Result<Datum> {
     let by = numeric(by)?;
     if by.is_nan() {
-        return Err(refused(if back {
+        return Err(rejected(if back {
             "cannot subtract NaN from pg_lsn"
         } else {
             "cannot add NaN to pg_lsn"

@@ -109,9 +109,9 @@ fn place(text: &str, start: i32) -> usize {
 }
 
 /// A numeric argument with a minimum.
-fn at_least(args: &[Datum], at: usize, least: i32, name: &str, default: i32) -> Result<i32> {
+fn at_least(args: &[Datum], at: usize, min: i32, name: &str, default: i32) -> Result<i32> {
     let value = args.get(at).map(int4).transpose()?.unwrap_or(default);
-    if value < least {
+    if value < min {
         return Err(invalid(format!("invalid value for parameter \"{name}\": {value}")));
     }
     Ok(value)

@@ -133,7 +133,7 @@ struct Tree {
     order: Option<String>,
     start: String,
     /// 0: all levels.
-    most_levels: i32,
+    max_levels: i32,
     /// Separates the keys of a branch; `None`: no column shows it.
     between: Option<String>,
 }
@@ -147,7 +147,7 @@ fn connect(cx: &KernelContext<'_>, args: &[Datum], ordered: bool) -> Result<Rows
         names: [word(0)?, word(1)?, word(2)?],
         order: ordered.then(|| word(3)).transpose()?,
         start: word(from)?,
-        most_levels: int4(&args[from + 1])?,
+        max_levels: int4(&args[from + 1])?,
         between: (args.len() > from + 2).then(|| word(from + 2)).transpose()?,
     };
     tree.check_columns(cx)?;
@@ -156,23 +156,23 @@ fn connect(cx: &KernelContext<'_>, args: &[Datum], ordered: bool) -> Result<Rows
 
 impl Tree {
     fn check_columns(&self, cx: &KernelContext<'_>) -> Result<()> {
-        let refused = |detail: &str| Err(mismatch("invalid return type", detail));
+        let rejected = |detail: &str| Err(mismatch("invalid return type", detail));
         let types: Vec<Oid> = cx.columns.iter().map(|(_, ty)| ty.oid).collect();
         let wanted = 3 + usize::from(self.between.is_some()) + usize::from(self.order.is_some());
         if types.len() != wanted {
-            return refused("Query-specified return tuple has wrong number of columns.");
+            return rejected("Query-specified return tuple has wrong number of columns.");
         }
         if types[0] != types[1] {
-            return refused("First two columns must be the same type.");
+            return rejected("First two columns must be the same type.");
         }
         if types[2] != Oid::INT4 {
-            return refused("Third column must be type integer.");
+            return rejected("Third column must be type integer.");
         }
         if self.between.is_some() && types[3] != Oid::TEXT {
-            return refused("Fourth column must be type text.");
+            return rejected("Fourth column must be type text.");
         }
         if self.order.is_some() && types[wanted - 1] != Oid::INT4 {
-            return refused("Last column must be type integer.");
+            return rejected("Last column must be type integer.");
         }
         Ok(())
     }
@@ -215,7 +215,7 @@ impl Tree {
             }
             found.push(self.row(cx, &branch, key, found.len())?);
             branch.push(key);
-            if self.most_levels <= 0 || level < self.most_levels as usize {
+            if self.max_levels <= 0 || level < self.max_levels as usize {
                 let below = children.get(key).into_iter().flatten().rev();
                 left.extend(below.map(|key| (key.as_str(), level + 1)));
             }

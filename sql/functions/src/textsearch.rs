@@ -17,7 +17,7 @@ mod stem;
 use super::args::{array, text};
 use super::set::{Rows, SetTable, rows};
 use super::{KernelContext, Table};
-use sql_types::types::textsearch::query::{MOST_JOINED, datum, of, parse, too_deep};
+use sql_types::types::textsearch::query::{MAX_JOINED, datum, of, parse, too_deep};
 use sql_types::types::textsearch::vector::{LAST_POSITION, weight_of};
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 use sql_types::types::{Datum, TypeRef, order};
@@ -96,7 +96,7 @@ fn joined(config: Config, value: &str, prefix: bool, weights: u8, phrase: bool) 
     for (at, token) in document::tokens(value).iter().enumerate() {
         let Some(word) = config.lexeme(token) else { continue };
         count += 1;
-        if count > MOST_JOINED {
+        if count > MAX_JOINED {
             return Err(too_deep());
         }
         let next = Query::Word { word, prefix, weights };
@@ -148,7 +148,7 @@ fn websearch(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
         }
         let Some(mut next) = joined(config, part, false, 0, true)? else { continue };
         count += 1;
-        if count > MOST_JOINED {
+        if count > MAX_JOINED {
             return Err(too_deep());
         }
         if negated {

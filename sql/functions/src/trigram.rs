@@ -21,7 +21,7 @@ enum Stretch {
 }
 
 /// Comparisons after which a text is too long to look for the best extent in it: about a second.
-const MOST_STEPS: usize = 500_000_000;
+const MAX_STEPS: usize = 500_000_000;
 
 /// The trigrams of a text in their order; whether a word begins and ends with each.
 fn in_order(value: &str) -> Vec<(Trigram, bool, bool)> {
@@ -134,7 +134,7 @@ fn word_similarity(word: &str, text: &str, stretch: Stretch) -> Result<f32> {
         }
         let now = window.get_or_insert(Window { from: at, different: 1, shared: 1 });
         steps += at - now.from;
-        if steps > MOST_STEPS {
+        if steps > MAX_STEPS {
             let message = "the text is too long to look for a similar part of it";
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }

@@ -214,12 +214,12 @@ fn root(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 fn instruction(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let target = text(&args[0])?;
-    let refused = |code, detail: &str| {
+    let rejected = |code, detail: &str| {
         Err(SqlError::new(code, "invalid XML processing instruction").with_detail(detail))
     };
     if target.eq_ignore_ascii_case("xml") {
         let detail = format!("XML processing instruction target name cannot be \"{target}\".");
-        return refused(SqlState::SYNTAX_ERROR, &detail);
+        return rejected(SqlState::SYNTAX_ERROR, &detail);
     }
     Ok(match args.get(1) {
         Some(Datum::Null) => Datum::Null,
@@ -227,7 +227,7 @@ fn instruction(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
             let content = text(content)?;
             if content.contains("?>") {
                 let detail = "XML processing instruction cannot contain \"?>\".";
-                return refused(SqlState::INVALID_XML_PROCESSING_INSTRUCTION, detail);
+                return rejected(SqlState::INVALID_XML_PROCESSING_INSTRUCTION, detail);
             }
             Datum::text(format!("<?{target} {}?>", content.trim_start_matches(' ')))
         }

@@ -12,6 +12,6 @@ pub mod table;
 
 use sql_bind::{bind, info, pgcatalog, shared, system};
 use sql_catalog::{cancel, catalog, ir, memo, privilege, settings, statistics};
-use sql_functions as kernels;
-use sql_syntax::{self as parse, words};
+use sql_functions as functions;
+use sql_syntax::{self as syntax, words};
 use sql_types::{Oid, Result, SqlError, SqlState, error, oid, quote, registry, types};

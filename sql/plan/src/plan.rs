@@ -94,7 +94,7 @@ pub use terms::TermSearch;
 
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{OutputColumn, Query};
-use crate::parse::Statement;
+use crate::syntax::Statement;
 use crate::{Oid, SqlError};
 use explain::ExplainPlan;
 use std::sync::Arc;

@@ -53,7 +53,7 @@ pub enum Kind {
 /// How often a step is tried, and the pauses in between, which double.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retry {
-    pub most: u32,
+    pub max: u32,
     pub first_pause: Duration,
     pub longest_pause: Duration,
 }
@@ -256,7 +256,7 @@ impl Shape {
         let retry = if may_give_up { step.retry } else { step.must_retry };
         // A pivot that may have happened and is rejected now: only a person can find out.
         let is_doubtful = step.is_pivot && task.direction == Direction::Forward;
-        let gives_up = begun.attempts >= retry.most || (why.is_final && (may_give_up || is_doubtful));
+        let gives_up = begun.attempts >= retry.max || (why.is_final && (may_give_up || is_doubtful));
         let pause = i64::try_from(retry.pause(begun.attempts).as_micros()).unwrap_or(i64::MAX);
         Entry {
             phase: if gives_up { Phase::Failed } else { Phase::Waiting },

@@ -8,16 +8,16 @@ use futures::FutureExt;
 use parking_lot::Mutex;
 use std::time::Duration;
 
-const MOST_STEPS: usize = 6;
+const MAX_STEPS: usize = 6;
 const ATTEMPTS: u32 = 2;
 /// More rounds than any of these sagas takes.
-const MOST_ROUNDS: usize = 100;
+const MAX_ROUNDS: usize = 100;
 
 /// What goes wrong with one of the steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
     /// It is rejected, for good reason.
-    Refused,
+    Rejected,
     /// Its system responds to no attempt, and does nothing.
     Down,
     /// The first attempt fails, the second does not.
@@ -31,7 +31,7 @@ enum Fault {
 }
 
 const FAULTS: [Fault; 6] =
-    [Fault::Refused, Fault::Down, Fault::Once, Fault::Again, Fault::Unheard, Fault::NotUndone];
+    [Fault::Rejected, Fault::Down, Fault::Once, Fault::Again, Fault::Unheard, Fault::NotUndone];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Moved {
@@ -77,7 +77,7 @@ impl Model<'_> {
             (Fault::NotUndone, Direction::Forward) => (true, is_last),
             (Fault::NotUndone, Direction::Back) => (true, at == task.step),
             (_, Direction::Back) => (false, false),
-            (Fault::Refused, _) => (true, at == task.step),
+            (Fault::Rejected, _) => (true, at == task.step),
             (Fault::Down | Fault::Unheard, _) => (false, at == task.step),
             (Fault::Once, _) => (false, at == task.step && attempts == 1),
             (Fault::Again, _) => (true, at == task.step && attempts > 1),
@@ -155,7 +155,7 @@ fn play(shape: &Shape, fault: Option<(usize, Fault)>, crash: Option<(usize, Move
     let log = Log::new(shape.0.len(), State::Running, None);
     let world = World { log, now: 0, effects: vec![], attempts: vec![], operations: 0, crash };
     let model = Model { shape, fault, world: Mutex::new(world) };
-    for _ in 0..MOST_ROUNDS {
+    for _ in 0..MAX_ROUNDS {
         // Nothing is remembered but the log.
         let mut log = model.world.lock().log.clone();
         let driven = drive(shape, &mut log, &model).now_or_never().expect("the model never waits");
@@ -219,7 +219,7 @@ fn judge(shape: &Shape, world: &World) -> Result<(), &'static str> {
 
 fn step(stage: usize, kind: Kind) -> StepShape {
     let pause = Duration::from_millis(1);
-    let retry = Retry { most: ATTEMPTS, first_pause: pause, longest_pause: pause };
+    let retry = Retry { max: ATTEMPTS, first_pause: pause, longest_pause: pause };
     StepShape { stage, kind, undo: Some(kind), is_pivot: false, retry, must_retry: retry }
 }
 
@@ -282,7 +282,7 @@ fn exhaust(shape: &Shape) -> usize {
 
 #[test]
 fn every_saga_ends_well_whenever_it_crashes() {
-    let all: Vec<Shape> = (1..=MOST_STEPS).flat_map(shapes).collect();
+    let all: Vec<Shape> = (1..=MAX_STEPS).flat_map(shapes).collect();
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let runs: usize = std::thread::scope(|scope| {
         let parts: Vec<_> = (0..threads)
@@ -311,7 +311,7 @@ fn a_saga_that_is_late_turns_round_before_its_pivot_and_goes_on_behind_it() {
 #[test]
 fn pauses_double_up_to_the_longest() {
     let ms = Duration::from_millis;
-    let retry = Retry { most: 9, first_pause: ms(100), longest_pause: ms(500) };
+    let retry = Retry { max: 9, first_pause: ms(100), longest_pause: ms(500) };
     let shape = Shape(vec![StepShape { retry, must_retry: retry, ..step(0, Kind::Call) }]);
     let (log, task) = (Log::new(1, State::Running, None), Task { step: 0, direction: Direction::Forward });
     let why = Failure { message: String::new(), is_final: false, is_uncertain: false };

@@ -3,7 +3,7 @@
 use crate::SqlError;
 
 /// Longest piece of input that a context shows, in bytes.
-const MOST_SHOWN: usize = 100;
+const MAX_SHOWN: usize = 100;
 
 /// `COPY t, line 3`.
 pub(super) fn at_line(error: SqlError, table: &str, line: u64) -> SqlError {
@@ -27,9 +27,9 @@ pub(super) fn at_column(error: SqlError, table: &str, line: u64, column: &str) -
 
 fn shown(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
-    if text.len() <= MOST_SHOWN {
+    if text.len() <= MAX_SHOWN {
         return text.into_owned();
     }
-    let end = (0..=MOST_SHOWN).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
+    let end = (0..=MAX_SHOWN).rev().find(|at| text.is_char_boundary(*at)).unwrap_or(0);
     format!("{}...", &text[..end])
 }

@@ -133,8 +133,8 @@ fn end_of_plain(line: &[u8], start: usize, delimiter: u8, special: u8) -> usize 
 /// The byte that a backslash sequence represents, and its length without the backslash. `first` is the byte behind the
 /// backslash, `rest` what follows it.
 fn escape(first: u8, rest: &[u8]) -> (u8, usize) {
-    let digits = |radix: u32, most: usize| {
-        let digits = rest.iter().take(most).map_while(|b| char::from(*b).to_digit(radix));
+    let digits = |radix: u32, max: usize| {
+        let digits = rest.iter().take(max).map_while(|b| char::from(*b).to_digit(radix));
         // Only the low eight bits of \777 count, as in PostgreSQL.
         digits.fold((0u32, 0), |(value, n), digit| (value * radix + digit, n + 1))
     };
@@ -166,7 +166,7 @@ pub(super) fn text_of(line: &[u8]) -> Result<&str, SqlError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::parse::CopyHeader;
+    use crate::syntax::CopyHeader;
 
     fn text(delimiter: u8, null: &str) -> TextFormat {
         TextFormat { delimiter, null: null.into(), header: CopyHeader::No, csv: None }

@@ -13,7 +13,7 @@ use crate::exec::access::ExecContext;
 use crate::exec::write::constraint;
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
-use crate::parse::CopyHeader;
+use crate::syntax::CopyHeader;
 use crate::table::RowEncoder;
 use crate::types::{Datum, Io};
 use crate::{Result, SqlError, SqlState};

@@ -1,6 +1,6 @@
 //! COPY's options: defaults filled in, combinations checked as PostgreSQL checks them.
 
-use crate::parse::{Copy, CopyFormat, CopyHeader, CopyOptions};
+use crate::syntax::{Copy, CopyFormat, CopyHeader, CopyOptions};
 use crate::{Result, SqlError, SqlState};
 
 /// The format with everything that reading and writing it needs.
@@ -228,11 +228,11 @@ fn syntax(message: &str) -> SqlError {
 
 #[cfg(test)]
 mod tests {
-    use crate::parse::{self, Body};
+    use crate::syntax::{self, Body};
 
     fn checked(options: &str) -> String {
         let sql = format!("copy t {options}");
-        let statement = parse::parse(&sql).unwrap().remove(0);
+        let statement = syntax::parse(&sql).unwrap().remove(0);
         let Body::Copy(copy) = statement.body else { panic!("not COPY") };
         match super::format_of(&copy) {
             Ok(_) => "ok".into(),
@@ -242,7 +242,7 @@ mod tests {
 
     /// The expected results are those of PostgreSQL 15.
     #[test]
-    fn combinations_are_refused_as_postgresql_does() {
+    fn combinations_are_rejected_as_postgresql_does() {
         let cases = [
             ("from stdin (format binary, delimiter ',')", "42601: cannot specify DELIMITER in BINARY mode"),
             ("from stdin (format binary, null 'x')", "42601: cannot specify NULL in BINARY mode"),

@@ -8,7 +8,7 @@ use crate::dispatch::{self, Execution};
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::expr::CallContext;
 use crate::follower::Shipped;
-use crate::parse::CopyHeader;
+use crate::syntax::CopyHeader;
 use crate::types::{Datum, Io};
 use crate::{Result, SqlError};
 use std::sync::Arc;

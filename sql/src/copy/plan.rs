@@ -8,7 +8,7 @@ use crate::ir::{
     Bound, ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource,
     Modify, ModifyKind, Overriding, Query, Target,
 };
-use crate::parse::{self, Copy, CopyEndpoint, CopyTarget, Statement};
+use crate::syntax::{self, Copy, CopyEndpoint, CopyTarget, Statement};
 use crate::plan::{self, Around, Plan, PlanContext, PlanKind};
 use crate::privilege::member::{
     EXECUTE_SERVER_PROGRAM, READ_SERVER_FILES, WRITE_SERVER_FILES, has_rights_of,
@@ -316,7 +316,7 @@ fn plan_as_text(cx: &PlanContext, table: &TableDescriptor, chosen: &[&Column]) -
     let columns: Vec<String> = chosen.iter().map(|c| quote_identifier(&c.name)).collect();
     let schema = quote_identifier(&schema_name(&cx.catalog, table.schema));
     let text = format!("SELECT {} FROM ONLY {schema}.{}", columns.join(", "), quote_identifier(&table.name));
-    let statements = parse::parse(&text)?;
+    let statements = syntax::parse(&text)?;
     let statement = statements.first().ok_or_else(|| SqlError::internal("a statement vanished"))?;
     let planned = plan_query(cx, statement)?;
     Ok(Planned { table: Some(table.name.clone()), known: known_names(table), ..planned })
@@ -349,7 +349,7 @@ fn plan_in(
     let bound = Bound::Modify(modify);
     need::check(&cx.catalog, cx.info.role, &bound)?;
     if is_subject(&cx.catalog, cx.info.role, table) {
-        bind::refuse_silence(&cx.catalog, &cx.info, cx.info.role, table)?;
+        bind::reject_silence(&cx.catalog, &cx.info, cx.info.role, table)?;
         let message = "COPY FROM not supported with row-level security";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)
             .with_hint("Use INSERT statements instead."));
@@ -397,7 +397,7 @@ fn filter_of(
         session: &cx.info,
         params: &mut params,
     };
-    let expr = parse::with_deep_stack(statement.nesting, || {
+    let expr = syntax::with_deep_stack(statement.nesting, || {
         bind::bind_expr(&mut bind_cx, &statement.text, tree, Some(table), None)
     })?;
     if expr.ty.oid != Oid::BOOL {

@@ -14,7 +14,7 @@ use crate::types::{Io, TypeRef};
 use crate::{Oid, Result};
 
 /// Maximum digits on either side of a number's point that are read here.
-const MOST_DIGITS: usize = 16;
+const MAX_DIGITS: usize = 16;
 
 /// Where a copied column is stored.
 #[derive(Clone, Copy, Debug)]
@@ -124,7 +124,7 @@ struct Decimal {
     negative: bool,
     weight: i16,
     scale: u16,
-    digits: [u16; 2 * (MOST_DIGITS / DIGIT_WIDTH as usize)],
+    digits: [u16; 2 * (MAX_DIGITS / DIGIT_WIDTH as usize)],
     /// The digits that count.
     from: usize,
     to: usize,
@@ -139,7 +139,7 @@ impl Decimal {
         };
         let point = unsigned.iter().position(|b| *b == b'.').unwrap_or(unsigned.len());
         let (whole, fraction) = (&unsigned[..point], unsigned.get(point + 1..).unwrap_or_default());
-        if whole.is_empty() || whole.len() > MOST_DIGITS || fraction.len() > MOST_DIGITS {
+        if whole.is_empty() || whole.len() > MAX_DIGITS || fraction.len() > MAX_DIGITS {
             return None;
         }
         let mut scale = fraction.len();
@@ -152,7 +152,7 @@ impl Decimal {
             scale = declared;
         }
         const WIDTH: usize = DIGIT_WIDTH as usize;
-        const HALF: usize = MOST_DIGITS / WIDTH;
+        const HALF: usize = MAX_DIGITS / WIDTH;
         let (mut whole, mut digits) = (number(whole)?, [0u16; 2 * HALF]);
         for digit in digits[..HALF].iter_mut().rev() {
             *digit = (whole % 10_000) as u16;

@@ -18,14 +18,14 @@ pub(super) fn read(io: &Io<'_>, ty: TypeRef, text: &str) -> Result<Datum> {
     short.map_or_else(|| io.input(ty, text), Ok)
 }
 
-/// A plain decimal integer of at most `most` digits.
-pub(super) fn digits(text: &str, most: usize) -> Option<i64> {
+/// A plain decimal integer of at most `max` digits.
+pub(super) fn digits(text: &str, max: usize) -> Option<i64> {
     let bytes = text.as_bytes();
     let (negative, bytes) = match bytes {
         [b'-', rest @ ..] => (true, rest),
         _ => (false, bytes),
     };
-    if bytes.is_empty() || bytes.len() > most {
+    if bytes.is_empty() || bytes.len() > max {
         return None;
     }
     let value = bytes.iter().try_fold(0i64, |value, b| match b {

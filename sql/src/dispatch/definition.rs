@@ -2,9 +2,9 @@
 
 use crate::exec::access::ExecContext;
 use crate::log::audit::Entry;
-use crate::parse::access::{AccessStatement, Grant, Targets};
-use crate::parse::definition::{CommentOn, ObjectKind};
-use crate::parse::{Body, Definition, Statement};
+use crate::syntax::access::{AccessStatement, Grant, Targets};
+use crate::syntax::definition::{CommentOn, ObjectKind};
+use crate::syntax::{Body, Definition, Statement};
 use crate::{Result, ddl, plpgsql, saga, words};
 
 /// Runs one; its command tag.

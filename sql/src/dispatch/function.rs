@@ -3,13 +3,13 @@
 use crate::catalog::sequence_of;
 use crate::exec::access::{ExecContext, MayEnd, Progress, Returned, RowSink, inner, large_object};
 use crate::expr::{CallContext, EvalContext};
-use crate::kernels::set::Rows as Values;
+use crate::functions::set::Rows as Values;
 use crate::plan::{CallPlan, Plan};
 use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState, jobs, kernels, plpgsql, saga};
+use crate::{Oid, Result, SqlError, SqlState, jobs, functions, plpgsql, saga};
 
 pub(super) async fn run(
     plan: &Plan,
@@ -63,7 +63,7 @@ pub(crate) async fn call_function(
     }
     if let Some(result) = function.constructor_of {
         let kernel =
-            Registry::get().range_constructor(&function.body).and_then(|own| kernels::scalar(own.oid));
+            Registry::get().range_constructor(&function.body).and_then(|own| functions::scalar(own.oid));
         let kernel = kernel.ok_or_else(|| SqlError::internal("a constructor without a kernel"))?;
         return kernel(&cx.call().kernel(&[], result), &args).map(one);
     }

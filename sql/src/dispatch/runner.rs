@@ -7,7 +7,7 @@ use crate::cancel::CancelToken;
 use crate::error::Notice;
 use crate::exec::access::{ExecContext, Progress, Returned, RowSink, Runner, Running, TxnHandle, Variables};
 use crate::info::SessionInfo;
-use crate::kernels::set::Rows as Values;
+use crate::functions::set::Rows as Values;
 use crate::node::SqlNode;
 use crate::plan::{Plan, TriggerPlan};
 use crate::types::Datum;

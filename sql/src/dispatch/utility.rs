@@ -13,7 +13,7 @@ use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
-use crate::parse::SessionStatement;
+use crate::syntax::SessionStatement;
 use crate::{Result, SqlError};
 use std::sync::Arc;
 

@@ -1,6 +1,6 @@
 //! The formats with names for everything, which tools read: JSON, YAML, XML. A plan becomes an ordered document first.
 
-use crate::parse::ExplainFormat;
+use crate::syntax::ExplainFormat;
 use crate::plan::explain::{Detail, Node, Options};
 use std::fmt::Write;
 

@@ -49,8 +49,8 @@ pub(super) fn limited(
         Some(Ok(Datum::Int8(count))) => Some(count as f64),
         _ => None,
     };
-    let (skip, most) = (count(offset).unwrap_or(0.0), count(limit).unwrap_or(f64::MAX));
-    let rows = (node.estimate.rows - skip).clamp(0.0, most);
+    let (skip, max) = (count(offset).unwrap_or(0.0), count(limit).unwrap_or(f64::MAX));
+    let rows = (node.estimate.rows - skip).clamp(0.0, max);
     let share = ((rows + skip) / node.estimate.rows.max(1.0)).min(1.0);
     let Estimate { startup, total, width, .. } = node.estimate;
     let estimate = Estimate { rows, total: startup + (total - startup) * share, startup, width };

@@ -4,7 +4,7 @@ use super::{creation, document, family, nested, output, row as point, text};
 use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
 use crate::exec::batch as relational;
 use crate::expr::{CallContext, EvalContext};
-use crate::parse::ExplainFormat;
+use crate::syntax::ExplainFormat;
 use crate::pgcatalog::query_expression;
 use crate::plan::explain::{Actual, ExplainPlan, Node, Options};
 use crate::plan::{PartsPlan, Plan, PlanKind, begins_in_batch, may_be_short};

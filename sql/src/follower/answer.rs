@@ -11,7 +11,7 @@ use crate::info::effects::Effect;
 use crate::node::SqlNode;
 use crate::plan::{self, Plan, PlanContext};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, dispatch, parse};
+use crate::{Oid, Result, SqlError, SqlState, dispatch, syntax};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -21,9 +21,9 @@ use txn::{Access, Fence, Isolation, TxnOptions};
 /// Bytes of rows in one message, but for its last row.
 const MESSAGE_BYTES: usize = 64 << 10;
 /// The maximum number of plans that one stream caches; beyond it the cache is cleared.
-const MOST_PLANS: usize = 64;
+const MAX_PLANS: usize = 64;
 /// The longest text whose plan is worth caching.
-const LONGEST_KEPT: usize = 4096;
+const MAX_CACHED_LENGTH: usize = 4096;
 
 /// Errors of these classes are specific to this node: the query may still succeed on the leader.
 const OF_NODE: [SqlState; 7] = [
@@ -133,16 +133,16 @@ impl Remembered {
         if let Some(known) = self.plans.get(&key).filter(|known| is_good(known)) {
             return Ok(known.clone());
         }
-        let statement = parse::parse(&request.text)?.pop().ok_or_else(|| broken("an empty query"))?;
+        let statement = syntax::parse(&request.text)?.pop().ok_or_else(|| broken("an empty query"))?;
         let cx = PlanContext { catalog: info.catalog.clone(), info: info.clone() };
         let plan = plan::prepare(&cx, &statement, &request.params)?;
         if !is_good(&plan) {
             return Err(broken("the query means something else on the follower"));
         }
-        if self.plans.len() >= MOST_PLANS {
+        if self.plans.len() >= MAX_PLANS {
             self.plans.clear();
         }
-        if request.text.len() <= LONGEST_KEPT {
+        if request.text.len() <= MAX_CACHED_LENGTH {
             self.plans.insert(key, plan.clone());
         }
         Ok(plan)

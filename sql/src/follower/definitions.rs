@@ -12,7 +12,7 @@ use tokio::sync::Mutex;
 use txn::Fence;
 
 /// Versions of the catalog that are cached: transactions that began before a change go on with theirs.
-const MOST_VERSIONS: usize = 3;
+const MAX_VERSIONS: usize = 3;
 
 /// Held while something is read: who needs the same waits for it.
 #[derive(Default)]
@@ -41,7 +41,7 @@ impl Definitions {
             let view = node.db.view(Ts(request.snapshot.catalog_at));
             let catalog = CatalogStore::load(&view, Arc::new(())).await?;
             is_sound()?;
-            if loaded.catalogs.len() == MOST_VERSIONS {
+            if loaded.catalogs.len() == MAX_VERSIONS {
                 loaded.catalogs.pop_front();
             }
             loaded.catalogs.push_back((version, catalog));

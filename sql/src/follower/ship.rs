@@ -7,7 +7,7 @@ use crate::error::Notice;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::identity::Modes;
 use crate::node::{Fenced, Line, SqlNode};
-use crate::parse::Statement;
+use crate::syntax::Statement;
 use crate::plan::Plan;
 use crate::settings::Named;
 use crate::types::Datum;
@@ -23,9 +23,9 @@ use txn::ReadView;
 
 /// How long a follower may be silent while the leader can still run the query itself. One at work says so several
 /// times within it.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 /// The same after the first row, when giving up fails the statement.
-const LAST_PATIENCE: Duration = Duration::from_secs(10);
+const LAST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A query that `is_for_follower`, with what only its session knows.
 pub(crate) struct Shipment<'s> {
@@ -150,15 +150,15 @@ async fn line(node: &SqlNode) -> Option<Line> {
         return Some(idle);
     }
     let place = node.followers.place()?;
-    let (follower, stream) = timeout(PATIENCE, node.options.cluster.follower()).await.ok()??;
+    let (follower, stream) = timeout(TIMEOUT, node.options.cluster.follower()).await.ok()??;
     Some(Line { node: follower, opened: Instant::now(), stream: Mutex::new(stream), _place: place })
 }
 
 impl Shipped {
     async fn begin(&mut self, node: &SqlNode, message: &[u8]) -> Result<()> {
         let line = self.line.as_mut().expect("there until the answer has ended");
-        timeout(PATIENCE, wire::send(line.stream.get_mut(), message)).await.map_err(broken)??;
-        self.receive(node, PATIENCE).await
+        timeout(TIMEOUT, wire::send(line.stream.get_mut(), message)).await.map_err(broken)??;
+        self.receive(node, TIMEOUT).await
     }
 
     /// Receives the next rows, or the end. An error is the follower's, not the statement's.
@@ -217,7 +217,7 @@ impl Shipped {
                     return Ok(Progress::Paused);
                 }
             }
-            self.receive(cx.node, LAST_PATIENCE).await.map_err(lost)?;
+            self.receive(cx.node, LAST_TIMEOUT).await.map_err(lost)?;
         }
     }
 }

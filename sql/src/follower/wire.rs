@@ -33,7 +33,7 @@ pub(super) const DECLINED: u8 = b'D';
 
 const HEAD: usize = 5;
 /// The maximum body size: that of PostgreSQL's largest row.
-const LONGEST: usize = 1 << 30;
+const MAX_LENGTH: usize = 1 << 30;
 /// Room for one read. A body gets its memory as its bytes come.
 const READ_AHEAD: usize = 64 << 10;
 
@@ -47,7 +47,7 @@ pub(super) fn broken(why: impl ToString) -> SqlError {
 /// Appends a message.
 pub(super) fn put(out: &mut Vec<u8>, kind: u8, body: &[&[u8]]) -> Result<()> {
     let length: usize = body.iter().map(|part| part.len()).sum();
-    if length > LONGEST {
+    if length > MAX_LENGTH {
         return Err(broken("a message is too long"));
     }
     out.push(kind);
@@ -89,7 +89,7 @@ impl Inbox {
     fn take(&mut self) -> Result<Option<(u8, Bytes)>> {
         let Some(&[kind, a, b, c, d]) = self.0.first_chunk::<HEAD>() else { return Ok(None) };
         let length = u32::from_be_bytes([a, b, c, d]) as usize;
-        if length > LONGEST {
+        if length > MAX_LENGTH {
             return Err(broken("a message is too long"));
         }
         if self.0.len() < HEAD + length {
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_bytes_are_those_of_the_header_and_cut_ones_are_refused() {
+    async fn the_bytes_are_those_of_the_header_and_cut_ones_are_rejected() {
         let (mut value, mut out) = (vec![], vec![]);
         put_value(&mut value, &Datum::Int2(7));
         put(&mut out, ROWS, &[&1_u32.to_be_bytes(), &value]).unwrap();

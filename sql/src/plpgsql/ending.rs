@@ -12,15 +12,15 @@ use rustc_hash::FxHashSet;
 
 /// COMMIT or ROLLBACK in a body: the transaction ends, and the next one begins.
 pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) -> Result<()> {
-    let refused = |message| Err(SqlError::new(SqlState::INVALID_TRANSACTION_TERMINATION, message));
+    let rejected = |message| Err(SqlError::new(SqlState::INVALID_TRANSACTION_TERMINATION, message));
     match (cx.txn.may_end, ending) {
         (MayEnd::Yes, _) => {}
-        (MayEnd::No, _) => return refused("invalid transaction termination"),
+        (MayEnd::No, _) => return rejected("invalid transaction termination"),
         (MayEnd::InSubtransaction, Ending::Commit) => {
-            return refused("cannot commit while a subtransaction is active");
+            return rejected("cannot commit while a subtransaction is active");
         }
         (MayEnd::InSubtransaction, Ending::Rollback) => {
-            return refused("cannot roll back while a subtransaction is active");
+            return rejected("cannot roll back while a subtransaction is active");
         }
     }
     if ending == Ending::Commit {

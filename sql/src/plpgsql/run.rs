@@ -14,7 +14,7 @@ use crate::expr::CallContext;
 use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
 use crate::info::SessionInfo;
 use crate::info::effects::Mark;
-use crate::parse::plpgsql::program::{Command, Gives, Op, Source, Target};
+use crate::syntax::plpgsql::program::{Command, Gives, Op, Source, Target};
 use crate::resources::Spool;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -22,7 +22,7 @@ pub struct Response {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallError {
     /// It cannot be sent, now or later.
-    Refused(String),
+    Rejected(String),
     /// The other system was not reached.
     NotSent(String),
     /// It was sent, and nobody knows what became of it.

@@ -5,8 +5,8 @@ use super::machine::{Kind, Retry};
 use super::store::{Fields, ask, ensure, int4, oid, text};
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
-use crate::parse::definition::{CreateSaga, SagaStep, Work};
-use crate::parse::{self, Body, Isolation};
+use crate::syntax::definition::{CreateSaga, SagaStep, Work};
+use crate::syntax::{self, Body, Isolation};
 use crate::plan::prepare::resolve_type;
 use crate::plan::{Plans, plan_inner};
 use crate::{Oid, Result, SqlError, SqlState, ddl};
@@ -94,7 +94,7 @@ fn columns(step: &SagaStep, sight: &Sight<'_>, cx: &ExecContext<'_>) -> Result<V
 
 /// The columns that a statement gives.
 fn given(statement: &Statement, cx: &ExecContext<'_>) -> Result<Vec<Column>> {
-    match &parse::parse(&statement.text)?[..] {
+    match &syntax::parse(&statement.text)?[..] {
         [only] if matches!(only.body, Body::Bindable(_)) => {}
         _ => {
             let message = "a step of a saga is one SELECT, INSERT, UPDATE, DELETE, MERGE or CALL";
@@ -147,7 +147,7 @@ pub(super) fn plan_text(definition: &Arc<Definition>) -> String {
 
 fn attempts(retry: Retry, timeout: Duration) -> String {
     let (first, longest) = (seconds(retry.first_pause), seconds(retry.longest_pause));
-    format!("Attempts: {} of {} at most, pauses from {first} to {longest}", retry.most, seconds(timeout))
+    format!("Attempts: {} of {} at most, pauses from {first} to {longest}", retry.max, seconds(timeout))
 }
 
 fn seconds(time: Duration) -> String {

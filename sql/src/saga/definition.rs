@@ -6,9 +6,9 @@
 
 use super::machine::{Direction, Kind, Retry, Shape, StepShape, Task};
 use crate::bind::ParamTypes;
-use crate::parse::definition::{CreateSaga, Retry as Declared, SagaStep, Work};
-use crate::parse::lexer::{end_of, offset_of, tokens_with_names};
-use crate::parse::{self, Body, Definition as Parsed, Isolation, Piece};
+use crate::syntax::definition::{CreateSaga, Retry as Declared, SagaStep, Work};
+use crate::syntax::lexer::{end_of, offset_of, tokens_with_names};
+use crate::syntax::{self, Body, Definition as Parsed, Isolation, Piece};
 use crate::plan::Plans;
 use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
@@ -86,7 +86,7 @@ impl Definition {
         let damaged =
             |what: String| SqlError::new(SqlState::DATA_CORRUPTED, format!("saga definition: {what}"));
         let types: Types = serde_json::from_str(types).map_err(|error| damaged(error.to_string()))?;
-        let parsed = parse::parse(source)?.pop().map(|statement| statement.body);
+        let parsed = syntax::parse(source)?.pop().map(|statement| statement.body);
         let Some(Body::Definition(parsed)) = parsed else { return Err(damaged("no CREATE SAGA".into())) };
         let Parsed::CreateSaga(create) = *parsed else { return Err(damaged("no CREATE SAGA".into())) };
         let declared = steps_of(&create);
@@ -137,9 +137,9 @@ fn shape(steps: &[(usize, &SagaStep)]) -> Shape {
     Shape(steps.iter().map(shape).collect())
 }
 
-fn retry(declared: Option<Declared>, most: u32) -> Retry {
+fn retry(declared: Option<Declared>, max: u32) -> Retry {
     let (first_pause, longest_pause) = declared.and_then(|retry| retry.pauses).unwrap_or(PAUSES);
-    Retry { most: declared.map_or(most, |retry| retry.most), first_pause, longest_pause }
+    Retry { max: declared.map_or(max, |retry| retry.max), first_pause, longest_pause }
 }
 
 /// What a statement may name.

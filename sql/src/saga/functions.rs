@@ -14,7 +14,7 @@ use crate::info::effects::Effect;
 use crate::info::{SessionInfo, running_step};
 use crate::privilege::Object;
 use crate::privilege::member::has_rights_of;
-use crate::privilege::system::refuse_untrusted;
+use crate::privilege::system::reject_untrusted;
 use crate::types::{Datum, now};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -68,7 +68,7 @@ pub(crate) fn call<'c>(
 async fn answer(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Result<Datum> {
     let caller = cx.info.clone();
     let info = caller.as_server();
-    refuse_untrusted(cx.txn.catalog().snapshot())?;
+    reject_untrusted(cx.txn.catalog().snapshot())?;
     let outer = cx.txn.outer_statement();
     let mut args = args.into_iter();
     let mut next = || args.next().unwrap_or(Datum::Null);
@@ -127,7 +127,7 @@ pub(super) async fn current(
 /// A definition by its number: it never changes, so it is read once.
 pub(crate) async fn definition(id: i64, cx: &mut ExecContext<'_>) -> Result<Arc<Definition>> {
     /// Beyond this number the cache is cleared.
-    const MOST: usize = 1000;
+    const MAX: usize = 1000;
     let key = (cx.info.database, id);
     let sagas = cx.node.sagas.clone();
     if let Some(known) = sagas.definitions.get(key) {
@@ -140,7 +140,7 @@ pub(crate) async fn definition(id: i64, cx: &mut ExecContext<'_>) -> Result<Arc<
     })?);
     let (source, types) = (row.required_text()?, row.required_text()?);
     let definition = Arc::new(Definition::read(&source, &types)?);
-    sagas.definitions.clear_at(MOST);
+    sagas.definitions.clear_at(MAX);
     sagas.definitions.put(key, definition.clone());
     Ok(definition)
 }
@@ -232,12 +232,12 @@ impl Order {
 
     /// Whether a saga can take it: 55000 with the reason otherwise.
     fn check(self, id: i64, state: &str, compensates: bool) -> Result<()> {
-        let refused =
+        let rejected =
             |message: String| Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
         match (self, state) {
-            (_, "completed" | "compensated") => refused(format!("saga {id} has ended")),
-            (Order::Skip, "running" | "compensating") => refused(format!("saga {id} is not stuck")),
-            (Order::Abort, _) if compensates => refused(format!("saga {id} is being compensated already")),
+            (_, "completed" | "compensated") => rejected(format!("saga {id} has ended")),
+            (Order::Skip, "running" | "compensating") => rejected(format!("saga {id} is not stuck")),
+            (Order::Abort, _) if compensates => rejected(format!("saga {id} is being compensated already")),
             _ => Ok(()),
         }
     }

@@ -206,17 +206,17 @@ pub(crate) async fn leave(claim: &Claim, until: Moment, cx: &mut ExecContext<'_>
     Ok(ask(update, &[id, owner, revision, moment(Some(until))], cx).await?.count > 0)
 }
 
-/// Takes up to `most` sagas that are due; their numbers.
+/// Takes up to `max` sagas that are due; their numbers.
 pub(crate) async fn claim(
     owner: i64,
-    most: usize,
+    max: usize,
     now: Moment,
     cx: &mut ExecContext<'_>,
 ) -> Result<Vec<i64>> {
     let select = "SELECT id FROM pg_saga.saga WHERE next_run <= $1 ORDER BY next_run LIMIT $2
         FOR UPDATE SKIP LOCKED";
-    let most = int8(i64::try_from(most).ok());
-    let rows = ask(select, &[moment(Some(now)), most], cx).await?.rows;
+    let max = int8(i64::try_from(max).ok());
+    let rows = ask(select, &[moment(Some(now)), max], cx).await?.rows;
     let ids = rows.into_iter().map(|row| Fields::of(row).required_number()).collect::<Result<Vec<i64>>>()?;
     for id in &ids {
         let update = "UPDATE pg_saga.saga SET owner = $2, next_run = NULL WHERE id = $1";

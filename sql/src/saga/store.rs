@@ -17,7 +17,7 @@
 use crate::bind::ParamTypes;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::exec::access::{Answered, ExecContext, run_inner};
-use crate::parse::Piece;
+use crate::syntax::Piece;
 use crate::plan::Plans;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, ddl};

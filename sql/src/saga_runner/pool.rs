@@ -11,9 +11,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 /// Transactions at once. More would not be faster: these many share an fsync.
-const MOST_SESSIONS: usize = 32;
+const MAX_SESSIONS: usize = 32;
 /// An idle session blocks DROP DATABASE.
-const LONGEST_REST: Duration = Duration::from_secs(2);
+const MAX_IDLE_TIME: Duration = Duration::from_secs(2);
 
 pub(crate) struct Pool {
     node: Arc<SqlNode>,
@@ -41,7 +41,7 @@ pub(super) struct Lease<'p> {
 
 impl Pool {
     pub(super) fn new(node: Arc<SqlNode>, sessions: Arc<Sessions>) -> Pool {
-        let places = Arc::new(Semaphore::new(MOST_SESSIONS));
+        let places = Arc::new(Semaphore::new(MAX_SESSIONS));
         Pool { node, sessions, places, resting: Mutex::default() }
     }
 
@@ -69,7 +69,7 @@ impl Pool {
     /// Ends the sessions that nobody has used for a while; whether there are others.
     pub(super) fn sweep(&self) -> bool {
         let mut resting = self.resting.lock();
-        resting.retain(|known| known.since.elapsed() < LONGEST_REST);
+        resting.retain(|known| known.since.elapsed() < MAX_IDLE_TIME);
         !resting.is_empty()
     }
 }

@@ -4,7 +4,7 @@
 use super::Runner;
 use crate::exec::access::{ExecContext, run_inner};
 use crate::info::{RunningStep, SessionInfo};
-use crate::parse::Isolation;
+use crate::syntax::Isolation;
 use crate::privilege::object::require_schema;
 use crate::saga::call::{CallError, Request, Response};
 use crate::saga::definition::{Definition, Statement};
@@ -23,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// The maximum number of immediate retries after a transaction conflict.
-const MOST_CONFLICTS: u32 = 20;
+const MAX_CONFLICTS: u32 = 20;
 /// For transactions that only write to the log.
 const LOG_TIMEOUT: Duration = Duration::from_secs(30);
 /// Of a response's body, for the error.
@@ -200,7 +200,7 @@ impl Site {
             let ended = session.end_alone(done.flatten()).await;
             drop(lease);
             match ended {
-                Err(error) if is_conflict(&error) && conflicts < MOST_CONFLICTS => {
+                Err(error) if is_conflict(&error) && conflicts < MAX_CONFLICTS => {
                     conflicts += 1;
                     let pause = rand::random_range(0..1_u64 << conflicts.min(7));
                     tokio::time::sleep(Duration::from_millis(pause)).await;
@@ -334,7 +334,7 @@ impl Place for Site {
 fn answer_of(answered: Result<Response, CallError>) -> Result<Option<String>, Failure> {
     let failure = |message, is_final, is_uncertain| Failure { message, is_final, is_uncertain };
     let response = answered.map_err(|error| match error {
-        CallError::Refused(message) => failure(message, true, false),
+        CallError::Rejected(message) => failure(message, true, false),
         CallError::NotSent(message) => failure(message, false, false),
         CallError::Unheard(message) => failure(message, false, true),
     })?;

@@ -6,7 +6,7 @@ use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::info::identity::Modes;
 use crate::node::SqlNode;
-use crate::parse::Isolation;
+use crate::syntax::Isolation;
 use crate::shared::{Phase, Sessions};
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use std::sync::Arc;

@@ -9,7 +9,7 @@ use crate::catalog::{CatalogSnapshot, schema_name};
 use crate::quote::quote_identifier;
 use crate::registry::{ProcKind, Registry};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState, parse};
+use crate::{Oid, Result, SqlError, SqlState, syntax};
 use std::sync::Arc;
 
 /// What a call has to know of its function.
@@ -79,7 +79,7 @@ impl Session {
         if let Some(known) = self.known(&text, &signature.args) {
             return Ok(known);
         }
-        let statement = parse::parse(&text)?.pop();
+        let statement = syntax::parse(&text)?.pop();
         let prepared = Arc::new(self.analyse(statement, signature.args.clone())?);
         self.analysed.put(&text, signature.args.iter().copied(), Known::Prepared(prepared.clone()));
         Ok(prepared)

@@ -4,7 +4,7 @@ use super::lifecycle::Session;
 use super::run;
 use crate::Result;
 use crate::copy::{CopyIn, CopyOut, CopyPlan, CopyRows, CopyStep};
-use crate::parse::{Copy, Statement};
+use crate::syntax::{Copy, Statement};
 use crate::plan::PlanContext;
 use futures::future::BoxFuture;
 use std::sync::Arc;

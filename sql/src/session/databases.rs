@@ -1,9 +1,9 @@
 //! Databases that go, and those that are copied: nobody else may be in them.
 
 use super::lifecycle::Session;
-use crate::parse::alone::runs_alone;
-use crate::parse::definition::ObjectKind;
-use crate::parse::{Body, Definition, Statement};
+use crate::syntax::alone::runs_alone;
+use crate::syntax::definition::ObjectKind;
+use crate::syntax::{Body, Definition, Statement};
 use crate::privilege::member::{SIGNAL_BACKEND, has_rights_of, is_superuser};
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
@@ -53,19 +53,19 @@ impl Session {
             .with_detail(detail)
         };
         let prepared = self.node.prepared.clone();
-        let refuse_prepared =
+        let reject_prepared =
             || match prepared.list().iter().filter(|prepared| prepared.database == database).count() {
                 0 => Ok(()),
                 1 => Err(in_use("There is 1 prepared transaction using the database.".to_owned())),
                 n => Err(in_use(format!("There are {n} prepared transactions using the database."))),
             };
-        refuse_prepared()?;
+        reject_prepared()?;
         if force && database != self.info.database {
             self.show_out(database, name)?;
         }
         for _ in 0..LOOKS {
             if self.entry.sessions.others_in(database, &self.entry.handle) == 0 {
-                return refuse_prepared();
+                return reject_prepared();
             }
             self.entry.handle.or_interrupt(pin!(tokio::time::sleep(PAUSE))).await?;
         }

@@ -14,7 +14,7 @@ use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::PlanSettings;
 use crate::info::effects::Effect;
 use crate::ir::OutputColumn;
-use crate::parse::{Body, Isolation, SessionStatement, Statement};
+use crate::syntax::{Body, Isolation, SessionStatement, Statement};
 use crate::plan::PlanKind;
 use crate::settings::{ReadFrom, Source};
 use crate::shared::Phase;

@@ -10,7 +10,7 @@ use super::statements::Prepared;
 use crate::info::PlanSettings;
 use crate::ir::OutputColumn;
 use crate::node::SqlNode;
-use crate::parse::{self, Body, SessionStatement, Statement};
+use crate::syntax::{self, Body, SessionStatement, Statement};
 use crate::settings::SettingsImage;
 use crate::shared::hub::{Client, Rank};
 use crate::shared::{Peer, Phase, Sessions};
@@ -21,7 +21,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// The approximate size limit of the serialized state, which is sent whenever it changes.
-const MOST_BYTES: usize = 256 << 10;
+const MAX_BYTES: usize = 256 << 10;
 /// What a statement, a parameter and a column take beside their texts.
 const STATEMENT_BYTES: usize = 128;
 const PARAMETER_BYTES: usize = 8;
@@ -94,7 +94,7 @@ impl Written {
             },
             _ => None,
         };
-        let found = parse::parse(&self.text)?.into_iter().find_map(find);
+        let found = syntax::parse(&self.text)?.into_iter().find_map(find);
         found.ok_or_else(|| SqlError::internal("a prepared statement is not where its image says"))
     }
 }
@@ -158,7 +158,7 @@ impl Session {
             return None;
         }
         let settings = self.settings.image();
-        let mut left = MOST_BYTES.checked_sub(settings.bytes())?;
+        let mut left = MAX_BYTES.checked_sub(settings.bytes())?;
         for (name, prepared) in self.statements.iter() {
             left = left.checked_sub(bytes_of(name, prepared))?;
         }

@@ -35,7 +35,7 @@ impl Session {
     }
 
     async fn run_jobs(&mut self, records: Vec<JobRecord>) -> Result<()> {
-        let patience = self.settings.live().lock_timeout;
+        let timeout = self.settings.live().lock_timeout;
         // Their rows are there as soon as the commit is: so are they.
         let (jobs, pid) = (self.node.jobs.clone(), self.entry.handle.pid);
         let begin = move || records.into_iter().map(|record| jobs.begin(record, pid)).collect::<Vec<_>>();
@@ -48,7 +48,7 @@ impl Session {
             let job = driver.job();
             let ended = match &failed {
                 Some(error) => Err(error.clone()),
-                None => session.or_interrupt(pin!(jobs::run(node, job, locks, patience, cancel))).await,
+                None => session.or_interrupt(pin!(jobs::run(node, job, locks, timeout, cancel))).await,
             };
             match ended {
                 Ok(Ok(())) => {}

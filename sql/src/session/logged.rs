@@ -1,7 +1,7 @@
 //! What a front end calls in order to log statements.
 
 use super::lifecycle::Session;
-use crate::parse::{Body, Definition, SessionStatement, Statement};
+use crate::syntax::{Body, Definition, SessionStatement, Statement};
 use crate::settings::Statements;
 use sqlparser::ast::{SetExpr, Statement as Ast};
 
@@ -9,7 +9,7 @@ impl Session {
     /// Whether `log_statement` requests the statement.
     pub fn logs(&self, statement: &Statement) -> bool {
         let asked = self.settings.live().log.statements;
-        asked != Statements::None && asked >= self.least_to_log(statement)
+        asked != Statements::None && asked >= self.min_to_log(statement)
     }
 
     /// The statement that Parse or PREPARE has given this name.
@@ -23,7 +23,7 @@ impl Session {
     }
 
     /// As PostgreSQL classifies: by the statement itself, whatever its functions and CTEs do.
-    fn least_to_log(&self, statement: &Statement) -> Statements {
+    fn min_to_log(&self, statement: &Statement) -> Statements {
         match &statement.body {
             Body::Bindable(tree) if changes_rows(tree) => Statements::Mod,
             Body::Ddl(tree) if matches!(**tree, Ast::Truncate(_)) => Statements::Mod,
@@ -32,17 +32,17 @@ impl Session {
             }
             Body::Ddl(_) | Body::Definition(_) | Body::Access(_) => Statements::Ddl,
             Body::Copy(copy) if copy.from => Statements::Mod,
-            Body::Explain(explain) if explain.analyze => self.least_to_log(&explain.statement),
+            Body::Explain(explain) if explain.analyze => self.min_to_log(&explain.statement),
             Body::Session(session) => match &**session {
                 SessionStatement::AlterSystem(_) | SessionStatement::Backup(_) => Statements::Ddl,
-                SessionStatement::Prepare { statement, .. } => self.least_to_log(statement),
+                SessionStatement::Prepare { statement, .. } => self.min_to_log(statement),
                 SessionStatement::Execute { name, .. } => {
                     // Parse can prepare an EXECUTE, even one of itself: only what can run is looked at.
                     let runs =
                         |named: &&Statement| !matches!(named.body, Body::Session(_) | Body::Explain(_));
                     self.statement_named(name)
                         .filter(runs)
-                        .map_or(Statements::All, |it| self.least_to_log(it))
+                        .map_or(Statements::All, |it| self.min_to_log(it))
                 }
                 _ => Statements::All,
             },

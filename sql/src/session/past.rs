@@ -10,7 +10,7 @@ use super::utility::{Outcome, done};
 use crate::catalog::CatalogSnapshot;
 use crate::exec::access::TxnHandle;
 use crate::info::identity::Modes;
-use crate::parse::{Body, Isolation, SessionStatement, Statement, TransactionModes};
+use crate::syntax::{Body, Isolation, SessionStatement, Statement, TransactionModes};
 use crate::shared::Phase;
 use crate::shared::backup_words::ts_of;
 use crate::types::Datum;
@@ -172,32 +172,32 @@ impl Session {
                 "SET TRANSACTION can only be used in transaction blocks",
             );
         }
-        let refused = |code, message: &str| Err(SqlError::new(code, message));
+        let rejected = |code, message: &str| Err(SqlError::new(code, message));
         if self.txn.has_queried || !self.txn.savepoints.is_empty() {
             let message = "SET TRANSACTION SNAPSHOT must be called before any query";
-            return refused(SqlState::ACTIVE_SQL_TRANSACTION, message);
+            return rejected(SqlState::ACTIVE_SQL_TRANSACTION, message);
         }
         let modes = self.txn.modes;
         if !modes.isolation.keeps_snapshot() {
             let message =
                 "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ";
-            return refused(SqlState::FEATURE_NOT_SUPPORTED, message);
+            return rejected(SqlState::FEATURE_NOT_SUPPORTED, message);
         }
         let exported = self.node.exported.find(id)?;
         if modes.isolation == Isolation::Serializable {
             if exported.isolation != Isolation::Serializable {
                 let message =
                     "a serializable transaction cannot import a snapshot from a non-serializable transaction";
-                return refused(SqlState::FEATURE_NOT_SUPPORTED, message);
+                return rejected(SqlState::FEATURE_NOT_SUPPORTED, message);
             }
             if exported.read_only && !modes.read_only {
                 let message = "a non-read-only serializable transaction cannot import a snapshot from a read-only transaction";
-                return refused(SqlState::FEATURE_NOT_SUPPORTED, message);
+                return rejected(SqlState::FEATURE_NOT_SUPPORTED, message);
             }
         }
         if exported.database != self.info.database {
             let message = "cannot import a snapshot from a different database";
-            return refused(SqlState::FEATURE_NOT_SUPPORTED, message);
+            return rejected(SqlState::FEATURE_NOT_SUPPORTED, message);
         }
         if self.txn.phase == Phase::Block {
             self.read_at(exported.view.ts(), self.with_rights_of_now(exported.catalog)?, modes)?;

@@ -1,7 +1,7 @@
 //! The session's plan cache, keyed by statement text: clients send the same statements repeatedly.
 //!
 //! A text is looked for as it is, and a plain statement of the simple protocol also without its literals
-//! (`parse::fingerprint`). The types declared for the parameters are part of the key.
+//! (`syntax::fingerprint`). The types declared for the parameters are part of the key.
 //!
 //! What was analysed is good as long as the settings are the same (search path, role, …) and the catalog is: the caller checks
 //! that. Some texts mean something else every time and are not cached: `'now'` and its relatives are read when a statement is
@@ -9,7 +9,7 @@
 
 use super::statements::Prepared;
 use crate::Oid;
-use crate::parse::{Body, SessionStatement};
+use crate::syntax::{Body, SessionStatement};
 use crate::plan::PlanKind;
 use rustc_hash::{FxHashMap, FxHasher};
 use smallvec::SmallVec;
@@ -18,9 +18,9 @@ use std::sync::Arc;
 use storage::Ts;
 
 /// The maximum number of texts that one session caches; beyond it the cache is cleared.
-const MOST: usize = 256;
+const MAX_PLANS: usize = 256;
 /// The longest text worth caching: longer ones are rarely repeated.
-const LONGEST: usize = 4096;
+const MAX_LENGTH: usize = 4096;
 /// Words that a string literal may use for a time relative to now.
 const MOMENTS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
 
@@ -66,7 +66,7 @@ impl Analysed {
 
     /// Caches what `get` did not find.
     pub(super) fn put(&mut self, text: &str, declared: impl Iterator<Item = Oid> + Clone, known: Known) {
-        if self.entries.len() >= MOST {
+        if self.entries.len() >= MAX_PLANS {
             self.entries.clear();
         }
         let entry = Entry { text: text.into(), declared: declared.clone().collect(), known };
@@ -84,7 +84,7 @@ fn hash(text: &str, declared: impl Iterator<Item = Oid>) -> u64 {
 /// Whether the same text would be analysed to the same thing again.
 pub(super) fn is_lasting(text: &str, prepared: &Prepared) -> bool {
     let reads_past = prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some());
-    if text.len() > LONGEST || reads_past || names_a_moment(text) {
+    if text.len() > MAX_LENGTH || reads_past || names_a_moment(text) {
         return false;
     }
     let body = prepared.statement.as_ref().map(|statement| &statement.body);

@@ -7,7 +7,7 @@ use crate::follower::Shipped;
 use crate::info::kept::{Kept, KeptCursor};
 use crate::info::opened::{Changes, check_room, no_cursor_error};
 use crate::ir::OutputColumn;
-use crate::parse::{Body, SessionStatement, TransactionModes};
+use crate::syntax::{Body, SessionStatement, TransactionModes};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;

@@ -15,8 +15,8 @@ use super::run;
 use super::statements::Prepared;
 use crate::exec::access::newest::Again;
 use crate::exec::access::{MayEnd, Progress, RowSink, Steps};
-use crate::parse::Isolation;
-use crate::parse::alone::may_end;
+use crate::syntax::Isolation;
+use crate::syntax::alone::may_end;
 use crate::plan::{Plan, PlanKind};
 use crate::shared::Phase;
 use crate::types::Datum;
@@ -28,9 +28,9 @@ use std::sync::Arc;
 /// Retries of a transaction after serialization failures.
 const MAX_SERIALIZATION_RETRIES: usize = 10;
 /// Times that one statement is replanned because catalog entries keep changing.
-const MOST_REPLANS: usize = 5;
+const MAX_REPLANS: usize = 5;
 /// How often a schema change restarts before it gives up with 40001.
-const MOST_TRIES: usize = 10;
+const MAX_TRIES: usize = 10;
 
 /// A client connection whose buffered output can be discarded.
 pub trait Frontend {
@@ -254,7 +254,7 @@ impl Session {
             // Each wait leaves it with one more lock.
             replans += usize::from(!has_waited);
             if !error.needs_new_plan()
-                || replans > MOST_REPLANS
+                || replans > MAX_REPLANS
                 || !(has_waited || self.node.catalog.await_newer(planned_at).await)
             {
                 return Err(error);
@@ -273,9 +273,9 @@ impl Session {
     ) -> BoxFuture<'a, Result<Progress>> {
         Box::pin(async move {
             let may_take_steps = self.is_alone(plan);
-            for tries in 1..=MOST_TRIES {
+            for tries in 1..=MAX_TRIES {
                 // Going back gives up the locks that were waited for: the last try goes on instead.
-                if tries < MOST_TRIES {
+                if tries < MAX_TRIES {
                     self.allow_again(plan);
                 }
                 let handle = self.txn.handle.as_mut().expect("the query has begun");

@@ -9,7 +9,7 @@ use crate::info::SessionInfo;
 use crate::info::identity::Modes;
 use crate::ir::OutputColumn;
 use crate::node::SqlNode;
-use crate::parse::{Isolation, Statement};
+use crate::syntax::{Isolation, Statement};
 use crate::plan::{self, Plan, PlanContext};
 use crate::privilege::Object;
 use crate::privilege::member::{DATABASE_OWNER, Through, roles_of};
@@ -135,13 +135,13 @@ impl Login {
 
     /// After authentication: 28000 for a role that may not log in, 3D000 for an unknown database.
     pub fn checked(self, database: &str, role: &str) -> Result<Login> {
-        let refused =
+        let rejected =
             |message: String| Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message));
         if self.role == Oid::NONE {
-            return refused(format!("role \"{role}\" does not exist"));
+            return rejected(format!("role \"{role}\" does not exist"));
         }
         if !self.may_login {
-            return refused(format!("role \"{role}\" is not permitted to log in"));
+            return rejected(format!("role \"{role}\" is not permitted to log in"));
         }
         if self.database == Oid::NONE {
             return Err(SqlError::new(
@@ -168,8 +168,8 @@ pub fn login(node: &SqlNode, database: &str, role: &str) -> Result<Login> {
             let message = format!("database \"{database}\" is not currently accepting connections");
             return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
         }
-        let refused = object.require(&catalog, role, Privileges::CONNECT, &format!("\"{database}\""));
-        refused.map_err(|error| error.with_detail("User does not have CONNECT privilege."))
+        let rejected = object.require(&catalog, role, Privileges::CONNECT, &format!("\"{database}\""));
+        rejected.map_err(|error| error.with_detail("User does not have CONNECT privilege."))
     });
     // The later ones win: of everybody, of the database, of the role, of the role in the database.
     let everybody =

@@ -6,7 +6,7 @@ use super::portals::{Portal, PortalState};
 use crate::Result;
 use crate::exec::access::{Progress, RowSink, is_for_follower};
 use crate::follower::{self, Shipment, Shipped};
-use crate::parse::Statement;
+use crate::syntax::Statement;
 use crate::plan::Plan;
 use crate::shared::Phase;
 use crate::types::Datum;

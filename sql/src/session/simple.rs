@@ -6,10 +6,10 @@ use super::portals::{Formats, Portal};
 use super::run;
 use super::statements::Prepared;
 use crate::error::Notice;
-use crate::parse::escapes::with_marks;
-use crate::parse::fingerprint::{Fingerprint, Literal, fingerprint};
-use crate::parse::normal::Parameters;
-use crate::parse::{self, Statement};
+use crate::syntax::escapes::with_marks;
+use crate::syntax::fingerprint::{Fingerprint, Literal, fingerprint};
+use crate::syntax::normal::Parameters;
+use crate::syntax::{self, Statement};
 use crate::plan::{PlanContext, has_failing_constant};
 use crate::shared::Phase;
 use crate::types::Datum;
@@ -35,13 +35,13 @@ impl Session {
     /// The statements of a text, by the rules for strings that the session has set.
     pub(super) fn read(&mut self, text: &str) -> Result<Vec<Statement>> {
         if self.settings.live().conforming_strings || !text.contains('\\') {
-            return parse::parse(text);
+            return syntax::parse(text);
         }
         let (marked, warnings) = with_marks(text)?;
         if self.settings.show("escape_string_warning")? == "on" {
             self.notices.extend(warnings.into_iter().map(|error| Notice { severity: "WARNING", error }));
         }
-        parse::parse(&marked)
+        syntax::parse(&marked)
     }
 
     /// A portal for a text whose statement, or whose like with other literals, was analysed before. `None`: it takes the slow
@@ -86,7 +86,7 @@ impl Session {
     }
 
     fn prepare_alike(&mut self, found: &Fingerprint) -> Option<Arc<Prepared>> {
-        let mut statements = parse::parse(&found.text).ok()?;
+        let mut statements = syntax::parse(&found.text).ok()?;
         let statement = statements.pop().filter(|s| statements.is_empty() && s.as_of.is_none())?;
         let types = found.literals.iter().map(Literal::declared).collect();
         let mut prepared = self.analyse(Some(statement), types).ok()?;
@@ -142,7 +142,7 @@ impl Session {
         if error.code().class() != SqlState::DATA_EXCEPTION.class() {
             return false;
         }
-        let (Ok(mut statements), Ok(info)) = (parse::parse(text), self.info()) else { return false };
+        let (Ok(mut statements), Ok(info)) = (syntax::parse(text), self.info()) else { return false };
         match (statements.pop(), &self.txn.handle) {
             (Some(statement), Some(handle)) => {
                 let catalog = run::snapshot(handle).clone();

@@ -6,7 +6,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::info::kept::{Kept, KeptStatement};
 use crate::info::{PlanSettings, SessionInfo};
 use crate::ir::OutputColumn;
-use crate::parse::Statement;
+use crate::syntax::Statement;
 use crate::plan::Plan;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;

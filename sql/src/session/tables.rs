@@ -9,7 +9,7 @@ use super::statements::Prepared;
 use crate::Result;
 use crate::exec::access::lock::wait_for_tables;
 use crate::exec::access::newest::{learn_members, may_miss_members};
-use crate::parse::Isolation;
+use crate::syntax::Isolation;
 use crate::plan::Plan;
 use crate::shared::Phase;
 use futures::future::BoxFuture;

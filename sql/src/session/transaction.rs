@@ -8,7 +8,7 @@ use super::past::Unsealed;
 use super::watch::Watcher;
 use crate::exec::access::{Savepoint, TxnHandle};
 use crate::info::identity::Modes;
-use crate::parse::Isolation;
+use crate::syntax::Isolation;
 use crate::settings::Layers;
 use crate::shared::Phase;
 use crate::{Result, SqlError, SqlState};

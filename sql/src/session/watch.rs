@@ -5,7 +5,7 @@ use super::lifecycle::Session;
 use super::statements::Prepared;
 use crate::info::locks::SessionLocks;
 use crate::log::{STATEMENT, Who, bounded, millis};
-use crate::parse::secrets::shown_text;
+use crate::syntax::secrets::shown_text;
 use crate::session_line;
 use crate::shared::{Phase, SessionHandle};
 use crate::txn_error::mode_name;

@@ -8,7 +8,7 @@ use crate::cancel::CancelToken;
 use crate::catalog::feature::FAMILIES;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
 use crate::node::SqlNode;
-use crate::parse::Isolation;
+use crate::syntax::Isolation;
 use crate::privilege::tell::is_subject;
 use crate::session::Session;
 use crate::shared::Sessions;

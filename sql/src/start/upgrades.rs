@@ -3,7 +3,7 @@
 use super::{indexes, sagas};
 use crate::exec::access::ExecContext;
 use crate::node::SqlNode;
-use crate::parse::Isolation;
+use crate::syntax::Isolation;
 use crate::session::Session;
 use crate::shared::Sessions;
 use crate::{Oid, Result};

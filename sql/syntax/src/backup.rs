@@ -127,10 +127,10 @@ fn restore(c: &mut Cursor<'_>) -> Result<Restore> {
 }
 
 /// A name of so many parts at most, and the database in front of it.
-fn table_name(c: &mut Cursor<'_>, most: usize) -> Result<(Option<String>, TableName)> {
+fn table_name(c: &mut Cursor<'_>, max: usize) -> Result<(Option<String>, TableName)> {
     let at = c.offset();
     let mut parts = c.qualified()?;
-    if parts.len() > most {
+    if parts.len() > max {
         let message = format!("improper qualified name (too many dotted names): {}", parts.join("."));
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(at));
     }
@@ -160,12 +160,12 @@ impl Options {
     fn read(&mut self, c: &mut Cursor<'_>, known: &[&str]) -> Result<()> {
         let at = c.offset();
         let name = c.label()?;
-        let refused = |message: String| Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(at));
+        let rejected = |message: String| Err(SqlError::new(SqlState::SYNTAX_ERROR, message).at(at));
         if name != "passphrase_file" && !known.contains(&&*name) {
-            return refused(format!("option \"{name}\" not recognized"));
+            return rejected(format!("option \"{name}\" not recognized"));
         }
         if self.given(&name).is_some() {
-            return refused("conflicting or redundant options".to_owned());
+            return rejected("conflicting or redundant options".to_owned());
         }
         let has_sign = c.take_token(&Token::Eq);
         let value = match c.peek() {

@@ -12,9 +12,9 @@ use smol_str::SmolStr;
 use sql_types::Oid;
 
 /// Maximum length of the text worth a look; longer statements are rarely repeated.
-const LONGEST: usize = 4096;
+const MAX_LENGTH: usize = 4096;
 /// Maximum number of literals of one statement.
-const MOST_LITERALS: usize = 64;
+const MAX_LITERALS: usize = 64;
 
 /// Words that change what literals around them mean, or that statements of the row executor do not have.
 const EXCLUDED: &[&str] = &[
@@ -191,7 +191,7 @@ fn quoted_name(text: &str) -> Option<usize> {
 /// The fingerprint of a single statement; `None` for one with comments, typed literals and other things that a look at
 /// its characters does not settle.
 pub fn fingerprint(text: &str) -> Option<Fingerprint> {
-    if text.len() > LONGEST {
+    if text.len() > MAX_LENGTH {
         return None;
     }
     let mut scanner = Scanner { text, at: 0, out: String::with_capacity(text.len() + 8), literals: vec![] };
@@ -295,7 +295,7 @@ impl Scanner<'_> {
     }
 
     fn literal(&mut self, literal: Literal) -> Option<()> {
-        if self.literals.len() == MOST_LITERALS {
+        if self.literals.len() == MAX_LITERALS {
             return None;
         }
         self.literals.push(literal);

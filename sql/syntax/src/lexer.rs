@@ -43,11 +43,11 @@ pub(super) fn tokens_with_escapes(text: &str) -> Result<Vec<TokenWithSpan>> {
     read(text, false, true)
 }
 
-/// As `tokens`, but no more than about `most`: the rest of the text is not looked at.
-pub(super) fn first_tokens(text: &str, most: usize) -> Result<Vec<TokenWithSpan>> {
-    let out = Vec::with_capacity(most.min(text.len() / 4 + 4));
+/// As `tokens`, but no more than about `max`: the rest of the text is not looked at.
+pub(super) fn first_tokens(text: &str, max: usize) -> Result<Vec<TokenWithSpan>> {
+    let out = Vec::with_capacity(max.min(text.len() / 4 + 4));
     let mut lexer = Lexer { text, bytes: text.as_bytes(), at: 0, out, takes_names: false, escapes: false };
-    while lexer.out.len() < most && lexer.step()? {}
+    while lexer.out.len() < max && lexer.step()? {}
     Ok(lexer.out)
 }
 
@@ -299,10 +299,10 @@ impl<'a> Lexer<'a> {
         Ok(())
     }
 
-    fn digits_at(&self, start: usize, most: usize, radix: u32) -> &'a str {
+    fn digits_at(&self, start: usize, max: usize, radix: u32) -> &'a str {
         let len = self.bytes[start.min(self.bytes.len())..]
             .iter()
-            .take(most)
+            .take(max)
             .take_while(|b| char::from(**b).is_digit(radix))
             .count();
         &self.text[start..start + len]

@@ -11,9 +11,9 @@ use std::hash::{DefaultHasher, Hasher};
 use std::ops::Range;
 
 /// Maximum number of tokens that distinguish statements. A longer statement is usually a list of values.
-const MOST_TOKENS: usize = 16_384;
+const MAX_TOKENS: usize = 16_384;
 /// Bytes of a text that are stored.
-const MOST_BYTES: usize = 4096;
+const MAX_BYTES: usize = 4096;
 
 const WITH_CONSTANTS: &[&str] =
     &["call", "delete", "insert", "merge", "select", "table", "update", "values", "with"];
@@ -94,7 +94,7 @@ impl<'t> Normal<'t> {
             first.first().is_some_and(|it| it.token == Token::LParen || is_one_of(&it.token, WITH_CONSTANTS))
         };
         let tokens = first_tokens(text, 1).ok().filter(|first| has_constants(first));
-        let tokens = tokens.and_then(|_| first_tokens(text, MOST_TOKENS).ok());
+        let tokens = tokens.and_then(|_| first_tokens(text, MAX_TOKENS).ok());
         Normal { text, pieces: tokens.map(|tokens| pieces(&tokens, parameters)) }
     }
 
@@ -137,7 +137,7 @@ impl<'t> Normal<'t> {
             None => shown_text(self.text),
             Some(pieces) => self.numbered(pieces).into(),
         };
-        text[..text.floor_char_boundary(MOST_BYTES)].to_owned()
+        text[..text.floor_char_boundary(MAX_BYTES)].to_owned()
     }
 
     fn numbered(&self, pieces: &[Piece]) -> String {
@@ -295,8 +295,8 @@ mod tests {
 
     #[test]
     fn long_texts_are_cut() {
-        let text = format!("select {}'secret'", "\"ä\", ".repeat(MOST_TOKENS));
+        let text = format!("select {}'secret'", "\"ä\", ".repeat(MAX_TOKENS));
         let shown = Normal::of(&text, Parameters::OfClient).text();
-        assert!((MOST_BYTES - 1..=MOST_BYTES).contains(&shown.len()));
+        assert!((MAX_BYTES - 1..=MAX_BYTES).contains(&shown.len()));
     }
 }

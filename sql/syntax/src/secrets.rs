@@ -10,7 +10,7 @@ use std::borrow::Cow;
 
 const HIDDEN: &str = "***";
 /// Bytes of the longest text that is parsed once more for the log.
-const LONGEST_PARSED: usize = 64 << 10;
+const MAX_PARSED_LENGTH: usize = 64 << 10;
 /// Words that are shown of a text that does not parse: `ALTER ROLE name`.
 const FIRST_WORDS: usize = 3;
 /// These announce a secret, also inside a name. `crypt` covers `encrypt`, `pgp_sym_decrypt` and `ENCRYPTED`.
@@ -58,7 +58,7 @@ fn has_secret_in_url(text: &str) -> bool {
 /// Other databases take keys in their backup statements, under many names. Here such a statement does not parse.
 fn is_malformed_backup(text: &str) -> bool {
     words(text).any(|word| is_one_of(word, &["backup", "backups", "restore"]))
-        && (text.len() > LONGEST_PARSED || parse(text).is_err())
+        && (text.len() > MAX_PARSED_LENGTH || parse(text).is_err())
 }
 
 /// The word PASSWORD may be misspelt there, or put together from pieces.
@@ -88,7 +88,7 @@ pub fn without_strings(text: &str) -> String {
 }
 
 fn each_statement(text: &str, show: impl Fn(&Statement) -> String) -> String {
-    match (text.len() <= LONGEST_PARSED).then(|| parse(text)) {
+    match (text.len() <= MAX_PARSED_LENGTH).then(|| parse(text)) {
         Some(Ok(statements)) => statements.iter().map(show).collect::<Vec<_>>().join("; "),
         _ => first_words(text),
     }

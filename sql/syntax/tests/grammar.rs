@@ -60,13 +60,13 @@ fn words_syntax_errors_alike() {
 }
 
 #[test]
-fn two_hundred_levels_answer_and_deep_ones_are_refused() {
+fn two_hundred_levels_answer_and_deep_ones_are_rejected() {
     let nested = |n: usize| format!("SELECT {}1{}", "(".repeat(n), ")".repeat(n));
     assert_eq!(sql_syntax::parse(&nested(200)).map(|s| s.len()).unwrap_or(0), 1);
     let queries = |n: usize| format!("SELECT 1 FROM {}SELECT 1{}", "(".repeat(n), ") t".repeat(n));
     assert!(sql_syntax::parse(&queries(1)).is_ok());
-    let refused = sql_syntax::parse(&nested(20_000)).expect_err("too deep");
-    assert_eq!(refused.code(), sql_types::SqlState::STATEMENT_TOO_COMPLEX);
+    let rejected = sql_syntax::parse(&nested(20_000)).expect_err("too deep");
+    assert_eq!(rejected.code(), sql_types::SqlState::STATEMENT_TOO_COMPLEX);
 }
 
 #[test]

@@ -183,8 +183,8 @@ async fn portals_stop_and_go_on_and_errors_come_behind_their_rows() {
         client.parse("fails", "SELECT 1 / (k - 5) FROM t ORDER BY k").await;
         client.rows("BEGIN").await;
         let (mut all, mut told) = (client.bind("all", &[]).unwrap(), vec![]);
-        for most in [Some(1), Some(12_000), None, None] {
-            told.push(format!("{:?}", client.fetch(&mut all, most).await));
+        for max in [Some(1), Some(12_000), None, None] {
+            told.push(format!("{:?}", client.fetch(&mut all, max).await));
             client.rows("INSERT INTO t SELECT max(k) + 1 FROM t").await;
         }
         client.rows("ROLLBACK; BEGIN").await;

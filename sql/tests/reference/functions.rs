@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::fmt::Write;
 
 use sql::expr;
-use sql::kernels::{aggregate, hypothetical};
+use sql::functions::{aggregate, hypothetical};
 use sql::registry::table::catalog;
 use sql::registry::{OperatorKind, OperatorRow, ProcKind, ProcRow, Registry, TypeKind};
 use sql::types::format::OutputFormat;

@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// Codes that RAISE may make up while the process lives: they are kept for good.
-const MOST_OF_USERS: usize = 10_000;
+const MAX_OF_USERS: usize = 10_000;
 
 /// An SQLSTATE: five characters.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -44,7 +44,7 @@ impl SqlState {
         if let Some(code) = codes.iter().find(|known| **known == code) {
             return Some(SqlState(code));
         }
-        if codes.len() == MOST_OF_USERS {
+        if codes.len() == MAX_OF_USERS {
             return None;
         }
         let kept: &'static str = Box::leak(code.into());

@@ -50,7 +50,7 @@ struct Options {
     accepted: Option<PathBuf>,
     /// Names of what the server rejects, too.
     #[arg(long)]
-    refused: bool,
+    rejected: bool,
 }
 
 fn main() -> ExitCode {
@@ -145,7 +145,7 @@ fn compare<E: std::error::Error + 'static>(
                     cases.iter().zip(&outcomes).map(|((input, wanted), got)| (input, wanted, got)),
                 );
             }
-            Ok(Err(refusal)) => report.refuse(&callable.name, &refusal),
+            Ok(Err(rejection)) => report.reject(&callable.name, &rejection),
             Err(error) => {
                 println!("LOST  {}: {error}", callable.name);
                 lost += 1;
@@ -163,14 +163,14 @@ fn compare<E: std::error::Error + 'static>(
             }
         }
     }
-    if options.refused {
-        report.refused.iter().for_each(|(name, code, message)| println!("none  {name}: {code} {message}"));
+    if options.rejected {
+        report.rejected.iter().for_each(|(name, code, message)| println!("none  {name}: {code} {message}"));
     }
     println!(
         "{} callables covered, {} not built, {lost} lost connections, {} inputs, {} differences in {open} \
          callables, {} other messages",
         report.covered,
-        report.refused.len(),
+        report.rejected.len(),
         report.inputs,
         report.different,
         report.messages

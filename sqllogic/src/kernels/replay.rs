@@ -35,8 +35,8 @@ pub fn run(
     out.extend(frontend::parse("k", &callable.sql, &callable.types));
     out.extend(frontend::sync());
     wire.send(&out)?;
-    if let Err(refused) = wire.results() {
-        return match refused {
+    if let Err(rejected) = wire.results() {
+        return match rejected {
             WireError::Db(error) => Ok(Err(*error)),
             other => Err(other),
         };

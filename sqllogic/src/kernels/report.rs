@@ -13,7 +13,7 @@ pub struct Report {
     /// Callables whose statement was accepted.
     pub covered: usize,
     /// Callables that the server rejected, with its SQLSTATE.
-    pub refused: Vec<(String, String, String)>,
+    pub rejected: Vec<(String, String, String)>,
     pub inputs: usize,
     /// Inputs whose value or SQLSTATE differs.
     pub different: usize,
@@ -40,8 +40,8 @@ fn judge(wanted: &Outcome, got: &Outcome) -> Verdict {
 
 impl Report {
     /// Counts a statement that the server does not take.
-    pub fn refuse(&mut self, name: &str, error: &DbError) {
-        self.refused.push((name.to_owned(), error.field(b'C').to_owned(), error.field(b'M').to_owned()));
+    pub fn reject(&mut self, name: &str, error: &DbError) {
+        self.rejected.push((name.to_owned(), error.field(b'C').to_owned(), error.field(b'M').to_owned()));
     }
 
     /// Compares the results to one callable's inputs, in order.

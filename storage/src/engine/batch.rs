@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn cut_or_unknown_bytes_are_refused() {
+    fn cut_or_unknown_bytes_are_rejected() {
         for bytes in [
             &b"\x00"[..],
             b"\x00\x05k",

@@ -36,7 +36,7 @@ pub use route::{btree_span, is_in_btree, reaches_btree};
 use staged::StagedFiles;
 
 /// The directories of the two stores in a data directory.
-pub const FOLDERS: [&str; 2] = ["lsm", "btree"];
+pub const DIRECTORIES: [&str; 2] = ["lsm", "btree"];
 
 /// Longer than a write takes that waits for no disk.
 const SHORT_WAIT: Duration = Duration::from_millis(1);
@@ -80,7 +80,7 @@ struct Writer {
 impl HybridEngine {
     /// Opens or creates both stores in `dir`. Rejects two that do not belong together.
     pub fn open(dir: &Path, options: &HybridOptions) -> Result<HybridEngine> {
-        let [lsm_dir, btree_dir] = FOLDERS.map(|folder| dir.join(folder));
+        let [lsm_dir, btree_dir] = DIRECTORIES.map(|directory| dir.join(directory));
         let lsm = LsmEngine::open(&lsm_dir, &options.lsm)?;
         let btree = BtreeEngine::open(Arc::new(RealVfs), &btree_dir, &options.btree)?;
         let (first, last) = journal::replay(&lsm, &btree, &btree_dir)?;

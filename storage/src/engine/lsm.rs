@@ -57,7 +57,7 @@ const ESTIMATE_TRUSTED_FROM: u64 = 1 << 20;
 /// Longer than a write takes that waits for no disk.
 const SHORT_WAIT: Duration = Duration::from_millis(1);
 /// Entries `approx_bytes` counts at most: about a millisecond.
-const COUNT_AT_MOST: usize = 10_000;
+const COUNT_AT_MAX: usize = 10_000;
 /// The delta keys of columnar copies may take as much memory as this part of the cache.
 const MARKS_PART: usize = 8;
 
@@ -167,12 +167,12 @@ impl LsmEngine {
         Ok(())
     }
 
-    /// The bytes of at most `COUNT_AT_MOST` entries of a span.
+    /// The bytes of at most `COUNT_AT_MAX` entries of a span.
     fn count_bytes(&self, span: &Span) -> Result<u64> {
         let mut iter = self.snapshot().iter(Space::Data, span, ReadMode::Block)?;
         let mut bytes = 0;
         let mut more = iter.seek_ge(&span.lo)?;
-        for _ in 0..COUNT_AT_MOST {
+        for _ in 0..COUNT_AT_MAX {
             if !more {
                 break;
             }

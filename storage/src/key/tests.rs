@@ -183,7 +183,7 @@ proptest! {
     }
 
     #[test]
-    fn any_bytes_are_read_or_refused(kind in prop::sample::select(KeyKind::ALL.to_vec()), bytes: Vec<u8>) {
+    fn any_bytes_are_read_or_rejected(kind in prop::sample::select(KeyKind::ALL.to_vec()), bytes: Vec<u8>) {
         for order in orders() {
             // No panic; what is read must be what its own encoding reads as.
             if let Ok(v) = KeyReader::new(&bytes).read(kind, order)

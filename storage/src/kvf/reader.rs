@@ -34,7 +34,7 @@ struct Footer {
     index_bytes: u32,
     entries: u64,
     blocks: u64,
-    least: Ts,
+    min: Ts,
     greatest: Ts,
 }
 
@@ -55,7 +55,7 @@ impl KvfReader {
         reader.index = reader.read_index(&footer)?;
         reader.summary.entries = footer.entries;
         reader.summary.versions =
-            (footer.least <= footer.greatest).then_some((footer.least, footer.greatest));
+            (footer.min <= footer.greatest).then_some((footer.min, footer.greatest));
         Ok(reader)
     }
 
@@ -97,7 +97,7 @@ impl KvfReader {
             index_bytes,
             entries: long(12),
             blocks: long(20),
-            least: Ts(long(28)),
+            min: Ts(long(28)),
             greatest: Ts(long(36)),
         };
         let ends = footer.index_at.checked_add(u64::from(index_bytes));

@@ -99,7 +99,7 @@ fn an_empty_file_has_no_entries() {
 }
 
 #[test]
-fn keys_out_of_order_are_refused() {
+fn keys_out_of_order_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let mut writer = KvfWriter::create(&RealVfs, &dir.path().join("run.kvf")).unwrap();
     writer.add(b"b", b"").unwrap();

@@ -28,7 +28,7 @@ pub struct KvfWriter {
     index: Vec<u8>,
     blocks: u64,
     entries: u64,
-    least: Ts,
+    min: Ts,
     greatest: Ts,
 }
 
@@ -55,7 +55,7 @@ impl KvfWriter {
             index: vec![],
             blocks: 0,
             entries: 0,
-            least: Ts::MAX,
+            min: Ts::MAX,
             greatest: Ts::ZERO,
         }
     }
@@ -78,7 +78,7 @@ impl KvfWriter {
         self.last.clear();
         self.last.extend_from_slice(key);
         if let Some((_, ts)) = versioned(key) {
-            self.least = self.least.min(ts);
+            self.min = self.min.min(ts);
             self.greatest = self.greatest.max(ts);
         }
         if self.block.len() >= BLOCK_BYTES { self.end_block() } else { Ok(()) }
@@ -96,7 +96,7 @@ impl KvfWriter {
         self.push_footer(index_at, index_bytes);
         self.write_pending()?;
         self.file.sync_data()?;
-        let versions = (self.least <= self.greatest).then_some((self.least, self.greatest));
+        let versions = (self.min <= self.greatest).then_some((self.min, self.greatest));
         Ok(KvfSummary { entries: self.entries, bytes: self.written, versions })
     }
 
@@ -114,7 +114,7 @@ impl KvfWriter {
         let start = self.pending.len();
         self.pending.extend_from_slice(&index_at.to_le_bytes());
         self.pending.extend_from_slice(&index_bytes.to_le_bytes());
-        for n in [self.entries, self.blocks, self.least.0, self.greatest.0] {
+        for n in [self.entries, self.blocks, self.min.0, self.greatest.0] {
             self.pending.extend_from_slice(&n.to_le_bytes());
         }
         let sum = xxh3_64(&self.pending[start..]);

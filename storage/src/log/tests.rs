@@ -127,7 +127,7 @@ fn dead_segments_go_after_the_sync_and_pressure_names_who_pins() {
 }
 
 #[test]
-fn a_full_disk_refuses_batches_and_compaction_makes_room() {
+fn a_full_disk_rejects_batches_and_compaction_makes_room() {
     let vfs = SimVfs::new(1);
     let mut log = open(&vfs, small()).unwrap();
     vfs.set_faults(Faults { space: Some(20_000), ..Faults::default() });
@@ -150,7 +150,7 @@ fn a_full_disk_refuses_batches_and_compaction_makes_room() {
 }
 
 #[test]
-fn a_sealed_log_refuses_damage_to_its_last_batch_and_an_unsealed_one_cuts_it() {
+fn a_sealed_log_rejects_damage_to_its_last_batch_and_an_unsealed_one_cuts_it() {
     for sealed in [true, false] {
         let vfs = SimVfs::new(1);
         let mut log = open(&vfs, small()).unwrap();
@@ -201,7 +201,7 @@ fn records_behind_a_torn_one_never_come_back() {
 }
 
 #[test]
-fn a_newer_format_and_a_missing_segment_are_refused() {
+fn a_newer_format_and_a_missing_segment_are_rejected() {
     let vfs = SimVfs::new(1);
     let mut log = open(&vfs, small()).unwrap();
     for index in 1..=20 {

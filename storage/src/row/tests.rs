@@ -53,7 +53,7 @@ fn a_long_row_has_wide_offsets() {
 }
 
 #[test]
-fn damaged_rows_are_refused_not_read() {
+fn damaged_rows_are_rejected_not_read() {
     let layout = layout();
     let mut row = vec![];
     let mut writer = RowWriter::new(&layout);

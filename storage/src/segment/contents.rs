@@ -73,13 +73,13 @@ impl Contents {
             put_all(out, &[extent.offset, extent.len, extent.crc.into()]);
             match zone {
                 Zone::Unknown => put_all(out, &[0]),
-                Zone::Integers(least, most) => {
-                    put_all(out, &[1, least.cast_unsigned(), most.cast_unsigned()])
+                Zone::Integers(min, max) => {
+                    put_all(out, &[1, min.cast_unsigned(), max.cast_unsigned()])
                 }
-                Zone::Bytes(least, most) => {
+                Zone::Bytes(min, max) => {
                     put_all(out, &[2]);
-                    put_bytes(out, least);
-                    put_bytes(out, most);
+                    put_bytes(out, min);
+                    put_bytes(out, max);
                 }
             }
         }

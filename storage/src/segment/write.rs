@@ -94,7 +94,7 @@ fn properties(columns: &[NewColumn], zones: &[Zone]) -> WriterProperties {
     for (column, zone) in columns.iter().zip(zones) {
         let encoding = match zone {
             _ if column.ascending => Encoding::DELTA_BYTE_ARRAY,
-            Zone::Integers(least, most) if least.abs_diff(*most) < NARROW || rises(column) => {
+            Zone::Integers(min, max) if min.abs_diff(*max) < NARROW || rises(column) => {
                 Encoding::DELTA_BINARY_PACKED
             }
             _ => continue,

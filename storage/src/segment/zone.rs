@@ -7,7 +7,7 @@ use arrow::datatypes::{DataType, Int16Type, Int32Type, Int64Type, UInt32Type};
 use crate::key::prefix_end;
 
 /// Bytes of a bound: all zones are in memory.
-const LONGEST: usize = 32;
+const MAX_LENGTH: usize = 32;
 
 /// No value lies below the first or above the second.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,20 +38,20 @@ impl Zone {
 }
 
 fn integers<T: ArrowPrimitiveType<Native: Into<i64>>>(batches: &[ArrayRef]) -> Option<Zone> {
-    let least =
+    let lowest =
         batches.iter().filter_map(|batch| min(batch.as_primitive::<T>())).map(Into::<i64>::into).min()?;
-    let most =
+    let highest =
         batches.iter().filter_map(|batch| max(batch.as_primitive::<T>())).map(Into::<i64>::into).max()?;
-    Some(Zone::Integers(least, most))
+    Some(Zone::Integers(lowest, highest))
 }
 
 fn bytes<'v>(mut values: impl Iterator<Item = &'v [u8]>) -> Option<Zone> {
     let first = values.next()?;
-    let (least, most) =
-        values.fold((first, first), |(least, most), value| (least.min(value), most.max(value)));
-    let above = match most.len() > LONGEST {
-        true => Some(prefix_end(&most[..LONGEST])).filter(|end| !end.is_empty())?,
-        false => most.to_vec(),
+    let (lowest, highest) =
+        values.fold((first, first), |(lowest, highest), value| (lowest.min(value), highest.max(value)));
+    let above = match highest.len() > MAX_LENGTH {
+        true => Some(prefix_end(&highest[..MAX_LENGTH])).filter(|end| !end.is_empty())?,
+        false => highest.to_vec(),
     };
-    Some(Zone::Bytes(least[..least.len().min(LONGEST)].to_vec(), above))
+    Some(Zone::Bytes(lowest[..lowest.len().min(MAX_LENGTH)].to_vec(), above))
 }

@@ -34,7 +34,7 @@ fn told(error: &Error) -> u64 {
 
 #[test]
 fn flipped_bytes() {
-    let mut refused = 0;
+    let mut rejected = 0;
     for seed in 0..crate::cases("PHANTOM_RUNS", 2) {
         let (run, contents) = finished(seed);
         let len = run.vfs.open(Path::new(FILE)).unwrap().len().unwrap();
@@ -48,12 +48,12 @@ fn flipped_bytes() {
                 Err(error) => {
                     let extent = told(&error)..told(&error) + 16 * run.options.page_bytes as u64;
                     assert!(extent.contains(&offset), "byte {offset}: {error}");
-                    refused += 1;
+                    rejected += 1;
                 }
             }
         }
     }
-    assert!(refused > 50, "{refused}");
+    assert!(rejected > 50, "{rejected}");
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn lost_writes_and_a_lost_end() {
 }
 
 #[test]
-fn a_file_in_use_or_of_a_newer_version_is_refused() {
+fn a_file_in_use_or_of_a_newer_version_is_rejected() {
     let vfs = SimVfs::new(1);
     let snapshot = open(&vfs, &OPTIONS).unwrap().snapshot();
     assert!(matches!(open(&vfs, &OPTIONS), Err(Error::InUse { .. })));

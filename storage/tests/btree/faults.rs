@@ -56,7 +56,7 @@ fn random_crashes() {
 /// After a failed write the engine goes on, after a failed sync it rejects writes; neither loses a checkpoint.
 #[test]
 fn errors_of_the_disk() {
-    let mut refusals = 0;
+    let mut rejections = 0;
     for seed in 0..crate::cases("PHANTOM_CASES", 500) / 5 {
         let mut run = Run::new(seed);
         run.steps(40).unwrap();
@@ -68,12 +68,12 @@ fn errors_of_the_disk() {
             errors.iter().all(|error| matches!(error, Error::Io { .. } | Error::Engine(_))),
             "{errors:?}"
         );
-        refusals += errors.iter().filter(|error| matches!(error, Error::Engine(_))).count();
+        rejections += errors.iter().filter(|error| matches!(error, Error::Engine(_))).count();
         run.vfs.set_faults(Faults::default());
         run.compare();
         run.crash();
     }
-    assert!(refusals > 0, "no sync has failed");
+    assert!(rejections > 0, "no sync has failed");
 }
 
 #[test]

@@ -117,11 +117,11 @@ fn a_checkpoint_holds_what_was_there_before_the_other_store_was_asked() {
     let (engine, nothing) = (&run.engine, WriteBatch::new());
     let persisted = || engine.persisted(RANGE).unwrap().unwrap().applied;
     let (before, ops) = (persisted(), run.vfs.ops());
-    let refuse = || Err(Error::WouldBlock);
-    assert!(engine.checkpoint_after(refuse).is_err(), "it is asked although nothing has changed");
+    let reject = || Err(Error::WouldBlock);
+    assert!(engine.checkpoint_after(reject).is_err(), "it is asked although nothing has changed");
     assert_eq!(run.vfs.ops(), ops);
     apply(engine, &nothing).unwrap();
-    assert!(engine.checkpoint_after(refuse).is_err());
+    assert!(engine.checkpoint_after(reject).is_err());
     assert_eq!(persisted(), before);
     engine.checkpoint_after(|| apply(engine, &nothing)).unwrap();
     assert_eq!(persisted(), before + 1);

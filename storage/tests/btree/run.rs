@@ -212,8 +212,8 @@ impl Run {
     }
 
     fn value(&mut self) -> Vec<u8> {
-        let most = if self.rng.random_bool(0.05) { 3 * self.options.page_bytes } else { 40 };
-        let (len, first) = (self.rng.random_range(0..most), self.rng.random::<u8>());
+        let max = if self.rng.random_bool(0.05) { 3 * self.options.page_bytes } else { 40 };
+        let (len, first) = (self.rng.random_range(0..max), self.rng.random::<u8>());
         (0..len).map(|at| first.wrapping_add(at as u8)).collect()
     }
 

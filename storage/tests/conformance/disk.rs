@@ -42,7 +42,7 @@ fn lsm_gives_back_the_space_of_removed_spans() {
 }
 
 #[test]
-fn lsm_refuses_what_it_must_not_open() {
+fn lsm_rejects_what_it_must_not_open() {
     let options = LsmOptions {
         cache_bytes: 8 << 20,
         write_buffer_bytes: 4 << 20,

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use storage::engine::btree::{BtreeEngine, BtreeOptions};
-use storage::engine::hybrid::{FOLDERS, HybridEngine, HybridOptions};
+use storage::engine::hybrid::{DIRECTORIES, HybridEngine, HybridOptions};
 use storage::engine::lsm::{LsmEngine, LsmOptions};
 use storage::engine::mem::MemEngine;
 use storage::engine::{ApplyState, Engine, Iter, RangeId, ReadMode, Snapshot, Space, Span, WriteBatch};
@@ -81,7 +81,7 @@ impl Subject<HybridEngine> {
         let crash = move |engine: &mut HybridEngine| {
             let [from, to] = [generation, generation + 1].map(|n: u32| dir.path().join(n.to_string()));
             generation += 1;
-            FOLDERS.into_iter().for_each(|store| copy_consistently(&from.join(store), &to.join(store)));
+            DIRECTORIES.into_iter().for_each(|store| copy_consistently(&from.join(store), &to.join(store)));
             *engine = HybridEngine::open(&to, &options).unwrap();
         };
         Subject { engine, crash: Box::new(crash) }

@@ -145,7 +145,7 @@ mod tests {
     use storage::mvcc;
 
     #[test]
-    fn records_and_locks_are_as_documented_and_cut_bytes_are_refused() {
+    fn records_and_locks_are_as_documented_and_cut_bytes_are_rejected() {
         let key = |text: &str| Key::copy_from_slice(text.as_bytes());
         let traces = Traces { anchor: RangeId(300), ts: Ts(7), witnesses: vec![key("m")] };
         let mut batch = WriteBatch::new();

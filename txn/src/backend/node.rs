@@ -9,7 +9,7 @@ use futures::future::{BoxFuture, Either, select};
 use storage::Ts;
 use storage::engine::{AnyEngine, RangeId, WriteBatch};
 
-use super::{Backend, Proposed, Refused};
+use super::{Backend, Proposed, Rejected};
 use crate::{Error, Limits, Participant, Result, TxnDb};
 
 impl Backend for Leader {
@@ -89,18 +89,18 @@ fn within_lease(leader: &Leader, proposal: Proposal) -> Proposed {
 pub(crate) fn answer(
     proposal: impl Future<Output = Result<Applied, ProposeError>> + Send + 'static,
 ) -> Proposed {
-    proposal.map(|outcome| outcome.map(drop).map_err(refused)).boxed()
+    proposal.map(|outcome| outcome.map(drop).map_err(rejected)).boxed()
 }
 
-fn refused(error: ProposeError) -> Refused {
+fn rejected(error: ProposeError) -> Rejected {
     match error {
         // A new range is served shortly.
-        ProposeError::Overloaded | ProposeError::NotLeader => Refused::Busy,
-        ProposeError::RangeChanged => Refused::Moved,
-        ProposeError::DiskFull => Refused::Not(Error::DiskFull),
-        ProposeError::LeadLost => Refused::Not(Error::LeadLost),
-        ProposeError::Unknown => Refused::Unknown(Error::OutcomeUnknown),
-        other => Refused::Not(Error::Cluster(Box::new(other))),
+        ProposeError::Overloaded | ProposeError::NotLeader => Rejected::Busy,
+        ProposeError::RangeChanged => Rejected::Moved,
+        ProposeError::DiskFull => Rejected::Not(Error::DiskFull),
+        ProposeError::LeadLost => Rejected::Not(Error::LeadLost),
+        ProposeError::Unknown => Rejected::Unknown(Error::OutcomeUnknown),
+        other => Rejected::Not(Error::Cluster(Box::new(other))),
     }
 }
 

@@ -28,7 +28,7 @@ use crate::{Error, Result, TxnDb};
 
 const SAFE_POINT: u8 = cluster::keys::UPPER_TAGS + 0x10;
 /// Garbage in one index that is worth an entry of the log: a few pages.
-const LEAST_BYTES: u64 = 16 << 10;
+const MIN_BYTES: u64 = 16 << 10;
 /// What a deleted key takes beside its row: the marker, and the headers of both.
 const MARKER_BYTES: u64 = 64;
 
@@ -111,7 +111,7 @@ impl TxnDb {
 
     /// The indexes that are worth being read for their garbage.
     fn due_in_btree(&self) -> Result<Vec<Span>> {
-        let least = LEAST_BYTES.min(self.limits.gc_bytes as u64);
+        let min = MIN_BYTES.min(self.limits.gc_bytes as u64);
         let (all, mut due) = (self.btree_gc.history.lock().due.clone(), vec![]);
         for (index, covered) in all {
             let (span, garbage) = match btree_span() {
@@ -121,7 +121,7 @@ impl TxnDb {
                     covered.bytes + covered.deletes * MARKER_BYTES,
                 ),
             };
-            if garbage >= least && garbage >= self.backend.engine().compacted_with(&span)? / WORTH_PART {
+            if garbage >= min && garbage >= self.backend.engine().compacted_with(&span)? / WORTH_PART {
                 due.push(span);
             }
         }

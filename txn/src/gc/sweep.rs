@@ -17,9 +17,9 @@ use crate::{Result, TxnDb};
 /// An index is rewritten when this part of what has to be rewritten for it is garbage: a fifth.
 pub(super) const WORTH_PART: u64 = 5;
 /// Spans that one batch removes.
-const MOST_SPANS: usize = 1024;
+const MAX_SPANS: usize = 1024;
 /// Keys that one batch purges: every replica reads them while it applies, and commits wait behind that.
-const MOST_PURGES: usize = 256;
+const MAX_PURGES: usize = 256;
 /// Versions that are looked at under one snapshot of the engine.
 const LOOK_AT: usize = 100_000;
 
@@ -47,7 +47,7 @@ impl TxnDb {
             let (mut batch, mut left) = (WriteBatch::new(), vec![]);
             for span in &rest {
                 let (at, part) = self.backend.first_part(span)?;
-                if at != route || batch.len() >= MOST_SPANS {
+                if at != route || batch.len() >= MAX_SPANS {
                     left.push(span.clone());
                     continue;
                 }
@@ -67,10 +67,10 @@ impl TxnDb {
 
     /// An index that is worth it, and whether keys of it were deleted.
     fn next_due(&self) -> Result<Option<(Span, bool)>> {
-        let least = self.limits.gc_bytes as u64;
+        let min = self.limits.gc_bytes as u64;
         let found: Vec<Vec<u8>> = {
             let history = self.gc.lock();
-            history.due.iter().filter(|(_, due)| due.bytes >= least).map(|(index, _)| index.clone()).collect()
+            history.due.iter().filter(|(_, due)| due.bytes >= min).map(|(index, _)| index.clone()).collect()
         };
         for index in found {
             let span = Span { hi: prefix_end(&index), lo: index };
@@ -111,7 +111,7 @@ fn deleted(db: &TxnDb, span: &Span) -> Result<(WriteBatch, Option<Vec<u8>>)> {
     while valid {
         let (key, ts) = mvcc::split(iter.key())?;
         if current != key {
-            let is_full = batch.len() >= MOST_PURGES || batch.as_bytes().len() >= db.limits.chunk_bytes;
+            let is_full = batch.len() >= MAX_PURGES || batch.as_bytes().len() >= db.limits.chunk_bytes;
             if seen >= LOOK_AT || is_full {
                 return Ok((batch, Some(iter.key().to_vec())));
             }

@@ -8,7 +8,7 @@ use cluster::Route;
 use storage::engine::{Engine as _, Fill, Sorted, Space, WriteBatch};
 
 use super::Large;
-use crate::backend::{Proposed, QUEUE_PAUSE, Refused};
+use crate::backend::{Proposed, QUEUE_PAUSE, Rejected};
 use crate::{Result, TxnDb};
 
 /// Bytes of a chunk: commits of others wait behind one or two of them.
@@ -64,16 +64,16 @@ impl Files {
             let names = std::mem::take(&mut self.names);
             match proposed.await {
                 Ok(()) => return Ok(true),
-                Err(Refused::Busy) => self.names = names,
-                Err(Refused::Moved) => {
+                Err(Rejected::Busy) => self.names = names,
+                Err(Rejected::Moved) => {
                     self.names = names;
                     return Ok(false);
                 }
-                Err(Refused::Not(error)) => {
+                Err(Rejected::Not(error)) => {
                     self.names = names;
                     return Err(error);
                 }
-                Err(Refused::Unknown(error)) => return Err(error),
+                Err(Rejected::Unknown(error)) => return Err(error),
             }
             self.db.backend.pause(QUEUE_PAUSE).await;
         }
@@ -92,12 +92,12 @@ impl Files {
             let Some((chunk, proposed)) = sent.pop_front() else { return Ok(true) };
             match proposed.await {
                 Ok(()) => {}
-                Err(Refused::Busy) => {
+                Err(Rejected::Busy) => {
                     self.chunks.push_back(chunk);
                     self.db.backend.pause(QUEUE_PAUSE).await;
                 }
-                Err(Refused::Moved) => return Ok(false),
-                Err(Refused::Not(error) | Refused::Unknown(error)) => return Err(error),
+                Err(Rejected::Moved) => return Ok(false),
+                Err(Rejected::Not(error) | Rejected::Unknown(error)) => return Err(error),
             }
         }
     }

@@ -13,7 +13,7 @@ use storage::engine::{Space, WriteBatch};
 use super::area::AreaKeys;
 use super::files::Files;
 use super::{Large, area};
-use crate::backend::{QUEUE_PAUSE, Refused};
+use crate::backend::{QUEUE_PAUSE, Rejected};
 use crate::buffer::{Buffer, Expect, Position, Write};
 use crate::db::off_thread;
 use crate::participant::RANGE;
@@ -111,7 +111,7 @@ fn write_beside(
 /// Proposals of range-local entries in order, a few at a time.
 pub(crate) struct Pipeline {
     db: Arc<TxnDb>,
-    sent: VecDeque<(WriteBatch, BoxFuture<'static, Result<(), Refused>>)>,
+    sent: VecDeque<(WriteBatch, BoxFuture<'static, Result<(), Rejected>>)>,
 }
 
 impl Pipeline {
@@ -140,11 +140,11 @@ impl Pipeline {
         loop {
             match (&mut *proposed).await {
                 Ok(()) => break,
-                Err(Refused::Busy | Refused::Moved) => {
+                Err(Rejected::Busy | Rejected::Moved) => {
                     self.db.backend.pause(QUEUE_PAUSE).await;
                     *proposed = self.db.backend.propose(RANGE.into(), batch.clone());
                 }
-                Err(Refused::Not(error) | Refused::Unknown(error)) => return Err(error),
+                Err(Rejected::Not(error) | Rejected::Unknown(error)) => return Err(error),
             }
         }
         self.sent.pop_front();

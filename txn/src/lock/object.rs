@@ -29,12 +29,12 @@ pub enum LockObject {
 const TABLE: u8 = 1;
 const ADVISORY: u8 = 2;
 /// Bytes of the longest key.
-const LONGEST: usize = 15;
+const MAX_LENGTH: usize = 15;
 
 impl LockObject {
     /// Its key in the lock table.
     pub(crate) fn key(self) -> Key {
-        let mut key = SmallVec::<[u8; LONGEST]>::new();
+        let mut key = SmallVec::<[u8; MAX_LENGTH]>::new();
         key.push(0);
         match self {
             LockObject::Table { database, table } => {

@@ -36,7 +36,7 @@ const SHARDS: usize = 64;
 pub(crate) const WORTH: u64 = 32;
 
 /// Spans kept of one index; the smallest one makes room.
-const MOST: usize = 1024;
+const MAX: usize = 1024;
 
 #[derive(Default)]
 struct Shard {
@@ -204,10 +204,10 @@ impl Index {
             dead = joined;
         }
         self.spans.insert(lo, dead);
-        if self.spans.len() > MOST
-            && let Some(least) = self.spans.iter().min_by_key(|(_, dead)| dead.keys).map(|(lo, _)| lo.clone())
+        if self.spans.len() > MAX
+            && let Some(min) = self.spans.iter().min_by_key(|(_, dead)| dead.keys).map(|(lo, _)| lo.clone())
         {
-            self.spans.remove(&least);
+            self.spans.remove(&min);
         }
     }
 }

@@ -9,7 +9,7 @@ use futures::future::{BoxFuture, ready};
 use storage::Ts;
 use storage::engine::{AnyEngine, WriteBatch};
 
-use crate::backend::{Backend, Proposed, Refused};
+use crate::backend::{Backend, Proposed, Rejected};
 use crate::{Error, Result};
 
 pub(super) struct ReadOnly {
@@ -38,7 +38,7 @@ impl Backend for ReadOnly {
     }
 
     fn propose(&self, _: Route, _: WriteBatch) -> Proposed {
-        ready(Err(Refused::Not(Error::ReadOnly))).boxed()
+        ready(Err(Rejected::Not(Error::ReadOnly))).boxed()
     }
 
     /// Such work ends what was proposed, and nothing was.

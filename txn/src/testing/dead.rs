@@ -27,24 +27,24 @@ fn write(db: &Arc<TxnDb>, keys: impl IntoIterator<Item = u32>, delete: bool) {
     block_on(txn.commit()).unwrap();
 }
 
-/// The first `most` keys of a span.
-fn scan(view: &ReadView, span: Span, direction: Direction, most: usize) -> Vec<u32> {
+/// The first `max` keys of a span.
+fn scan(view: &ReadView, span: Span, direction: Direction, max: usize) -> Vec<u32> {
     let mut scan = view.scan(span, direction);
     let (mut block, mut found) = (KvBlock::new(), vec![]);
-    while found.len() < most && block_on(scan.next_block(7, 1 << 20, &mut block)).unwrap() {
+    while found.len() < max && block_on(scan.next_block(7, 1 << 20, &mut block)).unwrap() {
         found.extend(block.iter().map(|(key, _)| number(key)));
     }
-    found.truncate(most);
+    found.truncate(max);
     found
 }
 
 /// The same by single reads, which know nothing of tombstone spans.
-fn look_up(view: &ReadView, from: u32, to: u32, direction: Direction, most: usize) -> Vec<u32> {
+fn look_up(view: &ReadView, from: u32, to: u32, direction: Direction, max: usize) -> Vec<u32> {
     let mut keys: Vec<u32> = (from..to).collect();
     if direction == Direction::Reverse {
         keys.reverse();
     }
-    keys.into_iter().filter(|n| block_on(view.get(&key(*n))).unwrap().is_some()).take(most).collect()
+    keys.into_iter().filter(|n| block_on(view.get(&key(*n))).unwrap().is_some()).take(max).collect()
 }
 
 /// What readers have stepped over since `before`.
@@ -115,9 +115,9 @@ fn scans_find_what_single_reads_find() {
             let (from, to) = if rng.random() { (0, KEYS) } else { (from, to) };
             let span = Span { lo: key(from).to_vec(), hi: key(to).to_vec() };
             let direction = if rng.random() { Direction::Forward } else { Direction::Reverse };
-            let most = if rng.random() { usize::MAX } else { 1 };
-            let expected = look_up(view, from, to, direction, most);
-            assert_eq!(scan(view, span, direction, most), expected, "seed {seed}, step {step}: {from}..{to}");
+            let max = if rng.random() { usize::MAX } else { 1 };
+            let expected = look_up(view, from, to, direction, max);
+            assert_eq!(scan(view, span, direction, max), expected, "seed {seed}, step {step}: {from}..{to}");
         }
     }
 }

@@ -41,8 +41,8 @@ fn a_follower_reads_what_the_leader_reads() {
         run(seed, None, &mut seen).unwrap_or_else(|violation| panic!("seed {seed}: {violation}"));
     }
     eprintln!("{seen:?}");
-    let least = SEEDS as usize;
-    assert!(seen.reads > 10 * least && seen.kept_rows > least && seen.starts > least, "{seen:?}");
+    let min = SEEDS as usize;
+    assert!(seen.reads > 10 * min && seen.kept_rows > min && seen.starts > min, "{seen:?}");
     assert!(seen.large_commits > SEEDS, "{seen:?}");
 }
 

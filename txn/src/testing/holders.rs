@@ -155,7 +155,7 @@ fn a_failed_commit_of_a_detached_transaction_changes_nothing() {
             let outcome = loop {
                 match (&mut commit).now_or_never() {
                     Some(outcome) => break outcome,
-                    None => assert!(node.refuse_next(), "it waits for its proposal"),
+                    None => assert!(node.reject_next(), "it waits for its proposal"),
                 }
             };
             assert!(matches!(outcome, Err(Error::DiskFull)), "{outcome:?}");
@@ -186,7 +186,7 @@ fn a_large_transaction_is_resolved_although_each_step_meets_a_full_disk_first() 
     std::thread::scope(|scope| {
         let (jobs, mut is_full) = (scope.spawn(|| node.run_jobs()), true);
         while !jobs.is_finished() {
-            is_full ^= if is_full { node.refuse_next() } else { node.apply_next() };
+            is_full ^= if is_full { node.reject_next() } else { node.apply_next() };
         }
     });
     assert_eq!(db.gauges().large_txns, 0);

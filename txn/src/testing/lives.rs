@@ -36,14 +36,14 @@ const REPLAYED: u64 = 50;
 /// Virtual time of a seed: the node restarts until it has passed.
 const TIME: Duration = Duration::from_secs(60);
 /// Commits of each seed, and the share of those who tried.
-const LEAST_COMMITS: u64 = 200;
-const LEAST_PERCENT: u64 = 30;
+const MIN_COMMITS: u64 = 200;
+const MIN_PERCENT: u64 = 30;
 
 const CLIENTS: usize = 6;
 const TXNS: usize = 12;
 /// The first range that a split makes, and how many a seed makes.
 const FIRST_CHILD: u64 = 3;
-const MOST_SPLITS: u64 = 12;
+const MAX_SPLITS: u64 = 12;
 /// Steps of a process at most; some end earlier.
 const STEPS: u32 = 6_000;
 /// Starts that may break in a row before one is left in peace.
@@ -98,8 +98,8 @@ fn covered(seed: u64) -> Report {
     let _named = Named(seed);
     let report = run(seed, None).unwrap_or_else(|violation| panic!("{violation}"));
     let (commits, tried) = (report.get("commits"), report.get("commits tried"));
-    assert!(commits >= LEAST_COMMITS, "{commits} commits only");
-    assert!(commits * 100 >= tried * LEAST_PERCENT, "{commits} commits of {tried}");
+    assert!(commits >= MIN_COMMITS, "{commits} commits only");
+    assert!(commits * 100 >= tried * MIN_PERCENT, "{commits} commits of {tried}");
     if seed.is_multiple_of(REPLAYED) {
         assert_eq!(run(seed, None).as_ref(), Ok(&report), "it does something else when it runs again");
     }
@@ -144,12 +144,12 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
     }
     world.rest(&history)?;
     let (history, mut report) = (history.lock(), world.report);
-    let refused = history.conflicts + history.deadlocks + history.duplicates;
+    let rejected = history.conflicts + history.deadlocks + history.duplicates;
     report.add("seeds", 1);
     report.add("virtual seconds", world.ground.clock.now().as_secs());
     report.add("commits", history.committed.len() as u64);
     report
-        .add("commits tried", report.get("unanswered commits") + (history.committed.len() + refused) as u64);
+        .add("commits tried", report.get("unanswered commits") + (history.committed.len() + rejected) as u64);
     report.trace(&[history.trace, world.ground.vfs.ops()]);
     Ok(report)
 }
@@ -229,7 +229,7 @@ impl World {
             true => format!("k{}", self.rng.random_range(0..6)),
             false => format!("kz{:x}", self.rng.random_range(0..16)),
         };
-        if self.next_range < FIRST_CHILD + MOST_SPLITS
+        if self.next_range < FIRST_CHILD + MAX_SPLITS
             && machine.split(key.as_bytes(), RangeId(self.next_range))
         {
             self.next_range += 1;

@@ -21,7 +21,7 @@ use tokio::sync::oneshot;
 
 use super::pause;
 use crate::across::steps::Step;
-use crate::backend::{Backend, Proposed, Refused, answer};
+use crate::backend::{Backend, Proposed, Rejected, answer};
 use crate::planted::Bug;
 use crate::{Error, Limits, Participant, Result, TxnDb};
 
@@ -307,7 +307,7 @@ impl Backend for Machine {
         match (self.driver.lock().as_mut(), &self.late) {
             (Some(_), Some(late)) => late.lock().push_back((route, batch, waiter)),
             (Some(driver), None) => self.hand_over(driver, (route, batch, waiter)),
-            (None, _) => return Box::pin(async { Err(Refused::Unknown(Error::OutcomeUnknown)) }),
+            (None, _) => return Box::pin(async { Err(Rejected::Unknown(Error::OutcomeUnknown)) }),
         }
         if self.eager.load(SeqCst) {
             self.advance(u32::MAX);

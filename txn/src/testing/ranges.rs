@@ -112,7 +112,7 @@ fn parts_are_seen_together_and_readers_wait_for_the_last_one() {
 }
 
 #[test]
-fn a_refused_part_takes_the_others_back() {
+fn a_rejected_part_takes_the_others_back() {
     let (node, db) = start(MemEngine::new(), Ts(100));
     block_on(write(&db, "old")).unwrap();
     node.run_jobs();
@@ -120,7 +120,7 @@ fn a_refused_part_takes_the_others_back() {
     let mut commit = Box::pin(write(&db, "new"));
     assert!((&mut commit).now_or_never().is_none());
     node.apply_next();
-    node.refuse_next();
+    node.reject_next();
     node.hold(false);
     assert!(matches!((&mut commit).now_or_never(), Some(Err(Error::DiskFull))));
     node.run_jobs();
@@ -128,7 +128,7 @@ fn a_refused_part_takes_the_others_back() {
 }
 
 /// Rejects a part of a commit whose other part is durable already, and collects garbage.
-fn rows_after_a_refusal(bug: Option<Bug>) -> Vec<String> {
+fn rows_after_a_rejection(bug: Option<Bug>) -> Vec<String> {
     let (node, db) = start(MemEngine::new(), Ts(100));
     node.participant.planted.plant(bug);
     block_on(write(&db, "old")).unwrap();
@@ -138,7 +138,7 @@ fn rows_after_a_refusal(bug: Option<Bug>) -> Vec<String> {
     assert!((&mut commit).now_or_never().is_none());
     node.apply_next();
     node.engine.checkpoint().unwrap();
-    node.refuse_next();
+    node.reject_next();
     node.hold(false);
     assert!(matches!((&mut commit).now_or_never(), Some(Err(Error::DiskFull))));
     node.run_jobs();
@@ -147,9 +147,9 @@ fn rows_after_a_refusal(bug: Option<Bug>) -> Vec<String> {
 }
 
 #[test]
-fn what_a_refused_commit_covered_is_still_there() {
-    assert_eq!(rows_after_a_refusal(None), ["old"; 4]);
-    assert_ne!(rows_after_a_refusal(Some(Bug::TakenBackVanishes)), ["old"; 4], "the engine has dropped them");
+fn what_a_rejected_commit_covered_is_still_there() {
+    assert_eq!(rows_after_a_rejection(None), ["old"; 4]);
+    assert_ne!(rows_after_a_rejection(Some(Bug::TakenBackVanishes)), ["old"; 4], "the engine has dropped them");
 }
 
 #[test]

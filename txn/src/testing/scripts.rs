@@ -44,8 +44,8 @@ struct Stage {
 
 /// Where the script of this name is.
 pub(super) fn path(name: &str) -> std::path::PathBuf {
-    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden");
-    std::path::Path::new(folder).join(name)
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden");
+    std::path::Path::new(directory).join(name)
 }
 
 #[test]
@@ -99,7 +99,7 @@ impl Stage {
             ["node", "counts"] => writeln!(out, "=> {}", self.counts()).unwrap(),
             ["node", "split", key] => self.node.split(key.as_bytes()),
             ["node", "resolve"] => drop(self.node.run_jobs()),
-            ["node", "refuse"] => assert!(self.node.refuse_next(), "nothing is held"),
+            ["node", "refuse"] => assert!(self.node.reject_next(), "nothing is held"),
             ["node", "forget_locks"] => self.node.participant.locks.forget_all(),
             [name, ref command @ ..] => {
                 let session = self.sessions.entry(name.to_string()).or_default();

@@ -12,7 +12,7 @@
 use super::state::StreamId;
 use std::io;
 
-pub(super) const LONGEST: usize = 32 << 10;
+pub(super) const MAX_LENGTH: usize = 32 << 10;
 const HEADER: usize = 13;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl<'b> Frame<'b> {
         };
         let frame = match (kind, u32::from_be_bytes([a, b, c, d]) as usize) {
             (0, 0) => Frame::Open,
-            (1, length @ ..=LONGEST) => match rest.split_off(..length) {
+            (1, length @ ..=MAX_LENGTH) => match rest.split_off(..length) {
                 Some(data) => Frame::Data(data),
                 None => return Ok(None),
             },

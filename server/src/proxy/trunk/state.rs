@@ -1,6 +1,6 @@
 //! What the streams of a multiplexer and the task that carries them share: buffers, windows and who waits for what.
 
-use super::frame::{Frame, LONGEST, malformed};
+use super::frame::{Frame, MAX_LENGTH, malformed};
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use std::io;
@@ -11,9 +11,9 @@ use tokio::io::ReadBuf;
 /// can put in front of the others' responses.
 pub(super) const WINDOW: usize = 512 << 10;
 /// The sessions of a multiplexer share one of the leader's threads; more clients get another multiplexer.
-pub(super) const MOST_STREAMS: usize = 64;
+pub(super) const MAX_STREAMS: usize = 64;
 /// A buffer that grew beyond this is given back once it is empty.
-const KEEP_ROOM: usize = 2 * LONGEST;
+const KEEP_ROOM: usize = 2 * MAX_LENGTH;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct StreamId(pub(super) u64);
@@ -67,7 +67,7 @@ fn wait<T>(waiting: &mut Option<Waker>, cx: &Context<'_>) -> Poll<T> {
 
 impl State {
     pub(super) fn open(&mut self) -> Option<StreamId> {
-        if self.is_closed || self.lanes.len() >= MOST_STREAMS {
+        if self.is_closed || self.lanes.len() >= MAX_STREAMS {
             return None;
         }
         self.last.0 += 1;
@@ -145,7 +145,7 @@ impl State {
         if lane.under_way == WINDOW {
             return wait(&mut lane.writer, cx);
         }
-        let written = bytes.len().min(WINDOW - lane.under_way).min(LONGEST);
+        let written = bytes.len().min(WINDOW - lane.under_way).min(MAX_LENGTH);
         lane.under_way += written;
         self.say(id, Frame::Data(&bytes[..written]));
         Poll::Ready(Ok(written))

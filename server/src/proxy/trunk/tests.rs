@@ -1,5 +1,5 @@
-use super::frame::{Frame, LONGEST};
-use super::state::{MOST_STREAMS, StreamId, WINDOW};
+use super::frame::{Frame, MAX_LENGTH};
+use super::state::{MAX_STREAMS, StreamId, WINDOW};
 use super::{End, Stream, Trunk};
 use futures::FutureExt;
 use rand::rngs::StdRng;
@@ -51,13 +51,13 @@ fn frames_are_as_the_table_says() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_stream_gets_its_own_bytes_in_order_however_the_link_cuts_them() {
-    for (seed, room, most) in [(1, 5, 3000), (2, 1000, 2 * WINDOW), (3, 1 << 20, 3 * WINDOW)] {
+    for (seed, room, max) in [(1, 5, 3000), (2, 1000, 2 * WINDOW), (3, 1 << 20, 3 * WINDOW)] {
         let (mut ends, mut random, mut echoes) = (Ends::over(room), StdRng::seed_from_u64(seed), vec![]);
         for _ in 0..6 {
             let (near, far) = ends.pair().await;
-            let mut bytes = vec![0; random.random_range(0..most)];
+            let mut bytes = vec![0; random.random_range(0..max)];
             random.fill(&mut bytes[..]);
-            let piece = random.random_range(1..3 * LONGEST);
+            let piece = random.random_range(1..3 * MAX_LENGTH);
             tokio::spawn(async move {
                 let (mut from, mut to) = tokio::io::split(far);
                 tokio::io::copy(&mut from, &mut to).await.unwrap();
@@ -124,7 +124,7 @@ async fn streams_end_with_their_link_and_keep_what_has_come() {
 async fn a_full_trunk_opens_again_when_a_stream_has_gone() {
     let trunk = Trunk::default();
     let mut streams: Vec<_> = std::iter::from_fn(|| trunk.open()).collect();
-    assert_eq!(streams.len(), MOST_STREAMS);
+    assert_eq!(streams.len(), MAX_STREAMS);
     assert!(!trunk.0.lock().close_if_unused());
     streams.pop();
     assert!(trunk.open().is_some());
@@ -134,7 +134,7 @@ async fn a_full_trunk_opens_again_when_a_stream_has_gone() {
 async fn more_than_a_window_ends_the_link() {
     let ((mut link, other), mut frames, mut kept) = (duplex(2 * WINDOW), vec![], vec![]);
     Frame::Open.put(StreamId(1), &mut frames);
-    (0..=WINDOW / LONGEST).for_each(|_| Frame::Data(&[0; LONGEST]).put(StreamId(1), &mut frames));
+    (0..=WINDOW / MAX_LENGTH).for_each(|_| Frame::Data(&[0; MAX_LENGTH]).put(StreamId(1), &mut frames));
     link.write_all(&frames).await.unwrap();
     let ended = Trunk::default().carry(End::Leader, other, |stream| kept.push(stream)).await;
     assert_eq!(ended.unwrap_err().kind(), ErrorKind::InvalidData);

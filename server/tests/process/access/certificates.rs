@@ -37,10 +37,10 @@ fn a_certificate_counts_if_the_authority_has_signed_it_for_the_role() {
          hostssl all full all trust clientcert=verify-full
          hostssl all bob all scram-sha-256 clientcert=verify-full",
     );
-    assert!(site.refusal(&[]).contains("line 2: client certificates can only be checked with"));
+    assert!(site.rejection(&[]).contains("line 2: client certificates can only be checked with"));
     let (ours, theirs) = (authority(), authority());
     site.write("ca", "");
-    assert!(site.refusal(&["--tls-client-ca", &site.path("ca")]).contains("ca: no certificate in it"));
+    assert!(site.rejection(&["--tls-client-ca", &site.path("ca")]).contains("ca: no certificate in it"));
     site.write("ca", ours.pem());
     let server = site.start(&["--tls-client-ca", &site.path("ca")]);
     psql(

@@ -76,19 +76,19 @@ fn a_file_is_read_as_editors_save_it() {
 #[test]
 fn a_file_with_an_error_stops_the_start() {
     let site = Site::with_rules(format!("{ADMIN}\nhost all all all ldap"));
-    let refused = |options: &[&str], why: &str| {
-        let told = site.refusal(options);
+    let rejected = |options: &[&str], why: &str| {
+        let told = site.rejection(options);
         assert!(told.contains(why), "{told}");
     };
-    refused(&[], "hba, line 3: invalid authentication method \"ldap\"");
+    rejected(&[], "hba, line 3: invalid authentication method \"ldap\"");
     site.write("hba", "# nothing");
-    refused(&[], "contains no entries");
+    rejected(&[], "contains no entries");
     site.write("hba", format!("{ADMIN}{}", "#\n".repeat(1 << 19)));
-    refused(&[], "is longer than");
+    rejected(&[], "is longer than");
     site.write("hba", ADMIN);
-    refused(&["--insecure"], "insecure and hba-file exclude each other");
+    rejected(&["--insecure"], "insecure and hba-file exclude each other");
     std::fs::remove_file(site.path("hba")).unwrap();
-    refused(&[], "could not open configuration file");
+    rejected(&[], "could not open configuration file");
 }
 
 #[tokio::test(flavor = "multi_thread")]

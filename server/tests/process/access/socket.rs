@@ -39,7 +39,7 @@ fn without_rules_it_asks_for_the_password_and_only_stale_files_are_replaced() {
         (site.path(&format!(".s.PGSQL.{port}")), site.path(&format!(".s.PGSQL.{port}.lock")));
     assert_eq!(std::fs::metadata(&socket).unwrap().permissions().mode() & 0o777, 0o777);
     let same_port = ["--socket-dir", &dir, "--sql-addr", &format!("127.0.0.2:{port}")];
-    assert!(site.refusal(&same_port).contains("another server listens there"));
+    assert!(site.rejection(&same_port).contains("another server listens there"));
     assert_eq!(who(&server, &format!("host={dir} password='{PASSWORD}'")), "postgres");
 
     server.kill();
@@ -50,10 +50,10 @@ fn without_rules_it_asks_for_the_password_and_only_stale_files_are_replaced() {
     server.stop();
     assert!(!Path::new(&socket).exists() && !Path::new(&lock).exists());
     std::fs::write(&lock, format!("{}\n", living.0.pid())).unwrap();
-    assert!(site.refusal(&same_port).contains("has its lock file"));
+    assert!(site.rejection(&same_port).contains("has its lock file"));
     std::fs::remove_file(&lock).unwrap();
     std::fs::write(&socket, "no socket").unwrap();
-    assert!(site.refusal(&same_port).contains("cannot listen on"));
+    assert!(site.rejection(&same_port).contains("cannot listen on"));
     assert_eq!(std::fs::read_to_string(&socket).unwrap(), "no socket");
-    assert!(site.refusal(&["--socket-dir", &site.path("missing")]).contains("cannot listen on"));
+    assert!(site.rejection(&["--socket-dir", &site.path("missing")]).contains("cannot listen on"));
 }

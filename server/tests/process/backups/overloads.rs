@@ -1,7 +1,7 @@
 //! What commit 0b71ab0 wrote (`older/overloads/make.sh`): keys of functions that are prefixes of each other, and a location
 //! without an owner.
 
-use super::owner::is_refused;
+use super::owner::is_rejected;
 use super::{Desk, archived, schedule};
 use crate::process::harness::{code, run, value};
 use std::process::Command;
@@ -56,7 +56,7 @@ async fn the_directory_opens_and_another_cluster_only_reads_its_location() {
     let desk = unpack();
     let (other, location) = (desk.start("other"), desk.path("backups"));
     let client = other.client().await;
-    is_refused(&client, &location).await;
+    is_rejected(&client, &location).await;
     value(&client, &format!("RESTORE DATABASE postgres AS back FROM '{location}'")).await;
     assert_eq!(value(&super::random::session(&other, "back").await, STATE).await, "0 2 3 29 111");
     let server = desk.start("data");

@@ -17,26 +17,26 @@ async fn source_and_copy(desk: &Desk) -> [(Server, Client); 2] {
     [(source, first), (copy, second)]
 }
 
-pub(super) async fn is_refused(client: &Client, location: &str) {
+pub(super) async fn is_rejected(client: &Client, location: &str) {
     for statement in ["BACKUP CLUSTER", "BACKUP DATABASE postgres"] {
-        let refused = client.batch_execute(&format!("{statement} TO '{location}'")).await.unwrap_err();
-        assert_eq!(code(&refused), "55006", "{refused:?}");
+        let rejected = client.batch_execute(&format!("{statement} TO '{location}'")).await.unwrap_err();
+        assert_eq!(code(&rejected), "55006", "{rejected:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_second_writer_is_refused_until_it_takes_over_and_then_the_first_is() {
+async fn a_second_writer_is_rejected_until_it_takes_over_and_then_the_first_is() {
     let desk = Desk::new();
     let ([(_source, first), (_copy, second)], location) =
         (source_and_copy(&desk).await, desk.path("backups"));
     archived(&first).await;
-    is_refused(&second, &location).await;
-    let refused = second.batch_execute(&format!("CREATE BACKUP SCHEDULE s TO '{location}'")).await;
-    assert_eq!(code(&refused.unwrap_err()), "55006");
+    is_rejected(&second, &location).await;
+    let rejected = second.batch_execute(&format!("CREATE BACKUP SCHEDULE s TO '{location}'")).await;
+    assert_eq!(code(&rejected.unwrap_err()), "55006");
     assert_eq!(desk.restored("before", &[], "TABLE t").await, "source");
 
     value(&second, &format!("BACKUP CLUSTER TO '{location}' WITH (take_over)")).await;
-    is_refused(&first, &location).await;
+    is_rejected(&first, &location).await;
     value(&first, "DELETE FROM t").await;
     let error = "SELECT error FROM pg_backup_schedules";
     comes("the error", async || value(&first, error).await.contains("another cluster").then_some(())).await;
@@ -48,5 +48,5 @@ async fn a_second_writer_is_refused_until_it_takes_over_and_then_the_first_is() 
 async fn a_restored_cluster_waits_for_the_heartbeat_of_an_idle_source() {
     let desk = Desk::new();
     let [_source, (_copy, second)] = source_and_copy(&desk).await;
-    is_refused(&second, &desk.path("backups")).await;
+    is_rejected(&second, &desk.path("backups")).await;
 }

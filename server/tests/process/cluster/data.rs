@@ -188,8 +188,8 @@ async fn deleted_rows_stay_deleted_on_followers_when_their_versions_are_collecte
     let mut nodes = Nodes::three(&["--insecure", "--gc-ttl", "1s"]).await;
     let leader = nodes.leader().await;
     let client = nodes.client(leader).await;
-    let collected = async |what: &str, counter: &str, least: f64| {
-        comes(what, async || (metric(&nodes.running[&leader], counter) >= least).then_some(())).await;
+    let collected = async |what: &str, counter: &str, min: f64| {
+        comes(what, async || (metric(&nodes.running[&leader], counter) >= min).then_some(())).await;
     };
     value(&client, "CREATE TABLE t (k int PRIMARY KEY, v int, pad text)").await;
     value(&client, "INSERT INTO t SELECT k, 0, repeat(md5(k::text), 30) FROM generate_series(1, 30000) k")

@@ -9,7 +9,7 @@ use std::process::Command;
 const TOKEN: &str = "a token that is long enough";
 
 /// The last line of a node that does not start, or does not stay.
-fn refusal(dir: &Path, words: &[impl AsRef<str>]) -> String {
+fn rejection(dir: &Path, words: &[impl AsRef<str>]) -> String {
     let own =
         ["start", "--sql-addr=127.0.0.1:0", "--http-addr=127.0.0.1:0", "--data-dir", dir.to_str().unwrap()];
     run(&own.into_iter().chain(words.iter().map(AsRef::as_ref)).collect::<Vec<_>>()).unwrap_err()
@@ -20,7 +20,7 @@ async fn a_secure_cluster_takes_who_knows_its_token() {
     let nodes = Nodes::three(&["--join-token", TOKEN]).await;
     let (address, empty) = (rpc(&nodes.running[&2]), nodes.dir(9));
     let join =
-        |more: &[&str]| refusal(&empty, &[&["--rpc-addr=127.0.0.1:0", "--join", &address], more].concat());
+        |more: &[&str]| rejection(&empty, &[&["--rpc-addr=127.0.0.1:0", "--join", &address], more].concat());
     assert!(
         join(&["--join-token", "another token that is long enough"])
             .contains("the join token is wrong or missing")
@@ -86,10 +86,10 @@ async fn an_old_copy_and_another_database_stay_out() {
     nodes.have_voters(&[1, 2, 3]).await;
     nodes.kill(node);
     for _ in 0..2 {
-        assert!(refusal(&nodes.dir(8), &nodes.words()).contains(&format!("an older copy of node {node}'s")));
+        assert!(rejection(&nodes.dir(8), &nodes.words()).contains(&format!("an older copy of node {node}'s")));
     }
     Server::start(&nodes.dir(9), INSECURE).stop();
-    assert!(refusal(&nodes.dir(9), &nodes.words()).contains("holds a database of its own"));
+    assert!(rejection(&nodes.dir(9), &nodes.words()).contains("holds a database of its own"));
 
     // The first node of another cluster stays what it is, whomever it is instructed to join.
     Server::start(&nodes.dir(9), &["--insecure", "--rpc-addr=127.0.0.1:0"]).stop();
@@ -106,8 +106,8 @@ async fn a_founder_that_has_lost_its_disk_begins_no_second_cluster() {
     let address = rpc(&nodes.running[&1]);
     nodes.kill(1);
     nodes.leader().await;
-    let refused = refusal(&nodes.dir(9), &["--insecure", "--rpc-addr", &address]);
-    assert!(refused.contains("expects a node at this address"), "{refused}");
+    let rejected = rejection(&nodes.dir(9), &["--insecure", "--rpc-addr", &address]);
+    assert!(rejected.contains("expects a node at this address"), "{rejected}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,8 +131,8 @@ async fn a_node_ends_rather_than_lose_commits_that_a_restored_one_has_forgotten(
     nodes.start(restored);
     nodes.start(away);
     nodes.leader().await;
-    let refused = refusal(&nodes.dir(leader), &nodes.words());
-    assert!(refused.contains("has commits that its cluster has lost"), "{refused}");
+    let rejected = rejection(&nodes.dir(leader), &nodes.words());
+    assert!(rejected.contains("has commits that its cluster has lost"), "{rejected}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

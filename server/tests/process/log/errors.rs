@@ -5,7 +5,7 @@ use crate::process::harness::{Server, connect, value};
 use tokio_postgres::NoTls;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn log_ins_and_refusals_say_who_from_where_and_why() {
+async fn log_ins_and_rejections_say_who_from_where_and_why() {
     let (server, dir) = start(&["--set", "log_connections=on;log_disconnections=on"]);
     let password = std::fs::read_to_string(dir.path().join("postgres-password")).unwrap();
     let password = password.trim();
@@ -146,7 +146,7 @@ async fn what_users_write_stays_one_line_of_bounded_length() {
                 tokio::time::sleep(std::time::Duration::from_millis(10)).await;
             }
         };
-        tokio::time::timeout(crate::process::harness::PATIENCE, written).await.unwrap();
+        tokio::time::timeout(crate::process::harness::TIMEOUT, written).await.unwrap();
         let log = server.log();
         assert_eq!(log.lines().filter(|line| line.contains("FORGED")).count(), 2);
         for line in log.split_terminator('\n') {

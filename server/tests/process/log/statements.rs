@@ -124,7 +124,7 @@ async fn defaults_come_from_the_operator_and_users_cannot_change_them() {
     std::fs::write(&file, "set = ['log_statement = all']").unwrap();
     server.signal(libc::SIGHUP);
     let changed = async { while value(&server.client().await, both).await != "all off" {} };
-    tokio::time::timeout(crate::process::harness::PATIENCE, changed).await.unwrap();
+    tokio::time::timeout(crate::process::harness::TIMEOUT, changed).await.unwrap();
 
     for (wrong, told) in [
         ("log_statement", "not of the form name=value"),

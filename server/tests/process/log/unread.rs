@@ -1,6 +1,6 @@
 //! A log that takes nothing holds nobody up.
 
-use crate::process::harness::{PATIENCE, Server, binary, value};
+use crate::process::harness::{TIMEOUT, Server, binary, value};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Command;
@@ -32,7 +32,7 @@ async fn a_server_serves_and_stops_with_a_log_that_is_full_or_unread() {
     for is_full in [true, false] {
         let dir = tempfile::tempdir().unwrap();
         let log = if is_full { "/dev/full".into() } else { pipe(dir.path()) };
-        tokio::time::timeout(PATIENCE, flooded(dir.path(), &log)).await.unwrap().stop();
+        tokio::time::timeout(TIMEOUT, flooded(dir.path(), &log)).await.unwrap().stop();
     }
 }
 
@@ -40,7 +40,7 @@ async fn a_server_serves_and_stops_with_a_log_that_is_full_or_unread() {
 async fn a_reader_that_comes_late_gets_the_audit_and_is_told_of_the_loss() {
     let dir = tempfile::tempdir().unwrap();
     let pipe = pipe(dir.path());
-    let server = tokio::time::timeout(PATIENCE, flooded(dir.path(), &pipe)).await.unwrap();
+    let server = tokio::time::timeout(TIMEOUT, flooded(dir.path(), &pipe)).await.unwrap();
     let lines = BufReader::new(std::fs::File::open(&pipe).unwrap()).lines();
     let reader = std::thread::spawn(|| lines.map(Result::unwrap).collect::<Vec<_>>());
     server.stop();

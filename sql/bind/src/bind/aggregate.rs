@@ -43,10 +43,10 @@ impl Binder<'_> {
 
     /// Makes the query that a call belongs to an aggregating one: 42803 if its current clause takes no aggregates.
     fn assign_to_level(&mut self, call: Expr, what: &str) -> Result<Expr> {
-        let refuse = |message: String, at| Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at));
+        let reject = |message: String, at| Err(place(SqlError::new(SqlState::GROUPING_ERROR, message), at));
         let up = aggregate_level(&call).unwrap_or(0);
         if let Some(inner) = children(&call).into_iter().find_map(|arg| find_aggregate(arg, up)) {
-            return refuse("aggregate function calls cannot be nested".into(), inner.at);
+            return reject("aggregate function calls cannot be nested".into(), inner.at);
         }
         if reads_cte_below(&call, up) {
             let message = "outer-level aggregate cannot use a nested CTE";
@@ -56,9 +56,9 @@ impl Binder<'_> {
         let level = level.ok_or_else(|| SqlError::internal("an aggregate outside of any query"))?;
         let clause = if up == 0 { Some(self.clause) } else { level.subquery_clause };
         if let Some(clause) =
-            clause.map_or(Some("FROM clause of their own query level"), Clause::refuses_aggregates)
+            clause.map_or(Some("FROM clause of their own query level"), Clause::rejects_aggregates)
         {
-            return refuse(format!("{what} are not allowed in {clause}"), call.at);
+            return reject(format!("{what} are not allowed in {clause}"), call.at);
         }
         level.has_aggregates = true;
         level.has_aggregates_in_subqueries |= up > 0;

@@ -2,7 +2,7 @@
 //! columns, the row type and samples come from the table inside that subquery.
 
 use super::Binder;
-use super::security::{all_of, both, refuse_silence};
+use super::security::{all_of, both, reject_silence};
 use crate::Result;
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::ir::{
@@ -19,7 +19,7 @@ impl Binder<'_> {
         if self.as_written || self.is_unread || !is_subject(self.catalog, self.role, table) {
             return Ok(None);
         }
-        refuse_silence(self.catalog, self.session, self.role, table)?;
+        reject_silence(self.catalog, self.session, self.role, table)?;
         let filter = all_of(self.visible(table, PolicyCommand::Select)?);
         Ok(Some(Query { secured: true, ..some_rows(rows.clone(), table, columns, filter) }))
     }

@@ -7,7 +7,7 @@ use super::scope::Clause;
 use super::subfield::is_part;
 use crate::catalog::{Column, Identity, TableDescriptor};
 use crate::ir::{Expr, ExprKind, Offset};
-use crate::parse::lexer::offset_of;
+use crate::syntax::lexer::offset_of;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, Assignment, AssignmentTarget, Spanned};
 
@@ -99,7 +99,7 @@ impl Binder<'_> {
     ) -> Result<(i16, Expr)> {
         let column = self.assigned_column(table, name)?;
         if !is_default(value) {
-            refuse_update(column)?;
+            reject_update(column)?;
         }
         Ok((column.number, self.assigned_value(Clause::Update, value, column)?))
     }
@@ -129,7 +129,7 @@ impl Binder<'_> {
 }
 
 /// 428C9 for a column that takes nothing but DEFAULT.
-pub(super) fn refuse_update(column: &Column) -> Result<()> {
+pub(super) fn reject_update(column: &Column) -> Result<()> {
     let detail = if column.generated.is_some() {
         format!("Column \"{}\" is a generated column.", column.name)
     } else if column.identity == Some(Identity::Always) {

@@ -4,9 +4,9 @@
 use super::{BindContext, bind_expr_text, bind_with_calls, is_polymorphic};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::ir::{Expr, ExprKind, Properties, rewrite};
-use crate::parse::lexer::tokens;
-use crate::parse::parse_function;
-use crate::parse::plpgsql::program::{Command, Gives, Header, Op, Program, Reading, Source};
+use crate::syntax::lexer::tokens;
+use crate::syntax::parse_function;
+use crate::syntax::plpgsql::program::{Command, Gives, Header, Op, Program, Reading, Source};
 use crate::registry::{ProcRow, Registry};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;

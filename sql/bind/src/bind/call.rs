@@ -8,8 +8,8 @@ use super::row::row_fields;
 use super::scope::Clause;
 use crate::catalog::FunctionDescriptor;
 use crate::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
-use crate::parse::lexer::offset_of;
-use crate::parse::rewrite::mark_of;
+use crate::syntax::lexer::offset_of;
+use crate::syntax::rewrite::mark_of;
 use crate::registry::{CastContext, ProcKind, ProcRow, Registry, extension};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -120,7 +120,7 @@ impl Binder<'_> {
         let kind = match name {
             "coalesce" => {
                 let args = self.arguments(call)?.values;
-                super::expr::refuse_sets(&args, "COALESCE")?;
+                super::expr::reject_sets(&args, "COALESCE")?;
                 let (args, ty) = self.unify(args, "COALESCE")?;
                 return Ok(Some(Expr::new(ExprKind::Coalesce(args), ty).with_at(at)));
             }
@@ -265,7 +265,7 @@ impl Binder<'_> {
                 return self.aggregate(found.of(|_| Callee::user(function)), values, shape, call, at);
             }
             Found::Function(Candidate { row: Routine::User(function), args: types, variadic, .. }) => {
-                refuse_misuse(name, &args.order_by, args.distinct, args.star, call, at)?;
+                reject_misuse(name, &args.order_by, args.distinct, args.star, call, at)?;
                 return self.found_user_call(function, (&types, variadic), values, at);
             }
             Found::Ambiguous => return Err(self.not_unique(name, &values, at)),
@@ -292,7 +292,7 @@ impl Binder<'_> {
                 at,
             )),
             ProcKind::Function => {
-                refuse_misuse(name, &args.order_by, args.distinct, args.star, call, at)?;
+                reject_misuse(name, &args.order_by, args.distinct, args.star, call, at)?;
                 if args.variadic && found.row.variadic == Oid::ANY {
                     self.spread_last(&mut values)?;
                 }
@@ -420,7 +420,7 @@ impl Binder<'_> {
     fn fill_defaults(&mut self, row: &ProcRow, slots: Vec<Option<Expr>>, at: Offset) -> Result<Vec<Expr>> {
         let first = row.args.len() - usize::from(row.defaults);
         let defaults = match row.default_text {
-            Some(text) => crate::parse::expression(&format!("ROW({text})"))?,
+            Some(text) => crate::syntax::expression(&format!("ROW({text})"))?,
             None => ast::Expr::Tuple(Vec::new()),
         };
         let defaults = row_fields(&defaults).unwrap_or(&[]);
@@ -480,7 +480,7 @@ impl Binder<'_> {
             args.truncate(args.len().saturating_sub(found.defaulted));
         }
         let ty = self.base_type(self.ty(result));
-        if let Some(clause) = self.clause.refuses_sets().filter(|_| row.returns_set) {
+        if let Some(clause) = self.clause.rejects_sets().filter(|_| row.returns_set) {
             let message = format!("set-returning functions are not allowed in {clause}");
             return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
         }
@@ -518,7 +518,7 @@ impl Binder<'_> {
     }
 
     fn no_function_called(&self, name: &str, call: &str, args: &[Expr], at: Offset) -> SqlError {
-        if let Err(procedure) = self.refuse_procedure(name, args, at) {
+        if let Err(procedure) = self.reject_procedure(name, args, at) {
             return procedure;
         }
         let own = name.rsplit('.').next().unwrap_or(name);
@@ -555,7 +555,7 @@ fn type_of(value: Expr, domain: Oid) -> Expr {
 }
 
 /// 42809 for a call of an ordinary function with what only aggregates take.
-fn refuse_misuse(
+fn reject_misuse(
     name: &str,
     order_by: &[ast::OrderByExpr],
     distinct: bool,

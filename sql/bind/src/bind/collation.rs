@@ -7,7 +7,7 @@ use super::names::Names;
 use super::{BindContext, Binder};
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{Expr, ExprKind, Offset};
-use crate::parse::lexer::end_of;
+use crate::syntax::lexer::end_of;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ObjectName, Spanned};
@@ -90,7 +90,7 @@ impl Derived {
     }
 
     /// 42P21 where the text of the statement names two collations.
-    pub(super) fn refuse_clash(self, catalog: &CatalogSnapshot) -> Result<Derived> {
+    pub(super) fn reject_clash(self, catalog: &CatalogSnapshot) -> Result<Derived> {
         match self {
             Derived::Clash(a, b, at) => Err(mismatch(catalog, "explicit", a, b, at)),
             other => Ok(other),
@@ -98,8 +98,8 @@ impl Derived {
     }
 
     /// 42P21 where values of two collations are to be sorted.
-    pub(super) fn refuse_torn(self, catalog: &CatalogSnapshot) -> Result<Derived> {
-        match self.refuse_clash(catalog)? {
+    pub(super) fn reject_torn(self, catalog: &CatalogSnapshot) -> Result<Derived> {
+        match self.reject_clash(catalog)? {
             Derived::Torn(a, b, at) => Err(mismatch(catalog, "implicit", a, b, at).with_hint(
                 "You can choose the collation by applying the COLLATE clause to one or both expressions.",
             )),
@@ -200,7 +200,7 @@ impl Binder<'_> {
             return Err(place(SqlError::new(SqlState::DATATYPE_MISMATCH, message), at));
         }
         let names = Names { catalog: self.catalog, session: self.session };
-        let found = names.collation_shown(Derived::of(&value).refuse_clash(self.catalog)?.settled());
+        let found = names.collation_shown(Derived::of(&value).reject_clash(self.catalog)?.settled());
         Ok(match found {
             Some(name) => self.text_constant(&name, at),
             None => Expr::constant(Datum::Null, self.ty(Oid::TEXT)).with_at(at),
@@ -212,8 +212,8 @@ impl Binder<'_> {
         if ty.collation == Oid::NONE {
             return Ok(ty);
         }
-        let derived = Derived::common(values).refuse_clash(self.catalog)?;
-        let derived = if may_differ { derived } else { derived.refuse_torn(self.catalog)? };
+        let derived = Derived::common(values).reject_clash(self.catalog)?;
+        let derived = if may_differ { derived } else { derived.reject_torn(self.catalog)? };
         Ok(TypeRef { collation: derived.settled(), ..ty })
     }
 }

@@ -6,8 +6,8 @@ use super::{Binder, bind_stored_expr, conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexDescriptor;
 use crate::catalog::{Descriptor, IndexState, TableDescriptor};
 use crate::ir::{ColumnRef, ConflictAction, Expr, ExprKind, FromEntry, FromIndex, FromKind, OnConflict};
-use crate::parse::lexer::offset_of;
-use crate::parse::{ConflictElement, conflict_element};
+use crate::syntax::lexer::offset_of;
+use crate::syntax::{ConflictElement, conflict_element};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, ConflictTarget, OnConflictAction};
@@ -104,11 +104,11 @@ impl Binder<'_> {
                     keys.push(Expr::new(ExprKind::Column(own), self.base_type(column.ty)));
                 }
                 ConflictElement::Expression(text) => {
-                    let tree = crate::parse::expression(text).map_err(here)?;
+                    let tree = crate::syntax::expression(text).map_err(here)?;
                     keys.push(self.expr_in(Clause::Default, &tree).map_err(here)?);
                 }
                 ConflictElement::Predicate(text) => {
-                    let tree = crate::parse::expression(text).map_err(here)?;
+                    let tree = crate::syntax::expression(text).map_err(here)?;
                     condition = Some(self.condition(Clause::Where, "WHERE", &tree).map_err(here)?);
                 }
             }

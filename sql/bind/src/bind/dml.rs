@@ -13,8 +13,8 @@ use crate::catalog::{Column, Descriptor, Identity, TableDescriptor};
 use crate::ir::{
     Expr, ExprKind, FromItem, InsertSource, Modify, ModifyKind, Offset, Overriding, Query, Target,
 };
-use crate::parse::lexer::offset_of;
-use crate::parse::rewrite::{SYSTEM_VALUE, USER_VALUE, cursor_of, mark_of};
+use crate::syntax::lexer::offset_of;
+use crate::syntax::rewrite::{SYSTEM_VALUE, USER_VALUE, cursor_of, mark_of};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{

@@ -5,7 +5,7 @@ use super::Binder;
 use super::coerce::place;
 use super::subfield::Assigned;
 use crate::ir::{ARRAY_STORE, Expr, ExprKind, HSTORE_STORE, JSONB_STORE, Subscript};
-use crate::parse::lexer::offset_of;
+use crate::syntax::lexer::offset_of;
 use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -7,9 +7,9 @@ use super::membership::join;
 use super::row::{check_row_lengths, constructor_fields, null_value_test, row_compare_op, row_fields};
 use super::scope::Clause;
 use crate::ir::{BoolTest, Expr, ExprKind, Offset};
-use crate::parse::lexer::{end_of, offset_of};
-use crate::parse::rewrite::mark_of;
-use crate::parse::xml::DOCUMENT;
+use crate::syntax::lexer::{end_of, offset_of};
+use crate::syntax::rewrite::mark_of;
+use crate::syntax::xml::DOCUMENT;
 use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -351,7 +351,7 @@ impl Binder<'_> {
             let bound = self.expr(otherwise)?;
             results.insert(0, bound);
         }
-        refuse_sets(operand.iter().chain(&whens).chain(&results), "CASE")?;
+        reject_sets(operand.iter().chain(&whens).chain(&results), "CASE")?;
         let (mut results, ty) = self.unify(results, "CASE")?;
         let otherwise = if has_else { Some(Box::new(results.remove(0))) } else { None };
         let arms = whens.into_iter().zip(results).collect();
@@ -361,7 +361,7 @@ impl Binder<'_> {
 }
 
 /// 0A000 for a function that returns a set where a predicate decides whether it is called.
-pub(super) fn refuse_sets<'e>(values: impl IntoIterator<Item = &'e Expr>, form: &str) -> Result<()> {
+pub(super) fn reject_sets<'e>(values: impl IntoIterator<Item = &'e Expr>, form: &str) -> Result<()> {
     let is_set = |e: &Expr| matches!(e.kind, ExprKind::SetCall { .. });
     let Some(set) = values.into_iter().find_map(|value| super::walk::find(value, &is_set)) else {
         return Ok(());

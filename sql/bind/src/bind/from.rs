@@ -10,9 +10,9 @@ use crate::catalog::{Descriptor, TableDescriptor, sagas, virtual_named};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset,
 };
-use crate::parse::lexer::offset_of;
-use crate::parse::only::follows_only;
-use crate::parse::rewrite::join_alias;
+use crate::syntax::lexer::offset_of;
+use crate::syntax::only::follows_only;
+use crate::syntax::rewrite::join_alias;
 use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -149,7 +149,7 @@ impl Binder<'_> {
         self.note_relation(&dotted, &descriptor);
         match &*descriptor {
             Descriptor::Table(table) => {
-                self.refuse_unpopulated(table)?;
+                self.reject_unpopulated(table)?;
                 let columns = self.table_columns(&dotted, table);
                 let kind = self.rows_named(&descriptor, at);
                 if let Some(query) = self.allowed_rows(&kind, &columns)? {
@@ -200,7 +200,7 @@ impl Binder<'_> {
     }
 
     /// 55000 for a materialized view without rows of its own yet; a new view may still name it.
-    fn refuse_unpopulated(&self, table: &TableDescriptor) -> Result<()> {
+    fn reject_unpopulated(&self, table: &TableDescriptor) -> Result<()> {
         let is_empty = table.materialized.as_ref().is_some_and(|m| !m.populated);
         if !is_empty
             || self.as_written
@@ -242,12 +242,12 @@ impl Binder<'_> {
             }
             rename_columns(&mut entry, &alias)?;
         }
-        self.refuse_second(&entry.alias)?;
+        self.reject_second(&entry.alias)?;
         Ok(FromItem::Range(self.add_range(entry, table)))
     }
 
     /// 42712 for a name that an item of FROM has already.
-    fn refuse_second(&mut self, alias: &str) -> Result<()> {
+    fn reject_second(&mut self, alias: &str) -> Result<()> {
         if !alias.is_empty() && self.level().items.iter().any(|i| i.named && i.alias == alias) {
             let message = format!("table name \"{alias}\" specified more than once");
             return Err(SqlError::new(SqlState::DUPLICATE_ALIAS, message));
@@ -308,7 +308,7 @@ impl Binder<'_> {
             JoinOperator::Right(_) | JoinOperator::RightOuter(_) | JoinOperator::FullOuter(_)
         );
         if apart {
-            self.refuse_working_table(start)?;
+            self.reject_working_table(start)?;
         }
         let hidden = if apart { self.hide_items(start) } else { Vec::new() };
         hidden.iter().for_each(|i| self.level().items[*i].wrong_join = true);
@@ -354,7 +354,7 @@ impl Binder<'_> {
                     idents.iter().map(|i| (i.value.clone(), offset_of(i.span))).collect();
                 let merged = self.merge_columns(kind, start, middle, &names)?;
                 if let Some(alias) = alias {
-                    self.refuse_second(alias)?;
+                    self.reject_second(alias)?;
                     self.name_merged(alias, names.len());
                 }
                 merged

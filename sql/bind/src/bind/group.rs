@@ -10,7 +10,7 @@ use super::scope::Clause;
 use super::walk::{children, find, has_subquery, same, walk_deep};
 use crate::catalog::Descriptor;
 use crate::ir::{ColumnRef, Distinct, Expr, ExprKind, FromKind, Offset, Query, rewrite};
-use crate::parse::rewrite::{DISTINCT_SETS, mark_of};
+use crate::syntax::rewrite::{DISTINCT_SETS, mark_of};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, GroupByExpr};
 use std::collections::BTreeSet;

@@ -14,7 +14,7 @@ use crate::ir::{
     Bound, Distinct, Expr, ExprKind, Offset, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
     rewrite,
 };
-use crate::parse::{self, Body, only_value};
+use crate::syntax::{self, Body, only_value};
 use crate::privilege::Object;
 use crate::registry::{CastContext, Registry};
 use crate::types::{Datum, TypeRef};
@@ -23,8 +23,8 @@ use crate::{Oid, Result};
 
 /// Levels and nodes of an expression with bodies in the places of calls. A body that reads its argument twice doubles
 /// it.
-const MOST_LEVELS: usize = 4000;
-const MOST_NODES: usize = 100_000;
+const MAX_LEVELS: usize = 4000;
+const MAX_NODES: usize = 100_000;
 
 /// The bodies that take the places of calls.
 #[derive(Clone, Debug)]
@@ -64,7 +64,7 @@ impl Binder<'_> {
             return Ok(None);
         }
         let Some(text) = query_of(function)? else { return Ok(None) };
-        let statements = parse::parse(&text)?;
+        let statements = syntax::parse(&text)?;
         let [statement] = &statements[..] else { return Ok(None) };
         let Body::Bindable(tree) = &statement.body else { return Ok(None) };
         let named = |(of, arg): (u16, &FunctionArg)| {
@@ -94,7 +94,7 @@ impl Binder<'_> {
         inner.bodies = self.bodies.clone();
         inner.bodies.around.push(function.oid);
         inner.guarded.clone_from(&self.guarded);
-        let bound = parse::with_deep_stack(statement.nesting, || inner.statement(tree));
+        let bound = syntax::with_deep_stack(statement.nesting, || inner.statement(tree));
         self.bodies.left = inner.bodies.left.saturating_sub(1);
         if bound.is_err() && function.has_own_session() {
             return Ok(None);
@@ -117,7 +117,7 @@ impl Binder<'_> {
         let value = self.coerce(body, returns.oid, CastContext::Assignment)?.with_at(at);
         let value = self.in_domain(with_call_collation(value, args), function.returns);
         let (levels, nodes) = value.size();
-        if levels > MOST_LEVELS || nodes > MOST_NODES {
+        if levels > MAX_LEVELS || nodes > MAX_NODES {
             return Ok(None);
         }
         // A table's stored expressions run as the role that modifies it.

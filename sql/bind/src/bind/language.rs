@@ -15,7 +15,7 @@ use super::coerce::place;
 use super::collation::Derived;
 use super::resolve::Candidate;
 use crate::ir::{COLLATION_KEY, COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
-use crate::kernels::regexp::takes_pattern;
+use crate::functions::regexp::takes_pattern;
 use crate::registry::{CastContext, OperatorRow, ProcRow, Registry};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -111,7 +111,7 @@ impl Binder<'_> {
         if values.iter().all(|value| value.ty.collation == Oid::NONE && !is_text(value.ty.oid)) {
             return Ok(values.iter().find_map(|value| self.language_in(value.ty)));
         }
-        match Derived::common(values).refuse_clash(self.catalog)? {
+        match Derived::common(values).reject_clash(self.catalog)? {
             Derived::Nowhere | Derived::Torn(..) => Err(indeterminate(what)),
             derived => Ok(with_language(derived.settled())),
         }
@@ -122,7 +122,7 @@ impl Binder<'_> {
         if self.is_row(&value) {
             return Ok(self.row_keys(vec![value])?.remove(0));
         }
-        Derived::of(&value).refuse_torn(self.catalog)?;
+        Derived::of(&value).reject_torn(self.catalog)?;
         match self.language(from_ref(&value), "string comparison")? {
             Some(collation) => self.key(value, collation),
             None => Ok(value),
@@ -176,7 +176,7 @@ impl Binder<'_> {
         at: Offset,
     ) -> Result<Expr> {
         let Some((_, of_keys)) = BY_LANGUAGE.iter().find(|(function, _)| *function == found.row.oid) else {
-            self.refuse_bytes(found.row, &values)?;
+            self.reject_bytes(found.row, &values)?;
             return self.aggregate(found.of(Callee::own), values, shape, call, at);
         };
         let ty = self.ty(found.row.ret);
@@ -199,7 +199,7 @@ impl Binder<'_> {
     }
 
     /// 0A000 for a function that would compare texts with a language by their bytes.
-    fn refuse_bytes(&self, row: &ProcRow, args: &[Expr]) -> Result<()> {
+    fn reject_bytes(&self, row: &ProcRow, args: &[Expr]) -> Result<()> {
         if !compares(row.oid) || self.language(args, "string comparison")?.is_none() {
             return Ok(());
         }
@@ -209,7 +209,7 @@ impl Binder<'_> {
     /// `lower`, `upper` and `initcap` by the language of their argument.
     pub(super) fn cased(&self, row: &ProcRow, args: &mut Vec<Expr>) -> Result<Oid> {
         let Some((_, by_language)) = BY_LANGUAGE.iter().find(|(function, _)| *function == row.oid) else {
-            self.refuse_bytes(row, args)?;
+            self.reject_bytes(row, args)?;
             if takes_pattern(row) {
                 self.pass_collation(args);
             }

@@ -6,7 +6,7 @@ use crate::catalog::builtin::PG_CLASS;
 use crate::ir::{
     Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, LockWait, Query, RowLock,
 };
-use crate::parse::{LockName, read_locking};
+use crate::syntax::{LockName, read_locking};
 use crate::words::LockStrength;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{LockClause, NonBlock};
@@ -53,7 +53,7 @@ impl Binder<'_> {
             let message = format!("relation \"{}\" in {clause} clause not found in FROM clause", target.name);
             return fail(SqlState::UNDEFINED_TABLE, message);
         };
-        let refused = match &self.level().query.ranges[range.0 as usize].kind {
+        let rejected = match &self.level().query.ranges[range.0 as usize].kind {
             FromKind::Table(_) | FromKind::Family(_) | FromKind::Virtual(_) | FromKind::Subquery { .. } => {
                 return Ok(range);
             }
@@ -62,12 +62,12 @@ impl Binder<'_> {
             FromKind::Values(_) => "VALUES",
             FromKind::Cte { .. } | FromKind::WorkTable { .. } | FromKind::Given(_) => "a WITH query",
         };
-        fail(SqlState::FEATURE_NOT_SUPPORTED, format!("{clause} cannot be applied to {refused}"))
+        fail(SqlState::FEATURE_NOT_SUPPORTED, format!("{clause} cannot be applied to {rejected}"))
     }
 }
 
 /// A VALUES list has no table rows to lock.
-pub(super) fn refuse_on_values(clauses: &[LockClause]) -> Result<()> {
+pub(super) fn reject_on_values(clauses: &[LockClause]) -> Result<()> {
     let Some(clause) = clauses.first() else { return Ok(()) };
     let message = format!("{} cannot be applied to VALUES", read_locking(clause).strength.clause());
     Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))

@@ -5,7 +5,7 @@ use super::coerce::place;
 use super::row::row_fields;
 use super::walk::any;
 use crate::ir::{Expr, ExprKind, Offset, RowCompareOp};
-use crate::parse::lexer::end_of;
+use crate::syntax::lexer::end_of;
 use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -7,8 +7,8 @@ use super::{Binder, ParamTypes};
 use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, StoredQuery, StoredRelation, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::ir::{Bound, Offset, Query, Target};
-use crate::parse::lexer::{end_of, offset_of};
-use crate::parse::{self, Body};
+use crate::syntax::lexer::{end_of, offset_of};
+use crate::syntax::{self, Body};
 use crate::types::TypeRef;
 use crate::{Oid, Result};
 use sqlparser::ast::{self, ObjectName};
@@ -96,13 +96,13 @@ pub fn mentions(
         Ok(found)
     };
     let found = match kind {
-        TextKind::Query(_) => parse::parse(text).and_then(|statements| match statements.first() {
-            Some(parse::Statement { body: Body::Bindable(tree), nesting, .. }) => {
-                parse::with_deep_stack(*nesting, || trace(&|binder| binder.statement(tree)))
+        TextKind::Query(_) => syntax::parse(text).and_then(|statements| match statements.first() {
+            Some(syntax::Statement { body: Body::Bindable(tree), nesting, .. }) => {
+                syntax::with_deep_stack(*nesting, || trace(&|binder| binder.statement(tree)))
             }
             _ => Ok(Mentions::default()),
         }),
-        _ => parse::with_expression(text, |tree| trace(&|binder| binder.trace_expr(tree, kind))),
+        _ => syntax::with_expression(text, |tree| trace(&|binder| binder.trace_expr(tree, kind))),
     };
     found.unwrap_or_default()
 }

@@ -9,8 +9,8 @@ use crate::catalog::{Descriptor, TableDescriptor};
 use crate::ir::{
     Expr, ExprKind, FromItem, InsertSource, JoinKind, MergeAction, MergeClause, ModifyKind, Offset, TABLE_OID,
 };
-use crate::parse::lexer::offset_of;
-use crate::parse::rewrite::{DEFAULT_VALUES, mark_of};
+use crate::syntax::lexer::offset_of;
+use crate::syntax::rewrite::{DEFAULT_VALUES, mark_of};
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, MergeClauseKind, MergeInsertKind, MergeUpdateKind, Spanned, TableFactor};
 
@@ -74,7 +74,7 @@ impl Binder<'_> {
             Some(tree) => Some(self.condition(Clause::MergeWhen, "WHEN", tree)?),
             None => None,
         };
-        condition.iter().try_for_each(refuse_system_columns)?;
+        condition.iter().try_for_each(reject_system_columns)?;
         let action = match &clause.action {
             ast::MergeAction::DoNothing { .. } => MergeAction::Nothing,
             ast::MergeAction::Delete { .. } => MergeAction::Delete,
@@ -134,7 +134,7 @@ impl Binder<'_> {
 }
 
 /// Of the system columns a WHEN may read `tableoid` alone.
-fn refuse_system_columns(condition: &Expr) -> Result<()> {
+fn reject_system_columns(condition: &Expr) -> Result<()> {
     let mut found = None;
     condition.walk(&mut |e| {
         if let ExprKind::Column(column) = &e.kind

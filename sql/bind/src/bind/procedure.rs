@@ -8,7 +8,7 @@ use super::resolve::{Candidate, Found};
 use super::{BindContext, Binder};
 use crate::catalog::{FunctionArg, FunctionDescriptor};
 use crate::ir::{Expr, Offset};
-use crate::parse::lexer::offset_of;
+use crate::syntax::lexer::offset_of;
 use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -173,7 +173,7 @@ impl<'a> Binder<'a> {
     }
 
     /// 42809 where a query calls a procedure.
-    pub(super) fn refuse_procedure(&self, name: &str, args: &[Expr], at: Offset) -> Result<()> {
+    pub(super) fn reject_procedure(&self, name: &str, args: &[Expr], at: Offset) -> Result<()> {
         let name = name.rsplit('.').next().unwrap_or(name);
         let mut named =
             self.search_path.iter().flat_map(|schema| self.catalog.functions_named(*schema, name));

@@ -9,14 +9,14 @@ use super::coerce::{place, vector_element};
 use super::collation::output_type;
 use super::row_key::record_of;
 use crate::ir::{CastKind, ColumnRef, CteBody, Expr, ExprKind, FromKind, Offset, Subscript};
-use crate::parse::lexer::offset_of;
+use crate::syntax::lexer::offset_of;
 use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, AccessExpr, Spanned};
 
 /// Of an array, as in PostgreSQL.
-const MOST_DIMENSIONS: usize = 6;
+const MAX_DIMENSIONS: usize = 6;
 
 impl Binder<'_> {
     pub(super) fn array(&mut self, items: &[ast::Expr], at: Offset) -> Result<Expr> {
@@ -104,7 +104,7 @@ impl Binder<'_> {
             ExprKind::Row(items) => items,
             _ => fields.into_iter().map(|(_, field)| field).collect(),
         };
-        let refused =
+        let rejected =
             |binder: &Self, detail: String| Err(binder.cannot_cast(Oid::RECORD, to, at).with_detail(detail));
         let count = items.len();
         let mut converted = Vec::with_capacity(count);
@@ -112,7 +112,7 @@ impl Binder<'_> {
             let from = item.ty.oid;
             if !self.can_coerce(from, field.base.oid, context) {
                 let (from, to) = (self.type_label(from), self.type_label(field.ty.oid));
-                return refused(self, format!("Cannot cast type {from} to {to} in column {number}."));
+                return rejected(self, format!("Cannot cast type {from} to {to} in column {number}."));
             }
             converted.push(match context {
                 CastContext::Explicit => self.cast(item, field.ty)?,
@@ -121,7 +121,7 @@ impl Binder<'_> {
         }
         if count != shape.fields.len() {
             let how = if count < shape.fields.len() { "few" } else { "many" };
-            return refused(self, format!("Input has too {how} columns."));
+            return rejected(self, format!("Input has too {how} columns."));
         }
         let ty = TypeRef::of(to).with_typmod(shape.modifier());
         let value = Expr::new(ExprKind::Row(converted), ty).with_at(at);
@@ -300,10 +300,10 @@ impl Binder<'_> {
                 place(SqlError::new(SqlState::DATATYPE_MISMATCH, message), at)
             })?,
         };
-        if subscripts.len() > MOST_DIMENSIONS {
+        if subscripts.len() > MAX_DIMENSIONS {
             let count = subscripts.len();
             let message = format!(
-                "number of array dimensions ({count}) exceeds the maximum allowed ({MOST_DIMENSIONS})"
+                "number of array dimensions ({count}) exceeds the maximum allowed ({MAX_DIMENSIONS})"
             );
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }

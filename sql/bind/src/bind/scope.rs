@@ -7,8 +7,8 @@ use super::row_key::record_of;
 use crate::catalog::{Descriptor, SCHEMA_KEY, virtual_named, virtual_table_by_oid};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromKind, Offset, Query};
 use crate::oid::derived::row_type;
-use crate::parse::lexer::offset_of;
-use crate::parse::plpgsql::program::qualified;
+use crate::syntax::lexer::offset_of;
+use crate::syntax::plpgsql::program::qualified;
 use crate::privilege::object::{denied, require_schema};
 use crate::types::{TypeRef, record};
 use crate::words::{ObjectKind, Privileges};
@@ -43,7 +43,7 @@ pub(super) enum Clause {
 
 impl Clause {
     /// How messages name the place where aggregates are not allowed; `None`: they are.
-    pub(super) fn refuses_aggregates(self) -> Option<&'static str> {
+    pub(super) fn rejects_aggregates(self) -> Option<&'static str> {
         Some(match self {
             Clause::Select | Clause::Having | Clause::OrderBy | Clause::DistinctOn | Clause::Window => {
                 return None;
@@ -66,11 +66,11 @@ impl Clause {
     }
 
     /// How messages name the place where functions that return sets are not allowed; `None`: they are.
-    pub(super) fn refuses_sets(self) -> Option<&'static str> {
+    pub(super) fn rejects_sets(self) -> Option<&'static str> {
         match self {
             Clause::Having => Some("HAVING"),
             Clause::From | Clause::GroupBy | Clause::Values | Clause::Window => None,
-            other => other.refuses_aggregates(),
+            other => other.rejects_aggregates(),
         }
     }
 
@@ -87,7 +87,7 @@ impl Clause {
             Clause::DistinctOn => "DISTINCT ON",
             Clause::Window => "window definitions",
             Clause::Aggregate => "aggregate function calls",
-            other => other.refuses_aggregates().unwrap_or("this clause"),
+            other => other.rejects_aggregates().unwrap_or("this clause"),
         }
     }
 }

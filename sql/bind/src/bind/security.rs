@@ -18,7 +18,7 @@ use crate::privilege::member::has_rights_of;
 use crate::privilege::need::target_use;
 use crate::types::{Datum, TypeRef};
 use crate::words::{PolicyCommand, Privileges};
-use crate::{Oid, Result, SqlError, SqlState, parse};
+use crate::{Oid, Result, SqlError, SqlState, syntax};
 use std::cell::RefCell;
 use std::sync::Arc;
 
@@ -83,7 +83,7 @@ fn over_row<'b>(mut binder: Binder<'b>, table: &TableDescriptor, text: &str) -> 
     binder.guarded.push(table.oid);
     binder.push_level();
     binder.add_own_table(table)?;
-    let condition = parse::with_expression(text, |tree| binder.condition(Clause::Where, "POLICY", tree))?;
+    let condition = syntax::with_expression(text, |tree| binder.condition(Clause::Where, "POLICY", tree))?;
     Ok((binder, condition))
 }
 
@@ -149,7 +149,7 @@ impl Binder<'_> {
         }
         let reads = modify.uses.last().is_some_and(|used| used.privileges.contains(Privileges::SELECT));
         let around = std::mem::replace(&mut self.role, role);
-        let asked = refuse_silence(self.catalog, self.session, self.role, table)
+        let asked = reject_silence(self.catalog, self.session, self.role, table)
             .and_then(|()| self.asked(table, &modify.kind, reads));
         self.role = around;
         let (mut visible, mut checks) = asked?;
@@ -214,7 +214,7 @@ impl Binder<'_> {
 }
 
 /// 42501 where the session rather has an error than fewer rows.
-pub fn refuse_silence(
+pub fn reject_silence(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
     role: Oid,

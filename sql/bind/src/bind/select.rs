@@ -3,15 +3,15 @@
 use super::Binder;
 use super::coerce::place;
 use super::collation::output_type;
-use super::locking::refuse_on_values;
+use super::locking::reject_on_values;
 use super::scope::Clause;
 use super::walk::same;
 use crate::ir::{
     ColumnRef, CteBody, Distinct, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromKind, Query, SetOp,
     SetOpKind, Target,
 };
-use crate::parse::lexer::offset_of;
-use crate::parse::rewrite::{ALL_FIELDS, NO_COLUMNS, mark_of};
+use crate::syntax::lexer::offset_of;
+use crate::syntax::rewrite::{ALL_FIELDS, NO_COLUMNS, mark_of};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -39,7 +39,7 @@ impl Binder<'_> {
         match &*tree.body {
             SetExpr::Select(select) => self.select(select, tree.order_by.as_ref())?,
             SetExpr::Values(values) => {
-                refuse_on_values(&tree.locks)?;
+                reject_on_values(&tree.locks)?;
                 self.values(values)?;
                 self.order_by(tree.order_by.as_ref())?;
             }

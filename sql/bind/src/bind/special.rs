@@ -4,8 +4,8 @@
 use super::Binder;
 use super::coerce::place;
 use crate::ir::{Expr, ExprKind, Offset, SessionValue};
-use crate::parse::lexer::offset_of;
-use crate::parse::rewrite::prefix_operator;
+use crate::syntax::lexer::offset_of;
+use crate::syntax::rewrite::prefix_operator;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 use sqlparser::ast::{self, DateTimeField, IntervalFields, Spanned, TrimWhereField};

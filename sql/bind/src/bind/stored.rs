@@ -10,7 +10,7 @@ use crate::catalog::{
     Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor, UserCast, ViewDescriptor,
 };
 use crate::ir::{Bound, CteBody, FromColumn, FromKind, Offset, Query};
-use crate::parse::{self, Body, Statement};
+use crate::syntax::{self, Body, Statement};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -51,7 +51,7 @@ fn bind_noted(
     let Body::Bindable(tree) = &statement.body else { return Err(SqlError::internal("not a query")) };
     let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
     let params = &mut *cx.params;
-    parse::with_deep_stack(statement.nesting, || {
+    syntax::with_deep_stack(statement.nesting, || {
         let mut binder = Binder::new(catalog, search_path, session, params, &statement.text);
         binder.names = Naming::Noted(RefCell::default());
         binder.is_unread = is_unread;
@@ -98,7 +98,7 @@ pub(crate) fn bind_view_shown(cx: &mut BindContext<'_>, stored: &StoredQuery) ->
 impl<'a> Binder<'a> {
     /// The query behind a stored text, bound on its own.
     pub(super) fn stored(&mut self, stored: &StoredQuery) -> Result<Query> {
-        let statements = parse::parse(&stored.text)?;
+        let statements = syntax::parse(&stored.text)?;
         let Some(Statement { body: Body::Bindable(tree), nesting, .. }) = statements.first() else {
             return Err(SqlError::internal("a stored text is no query"));
         };
@@ -109,7 +109,7 @@ impl<'a> Binder<'a> {
         inner.as_written = self.as_written;
         inner.is_unread = self.is_unread;
         inner.guarded.clone_from(&self.guarded);
-        match parse::with_deep_stack(*nesting, || inner.statement(tree))? {
+        match syntax::with_deep_stack(*nesting, || inner.statement(tree))? {
             Bound::Query(query) => Ok(query),
             Bound::Modify(_) => Err(SqlError::internal("a stored text is no query")),
         }

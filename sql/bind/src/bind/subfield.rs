@@ -2,7 +2,7 @@
 //! made of its old parts and the new one. Fields are here, `element` has subscripts.
 
 use super::Binder;
-use super::assign::{is_default, named_column, refuse_update};
+use super::assign::{is_default, named_column, reject_update};
 use super::coerce::place;
 use super::dml::{check_width, only_values};
 use super::scope::Clause;
@@ -11,8 +11,8 @@ use crate::catalog::{Column, TableDescriptor};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Offset, Query, Target,
 };
-use crate::parse::lexer::offset_of;
-use crate::parse::{subscripts_of, too_deep};
+use crate::syntax::lexer::offset_of;
+use crate::syntax::{subscripts_of, too_deep};
 use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -20,7 +20,7 @@ use sqlparser::ast::{self, AccessExpr, ObjectName};
 
 /// Nodes of the expression that a column's earlier assignments have made. A part inside of an element reads that
 /// expression again, so it may double with each.
-const MOST_NODES: usize = 100_000;
+const MAX_NODES: usize = 100_000;
 
 /// One step from a value to a part of it.
 pub(super) enum Step {
@@ -78,7 +78,7 @@ impl Binder<'_> {
     ) -> Result<()> {
         let place = place_of(table, name)?;
         let column = place.column;
-        refuse_update(column)?;
+        reject_update(column)?;
         let old = match set.iter().position(|(number, _)| *number == column.number) {
             Some(at) if in_parts.iter().any(|known| known.number == column.number) => set.remove(at).1,
             Some(_) => {
@@ -110,7 +110,7 @@ impl Binder<'_> {
     /// `with_part` of a column; the subscripts appear in `clause`.
     fn changed(&mut self, clause: Clause, old: Expr, new: Assigned<'_>) -> Result<Expr> {
         let (_, nodes) = old.size();
-        if nodes > MOST_NODES {
+        if nodes > MAX_NODES {
             return Err(too_deep());
         }
         let around = std::mem::replace(&mut self.clause, clause);
@@ -130,18 +130,18 @@ impl Binder<'_> {
 
     fn with_field(&mut self, old: Expr, name: &str, inner: Assigned<'_>) -> Result<Expr> {
         let (owner, at) = (inner.owner, inner.at);
-        let refuse = |state, because: String| {
+        let reject = |state, because: String| {
             let message =
                 format!("cannot assign to field \"{name}\" of column \"{owner}\" because {because}");
             Err(place(SqlError::new(state, message), at))
         };
         let ty = self.type_label(old.ty.oid);
         let Some(shape) = self.catalog.row_shape(old.ty.oid) else {
-            return refuse(SqlState::DATATYPE_MISMATCH, format!("its type {ty} is not a composite type"));
+            return reject(SqlState::DATATYPE_MISMATCH, format!("its type {ty} is not a composite type"));
         };
         let Some(index) = shape.names.iter().position(|known| known == name) else {
             let because = format!("there is no such column in data type {ty}");
-            return refuse(SqlState::UNDEFINED_COLUMN, because);
+            return reject(SqlState::UNDEFINED_COLUMN, because);
         };
         let mut fields: Vec<Expr> = match old.kind {
             ExprKind::Row(fields) => fields,

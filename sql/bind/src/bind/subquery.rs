@@ -10,7 +10,7 @@ use crate::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset, Query, RowCompareOp,
     Subquery, SubqueryId, SubqueryKind, Target,
 };
-use crate::parse::lexer::{end_of, offset_of};
+use crate::syntax::lexer::{end_of, offset_of};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Spanned};

@@ -1,7 +1,7 @@
 //! INSERT, UPDATE and DELETE through views. The statement is bound over the view's own columns, and then made one over
 //! the relation beneath, view after view, until that is a table or a view with a trigger INSTEAD OF the change.
 
-use super::assign::refuse_update;
+use super::assign::reject_update;
 use super::conflict::Inference;
 use super::security::{both, guarded, with_rights_of};
 use super::updatable::{Command, Layer, TARGET, substitute, target_column};
@@ -140,7 +140,7 @@ impl Binder<'_> {
         layer: &Layer,
         inference: Option<&mut Inference>,
     ) -> Result<()> {
-        refuse_computed(modify, view, layer)?;
+        reject_computed(modify, view, layer)?;
         let base = layer.base.as_table().ok_or_else(|| SqlError::internal("a view of no relation"))?;
         let is_insert = matches!(modify.kind, ModifyKind::Insert { .. });
         let mut change = |e: &mut Expr, depth| match &e.kind {
@@ -191,7 +191,7 @@ impl Binder<'_> {
         let mut taken = BTreeSet::new();
         for (number, value) in set_of(kind) {
             let (own, column) = (column_of(&view.columns, *number)?, take(layer, base, *number, &mut taken)?);
-            refuse_update(column)?;
+            reject_update(column)?;
             self.fit(value, own, column)?;
             *number = column.number;
         }
@@ -266,7 +266,7 @@ fn take<'t>(
 }
 
 /// 0A000 for the first column that gets a value and is none of the base.
-fn refuse_computed(modify: &mut Modify, view: &ViewDescriptor, layer: &Layer) -> Result<()> {
+fn reject_computed(modify: &mut Modify, view: &ViewDescriptor, layer: &Layer) -> Result<()> {
     let mut given: BTreeSet<i16> = set_of(&mut modify.kind).iter().map(|(number, _)| *number).collect();
     let mut doing = "update";
     if let ModifyKind::Insert { columns, .. } = &modify.kind {

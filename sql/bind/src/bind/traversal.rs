@@ -16,8 +16,8 @@ use crate::ir::{
     ColumnRef, CycleClause, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset,
     Query, SearchClause, Target, Traversal,
 };
-use crate::parse::lexer::offset_of;
-use crate::parse::traversal::{Cycle, Member, Search, SearchOrder};
+use crate::syntax::lexer::offset_of;
+use crate::syntax::traversal::{Cycle, Member, Search, SearchOrder};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef, record};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -35,8 +35,8 @@ impl Binder<'_> {
         let cycle = member.cycle.as_ref().map(|cycle| self.cycle_clause(cycle, own)).transpose()?;
         if let (Some(search), Some(cycle)) = (&member.search, &member.cycle) {
             let at = offset_of(search.span);
-            refuse_same(("search sequence", search.sequence), ("cycle mark", cycle.mark), at)?;
-            refuse_same(("search sequence", search.sequence), ("cycle path", cycle.path), at)?;
+            reject_same(("search sequence", search.sequence), ("cycle mark", cycle.mark), at)?;
+            reject_same(("search sequence", search.sequence), ("cycle path", cycle.path), at)?;
         }
         Ok(Traversal { search, cycle: cycle.map(Box::new) })
     }
@@ -58,7 +58,7 @@ impl Binder<'_> {
         let by = places("cycle", &cycle.by, own, at)?;
         let mark = new_name("cycle mark", cycle.mark, own, at)?;
         let path = new_name("cycle path", cycle.path, own, at)?;
-        refuse_same(("cycle mark", cycle.mark), ("cycle path", cycle.path), at)?;
+        reject_same(("cycle mark", cycle.mark), ("cycle path", cycle.path), at)?;
         Ok(CycleClause { by, mark, closed: Expr { ty, ..closed }, open: Expr { ty, ..open }, path })
     }
 
@@ -70,13 +70,13 @@ impl Binder<'_> {
         first: Query,
         mut second: Query,
     ) -> Result<(Query, Query)> {
-        let refuse =
+        let reject =
             |state, what: &str| Err(SqlError::new(state, format!("with a SEARCH or CYCLE clause, {what}")));
         if first.set_op.is_some() {
-            return refuse(SqlState::FEATURE_NOT_SUPPORTED, "the left side of the UNION must be a SELECT");
+            return reject(SqlState::FEATURE_NOT_SUPPORTED, "the left side of the UNION must be a SELECT");
         }
         if second.set_op.is_some() {
-            return refuse(SqlState::SYNTAX_ERROR, "the right side of the UNION must be a SELECT");
+            return reject(SqlState::SYNTAX_ERROR, "the right side of the UNION must be a SELECT");
         }
         let is_working = |entry: &FromEntry| {
             matches!(entry.kind, FromKind::WorkTable { levels_up: WORKING_LEVELS_UP, .. })
@@ -85,7 +85,7 @@ impl Binder<'_> {
             let what = format!(
                 "the recursive reference to WITH query \"{name}\" must be at the top level of its right-hand SELECT"
             );
-            return refuse(SqlState::FEATURE_NOT_SUPPORTED, &what);
+            return reject(SqlState::FEATURE_NOT_SUPPORTED, &what);
         };
         let width = second.targets.len();
         if matches!(second.distinct, Distinct::All) {
@@ -154,7 +154,7 @@ pub(super) fn added_columns(clauses: &Traversal, own: &Columns) -> Vec<(String, 
 }
 
 /// 42601 for either clause on a query that does not read itself.
-pub(super) fn refuse_not_recursive(member: &Member<'_>, at: Offset) -> Result<()> {
+pub(super) fn reject_not_recursive(member: &Member<'_>, at: Offset) -> Result<()> {
     match member.search.is_some() || member.cycle.is_some() {
         true => Err(syntax("WITH query is not recursive", at)),
         false => Ok(()),
@@ -196,7 +196,7 @@ fn new_name(what: &str, name: &Ident, own: &Columns, at: Offset) -> Result<Strin
     }
 }
 
-fn refuse_same(first: (&str, &Ident), second: (&str, &Ident), at: Offset) -> Result<()> {
+fn reject_same(first: (&str, &Ident), second: (&str, &Ident), at: Offset) -> Result<()> {
     match first.1.value == second.1.value {
         true => Err(syntax(format!("{} column name and {} column name are the same", first.0, second.0), at)),
         false => Ok(()),

@@ -12,7 +12,7 @@ use crate::privilege::object::require_schema;
 use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState, parse};
+use crate::{Oid, Result, SqlError, SqlState, syntax};
 
 impl<'a> Binder<'a> {
     /// The functions of a name that take so many arguments, the first schema's first.
@@ -162,7 +162,7 @@ impl<'a> Binder<'a> {
             return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
         }
         let is_set = function.returns_set;
-        if let Some(clause) = self.clause.refuses_sets().filter(|_| is_set) {
+        if let Some(clause) = self.clause.rejects_sets().filter(|_| is_set) {
             let message = format!("set-returning functions are not allowed in {clause}");
             return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
         }
@@ -255,7 +255,7 @@ impl<'a> Binder<'a> {
     pub(super) fn default_of(&self, arg: &FunctionArg) -> Result<Expr> {
         let text = arg.default.as_deref().ok_or_else(|| SqlError::internal("an argument without a value"))?;
         let (catalog, search_path, session) = (self.catalog, self.search_path, self.session);
-        parse::with_expression(text, |tree| {
+        syntax::with_expression(text, |tree| {
             let mut params = ParamTypes::default();
             let mut binder = Binder::new(catalog, search_path, session, &mut params, text);
             binder.names = Naming::Kept(&[]);

@@ -9,8 +9,8 @@ use super::walk::{find, own_column, same_frame};
 use crate::ir::{
     Expr, ExprKind, Frame, FrameBound, FrameExclude, FrameMode, FrameRange, Offset, WindowCall, WindowSpec,
 };
-use crate::parse::lexer::offset_of;
-use crate::parse::rewrite::exclusion_of;
+use crate::syntax::lexer::offset_of;
+use crate::syntax::rewrite::exclusion_of;
 use crate::registry::{CastContext, ProcRow};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -158,15 +158,15 @@ impl Binder<'_> {
         let at = offset_of(name.span);
         let index = self.named_window(&name.value, at)?;
         let base = self.level().query.windows[index as usize].clone();
-        let refuse = |message: String| Err(place(SqlError::new(SqlState::WINDOWING_ERROR, message), at));
+        let reject = |message: String| Err(place(SqlError::new(SqlState::WINDOWING_ERROR, message), at));
         if spec.partition_by.iter().any(|tree| exclusion_of(tree).is_none()) {
-            return refuse(format!("cannot override PARTITION BY clause of window \"{}\"", name.value));
+            return reject(format!("cannot override PARTITION BY clause of window \"{}\"", name.value));
         }
         if !spec.order_by.is_empty() && !base.order_by.is_empty() {
-            return refuse(format!("cannot override ORDER BY clause of window \"{}\"", name.value));
+            return reject(format!("cannot override ORDER BY clause of window \"{}\"", name.value));
         }
         if !same_frame(&base.frame, &default_frame()) {
-            return refuse(format!("cannot copy window \"{}\" because it has a frame clause", name.value))
+            return reject(format!("cannot copy window \"{}\" because it has a frame clause", name.value))
                 .map_err(|e| match spec.order_by.is_empty() && spec.window_frame.is_none() {
                     true => e.with_hint("Omit the parentheses in this OVER clause."),
                     false => e,

@@ -5,10 +5,10 @@ use super::coerce::place;
 use super::from::numbered;
 use super::scope::{Clause, CteMeaning, CteName};
 use super::select::{output_columns, target_columns};
-use super::traversal::{added_columns, refuse_not_recursive};
+use super::traversal::{added_columns, reject_not_recursive};
 use crate::ir::{Cte, CteBody, FromColumn, FromKind, Offset, Query, SetOpKind, Traversal};
-use crate::parse::lexer::offset_of;
-use crate::parse::traversal::{Member, members};
+use crate::syntax::lexer::offset_of;
+use crate::syntax::traversal::{Member, members};
 use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::{Result, SqlError, SqlState};
@@ -74,7 +74,7 @@ impl Binder<'_> {
         let materialized = member.cte.materialized.map(|how| how == CteAsMaterialized::Materialized);
         let Body { body, recursive, columns, traversal } = self.cte_body(member, may_recurse)?;
         if !recursive {
-            refuse_not_recursive(member, place_of(member))?;
+            reject_not_recursive(member, place_of(member))?;
         }
         let meaning = match &body {
             CteBody::Modify(modify) if modify.returning.is_empty() => CteMeaning::Nothing,
@@ -159,7 +159,7 @@ impl Binder<'_> {
         self.clause = clause;
         self.working_in = inside;
         let (query, Some((columns, traversal))) = bound? else { return Ok(None) };
-        refuse_clauses(&member.cte.query)?;
+        reject_clauses(&member.cte.query)?;
         Ok(Some(Body { body: CteBody::Query(Box::new(query)), recursive: true, columns, traversal }))
     }
 
@@ -223,7 +223,7 @@ impl Binder<'_> {
             .filter_map(|(up, level)| Some((up as u16, level.ctes.iter().rev().find(|c| c.name == name)?)));
         let Some((levels_up, cte)) = found.next() else { return Ok(None) };
         let index = cte.index;
-        let refuse = |state, message: String| Err(place(SqlError::new(state, message), at));
+        let reject = |state, message: String| Err(place(SqlError::new(state, message), at));
         let misplaced = |how: &str| Err(place(misplaced(name, how), at));
         let kind = match cte.meaning {
             CteMeaning::Rows => FromKind::Cte { levels_up, index },
@@ -241,7 +241,7 @@ impl Binder<'_> {
                 let message = format!(
                     "recursive query \"{name}\" does not have the form non-recursive-term UNION [ALL] recursive-term"
                 );
-                return refuse(SqlState::INVALID_RECURSION, message);
+                return reject(SqlState::INVALID_RECURSION, message);
             }
             CteMeaning::Modifying(at) => {
                 let message =
@@ -250,11 +250,11 @@ impl Binder<'_> {
             }
             CteMeaning::Later => {
                 cte.references.set(1);
-                return refuse(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"));
+                return reject(SqlState::UNDEFINED_TABLE, format!("relation \"{name}\" does not exist"));
             }
             CteMeaning::Nothing => {
                 let message = format!("WITH query \"{name}\" does not have a RETURNING clause");
-                return refuse(SqlState::FEATURE_NOT_SUPPORTED, message);
+                return reject(SqlState::FEATURE_NOT_SUPPORTED, message);
             }
         };
         Ok(Some((kind, numbered(&cte.columns))))
@@ -270,7 +270,7 @@ impl Binder<'_> {
     }
 
     /// 42P19 if the working table is among the items from `start` on, which a join may leave without a row.
-    pub(super) fn refuse_working_table(&self, start: usize) -> Result<()> {
+    pub(super) fn reject_working_table(&self, start: usize) -> Result<()> {
         let Some(level) = self.levels.last() else { return Ok(()) };
         let kinds = level.items[start..].iter().map(|item| &level.query.ranges[item.range.0 as usize].kind);
         let mut working = kinds.filter(|kind| matches!(kind, FromKind::WorkTable { .. }));
@@ -325,7 +325,7 @@ fn misplaced(name: &str, how: &str) -> SqlError {
 }
 
 /// Clauses behind the UNION of a recursive query.
-fn refuse_clauses(tree: &ast::Query) -> Result<()> {
+fn reject_clauses(tree: &ast::Query) -> Result<()> {
     let limited = |tree: &ast::Query| match &tree.limit_clause {
         Some(LimitClause::LimitOffset { limit, offset, .. }) => (limit.is_some(), offset.is_some()),
         _ => (false, false),

@@ -1,10 +1,10 @@
-//! The functions of SQL/XML, as `parse::xml` hands them on.
+//! The functions of SQL/XML, as `syntax::xml` hands them on.
 
 use super::Binder;
 use super::coerce::place;
 use crate::ir::{Expr, ExprKind, Offset};
-use crate::parse::lexer::offset_of;
-use crate::parse::rewrite::mark_of;
+use crate::syntax::lexer::offset_of;
+use crate::syntax::rewrite::mark_of;
 use crate::registry::{CastContext, Registry};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -20,7 +20,7 @@ fn operands(call: &Function) -> Vec<&ast::Expr> {
     list.args.iter().filter_map(operand).collect()
 }
 
-/// The string that `parse::xml` made of a name or key word.
+/// The string that `syntax::xml` made of a name or key word.
 fn string(tree: &ast::Expr) -> Option<&str> {
     match tree {
         ast::Expr::Value(value) => match &value.value {
@@ -115,17 +115,17 @@ impl Binder<'_> {
         let mut names: Vec<String> = vec![];
         for pair in items.chunks_exact(2) {
             let at = offset_of(pair[1].span());
-            let refused = |message| Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
+            let rejected = |message| Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
             let name = match (string(pair[0]), pair[1]) {
                 (Some(name), _) => xml_name(name, false),
                 (None, ast::Expr::Identifier(name)) => xml_name(&name.value, true),
                 (None, ast::Expr::CompoundIdentifier(parts)) => {
                     xml_name(parts.last().map_or("", |name| &name.value), true)
                 }
-                _ => return refused(format!("unnamed XML {what} value must be a column reference")),
+                _ => return rejected(format!("unnamed XML {what} value must be a column reference")),
             };
             if what == "attribute" && names.contains(&name) {
-                return refused(format!("XML attribute name \"{name}\" appears more than once"));
+                return rejected(format!("XML attribute name \"{name}\" appears more than once"));
             }
             let value = self.expr(pair[1])?;
             args.extend([self.constant(&name), self.unknown_to_text(value)]);

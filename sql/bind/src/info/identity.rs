@@ -2,7 +2,7 @@
 
 use super::SessionInfo;
 use crate::catalog::TableDescriptor;
-use crate::parse::Isolation;
+use crate::syntax::Isolation;
 use crate::shared::{ExportedSnapshot, Exports, RunningXid, XidSnapshot, Xids};
 use crate::types::Datum;
 use crate::types::transaction::SnapshotParts;
@@ -168,20 +168,20 @@ impl TxnIdentity {
     /// WHERE CURRENT OF: the key of the table's row on which a cursor is positioned.
     pub fn current_row(&self, cursor: &str, table: &TableDescriptor) -> Result<Key> {
         let state = self.state.lock();
-        let refused = |code, message| Err(SqlError::new(code, message));
+        let rejected = |code, message| Err(SqlError::new(code, message));
         let Some(standing) = state.cursors.get(cursor) else {
-            return refused(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{cursor}\" does not exist"));
+            return rejected(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{cursor}\" does not exist"));
         };
         let Some(at) = standing.tables.iter().position(|known| *known == table.oid) else {
             let message =
                 format!("cursor \"{cursor}\" is not a simply updatable scan of table \"{}\"", table.name);
-            return refused(SqlState::INVALID_CURSOR_STATE, message);
+            return rejected(SqlState::INVALID_CURSOR_STATE, message);
         };
         match standing.row.as_ref().and_then(|row| row.get(at)).cloned().flatten() {
             Some(key) => Ok(key),
             None => {
                 let message = format!("cursor \"{cursor}\" is not positioned on a row");
-                refused(SqlState::INVALID_CURSOR_STATE, message)
+                rejected(SqlState::INVALID_CURSOR_STATE, message)
             }
         }
     }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Portals that one session may hold open.
-pub(crate) const MOST_PORTALS: usize = 10_000;
+pub(crate) const MAX_PORTALS: usize = 10_000;
 
 /// What moves a cursor; only higher layers know its type.
 pub type CursorState = Box<dyn Any + Send>;
@@ -119,10 +119,10 @@ impl Kept {
 
 /// Rejects a new portal if the limit is reached.
 pub fn check_room(open: usize) -> Result<()> {
-    if open < MOST_PORTALS {
+    if open < MAX_PORTALS {
         return Ok(());
     }
-    let message = format!("a session can hold at most {MOST_PORTALS} portals");
+    let message = format!("a session can hold at most {MAX_PORTALS} portals");
     Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message))
 }
 

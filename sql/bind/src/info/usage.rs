@@ -2,7 +2,7 @@
 
 use super::SessionInfo;
 use crate::Oid;
-use crate::parse::normal::{Normal, Parameters};
+use crate::syntax::normal::{Normal, Parameters};
 use crate::shared::usage::{RelationKind, RelationUsage, StatementKey, StatementUsage};
 use std::sync::Arc;
 
@@ -34,6 +34,6 @@ impl SessionInfo {
         is_top_level: bool,
     ) -> Option<Arc<StatementUsage>> {
         let key = StatementKey { role: self.role, database: self.database, id, is_top_level };
-        Some(self.node.as_ref()?.usage.statements.of(key, self.tracking.most, || normal.text()))
+        Some(self.node.as_ref()?.usage.statements.of(key, self.tracking.max, || normal.text()))
     }
 }

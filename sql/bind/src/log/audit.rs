@@ -5,12 +5,12 @@
 
 use super::{AUDIT, Who, bounded, bounded_name};
 use crate::info::SessionInfo;
-use crate::parse::Statement;
-use crate::parse::secrets::shown_statement;
+use crate::syntax::Statement;
+use crate::syntax::secrets::shown_statement;
 use crate::{Result, SqlError, SqlState, session_line};
 
 /// Entries that one transaction keeps until its end; further ones are written at once, as `open`.
-const MOST_KEPT: usize = 10_000;
+const MAX_KEPT: usize = 10_000;
 
 /// What has become of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +94,7 @@ impl Audit {
     pub fn add(&mut self, mut entry: Entry, ran: &Result<String>) {
         entry.command = ran.as_ref().ok().cloned();
         entry.outcome = match ran {
-            Ok(_) if self.0.len() < MOST_KEPT => Outcome::RolledBack,
+            Ok(_) if self.0.len() < MAX_KEPT => Outcome::RolledBack,
             Ok(_) => Outcome::Open,
             Err(error) if error.needs_new_plan() => Outcome::Repeated,
             Err(error) => Outcome::Failed(Some(error.code())),

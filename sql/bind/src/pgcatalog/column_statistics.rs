@@ -37,9 +37,9 @@ pub(super) fn view(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         for column in table.live_columns().filter(|column| may_read(cx, table, column)) {
             let own =
                 statistics.columns.get(&column.number).map(|found| (found, table.partitioned.is_some()));
-            let with_heirs = statistics.inherited.get(&column.number).map(|found| (found, true));
+            let with_children = statistics.inherited.get(&column.number).map(|found| (found, true));
             rows.extend(
-                own.into_iter().chain(with_heirs).map(|found| row(&schema, table, &column.name, found)),
+                own.into_iter().chain(with_children).map(|found| row(&schema, table, &column.name, found)),
             );
         }
     }

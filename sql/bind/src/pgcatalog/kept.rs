@@ -16,7 +16,7 @@ use std::sync::Arc;
 use storage::Ts;
 
 /// Maximum number of cached rows, about 1 KiB each.
-const MOST_ROWS: usize = 30_000;
+const MAX_ROWS: usize = 30_000;
 /// Rows of a key that are so few that no other key is looked at.
 const FEW: usize = 4;
 /// Objects of a database beyond which rows that belong to one of them are computed alone.
@@ -86,7 +86,7 @@ impl CatalogRows {
     /// Calls `visit` for the rows that have one of a key's values, and perhaps for others; of several keys the one with
     /// the fewest rows counts.
     pub fn each(&self, keys: &[KeyValues], visit: &mut dyn FnMut(&Row) -> Result<()>) -> Result<()> {
-        let mut least: Option<(usize, Arc<Index>, Vec<u64>)> = None;
+        let mut min: Option<(usize, Arc<Index>, Vec<u64>)> = None;
         for KeyValues { position, values } in keys {
             let ty = self.type_of(*position);
             let hashes = values.iter().filter(|value| !value.is_null()).map(|value| types::hash(ty, value));
@@ -95,14 +95,14 @@ impl CatalogRows {
             hashes.dedup();
             let index = self.index(*position);
             let count: usize = hashes.iter().filter_map(|hash| index.get(hash)).map(Vec::len).sum();
-            if least.as_ref().is_none_or(|(known, ..)| count < *known) {
-                least = Some((count, index, hashes));
+            if min.as_ref().is_none_or(|(known, ..)| count < *known) {
+                min = Some((count, index, hashes));
             }
             if count < FEW {
                 break;
             }
         }
-        let Some((_, index, hashes)) = least else { return self.rows.iter().try_for_each(visit) };
+        let Some((_, index, hashes)) = min else { return self.rows.iter().try_for_each(visit) };
         let places = hashes.iter().filter_map(|hash| index.get(hash)).flatten();
         places.map(|at| &self.rows[*at as usize]).try_for_each(visit)
     }
@@ -211,7 +211,7 @@ impl CatalogShelf {
     fn keep(&self, new: Kept) {
         let mut shelf = self.0.lock();
         shelf.push_front(new);
-        let mut room = MOST_ROWS;
+        let mut room = MAX_ROWS;
         shelf.retain(|kept| {
             let rows = kept.rows.all().len();
             let fits = rows <= room;

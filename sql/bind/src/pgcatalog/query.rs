@@ -21,7 +21,7 @@ use crate::ir::{
     FromEntry, FromIndex, FromItem, FromKind, Query, SetOp, SetOpKind, SortKey, Target, WindowCall,
     WindowSpec,
 };
-use crate::parse::traversal::SearchOrder;
+use crate::syntax::traversal::SearchOrder;
 use crate::quote::quote_identifier;
 use crate::registry::{AggregateKind, Registry};
 use crate::types::Datum;

@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Bytes of a statement's text that others see: PostgreSQL's default of `track_activity_query_size`.
-const MOST_TEXT: usize = 1023;
+const MAX_TEXT: usize = 1023;
 
 /// Where a client is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +84,7 @@ impl Activity {
 
     /// A statement begins at `start`.
     pub fn run(&mut self, text: &str, start: i64, transaction_start: i64) {
-        let mut end = text.len().min(MOST_TEXT);
+        let mut end = text.len().min(MAX_TEXT);
         while !text.is_char_boundary(end) {
             end -= 1;
         }

@@ -1,7 +1,7 @@
 //! Between SQL's values and those of `backups`, and who may use them.
 
 use super::backups::{Backups, MaybeBackups, Place};
-use crate::parse::backup::Location;
+use crate::syntax::backup::Location;
 use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
 use crate::types::{Datum, Interval};
 use crate::{Result, SqlError, SqlState};

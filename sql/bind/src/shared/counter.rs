@@ -56,12 +56,12 @@ impl Counter {
         counter_key(self.name)
     }
 
-    /// From now on no value is below `least`.
-    pub async fn skip_to(&self, db: &Arc<TxnDb>, least: u64) -> Result<()> {
+    /// From now on no value is below `min`.
+    pub async fn skip_to(&self, db: &Arc<TxnDb>, min: u64) -> Result<()> {
         let _alone = self.reserving.lock().await;
         let block = self.block.load_full();
-        if block.next.load(Relaxed).min(block.end) < least {
-            let first = reserve(db, self.name, least.max(self.start), FIRST_BLOCK).await?;
+        if block.next.load(Relaxed).min(block.end) < min {
+            let first = reserve(db, self.name, min.max(self.start), FIRST_BLOCK).await?;
             self.block.store(Arc::new(Block { next: AtomicU64::new(first), end: first + FIRST_BLOCK }));
         }
         Ok(())

@@ -1,7 +1,7 @@
 //! Snapshots that transactions let others read (`pg_export_snapshot`), until they end.
 
 use crate::catalog::CatalogSnapshot;
-use crate::parse::Isolation;
+use crate::syntax::Isolation;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -9,7 +9,7 @@ use std::sync::Arc;
 use txn::ReadView;
 
 /// Snapshots that one transaction exports at most.
-const MOST: usize = 1000;
+const MAX_EXPORTS: usize = 1000;
 
 /// What an importing transaction takes over.
 #[derive(Clone)]
@@ -51,8 +51,8 @@ impl Exports {
 
     /// The snapshot's identifier: the session, a number of its own, and which one it is.
     pub fn add(&mut self, session: i32, number: u64, snapshot: ExportedSnapshot) -> Result<String> {
-        if self.own.len() >= MOST {
-            let message = format!("a transaction can export at most {MOST} snapshots");
+        if self.own.len() >= MAX_EXPORTS {
+            let message = format!("a transaction can export at most {MAX_EXPORTS} snapshots");
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         let id = format!("{session:08X}-{number:08X}-{}", self.own.len() + 1);

@@ -246,24 +246,24 @@ impl std::fmt::Debug for Sessions {
 
 /// Why a session may not begin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refused {
+pub enum Rejected {
     TooMany,
     /// There are places, for superusers.
     Reserved,
     ShuttingDown,
 }
 
-impl From<Refused> for SqlError {
-    fn from(refused: Refused) -> SqlError {
-        match refused {
-            Refused::TooMany => {
+impl From<Rejected> for SqlError {
+    fn from(rejected: Rejected) -> SqlError {
+        match rejected {
+            Rejected::TooMany => {
                 SqlError::new(SqlState::TOO_MANY_CONNECTIONS, "sorry, too many clients already")
             }
-            Refused::Reserved => SqlError::new(
+            Rejected::Reserved => SqlError::new(
                 SqlState::TOO_MANY_CONNECTIONS,
                 "remaining connection slots are reserved for non-replication superuser connections",
             ),
-            Refused::ShuttingDown => {
+            Rejected::ShuttingDown => {
                 SqlError::new(SqlState::CANNOT_CONNECT_NOW, "the database system is shutting down")
             }
         }
@@ -282,7 +282,7 @@ impl Sessions {
     }
 
     /// Enters a new session; the guard takes it out again. The server's own sessions have no client, and do not count.
-    pub fn enter(self: &Arc<Sessions>, client: Option<Client>) -> Result<SessionEntry, Refused> {
+    pub fn enter(self: &Arc<Sessions>, client: Option<Client>) -> Result<SessionEntry, Rejected> {
         let mut table = self.table.write();
         let pid = loop {
             let pid = self.next_pid.fetch_add(1, Ordering::Relaxed) & i32::MAX;
@@ -318,16 +318,16 @@ impl Sessions {
         taken: usize,
         pid: i32,
         secret: [u8; 4],
-    ) -> Result<SessionEntry, Refused> {
+    ) -> Result<SessionEntry, Rejected> {
         if table.closing {
-            return Err(Refused::ShuttingDown);
+            return Err(Rejected::ShuttingDown);
         }
         if let Some(client) = client {
             if table.clients >= self.places.all {
-                return Err(Refused::TooMany);
+                return Err(Rejected::TooMany);
             }
             if client.rank == Rank::Other && taken + self.places.reserved >= self.places.all {
-                return Err(Refused::Reserved);
+                return Err(Rejected::Reserved);
             }
             table.clients += 1;
             table.others += usize::from(client.rank == Rank::Other);

@@ -18,9 +18,9 @@ use storage::engine::Direction;
 use txn::{KvBlock, Transaction, TxnDb, TxnOptions};
 
 /// Prepared transactions that a node keeps; each holds its locks for as long as it likes.
-const MOST_PREPARED: usize = 1000;
+const MAX_PREPARED: usize = 1000;
 /// Maximum length of the identifier, as PostgreSQL has it.
-const LONGEST_NAME: usize = 199;
+const MAX_NAME_LENGTH: usize = 199;
 /// Bytes of serialized state in one row.
 const CHUNK: usize = 1 << 20;
 
@@ -129,7 +129,7 @@ impl PreparedTransactions {
 
     fn reserve(&self, info: &PreparedInfo) -> Result<()> {
         let gid = &info.gid;
-        if gid.len() > LONGEST_NAME {
+        if gid.len() > MAX_NAME_LENGTH {
             let message = format!("transaction identifier \"{gid}\" is too long");
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
         }
@@ -138,11 +138,11 @@ impl PreparedTransactions {
             let message = format!("transaction identifier \"{gid}\" is already in use");
             return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
         }
-        if all.len() >= MOST_PREPARED {
+        if all.len() >= MAX_PREPARED {
             let error =
                 SqlError::new(SqlState::OUT_OF_MEMORY, "maximum number of prepared transactions reached");
             return Err(
-                error.with_hint(format!("Increase max_prepared_transactions (currently {MOST_PREPARED})."))
+                error.with_hint(format!("Increase max_prepared_transactions (currently {MAX_PREPARED})."))
             );
         }
         all.insert(gid.clone(), Entry { info: info.clone(), stored: false, txn: None, xid: None });

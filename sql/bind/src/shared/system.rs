@@ -15,7 +15,7 @@ use txn::{LockMode, ToTheEnd, TxnDb, TxnOptions, WaitPolicy};
 
 const ROW: &str = "settings";
 /// Bytes of the row. Every session that moves to another leader takes that much along.
-const MOST_BYTES: usize = 32 << 10;
+const MAX_BYTES: usize = 32 << 10;
 
 /// What ALTER SYSTEM does; names are in lower case.
 pub enum Alteration {
@@ -132,8 +132,8 @@ impl SystemSettings {
 
 fn encode(stored: &BTreeMap<String, String>) -> Result<Vec<u8>> {
     let row = serde_json::to_vec(stored).map_err(|error| SqlError::internal(error.to_string()))?;
-    if row.len() > MOST_BYTES {
-        let message = format!("the settings of ALTER SYSTEM would take more than {MOST_BYTES} bytes");
+    if row.len() > MAX_BYTES {
+        let message = format!("the settings of ALTER SYSTEM would take more than {MAX_BYTES} bytes");
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
     }
     Ok(row)

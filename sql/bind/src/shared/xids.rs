@@ -23,8 +23,8 @@ const FIRST: u64 = 1000;
 /// Numbers reserved at once. The next block is fetched when half of one is used.
 const BLOCK: u64 = 65_536;
 /// How many ended and how many failed transactions are remembered.
-const MOST_ENDED: usize = 65_536;
-const MOST_FAILED: usize = 100_000;
+const MAX_ENDED: usize = 65_536;
+const MAX_FAILED: usize = 100_000;
 
 /// The transaction numbers of a node.
 pub struct Xids {
@@ -168,12 +168,12 @@ impl Xids {
         let mut state = self.state.lock();
         state.running.remove(&xid);
         state.ended.push_back(xid);
-        if state.ended.len() > MOST_ENDED {
+        if state.ended.len() > MAX_ENDED {
             state.ended.pop_front();
         }
         if outcome == XidStatus::Aborted {
             state.failed.insert(xid);
-            if state.failed.len() > MOST_FAILED
+            if state.failed.len() > MAX_FAILED
                 && let Some(oldest) = state.failed.pop_first()
             {
                 state.known_from = state.known_from.max(oldest + 1);

@@ -2,8 +2,8 @@
 
 use super::{SystemContext, Table};
 use crate::catalog::AclItem;
-use crate::kernels::args::{self, array, invalid, text};
-use crate::kernels::set::Rows;
+use crate::functions::args::{self, array, invalid, text};
+use crate::functions::set::Rows;
 use crate::pgcatalog::privilege::acl;
 use crate::privilege::acl::default_list;
 use crate::privilege::item::{item_text, read_item};

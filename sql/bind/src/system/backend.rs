@@ -3,7 +3,7 @@
 use super::{SystemContext, Table};
 use crate::cancel::CancelReason;
 use crate::info::effects::Effect;
-use crate::kernels::args::int4;
+use crate::functions::args::int4;
 use crate::privilege::member::{SIGNAL_BACKEND, has_rights_of, is_superuser};
 use crate::shared::SessionHandle;
 use crate::types::Datum;

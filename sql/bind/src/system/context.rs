@@ -3,8 +3,8 @@
 use crate::bind::Names;
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
-use crate::kernels::KernelContext;
-use crate::kernels::set::Rows;
+use crate::functions::KernelContext;
+use crate::functions::set::Rows;
 use crate::pgcatalog::{CatalogCx, SequenceStates};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};

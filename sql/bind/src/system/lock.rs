@@ -3,7 +3,7 @@
 use super::{SystemContext, Table};
 use crate::info::effects::Effect;
 use crate::info::locks::Advisory;
-use crate::kernels::args::{int4, int8};
+use crate::functions::args::{int4, int8};
 use crate::txn_error::mode_name;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -5,7 +5,7 @@ use super::{
     properties, saga, server, session, sets, size, standard, transaction, usage, visibility,
 };
 use crate::Oid;
-use crate::kernels::by_oid;
+use crate::functions::by_oid;
 use rustc_hash::FxHashMap;
 use std::sync::LazyLock;
 
@@ -52,7 +52,7 @@ pub fn set_returning(function: Oid) -> Option<SystemSetFn> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kernels;
+    use crate::functions;
     use crate::registry::Registry;
 
     #[test]
@@ -61,7 +61,7 @@ mod tests {
         for name in lines(FAMILIES).map(|line| line.0).chain(lines(SET_FAMILIES).map(|line| line.0)) {
             let (oid, ()) = by_oid([(name, ())].into_iter()).next().expect(name);
             assert!(
-                kernels::scalar(oid).is_none() && kernels::set_returning(oid).is_none(),
+                functions::scalar(oid).is_none() && functions::set_returning(oid).is_none(),
                 "{name} is a kernel"
             );
             assert!(seen.insert(name), "{name} appears twice");

@@ -2,7 +2,7 @@
 
 use super::{SystemContext, Table, int4, oid};
 use crate::catalog::PartitionStrategy;
-use crate::kernels::partition_hash;
+use crate::functions::partition_hash;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 

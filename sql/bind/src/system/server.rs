@@ -2,7 +2,7 @@
 
 use super::{SystemContext, SystemFn, Table, int4, null, oid, text};
 use crate::catalog::{virtual_table, virtual_table_by_oid};
-use crate::kernels::args::array;
+use crate::functions::args::array;
 use crate::pgcatalog::comment;
 use crate::types::Datum;
 use crate::types::money::lsn;
@@ -33,11 +33,11 @@ pub(super) const TABLE: Table = &[
     }),
     ("pg_encoding_max_length_sql", |_, args| {
         // Bytes of the longest character, by the encoding's number.
-        const LONGEST: [i32; 42] = [
+        const MAX_CHAR_BYTES: [i32; 42] = [
             1, 3, 3, 3, 4, 3, 4, 4, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1,
             1, 1, 1, 2, 2, 2, 2, 4, 3, 2,
         ];
-        let longest = usize::try_from(int4(args, 0)?).ok().and_then(|at| LONGEST.get(at));
+        let longest = usize::try_from(int4(args, 0)?).ok().and_then(|at| MAX_CHAR_BYTES.get(at));
         Ok(longest.map_or(Datum::Null, |bytes| Datum::Int4(*bytes)))
     }),
     ("pg_jit_available", |_, _| Ok(Datum::Bool(false))),

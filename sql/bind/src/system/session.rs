@@ -4,9 +4,9 @@ use super::{SystemContext, SystemFn, Table};
 use crate::catalog::sequence_of;
 use crate::info::effects::{Effect, SettingChange};
 use crate::info::role::check_identity;
-use crate::kernels::args::{self, text};
-use crate::kernels::datetime::add_interval;
-use crate::parse::lexer::MAX_IDENTIFIER;
+use crate::functions::args::{self, text};
+use crate::functions::datetime::add_interval;
+use crate::syntax::lexer::MAX_IDENTIFIER;
 use crate::privilege::need::require_sequence;
 use crate::privilege::tell::require_examine;
 use crate::registry::Registry;
@@ -118,10 +118,10 @@ fn set_config(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
 /// Requests the sleep; the executor waits.
 fn sleep(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     /// Longer sleeps end after this time: a century.
-    const MOST_SECONDS: f64 = 3.2e9;
+    const MAX_SECONDS: f64 = 3.2e9;
     let seconds = args::float8(&args[0])?;
     if seconds > 0.0 {
-        cx.session.nap.ask(std::time::Duration::from_secs_f64(seconds.min(MOST_SECONDS)));
+        cx.session.nap.ask(std::time::Duration::from_secs_f64(seconds.min(MAX_SECONDS)));
     }
     Ok(Datum::text(""))
 }

@@ -3,8 +3,8 @@
 use super::{SetTable, SystemContext, acl, oid};
 use crate::catalog::builtin::Row;
 use crate::catalog::virtual_table;
-use crate::kernels::set::Rows;
-use crate::parse::keywords::{self, KeywordClass};
+use crate::functions::set::Rows;
+use crate::syntax::keywords::{self, KeywordClass};
 use crate::pgcatalog::partition;
 use crate::pgcatalog::source;
 use crate::types::Datum;

@@ -4,7 +4,7 @@ use super::{SystemContext, SystemFn, Table, wrong};
 use crate::catalog::IndexDescriptor;
 use crate::catalog::keys::entries_prefix;
 use crate::catalog::{TableDescriptor, storage_of};
-use crate::kernels::args::{self, text};
+use crate::functions::args::{self, text};
 use crate::types::{Datum, type_length};
 use crate::{Oid, Result, SqlError, SqlState};
 use storage::engine::Span;
@@ -110,14 +110,14 @@ fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 /// The bytes of a value in its binary format, with PostgreSQL's header of variable lengths.
 fn column(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
-    const LONGEST_SHORT: usize = 126;
+    const MAX_SHORT_LENGTH: usize = 126;
     let ty = cx.arg_type(0);
     let mut out = vec![];
     crate::types::send(ty, &args[0], &mut out);
     let length = type_length(ty);
     let bytes = match usize::try_from(length) {
         Ok(fixed) => fixed,
-        Err(_) if out.len() <= LONGEST_SHORT => out.len() + 1,
+        Err(_) if out.len() <= MAX_SHORT_LENGTH => out.len() + 1,
         Err(_) => out.len() + 4,
     };
     Ok(Datum::Int4(i32::try_from(bytes).unwrap_or(i32::MAX)))

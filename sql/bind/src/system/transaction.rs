@@ -1,8 +1,8 @@
 //! Functions about the current transaction, and about others by id.
 
 use super::{SetTable, SystemContext, Table};
-use crate::kernels::args::invalid;
-use crate::kernels::set::{self, Rows};
+use crate::functions::args::invalid;
+use crate::functions::set::{self, Rows};
 use crate::shared::XidStatus;
 use crate::types::transaction::SnapshotParts;
 use crate::types::{Datum, compare};

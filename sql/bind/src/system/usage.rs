@@ -2,7 +2,7 @@
 
 use super::{SetTable, SystemContext, Table, is_true, oid, wrong};
 use crate::catalog::Descriptor;
-use crate::kernels::set::Rows;
+use crate::functions::set::Rows;
 use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
 use crate::shared::NodeView;
 use crate::shared::usage::{RelationKind, StatementUsage, Times};
@@ -51,9 +51,9 @@ fn statement(usage: &StatementUsage, is_seen: bool, shows_text: bool) -> Datum {
         (Oid::INT8, if is_seen { Datum::Int8(key.id) } else { Datum::Null }),
         (Oid::TEXT, if shows_text { Datum::text(text) } else { Datum::Null }),
     ];
-    for Times { count, total, least, most, mean, deviation } in [usage.plans(), usage.calls()] {
+    for Times { count, total, min, max, mean, deviation } in [usage.plans(), usage.calls()] {
         fields.push(bigint(count));
-        fields.extend([total, least, most, mean, deviation].map(|time| (Oid::FLOAT8, Datum::Float8(time))));
+        fields.extend([total, min, max, mean, deviation].map(|time| (Oid::FLOAT8, Datum::Float8(time))));
     }
     fields.extend([bigint(usage.rows()), (Oid::TEXT, plan.as_deref().map_or(Datum::Null, Datum::text))]);
     Datum::record(fields)

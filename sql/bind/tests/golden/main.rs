@@ -37,8 +37,8 @@ fn deep_and_long_statements_bind() {
     for text in [nested, sum, either] {
         assert!(answer(&text).starts_with("target"), "{}", &text[..40]);
     }
-    let refused = answer(&format!("SELECT 1{}", " + 1".repeat(6000)));
-    assert!(refused.starts_with("54001"), "{refused}");
+    let rejected = answer(&format!("SELECT 1{}", " + 1".repeat(6000)));
+    assert!(rejected.starts_with("54001"), "{rejected}");
 }
 
 /// A file holds blocks apart by empty lines: lines with `> ` are the statement, the rest is what

@@ -1,7 +1,7 @@
 //! Names that PostgreSQL makes up for indexes, constraints and sequences.
 
 /// Bytes of an identifier that count (NAMEDATALEN - 1).
-pub const LONGEST_NAME: usize = 63;
+pub const MAX_NAME_LENGTH: usize = 63;
 
 /// `table_columns_suffix`, then the same with 1, 2, … behind it.
 pub fn made_up_names(table: &str, columns: &[&str], suffix: &str) -> impl Iterator<Item = String> + use<> {
@@ -16,7 +16,7 @@ pub fn made_up_names(table: &str, columns: &[&str], suffix: &str) -> impl Iterat
 fn fit(first: &str, second: &str, suffix: &str) -> String {
     let (mut first, mut second) = (first.to_owned(), second.to_owned());
     let overhead = suffix.len() + 1 + usize::from(!second.is_empty());
-    while first.len() + second.len() + overhead > LONGEST_NAME {
+    while first.len() + second.len() + overhead > MAX_NAME_LENGTH {
         let longer = if first.len() > second.len() { &mut first } else { &mut second };
         longer.pop();
     }
@@ -33,7 +33,7 @@ mod tests {
         assert_eq!(fit("t", "a_b", "key"), "t_a_b_key");
         assert_eq!(fit("t", "", "pkey"), "t_pkey");
         let long = fit(&"x".repeat(60), &"y".repeat(20), "fkey");
-        assert_eq!(long.len(), LONGEST_NAME);
+        assert_eq!(long.len(), MAX_NAME_LENGTH);
         assert!(long.ends_with("_fkey"));
     }
 }

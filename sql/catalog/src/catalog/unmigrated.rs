@@ -19,7 +19,7 @@ impl CatalogSnapshot {
     }
 
     /// 55000 for such a table and for its partitions.
-    pub fn refuse_unmigrated(&self, table: &TableDescriptor) -> Result<()> {
+    pub fn reject_unmigrated(&self, table: &TableDescriptor) -> Result<()> {
         let whole = match holder(table) {
             Some(whole) => self.table(whole),
             None => Some(table).filter(|table| self.is_unmigrated(table)),

@@ -78,7 +78,7 @@ impl List<'_> {
 
     fn grant(&mut self, item: AclItem) -> Result<()> {
         if !item.grant_options.is_empty() {
-            self.refuse_circle(&item)?;
+            self.reject_circle(&item)?;
         }
         match self.position(&item) {
             Some(at) => {
@@ -92,7 +92,7 @@ impl List<'_> {
     }
 
     /// A grant option must not come back to the one it hangs on: 0LP01.
-    fn refuse_circle(&self, item: &AclItem) -> Result<()> {
+    fn reject_circle(&self, item: &AclItem) -> Result<()> {
         if item.grantor == self.owner {
             return Ok(());
         }

@@ -26,7 +26,7 @@ pub fn protect(catalog: &CatalogSnapshot) -> Vec<Protected> {
 }
 
 /// 55000 while a write to the tables could run another role's code.
-pub fn refuse_untrusted(catalog: &CatalogSnapshot) -> Result<()> {
+pub fn reject_untrusted(catalog: &CatalogSnapshot) -> Result<()> {
     if is_protected(catalog) || protect(catalog).iter().all(|protected| protected.dropped.is_empty()) {
         return Ok(());
     }

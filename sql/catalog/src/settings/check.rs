@@ -116,13 +116,13 @@ fn quoted_interval(text: &str) -> Option<&str> {
 
 fn interval_zone(text: &str, interval: &str) -> Result<String> {
     let format = OutputFormat::default();
-    let refused = |what| {
+    let rejected = |what| {
         let detail = format!("Cannot specify {what} in time zone interval.");
         Err(invalid("TimeZone", text).with_detail(detail))
     };
     match Io::new(&format).input(TypeRef::of(Oid::INTERVAL), interval)? {
-        Datum::Interval(value) if value.months != 0 => refused("months"),
-        Datum::Interval(value) if value.days != 0 => refused("days"),
+        Datum::Interval(value) if value.months != 0 => rejected("months"),
+        Datum::Interval(value) if value.days != 0 => rejected("days"),
         Datum::Interval(value) => {
             offset_zone(value.micros / 1_000_000).ok_or_else(|| invalid("TimeZone", text))
         }

@@ -3,7 +3,7 @@
 use super::definition::Definition;
 use super::log::Logging;
 use super::tracking::Tracking;
-use crate::parse::Isolation;
+use crate::syntax::Isolation;
 use crate::types::format::{ByteaOutput, DateOrder, DateStyle, IntervalStyle, OutputFormat, XmlBinary};
 use crate::types::xml::XmlOption;
 use jiff::tz::{Offset, TimeZone};

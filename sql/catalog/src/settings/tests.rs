@@ -29,51 +29,51 @@ fn values_are_checked_and_shown_as_postgres_does() {
 }
 
 #[test]
-fn refusals_carry_postgres_codes_and_words() {
+fn rejections_carry_postgres_codes_and_words() {
     let mut s = Settings::default();
-    let mut refused = |name: &str, value: &str, code: SqlState, message: &str| {
+    let mut rejected = |name: &str, value: &str, code: SqlState, message: &str| {
         let error = set(&mut s, name, value).unwrap_err();
         assert_eq!((error.code(), error.message()), (code, message), "{name} = {value}");
     };
     let invalid = SqlState::INVALID_PARAMETER_VALUE;
-    refused("nonsense", "1", SqlState::UNDEFINED_OBJECT, "unrecognized configuration parameter \"nonsense\"");
-    refused(
+    rejected("nonsense", "1", SqlState::UNDEFINED_OBJECT, "unrecognized configuration parameter \"nonsense\"");
+    rejected(
         "statement_timeout",
         "abc",
         invalid,
         "invalid value for parameter \"statement_timeout\": \"abc\"",
     );
-    refused(
+    rejected(
         "statement_timeout",
         "-5",
         invalid,
         "-5 ms is outside the valid range for parameter \"statement_timeout\" (0 .. 2147483647)",
     );
-    refused("enable_seqscan", "maybe", invalid, "parameter \"enable_seqscan\" requires a Boolean value");
-    refused("bytea_output", "x", invalid, "invalid value for parameter \"bytea_output\": \"x\"");
-    refused("TimeZone", "Mars/Base", invalid, "invalid value for parameter \"TimeZone\": \"Mars/Base\"");
-    refused(
+    rejected("enable_seqscan", "maybe", invalid, "parameter \"enable_seqscan\" requires a Boolean value");
+    rejected("bytea_output", "x", invalid, "invalid value for parameter \"bytea_output\": \"x\"");
+    rejected("TimeZone", "Mars/Base", invalid, "invalid value for parameter \"TimeZone\": \"Mars/Base\"");
+    rejected(
         "port",
         "1",
         SqlState::CANT_CHANGE_RUNTIME_PARAM,
         "parameter \"port\" cannot be changed without restarting the server",
     );
-    refused(
+    rejected(
         "server_version",
         "1",
         SqlState::CANT_CHANGE_RUNTIME_PARAM,
         "parameter \"server_version\" cannot be changed",
     );
-    refused(
+    rejected(
         "log_statement",
         "all",
         SqlState::INSUFFICIENT_PRIVILEGE,
         "permission denied to set parameter \"log_statement\"",
     );
-    refused("array_nulls", "off", SqlState::FEATURE_NOT_SUPPORTED, "array_nulls = off is not supported yet");
-    refused("1x.y", "1", SqlState::INVALID_NAME, "invalid configuration parameter name \"1x.y\"");
-    refused("phantom.x", "1", SqlState::INVALID_NAME, "invalid configuration parameter name \"phantom.x\"");
-    refused("phantom.executor", "x", invalid, "invalid value for parameter \"phantom.executor\": \"x\"");
+    rejected("array_nulls", "off", SqlState::FEATURE_NOT_SUPPORTED, "array_nulls = off is not supported yet");
+    rejected("1x.y", "1", SqlState::INVALID_NAME, "invalid configuration parameter name \"1x.y\"");
+    rejected("phantom.x", "1", SqlState::INVALID_NAME, "invalid configuration parameter name \"phantom.x\"");
+    rejected("phantom.executor", "x", invalid, "invalid value for parameter \"phantom.executor\": \"x\"");
 }
 
 #[test]

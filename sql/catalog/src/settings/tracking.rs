@@ -9,7 +9,7 @@ pub struct Tracking {
     pub utility: bool,
     pub planning: bool,
     /// Maximum number of tracked statements.
-    pub most: usize,
+    pub max: usize,
 }
 
 /// `pg_stat_statements.track`.
@@ -24,7 +24,7 @@ pub enum Track {
 
 impl Default for Tracking {
     fn default() -> Tracking {
-        Tracking { counts: true, statements: Track::Top, utility: true, planning: true, most: 5000 }
+        Tracking { counts: true, statements: Track::Top, utility: true, planning: true, max: 5000 }
     }
 }
 
@@ -33,7 +33,7 @@ impl Tracking {
     pub(super) fn apply(&mut self, name: &str, value: &str) {
         match (name, value) {
             ("track_counts", _) => self.counts = value == "on",
-            ("pg_stat_statements.max", _) => self.most = value.parse().unwrap_or(self.most),
+            ("pg_stat_statements.max", _) => self.max = value.parse().unwrap_or(self.max),
             ("pg_stat_statements.track", "none") => self.statements = Track::None,
             ("pg_stat_statements.track", "all") => self.statements = Track::All,
             ("pg_stat_statements.track", _) => self.statements = Track::Top,

@@ -52,7 +52,7 @@ pub(super) fn canonical(definition: &Definition, text: &str) -> Result<String> {
 /// PostgreSQL's booleans: unambiguous prefixes of true, false, yes, no, on, off; 1 and 0.
 pub(super) fn parse_bool(text: &str) -> Option<bool> {
     let lower = text.to_ascii_lowercase();
-    let prefix_of = |word: &str, least: usize| lower.len() >= least && word.starts_with(lower.as_str());
+    let prefix_of = |word: &str, min: usize| lower.len() >= min && word.starts_with(lower.as_str());
     if lower == "1" || prefix_of("true", 1) || prefix_of("yes", 1) || prefix_of("on", 2) {
         Some(true)
     } else if lower == "0" || prefix_of("false", 1) || prefix_of("no", 1) || prefix_of("off", 2) {

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
 /// Queries that read such a table between two tries, if the last one has failed.
-const PATIENCE: u32 = 64;
+const QUERIES_BETWEEN_PROBES: u32 = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Size {
@@ -51,7 +51,7 @@ impl Tries {
                 *table,
                 match found {
                     Size::Small => Last::Small,
-                    Size::Large => Last::Large { passing: PATIENCE },
+                    Size::Large => Last::Large { passing: QUERIES_BETWEEN_PROBES },
                 },
             );
         }
@@ -67,7 +67,7 @@ mod tests {
         let (tries, table) = (Tries::default(), Oid(7));
         assert!(!tries.is_small(table) && tries.is_due(table));
         tries.report(&[table], Size::Large);
-        let tried = (0..2 * PATIENCE + 2).filter(|_| {
+        let tried = (0..2 * QUERIES_BETWEEN_PROBES + 2).filter(|_| {
             let due = tries.is_due(table);
             if due {
                 tries.report(&[table], Size::Large);

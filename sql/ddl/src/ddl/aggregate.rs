@@ -8,7 +8,7 @@ use crate::catalog::{AggregateMode, FunctionDescriptor, UserAggregate};
 use crate::exec::access::ExecContext;
 use crate::expr::is_built;
 use crate::ir::ExprKind;
-use crate::parse::definition::{ArgumentMode, CreateAggregate, Parameters};
+use crate::syntax::definition::{ArgumentMode, CreateAggregate, Parameters};
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};

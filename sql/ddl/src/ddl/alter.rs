@@ -13,8 +13,8 @@ use super::{
 use crate::catalog::Descriptor;
 use crate::exec::access::{ExecContext, Steps};
 use crate::exec::write::Hold;
-use crate::parse::access::RoleName;
-use crate::parse::definition::{AlterAction, ObjectKind};
+use crate::syntax::access::RoleName;
+use crate::syntax::definition::{AlterAction, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 use txn::TableMode;
@@ -35,7 +35,7 @@ pub(super) async fn relation(
     let Some(found) = found else { return missing(no_relation(name, cx), if_exists, cx) };
     // ALTER INDEX renames any relation.
     if kind != ObjectKind::Index || !matches!(actions, [AlterAction::Rename(_)]) {
-        refuse_kind(kind, &found)?;
+        reject_kind(kind, &found)?;
     }
     let owner = drop::owner_of(&found, cx.txn.catalog().snapshot());
     change::require_owner(cx, dependency::kind_word(&found), found.name(), owner)?;
@@ -60,8 +60,8 @@ pub(super) async fn relation(
     for together in groups {
         let (oid, action) = (found.oid(), together[0]);
         if let Some(table) = cx.txn.catalog().snapshot().table(oid).cloned() {
-            typed::refuse_change(&table, action)?;
-            change::refuse_waiting(cx, &table, "ALTER TABLE")?;
+            typed::reject_change(&table, action)?;
+            change::reject_waiting(cx, &table, "ALTER TABLE")?;
             change::lock_table(cx, &table, mode).await?;
             if is_retyping(action) {
                 retype::alter(cx, &table, together, only).await?;
@@ -109,7 +109,7 @@ fn for_tables_only(action: &AlterAction, of: &Descriptor) -> Option<&'static str
 }
 
 /// ALTER TABLE takes every relation; the other forms take their own.
-fn refuse_kind(kind: ObjectKind, found: &Descriptor) -> Result<()> {
+fn reject_kind(kind: ObjectKind, found: &Descriptor) -> Result<()> {
     if let Descriptor::Composite(ty) = found {
         let message = format!("\"{}\" is a composite type", ty.name);
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).with_hint("Use ALTER TYPE instead."));
@@ -232,8 +232,8 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
     match (found, action) {
         (Descriptor::Sequence(found), AlterAction::Sequence(options)) => {
             let owner = cx.txn.catalog().snapshot().identity_of(found).map(|(table, _)| table.name.clone());
-            let takes_owner = |o: &crate::parse::definition::SequenceOption| {
-                matches!(o, crate::parse::definition::SequenceOption::OwnedBy(_))
+            let takes_owner = |o: &crate::syntax::definition::SequenceOption| {
+                matches!(o, crate::syntax::definition::SequenceOption::OwnedBy(_))
             };
             if let Some(table) = owner.filter(|_| options.iter().any(takes_owner)) {
                 let message = "cannot change ownership of identity sequence";
@@ -351,7 +351,7 @@ async fn drop_key(
     cascade: bool,
 ) -> Result<()> {
     let table = index::current(cx, oid)?;
-    foreign_key::alter::refuse_drop(cx, &table, name)?;
+    foreign_key::alter::reject_drop(cx, &table, name)?;
     let catalog = cx.txn.catalog().snapshot();
     let index = catalog.indexes_of(oid).find(|i| i.constraint != Oid::NONE && i.name == name);
     let own = table.foreign_keys.iter().find(|key| key.name == name);

@@ -5,7 +5,7 @@ use super::{change, dependency, drop, names, routine};
 use crate::bind::Names;
 use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::{CastBy, CreateCast, RoutineKind};
+use crate::syntax::definition::{CastBy, CreateCast, RoutineKind};
 use crate::privilege::member::has_rights_of;
 use crate::registry::Registry;
 use crate::{Oid, Result, SqlError, SqlState};

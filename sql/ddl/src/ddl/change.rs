@@ -30,7 +30,7 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Res
     let name = Key::from(name_key(&descriptor)?);
     let key = Key::from(descriptor_key(descriptor.database(), descriptor.oid()));
     lock(cx, &name, LockMode::Update).await?;
-    refuse_type_name(cx, &descriptor)?;
+    reject_type_name(cx, &descriptor)?;
     let txn = cx.txn.write(cx.node, "CREATE")?;
     if txn.get_latest(&name).await.map_err(txn_error)?.is_some() {
         return Err(taken(&descriptor));
@@ -111,7 +111,7 @@ async fn write_under(cx: &mut ExecContext<'_>, descriptor: Descriptor, mode: Tab
     match &descriptor {
         Descriptor::Table(table) => {
             lock_table(cx, table, mode).await?;
-            refuse_succeeded(cx, table)?;
+            reject_succeeded(cx, table)?;
         }
         Descriptor::View(view) => lock_table(cx, &view.as_table(), mode).await?,
         Descriptor::Sequence(new) => {
@@ -146,7 +146,7 @@ async fn rename(cx: &mut ExecContext<'_>, old: &Descriptor, new: &Descriptor) ->
     if txn.get_latest(&name).await.map_err(txn_error)?.is_some() {
         return Err(taken(new));
     }
-    refuse_type_name(cx, new)?;
+    reject_type_name(cx, new)?;
     let txn = cx.txn.write(cx.node, "ALTER")?;
     txn.delete(name_key(old)?.into());
     txn.insert(name, new.oid().0.to_le_bytes().to_vec().into(), 0);
@@ -171,7 +171,7 @@ pub(super) async fn remove(cx: &mut ExecContext<'_>, descriptor: &Descriptor) ->
 }
 
 /// A table or view has a row type of its name, and extensions bring types: none may meet another type.
-fn refuse_type_name(cx: &ExecContext<'_>, descriptor: &Descriptor) -> Result<()> {
+fn reject_type_name(cx: &ExecContext<'_>, descriptor: &Descriptor) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let name = descriptor.name();
     let exists =
@@ -200,7 +200,7 @@ fn refuse_type_name(cx: &ExecContext<'_>, descriptor: &Descriptor) -> Result<()>
 }
 
 /// 55006 while a statement around this one changes the table, or deferred checks of the transaction look at it.
-pub(super) fn refuse_waiting(cx: &ExecContext<'_>, table: &TableDescriptor, command: &str) -> Result<()> {
+pub(super) fn reject_waiting(cx: &ExecContext<'_>, table: &TableDescriptor, command: &str) -> Result<()> {
     let mut with_above = std::iter::once(table).chain(cx.txn.catalog().snapshot().partitioned_above(table));
     if with_above.any(|table| cx.txn.changing.contains(&table.oid)) {
         let message = format!(
@@ -218,7 +218,7 @@ pub(super) fn refuse_waiting(cx: &ExecContext<'_>, table: &TableDescriptor, comm
 
 /// 55006 for a table whose shadow table is being filled, since that could not follow the change. A statement gets this far only
 /// while the job is paused.
-pub(super) fn refuse_succeeded(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+pub(super) fn reject_succeeded(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     let Some(successor) = cx.txn.catalog().snapshot().successor_of(table.oid) else { return Ok(()) };
     let message = format!("cannot alter table \"{}\" because another ALTER TABLE is not done", table.name);
     Err(SqlError::new(SqlState::OBJECT_IN_USE, message).with_hint(format!(
@@ -294,7 +294,7 @@ pub(super) async fn lock_table(
     table: &TableDescriptor,
     mode: TableMode,
 ) -> Result<()> {
-    cx.txn.catalog().snapshot().refuse_unmigrated(table)?;
+    cx.txn.catalog().snapshot().reject_unmigrated(table)?;
     let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     let txn = cx.txn.write(cx.node, "ALTER TABLE")?;

@@ -1,12 +1,12 @@
 //! CHECK constraints. Unless it is NO INHERIT, each table below has a check of the same name and meaning.
 
 use super::binding::{Place, bind_text, check_place, with_binder};
-use super::constraint::{has_constraint, refuse_taken};
+use super::constraint::{has_constraint, reject_taken};
 use super::dependency::Object;
-use super::family::{self, Gift, not_only, refused};
+use super::family::{self, Gift, not_only, rejected};
 use super::index::current;
 use super::names::{fold, made_up};
-use super::stored::{StoredText, for_heirs, kept_text, spelling};
+use super::stored::{StoredText, for_children, kept_text, spelling};
 use super::{change, drop as dropping, rewrite};
 use crate::bind::{Kept, bind_condition};
 use crate::catalog::{CheckConstraint, Descriptor, TableDescriptor};
@@ -61,10 +61,10 @@ pub(super) async fn add(
     let mut check = read(cx, &table, given, not_valid)?;
     let reaches_others = !check.no_inherit && family::has_children(cx, oid);
     if reaches_others && only && named(&table, &check.name).is_none() {
-        return Err(refused("constraint must be added to child tables too"));
+        return Err(rejected("constraint must be added to child tables too"));
     }
     if reaches_others {
-        check.expr = for_heirs(cx, &table, &check.expr)?;
+        check.expr = for_children(cx, &table, &check.expr)?;
     }
     if !put(cx, table, &check, Coming::Added).await? || !reaches_others {
         return Ok(());
@@ -90,7 +90,7 @@ fn read(
         return Err(SqlError::not_built("ENFORCED and NOT ENFORCED"));
     }
     if given.no_inherit && table.partitioned.is_some() {
-        return Err(refused(format!(
+        return Err(rejected(format!(
             "cannot add NO INHERIT constraint to partitioned table \"{}\"",
             table.name
         )));
@@ -126,13 +126,13 @@ async fn put(
             && spelling(cx, &table, &known.expr) == spelling(cx, &table, &check.expr)
     });
     if let Some(at) = same {
-        refuse_conflict(&table, &table.checks[at], check)?;
+        reject_conflict(&table, &table.checks[at], check)?;
         let message = format!("merging constraint \"{}\" with inherited definition", check.name);
         cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
         let known = &mut table.checks[at];
         known.inherited = is_partition || (known.inherited && coming == Coming::FromParent);
     } else {
-        refuse_taken(cx, &table, &check.name)?;
+        reject_taken(cx, &table, &check.name)?;
         let inherited = coming == Coming::FromParent;
         let new = CheckConstraint { oid: cx.node.next_oid().await?, inherited, ..check.clone() };
         if !new.not_valid {
@@ -146,7 +146,7 @@ async fn put(
 }
 
 /// 42P17 for two checks of one name and meaning that cannot be one.
-fn refuse_conflict(table: &TableDescriptor, known: &CheckConstraint, new: &CheckConstraint) -> Result<()> {
+fn reject_conflict(table: &TableDescriptor, known: &CheckConstraint, new: &CheckConstraint) -> Result<()> {
     let kind = match () {
         () if known.no_inherit => "non-inherited",
         () if new.no_inherit => "inherited",
@@ -185,7 +185,7 @@ fn holders(
 ) -> Result<Vec<Oid>> {
     let members = family::members(cx, table, check.no_inherit);
     match alone {
-        Some(message) if members.len() > 1 => Err(refused(message)),
+        Some(message) if members.len() > 1 => Err(rejected(message)),
         _ => Ok(members),
     }
 }
@@ -233,11 +233,11 @@ pub(super) async fn rename(
     let alone = only.then(|| format!("inherited constraint \"{old}\" must be renamed in child tables too"));
     let members = holders(cx, oid, check, alone)?;
     if Gift::Check(old).first_from_outside(cx, &members).is_some() {
-        return Err(refused(format!("cannot rename inherited constraint \"{old}\"")));
+        return Err(rejected(format!("cannot rename inherited constraint \"{old}\"")));
     }
     for member in members.into_iter().rev() {
         let mut table = family::take(cx, member).await?;
-        refuse_taken(cx, &table, new)?;
+        reject_taken(cx, &table, new)?;
         table.checks.iter_mut().filter(|own| own.name == *old).for_each(|own| new.clone_into(&mut own.name));
         table.checks.sort_by(|a, b| a.name.cmp(&b.name));
         change::replace(cx, Descriptor::Table(table)).await?;
@@ -254,7 +254,7 @@ pub(super) async fn drop(
 ) -> Result<()> {
     let (name, gift) = (&check.name, Gift::Check(&check.name));
     if !gift.givers(cx, table).is_empty() {
-        return Err(refused(format!(
+        return Err(rejected(format!(
             "cannot drop inherited constraint \"{name}\" of relation \"{}\"",
             table.name
         )));

@@ -65,14 +65,14 @@ pub(super) async fn choose(
     let name = index.map(fold);
     if let Some(name) = &name {
         let found = indexes.iter().find(|index| index.name == *name).ok_or_else(|| no_index(name, table))?;
-        let refused = |message| Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+        let rejected = |message| Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         if !matches!(found.method, AccessMethod::Btree | AccessMethod::Gist) {
-            return refused(format!(
+            return rejected(format!(
                 "cannot cluster on index \"{name}\" because access method does not support clustering"
             ));
         }
         if found.predicate.is_some() {
-            return refused(format!("cannot cluster on partial index \"{name}\""));
+            return rejected(format!("cannot cluster on partial index \"{name}\""));
         }
     }
     for index in &mut indexes {

@@ -8,17 +8,17 @@ mod definition;
 mod identity;
 
 pub(super) use add::add;
-pub(super) use definition::{Definition, handed_down, push, refuse_system_name, settle_generated};
+pub(super) use definition::{Definition, handed_down, push, reject_system_name, settle_generated};
 pub(super) use identity::sequence_of;
 
 use super::alter::lock_mode;
 use super::dependency::Object;
-use super::family::{self, Gift, not_only, refused};
+use super::family::{self, Gift, not_only, rejected};
 use super::{change, drop as dropping, hint, index, names, partition, retype, rewrite, stored};
 use crate::bind::system_column_number;
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::{AlterAction, ColumnHint};
+use crate::syntax::definition::{AlterAction, ColumnHint};
 use crate::types::{self, Datum, TypeRef};
 use crate::{Result, SqlError, SqlState};
 
@@ -28,7 +28,7 @@ pub(super) fn no_column(table: &TableDescriptor, name: &str) -> SqlError {
 }
 
 /// 0A000 for a system column that a statement wants to `verb`.
-pub(super) fn refuse_system(table: &TableDescriptor, name: &str, verb: &str) -> Result<()> {
+pub(super) fn reject_system(table: &TableDescriptor, name: &str, verb: &str) -> Result<()> {
     if table.column_named(name).is_some() || system_column_number(name).is_none() {
         return Ok(());
     }
@@ -59,20 +59,20 @@ pub(super) async fn drop(
     (if_exists, cascade): (bool, bool),
     only: bool,
 ) -> Result<()> {
-    refuse_system(table, name, "drop")?;
+    reject_system(table, name, "drop")?;
     if table.column_named(name).is_none() {
         return names::missing(no_column(table, name), if_exists, cx);
     }
     if !Gift::Column(name).givers(cx, table).is_empty() {
-        return Err(refused(format!("cannot drop inherited column \"{name}\"")));
+        return Err(rejected(format!("cannot drop inherited column \"{name}\"")));
     }
-    partition::refuse_key_column(cx, table.oid, name, "drop")?;
+    partition::reject_key_column(cx, table.oid, name, "drop")?;
     if only && table.partitioned.is_some() && family::has_children(cx, table.oid) {
         return Err(not_only("cannot drop column from only the partitioned table when partitions exist"));
     }
     let mut columns = vec![];
     for loser in Gift::Column(name).withdraw(cx, table.oid, only).await? {
-        partition::refuse_key_column(cx, loser, name, "drop")?;
+        partition::reject_key_column(cx, loser, name, "drop")?;
         columns.push(Object::Column(loser, position(&index::current(cx, loser)?, name)? as i16 + 1));
     }
     dropping::with_dependents(&columns, cascade, cx).await
@@ -86,7 +86,7 @@ pub(super) async fn alter(
     action: &AlterAction,
     only: bool,
 ) -> Result<()> {
-    refuse_system(&table, name, "alter")?;
+    reject_system(&table, name, "alter")?;
     let at = position(&table, name)?;
     match action {
         AlterAction::SetType { .. } => return retype::alter(cx, &table, &[action], only).await,
@@ -99,7 +99,7 @@ pub(super) async fn alter(
         AlterAction::DropIdentity { if_exists, .. } => {
             return identity::drop(cx, table, at, *if_exists).await;
         }
-        _ => refuse_apart(cx, &table, name, action, only)?,
+        _ => reject_apart(cx, &table, name, action, only)?,
     }
     let only = only
         || matches!(
@@ -121,7 +121,7 @@ pub(super) async fn alter(
 }
 
 /// Rejects a change that a table cannot have without its parents, or under ONLY without its children.
-fn refuse_apart(
+fn reject_apart(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
     name: &str,
@@ -135,7 +135,7 @@ fn refuse_apart(
             Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
         }
         AlterAction::DropExpression { .. } if !Gift::Column(name).givers(cx, table).is_empty() => {
-            Err(refused("cannot drop generation expression from inherited column"))
+            Err(rejected("cannot drop generation expression from inherited column"))
         }
         _ if !leaves_out || table.partitioned.is_none() => Ok(()),
         AlterAction::NotNull { on: false, .. } => {
@@ -165,13 +165,13 @@ async fn change_one(
         AlterAction::NotNull { on, .. } => {
             match on {
                 true if table.columns[at].not_null => {}
-                true => rewrite::refuse_nulls(cx, table, at).await?,
+                true => rewrite::reject_nulls(cx, table, at).await?,
                 false => allow_nulls(cx, table, at)?,
             }
             table.columns[at].not_null = *on;
         }
         AlterAction::Default { value, .. } => {
-            refuse_default(table, at, value.is_some())?;
+            reject_default(table, at, value.is_some())?;
             let ty = table.columns[at].ty;
             table.columns[at].default =
                 value.as_ref().map(|value| stored::default_text(cx, value, ty)).transpose()?.flatten();
@@ -213,10 +213,10 @@ fn allow_nulls(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Resu
         () if above.is_some_and(|above| above.not_null) => "is marked NOT NULL in parent table",
         () => return Ok(()),
     };
-    Err(refused(format!("column \"{name}\" {fault}")))
+    Err(rejected(format!("column \"{name}\" {fault}")))
 }
 
-fn refuse_default(table: &TableDescriptor, at: usize, set: bool) -> Result<()> {
+fn reject_default(table: &TableDescriptor, at: usize, set: bool) -> Result<()> {
     let column = &table.columns[at];
     let (what, hint) = match (column.identity, &column.generated) {
         (Some(_), _) => ("an identity column", "Use ALTER TABLE ... ALTER COLUMN ... DROP IDENTITY instead."),

@@ -4,7 +4,7 @@ use super::names::{display, find, fold, no_relation, parts};
 use super::{cast, change, collation, composite, dependency, drop, role, routine, statistics, types};
 use crate::catalog::{Column, Descriptor, Trigger, TypeDefinition};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::{CommentOn, ObjectKind};
+use crate::syntax::definition::{CommentOn, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 
@@ -67,7 +67,7 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
     };
     if let Descriptor::Role(other) = &descriptor {
         if other.superuser {
-            role::refuse_superuser(cx, "must be superuser")?;
+            role::reject_superuser(cx, "must be superuser")?;
         } else if !role::may_manage_roles(cx) {
             return Err(role::denied("must have CREATEROLE privilege"));
         }
@@ -98,7 +98,7 @@ fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<D
         ObjectKind::Role => catalog.role(&last()?).and_then(|r| catalog.get(r.oid)).cloned(),
         ObjectKind::Type | ObjectKind::Domain => {
             let found = types::find(name, cx)?;
-            found.as_deref().map_or(Ok(()), composite::refuse_row_type)?;
+            found.as_deref().map_or(Ok(()), composite::reject_row_type)?;
             found
         }
         _ => {

@@ -7,7 +7,7 @@ use super::{alter, change, owner, rename, retype, temporary, typed};
 use crate::catalog::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor, has_key};
 use crate::exec::access::ExecContext;
 use crate::oid::derived::row_type;
-use crate::parse::definition::AlterAction;
+use crate::syntax::definition::AlterAction;
 use crate::table::storable;
 use crate::types::{TypeRef, format_type};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -40,14 +40,14 @@ fn attribute_of(of: &CompositeDescriptor, attribute: &ColumnDef, cx: &ExecContex
     });
     let name = fold(&attribute.name);
     let ty = binding::collated(cx, usable_type(cx, &attribute.data_type)?, collation)?;
-    refuse_member(cx.txn.catalog().snapshot(), &name, ty, row_type(of.oid))?;
+    reject_member(cx.txn.catalog().snapshot(), &name, ty, row_type(of.oid))?;
     let number = i16::try_from(of.columns.len() + 1)
         .map_err(|_| SqlError::new(SqlState::TOO_MANY_COLUMNS, "too many columns"))?;
     Ok(Column::new(number, name, ty))
 }
 
 /// 42P16 for a column whose type has no values to keep, or holds values of the row type it would be part of.
-pub(super) fn refuse_member(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, of: Oid) -> Result<()> {
+pub(super) fn reject_member(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, of: Oid) -> Result<()> {
     if !storable(catalog.base_type(ty).oid) {
         let message = format!("column \"{name}\" has pseudo-type {}", format_type(ty.oid, -1));
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
@@ -69,7 +69,7 @@ pub(super) fn refuse_member(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, 
 }
 
 /// 0A000 for a relation whose rows are in the keys of an index, with the column that goes.
-pub(super) fn refuse_sorted(catalog: &CatalogSnapshot, relation: Oid) -> Result<()> {
+pub(super) fn reject_sorted(catalog: &CatalogSnapshot, relation: Oid) -> Result<()> {
     match sorted_by(catalog, row_type(relation)) {
         Some(index) => Err(SqlError::not_built(format!(
             "dropping a column of the rows that index \"{index}\" is sorted by"
@@ -155,9 +155,9 @@ pub(super) async fn change(
                 column.ty = new;
                 let number = column.number;
                 let catalog = cx.txn.catalog().snapshot();
-                refuse_member(catalog, &name, new, row_type(oid))?;
-                refuse_holders(catalog, "type", &ty.name, oid, "it")?;
-                retype::refuse_readers(cx, oid, number, &name)?;
+                reject_member(catalog, &name, new, row_type(oid))?;
+                reject_holders(catalog, "type", &ty.name, oid, "it")?;
+                retype::reject_readers(cx, oid, number, &name)?;
             }
             _ => {
                 let message = format!("{} is not an enum", ty.name);
@@ -176,11 +176,11 @@ fn attribute<'t>(ty: &'t mut CompositeDescriptor, name: &str) -> Result<&'t mut 
 }
 
 /// 0A000 for a change of a table that would have to change the values of its row type in other tables.
-pub(super) fn refuse_rewrite(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Result<()> {
-    refuse_holders(catalog, "table", &table.name, table.oid, "its row type")
+pub(super) fn reject_rewrite(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Result<()> {
+    reject_holders(catalog, "table", &table.name, table.oid, "its row type")
 }
 
-fn refuse_holders(
+fn reject_holders(
     catalog: &CatalogSnapshot,
     what: &str,
     name: &str,
@@ -214,7 +214,7 @@ fn holder<'c>(catalog: &'c CatalogSnapshot, ty: Oid) -> Option<(&'c str, &'c str
 }
 
 /// 42809 for a type that goes with its table.
-pub(super) fn refuse_row_type(found: &Descriptor) -> Result<()> {
+pub(super) fn reject_row_type(found: &Descriptor) -> Result<()> {
     if matches!(found, Descriptor::Type(_) | Descriptor::Composite(_)) {
         return Ok(());
     }
@@ -226,7 +226,7 @@ pub(super) fn refuse_row_type(found: &Descriptor) -> Result<()> {
 pub(super) async fn drop_attribute(oid: Oid, number: i16, cx: &mut ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let Some(mut ty) = catalog.composite(oid).cloned() else { return Ok(()) };
-    refuse_sorted(catalog, oid)?;
+    reject_sorted(catalog, oid)?;
     if let Some(column) = ty.columns.get_mut(number as usize - 1) {
         column.drop_in_place();
     }

@@ -24,7 +24,7 @@ pub(super) fn of_column(
             ..key.clone()
         }),
         ColumnOption::Unique(unique) => {
-            let (name, has_one_null) = crate::parse::keys::unique_name(name);
+            let (name, has_one_null) = crate::syntax::keys::unique_name(name);
             let mut key = UniqueConstraint { name, columns: vec![AstColumn::from(own())], ..unique.clone() };
             if has_one_null {
                 key.nulls_distinct = sqlparser::ast::NullsDistinctOption::NotDistinct;
@@ -101,7 +101,7 @@ pub(super) fn has_constraint(cx: &ExecContext<'_>, table: &TableDescriptor, name
         || indexes.any(|i| i.constraint != Oid::NONE && i.name == name)
 }
 
-pub(super) fn refuse_taken(cx: &ExecContext<'_>, table: &TableDescriptor, name: &str) -> Result<()> {
+pub(super) fn reject_taken(cx: &ExecContext<'_>, table: &TableDescriptor, name: &str) -> Result<()> {
     if has_constraint(cx, table, name) {
         let message = format!("constraint \"{name}\" for relation \"{}\" already exists", table.name);
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));

@@ -10,7 +10,7 @@ use crate::exec::access::{ExecContext, RowSink};
 use crate::ir::{
     FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query,
 };
-use crate::parse::definition::CreateTableAs;
+use crate::syntax::definition::CreateTableAs;
 use crate::plan::{Around, Effort, Locks, ModifyPlan, Plan, PlanContext, PlanKind, plan_modify};
 use crate::privilege::need;
 use crate::types::Datum;
@@ -27,7 +27,7 @@ pub(super) async fn create(create: &CreateTableAs, cx: &mut ExecContext<'_>) -> 
         cx.notice(SqlError::new(SqlState::DUPLICATE_TABLE, message));
         return Ok(without_rows.to_owned());
     }
-    if matches!(create.query.body, crate::parse::Body::Session(_)) {
+    if matches!(create.query.body, crate::syntax::Body::Session(_)) {
         return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
     }
     let (query, stored) =
@@ -85,7 +85,7 @@ pub(super) async fn refresh(
     change::require_owner(cx, "materialized view", &table.name, table.owner)?;
     let (oid, owner, stored) = (table.oid, table.owner, materialized.query.clone());
     if concurrently {
-        refuse_concurrently(cx, &table, materialized.populated, with_data)?;
+        reject_concurrently(cx, &table, materialized.populated, with_data)?;
         // Readers go on, so the rows are replaced as a writer would replace them.
         change::lock_table(cx, &table, TableMode::Exclusive).await?;
         cx.txn.start_statement();
@@ -108,7 +108,7 @@ pub(super) async fn refresh(
     Ok("REFRESH MATERIALIZED VIEW")
 }
 
-fn refuse_concurrently(
+fn reject_concurrently(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
     populated: bool,

@@ -6,8 +6,8 @@ use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{DatabaseDescriptor, Descriptor, storage_of};
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store::spans as large_objects;
-use crate::parse::access::RoleName;
-use crate::parse::definition::AlterAction;
+use crate::syntax::access::RoleName;
+use crate::syntax::definition::AlterAction;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 

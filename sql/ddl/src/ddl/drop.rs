@@ -6,7 +6,7 @@ use super::{change, collation, composite, database, index, saga, types};
 use crate::bind::no_collation;
 use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::ObjectKind;
+use crate::syntax::definition::ObjectKind;
 use crate::privilege::member::has_rights_of;
 use crate::registry::RangeRow;
 use crate::registry::extension::PLPGSQL;
@@ -43,7 +43,7 @@ pub(super) async fn objects(
         _ => {
             for object in &found {
                 check(object, cx)?;
-                refuse_row_type(kind, object)?;
+                reject_row_type(kind, object)?;
             }
             let objects: Vec<Object> = found.iter().map(|d| Object::Whole(d.oid())).collect();
             with_dependents(&objects, cascade, cx).await?;
@@ -54,13 +54,13 @@ pub(super) async fn objects(
 
 /// DROP INDEX CONCURRENTLY: locks the index's table exclusively, and blocks other transactions only briefly.
 pub(super) async fn await_users(names: &[ObjectName], cascade: bool, cx: &mut ExecContext<'_>) -> Result<()> {
-    let refused = |what| {
+    let rejected = |what| {
         let message = format!("DROP INDEX CONCURRENTLY does not support {what}");
         Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
     };
     match names {
-        [_, _, ..] => return refused("dropping multiple objects"),
-        _ if cascade => return refused("CASCADE"),
+        [_, _, ..] => return rejected("dropping multiple objects"),
+        _ if cascade => return rejected("CASCADE"),
         _ => {}
     }
     for name in names {
@@ -80,7 +80,7 @@ pub(super) async fn await_users(names: &[ObjectName], cascade: bool, cx: &mut Ex
 }
 
 /// 2BP01 for a type that a table brought along.
-fn refuse_row_type(kind: ObjectKind, object: &Descriptor) -> Result<()> {
+fn reject_row_type(kind: ObjectKind, object: &Descriptor) -> Result<()> {
     if kind != ObjectKind::Type || kind_of(object) == ObjectKind::Type {
         return Ok(());
     }
@@ -121,7 +121,7 @@ fn lookup(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<O
         ObjectKind::Role => Err(SqlError::internal("roles are dropped elsewhere")),
         ObjectKind::Database => Ok(catalog.database(&last()?).and_then(|d| catalog.get(d.oid)).cloned()),
         ObjectKind::Type | ObjectKind::Domain => {
-            types::refuse_member(name, cx)?;
+            types::reject_member(name, cx)?;
             types::find(name, cx)
         }
         _ => find(name, cx)?.map(|found| of_kind(kind, found)).transpose(),
@@ -187,7 +187,7 @@ fn check(object: &Descriptor, cx: &ExecContext<'_>) -> Result<()> {
             let message = format!("cannot drop schema {name} because it is required by the database system");
             Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message))
         }
-        Descriptor::Index(part) if part.parent != Oid::NONE => index::refuse_part(cx, part),
+        Descriptor::Index(part) if part.parent != Oid::NONE => index::reject_part(cx, part),
         Descriptor::Index(index) if index.constraint != Oid::NONE => {
             let table = catalog.table(index.table).map_or("", |t| &t.name);
             let name = &index.name;
@@ -196,7 +196,7 @@ fn check(object: &Descriptor, cx: &ExecContext<'_>) -> Result<()> {
             Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
                 .with_hint(format!("You can drop constraint {name} on table {table} instead.")))
         }
-        Descriptor::Sequence(sequence) => refuse_identity(catalog, sequence),
+        Descriptor::Sequence(sequence) => reject_identity(catalog, sequence),
         Descriptor::View(view) => {
             view.extension.map_or(Ok(()), |of| Err(dependency::required_by(view.oid, of, cx)))
         }
@@ -209,7 +209,7 @@ fn check(object: &Descriptor, cx: &ExecContext<'_>) -> Result<()> {
 }
 
 /// The sequence of an identity column goes with the column only.
-fn refuse_identity(catalog: &CatalogSnapshot, sequence: &SequenceDescriptor) -> Result<()> {
+fn reject_identity(catalog: &CatalogSnapshot, sequence: &SequenceDescriptor) -> Result<()> {
     let Some((table, column)) = catalog.identity_of(sequence) else { return Ok(()) };
     let name = &sequence.name;
     let on = format!("column {} of table {}", column.name, table.name);
@@ -306,7 +306,7 @@ async fn take_leave(cx: &mut ExecContext<'_>, oid: Oid, going: &FxHashSet<Oid>) 
         }
         change::note_children(cx, &parent).await?;
     }
-    change::refuse_waiting(cx, &table, "DROP TABLE")?;
+    change::reject_waiting(cx, &table, "DROP TABLE")?;
     change::exclude_users(cx, &table).await
 }
 
@@ -418,7 +418,7 @@ async fn drop_column(table: Oid, number: i16, cx: &mut ExecContext<'_>) -> Resul
     let catalog = cx.txn.catalog().snapshot();
     let column = catalog.table(table).and_then(|t| t.column(number));
     let Some(base) = column.map(|c| catalog.base_type(c.ty)) else { return Ok(()) };
-    composite::refuse_sorted(catalog, table)?;
+    composite::reject_sorted(catalog, table)?;
     change_table(table, cx, |table| {
         let slot = &mut table.columns[number as usize - 1];
         // Old rows are still read past it, when its domain may be gone.

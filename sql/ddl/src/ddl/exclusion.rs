@@ -1,6 +1,6 @@
 //! EXCLUDE constraints: an index that says where rows can conflict, and operators that say whether they do.
 
-use super::constraint::refuse_taken;
+use super::constraint::reject_taken;
 use super::index::{self, NewIndex, access_method, current, included, index_column};
 use super::names::{fold, made_up};
 use super::stored::StoredText;
@@ -49,7 +49,7 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, oid: Oid, exclude: &ExcludeCon
     if let Some(relation) = cx.txn.catalog().snapshot().relation(table.schema, &name) {
         return Err(change::taken(relation));
     }
-    refuse_taken(cx, &table, &name)?;
+    reject_taken(cx, &table, &name)?;
     let predicate = exclude.where_clause.as_ref();
     let new = IndexDescriptor {
         name,
@@ -113,11 +113,11 @@ fn operator(
     };
     let row = Registry::get().operator(operator);
     let row = row.ok_or_else(|| SqlError::internal("an operator without its row"))?;
-    let refused =
+    let rejected =
         |message, detail| Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message).with_detail(detail));
     if row.commutator != row.oid {
         let message = format!("operator {} is not commutative", shown(row));
-        return refused(message, "Only commutative operators can be used in exclusion constraints.");
+        return rejected(message, "Only commutative operators can be used in exclusion constraints.");
     }
     let (knows, family) = match operator_family(cx.txn.catalog().snapshot(), method, ty.oid) {
         Some(family) if family.is_of_btree_gist() => (matches!(name, "=" | "<>"), family.name),
@@ -127,7 +127,7 @@ fn operator(
     if !knows {
         let message = format!("operator {} is not a member of operator family \"{family}\"", shown(row));
         let detail = "The exclusion operator must be related to the index operator class for the constraint.";
-        return refused(message, detail);
+        return rejected(message, detail);
     }
     Ok(operator)
 }
@@ -137,7 +137,7 @@ fn shown(row: &OperatorRow) -> String {
 }
 
 /// 0A000 for another type of a column that a constraint compares: its operator would have to be found again.
-pub(super) fn refuse_type(cx: &ExecContext<'_>, table: &TableDescriptor, column: i16) -> Result<()> {
+pub(super) fn reject_type(cx: &ExecContext<'_>, table: &TableDescriptor, column: i16) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let mut indexes = catalog.indexes_of(table.oid).filter(|index| !index.exclusion.is_empty());
     let reads = |c: &IndexColumn| {

@@ -5,8 +5,8 @@ use super::{change, function, view};
 use crate::catalog::{CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
-use crate::parse::definition::{AlterAction, CreateExtension, CreateFunction, CreateView};
-use crate::parse::{self, Body, Definition};
+use crate::syntax::definition::{AlterAction, CreateExtension, CreateFunction, CreateView};
+use crate::syntax::{self, Body, Definition};
 use crate::privilege::Object;
 use crate::registry::extension::{self, Known, PLPGSQL};
 use crate::words::Privileges;
@@ -89,7 +89,7 @@ async fn add_function(
     function.extension = Some(extension);
     function.owner = Oid::BOOTSTRAP_ROLE;
     function.oid = cx.node.next_oid().await?;
-    refuse_taken(&function, cx)?;
+    reject_taken(&function, cx)?;
     change::create(cx, Descriptor::Function(function)).await
 }
 
@@ -112,7 +112,7 @@ async fn add_view(create: &CreateView, extension: Oid, schema: Oid, cx: &mut Exe
 }
 
 /// 42723 when a schema has such a function.
-fn refuse_taken(function: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
+fn reject_taken(function: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let types = function.arg_types();
     if !catalog.functions_named(function.schema, &function.name).any(|other| other.arg_types() == types) {
@@ -167,7 +167,7 @@ async fn move_members(
     };
     for mut function in functions_of(cx.txn.catalog().snapshot(), extension.oid) {
         function.schema = schema;
-        refuse_taken(&function, cx)?;
+        reject_taken(&function, cx)?;
         change::replace(cx, Descriptor::Function(function)).await?;
     }
     for view in views_of(cx.txn.catalog().snapshot(), extension.oid) {
@@ -201,11 +201,11 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<ExtensionDescrip
 
 /// The statements of an extension's script.
 fn script_of(known: &Known) -> Result<Vec<Definition>> {
-    let made = |statement: parse::Statement| match statement.body {
+    let made = |statement: syntax::Statement| match statement.body {
         Body::Definition(definition) => Ok(*definition),
         _ => Err(SqlError::internal("an extension's script has more than definitions")),
     };
-    parse::parse(known.script)?.into_iter().map(made).collect()
+    syntax::parse(known.script)?.into_iter().map(made).collect()
 }
 
 #[cfg(test)]

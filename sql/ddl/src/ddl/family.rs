@@ -39,7 +39,7 @@ pub(super) async fn lock(cx: &mut ExecContext<'_>, member: Oid, mode: TableMode)
         let message = "cannot alter temporary tables of other sessions";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
-    change::refuse_waiting(cx, &table, "ALTER TABLE")?;
+    change::reject_waiting(cx, &table, "ALTER TABLE")?;
     change::lock_table(cx, &table, mode).await?;
     Ok(table)
 }
@@ -53,13 +53,13 @@ pub(super) fn is_of_other_session(cx: &ExecContext<'_>, table: &TableDescriptor)
 }
 
 /// 42P16 for a change that the partition tree does not allow.
-pub(super) fn refused(message: impl Into<String>) -> SqlError {
+pub(super) fn rejected(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message.into())
 }
 
-/// As `refused`, where ONLY is the fault.
+/// As `rejected`, where ONLY is the fault.
 pub(super) fn not_only(message: &str) -> SqlError {
-    refused(message).with_hint("Do not specify the ONLY keyword.")
+    rejected(message).with_hint("Do not specify the ONLY keyword.")
 }
 
 /// 42809 for a table that cannot have that place in a partition tree.
@@ -80,7 +80,7 @@ pub(super) fn plain_table(found: &Descriptor, action: &str) -> Result<TableDescr
 }
 
 /// 42P07 for a parent that is below its child already.
-pub(super) fn refuse_circle(
+pub(super) fn reject_circle(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,
     child: &TableDescriptor,
@@ -93,7 +93,7 @@ pub(super) fn refuse_circle(
 }
 
 /// 0A000 for a table whose row triggers have transition tables, and that is to become `what`.
-pub(super) fn refuse_transitions(child: &TableDescriptor, what: &str, place: &str) -> Result<()> {
+pub(super) fn reject_transitions(child: &TableDescriptor, what: &str, place: &str) -> Result<()> {
     let mut triggers = child.triggers.iter();
     let found = triggers.find(|it| it.each_row && (it.old_table.is_some() || it.new_table.is_some()));
     let Some(trigger) = found else { return Ok(()) };

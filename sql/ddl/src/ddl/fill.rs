@@ -36,19 +36,19 @@ impl Filler {
     pub(super) async fn write_if_full(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         cx.cancel.check()?;
         if self.load.is_full() {
-            self.refuse_duplicates(cx).await?;
+            self.reject_duplicates(cx).await?;
             self.load.write(cx.txn.open(cx.node)).await.map_err(txn_error)?;
         }
         Ok(())
     }
 
     pub(super) async fn finish(mut self, cx: &mut ExecContext<'_>) -> Result<()> {
-        self.refuse_duplicates(cx).await?;
+        self.reject_duplicates(cx).await?;
         self.load.finish(cx.txn.open(cx.node)).await.map_err(txn_error)
     }
 
     /// 23505 for a key that came before, in this run or an earlier one.
-    async fn refuse_duplicates(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
+    async fn reject_duplicates(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         self.load.sort().await.map_err(txn_error)?;
         let view = cx.txn.open(cx.node).fresh_view();
         match first_taken(&view, self.load.run(), self.indexes.len(), u64::MAX).await? {

@@ -5,7 +5,7 @@
 pub(super) mod alter;
 pub(super) mod partitioned;
 
-use super::constraint::{has_constraint, refuse_taken};
+use super::constraint::{has_constraint, reject_taken};
 use super::index::{column_number, current, is_system_column};
 use super::names::{display, fold, made_up, table};
 use super::{change, rewrite};
@@ -15,7 +15,7 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::exec::write::{Hold, check_all_references};
-use crate::parse::keys::unmarked;
+use crate::syntax::keys::unmarked;
 use crate::plan::ForeignKeyPlan;
 use crate::privilege::Object;
 use crate::privilege::need::may_use;
@@ -42,7 +42,7 @@ pub(super) async fn add(
     let mut table = current(cx, oid)?;
     let (set, parent_name) = unmarked(&key.foreign_table);
     let parent = self::table(&parent_name, cx)?;
-    refuse_fleeting(&table, &parent)?;
+    reject_fleeting(&table, &parent)?;
     if table.partitioned.is_some() && (only || not_valid) {
         return Err(on_partitioned(&table, &parent, only));
     }
@@ -79,8 +79,8 @@ pub(super) async fn add(
     })?;
     require_on_columns(cx, &parent, &referenced_columns, Privileges::REFERENCES)?;
     let name = key.name.as_ref().map_or_else(|| generated_name(cx, &table, &columns), fold);
-    refuse_taken(cx, &table, &name)?;
-    refuse_other_types(cx, &name, (&table, &columns), (&parent, &referenced_columns))?;
+    reject_taken(cx, &table, &name)?;
+    reject_other_types(cx, &name, (&table, &columns), (&parent, &referenced_columns))?;
     let deferral = deferral(key.characteristics.as_ref())?;
     let new = ForeignKey {
         oid: cx.node.next_oid().await?,
@@ -98,7 +98,7 @@ pub(super) async fn add(
         initially_deferred: deferral == Deferral::Initially,
         ..Default::default()
     };
-    refuse_generated(&table, &new)?;
+    reject_generated(&table, &new)?;
     table.foreign_keys.push(new.clone());
     change::replace(cx, Descriptor::Table(table)).await?;
     let mut all = vec![(oid, new.clone())];
@@ -110,7 +110,7 @@ pub(super) async fn add(
 }
 
 /// 42601 for an action that would assign to a generated column.
-fn refuse_generated(table: &TableDescriptor, key: &ForeignKey) -> Result<()> {
+fn reject_generated(table: &TableDescriptor, key: &ForeignKey) -> Result<()> {
     use ReferentialAction::{Cascade, SetDefault, SetNull};
     let clause = match (key.on_update, key.on_delete) {
         _ if key
@@ -141,7 +141,7 @@ fn on_partitioned(table: &TableDescriptor, parent: &TableDescriptor, only: bool)
 }
 
 /// Rejects a referenced table whose rows are removed without foreign key checks: those of a materialized view, or of a session.
-fn refuse_fleeting(table: &TableDescriptor, parent: &TableDescriptor) -> Result<()> {
+fn reject_fleeting(table: &TableDescriptor, parent: &TableDescriptor) -> Result<()> {
     if parent.materialized.is_some() {
         let message = format!("referenced relation \"{}\" is not a table", parent.name);
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
@@ -270,7 +270,7 @@ pub(super) fn unique_index(
 }
 
 /// A lookup encodes values of the one column as the other's: 42804 where no value can be equal.
-pub(super) fn refuse_other_types(
+pub(super) fn reject_other_types(
     cx: &ExecContext<'_>,
     name: &str,
     (child, columns): (&TableDescriptor, &[i16]),
@@ -333,7 +333,7 @@ pub(super) async fn check_again(cx: &mut ExecContext<'_>, table: Oid, column: i1
             // The child table that changes last looks at the rows.
             continue;
         }
-        refuse_other_types(cx, &key.name, (&child, &key.columns), (&parent, &key.referenced_columns))?;
+        reject_other_types(cx, &key.name, (&child, &key.columns), (&parent, &key.referenced_columns))?;
         if !key.not_valid {
             change::exclude_writers(cx, &child).await?;
             validate(cx, child.oid, key, Hold::Each).await?;

@@ -9,8 +9,8 @@ use crate::bind::{Names, SupportFunction, support_function};
 use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor};
 use crate::exec::access::ExecContext;
 use crate::expr::routine::extra_check;
-use crate::parse::definition::{Argument, ArgumentMode, CreateFunction, Returned};
-use crate::parse::plpgsql::program::Reading;
+use crate::syntax::definition::{Argument, ArgumentMode, CreateFunction, Returned};
+use crate::syntax::plpgsql::program::Reading;
 use crate::privilege::need::require_execute;
 use crate::registry::Registry;
 use crate::types::TypeRef;
@@ -52,7 +52,7 @@ pub(super) async fn add(
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, "cannot change routine kind")
             .with_detail(format!("\"{}\" is {kind}.", existing.name)));
     }
-    refuse_other_face(&existing, &function, cx)?;
+    reject_other_face(&existing, &function, cx)?;
     function.oid = existing.oid;
     (function.owner, function.acl, function.comment) = (existing.owner, existing.acl, existing.comment);
     function.extension = existing.extension;
@@ -60,7 +60,7 @@ pub(super) async fn add(
 }
 
 /// 42P13 for what callers of a function would notice, and OR REPLACE does not change.
-fn refuse_other_face(old: &FunctionDescriptor, new: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
+fn reject_other_face(old: &FunctionDescriptor, new: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     let defaults =
         |function: &FunctionDescriptor| function.args.iter().filter(|a| a.default.is_some()).count();
     // The name of a function's only column is not a part of its type.
@@ -101,7 +101,7 @@ pub(super) fn described(
     let given = create.args.iter().filter(|arg| arg.mode != ArgumentMode::Out);
     let args = given.map(|arg| argument(arg, cx)).collect::<Result<Vec<_>>>()?;
     let variadic = is_variadic(&create.args, create.is_procedure, cx)?;
-    refuse_same_names(&create.args)?;
+    reject_same_names(&create.args)?;
     if args.windows(2).any(|pair| pair[0].default.is_some() && pair[1].default.is_none()) {
         let message = "input parameters after one with a default value must also have defaults";
         return Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
@@ -251,23 +251,23 @@ pub(super) fn is_variadic(args: &[Argument], is_procedure: bool, cx: &ExecContex
     let Some(at) = args.iter().position(|arg| arg.mode == ArgumentMode::Variadic) else {
         return Ok(false);
     };
-    let refused = |message| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
+    let rejected = |message| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
     let mut behind = args[at + 1..].iter();
     if behind.clone().any(|arg| arg.mode != ArgumentMode::Out) {
-        return refused("VARIADIC parameter must be the last input parameter");
+        return rejected("VARIADIC parameter must be the last input parameter");
     }
     if is_procedure && behind.next().is_some() {
-        return refused("VARIADIC parameter must be the last parameter");
+        return rejected("VARIADIC parameter must be the last parameter");
     }
     let ty = resolve_type(cx, &args[at].ty)?.oid;
     let is_array = matches!(ty, Oid::ANYARRAY | Oid::ANYCOMPATIBLEARRAY)
         || Registry::get().array_element(ty).is_some()
         || cx.txn.catalog().snapshot().user_array_element(ty).is_some();
-    if is_array { Ok(true) } else { refused("VARIADIC parameter must be an array") }
+    if is_array { Ok(true) } else { rejected("VARIADIC parameter must be an array") }
 }
 
 /// 42P13 for a name that two arguments of one direction have.
-fn refuse_same_names(args: &[Argument]) -> Result<()> {
+fn reject_same_names(args: &[Argument]) -> Result<()> {
     let names = |wanted: fn(ArgumentMode) -> bool| {
         args.iter().filter(move |arg| wanted(arg.mode)).filter_map(|arg| arg.name.as_ref()).map(fold)
     };

@@ -8,7 +8,7 @@ use crate::catalog::sagas::no_saga;
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store;
-use crate::parse::access::{Grant, RoleName, Targets};
+use crate::syntax::access::{Grant, RoleName, Targets};
 use crate::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
 use crate::privilege::{Object, default, object};
 use crate::words::{ObjectKind, Privileges};

@@ -6,13 +6,13 @@ use super::column::no_column;
 use crate::bind::Names;
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::ColumnHint;
+use crate::syntax::definition::ColumnHint;
 use crate::pgcatalog::type_storage;
 use crate::words::ReplicaIdentity;
 use crate::{Result, SqlError, SqlState};
 
 /// PostgreSQL's greatest statistics target.
-const MOST_STATISTICS: i64 = 10_000;
+const MAX_STATISTICS: i64 = 10_000;
 
 /// ALTER COLUMN … SET STATISTICS, STORAGE, COMPRESSION or options.
 pub(super) fn set(
@@ -94,13 +94,13 @@ pub(super) async fn set_of_index(
         let message = format!("column number {place} of relation \"{}\" does not exist", index.name);
         return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message));
     };
-    let refused = |kind: &str| {
+    let rejected = |kind: &str| {
         unfit(format!("cannot alter statistics on {kind} column \"{name}\" of index \"{}\"", index.name))
     };
     match index.columns.get(at) {
-        None => return Err(refused("included")),
+        None => return Err(rejected("included")),
         Some(column) if column.expr.is_none() => {
-            return Err(refused("non-expression").with_hint("Alter statistics on table column instead."));
+            return Err(rejected("non-expression").with_hint("Alter statistics on table column instead."));
         }
         Some(_) => {}
     }
@@ -114,11 +114,11 @@ fn statistics_target(cx: &mut ExecContext<'_>, target: i64) -> Result<Option<i16
     if target < -1 {
         return Err(invalid(format!("statistics target {target} is too low")));
     }
-    if target > MOST_STATISTICS {
-        let message = format!("lowering statistics target to {MOST_STATISTICS}");
+    if target > MAX_STATISTICS {
+        let message = format!("lowering statistics target to {MAX_STATISTICS}");
         cx.warning(SqlError::new(SqlState::WARNING, message));
     }
-    Ok(i16::try_from(target.min(MOST_STATISTICS)).ok().filter(|target| *target >= 0))
+    Ok(i16::try_from(target.min(MAX_STATISTICS)).ok().filter(|target| *target >= 0))
 }
 
 fn letter(word: &str, letters: &[(&str, char)]) -> Option<char> {
@@ -142,7 +142,7 @@ pub(super) async fn identify(
 ) -> Result<()> {
     let meant = name.map(|name| index_named(cx, &table, &name)).transpose()?;
     if let Some(index) = &meant {
-        refuse_identity(&table, index)?;
+        reject_identity(&table, index)?;
     }
     let is_meant = |index: &IndexDescriptor| meant.as_ref().is_some_and(|meant| meant.oid == index.oid);
     mark(cx, &table, |index| {
@@ -155,11 +155,11 @@ pub(super) async fn identify(
 }
 
 /// 42809 for an index that does not identify every row.
-fn refuse_identity(table: &TableDescriptor, index: &IndexDescriptor) -> Result<()> {
+fn reject_identity(table: &TableDescriptor, index: &IndexDescriptor) -> Result<()> {
     let name = &index.name;
-    let refused = |message: String| Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
+    let rejected = |message: String| Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     if !index.unique {
-        return refused(format!("cannot use non-unique index \"{name}\" as replica identity"));
+        return rejected(format!("cannot use non-unique index \"{name}\" as replica identity"));
     }
     if index.deferral.is_deferrable() {
         let message = format!("cannot use non-immediate index \"{name}\" as replica identity");
@@ -173,7 +173,7 @@ fn refuse_identity(table: &TableDescriptor, index: &IndexDescriptor) -> Result<(
     }
     let mut columns = index.columns.iter().filter_map(|column| table.column(column.column));
     match columns.find(|column| !column.not_null) {
-        Some(column) => refused(format!(
+        Some(column) => rejected(format!(
             "index \"{name}\" cannot be used as replica identity because column \"{}\" is nullable",
             column.name
         )),

@@ -13,7 +13,7 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::ir::{Expr as Bound, ExprKind};
-use crate::parse::keys::{index_option, unmarked};
+use crate::syntax::keys::{index_option, unmarked};
 use crate::pgcatalog::{class_for, class_name};
 use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
@@ -30,12 +30,12 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
         Some(using) => access_method(cx, &using.to_string().to_lowercase())?,
         None => AccessMethod::Btree,
     };
-    refuse_options(create, method)?;
+    reject_options(create, method)?;
     let (marks, table_name) = unmarked(&create.table_name);
     let (table, only) = (table(&table_name, cx)?, !marks.is_empty());
     let word = if table.materialized.is_some() { "materialized view" } else { "table" };
     change::require_owner(cx, word, &table.name, table.owner)?;
-    change::refuse_waiting(cx, &table, "CREATE INDEX")?;
+    change::reject_waiting(cx, &table, "CREATE INDEX")?;
     if create.concurrently && table.partitioned.is_some() {
         let message = format!("cannot create index on partitioned table \"{}\" concurrently", table.name);
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
@@ -81,7 +81,7 @@ pub(super) fn access_method(cx: &ExecContext<'_>, name: &str) -> Result<AccessMe
 }
 
 /// 0A000 for what PostgreSQL's access method does not have either.
-fn refuse_options(create: &CreateIndex, method: AccessMethod) -> Result<()> {
+fn reject_options(create: &CreateIndex, method: AccessMethod) -> Result<()> {
     // The crate reads options of other databases, too.
     if !create.index_options.is_empty() || !create.alter_options.is_empty() || create.r#async {
         return Err(SqlError::not_built("this form of CREATE INDEX"));
@@ -202,7 +202,7 @@ pub(super) fn index_column(
         expr => {
             let text = granted_text(cx, expr.to_string(), Some(table))?;
             let bound = bind_stored_expr(cx.txn.catalog().snapshot(), &text, Some(table), None)?;
-            refuse_changing(cx, table, &text, &bound, "expression")?;
+            reject_changing(cx, table, &text, &bound, "expression")?;
             let ty = output_type(&bound);
             IndexColumn { expr: Some(text), expr_type: Some(ty), ..Default::default() }
         }
@@ -238,7 +238,7 @@ pub(super) fn index_column(
 }
 
 /// 42P17 for an expression that may come to have another value for the same row.
-fn refuse_changing(
+fn reject_changing(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
     text: &str,
@@ -264,7 +264,7 @@ fn refuse_changing(
 pub(super) fn condition(cx: &ExecContext<'_>, table: &TableDescriptor, expr: &Expr) -> Result<String> {
     let text = granted_text(cx, expr.to_string(), Some(table))?;
     let bound = bind_stored_condition(cx.txn.catalog().snapshot(), &text, table, Kept::Predicate)?;
-    refuse_changing(cx, table, &text, &bound, "predicate")?;
+    reject_changing(cx, table, &text, &bound, "predicate")?;
     Ok(text)
 }
 
@@ -302,7 +302,7 @@ fn other_class(
 }
 
 /// Fails unless the operator classes of a column's indexes take the type that it has now.
-pub(super) fn refuse_type(cx: &ExecContext<'_>, table: &TableDescriptor, column: &Column) -> Result<()> {
+pub(super) fn reject_type(cx: &ExecContext<'_>, table: &TableDescriptor, column: &Column) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let ty = catalog.base_type(column.ty).oid;
     for index in catalog.indexes_of(table.oid).filter(|index| index.method != AccessMethod::Btree) {
@@ -453,7 +453,7 @@ pub(super) fn for_build(
 }
 
 /// 2BP01 for an index that goes only with the partitioned one that it is a part of.
-pub(super) fn refuse_part(cx: &ExecContext<'_>, index: &IndexDescriptor) -> Result<()> {
+pub(super) fn reject_part(cx: &ExecContext<'_>, index: &IndexDescriptor) -> Result<()> {
     match index.parent {
         Oid::NONE => Ok(()),
         parent => Err(dependency::required_by(index.oid, parent, cx)),

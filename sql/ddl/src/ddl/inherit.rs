@@ -46,7 +46,7 @@ pub(super) async fn parents(
         if parent.partition.is_some() && parent.partitioned.is_none() {
             return Err(unfit(format!("cannot inherit from partition \"{}\"", parent.name)));
         }
-        refuse_parent(cx, &parent, child)?;
+        reject_parent(cx, &parent, child)?;
         change::note_children(cx, &parent).await?;
         parents.push(parent);
     }
@@ -58,7 +58,7 @@ fn twice(parent: &TableDescriptor) -> SqlError {
     SqlError::new(SqlState::DUPLICATE_TABLE, message)
 }
 
-fn refuse_parent(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDescriptor) -> Result<()> {
+fn reject_parent(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDescriptor) -> Result<()> {
     Err(unfit(match () {
         () if parent.partitioned.is_some() => {
             format!("cannot inherit from partitioned table \"{}\"", parent.name)
@@ -73,7 +73,7 @@ fn refuse_parent(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDe
         () if family::is_of_other_session(cx, child) => {
             "cannot inherit to temporary relation of another session".to_owned()
         }
-        () => return change::refuse_succeeded(cx, parent),
+        () => return change::reject_succeeded(cx, parent),
     }))
 }
 
@@ -94,15 +94,15 @@ pub(super) async fn add(
     let found = find(name, cx)?.ok_or_else(|| no_relation(name, cx))?;
     let parent = family::plain_table(&found, "INHERIT")?;
     change::require_owner(cx, "table", &parent.name, parent.owner)?;
-    refuse_parent(cx, &parent, &child)?;
+    reject_parent(cx, &parent, &child)?;
     change::note_children(cx, &parent).await?;
     // A circle may also be closed by two transactions, each at another place.
     for member in family::members(cx, child.oid, false) {
         let member = super::index::current(cx, member)?;
         change::keep_definition(cx, &member).await?;
     }
-    family::refuse_circle(cx, &parent, &child)?;
-    family::refuse_transitions(&child, "an inheritance child", "in inheritance hierarchies")?;
+    family::reject_circle(cx, &parent, &child)?;
+    family::reject_transitions(&child, "an inheritance child", "in inheritance hierarchies")?;
     if child.inherits.contains(&parent.oid) {
         return Err(twice(&parent));
     }

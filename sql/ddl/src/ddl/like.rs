@@ -3,7 +3,7 @@
 use super::column::{Definition, sequence_of};
 use super::index::{self, NewIndex};
 use super::names::{find, made_up, no_relation, system_catalog};
-use super::stored::{for_heirs, spelling};
+use super::stored::{for_children, spelling};
 use super::unique_key::primary_key;
 use super::{change, statistics};
 use crate::bind::Names;
@@ -13,7 +13,7 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::oid::derived;
-use crate::parse::definition::LikePart;
+use crate::syntax::definition::LikePart;
 use crate::pgcatalog::type_storage;
 use crate::privilege::Object;
 use crate::words::Privileges;
@@ -63,12 +63,12 @@ pub(super) async fn columns(
     }
     let Descriptor::Table(table) = &*source else { return Ok(None) };
     for check in table.checks.iter().filter(|_| parts.contains(&LikePart::Constraints)) {
-        let text = for_heirs(cx, table, &check.expr)?;
+        let text = for_children(cx, table, &check.expr)?;
         // The copy is bound by its names: it needs those of today.
         let text = if Bindings::of(&text).is_empty() { text } else { spelling(cx, table, &text) };
         definition.constraints.push(TableConstraint::Check(CheckConstraint {
             name: Some(Ident::with_quote('"', &check.name)),
-            expr: Box::new(crate::parse::expression(&text)?),
+            expr: Box::new(crate::syntax::expression(&text)?),
             no_inherit: check.no_inherit,
             enforced: None,
         }));

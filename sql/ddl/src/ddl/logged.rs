@@ -32,7 +32,7 @@ pub(super) async fn sequence(
     if found.temporary {
         let message =
             format!("cannot change logged status of table \"{}\" because it is temporary", found.name);
-        return Err(family::refused(message));
+        return Err(family::rejected(message));
     }
     change::replace(cx, Descriptor::Sequence(SequenceDescriptor { unlogged: !logged, ..found })).await
 }
@@ -41,7 +41,7 @@ pub(super) async fn sequence(
 fn persistence(cx: &ExecContext<'_>, table: &TableDescriptor, logged: bool) -> Result<Persistence> {
     let (catalog, name) = (cx.txn.catalog().snapshot(), &table.name);
     if family::is_temporary(table) {
-        return Err(family::refused(format!(
+        return Err(family::rejected(format!(
             "cannot change logged status of table \"{name}\" because it is temporary"
         )));
     }
@@ -54,7 +54,7 @@ fn persistence(cx: &ExecContext<'_>, table: &TableDescriptor, logged: bool) -> R
         false => catalog.referencing(table.oid).collect(),
     };
     match related.iter().find(|other| other.oid != table.oid && other.persistence != wanted) {
-        Some(other) if table.persistence != wanted => Err(family::refused(format!(
+        Some(other) if table.persistence != wanted => Err(family::rejected(format!(
             "could not change table \"{name}\" to {to} because it references {from} table \"{}\"",
             other.name
         ))),

@@ -14,7 +14,7 @@ pub(super) fn of_new(
     persistence: Persistence,
 ) -> Result<TableMethod> {
     match using {
-        Some(method) => refuse_temporary(method, persistence).map(|()| method),
+        Some(method) => reject_temporary(method, persistence).map(|()| method),
         None if persistence == Persistence::Temporary => Ok(TableMethod::Heap),
         None => {
             let default = cx.info.settings.get("default_table_access_method");
@@ -31,8 +31,8 @@ pub(super) async fn set(cx: &mut ExecContext<'_>, oid: Oid, method: TableMethod)
         let message = "cannot change access method of a partitioned table";
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }
-    refuse_temporary(method, table.persistence)?;
-    change::refuse_succeeded(cx, &table)?;
+    reject_temporary(method, table.persistence)?;
+    change::reject_succeeded(cx, &table)?;
     if table.method() == method {
         return Ok(());
     }
@@ -46,7 +46,7 @@ pub(super) async fn set(cx: &mut ExecContext<'_>, oid: Oid, method: TableMethod)
     rewrite::rewrite_rows(cx, &old, table, &[]).await
 }
 
-fn refuse_temporary(method: TableMethod, persistence: Persistence) -> Result<()> {
+fn reject_temporary(method: TableMethod, persistence: Persistence) -> Result<()> {
     if method == TableMethod::Btree && persistence == Persistence::Temporary {
         let message = "temporary tables cannot use access method \"btree\"";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message)

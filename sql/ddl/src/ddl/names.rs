@@ -1,7 +1,7 @@
 //! Names in DDL: folding, qualification, and names that PostgreSQL makes up.
 
 use crate::catalog::{
-    CatalogSnapshot, Descriptor, FunctionDescriptor, LONGEST_NAME, TableDescriptor, made_up_names,
+    CatalogSnapshot, Descriptor, FunctionDescriptor, MAX_NAME_LENGTH, TableDescriptor, made_up_names,
     virtual_named,
 };
 use crate::exec::access::ExecContext;
@@ -12,7 +12,7 @@ use sqlparser::ast::{Ident, ObjectName, ObjectNamePart};
 use std::sync::Arc;
 
 /// Bytes of an identifier that count (NAMEDATALEN - 1).
-pub(super) const LONGEST: usize = LONGEST_NAME;
+pub(super) const MAX_LENGTH: usize = MAX_NAME_LENGTH;
 
 /// An identifier as PostgreSQL reads it: folded unless quoted, cut to 63 bytes.
 pub(super) fn fold(ident: &Ident) -> String {
@@ -20,7 +20,7 @@ pub(super) fn fold(ident: &Ident) -> String {
         Some(_) => ident.value.clone(),
         None => ident.value.to_lowercase(),
     };
-    cut(&mut name, LONGEST);
+    cut(&mut name, MAX_LENGTH);
     name
 }
 

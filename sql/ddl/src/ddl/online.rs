@@ -96,7 +96,7 @@ async fn begin(
     job: JobRecord,
 ) -> Result<()> {
     change::exclude_definitions(cx, table).await?;
-    change::refuse_succeeded(cx, table)?;
+    change::reject_succeeded(cx, table)?;
     let oid = cx.node.next_oid().await?;
     let index = IndexDescriptor {
         oid,

@@ -7,7 +7,7 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
-use crate::parse::access::RoleName;
+use crate::syntax::access::RoleName;
 use crate::privilege::acl::default_list;
 use crate::privilege::object::require_schema;
 use crate::privilege::{Object, default, member};
@@ -28,13 +28,13 @@ pub(super) async fn hand_over(
 
 /// Gives an object to another role, after the checks of ALTER … OWNER TO.
 pub(super) fn give(object: &mut Descriptor, new: Oid, cx: &ExecContext<'_>) -> Result<()> {
-    require_heir(new, object.schema(), cx)?;
+    require_child(new, object.schema(), cx)?;
     replace_owner(object, new);
     Ok(())
 }
 
 /// 42501 unless a role may be given an object of that schema.
-pub(super) fn require_heir(new: Oid, schema: Option<Oid>, cx: &ExecContext<'_>) -> Result<()> {
+pub(super) fn require_child(new: Oid, schema: Option<Oid>, cx: &ExecContext<'_>) -> Result<()> {
     if cx.info.superuser {
         return Ok(());
     }
@@ -229,9 +229,9 @@ fn forget_policies(policies: &mut Vec<Policy>, roles: &[Oid]) -> bool {
 }
 
 /// 2BP01 while a role owns something or has privileges, in any database.
-pub(super) async fn refuse_dependents(role: &RoleDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+pub(super) async fn reject_dependents(role: &RoleDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     /// Further objects are only counted.
-    const MOST_LINES: usize = 100;
+    const MAX_LINES: usize = 100;
     let view = cx.txn.view(cx.node);
     let catalog = cx.txn.catalog().shared().clone();
     let mut lines = vec![];
@@ -254,9 +254,9 @@ pub(super) async fn refuse_dependents(role: &RoleDescriptor, cx: &mut ExecContex
     if lines.is_empty() {
         return Ok(());
     }
-    let others = lines.len().saturating_sub(MOST_LINES);
+    let others = lines.len().saturating_sub(MAX_LINES);
     if others > 0 {
-        lines.truncate(MOST_LINES);
+        lines.truncate(MAX_LINES);
         lines.push(format!("and {others} other objects"));
     }
     let message = format!("role \"{}\" cannot be dropped because some objects depend on it", role.name);

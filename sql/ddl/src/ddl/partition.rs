@@ -12,14 +12,14 @@ mod key;
 pub(super) mod keys;
 
 pub(super) use attach::{attach, detach};
-pub(super) use key::{is_in_key, read as read_key, refuse_key_column};
+pub(super) use key::{is_in_key, read as read_key, reject_key_column};
 
 use super::family::{self, unfit};
 use super::{change, index, inherit, rewrite};
 use crate::catalog::{Partition, PartitionBound, TableDescriptor, schema_name};
 use crate::exec::access::{ExecContext, TableReader};
 use crate::expr::EvalContext;
-use crate::parse::definition::ForValues;
+use crate::syntax::definition::ForValues;
 use crate::table::Belonging;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
@@ -32,15 +32,15 @@ pub(super) async fn begin(
     given: &ForValues,
 ) -> Result<TableDescriptor> {
     let parent = inherit::parent_named(of, cx)?;
-    refuse_lifetime(cx, &parent, table, "create")?;
+    reject_lifetime(cx, &parent, table, "create")?;
     if parent.partitioned.is_none() {
         return Err(invalid(format!("\"{}\" is not partitioned", parent.name)));
     }
-    change::refuse_waiting(cx, &parent, "CREATE TABLE .. PARTITION OF")?;
+    change::reject_waiting(cx, &parent, "CREATE TABLE .. PARTITION OF")?;
     change::exclude_users(cx, &parent).await?;
     change::note_children(cx, &parent).await?;
     let bound = bound::read(cx, &parent, given)?;
-    bound::refuse_overlap(cx, &parent, &table.name, &bound, given)?;
+    bound::reject_overlap(cx, &parent, &table.name, &bound, given)?;
     table.partition = Some(Partition { of: parent.oid, bound, has_rows: true });
     Ok(parent)
 }
@@ -57,7 +57,7 @@ fn invalid(message: impl Into<String>) -> SqlError {
 }
 
 /// 42809 unless both tables last, or both are this session's.
-fn refuse_lifetime(
+fn reject_lifetime(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,
     child: &TableDescriptor,

@@ -8,8 +8,8 @@ use super::{change, index, role};
 use crate::bind::{TextKind, bind_policy_shown, names_in_policy};
 use crate::catalog::{Descriptor, Policy, StoredRelation, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::parse::access::RoleName;
-use crate::parse::definition::{CreatePolicy, PolicyTerms};
+use crate::syntax::access::RoleName;
+use crate::syntax::definition::{CreatePolicy, PolicyTerms};
 use crate::words::PolicyCommand;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
@@ -21,7 +21,7 @@ pub(super) async fn create(create: &CreatePolicy, cx: &mut ExecContext<'_>) -> R
         let message = format!("policy \"{name}\" for table \"{}\" already exists", table.name);
         return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
     }
-    refuse_terms(create.command, &create.terms)?;
+    reject_terms(create.command, &create.terms)?;
     let mut policy = Policy {
         oid: cx.node.next_oid().await?,
         name,
@@ -43,14 +43,14 @@ async fn own_table(name: &ObjectName, cx: &mut ExecContext<'_>) -> Result<TableD
     index::current(cx, found.oid)
 }
 
-fn refuse_terms(command: PolicyCommand, terms: &PolicyTerms) -> Result<()> {
-    let refused = |message| Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+fn reject_terms(command: PolicyCommand, terms: &PolicyTerms) -> Result<()> {
+    let rejected = |message| Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
     match command {
         PolicyCommand::Select | PolicyCommand::Delete if terms.check.is_some() => {
-            refused("WITH CHECK cannot be applied to SELECT or DELETE")
+            rejected("WITH CHECK cannot be applied to SELECT or DELETE")
         }
         PolicyCommand::Insert if terms.using.is_some() => {
-            refused("only WITH CHECK expression allowed for INSERT")
+            rejected("only WITH CHECK expression allowed for INSERT")
         }
         _ => Ok(()),
     }
@@ -112,7 +112,7 @@ pub(super) async fn alter(
     let at = table.row_security.policies.iter().position(|policy| policy.name == name);
     let at = at.ok_or_else(|| missing(&name, &table.name))?;
     let mut policy = table.row_security.policies[at].clone();
-    refuse_terms(policy.command, terms)?;
+    reject_terms(policy.command, terms)?;
     apply(&mut policy, &table, terms, cx)?;
     if let Some(new) = rename.map(fold) {
         if table.row_security.policies.iter().any(|policy| policy.name == new) {

@@ -6,7 +6,7 @@ use super::{function, temporary, types};
 use crate::bind::{Names, with_language};
 use crate::catalog::{AccessMethod, FunctionArg, FunctionDescriptor, TypeDefinition, has_key};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::Parameters;
+use crate::syntax::definition::Parameters;
 use crate::pgcatalog::class_for;
 use crate::registry::{RangeRow, Registry};
 use crate::types::TypeRef;
@@ -113,7 +113,7 @@ fn multirange_name(range: &str) -> String {
 /// The search begins at a new number, so that transactions side by side find different ones.
 async fn free_oids(element: Oid, cx: &ExecContext<'_>) -> Result<RangeRow> {
     let first = cx.node.next_oid().await?.0;
-    let mut all = (first..first + RangeRow::MOST_OVER_ONE).map(|number| RangeRow::numbered(number, element));
+    let mut all = (first..first + RangeRow::MAX_OVER_ONE).map(|number| RangeRow::numbered(number, element));
     all.find(|row| cx.txn.catalog().snapshot().get(row.range).is_none()).ok_or_else(|| {
         SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "too many range types over one subtype")
     })

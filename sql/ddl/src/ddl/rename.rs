@@ -1,7 +1,7 @@
 //! New names. What uses an object knows it by OID or column number; only the expressions that a table keeps as text name its
 //! columns, and they are rewritten. Their other names have bindings.
 
-use super::family::{self, Gift, refused};
+use super::family::{self, Gift, rejected};
 use super::stored::StoredText;
 use super::{change, check, column as columns, constraint as constraints, index};
 use crate::bind::{bind_policy, bind_stored_expr};
@@ -32,7 +32,7 @@ fn unbound(cx: &ExecContext<'_>) -> usize {
 }
 
 /// 0A000 for a renaming that an expression would miss; `before`: how many did not bind without it.
-fn refuse_loss(before: usize, cx: &ExecContext<'_>) -> Result<()> {
+fn reject_loss(before: usize, cx: &ExecContext<'_>) -> Result<()> {
     if unbound(cx) > before {
         return Err(SqlError::not_built(
             "renaming what a check, a partition key or a policy names in this way",
@@ -72,14 +72,14 @@ pub(super) async fn column(
     match found.as_deref() {
         Some(Descriptor::View(view)) => {
             let mut view = view.clone();
-            refuse_taken(view.columns.iter().map(|c| &*c.name), &view.name, old, &new)?;
+            reject_taken(view.columns.iter().map(|c| &*c.name), &view.name, old, &new)?;
             view.columns.iter_mut().filter(|c| c.name == old).for_each(|c| c.name.clone_from(&new));
             change::replace(cx, Descriptor::View(view)).await?;
         }
         Some(Descriptor::Composite(ty)) => {
             let mut ty = ty.clone();
             let live = || ty.columns.iter().filter(|c| !c.dropped);
-            refuse_taken(live().map(|c| &*c.name), &ty.name, old, &new)?;
+            reject_taken(live().map(|c| &*c.name), &ty.name, old, &new)?;
             ty.columns.iter_mut().filter(|c| c.name == old).for_each(|c| c.name.clone_from(&new));
             return change::replace(cx, Descriptor::Composite(ty)).await;
         }
@@ -90,7 +90,7 @@ pub(super) async fn column(
         }
         None => return Err(SqlError::internal("relation vanished during DDL")),
     }
-    refuse_loss(before, cx)
+    reject_loss(before, cx)
 }
 
 /// Renames a column of a table and of all below it.
@@ -102,17 +102,17 @@ async fn in_family(
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     if only && family::has_children(cx, table.oid) {
-        return Err(refused(format!("inherited column \"{old}\" must be renamed in child tables too")));
+        return Err(rejected(format!("inherited column \"{old}\" must be renamed in child tables too")));
     }
-    columns::refuse_system(table, old, "rename")?;
+    columns::reject_system(table, old, "rename")?;
     let members = family::members(cx, table.oid, false);
     if table.column_named(old).is_some() && Gift::Column(old).first_from_outside(cx, &members).is_some() {
-        return Err(refused(format!("cannot rename inherited column \"{old}\"")));
+        return Err(rejected(format!("cannot rename inherited column \"{old}\"")));
     }
     for member in members {
         let mut table = family::take(cx, member).await?;
-        refuse_taken(table.live_columns().map(|c| &*c.name), &table.name, old, new)?;
-        columns::refuse_system_name(new)?;
+        reject_taken(table.live_columns().map(|c| &*c.name), &table.name, old, new)?;
+        columns::reject_system_name(new)?;
         let number = table.column_named(old).map_or(0, |c| c.number);
         for index in renamed_indexes(cx, &table, number, new) {
             change::replace(cx, Descriptor::Index(index)).await?;
@@ -124,7 +124,7 @@ async fn in_family(
     Ok(())
 }
 
-fn refuse_taken<'n>(
+fn reject_taken<'n>(
     columns: impl Iterator<Item = &'n str>,
     relation: &str,
     old: &str,
@@ -188,7 +188,7 @@ pub(super) async fn constraint(
         let message = format!("constraint \"{old}\" for table \"{}\" does not exist", table.name);
         return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
     }
-    constraints::refuse_taken(cx, &table, &new)?;
+    constraints::reject_taken(cx, &table, &new)?;
     let keys = table.foreign_keys.iter_mut().map(|k| &mut k.name);
     keys.filter(|name| *name == old).for_each(|name| name.clone_from(&new));
     change::replace(cx, Descriptor::Table(table)).await

@@ -10,7 +10,7 @@ use crate::catalog::{
     TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
 };
 use crate::info::SessionInfo;
-use crate::parse::lexer::tokens;
+use crate::syntax::lexer::tokens;
 use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result};
 use sqlparser::tokenizer::Token;

@@ -5,7 +5,7 @@ use crate::Oid;
 use crate::bind::{Mentions, Names, TextKind, mentions};
 use crate::catalog::{Bindings, CatalogSnapshot, StoredQuery, literal_key, schema_name};
 use crate::exec::access::ExecContext;
-use crate::parse::lexer::{end_of, offset_of, tokens};
+use crate::syntax::lexer::{end_of, offset_of, tokens};
 use crate::quote::{quote_identifier, quote_literal};
 use crate::registry::Registry;
 use crate::types::format::OutputFormat;

@@ -21,7 +21,7 @@ mod texts;
 pub use source::database_scope;
 
 use crate::exec::access::ExecContext;
-use crate::parse::backup::{Restore, Restored};
+use crate::syntax::backup::{Restore, Restored};
 use crate::shared::backup_words::granted;
 use crate::{Result, SqlError, SqlState};
 

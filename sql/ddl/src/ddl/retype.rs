@@ -2,9 +2,9 @@
 //! and writers (`table::successor`, `jobs`). Otherwise, and in a partition tree, the rows are rewritten at once.
 
 use super::binding::{self, bind_default, bind_text, usable_type};
-use super::column::{position, refuse_system, sequence_of};
+use super::column::{position, reject_system, sequence_of};
 use super::dependency;
-use super::family::{self, Gift, refused};
+use super::family::{self, Gift, rejected};
 use super::names::fold;
 use super::row_value::{self, RowValue};
 use super::table::set_layout;
@@ -17,7 +17,7 @@ use crate::exec::access::{ExecContext, Steps};
 use crate::expr::compile;
 use crate::ir::Expr;
 use crate::ir::expand::expand_own_row;
-use crate::parse::definition::{AlterAction, SequenceOption};
+use crate::syntax::definition::{AlterAction, SequenceOption};
 use crate::plan::ColumnSource;
 use crate::table::Successor;
 use crate::types::TypeRef;
@@ -45,19 +45,19 @@ pub(super) async fn alter(
     for action in actions {
         let AlterAction::SetType { column, ty, collation, using } = action else { continue };
         let (name, mut using) = (fold(column), using.as_ref().map(ToString::to_string));
-        refuse_system(table, &name, "alter")?;
+        reject_system(table, &name, "alter")?;
         if table.columns[position(table, &name)?].generated.is_some() && using.is_some() {
             let message = "cannot specify USING when altering type of generated column";
             return Err(SqlError::new(SqlState::INVALID_COLUMN_DEFINITION, message)
                 .with_detail(format!("Column \"{name}\" is a generated column.")));
         }
-        refuse_column(cx, table, &name, &members, only)?;
+        reject_column(cx, table, &name, &members, only)?;
         if changes.iter().any(|known| known.name == name) {
             let message = format!("cannot alter type of column \"{name}\" twice");
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
         if members.len() > 1 {
-            using = using.map(|text| stored::for_heirs(cx, table, &text)).transpose()?;
+            using = using.map(|text| stored::for_children(cx, table, &text)).transpose()?;
         }
         changes.push(Change { name, ty, collation: collation.as_ref(), using });
     }
@@ -96,7 +96,7 @@ pub(super) fn needs_dropped(
 }
 
 /// 42P16 for a column that has to keep its type for the sake of its partition tree.
-fn refuse_column(
+fn reject_column(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
     name: &str,
@@ -105,19 +105,19 @@ fn refuse_column(
 ) -> Result<()> {
     let gift = Gift::Column(name);
     if !gift.givers(cx, table).is_empty() {
-        return Err(refused(format!("cannot alter inherited column \"{name}\"")));
+        return Err(rejected(format!("cannot alter inherited column \"{name}\"")));
     }
-    partition::refuse_key_column(cx, table.oid, name, "alter")?;
+    partition::reject_key_column(cx, table.oid, name, "alter")?;
     if only && members.len() > 1 {
-        return Err(refused(format!(
+        return Err(rejected(format!(
             "type of inherited column \"{name}\" must be changed in child tables too"
         )));
     }
     if let Some(member) = gift.first_from_outside(cx, members) {
         let member = index::current(cx, member)?.name;
-        return Err(refused(format!("cannot alter inherited column \"{name}\" of relation \"{member}\"")));
+        return Err(rejected(format!("cannot alter inherited column \"{name}\" of relation \"{member}\"")));
     }
-    members.iter().try_for_each(|member| partition::refuse_key_column(cx, *member, name, "alter"))
+    members.iter().try_for_each(|member| partition::reject_key_column(cx, *member, name, "alter"))
 }
 
 /// The new values of a column.
@@ -189,10 +189,10 @@ fn convert(
     let at = position(table, name)?;
     let (from, to) =
         (table.columns[at].ty, binding::collated(cx, usable_type(cx, change.ty)?, change.collation)?);
-    composite::refuse_member(catalog, name, to, crate::oid::derived::row_type(table.oid))?;
-    composite::refuse_rewrite(catalog, table)?;
-    refuse_users(cx, table, at)?;
-    exclusion::refuse_type(cx, table, at as i16 + 1)?;
+    composite::reject_member(catalog, name, to, crate::oid::derived::row_type(table.oid))?;
+    composite::reject_rewrite(catalog, table)?;
+    reject_users(cx, table, at)?;
+    exclusion::reject_type(cx, table, at as i16 + 1)?;
     let text = match using {
         Some(using) => stored::kept_text(cx, using.to_owned(), Some(table))?,
         None => format!("\"{}\"", name.replace('"', "\"\"")),
@@ -207,7 +207,7 @@ fn convert(
     check_default(cx, table, at, to)?;
     let column = &mut new.columns[at];
     (column.ty, column.hints.storage) = (to, None);
-    index::refuse_type(cx, table, column)?;
+    index::reject_type(cx, table, column)?;
     if using.is_none() && holds_all(from, to) {
         return Ok(None);
     }
@@ -305,7 +305,7 @@ fn cannot_cast(
 }
 
 /// Views, policies and generated columns are bound to the type that a column has.
-fn refuse_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Result<()> {
+fn reject_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let (number, name) = (at as i16 + 1, &table.columns[at].name);
     for column in table.live_columns() {
@@ -316,11 +316,11 @@ fn refuse_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Res
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail));
         }
     }
-    refuse_readers(cx, table.oid, number, name)
+    reject_readers(cx, table.oid, number, name)
 }
 
 /// 0A000 for a new type of a column or an attribute that a view or a policy reads.
-pub(super) fn refuse_readers(cx: &ExecContext<'_>, relation: Oid, number: i16, name: &str) -> Result<()> {
+pub(super) fn reject_readers(cx: &ExecContext<'_>, relation: Oid, number: i16, name: &str) -> Result<()> {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     for reader in dependency::readers_of_column(names.catalog, relation, number) {
         let (user, rule) = match reader {

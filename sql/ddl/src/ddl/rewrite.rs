@@ -133,7 +133,7 @@ pub(super) async fn is_empty(cx: &mut ExecContext<'_>, codec: &Arc<TableCodec>) 
 }
 
 /// 23502 when a column of an existing row is null.
-pub(super) async fn refuse_nulls(
+pub(super) async fn reject_nulls(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
     column: usize,

@@ -3,7 +3,7 @@
 use super::{change, names, owner};
 use crate::catalog::{Descriptor, Membership, RoleDescriptor};
 use crate::exec::access::ExecContext;
-use crate::parse::access::{MembershipChange, RoleName, RoleOption};
+use crate::syntax::access::{MembershipChange, RoleName, RoleOption};
 use crate::privilege::member::{self, DATABASE_OWNER};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -14,12 +14,12 @@ const VERIFIER_PREFIX: &str = "SCRAM-SHA-256$";
 pub(super) async fn create(name: &str, options: &[RoleOption], cx: &mut ExecContext<'_>) -> Result<()> {
     for option in options {
         match option {
-            RoleOption::Superuser(true) => refuse_superuser(cx, "must be superuser to create superusers")?,
+            RoleOption::Superuser(true) => reject_superuser(cx, "must be superuser to create superusers")?,
             RoleOption::Replication(true) => {
-                refuse_superuser(cx, "must be superuser to create replication users")?;
+                reject_superuser(cx, "must be superuser to create replication users")?;
             }
             RoleOption::BypassRls(true) => {
-                refuse_superuser(cx, "must be superuser to create bypassrls users")?;
+                reject_superuser(cx, "must be superuser to create bypassrls users")?;
             }
             _ => {}
         }
@@ -27,7 +27,7 @@ pub(super) async fn create(name: &str, options: &[RoleOption], cx: &mut ExecCont
     if !may_manage_roles(cx) {
         return Err(denied("permission denied to create role"));
     }
-    refuse_reserved(name)?;
+    reject_reserved(name)?;
     let mut role = RoleDescriptor {
         oid: cx.node.next_oid().await?,
         name: name.to_owned(),
@@ -73,14 +73,14 @@ pub(super) async fn alter(name: &RoleName, options: &[RoleOption], cx: &mut Exec
         return Err(SqlError::new(SqlState::SYNTAX_ERROR, format!("syntax error at or near \"{word}\"")));
     }
     let mut role = by_oid(resolve(name, cx)?, cx)?;
-    refuse_reserved_change(&role)?;
+    reject_reserved_change(&role)?;
     let is_own = role.oid == cx.info.role && options.iter().all(|o| matches!(o, RoleOption::Password(_)));
     if role.superuser || options.iter().any(|o| matches!(o, RoleOption::Superuser(_))) {
-        refuse_superuser(cx, "must be superuser to alter superuser roles or change superuser attribute")?;
+        reject_superuser(cx, "must be superuser to alter superuser roles or change superuser attribute")?;
     } else if role.replication || options.iter().any(|o| matches!(o, RoleOption::Replication(_))) {
-        refuse_superuser(cx, "must be superuser to alter replication roles or change replication attribute")?;
+        reject_superuser(cx, "must be superuser to alter replication roles or change replication attribute")?;
     } else if options.iter().any(|o| matches!(o, RoleOption::BypassRls(_))) {
-        refuse_superuser(cx, "must be superuser to change bypassrls attribute")?;
+        reject_superuser(cx, "must be superuser to change bypassrls attribute")?;
     } else if !is_own && !may_manage_roles(cx) {
         return Err(denied("permission denied"));
     }
@@ -101,10 +101,10 @@ pub(super) async fn rename(from: &str, to: &str, cx: &mut ExecContext<'_>) -> Re
         let message = "current user cannot be renamed";
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
-    refuse_reserved(&role.name)?;
-    refuse_reserved(to)?;
+    reject_reserved(&role.name)?;
+    reject_reserved(to)?;
     if role.superuser {
-        refuse_superuser(cx, "must be superuser to rename superusers")?;
+        reject_superuser(cx, "must be superuser to rename superusers")?;
     } else if !may_manage_roles(cx) {
         return Err(denied("permission denied to rename role"));
     }
@@ -171,11 +171,11 @@ pub(super) fn may_manage_roles(cx: &ExecContext<'_>) -> bool {
     cx.info.superuser || role.is_some_and(|r| r.create_role)
 }
 
-pub(super) fn refuse_superuser(cx: &ExecContext<'_>, message: &str) -> Result<()> {
+pub(super) fn reject_superuser(cx: &ExecContext<'_>, message: &str) -> Result<()> {
     if cx.info.superuser { Ok(()) } else { Err(denied(message)) }
 }
 
-fn refuse_reserved(name: &str) -> Result<()> {
+fn reject_reserved(name: &str) -> Result<()> {
     if !name.starts_with("pg_") {
         return Ok(());
     }
@@ -183,7 +183,7 @@ fn refuse_reserved(name: &str) -> Result<()> {
         .with_detail("Role names starting with \"pg_\" are reserved."))
 }
 
-pub(super) fn refuse_reserved_change(role: &RoleDescriptor) -> Result<()> {
+pub(super) fn reject_reserved_change(role: &RoleDescriptor) -> Result<()> {
     if !role.name.starts_with("pg_") {
         return Ok(());
     }
@@ -232,7 +232,7 @@ pub(super) fn require_member(of: Oid, cx: &ExecContext<'_>) -> Result<()> {
 pub(super) async fn membership(change: &MembershipChange, cx: &mut ExecContext<'_>) -> Result<&'static str> {
     let grantor = change.granted_by.as_ref().map_or(Ok(cx.info.role), |by| resolve(by, cx))?;
     if grantor != cx.info.role {
-        refuse_superuser(cx, "must be superuser to set grantor")?;
+        reject_superuser(cx, "must be superuser to set grantor")?;
     }
     for name in &change.roles {
         let role = find(name, cx)?;
@@ -250,7 +250,7 @@ pub(super) async fn membership(change: &MembershipChange, cx: &mut ExecContext<'
 
 fn may_administer(role: &RoleDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     if role.superuser {
-        return refuse_superuser(cx, "must be superuser to alter superusers");
+        return reject_superuser(cx, "must be superuser to alter superusers");
     }
     let catalog = cx.txn.catalog().snapshot();
     if may_manage_roles(cx) || member::is_admin(catalog, cx.info.role, role.oid) {
@@ -333,13 +333,13 @@ async fn drop_role(role: RoleDescriptor, cx: &mut ExecContext<'_>) -> Result<()>
         return Err(in_use("session user cannot be dropped"));
     }
     if role.superuser {
-        refuse_superuser(cx, "must be superuser to drop superusers")?;
+        reject_superuser(cx, "must be superuser to drop superusers")?;
     }
     if role.oid < Oid::FIRST_USER {
         let message = format!("cannot drop role {} because it is required by the database system", role.name);
         return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
     }
-    owner::refuse_dependents(&role, cx).await?;
+    owner::reject_dependents(&role, cx).await?;
     let roles = cx.txn.catalog().snapshot().objects().filter_map(|d| match &**d {
         Descriptor::Role(r) if r.memberships.iter().any(|m| m.role == role.oid) => Some(r.clone()),
         _ => None,

@@ -7,7 +7,7 @@ use super::{change, drop, extension, function, owner, setting};
 use crate::bind::Names;
 use crate::catalog::{Descriptor, FunctionDescriptor};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::{AlterAction, RoutineAction, RoutineKind, RoutineName, RoutineOptions};
+use crate::syntax::definition::{AlterAction, RoutineAction, RoutineKind, RoutineName, RoutineOptions};
 use crate::registry::Registry;
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -91,7 +91,7 @@ pub(super) async fn drop(
                 return Err(is_aggregate(name).with_hint("Use DROP AGGREGATE to drop aggregate functions."));
             }
             Some(routine) => {
-                refuse_member(&routine, cx)?;
+                reject_member(&routine, cx)?;
                 found.push(Object::Whole(routine.oid));
                 drop::require_rights(&Descriptor::Function(routine), &display(&name.name), cx)?;
             }
@@ -100,7 +100,7 @@ pub(super) async fn drop(
                 cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
             }
             None => {
-                refuse_brought(name, cx)?;
+                reject_brought(name, cx)?;
                 return Err(missing(kind, name, cx));
             }
         }
@@ -116,13 +116,13 @@ fn is_aggregate(name: &RoutineName) -> SqlError {
 }
 
 /// 2BP01 for a function that a range type or an extension has made.
-fn refuse_member(routine: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
+fn reject_member(routine: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     let whole = routine.constructor_of.or(routine.extension);
     whole.map_or(Ok(()), |whole| Err(required_by(routine.oid, whole, cx)))
 }
 
 /// The same for one that is among an extension's rows.
-fn refuse_brought(name: &RoutineName, cx: &ExecContext<'_>) -> Result<()> {
+fn reject_brought(name: &RoutineName, cx: &ExecContext<'_>) -> Result<()> {
     let Some(args) = &name.args else { return Ok(()) };
     let types = args.iter().map(|ty| Ok(resolve_type(cx, ty)?.oid)).collect::<Result<Vec<_>>>()?;
     let last = parts(&name.name)?.pop().unwrap_or_default();

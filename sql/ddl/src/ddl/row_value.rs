@@ -7,7 +7,7 @@ use crate::catalog::TableDescriptor;
 use crate::exec::access::{ExecContext, check_domain, run_inner};
 use crate::exec::write::source::column_value;
 use crate::expr::EvalContext;
-use crate::parse::Piece;
+use crate::syntax::Piece;
 use crate::plan::{ColumnSource, Plans};
 use crate::types::{self, Coercion, Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -46,9 +46,9 @@ pub(super) fn statement(
     text: &str,
     table: &TableDescriptor,
     to: TypeRef,
-    refused: &SqlError,
+    rejected: &SqlError,
 ) -> Option<RowValue> {
-    if refused.code() != SqlState::FEATURE_NOT_SUPPORTED {
+    if rejected.code() != SqlState::FEATURE_NOT_SUPPORTED {
         return None;
     }
     with_binder(cx, |bind_cx| bind::bind_with_calls(bind_cx, text, Some(table), Some(to))).ok()?;

@@ -6,7 +6,7 @@ use crate::bind::ParamTypes;
 use crate::catalog::sagas::{SAGA_SCHEMA, no_saga};
 use crate::catalog::{Descriptor, SagaDescriptor};
 use crate::exec::access::{ExecContext, run_inner};
-use crate::parse::definition::{AlterAction, CreateSaga};
+use crate::syntax::definition::{AlterAction, CreateSaga};
 use crate::plan::Plans;
 use crate::privilege::object::require_schema;
 use crate::privilege::system::{self, Protected};

@@ -5,10 +5,10 @@ use super::{change, owner, role};
 use crate::catalog::{Descriptor, SchemaDescriptor, schema_name};
 use crate::exec::access::ExecContext;
 use crate::info::{Behalf, SessionInfo};
-use crate::parse::access::RoleName;
-use crate::parse::definition::AlterAction;
-use crate::parse::keys::unmarked;
-use crate::parse::{Body, Definition, Statement};
+use crate::syntax::access::RoleName;
+use crate::syntax::definition::AlterAction;
+use crate::syntax::keys::unmarked;
+use crate::syntax::{Body, Definition, Statement};
 use crate::privilege::Object;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -21,7 +21,7 @@ pub(super) async fn create(
     cx: &mut ExecContext<'_>,
 ) -> Result<&'static str> {
     let (name, owner) = name_and_owner(name, cx)?;
-    refuse_reserved(&name)?;
+    reject_reserved(&name)?;
     let catalog = cx.txn.catalog().snapshot();
     if if_not_exists && catalog.schema(&name).is_some() {
         let message = format!("schema \"{name}\" already exists, skipping");
@@ -67,7 +67,7 @@ pub(super) fn session_within(create: &Statement, cx: &ExecContext<'_>) -> Result
 }
 
 /// 42P15 for an element of CREATE SCHEMA that names another schema, 42P16 for a temporary one.
-pub(super) fn refuse_elsewhere(element: &Statement, schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
+pub(super) fn reject_elsewhere(element: &Statement, schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let (name, is_temporary) = match &element.body {
         Body::Ddl(ast) => match &**ast {
             Ast::CreateIndex(create) if create.concurrently => {
@@ -129,7 +129,7 @@ fn role_of(name: &Ident) -> RoleName {
     }
 }
 
-fn refuse_reserved(name: &str) -> Result<()> {
+fn reject_reserved(name: &str) -> Result<()> {
     if name.starts_with("pg_") {
         return Err(SqlError::new(SqlState::RESERVED_NAME, format!("unacceptable schema name \"{name}\""))
             .with_detail("The prefix \"pg_\" is reserved for system schemas."));
@@ -149,7 +149,7 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
         AlterAction::Rename(to) => {
             require_create(cx)?;
             schema.name = fold(to);
-            refuse_reserved(&schema.name)?;
+            reject_reserved(&schema.name)?;
         }
         AlterAction::OwnerTo(owner) => {
             role::require_member(role::resolve(owner, cx)?, cx)?;

@@ -6,7 +6,7 @@ use super::{change, temporary};
 use crate::catalog::sequences::{Given, Purpose, bounds, invalid, type_bounds};
 use crate::catalog::{Descriptor, SequenceDescriptor, SequencePosition};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::SequenceOption;
+use crate::syntax::definition::SequenceOption;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, ObjectName, SequenceOptions, UnaryOperator, Value};
 
@@ -74,12 +74,12 @@ fn owner_column(
     let mut table = name.clone();
     table.0.pop();
     let table = names::table(&table, cx)?;
-    let refused = |message| Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
+    let rejected = |message| Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
     if table.owner != sequence.owner {
-        return refused("sequence must have same owner as table it is linked to");
+        return rejected("sequence must have same owner as table it is linked to");
     }
     if table.schema != sequence.schema {
-        return refused(OTHER_SCHEMA);
+        return rejected(OTHER_SCHEMA);
     }
     let column = table.column_named(&column).ok_or_else(|| {
         SqlError::new(

@@ -1,13 +1,13 @@
 //! ALTER ROLE … SET and ALTER DATABASE … SET: the defaults of new sessions. Sessions apply them without rechecking the
 //! privileges of the role that set them, so those are checked here. A function's SET clause is stored likewise.
 
-use super::role::{by_oid, denied, may_manage_roles, refuse_reserved_change, refuse_superuser, resolve};
+use super::role::{by_oid, denied, may_manage_roles, reject_reserved_change, reject_superuser, resolve};
 use super::{change, names};
 use crate::catalog::{Descriptor, RoleDescriptor};
 use crate::exec::access::ExecContext;
 use crate::info::role::{NONE, may_authorize, may_become};
-use crate::parse::access::{RoleName, SettingOwner};
-use crate::parse::definition::SettingClause;
+use crate::syntax::access::{RoleName, SettingOwner};
+use crate::syntax::definition::SettingClause;
 use crate::settings::{self, Settings, Source, find, unknown};
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -58,7 +58,7 @@ fn holder(of: &SettingOwner, cx: &ExecContext<'_>) -> Result<(Descriptor, Oid)> 
             (Descriptor::Database(database(place)?), role.oid)
         }
         SettingOwner::Everybody => {
-            refuse_superuser(cx, "must be superuser to alter settings globally")?;
+            reject_superuser(cx, "must be superuser to alter settings globally")?;
             (Descriptor::Role(by_oid(Oid::BOOTSTRAP_ROLE, cx)?), Oid::NONE)
         }
         SettingOwner::Database(name) | SettingOwner::EverybodyIn(name) => {
@@ -72,9 +72,9 @@ fn holder(of: &SettingOwner, cx: &ExecContext<'_>) -> Result<(Descriptor, Oid)> 
 /// A role whose settings may be changed.
 fn role(name: &RoleName, cx: &ExecContext<'_>) -> Result<RoleDescriptor> {
     let role = by_oid(resolve(name, cx)?, cx)?;
-    refuse_reserved_change(&role)?;
+    reject_reserved_change(&role)?;
     if role.superuser {
-        refuse_superuser(cx, "must be superuser to alter superusers")?;
+        reject_superuser(cx, "must be superuser to alter superusers")?;
     } else if role.oid != cx.info.role && !may_manage_roles(cx) {
         return Err(denied("permission denied"));
     }

@@ -10,9 +10,9 @@ use super::{
     table, trigger, truncate, view,
 };
 use crate::exec::access::{ExecContext, Steps};
-use crate::parse::access::AccessStatement;
-use crate::parse::definition::{AlterAction, ObjectKind};
-use crate::parse::{Body, Definition, Statement};
+use crate::syntax::access::AccessStatement;
+use crate::syntax::definition::{AlterAction, ObjectKind};
+use crate::syntax::{Body, Definition, Statement};
 use crate::{Result, SqlError};
 use sqlparser::ast::{ObjectName, Statement as Ast};
 use std::pin::Pin;
@@ -192,7 +192,7 @@ async fn filled_schema(create: &Statement, elements: &[Statement], cx: &mut Exec
     run_within(create, cx).await?;
     let (oid, info) = schema::session_within(create, cx)?;
     for element in elements {
-        schema::refuse_elsewhere(element, oid, cx)?;
+        schema::reject_elsewhere(element, oid, cx)?;
         run_within(element, &mut cx.with_info(&info)).await?;
     }
     Ok(())

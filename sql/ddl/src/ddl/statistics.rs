@@ -6,13 +6,13 @@ use super::{change, index, owner, role};
 use crate::bind::bind_stored_expr;
 use crate::catalog::{Descriptor, ExtendedStatistics, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::{CreateStatistics, StatisticsChange};
+use crate::syntax::definition::{CreateStatistics, StatisticsChange};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 
 /// Kinds by name, and the letters of `pg_statistic_ext`.
 const KINDS: [(&str, char); 3] = [("ndistinct", 'd'), ("dependencies", 'f'), ("mcv", 'm')];
-const MOST_COLUMNS: usize = 8;
+const MAX_COLUMNS: usize = 8;
 
 pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) -> Result<()> {
     let found = table(&create.table, cx)?;
@@ -30,7 +30,7 @@ pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) 
             }
         }
     }
-    refuse_columns(&columns, &expressions)?;
+    reject_columns(&columns, &expressions)?;
     let (schema, name) = target(&create.name, cx)?;
     if named(cx, schema, &name).is_some() {
         let message = format!("statistics object \"{name}\" already exists");
@@ -67,9 +67,9 @@ fn kind(name: &Ident) -> Result<char> {
     })
 }
 
-fn refuse_columns(columns: &[i16], expressions: &[String]) -> Result<()> {
-    if columns.len() + expressions.len() > MOST_COLUMNS {
-        let message = format!("cannot have more than {MOST_COLUMNS} columns in statistics");
+fn reject_columns(columns: &[i16], expressions: &[String]) -> Result<()> {
+    if columns.len() + expressions.len() > MAX_COLUMNS {
+        let message = format!("cannot have more than {MAX_COLUMNS} columns in statistics");
         return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
     }
     if expressions.is_empty() && columns.len() < 2 {
@@ -127,15 +127,15 @@ pub(super) async fn alter(
     match wanted {
         StatisticsChange::Owner(new) => {
             own.owner = role::resolve(new, cx)?;
-            owner::require_heir(own.owner, Some(own.schema), cx)?;
+            owner::require_child(own.owner, Some(own.schema), cx)?;
         }
         StatisticsChange::Name(new) => {
             own.name = fold(new);
-            refuse_taken(own, cx)?;
+            reject_taken(own, cx)?;
         }
         StatisticsChange::Schema(new) => {
             if std::mem::replace(&mut own.schema, new_schema(new, cx)?) != own.schema {
-                refuse_taken(own, cx)?;
+                reject_taken(own, cx)?;
             }
         }
         StatisticsChange::Target(-1) => {}
@@ -146,7 +146,7 @@ pub(super) async fn alter(
     change::annotate(cx, Descriptor::Table(table)).await
 }
 
-fn refuse_taken(
+fn reject_taken(
     ExtendedStatistics { name, schema, .. }: &ExtendedStatistics,
     cx: &ExecContext<'_>,
 ) -> Result<()> {

@@ -139,7 +139,7 @@ impl StoredText {
 }
 
 /// An expression over a table as the tables below it keep it: 0A000 if it reads the whole row, whose type is another there.
-pub(super) fn for_heirs(cx: &ExecContext<'_>, parent: &TableDescriptor, text: &str) -> Result<String> {
+pub(super) fn for_children(cx: &ExecContext<'_>, parent: &TableDescriptor, text: &str) -> Result<String> {
     let (catalog, text) = (cx.txn.catalog().snapshot(), StoredText::new(text));
     if text.reads(catalog, parent, 0) {
         return Err(SqlError::new(

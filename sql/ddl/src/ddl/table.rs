@@ -5,8 +5,8 @@ use super::inherit::{self, Heritage};
 use super::{change, check, constraint, index, like, method, partition, temporary, typed};
 use crate::catalog::{Descriptor, Persistence, RowLayout, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::{CreateTable, TableElement, TableOrigin};
-use crate::parse::lexer::offset_of;
+use crate::syntax::definition::{CreateTable, TableElement, TableOrigin};
+use crate::syntax::lexer::offset_of;
 use crate::table::Partitions;
 use crate::words::TableMethod;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -122,17 +122,17 @@ async fn begin(
 ) -> Result<TableDescriptor> {
     check_options(&create.options)?;
     let is_temporary = cx.info.temporary_schema(cx.txn.catalog().snapshot()) == Some(schema);
-    let refused = |message: &str| Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
+    let rejected = |message: &str| Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     if schema == Oid::PG_CATALOG {
         let message = format!("permission denied to create \"pg_catalog.{name}\"");
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
             .with_detail("System catalog modifications are currently disallowed."));
     }
     if create.unlogged && is_temporary {
-        return refused("only temporary relations may be created in temporary schemas");
+        return rejected("only temporary relations may be created in temporary schemas");
     }
     if create.on_commit.is_some() && !is_temporary {
-        return refused("ON COMMIT can only be used on temporary tables");
+        return rejected("ON COMMIT can only be used on temporary tables");
     }
     // A partitioned table has no rows to keep anywhere.
     let using = if create.partition_by.is_some() { Some(TableMethod::Heap) } else { create.using };

@@ -34,7 +34,7 @@ pub(super) async fn copy(template: Oid, to: Oid, cx: &mut ExecContext<'_>) -> Re
         let mut copied = object.clone().in_database(to);
         match (object, &mut copied) {
             (Descriptor::Table(old), Descriptor::Table(new)) => {
-                inside.refuse_unmigrated(old)?;
+                inside.reject_unmigrated(old)?;
                 new.storage_id = fresh_storage(cx, new).await?;
                 copy_rows(&view, (&inside, old), new, cx).await?;
             }

@@ -82,7 +82,7 @@ pub async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let Some(schema) = cx.info.temporary_schema(catalog) else { return Ok(()) };
     if !cx.txn.catalog().changes().is_empty() {
-        refuse_lasting_users(schema, cx)?;
+        reject_lasting_users(schema, cx)?;
     }
     let tables = catalog.relations_in(schema).filter_map(|d| match &**d {
         Descriptor::Table(table) => Some((table.oid, table.on_commit)),
@@ -100,7 +100,7 @@ pub async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
                 Box::pin(super::drop::remove(all, cx)).await?;
             }
             _ => {
-                refuse_kept_children(table, cx)?;
+                reject_kept_children(table, cx)?;
                 let codec = super::rewrite::codec(cx, table)?;
                 // All rows are of this transaction: most often they are still with it.
                 cx.txn.open(cx.node).forget_writes(&codec.storage_span());
@@ -114,7 +114,7 @@ pub async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
 }
 
 /// 0A000 for a lasting object that uses a function, type or sequence of the session: nobody would drop it along with them.
-fn refuse_lasting_users(schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
+fn reject_lasting_users(schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let others = catalog
         .relations_in(schema)
@@ -133,7 +133,7 @@ fn refuse_lasting_users(schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
 }
 
 /// 0A000 for a table that is emptied while one that refers to it keeps its rows.
-fn refuse_kept_children(table: Oid, cx: &ExecContext<'_>) -> Result<()> {
+fn reject_kept_children(table: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let mut children = cx.txn.catalog().snapshot().referencing(table);
     match children.any(|child| child.on_commit == OnCommit::PreserveRows) {
         true => Err(SqlError::new(

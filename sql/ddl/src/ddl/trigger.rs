@@ -9,10 +9,10 @@ use super::{change, function};
 use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger, TriggerConstraint};
 use crate::exec::access::ExecContext;
 use crate::ir::{ExprKind, FromIndex};
-use crate::parse::definition::CreateTrigger;
+use crate::syntax::definition::CreateTrigger;
 use crate::plan::trigger_condition;
 use crate::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
-use crate::{Oid, Result, SqlError, SqlState, bind, parse, privilege};
+use crate::{Oid, Result, SqlError, SqlState, bind, syntax, privilege};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 use txn::TableMode;
 
@@ -20,7 +20,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     let mut table = relation::for_new(create, cx)?;
     let (role, catalog) = (cx.info.role, cx.txn.catalog().snapshot());
     relation::require_trigger(catalog, role, &table)?;
-    relation::refuse_misplaced(create, catalog, &table)?;
+    relation::reject_misplaced(create, catalog, &table)?;
     change::lock_table(cx, &table, TableMode::ShareRowExclusive).await?;
     let function = function::find(&create.function, Some(&[]), cx)?.ok_or_else(|| {
         let message = format!("function {}() does not exist", display(&create.function));
@@ -34,7 +34,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     }
     let column = |name: &Ident| super::index::column_number(&table, &fold(name));
     let columns = create.columns.iter().map(column).collect::<Result<_>>()?;
-    refuse_tables(create)?;
+    reject_tables(create)?;
     let constraint = match &create.constraint {
         Some((deferral, referenced)) => {
             let referenced = referenced.as_ref().map(|name| names::table(name, cx)).transpose()?;
@@ -69,12 +69,12 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         let catalog = cx.txn.catalog().snapshot();
         let check = |text: &str, tree: &Expr| check_condition(&trigger, &table, (text, tree), catalog, role);
         // Only what was written has places in the statement.
-        parse::with_expression(kept, |tree| check(kept, tree)).map_err(|fault| match check("", written) {
+        syntax::with_expression(kept, |tree| check(kept, tree)).map_err(|fault| match check("", written) {
             Err(placed) if placed.code() == fault.code() => placed,
             _ => fault.unplaced(),
         })?;
     }
-    cloned::refuse_new(&table, &trigger, create.or_replace)?;
+    cloned::reject_new(&table, &trigger, create.or_replace)?;
     let oid = table.oid;
     match table.triggers.iter_mut().find(|known| known.name == trigger.name) {
         Some(known) if create.or_replace && known.constraint.is_some() => {
@@ -98,7 +98,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
 }
 
 /// Rejects REFERENCING where PostgreSQL does.
-fn refuse_tables(create: &CreateTrigger) -> Result<()> {
+fn reject_tables(create: &CreateTrigger) -> Result<()> {
     let (old, new) = (create.old_table.as_ref().map(fold), create.new_table.as_ref().map(fold));
     if old.is_none() && new.is_none() {
         return Ok(());

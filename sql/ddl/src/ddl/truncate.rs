@@ -19,7 +19,7 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
     let mut all = Emptied::default();
     for target in &truncate.table_names {
         let table = names::table(&target.name, cx)?;
-        refuse_table(cx, &table, target.only)?;
+        reject_table(cx, &table, target.only)?;
         all.add(table.oid);
         for member in cx.txn.catalog().snapshot().family(table.oid).into_iter().filter(|_| !target.only) {
             if !family::is_of_other_session(cx, member) {
@@ -30,7 +30,7 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
     add_referencing(&mut all, matches!(truncate.cascade, Some(CascadeOption::Cascade)), cx)?;
     for table in &all.in_order {
         let table = index::current(cx, *table)?;
-        change::refuse_waiting(cx, &table, "TRUNCATE")?;
+        change::reject_waiting(cx, &table, "TRUNCATE")?;
         change::exclude_users(cx, &table).await?;
     }
     for table in &all.in_order {
@@ -64,7 +64,7 @@ impl Emptied {
 }
 
 /// The privilege on a table is that on all below it.
-fn refuse_table(cx: &ExecContext<'_>, table: &TableDescriptor, only: bool) -> Result<()> {
+fn reject_table(cx: &ExecContext<'_>, table: &TableDescriptor, only: bool) -> Result<()> {
     if table.materialized.is_some() {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is not a table", table.name)));
     }
@@ -102,7 +102,7 @@ fn add_referencing(all: &mut Emptied, cascade: bool, cx: &mut ExecContext<'_>) -
             }
             let message = format!("truncate cascades to table \"{name}\"");
             cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
-            refuse_table(cx, child, false)?;
+            reject_table(cx, child, false)?;
             all.add(child.oid);
         }
         at += 1;

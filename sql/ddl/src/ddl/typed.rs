@@ -4,7 +4,7 @@ use super::names::display;
 use super::{alter, change, column, family, types};
 use crate::catalog::{Column, CompositeDescriptor, Descriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
-use crate::parse::definition::AlterAction;
+use crate::syntax::definition::AlterAction;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
@@ -16,7 +16,7 @@ pub(super) fn add_columns(
 ) -> Result<()> {
     let of = type_named(name, cx)?;
     for attribute in of.columns.iter().filter(|attribute| !attribute.dropped) {
-        column::refuse_system_name(&attribute.name)?;
+        column::reject_system_name(&attribute.name)?;
         column::push(table, Column::new(0, attribute.name.clone(), attribute.ty))?;
     }
     table.of_type = of.oid;
@@ -27,7 +27,7 @@ fn type_named(name: &ObjectName, cx: &ExecContext<'_>) -> Result<CompositeDescri
     let shown = display(name);
     match types::find(name, cx)?.as_deref() {
         Some(Descriptor::Composite(found)) => Ok(found.clone()),
-        Some(_) => Err(refused(format!("type {shown} is not a composite type"))),
+        Some(_) => Err(rejected(format!("type {shown} is not a composite type"))),
         None => {
             let message = format!("type \"{shown}\" does not exist");
             Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message))
@@ -35,7 +35,7 @@ fn type_named(name: &ObjectName, cx: &ExecContext<'_>) -> Result<CompositeDescri
     }
 }
 
-fn refused(message: impl Into<String>) -> SqlError {
+fn rejected(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
 }
 
@@ -49,13 +49,13 @@ pub(super) async fn alter(
         Some(name) => {
             let of = type_named(name, cx)?;
             if table.parents().next().is_some() {
-                return Err(refused("typed tables cannot inherit"));
+                return Err(rejected("typed tables cannot inherit"));
             }
             require_columns(&table, &of)?;
             of.oid
         }
         None if table.of_type == Oid::NONE => {
-            return Err(refused(format!("\"{}\" is not a typed table", table.name)));
+            return Err(rejected(format!("\"{}\" is not a typed table", table.name)));
         }
         None => Oid::NONE,
     };
@@ -88,7 +88,7 @@ fn require_columns(table: &TableDescriptor, of: &CompositeDescriptor) -> Result<
 }
 
 /// 42809 for a change of the columns that the type prescribes.
-pub(super) fn refuse_change(table: &TableDescriptor, action: &AlterAction) -> Result<()> {
+pub(super) fn reject_change(table: &TableDescriptor, action: &AlterAction) -> Result<()> {
     let what = match action {
         _ if table.of_type == Oid::NONE => return Ok(()),
         AlterAction::AddColumn { .. } => "add column to",
@@ -97,7 +97,7 @@ pub(super) fn refuse_change(table: &TableDescriptor, action: &AlterAction) -> Re
         AlterAction::RenameColumn { .. } => "rename column of",
         _ => return Ok(()),
     };
-    Err(refused(format!("cannot {what} typed table")))
+    Err(rejected(format!("cannot {what} typed table")))
 }
 
 /// Does to the tables of a type what is about to happen to an attribute; 2BP01 if `only` the type is to change.

@@ -8,7 +8,7 @@ use crate::catalog::{
 };
 use crate::exec::access::{ExecContext, TableReader};
 use crate::expr::EvalContext;
-use crate::parse::definition::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
+use crate::syntax::definition::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
 use crate::types::EnumValue;
 
 use super::binding::{self, bind_default, usable_type};
@@ -19,7 +19,7 @@ use sqlparser::ast::{Expr, Ident, ObjectName, TableConstraint};
 use std::sync::Arc;
 
 /// Bytes of a label (NAMEDATALEN - 1).
-const LONGEST_LABEL: usize = 63;
+const MAX_LABEL_LENGTH: usize = 63;
 
 pub(super) async fn create_enum(
     name: &ObjectName,
@@ -40,9 +40,9 @@ pub(super) async fn create_enum(
 }
 
 fn check_label(label: &str) -> Result<()> {
-    if label.len() > LONGEST_LABEL {
+    if label.len() > MAX_LABEL_LENGTH {
         return Err(SqlError::new(SqlState::INVALID_NAME, format!("invalid enum label \"{label}\""))
-            .with_detail(format!("Labels must be {LONGEST_LABEL} bytes or less.")));
+            .with_detail(format!("Labels must be {MAX_LABEL_LENGTH} bytes or less.")));
     }
     Ok(())
 }
@@ -123,7 +123,7 @@ pub(super) fn find(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Option<Arc
 }
 
 /// 2BP01 for a type that an extension brings.
-pub(super) fn refuse_member(name: &ObjectName, cx: &ExecContext<'_>) -> Result<()> {
+pub(super) fn reject_member(name: &ObjectName, cx: &ExecContext<'_>) -> Result<()> {
     let Some(extension) = named(name, cx)?.and_then(extension::bringing) else { return Ok(()) };
     let (name, extension) = (display(name), extension.name);
     let message = format!("cannot drop type {name} because extension {extension} requires it");
@@ -153,7 +153,7 @@ pub(super) async fn alter(
         let message = format!("type \"{}\" does not exist", display(name));
         SqlError::new(SqlState::UNDEFINED_OBJECT, message)
     })?;
-    composite::refuse_row_type(&found)?;
+    composite::reject_row_type(&found)?;
     let owner = drop::owner_of(&found, cx.txn.catalog().snapshot());
     change::require_owner(cx, "type", &shown(&found, cx), owner)?;
     let mut ty = match &*found {
@@ -388,7 +388,7 @@ async fn check_rows(
                         Some(check) => !check.holds(&eval, value)?,
                     };
                     if fails {
-                        return Err(refused(&table, column, check.is_some()));
+                        return Err(rejected(&table, column, check.is_some()));
                     }
                 }
             }
@@ -397,7 +397,7 @@ async fn check_rows(
     Ok(())
 }
 
-fn refused(table: &TableDescriptor, column: &Column, by_check: bool) -> SqlError {
+fn rejected(table: &TableDescriptor, column: &Column, by_check: bool) -> SqlError {
     let on = format!("column \"{}\" of table \"{}\"", column.name, table.name);
     if by_check {
         let message = format!("{on} contains values that violate the new constraint");

@@ -59,7 +59,7 @@ async fn add(
     index.name = name.map_or_else(|| generated_name(cx, &table, &index), fold);
     // The name of an index is rejected when that is made.
     if cx.txn.catalog().snapshot().relation(table.schema, &index.name).is_none() {
-        constraint::refuse_taken(cx, &table, &index.name)?;
+        constraint::reject_taken(cx, &table, &index.name)?;
     }
     let made = if index.primary {
         forbid_nulls_below(cx, &table, &index.columns, only).await?;
@@ -108,7 +108,7 @@ async fn forbid_nulls_below(
 async fn forbid_nulls(cx: &mut ExecContext<'_>, table: &mut TableDescriptor, numbers: &[i16]) -> Result<()> {
     for at in numbers.iter().map(|number| *number as usize - 1) {
         if !table.columns[at].not_null {
-            rewrite::refuse_nulls(cx, table, at).await?;
+            rewrite::reject_nulls(cx, table, at).await?;
             table.columns[at].not_null = true;
         }
     }
@@ -200,7 +200,7 @@ pub(super) async fn using_index(
         let message = format!("index \"{name}\" does not exist");
         return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
     };
-    refuse_unfit(&table, &index)?;
+    reject_unfit(&table, &index)?;
     if index.parent != Oid::NONE && deferral.is_deferrable() {
         return Err(SqlError::not_built("a deferrable constraint on a part of a partitioned index"));
     }
@@ -227,7 +227,7 @@ pub(super) async fn using_index(
     Ok(())
 }
 
-fn refuse_unfit(table: &TableDescriptor, index: &IndexDescriptor) -> Result<()> {
+fn reject_unfit(table: &TableDescriptor, index: &IndexDescriptor) -> Result<()> {
     let (name, not_ready) = (&index.name, SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE);
     if index.constraint != Oid::NONE {
         return Err(SqlError::new(

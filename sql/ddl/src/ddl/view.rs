@@ -7,8 +7,8 @@ use crate::bind::{Layer, Names, bind_stored, bind_unread};
 use crate::catalog::{Column, Descriptor, StoredQuery, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::ir::Query;
-use crate::parse::Statement;
-use crate::parse::definition::CreateView;
+use crate::syntax::Statement;
+use crate::syntax::definition::CreateView;
 use crate::pgcatalog::bound_view;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState, settings};
@@ -17,7 +17,7 @@ use sqlparser::ast::{Expr, Ident};
 pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Result<()> {
     check_options(&create.options)?;
     let (query, stored) = unread(cx, &create.query)?;
-    refuse_unchecked(&create.options, &query)?;
+    reject_unchecked(&create.options, &query)?;
     let mut columns =
         columns(cx, &query, &create.columns, "CREATE VIEW specifies more column names than columns")?;
     let is_temporary = create.temporary || reads_temporary(cx, &stored);
@@ -33,7 +33,7 @@ pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Res
         };
         change::require_owner(cx, "view", &name, old.owner)?;
         change::exclude_users(cx, &old.as_table()).await?;
-        refuse_other_columns(cx, &old.columns, &columns)?;
+        reject_other_columns(cx, &old.columns, &columns)?;
         for (column, old) in columns.iter_mut().zip(&old.columns) {
             (column.acl, column.comment) = (old.acl.clone(), old.comment.clone());
             column.default.clone_from(&old.default);
@@ -79,7 +79,7 @@ fn check_options(options: &[(String, String)]) -> Result<()> {
 }
 
 /// 0A000 for a check option of a view that no row is written through.
-fn refuse_unchecked(options: &[(String, String)], query: &Query) -> Result<()> {
+fn reject_unchecked(options: &[(String, String)], query: &Query) -> Result<()> {
     if !options.iter().any(|(name, _)| name == "check_option") {
         return Ok(());
     }
@@ -98,7 +98,7 @@ pub(super) fn check_new_options(
 ) -> Result<()> {
     check_options(options)?;
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
-    refuse_unchecked(options, &bound_view(&names, view)?)
+    reject_unchecked(options, &bound_view(&names, view)?)
 }
 
 /// SET and DROP DEFAULT.
@@ -173,23 +173,23 @@ pub(super) fn columns(
 }
 
 /// CREATE OR REPLACE VIEW may add columns at the end, and nothing else.
-fn refuse_other_columns(cx: &ExecContext<'_>, old: &[Column], new: &[Column]) -> Result<()> {
-    let refused = |message| SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message);
+fn reject_other_columns(cx: &ExecContext<'_>, old: &[Column], new: &[Column]) -> Result<()> {
+    let rejected = |message| SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message);
     if new.len() < old.len() {
-        return Err(refused("cannot drop columns from view".to_owned()));
+        return Err(rejected("cannot drop columns from view".to_owned()));
     }
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     for (old, new) in old.iter().zip(new) {
         if old.name != new.name {
             let message = format!("cannot change name of view column \"{}\" to \"{}\"", old.name, new.name);
-            return Err(refused(message)
+            return Err(rejected(message)
                 .with_hint("Use ALTER VIEW ... RENAME COLUMN ... to change name of view column instead."));
         }
         // A view that an earlier build created has the base types of domains.
         let accepted = [new.ty, names.catalog.base_type(new.ty)];
         if !accepted.iter().any(|ty| (ty.oid, ty.typmod) == (old.ty.oid, old.ty.typmod)) {
             let name = |ty: TypeRef| names.format_type(ty.oid, ty.typmod);
-            return Err(refused(format!(
+            return Err(rejected(format!(
                 "cannot change data type of view column \"{}\" from {} to {}",
                 old.name,
                 name(old.ty),

@@ -61,7 +61,7 @@ pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSessio
     let filler = Filler { catalog: &catalog, codec: &codec, built, info: &info, locks };
     let Some(record) = filler.block(record).await? else { return Ok(Step::Last) };
     if record.kind == JobKind::Successor {
-        successor::refuse_unfit(node, &record, &node.db.view(node.db.snapshot_ts())).await?;
+        successor::reject_unfit(node, &record, &node.db.view(node.db.snapshot_ts())).await?;
     }
     *job.record.lock() = record;
     Ok(Step::More)

@@ -17,17 +17,17 @@ use tokio::time::Instant;
 use txn::{LockObject, LockScope, LockSession, TableMode, Transaction, TxnOptions, WaitPolicy};
 
 /// Runs a job to its end. On an error the index is gone, unless the node stops: then the job goes on when it restarts.
-/// `patience` is the session's `lock_timeout`, `cancel` what may end its wait for the job.
+/// `lock_timeout` is the session's `lock_timeout`, `cancel` what may end its wait for the job.
 pub async fn run(
     node: &Arc<SqlNode>,
     job: &Arc<Job>,
     locks: &LockSession,
-    patience: Option<Duration>,
+    lock_timeout: Option<Duration>,
     cancel: &CancelToken,
 ) -> Result<()> {
     let ended = tokio::select! {
         biased;
-        ended = steps(node, job, locks, patience, cancel) => ended,
+        ended = steps(node, job, locks, lock_timeout, cancel) => ended,
         error = early_end(job, cancel) => Err(error),
     };
     match ended {
@@ -56,14 +56,14 @@ async fn steps(
     node: &Arc<SqlNode>,
     job: &Arc<Job>,
     locks: &LockSession,
-    patience: Option<Duration>,
+    lock_timeout: Option<Duration>,
     cancel: &CancelToken,
 ) -> Result<()> {
     loop {
         await_order(job, locks).await?;
-        let _table = TableHold::take(job, locks, patience).await?;
+        let _table = TableHold::take(job, locks, lock_timeout).await?;
         if !job.is_kept.load(Ordering::Acquire) {
-            await_writers(job, locks, patience).await?;
+            await_writers(job, locks, lock_timeout).await?;
         }
         job.progress.lock().phase = Phase::Filling;
         let table = table_of(&job.record.lock());
@@ -131,9 +131,9 @@ impl TableHold<'_> {
     async fn take<'l>(
         job: &Job,
         locks: &'l LockSession,
-        patience: Option<Duration>,
+        lock_timeout: Option<Duration>,
     ) -> Result<TableHold<'l>> {
-        let (table, wait) = (table_of(&job.record.lock()), WaitPolicy::Wait { timeout: patience });
+        let (table, wait) = (table_of(&job.record.lock()), WaitPolicy::Wait { timeout: lock_timeout });
         locks.lock(table, TableHold::MODE, LockScope::Session, wait).await.map_err(txn_error)?;
         Ok(TableHold { locks, table })
     }
@@ -151,11 +151,11 @@ pub(super) fn table_of(record: &JobRecord) -> LockObject {
 
 /// Waits for the end of those who may change rows and do not know the index: they hold locks of the table that they took before
 /// they looked at its schema.
-async fn await_writers(job: &Job, locks: &LockSession, patience: Option<Duration>) -> Result<()> {
+async fn await_writers(job: &Job, locks: &LockSession, lock_timeout: Option<Duration>) -> Result<()> {
     job.progress.lock().phase = Phase::AwaitingWriters;
     let tell = |holders| job.progress.lock().holders = holders;
     let table = table_of(&job.record.lock());
-    locks.await_holders(table, TableMode::Share, patience, tell).await.map_err(txn_error)?;
+    locks.await_holders(table, TableMode::Share, lock_timeout, tell).await.map_err(txn_error)?;
     job.is_kept.store(true, Ordering::Release);
     Ok(())
 }

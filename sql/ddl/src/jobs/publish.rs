@@ -118,7 +118,7 @@ impl<'a> End<'a> {
         exclude_users(&mut self.txn, table_of(self.record)).await?;
         // What the last writers have left.
         self.txn.start_statement();
-        successor::refuse_unfit(self.node, self.record, &self.txn.view()).await?;
+        successor::reject_unfit(self.node, self.record, &self.txn.view()).await?;
         let Some(Descriptor::Table(old)) = self.latest(self.record.table).await? else { return Ok(false) };
         let Some(Descriptor::Successor(successor)) = self.latest(self.record.id).await? else {
             return Ok(false);

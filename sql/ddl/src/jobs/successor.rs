@@ -11,18 +11,18 @@ use storage::engine::Direction;
 use txn::{KvBlock, ReadView};
 
 /// The error of a row that `view` shows and that has no next version.
-pub(super) async fn refuse_unfit(node: &SqlNode, record: &JobRecord, view: &ReadView) -> Result<()> {
+pub(super) async fn reject_unfit(node: &SqlNode, record: &JobRecord, view: &ReadView) -> Result<()> {
     let Some(catalog) = node.catalog.snapshot(record.database) else { return Ok(()) };
     let Some(table) = catalog.table(record.table) else { return Ok(()) };
     let codec = TableCodec::of(&catalog, record.table)?;
     let Some(successor) = codec.successor() else { return Ok(()) };
-    let mut refusals = KvBlock::default();
-    view.scan(successor.refusals(), Direction::Forward)
-        .next_block(1, 1 << 10, &mut refusals)
+    let mut rejections = KvBlock::default();
+    view.scan(successor.rejections(), Direction::Forward)
+        .next_block(1, 1 << 10, &mut rejections)
         .await
         .map_err(txn_error)?;
-    let Some((refusal, _)) = refusals.iter().next() else { return Ok(()) };
-    let key = codec.key_from_suffix(successor.refused(refusal));
+    let Some((rejection, _)) = rejections.iter().next() else { return Ok(()) };
+    let key = codec.key_from_suffix(successor.rejected(rejection));
     let row = view.get(&key).await.map_err(txn_error)?;
     let row = row.ok_or_else(|| SqlError::internal("a refusal without its row"))?;
     let mut values = vec![Datum::Null; codec.width()];

@@ -8,7 +8,7 @@ use crate::types::{Datum, TypeRef, compare, output};
 use std::sync::OnceLock;
 
 /// Longer values are counted, not compared.
-const LONGEST: usize = 1024;
+const MAX_LENGTH: usize = 1024;
 
 /// How often the sample has a value.
 #[derive(Clone, Copy, Default)]
@@ -47,7 +47,7 @@ pub(super) fn column_statistics(ty: TypeRef, column: usize, sample: &[Kept], row
         correlation: None,
         values: OnceLock::new(),
     };
-    values.retain(|(_, value)| width(value) <= LONGEST);
+    values.retain(|(_, value)| width(value) <= MAX_LENGTH);
     if values.is_empty() || !(of_labels || key_kind(ty.oid).is_some()) {
         return statistics;
     }

@@ -74,7 +74,7 @@ fn numbered<T: Eq + Hash>(values: impl Iterator<Item = T>) -> Numbers {
 }
 
 fn count(numbers: &[u32]) -> usize {
-    numbers.iter().max().map_or(0, |most| *most as usize + 1)
+    numbers.iter().max().map_or(0, |max| *max as usize + 1)
 }
 
 fn distinct_of(numbers: &[u32], columns: &[i16], sample: &[Kept], rows: u64) -> f64 {

@@ -19,7 +19,7 @@ const SAMPLE: usize = 300 * TARGET;
 /// Rows beyond them that are gathered before the smallest are sought.
 const SPARE: usize = SAMPLE / 4;
 /// Memory of a sample: of wide rows it has fewer.
-const MOST_BYTES: usize = 64 << 20;
+const MAX_BYTES: usize = 64 << 20;
 
 #[derive(Clone, Default)]
 pub(super) struct Sample {
@@ -28,7 +28,7 @@ pub(super) struct Sample {
     kept: Vec<Kept>,
     bytes: usize,
     /// Rows that draw a greater number are not among the smallest.
-    most: Option<u64>,
+    max: Option<u64>,
 }
 
 #[derive(Clone)]
@@ -103,8 +103,8 @@ impl Sample {
 
     /// Adds the rows of a table below, behind its own.
     pub(super) fn add(&mut self, below: &Sample, columns: &ColumnMap) {
-        if let Some(most) = below.most {
-            self.narrow(most);
+        if let Some(max) = below.max {
+            self.narrow(max);
         }
         for kept in &below.kept {
             if self.takes(kept.drawn) {
@@ -126,7 +126,7 @@ impl Sample {
     }
 
     fn takes(&self, drawn: u64) -> bool {
-        self.most.is_none_or(|most| drawn <= most)
+        self.max.is_none_or(|max| drawn <= max)
     }
 
     pub(super) fn offer(&mut self, row: Kept) {
@@ -137,23 +137,23 @@ impl Sample {
         self.kept.push(row);
         if self.kept.len() >= SAMPLE + SPARE {
             self.cut(SAMPLE);
-        } else if self.bytes > MOST_BYTES {
+        } else if self.bytes > MAX_BYTES {
             self.cut((self.kept.len() * 3 / 4).max(1));
         }
     }
 
     fn cut(&mut self, rows: usize) {
         if self.kept.len() > rows {
-            let most = self.kept.select_nth_unstable_by_key(rows - 1, |kept| kept.drawn).1.drawn;
-            self.narrow(most);
+            let max = self.kept.select_nth_unstable_by_key(rows - 1, |kept| kept.drawn).1.drawn;
+            self.narrow(max);
         }
     }
 
     /// Leaves out the rows that draw a greater number.
-    pub(super) fn narrow(&mut self, most: u64) {
-        if self.takes(most) {
-            self.most = Some(most);
-            self.kept.retain(|kept| kept.drawn <= most);
+    pub(super) fn narrow(&mut self, max: u64) {
+        if self.takes(max) {
+            self.max = Some(max);
+            self.kept.retain(|kept| kept.drawn <= max);
             self.bytes = self.kept.iter().map(Kept::memory).sum();
         }
     }

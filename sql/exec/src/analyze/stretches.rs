@@ -21,7 +21,7 @@ use txn::{KvBlock, ReadView};
 
 /// Cells of a table; of one with wide rows only as many as have key ranges of `ALL_BYTES`.
 const CELLS: usize = 512;
-const LEAST_CELLS: usize = 16;
+const MIN_CELLS: usize = 16;
 const ALL_BYTES: usize = 32 << 20;
 /// Rows and bytes of a key range at most.
 const STRETCH_ROWS: usize = 128;
@@ -29,7 +29,7 @@ const STRETCH_BYTES: usize = 256 << 10;
 /// Bytes from which the halves of a cell are weighed on the way to its key range: of fewer the engine counts the entries.
 const TOLD_BYTES: u64 = 4 << 20;
 /// The smallest share of a half: rows that are in memory have next to no bytes.
-const LEAST_SHARE: f64 = 0.1;
+const MIN_SHARE: f64 = 0.1;
 /// The share of the table that may be short of rows in the sample, so that one unlikely key range does not empty it.
 const THIN: f64 = 0.1;
 
@@ -122,7 +122,7 @@ impl Walk<'_> {
     async fn cells(&mut self, span: Span) -> Result<Vec<Cell>> {
         let bytes = self.bytes(&span).await?;
         let (mut open, mut done) = (vec![Cell { span, share: 1.0, bytes }], vec![]);
-        while open.len() + done.len() < (ALL_BYTES / self.widest).clamp(LEAST_CELLS, CELLS)
+        while open.len() + done.len() < (ALL_BYTES / self.widest).clamp(MIN_CELLS, CELLS)
             && let Some(largest) = (0..open.len()).max_by(|a, b| open[*a].by_size(&open[*b]))
         {
             let cell = open.swap_remove(largest);
@@ -166,7 +166,7 @@ impl Walk<'_> {
             true => (self.bytes(&low).await?, self.bytes(&high).await?),
             false => (0, 0),
         };
-        let part = ((below + 1) as f64 / (below + above + 2) as f64).clamp(LEAST_SHARE, 1.0 - LEAST_SHARE);
+        let part = ((below + 1) as f64 / (below + above + 2) as f64).clamp(MIN_SHARE, 1.0 - MIN_SHARE);
         Ok([
             Cell { span: low, share: cell.share * part, bytes: below },
             Cell { span: high, share: cell.share * (1.0 - part), bytes: above },

@@ -28,7 +28,7 @@ pub mod trigger;
 
 pub use bulk::{BulkRows, Taken, first_taken};
 pub use deferred::check_waiting;
-pub use foreign_key::{check_all_references, refuse_leaving};
+pub use foreign_key::{check_all_references, reject_leaving};
 pub use modify::CopiedRows;
 pub(crate) use modify::integer_of;
 pub use references::Hold;

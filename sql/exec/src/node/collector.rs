@@ -19,12 +19,12 @@ const TURNS: u32 = 20;
 const BTREE_TURNS: u32 = 10;
 /// Bounds of the pause between two rounds.
 const SHORTEST: Duration = Duration::from_millis(50);
-const LONGEST: Duration = Duration::from_secs(10);
+const MAX_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Collects until the node stops.
 pub(super) fn start(node: &Arc<SqlNode>) {
     let began = Instant::now();
-    let pause = (node.db.gc_ttl() / TURNS).clamp(SHORTEST, LONGEST);
+    let pause = (node.db.gc_ttl() / TURNS).clamp(SHORTEST, MAX_INTERVAL);
     // Apart, because rewriting a table takes long and the safe point must go on.
     spawn(
         node,
@@ -39,7 +39,7 @@ pub(super) fn start(node: &Arc<SqlNode>) {
             node.db.collect_garbage().await.map_err(txn_error)
         }),
     );
-    let pause = (node.db.btree_gc_ttl() / BTREE_TURNS).clamp(SHORTEST, LONGEST);
+    let pause = (node.db.btree_gc_ttl() / BTREE_TURNS).clamp(SHORTEST, MAX_INTERVAL);
     spawn(
         node,
         every(pause, Arc::downgrade(node), async move |node: Arc<SqlNode>| {

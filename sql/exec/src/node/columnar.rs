@@ -11,7 +11,7 @@ use std::sync::atomic::AtomicU64;
 use storage::key::prefix_span;
 
 /// Tables that are remembered for one scan; with more of them the set is cleared.
-const MOST_SEEN: usize = 65_536;
+const MAX_SEEN: usize = 65_536;
 
 /// Tables go by their storage id here.
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl ColumnarWork {
     /// Notes a scan of a table without a copy; returns whether it had one before.
     pub(crate) fn is_scanned_again(&self, codec: &TableCodec) -> bool {
         let mut state = self.state.lock();
-        if state.seen.len() >= MOST_SEEN {
+        if state.seen.len() >= MAX_SEEN {
             state.seen.clear();
         }
         !state.seen.insert(codec.table.storage_id)

@@ -9,9 +9,9 @@ use tokio::time::Instant;
 use txn::Fence;
 
 /// Streams that are open at once. Each is a file descriptor on both nodes, and a session can keep any number of portals open.
-const MOST_STREAMS: usize = 64;
+const MAX_STREAMS: usize = 64;
 /// The maximum number of idle streams.
-const MOST_IDLE: usize = 32;
+const MAX_IDLE: usize = 32;
 /// How long a stream gets new statements. Then the cluster is consulted again for nodes that have joined or are draining.
 const STREAM_LASTS: Duration = Duration::from_secs(5);
 
@@ -41,7 +41,7 @@ pub struct Followers {
 impl Default for Followers {
     fn default() -> Followers {
         Followers {
-            places: Arc::new(Semaphore::new(MOST_STREAMS)),
+            places: Arc::new(Semaphore::new(MAX_STREAMS)),
             idle: Mutex::default(),
             last: Mutex::default(),
         }
@@ -63,7 +63,7 @@ impl Followers {
     /// Takes back a stream whose statement has ended.
     pub fn put(&self, line: Line) {
         let mut idle = self.idle.lock();
-        if idle.len() < MOST_IDLE {
+        if idle.len() < MAX_IDLE {
             idle.push(line);
         }
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use txn::Key;
 
 /// Rows that one transaction lets others know of. Everybody who writes looks at all of them.
-const MOST_ROWS: usize = 1000;
+const MAX_ROWS: usize = 1000;
 
 struct PendingRow {
     /// The transaction's number.
@@ -71,7 +71,7 @@ impl Published {
     ) -> Result<Option<Key>> {
         let mut rows = self.rows.0.lock();
         let other = first(rows.get(&index), self.owner, stands_against)?;
-        if other.is_none() && self.count < MOST_ROWS {
+        if other.is_none() && self.count < MAX_ROWS {
             self.count += 1;
             let row = PendingRow { owner: self.owner, entry: entry.clone(), values: values.to_vec() };
             rows.entry(index).or_default().push(row);

@@ -25,7 +25,7 @@ use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
 use tokio::task::JoinHandle;
 
 /// The minimum memory that queries together get: below it no sort can even spill.
-const LEAST_MEMORY: usize = 64 << 20;
+const MIN_MEMORY: usize = 64 << 20;
 /// Memory that a sort keeps back for merging its spilled runs.
 const SORT_RESERVE: usize = 1 << 20;
 
@@ -34,12 +34,12 @@ const MEMORY_OF_ONE: usize = 64 << 20;
 /// A query that has waited this long for a slot runs anyway: its session may hold locks that others wait for. No query holds a
 /// slot while it waits for a lock: queries that lock rows need none, and one whose rows are not fetched meanwhile releases its
 /// slot (`UNREAD`).
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 /// A query whose rows nobody has fetched for so long gives its slot away.
 const UNREAD: Duration = Duration::from_secs(1);
 
 /// Calls of user-defined functions that queries may wait for at once: each holds a thread.
-const MOST_CALLS: usize = 8192;
+const MAX_CALLS: usize = 8192;
 
 /// One thread builds a join's hash table for all, up to so many rows divided by the threads that wait for it. Beyond,
 /// both sides are copied into partitions, which costs more than the wait while threads are few.
@@ -100,7 +100,7 @@ impl Engine {
     /// `memory` bytes for queries, cached columns and what the store holds (`store_holds`). Half of it is for the operators of
     /// all running queries together; what does not fit spills to the system's temporary directory, or fails with 53200.
     pub fn new(memory: usize, planner: MakePlanner) -> Result<Engine> {
-        let memory = memory.max(LEAST_MEMORY);
+        let memory = memory.max(MIN_MEMORY);
         let runtime = RuntimeEnvBuilder::new()
             .with_memory_pool(Arc::new(QueryMemory::new(memory, memory / 2)))
             .with_disk_manager_builder(DiskManagerBuilder::default())
@@ -117,10 +117,10 @@ impl Engine {
             single,
             parallel,
             turns,
-            calls: Semaphore::new(MOST_CALLS),
+            calls: Semaphore::new(MAX_CALLS),
             array_places: memory / ARRAY_PART / size_of::<u32>(),
-            normal: ThreadSet::new(Priority::Normal, cores, MOST_CALLS)?,
-            low: ThreadSet::new(Priority::Low, cores, MOST_CALLS)?,
+            normal: ThreadSet::new(Priority::Normal, cores, MAX_CALLS)?,
+            low: ThreadSet::new(Priority::Low, cores, MAX_CALLS)?,
         })
     }
 
@@ -165,14 +165,14 @@ impl Engine {
         plan: Arc<dyn ExecutionPlan>,
         threads: Threads,
         priority: Priority,
-        most_rows: f64,
+        max_rows: f64,
     ) -> Result<Batches> {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
-        let context = self.context(threads, most_rows);
+        let context = self.context(threads, max_rows);
         let turns = (threads == Threads::All).then(|| self.turns.clone());
         let run = async move {
             let mut turn = match turns {
-                Some(turns) => tokio::time::timeout(PATIENCE, turns.acquire_owned()).await.ok(),
+                Some(turns) => tokio::time::timeout(TIMEOUT, turns.acquire_owned()).await.ok(),
                 None => None,
             };
             let mut stream = match execute_stream(plan, context) {
@@ -199,14 +199,14 @@ impl Engine {
         Ok(Batches { rows, task })
     }
 
-    fn context(&self, threads: Threads, most_rows: f64) -> Arc<TaskContext> {
+    fn context(&self, threads: Threads, max_rows: f64) -> Arc<TaskContext> {
         let session = self.session(threads);
         if threads != Threads::All {
             return session.task_ctx();
         }
         let mut config = session.config().clone();
         let places = &mut config.options_mut().execution.perfect_hash_join_small_build_threshold;
-        *places = self.array_places.min((2.0 * most_rows) as usize).max(*places);
+        *places = self.array_places.min((2.0 * max_rows) as usize).max(*places);
         Arc::new(TaskContext::from(session).with_session_config(config))
     }
 

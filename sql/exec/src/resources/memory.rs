@@ -30,7 +30,7 @@ struct State {
 }
 
 /// Why an operator does not get what it requests.
-enum Refused {
+enum Rejected {
     /// Cached columns have it.
     Columns,
     /// There is no more; so much is free.
@@ -78,20 +78,20 @@ impl QueryMemory {
         }
     }
 
-    fn take(&self, reservation: &MemoryReservation, more: usize) -> Result<(), Refused> {
+    fn take(&self, reservation: &MemoryReservation, more: usize) -> Result<(), Rejected> {
         let mut state = self.state.lock();
-        let most = self.operators.min(self.size.saturating_sub(state.others) / 3 * 2);
+        let max = self.operators.min(self.size.saturating_sub(state.others) / 3 * 2);
         let wanted = state.operators + more;
-        let plenty = wanted <= most / 4 * 3;
-        let share = most / state.spillers.max(1);
+        let plenty = wanted <= max / 4 * 3;
+        let share = max / state.spillers.max(1);
         let fair = !reservation.consumer().can_spill() || reservation.size() + more <= share;
-        if !plenty && (!fair || wanted > most) {
-            return Err(Refused::Full(most.saturating_sub(state.operators)));
+        if !plenty && (!fair || wanted > max) {
+            return Err(Rejected::Full(max.saturating_sub(state.operators)));
         }
         state.operators = wanted;
         if state.sum() > self.size {
             state.operators -= more;
-            return Err(Refused::Columns);
+            return Err(Rejected::Columns);
         }
         Ok(())
     }
@@ -133,8 +133,8 @@ impl MemoryPool for QueryMemory {
         loop {
             let left = match self.take(reservation, additional) {
                 Ok(()) => return Ok(()),
-                Err(Refused::Full(left)) => left,
-                Err(Refused::Columns) => match self.columns.give_up_oldest() {
+                Err(Rejected::Full(left)) => left,
+                Err(Rejected::Columns) => match self.columns.give_up_oldest() {
                     Some(bytes) => {
                         self.give_up(bytes);
                         continue;

@@ -49,8 +49,8 @@ impl AggregateState for NumericSpread {
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
-        let least = if self.spread.population { 1 } else { 2 };
-        if self.count < least {
+        let min = if self.spread.population { 1 } else { 2 };
+        if self.count < min {
             return Ok(Datum::Null);
         }
         if !self.sum.is_finite() || !self.squares.is_finite() {

@@ -8,7 +8,7 @@ use sql_types::types::{ArrayDim, ArrayValue, Datum};
 use sql_types::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
-fn refused(message: &str) -> SqlError {
+fn rejected(message: &str) -> SqlError {
     SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message)
 }
 
@@ -76,7 +76,7 @@ fn created(array: ArrayValue, bounds: &[Bounds], mut items: Vec<Datum>) -> Resul
     let mut total = 1_i64;
     for bound in bounds {
         let (Some(lower), Some(upper)) = *bound else {
-            return Err(refused("array slice subscript must provide both boundaries").with_detail(
+            return Err(rejected("array slice subscript must provide both boundaries").with_detail(
                 "When assigning to a slice of an empty array value, slice boundaries must be fully specified.",
             ));
         };
@@ -91,7 +91,7 @@ fn created(array: ArrayValue, bounds: &[Bounds], mut items: Vec<Datum>) -> Resul
     check_bounds(&dims)?;
     let total = total as usize;
     if items.len() < total {
-        return Err(refused("source array too small"));
+        return Err(rejected("source array too small"));
     }
     items.truncate(total);
     let dims = if total == 0 { Default::default() } else { dims.into_iter().collect() };
@@ -112,15 +112,15 @@ fn replace(array: &mut ArrayValue, bounds: &[Bounds], items: Vec<Datum>) -> Resu
     }
     for (dim, (lower, upper)) in array.dims.iter().zip(&spans) {
         if lower > upper {
-            return Err(refused("upper bound cannot be less than lower bound"));
+            return Err(rejected("upper bound cannot be less than lower bound"));
         }
         if *lower < i64::from(dim.lower) || *upper >= end(dim) {
-            return Err(refused("array subscript out of range"));
+            return Err(rejected("array subscript out of range"));
         }
     }
     let wanted = spans.iter().fold(1_i64, |all, (lower, upper)| all.saturating_mul(upper - lower + 1));
     if wanted > items.len() as i64 {
-        return Err(refused("source array too small"));
+        return Err(rejected("source array too small"));
     }
     // The places of the slice in row-major order.
     let mut at: Vec<i64> = spans.iter().map(|(lower, _)| *lower).collect();

@@ -72,8 +72,8 @@ struct Method {
 
 impl Method {
     fn named(name: &str, key: &[u8], task: &str) -> Result<Method> {
-        let refused = |why: &str| invalid(format!("Cannot use \"{name}\": {why}"));
-        let unknown = || refused("No such cipher algorithm");
+        let rejected = |why: &str| invalid(format!("Cannot use \"{name}\": {why}"));
+        let unknown = || rejected("No such cipher algorithm");
         let lower = name.to_ascii_lowercase();
         let mut parts = lower.split('/');
         let (cipher, chaining) = match parts.next().unwrap_or_default().split_once('-') {
@@ -86,7 +86,7 @@ impl Method {
                 Some(("pad", "pkcs")) => true,
                 Some(("pad", "none")) => false,
                 Some(("pad", _)) => return Err(unknown()),
-                _ => return Err(refused("Unknown option")),
+                _ => return Err(rejected("Unknown option")),
             };
         }
         let is_chained = match &*chaining {

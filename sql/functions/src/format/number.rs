@@ -45,7 +45,7 @@ fn syntax(message: &str) -> SqlError {
 }
 
 /// Returns an error when the condition holds.
-fn refuse(condition: bool, message: &str) -> Result<()> {
+fn reject(condition: bool, message: &str) -> Result<()> {
     if condition { Err(syntax(message)) } else { Ok(()) }
 }
 
@@ -62,14 +62,14 @@ impl Shape {
 
     /// A flat match over the keywords.
     fn add(&mut self, word: &str) -> Result<()> {
-        refuse(self.exponent && word != "EEEE", "\"EEEE\" must be the last pattern used")?;
+        reject(self.exponent && word != "EEEE", "\"EEEE\" must be the last pattern used")?;
         match word {
             "9" => {
-                refuse(self.bracket, "\"9\" must be ahead of \"PR\"")?;
+                reject(self.bracket, "\"9\" must be ahead of \"PR\"")?;
                 self.digit();
             }
             "0" => {
-                refuse(self.bracket, "\"0\" must be ahead of \"PR\"")?;
+                reject(self.bracket, "\"0\" must be ahead of \"PR\"")?;
                 if !self.zero && !self.decimal {
                     self.zero = true;
                     self.zero_start = self.pre + 1;
@@ -83,32 +83,32 @@ impl Shape {
             }
             "B" => self.blank |= self.pre == 0 && self.post == 0 && !self.zero,
             "." | "D" => {
-                refuse(self.decimal, "multiple decimal points")?;
-                refuse(self.multiplied, "cannot use \"V\" and decimal point together")?;
+                reject(self.decimal, "multiple decimal points")?;
+                reject(self.multiplied, "cannot use \"V\" and decimal point together")?;
                 self.decimal = true;
             }
             "FM" => self.fill = true,
             "S" => self.add_sign()?,
             "MI" => {
-                refuse(self.signed, "cannot use \"S\" and \"MI\" together")?;
+                reject(self.signed, "cannot use \"S\" and \"MI\" together")?;
                 self.minus = true;
             }
             "PL" => {
-                refuse(self.signed, "cannot use \"S\" and \"PL\" together")?;
+                reject(self.signed, "cannot use \"S\" and \"PL\" together")?;
                 self.plus = true;
             }
             "SG" => {
-                refuse(self.signed, "cannot use \"S\" and \"SG\" together")?;
+                reject(self.signed, "cannot use \"S\" and \"SG\" together")?;
                 (self.minus, self.plus) = (true, true);
             }
             "PR" => {
                 let other = self.signed || self.plus || self.minus;
-                refuse(other, "cannot use \"PR\" and \"S\"/\"PL\"/\"MI\"/\"SG\" together")?;
+                reject(other, "cannot use \"PR\" and \"S\"/\"PL\"/\"MI\"/\"SG\" together")?;
                 self.bracket = true;
             }
             "RN" => self.roman = true,
             "V" => {
-                refuse(self.decimal, "cannot use \"V\" and decimal point together")?;
+                reject(self.decimal, "cannot use \"V\" and decimal point together")?;
                 self.multiplied = true;
             }
             "EEEE" => self.add_exponent()?,
@@ -126,9 +126,9 @@ impl Shape {
     }
 
     fn add_sign(&mut self) -> Result<()> {
-        refuse(self.signed, "cannot use \"S\" twice")?;
+        reject(self.signed, "cannot use \"S\" twice")?;
         let other = self.plus || self.minus || self.bracket;
-        refuse(other, "cannot use \"S\" and \"PL\"/\"MI\"/\"SG\"/\"PR\" together")?;
+        reject(other, "cannot use \"S\" and \"PL\"/\"MI\"/\"SG\"/\"PR\" together")?;
         self.signed = true;
         self.sign = Some(if self.decimal { SignPlace::After } else { SignPlace::Before });
         self.digits_before_sign = self.pre;
@@ -136,7 +136,7 @@ impl Shape {
     }
 
     fn add_exponent(&mut self) -> Result<()> {
-        refuse(self.exponent, "cannot use \"EEEE\" twice")?;
+        reject(self.exponent, "cannot use \"EEEE\" twice")?;
         let signs = self.signed || self.bracket || self.minus || self.plus;
         if signs || self.blank || self.fill || self.roman || self.multiplied {
             return Err(syntax("\"EEEE\" is incompatible with other formats")

@@ -250,8 +250,8 @@ impl Scanner<'_> {
                 self.found.millis *= 10i64.pow(3usize.saturating_sub(digits) as u32);
             }
             "US" | "FF1" | "FF2" | "FF3" | "FF4" | "FF5" | "FF6" => {
-                let most = f.upper.strip_prefix("FF").map_or(6, |n| n.parse().unwrap_or(6));
-                let digits = self.integer(f, most, |found| &mut found.micros)?;
+                let max = f.upper.strip_prefix("FF").map_or(6, |n| n.parse().unwrap_or(6));
+                let digits = self.integer(f, max, |found| &mut found.micros)?;
                 self.found.micros *= 10i64.pow(6usize.saturating_sub(digits) as u32);
             }
             "SSSS" | "SSSSS" => drop(self.integer(f, f.word.len(), |found| &mut found.seconds)?),
@@ -505,8 +505,8 @@ impl Found {
             if year == 0 && self.before_christ == 0 {
                 return Err(invalid("cannot calculate day of year without year information"));
             }
-            let most = if calendar::is_leap(year) { 366 } else { 365 };
-            if self.iso != Some(true) && yearday > most {
+            let max = if calendar::is_leap(year) { 366 } else { 365 };
+            if self.iso != Some(true) && yearday > max {
                 return Err(overflow(text));
             }
             let start = if self.iso == Some(true) { iso_year_start(year) } else { days_of_civil(year, 1, 1) };

@@ -95,14 +95,14 @@ fn query_first(cx: &KernelContext<'_>, zone: Zone, args: &[Datum]) -> Result<Dat
 }
 
 pub(super) const TABLE: Table = &[
-    ("jsonb_path_exists", |cx, args| Call::of(cx, Zone::Refused, args, false)?.exists()),
+    ("jsonb_path_exists", |cx, args| Call::of(cx, Zone::Rejected, args, false)?.exists()),
     ("jsonb_path_exists_tz", |cx, args| Call::of(cx, Zone::Session, args, false)?.exists()),
-    ("jsonb_path_exists_opr", |cx, args| Call::of(cx, Zone::Refused, args, true)?.exists()),
-    ("jsonb_path_match", |cx, args| Call::of(cx, Zone::Refused, args, false)?.matches()),
+    ("jsonb_path_exists_opr", |cx, args| Call::of(cx, Zone::Rejected, args, true)?.exists()),
+    ("jsonb_path_match", |cx, args| Call::of(cx, Zone::Rejected, args, false)?.matches()),
     ("jsonb_path_match_tz", |cx, args| Call::of(cx, Zone::Session, args, false)?.matches()),
-    ("jsonb_path_match_opr", |cx, args| Call::of(cx, Zone::Refused, args, true)?.matches()),
-    ("jsonb_path_query_array", |cx, args| query_array(cx, Zone::Refused, args)),
+    ("jsonb_path_match_opr", |cx, args| Call::of(cx, Zone::Rejected, args, true)?.matches()),
+    ("jsonb_path_query_array", |cx, args| query_array(cx, Zone::Rejected, args)),
     ("jsonb_path_query_array_tz", |cx, args| query_array(cx, Zone::Session, args)),
-    ("jsonb_path_query_first", |cx, args| query_first(cx, Zone::Refused, args)),
+    ("jsonb_path_query_first", |cx, args| query_first(cx, Zone::Rejected, args)),
     ("jsonb_path_query_first_tz", |cx, args| query_first(cx, Zone::Session, args)),
 ];

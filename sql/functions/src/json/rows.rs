@@ -393,6 +393,6 @@ pub(crate) const SETS: SetTable = &[
     ("jsonb_to_record", |cx, args| to_record(cx, args, "jsonb_to_record")),
     ("json_to_recordset", |cx, args| to_recordset(cx, args, "json_to_recordset")),
     ("jsonb_to_recordset", |cx, args| to_recordset(cx, args, "jsonb_to_recordset")),
-    ("jsonb_path_query", |cx, args| query(cx, Zone::Refused, args).map(rows)),
+    ("jsonb_path_query", |cx, args| query(cx, Zone::Rejected, args).map(rows)),
     ("jsonb_path_query_tz", |cx, args| query(cx, Zone::Session, args).map(rows)),
 ];

@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_place_far_behind_the_end_is_refused() {
+    fn a_place_far_behind_the_end_is_rejected() {
         for place in [Some(Json::Array(Vec::new())), None] {
             let error = put(place, &["2000000000".to_owned()], 0, Json::Null).unwrap_err();
             assert_eq!(error.code(), SqlState::PROGRAM_LIMIT_EXCEEDED);

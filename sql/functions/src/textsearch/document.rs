@@ -2,7 +2,7 @@
 //! hyphens is given whole and in parts, markup is passed over.
 
 use regex::Regex;
-use sql_types::types::textsearch::vector::LONGEST_WORD;
+use sql_types::types::textsearch::vector::MAX_WORD_LENGTH;
 use std::sync::OnceLock;
 
 /// One token of a text.
@@ -90,7 +90,7 @@ fn is_part(c: char) -> bool {
 /// The words in order.
 pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
     let mut pieces = pieces(text);
-    pieces.retain(|piece| piece.class.counts() && piece.text.len() <= LONGEST_WORD);
+    pieces.retain(|piece| piece.class.counts() && piece.text.len() <= MAX_WORD_LENGTH);
     pieces
 }
 

@@ -131,7 +131,7 @@ impl Headline<'_> {
     /// The first words, where nothing fits the query.
     fn show_beginning(&mut self) {
         let (mut count, mut end) = (0, 0);
-        while end < self.pieces.len() && count < self.options.least {
+        while end < self.pieces.len() && count < self.options.min {
             count += usize::from(!self.pieces[end].is_no_word());
             end += 1;
         }
@@ -164,21 +164,21 @@ impl Headline<'_> {
 
     /// A cover made longer or shorter until it has as many words as are requested: start, end, words of the query.
     fn stretched(&self, first: usize, last: usize) -> (usize, usize, usize) {
-        let Options { least, most, short, .. } = self.options;
+        let Options { min, max, short, .. } = self.options;
         let count = |at: usize| usize::from(!self.pieces[at].is_no_word());
         let wanted = |at: usize| usize::from(self.pieces[at].is_wanted());
         let (mut length, mut found, mut start, mut end) = (0, 0, first, first);
         let mut at = first;
-        while at <= last && length < most {
+        while at <= last && length < max {
             length += count(at);
             found += wanted(at);
             end = at;
             at += 1;
         }
-        if length >= most {
+        if length >= max {
             // Back to a good end.
             let mut at = at.min(last);
-            while length > least && at > first && self.pieces[at].is_bad_end(short) {
+            while length > min && at > first && self.pieces[at].is_bad_end(short) {
                 length -= count(at);
                 found -= wanted(at);
                 end = at - 1;
@@ -187,24 +187,24 @@ impl Headline<'_> {
             return (start, end, found);
         }
         at -= 1;
-        while at < self.pieces.len() && length < most {
+        while at < self.pieces.len() && length < max {
             if at > last {
                 length += count(at);
                 found += wanted(at);
             }
             end = at;
-            if !self.pieces[at].is_bad_end(short) && length >= least {
+            if !self.pieces[at].is_bad_end(short) && length >= min {
                 break;
             }
             at += 1;
         }
-        if length < least {
+        if length < min {
             // The text has ended: more from before the cover.
             start = 0;
             for at in (0..first).rev() {
                 length += count(at);
                 found += wanted(at);
-                if length >= most || !self.pieces[at].is_bad_end(short) && length >= least {
+                if length >= max || !self.pieces[at].is_bad_end(short) && length >= min {
                     start = at;
                     break;
                 }

@@ -1,8 +1,8 @@
-//! Built-in functions of both kinds, `kernels` and `system`, behind one way to call them.
+//! Built-in functions of both kinds, `functions` and `system`, behind one way to call them.
 
 use super::CallContext;
-use crate::kernels::set::Rows;
-use crate::kernels::{self, KernelContext};
+use crate::functions::set::Rows;
+use crate::functions::{self, KernelContext};
 use crate::system::{self, SystemContext};
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -33,11 +33,11 @@ impl<T> std::fmt::Debug for Builtin<T> {
 }
 
 pub(super) fn scalar(function: Oid) -> Option<Builtin<Datum>> {
-    kernels::scalar(function).map(Builtin::Kernel).or_else(|| system::scalar(function).map(Builtin::System))
+    functions::scalar(function).map(Builtin::Kernel).or_else(|| system::scalar(function).map(Builtin::System))
 }
 
 pub(super) fn set_returning(function: Oid) -> Option<Builtin<Rows>> {
-    let kernel = kernels::set_returning(function).map(Builtin::Kernel);
+    let kernel = functions::set_returning(function).map(Builtin::Kernel);
     kernel.or_else(|| system::set_returning(function).map(Builtin::System))
 }
 

@@ -9,11 +9,11 @@ use crate::catalog::CollationProvider;
 use crate::expr::EvalContext;
 use crate::info::SessionInfo;
 use crate::info::effects::{Effect, SettingChange};
-use crate::kernels::Caller;
-use crate::kernels::KernelContext;
-use crate::kernels::random::Random;
-use crate::kernels::set::Rows as Values;
-use crate::parse::Piece;
+use crate::functions::Caller;
+use crate::functions::KernelContext;
+use crate::functions::random::Random;
+use crate::functions::set::Rows as Values;
+use crate::syntax::Piece;
 use crate::types::format::OutputFormat;
 use crate::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -37,14 +37,14 @@ pub trait UserFunctions: std::fmt::Debug + Sync {
     /// what `bind::call_types` gives.
     fn call(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values>;
 
-    /// The first `most` rows of a query in a function, at the snapshot of the calling one; `None`: it takes the session.
+    /// The first `max` rows of a query in a function, at the snapshot of the calling one; `None`: it takes the session.
     fn read(
         &self,
         function: Oid,
         text: &Piece,
         bound: &BoundSql,
         params: &[Datum],
-        most: usize,
+        max: usize,
     ) -> Result<Option<Rows>>;
 
     fn cancel(&self) -> &CancelToken;

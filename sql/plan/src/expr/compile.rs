@@ -10,7 +10,7 @@ use crate::ir::{
 use crate::registry::{Registry, Volatility};
 use crate::types::scalar::is_oid_like;
 use crate::types::{Coercion, Datum, TypeRef};
-use crate::{Oid, Result, SqlError, kernels};
+use crate::{Oid, Result, SqlError, functions};
 
 /// Says which slot of the row a column is; `None`: the column cannot be read here.
 pub type Slots<'a> = &'a dyn Fn(ColumnRef) -> Option<usize>;
@@ -235,7 +235,7 @@ fn relabel(node: Node, from: Oid, to: Oid) -> Node {
         return node;
     }
     let callee = Callee {
-        run: Builtin::Kernel(kernels::cast::relabel),
+        run: Builtin::Kernel(functions::cast::relabel),
         strict: true,
         is_immutable: true,
         args: Box::new([from]),

@@ -11,7 +11,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 
 /// Bytes of stack that checks inside each other may take: a function in one may make a value of the same domain.
-const MOST_STACK: usize = 2 << 20;
+const MAX_STACK: usize = 2 << 20;
 
 thread_local! {
     /// The address of the stack at the outermost check that this thread is in.
@@ -24,7 +24,7 @@ struct Inside(Option<usize>);
 impl Inside {
     fn enter() -> Result<Inside> {
         let (here, outermost) = (stack_address(), OUTERMOST.get());
-        if outermost.is_some_and(|outermost| outermost.abs_diff(here) > MOST_STACK) {
+        if outermost.is_some_and(|outermost| outermost.abs_diff(here) > MAX_STACK) {
             return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
         }
         OUTERMOST.set(outermost.or(Some(here)));
@@ -101,20 +101,20 @@ impl DomainRules {
     /// 23502 or 23514 for a value that the domain does not have.
     pub fn check(&self, eval: &EvalContext<'_>, value: &Datum) -> Result<()> {
         for level in &self.levels {
-            let refused = |code, message| {
+            let rejected = |code, message| {
                 let ty = eval.call.catalog.type_by_oid(self.oid);
                 let schema = ty.map_or_else(String::new, |ty| schema_name(eval.call.catalog, ty.schema));
                 SqlError::new(code, message).with_schema(schema).with_data_type(self.name.clone())
             };
             if level.not_null && value.is_null() {
                 let message = format!("domain {} does not allow null values", self.name);
-                return Err(refused(SqlState::NOT_NULL_VIOLATION, message));
+                return Err(rejected(SqlState::NOT_NULL_VIOLATION, message));
             }
             for (name, check) in &level.checks {
                 if !check.holds(eval, value)? {
                     let message =
                         format!("value for domain {} violates check constraint \"{name}\"", self.name);
-                    return Err(refused(SqlState::CHECK_VIOLATION, message).with_constraint(name.clone()));
+                    return Err(rejected(SqlState::CHECK_VIOLATION, message).with_constraint(name.clone()));
                 }
             }
         }

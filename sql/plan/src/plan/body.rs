@@ -6,7 +6,7 @@ use crate::bind::ParamTypes;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::routine::BoundSql;
 use crate::info::SessionInfo;
-use crate::parse::Piece;
+use crate::syntax::Piece;
 use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -14,7 +14,7 @@ use std::any::Any;
 use std::sync::{Arc, Weak};
 
 /// Bodies whose plans are cached; a new one beyond them empties the store.
-const MOST_BODIES: usize = 1000;
+const MAX_BODIES: usize = 1000;
 
 /// By function; those of all DO blocks are together. They cannot stay with the catalog snapshot, which they hold.
 #[derive(Default)]
@@ -31,7 +31,7 @@ impl Bodies {
     ) -> Result<Arc<Planned>> {
         let plans = {
             let mut all = self.0.lock();
-            if all.len() >= MOST_BODIES && !all.contains_key(&function) {
+            if all.len() >= MAX_BODIES && !all.contains_key(&function) {
                 all.clear();
             }
             all.entry(function).or_default().clone()

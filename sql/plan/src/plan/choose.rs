@@ -64,7 +64,7 @@ fn may_gain(select: &SelectPlan, query: &Query) -> bool {
 }
 
 /// What the batch executor has to gain, in the unit of `cost`: its planning, and the uncertainty of an estimate.
-const BATCH_START: f64 = 4.0 * MOST_ROWS as f64;
+const BATCH_START: f64 = 4.0 * MAX_ROWS as f64;
 /// The cost of returning a row from the batch executor, and of sorting it there.
 const HAND_OVER: f64 = 1.0;
 const SORT: f64 = 1.0;
@@ -104,12 +104,12 @@ fn wanted_rows(select: &SelectPlan, eval: &EvalContext<'_>, max_rows: Option<u64
         Ok(Datum::Int4(count)) => Some(f64::from(count)),
         _ => None,
     };
-    let most = count(&select.limit).into_iter().chain(max_rows.map(|rows| rows as f64)).reduce(f64::min)?;
-    Some(most + count(&select.offset).unwrap_or(0.0))
+    let max = count(&select.limit).into_iter().chain(max_rows.map(|rows| rows as f64)).reduce(f64::min)?;
+    Some(max + count(&select.offset).unwrap_or(0.0))
 }
 
 /// What reading all its rows costs by the cheapest access path; `None`: that is not known.
-fn least_cost(read: &TableRead, contents: &Contents<'_>, reader: Reader) -> Option<f64> {
+fn min_cost(read: &TableRead, contents: &Contents<'_>, reader: Reader) -> Option<f64> {
     let (cost, named) = contents.cost(&read.access, reader);
     if cost < BATCH_START {
         return Some(cost);
@@ -119,7 +119,7 @@ fn least_cost(read: &TableRead, contents: &Contents<'_>, reader: Reader) -> Opti
 }
 
 fn gains(read: &TableRead, query: &Query, contents: &Contents<'_>, wanted: Option<f64>) -> bool {
-    let Some(by_rows) = least_cost(read, contents, Reader::Row).filter(|cost| *cost >= BATCH_START) else {
+    let Some(by_rows) = min_cost(read, contents, Reader::Row).filter(|cost| *cost >= BATCH_START) else {
         return false;
     };
     if wanted.is_some() && !contents.is_analyzed() {
@@ -129,7 +129,7 @@ fn gains(read: &TableRead, query: &Query, contents: &Contents<'_>, wanted: Optio
     let passing = (contents.rows * contents.share_passing(&conditions)).max(1.0);
     let given = wanted.map_or(passing, |wanted| wanted.min(passing));
     let scan = contents.cost_of_scan(contents.rows, Reader::Batch);
-    let all = least_cost(read, contents, Reader::Batch).map_or(scan, |cost| cost.min(scan));
+    let all = min_cost(read, contents, Reader::Batch).map_or(scan, |cost| cost.min(scan));
     // The batch executor knows no order of a table: it reads all before it gives the first row.
     let by_batches = if query.order_by.is_empty() { all * given / passing } else { all + passing * SORT };
     BATCH_START + by_batches + given * HAND_OVER < by_rows * given / passing
@@ -176,7 +176,7 @@ fn begins_with_many(
 }
 
 /// Stored rows that a query reads in the row executor. They take about as long as planning for the batch executor.
-pub const MOST_ROWS: usize = 2048;
+pub const MAX_ROWS: usize = 2048;
 
 /// Tables that are read from their beginning to their end, and look too large for that.
 pub fn large_reads(
@@ -189,7 +189,7 @@ pub fn large_reads(
     let mut visit = |query: &NestedQuery| -> Result<()> {
         let stops = query.limit.is_some() && query.is_plain();
         for read in query.tables.iter().filter_map(|table| table.source.stored()) {
-            if read.access.is_whole() && !stops && rows_of(store, view, &read.codec)? > MOST_ROWS as f64 {
+            if read.access.is_whole() && !stops && rows_of(store, view, &read.codec)? > MAX_ROWS as f64 {
                 found.push(read.codec.table.oid);
             }
         }
@@ -222,7 +222,7 @@ fn is_large_family(
     let mut rows = 0.0;
     for member in catalog.family(table).into_iter().filter(|member| member.partitioned.is_none()) {
         rows += rows_of(store, view, &*TableCodec::of(catalog, member.oid)?)?;
-        if rows > MOST_ROWS as f64 {
+        if rows > MAX_ROWS as f64 {
             return Ok(true);
         }
     }

@@ -6,7 +6,7 @@ use crate::bind::{self, ParamTypes};
 use crate::expr::CallContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Bound, Expr, ExprKind, rewrite};
-use crate::parse::Statement;
+use crate::syntax::Statement;
 use crate::registry::{Registry, Volatility};
 
 /// Whether a query has a constant that ends in an error. To be called when it has failed: it is planned for that.

@@ -23,7 +23,7 @@ const WORTH: f64 = 500.0;
 /// Added for a whole table, which may have grown since its statistics.
 const GROWN: f64 = 2000.0;
 /// Rows that an index is given in the batch executor while nothing is known of them.
-const MOST_ASSUMED: f64 = 10_000.0;
+const MAX_ASSUMED: f64 = 10_000.0;
 
 /// Who reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,19 +71,19 @@ impl Contents<'_> {
         reader: Reader,
     ) -> Way {
         let (cost, named) = self.cost(planned, reader);
-        let (mut least, mut way) = (cost - WORTH, None);
-        if least <= 0.0 {
+        let (mut min, mut way) = (cost - WORTH, None);
+        if min <= 0.0 {
             return None;
         }
-        let is_wide = named.is_known || (reader == Reader::Batch && named.rows > MOST_ASSUMED);
+        let is_wide = named.is_known || (reader == Reader::Batch && named.rows > MAX_ASSUMED);
         // An index is read by one thread, a scan of columns by all: the batch executor needs no safety margin for an alternative.
         let doubt = if reader == Reader::Batch { 1.0 } else { 2.0 };
         for (at, rival) in rivals.enumerate() {
             let (cost, named) = self.cost(rival, reader);
             let is_whole = rival.is_whole() && rival.index().is_none();
             let cost = doubt * cost + if is_whole && reader != Reader::Batch { GROWN } else { 0.0 };
-            if cost < least && (is_wide || (named.is_known && !is_whole && cost <= WORTH)) {
-                (least, way) = (cost, Some(at));
+            if cost < min && (is_wide || (named.is_known && !is_whole && cost <= WORTH)) {
+                (min, way) = (cost, Some(at));
             }
         }
         way

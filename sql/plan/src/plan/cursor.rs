@@ -6,7 +6,7 @@ use super::{Effort, Plan, PlanContext, PlanKind, locks_of};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::Descriptor;
 use crate::ir::{Bound, Distinct, FromIndex, FromKind, Query, ROW_KEY, Target};
-use crate::parse::Statement;
+use crate::syntax::Statement;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
 use std::sync::Arc;

@@ -4,7 +4,7 @@ pub mod append;
 pub mod scan;
 
 use crate::ir::Query;
-use crate::parse::ExplainFormat;
+use crate::syntax::ExplainFormat;
 use crate::plan::Plan;
 use std::sync::Arc;
 use std::time::Duration;

@@ -4,8 +4,8 @@ use crate::bind::ParamTypes;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::routine::shape_of;
 use crate::info::{Outlook, SessionInfo};
-use crate::parse::alone::{body_may_end, may_end, runs_alone};
-use crate::parse::{self, Body, Piece, SessionStatement, SetScope, Statement};
+use crate::syntax::alone::{body_may_end, may_end, runs_alone};
+use crate::syntax::{self, Body, Piece, SessionStatement, SetScope, Statement};
 use crate::plan::{self, Plan, PlanContext, PlanKind};
 use crate::quote::quote_literal;
 use crate::settings::joined;
@@ -16,10 +16,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
 /// Texts whose plans are cached in one place: EXECUTE may bring any number of them.
-const MOST_PLANS: usize = 1000;
+const MAX_PLANS: usize = 1000;
 
 /// Plans of one text: there are roles, search paths and types of parameters.
-const MOST_VIEWS: usize = 16;
+const MAX_VIEWS: usize = 16;
 
 /// Plans of fragments by their text, each for the parameters that were in sight and the session that it was made for.
 pub type Plans = Mutex<HashMap<Piece, Vec<Arc<Planned>>>>;
@@ -54,7 +54,7 @@ impl Planned {
             return Ok(keyed.clone());
         }
         let cx = PlanContext { catalog: self.plan.catalog.clone(), info: info.clone() };
-        let keyed = match (&self.plan.kind, parse::parse(text)?.pop()) {
+        let keyed = match (&self.plan.kind, syntax::parse(text)?.pop()) {
             (
                 PlanKind::Select(_) | PlanKind::Family(_) | PlanKind::Nested(_) | PlanKind::Batch(_),
                 Some(statement),
@@ -78,7 +78,7 @@ fn as_call(statement: &Statement) -> Result<Option<Statement>> {
         }
         _ => return Ok(None),
     };
-    Ok(parse::parse(&format!("SELECT pg_catalog.{call}"))?.pop())
+    Ok(syntax::parse(&format!("SELECT pg_catalog.{call}"))?.pop())
 }
 
 /// Whether only the session itself can run a statement.
@@ -123,7 +123,7 @@ pub(super) fn planned(
     if let Some(planned) = known {
         return Ok(planned);
     }
-    let mut statements = parse::parse(text)?;
+    let mut statements = syntax::parse(text)?;
     let (Some(given), true) = (statements.pop(), statements.is_empty()) else {
         return Err(SqlError::not_built("several statements in one of PL/pgSQL"));
     };
@@ -143,13 +143,13 @@ pub(super) fn planned(
         plan.columns = None;
     }
     let mut all = plans.lock();
-    if all.len() >= MOST_PLANS {
+    if all.len() >= MAX_PLANS {
         all.clear();
     }
     let plans = all.entry(text.clone()).or_default();
     // What no statement can use any more goes, and so does the oldest of too many.
     plans.retain(|known| known.plan.catalog.version >= plan.catalog.version);
-    if plans.len() >= MOST_VIEWS {
+    if plans.len() >= MAX_VIEWS {
         plans.remove(0);
     }
     let shape =

@@ -571,7 +571,7 @@ impl RowCompiler<'_> {
                 InsertRows::Values { rows, computed }
             }
             InsertSource::Query(query) => {
-                self.refuse_given(given, overriding)?;
+                self.reject_given(given, overriding)?;
                 let (catalog, own) = (&self.cx.catalog, &self.modify.query.ctes);
                 let split = match Effect::of_query(query, catalog) >= Effect::Session {
                     true => stages::split(query, catalog, &|query| {
@@ -624,7 +624,7 @@ impl RowCompiler<'_> {
                         None => self.default_source(column),
                     };
                 }
-                refuse_value(column, overriding)?;
+                reject_value(column, overriding)?;
                 if !is_scalar(expr) {
                     if !effects::has_subquery(expr) || Effect::of(expr, &self.cx.catalog) >= Effect::Session {
                         return self.source_in_steps(expr.clone());
@@ -637,8 +637,8 @@ impl RowCompiler<'_> {
             .collect()
     }
 
-    fn refuse_given(&self, given: &[i16], overriding: Option<Overriding>) -> Result<()> {
-        given.iter().try_for_each(|number| refuse_value(self.column(*number)?, overriding))
+    fn reject_given(&self, given: &[i16], overriding: Option<Overriding>) -> Result<()> {
+        given.iter().try_for_each(|number| reject_value(self.column(*number)?, overriding))
     }
 
     fn conflict(&self, on_conflict: &OnConflict) -> Result<ConflictPlan> {
@@ -687,10 +687,10 @@ impl RowCompiler<'_> {
 }
 
 /// A value other than DEFAULT given for a generated or ALWAYS-identity column: 428C9.
-fn refuse_value(column: &Column, overriding: Option<Overriding>) -> Result<()> {
-    let refused =
+fn reject_value(column: &Column, overriding: Option<Overriding>) -> Result<()> {
+    let rejected =
         column.generated.is_some() || (column.identity == Some(Identity::Always) && overriding.is_none());
-    if refused { Err(only_default("INSERT", column)) } else { Ok(()) }
+    if rejected { Err(only_default("INSERT", column)) } else { Ok(()) }
 }
 
 fn only_default(command: &str, column: &Column) -> SqlError {

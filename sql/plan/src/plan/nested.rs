@@ -31,7 +31,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, compile};
 use crate::ir::{Distinct, Expr, ExprKind, FromKind, Query, Rewrite, SortKey, TableFunction, rewrite};
 use crate::plan::BatchPlan;
-use crate::{Oid, Result, kernels};
+use crate::{Oid, Result, functions};
 use asked::Asking;
 
 #[derive(Debug)]
@@ -275,7 +275,7 @@ fn is_computable(expr: &Expr, groups: bool) -> bool {
     expr.walk(&mut |e| {
         computable &= match &e.kind {
             ExprKind::Aggregate(call) => {
-                groups && call.direct.is_empty() && kernels::aggregate(call.function).is_some()
+                groups && call.direct.is_empty() && functions::aggregate(call.function).is_some()
             }
             ExprKind::Window(call) => number::number_of(call).is_some(),
             ExprKind::SetCall { .. } | ExprKind::Grouping(_) => false,

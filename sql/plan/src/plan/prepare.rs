@@ -11,7 +11,7 @@ use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
 use crate::ir::{Bound, OutputColumn, Target};
-use crate::parse::{Body, Definition, Explain, ExplainFormat, Statement};
+use crate::syntax::{Body, Definition, Explain, ExplainFormat, Statement};
 use crate::privilege::need;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};

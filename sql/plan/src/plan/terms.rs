@@ -5,7 +5,7 @@ use crate::Result;
 use crate::bind::same_over;
 use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
-use crate::kernels::trigram;
+use crate::functions::trigram;
 use crate::registry::Registry;
 use crate::table::{Class, IndexSource, Inverted, InvertedColumn, Operator, Search, Side, TableCodec};
 

@@ -103,7 +103,7 @@ impl TableCodec {
 
     /// Compiles a descriptor. Fails on a key column of a type without key encoding.
     pub fn new(table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<Arc<TableCodec>> {
-        catalog.refuse_unmigrated(table)?;
+        catalog.reject_unmigrated(table)?;
         let types: Vec<TypeRef> = table.columns.iter().map(|c| catalog.base_type(c.ty)).collect();
         let key = table
             .key_columns

@@ -89,19 +89,19 @@ impl CopyForm {
 
     /// Checks a storage parameter; `false`: it is none of copies.
     pub fn takes(name: &str, value: &str) -> Result<bool> {
-        let refused = |message: String, detail: String| {
+        let rejected = |message: String, detail: String| {
             Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).with_detail(detail))
         };
         match name {
-            COLUMNAR if Columnar::named(value).is_none() => refused(
+            COLUMNAR if Columnar::named(value).is_none() => rejected(
                 format!("invalid value for enum option \"{name}\": {value}"),
                 "Valid values are \"on\", \"off\", and \"auto\".".to_owned(),
             ),
             SEGMENT_ROWS if !value.parse().is_ok_and(|rows: usize| SEGMENT_ROWS_ALLOWED.contains(&rows)) => {
-                let (least, most) = SEGMENT_ROWS_ALLOWED.into_inner();
-                refused(
+                let (min, max) = SEGMENT_ROWS_ALLOWED.into_inner();
+                rejected(
                     format!("value {value} out of bounds for option \"{name}\""),
-                    format!("Valid values are between \"{least}\" and \"{most}\"."),
+                    format!("Valid values are between \"{min}\" and \"{max}\"."),
                 )
             }
             _ => Ok(matches!(name, COLUMNAR | SEGMENT_ROWS)),

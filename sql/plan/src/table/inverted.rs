@@ -3,7 +3,7 @@
 //! An entry has no value. Its key is `index prefix · column · term · row key`: the column's place in the index in one
 //! byte, and the term as `KeyKind::Bytes`. So the rows of one term lie together, in the order of the table.
 //!
-//! A row with more terms than `MOST_TERMS`, or than fit into `MOST_BYTES` with its key, has a single entry instead, with
+//! A row with more terms than `MAX_TERMS`, or than fit into `MAX_BYTES` with its key, has a single entry instead, with
 //! the column 255 and the empty term. Such rows are candidates of every search.
 //!
 //! `class`: which terms a value has, and which of them an operator requests; `json`, `words`: the same for documents and texts.
@@ -33,8 +33,8 @@ use storage::key::{ColumnOrder, KeyKind, KeyReader, KeyWriter};
 use term::Terms;
 
 /// Entries that one row has in one index at most, and the bytes that its key takes in all of them.
-const MOST_TERMS: usize = 16_384;
-const MOST_BYTES: usize = 4 << 20;
+const MAX_TERMS: usize = 16_384;
+const MAX_BYTES: usize = 4 << 20;
 
 /// The column of the entry that represents all terms of a row. Index columns from here on have no terms.
 const ALL_TERMS: u8 = u8::MAX;
@@ -92,10 +92,10 @@ impl Inverted {
             key.extend_from_slice(row_suffix);
             Entry { key, value: vec![], exclusive: false }
         };
-        let most = MOST_TERMS.min(MOST_BYTES / row_suffix.len().max(1));
+        let max = MAX_TERMS.min(MAX_BYTES / row_suffix.len().max(1));
         let mut entries = Entries::new();
         for column in &self.columns {
-            let mut terms = Terms::at_most(most - entries.len());
+            let mut terms = Terms::at_most(max - entries.len());
             match &column.source {
                 IndexSource::Column(at) => column.class.add_terms(&values[*at], &mut terms)?,
                 IndexSource::Expression(expr) => {

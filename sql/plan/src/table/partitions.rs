@@ -12,7 +12,7 @@ use super::codec::position;
 use super::index::{IndexExpr, IndexSource};
 use crate::catalog::{CatalogSnapshot, IndexColumn, RangeEdge, TableDescriptor};
 use crate::expr::EvalContext;
-use crate::kernels::partition_hash;
+use crate::functions::partition_hash;
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use smallvec::SmallVec;

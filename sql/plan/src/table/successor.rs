@@ -18,7 +18,7 @@ use storage::engine::Span;
 use storage::key::{prefix_span, table_prefix};
 
 /// The index number of rejections.
-const REFUSALS: u32 = u32::MAX;
+const REJECTIONS: u32 = u32::MAX;
 
 #[derive(Debug)]
 pub struct Successor {
@@ -112,17 +112,17 @@ impl Successor {
     }
 
     /// Where rejections are located.
-    pub fn refusals(&self) -> Span {
-        prefix_span(&self.refusal(&[]))
+    pub fn rejections(&self) -> Span {
+        prefix_span(&self.rejection(&[]))
     }
 
     /// The row key's columns of a rejection.
-    pub fn refused<'k>(&self, refusal: &'k [u8]) -> &'k [u8] {
-        &refusal[self.refusal(&[]).len()..]
+    pub fn rejected<'k>(&self, rejection: &'k [u8]) -> &'k [u8] {
+        &rejection[self.rejection(&[]).len()..]
     }
 
-    fn refusal(&self, row_suffix: &[u8]) -> Vec<u8> {
-        [&table_prefix(self.next.table.storage_id, REFUSALS)[..], row_suffix].concat()
+    fn rejection(&self, row_suffix: &[u8]) -> Vec<u8> {
+        [&table_prefix(self.next.table.storage_id, REJECTIONS)[..], row_suffix].concat()
     }
 
     /// Whether keys over these columns (`None`: perhaps over all) could meet that differ in the table as it is. Where
@@ -163,8 +163,8 @@ impl Part {
     ) -> Result<Entries> {
         let (successor, next) = (&self.successor, &self.successor.next);
         let Ok(values) = successor.row(values, eval) else {
-            let refusal = || Entry { key: successor.refusal(row_suffix), value: vec![], exclusive: false };
-            return Ok(self.index.is_none().then(refusal).into_iter().collect());
+            let rejection = || Entry { key: successor.rejection(row_suffix), value: vec![], exclusive: false };
+            return Ok(self.index.is_none().then(rejection).into_iter().collect());
         };
         let key = match next.has_row_id() {
             true => next.key_from_suffix(row_suffix),

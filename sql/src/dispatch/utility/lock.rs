@@ -3,7 +3,7 @@
 use super::relation;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, ViewDescriptor};
 use crate::exec::access::{ExecContext, lock_relation, newest};
-use crate::parse::LockTable;
+use crate::syntax::LockTable;
 use crate::privilege::Object;
 use crate::privilege::object::denied;
 use crate::words::Privileges;

@@ -8,8 +8,8 @@ use crate::exec::access::{Cursor, ExecContext, MayEnd};
 use crate::expr::routine::Rows;
 use crate::info::kept::KeptCursor;
 use crate::ir::OutputColumn;
-use crate::parse::FetchDirection;
-use crate::parse::plpgsql::program::{Direction, Slot, Source, Target};
+use crate::syntax::FetchDirection;
+use crate::syntax::plpgsql::program::{Direction, Slot, Source, Target};
 use crate::plan::PlanKind;
 use crate::types::{Datum, RowShape};
 use crate::words::Ending;
@@ -27,10 +27,10 @@ impl Run {
     async fn moved(
         &mut self,
         cursor: &mut Cursor,
-        (direction, most): (FetchDirection, usize),
+        (direction, max): (FetchDirection, usize),
         cx: &mut ExecContext<'_>,
     ) -> Result<FirstRows> {
-        let mut first = FirstRows { most, ..FirstRows::default() };
+        let mut first = FirstRows { max, ..FirstRows::default() };
         self.fetch_into(cursor, direction, &mut first, cx).await.map(|()| first)
     }
 
@@ -154,7 +154,7 @@ impl Run {
         self.body.with(cx, |_, env| env.check_answers(&shape))?;
         let (mut cursor, mut count, node) = (self.unnamed(ready, shape.clone(), cx).await?, 0, cx.node);
         loop {
-            let mut first = FirstRows { most: ANSWERS_AT_ONCE, ..FirstRows::default() };
+            let mut first = FirstRows { max: ANSWERS_AT_ONCE, ..FirstRows::default() };
             let forward = FetchDirection::Forward(Some(ANSWERS_AT_ONCE as i64));
             // The rows before an error stay results, if a handler catches it.
             let fetched = self.fetch_into(&mut cursor, forward, &mut first, cx).await;

@@ -6,8 +6,8 @@ use crate::exec::access::cursor::is_query;
 use crate::exec::access::newest::{Again, follow_catalog, lock_and_learn, renew};
 use crate::exec::access::{ExecContext, Progress, RowSink, lock};
 use crate::expr::routine::{Machine, Rows, Value, within_piece};
-use crate::parse::plpgsql::program::{Into, PieceId, Source, Target};
-use crate::parse::{self, Piece};
+use crate::syntax::plpgsql::program::{Into, PieceId, Source, Target};
+use crate::syntax::{self, Piece};
 use crate::plan::{PlanKind, Planned};
 use crate::quote::quote_identifier;
 use crate::settings::Track;
@@ -30,7 +30,7 @@ pub(super) struct Ready {
 /// Keeps the first rows, and counts all.
 #[derive(Default)]
 pub(super) struct FirstRows {
-    pub(super) most: usize,
+    pub(super) max: usize,
     pub(super) rows: Vec<Vec<Datum>>,
     pub(super) count: u64,
 }
@@ -38,7 +38,7 @@ pub(super) struct FirstRows {
 impl RowSink for FirstRows {
     fn row(&mut self, row: &[Datum]) -> Result<()> {
         self.count += 1;
-        if self.rows.len() < self.most {
+        if self.rows.len() < self.max {
             self.rows.push(row.to_vec());
         }
         Ok(())
@@ -158,7 +158,7 @@ impl Run {
             self.run(&mut ready, None, cx).await?;
         }
         let ready = match self.of_text(last.clone(), types.clone(), params, cx) {
-            Err(_) if parse::parse(&last).is_ok_and(|statements| statements.is_empty()) => return Ok(None),
+            Err(_) if syntax::parse(&last).is_ok_and(|statements| statements.is_empty()) => return Ok(None),
             ready => ready?,
         };
         if self.is_outdated(&ready, cx).await? {
@@ -217,19 +217,19 @@ impl Run {
         Ok(())
     }
 
-    /// Runs a statement, and sets ROW_COUNT. With `most` it keeps so many rows, and a query stops behind them.
+    /// Runs a statement, and sets ROW_COUNT. With `max` it keeps so many rows, and a query stops behind them.
     async fn run(
         &mut self,
         ready: &mut Ready,
-        most: Option<usize>,
+        max: Option<usize>,
         cx: &mut ExecContext<'_>,
     ) -> Result<FirstRows> {
         if ready.planned.may_end_transaction(&self.body.catalog) {
             self.read_loops_to_end(cx).await?;
         }
-        let mut first = FirstRows { most: most.map_or(0, |most| most.max(2)), ..FirstRows::default() };
+        let mut first = FirstRows { max: max.map_or(0, |max| max.max(2)), ..FirstRows::default() };
         let progress = loop {
-            let (progress, has_waited) = self.try_to_run(ready, most, &mut first, cx).await;
+            let (progress, has_waited) = self.try_to_run(ready, max, &mut first, cx).await;
             if !has_waited {
                 break progress;
             }
@@ -259,7 +259,7 @@ impl Run {
     async fn try_to_run(
         &mut self,
         ready: &mut Ready,
-        most: Option<usize>,
+        max: Option<usize>,
         first: &mut FirstRows,
         cx: &mut ExecContext<'_>,
     ) -> (Result<Progress>, bool) {
@@ -274,7 +274,7 @@ impl Run {
             inner.txn.again = Again::at_start(plan, inner.txn.options().isolation);
         }
         let params = if may_repeat { ready.params.clone() } else { std::mem::take(&mut ready.params) };
-        let limit = most.filter(|_| is_query(plan)).map(|most| most as u64);
+        let limit = max.filter(|_| is_query(plan)).map(|max| max as u64);
         let mut running = inner.runner.start(plan, params);
         let progress = running.go_on(inner, limit, first).await;
         let has_waited = inner.txn.again.end() && progress.as_ref().is_err_and(SqlError::needs_new_plan);
@@ -319,8 +319,8 @@ impl Run {
             self.body.machine.row_count = 0;
             return Ok(());
         };
-        let most = into.map(|into| self.body.with(cx, |_, env| Ok(env.rows_wanted(into)))).transpose()?;
-        let first = self.run(&mut ready, most, cx).await?;
+        let max = into.map(|into| self.body.with(cx, |_, env| Ok(env.rows_wanted(into)))).transpose()?;
+        let first = self.run(&mut ready, max, cx).await?;
         if ready.piece.is_some() && !matches!(ready.planned.plan.kind, PlanKind::Ddl(_)) {
             self.set_found();
         }
@@ -398,7 +398,7 @@ fn began(cx: &ExecContext<'_>) -> Option<i64> {
 
 /// The statements of a text, if it has several.
 fn separate(text: &str) -> Vec<Piece> {
-    let statements = if text.contains(';') { parse::parse(text).unwrap_or_default() } else { vec![] };
+    let statements = if text.contains(';') { syntax::parse(text).unwrap_or_default() } else { vec![] };
     let several = statements.iter().filter(|_| statements.len() > 1);
     several.map(|statement| Piece::from(&statement.text[statement.range.clone()])).collect()
 }

@@ -1,7 +1,7 @@
 //! BEGIN, COMMIT, ROLLBACK, savepoints and the modes of a transaction.
 
 use super::{Outcome, done};
-use crate::parse::{Isolation, TransactionModes};
+use crate::syntax::{Isolation, TransactionModes};
 use crate::session::lifecycle::Session;
 use crate::session::run;
 use crate::session::transaction::NamedSavepoint;

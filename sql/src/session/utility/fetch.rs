@@ -6,7 +6,7 @@ use crate::exec::access::cursor::Back;
 use crate::exec::access::{Cursor, Progress, RowSink};
 use crate::expr::routine::shape_of;
 use crate::info::opened::no_cursor_error;
-use crate::parse::{FetchDirection, SessionStatement, Statement};
+use crate::syntax::{FetchDirection, SessionStatement, Statement};
 use crate::plan::{Plan, PlanContext, PlanKind, prepare_cursor};
 use crate::session::lifecycle::{Session, Step};
 use crate::session::portals::{Fetch, Format, Formats, Portal, PortalState};
@@ -141,14 +141,14 @@ impl Session {
     async fn pass(
         &mut self,
         cursor: &mut Cursor,
-        most: Option<u64>,
+        max: Option<u64>,
         sink: Option<&mut dyn RowSink>,
     ) -> Result<(u64, Progress)> {
         let info = self.info()?;
         self.ensure_handle()?;
         let (handle, session) = (self.txn.handle.as_mut().expect("ensured above"), &self.entry.handle);
         let mut cx = dispatch::context(&self.node, handle, &info, &session.cancel, &mut self.notices);
-        let passed = session.or_interrupt(pin!(cursor.pass(&mut cx, most, sink))).await??;
+        let passed = session.or_interrupt(pin!(cursor.pass(&mut cx, max, sink))).await??;
         session.cancel.check()?;
         info.effects.take().into_iter().try_for_each(|effect| self.apply(effect))?;
         self.adopt_cursors();

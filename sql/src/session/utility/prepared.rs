@@ -5,8 +5,8 @@ use crate::bind::Names;
 use crate::exec::access::{Progress, RowSink};
 use crate::expr::CallContext;
 use crate::info::SessionInfo;
-use crate::parse::lexer::{end_of, offset_of, tokens};
-use crate::parse::{self, Body, Definition, Explain, SessionStatement, Statement};
+use crate::syntax::lexer::{end_of, offset_of, tokens};
+use crate::syntax::{self, Body, Definition, Explain, SessionStatement, Statement};
 use crate::plan::prepare::resolve_type;
 use crate::quote::quote_literal;
 use crate::session::lifecycle::Session;
@@ -62,7 +62,7 @@ impl Session {
         let info = self.info()?;
         let list: Vec<String> = args.iter().zip(types).map(|(arg, ty)| value_text(arg, *ty, &info)).collect();
         let text = format!("SELECT {}", list.join(", "));
-        let statement = parse::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
+        let statement = syntax::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
         let prepared = self.analyse(Some(statement), Vec::new())?;
         let plan = prepared.plan.ok_or_else(|| SqlError::internal("a SELECT without a plan"))?;
         let mut execution = dispatch::start(&plan, Vec::new());
@@ -98,7 +98,7 @@ impl Session {
                 let values = args.iter().zip(&prepared.params).map(|(arg, ty)| value_text(arg, *ty, info));
                 let text =
                     with_values(&statement.text[statement.range.clone()], &values.collect::<Vec<_>>())?;
-                parse::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?
+                syntax::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?
             }
             _ => return Ok(None),
         };
@@ -131,7 +131,7 @@ impl Session {
         let values = args.iter().zip(&prepared.params).map(literal).collect::<Result<Vec<_>>>()?;
         let text = with_values(&query.text[query.range.clone()], &values)?;
         let mut create = create.clone();
-        *create.query = parse::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
+        *create.query = syntax::parse(&text)?.pop().ok_or_else(|| SqlError::internal("no statement"))?;
         let unnamed = columns.iter().skip(create.columns.len());
         create
             .columns

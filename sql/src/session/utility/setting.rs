@@ -1,7 +1,7 @@
 //! SET, RESET, SHOW: settings, and those that are state of the transaction or the role.
 
 use super::{Outcome, done};
-use crate::parse::{Isolation, SetScope, TransactionModes};
+use crate::syntax::{Isolation, SetScope, TransactionModes};
 use crate::privilege::tell::{may_examine, require_examine};
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;

@@ -2,7 +2,7 @@
 
 use super::{Outcome, done};
 use crate::log::audit::{self, Audit, Entry};
-use crate::parse::{AlterSystem, Right, Statement};
+use crate::syntax::{AlterSystem, Right, Statement};
 use crate::session::lifecycle::Session;
 use crate::settings::{self, Defaults, joined};
 use crate::shared::system::Alteration;

@@ -66,19 +66,19 @@ impl Session {
 
     /// What a prepared transaction cannot keep.
     fn check_preparable(&self) -> Result<()> {
-        let refused = |what: &str| {
+        let rejected = |what: &str| {
             let message = format!("cannot PREPARE a transaction that has {what}");
             Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
         };
         // Sagas are found without a notification too.
         if self.txn.deferred.iter().any(|deferred| *deferred != Deferred::Sagas) {
-            return refused("executed LISTEN, UNLISTEN, or NOTIFY");
+            return rejected("executed LISTEN, UNLISTEN, or NOTIFY");
         }
         if !self.portals.holding().is_empty() {
-            return refused("created a cursor WITH HOLD");
+            return rejected("created a cursor WITH HOLD");
         }
         if self.has_used_temporary_tables() {
-            return refused("operated on temporary objects");
+            return rejected("operated on temporary objects");
         }
         if self.locks().has_transaction_locks() {
             return Err(SqlError::not_built("PREPARE TRANSACTION with advisory locks of the transaction"));

@@ -54,7 +54,7 @@ pub enum Work {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retry {
-    pub most: u32,
+    pub max: u32,
     pub pauses: Option<(Duration, Duration)>,
 }
 
@@ -187,8 +187,8 @@ fn argument(c: &mut Cursor<'_>) -> Result<String> {
 fn retry(c: &mut Cursor<'_>) -> Result<Retry> {
     c.expect_token(&Token::LParen)?;
     c.expect(&["max"])?;
-    let most = c.integer()?.ok_or_else(|| c.error())?;
-    let most = u32::try_from(most).ok().filter(|most| *most > 0).ok_or_else(|| {
+    let max = c.integer()?.ok_or_else(|| c.error())?;
+    let max = u32::try_from(max).ok().filter(|max| *max > 0).ok_or_else(|| {
         SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "a step of a saga needs one attempt at least")
     })?;
     let mut pauses = None;
@@ -205,7 +205,7 @@ fn retry(c: &mut Cursor<'_>) -> Result<Retry> {
         pauses = Some((first, longest.max(first)));
     }
     c.expect_token(&Token::RParen)?;
-    Ok(Retry { most, pauses })
+    Ok(Retry { max, pauses })
 }
 
 /// An interval above zero, as text.

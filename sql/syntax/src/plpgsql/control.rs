@@ -226,7 +226,7 @@ impl Compiler<'_> {
             return Ok(());
         }
         let (at, is_next) = (self.c.offset(), kind == "RETURN NEXT");
-        let refused = |place: &str| mismatch(&format!("{kind} cannot have a parameter in {place}"), at);
+        let rejected = |place: &str| mismatch(&format!("{kind} cannot have a parameter in {place}"), at);
         let value = match (self.gives, is_next) {
             (Gives::Value | Gives::Trigger, _) | (Gives::Set, true) => Some(self.value(&[])?),
             _ if self.c.peek() == Some(&Token::SemiColon) => None,
@@ -234,10 +234,10 @@ impl Compiler<'_> {
                 self.value(&[]).map(|_| None)?
             }
             (Gives::Set | Gives::SetOfOuts, false) => {
-                return Err(refused("function returning set").with_hint("Use RETURN NEXT or RETURN QUERY."));
+                return Err(rejected("function returning set").with_hint("Use RETURN NEXT or RETURN QUERY."));
             }
-            (Gives::Outs | Gives::SetOfOuts, _) => return Err(refused("function with OUT parameters")),
-            (Gives::Void, _) => return Err(refused("function returning void")),
+            (Gives::Outs | Gives::SetOfOuts, _) => return Err(rejected("function with OUT parameters")),
+            (Gives::Void, _) => return Err(rejected("function returning void")),
             (Gives::Procedure, _) => return Err(wrong("RETURN cannot have a parameter in a procedure", at)),
         };
         self.emit_with(value, if is_next { Op::Next } else { Op::Return });

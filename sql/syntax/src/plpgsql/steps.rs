@@ -15,7 +15,7 @@ use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
 /// Statements inside of each other: each takes stack while it is read.
-const MOST_NESTING: usize = 500;
+const MAX_NESTING: usize = 500;
 
 const DIAGNOSTICS: [(&str, Diagnostic); 10] = [
     ("row_count", Diagnostic::RowCount),
@@ -36,7 +36,7 @@ const RAISE_OPTIONS: [&str; 9] =
 impl Compiler<'_> {
     /// Statements up to one of the words, which stays.
     pub(super) fn steps(&mut self, ends: &[&str]) -> Result<()> {
-        if self.nesting == MOST_NESTING {
+        if self.nesting == MAX_NESTING {
             return Err(too_deep());
         }
         self.nesting += 1;

@@ -7,7 +7,7 @@ use super::Span;
 use super::tree::{Node, Place, Set, Taste};
 
 /// Bounds the depth of recursion.
-const MOST_STEPS: usize = 64;
+const MAX_STEPS: usize = 64;
 /// Steps and characters that may be looked at for each byte of the text, before a pattern is left to `matcher`, which
 /// tries nothing twice.
 const EFFORT: usize = 16;
@@ -19,7 +19,7 @@ pub(super) struct Flat(Vec<Step>);
 enum Step {
     Word(String),
     Optional(String),
-    Run { of: Box<Class>, least: usize, most: usize },
+    Run { of: Box<Class>, min: usize, max: usize },
     Place(Place),
     Open(usize),
     Close(usize),
@@ -43,7 +43,7 @@ impl Flat {
         for part in parts {
             flat.push(part).filter(|open| *open <= 1)?;
         }
-        (flat.0.len() <= MOST_STEPS).then_some(flat)
+        (flat.0.len() <= MAX_STEPS).then_some(flat)
     }
 
     /// Returns how many steps of open length it has added.
@@ -63,9 +63,9 @@ impl Flat {
                 self.0.push(Step::Open(*number));
                 (Step::Close(*number), self.push(inner)?)
             }
-            Node::Repeat { node, least, most, taste: Taste::Greedy | Taste::Fixed } => {
-                match (&**node, least, most) {
-                    (Node::Set(set), ..) => (run(set, *least, *most), usize::from(Some(*least) != *most)),
+            Node::Repeat { node, min, max, taste: Taste::Greedy | Taste::Fixed } => {
+                match (&**node, min, max) {
+                    (Node::Set(set), ..) => (run(set, *min, *max), usize::from(Some(*min) != *max)),
                     (other, 0, Some(1)) => (Step::Optional(word(other)?), 1),
                     _ => return None,
                 }
@@ -109,17 +109,17 @@ fn word(node: &Node) -> Option<String> {
     }
 }
 
-fn run(set: &Set, least: u32, most: Option<u32>) -> Step {
+fn run(set: &Set, min: u32, max: Option<u32>) -> Step {
     let ascii = std::array::from_fn(|code| set.contains(char::from(code as u8)));
     let of = Box::new(Class { ascii, set: set.clone(), is_all: set.complement().ranges().is_empty() });
-    Step::Run { of, least: least as usize, most: most.map_or(usize::MAX, |most| most as usize) }
+    Step::Run { of, min: min as usize, max: max.map_or(usize::MAX, |max| max as usize) }
 }
 
 impl Class {
-    /// Where up to `most` characters of the class end, and how many they are.
-    fn skip(&self, text: &str, mut at: usize, most: usize) -> (usize, usize) {
+    /// Where up to `max` characters of the class end, and how many they are.
+    fn skip(&self, text: &str, mut at: usize, max: usize) -> (usize, usize) {
         let mut count = 0;
-        while count < most
+        while count < max
             && let Some(byte) = text.as_bytes().get(at)
         {
             at += match self.ascii.get(usize::from(*byte)) {
@@ -160,7 +160,7 @@ impl Walk<'_> {
             Step::Optional(word) => {
                 (follows(word) && self.reaches(rest, at + word.len())?) || self.reaches(rest, at)?
             }
-            Step::Run { of, least, most } => self.runs(of, (*least, *most), rest, at)?,
+            Step::Run { of, min, max } => self.runs(of, (*min, *max), rest, at)?,
             Step::Place(place) => {
                 place.holds(text[..at].chars().next_back(), text[at..].chars().next())
                     && self.reaches(rest, at)?
@@ -177,14 +177,14 @@ impl Walk<'_> {
         })
     }
 
-    fn runs(&mut self, of: &Class, (least, most): (usize, usize), rest: &[Step], at: usize) -> Option<bool> {
-        let (shortest, count) = of.skip(self.text, at, least);
-        if count < least {
+    fn runs(&mut self, of: &Class, (min, max): (usize, usize), rest: &[Step], at: usize) -> Option<bool> {
+        let (shortest, count) = of.skip(self.text, at, min);
+        if count < min {
             return Some(false);
         }
-        let (mut end, more) = match of.is_all && most == usize::MAX {
+        let (mut end, more) = match of.is_all && max == usize::MAX {
             true => (self.text.len(), 0),
-            false => of.skip(self.text, shortest, most - least),
+            false => of.skip(self.text, shortest, max - min),
         };
         self.effort = self.effort.checked_sub(count + more)?;
         while !self.reaches(rest, end)? {

@@ -69,7 +69,7 @@ impl Matcher<'_> {
                 all.dedup();
                 all
             }
-            Node::Repeat { node, least, most, .. } => self.repeat_ends(node, *least, *most, from),
+            Node::Repeat { node, min, max, .. } => self.repeat_ends(node, *min, *max, from),
             Node::Group(_, node) => self.ends(node, from),
         }
     }
@@ -82,9 +82,9 @@ impl Matcher<'_> {
         starts.into_iter().any(|start| self.ends(node, &[start]).binary_search(&at).is_ok())
     }
 
-    fn repeat_ends(&self, node: &Node, least: u32, most: Option<u32>, from: &[usize]) -> Places {
+    fn repeat_ends(&self, node: &Node, min: u32, max: Option<u32>, from: &[usize]) -> Places {
         let mut places = from.to_vec();
-        for _ in 0..least {
+        for _ in 0..min {
             places = self.ends(node, &places);
             if places.is_empty() {
                 return places;
@@ -93,7 +93,7 @@ impl Matcher<'_> {
         // Each round starts from the places that the round before was the first to reach.
         let mut seen: FxHashSet<usize> = places.iter().copied().collect();
         let mut all = places.clone();
-        let mut rounds = most.map_or(u32::MAX, |most| most.saturating_sub(least));
+        let mut rounds = max.map_or(u32::MAX, |max| max.saturating_sub(min));
         while rounds > 0 && !places.is_empty() {
             places = self.ends(node, &places);
             places.retain(|at| seen.insert(*at));
@@ -131,8 +131,8 @@ impl Matcher<'_> {
                     self.take_apart(node, (start, end), found);
                 }
             }
-            Node::Repeat { node: inner, least, most, taste } => {
-                if *least == 0 && start == end {
+            Node::Repeat { node: inner, min, max, taste } => {
+                if *min == 0 && start == end {
                     return;
                 }
                 let lazy = match taste {
@@ -141,7 +141,7 @@ impl Matcher<'_> {
                     Taste::Fixed => inner.greedy() == Some(false),
                 };
                 let rounds =
-                    Rounds { node: inner, least: (*least).max(1), most: most.unwrap_or(u32::MAX), lazy, end };
+                    Rounds { node: inner, min: (*min).max(1), max: max.unwrap_or(u32::MAX), lazy, end };
                 // Groups keep what the last round took.
                 if let Some(last) = self.last_round(&rounds, start) {
                     self.take_apart(inner, last, found);
@@ -190,16 +190,16 @@ impl Matcher<'_> {
             let from = *from;
             let Some(at) = ends.pop() else {
                 let done = open.len() as u32 - 1;
-                dead.insert((done.min(rounds.least), from));
+                dead.insert((done.min(rounds.min), from));
                 open.pop();
                 continue;
             };
             let done = open.len() as u32;
-            if at == rounds.end && done >= rounds.least {
+            if at == rounds.end && done >= rounds.min {
                 return Some((from, at));
             }
-            let hopeless = rounds.most == u32::MAX && dead.contains(&(done.min(rounds.least), at));
-            if done < rounds.most && !hopeless {
+            let hopeless = rounds.max == u32::MAX && dead.contains(&(done.min(rounds.min), at));
+            if done < rounds.max && !hopeless {
                 open.push((at, self.round_ends(rounds, done, at)));
             }
         }
@@ -208,7 +208,7 @@ impl Matcher<'_> {
 
     fn round_ends(&self, rounds: &Rounds<'_>, done: u32, from: usize) -> Places {
         let mut ends = self.ends(rounds.node, &[from]);
-        ends.retain(|at| *at <= rounds.end && (*at > from || done < rounds.least));
+        ends.retain(|at| *at <= rounds.end && (*at > from || done < rounds.min));
         if rounds.lazy {
             ends.reverse();
         }
@@ -218,8 +218,8 @@ impl Matcher<'_> {
 
 struct Rounds<'n> {
     node: &'n Node,
-    least: u32,
-    most: u32,
+    min: u32,
+    max: u32,
     lazy: bool,
     end: usize,
 }

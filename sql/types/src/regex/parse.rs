@@ -5,9 +5,9 @@ use super::{Flags, invalid};
 use crate::Result;
 
 /// Maximum number of repetitions in braces.
-const MOST_REPEATS: u32 = 255;
+const MAX_REPEATS: u32 = 255;
 /// Deepest nesting of groups.
-const MOST_DEPTH: usize = 500;
+const MAX_DEPTH: usize = 500;
 
 /// The tree and the number of its groups.
 pub(super) fn parse(pattern: &str, flags: Flags) -> Result<(Node, usize)> {
@@ -174,7 +174,7 @@ impl Parser<'_> {
 
     fn go_deeper(&mut self) -> Result<()> {
         self.depth += 1;
-        if self.depth > MOST_DEPTH {
+        if self.depth > MAX_DEPTH {
             return Err(invalid("regular expression is too complex"));
         }
         Ok(())
@@ -231,7 +231,7 @@ impl Parser<'_> {
     fn quantified(&mut self, atom: Node) -> Result<Node> {
         self.skip()?;
         let basic = self.flags.basic;
-        let (least, most, fixed) = match self.peek() {
+        let (min, max, fixed) = match self.peek() {
             Some('*') => (0, None, false),
             Some('+') if !basic => (1, None, false),
             Some('?') if !basic => (0, Some(1), false),
@@ -245,16 +245,16 @@ impl Parser<'_> {
             _ => return Ok(atom),
         };
         self.next();
-        self.repeated(atom, least, most, fixed)
+        self.repeated(atom, min, max, fixed)
     }
 
     /// `{m}`, `{m,}`, `{m,n}`; the reader comes before the brace.
     fn counted(&mut self, atom: Node) -> Result<Node> {
         self.next();
         let closing = if self.flags.basic { "\\}" } else { "}" };
-        let least = self.number()?;
-        let (most, fixed) = if !self.eat(",") {
-            (Some(least), true)
+        let min = self.number()?;
+        let (max, fixed) = if !self.eat(",") {
+            (Some(min), true)
         } else if self.peek().is_some_and(|c| c.is_ascii_digit()) {
             (Some(self.number()?), false)
         } else {
@@ -267,10 +267,10 @@ impl Parser<'_> {
                 "invalid repetition count(s)"
             }));
         }
-        if most.is_some_and(|most| most < least) {
+        if max.is_some_and(|max| max < min) {
             return Err(invalid("invalid repetition count(s)"));
         }
-        self.repeated(atom, least, most, fixed)
+        self.repeated(atom, min, max, fixed)
     }
 
     fn number(&mut self) -> Result<u32> {
@@ -278,14 +278,14 @@ impl Parser<'_> {
         while let Some(digit) = self.peek().and_then(|c| c.to_digit(10)) {
             self.next();
             value = value * 10 + digit;
-            if value > MOST_REPEATS {
+            if value > MAX_REPEATS {
                 return Err(invalid("invalid repetition count(s)"));
             }
         }
         Ok(value)
     }
 
-    fn repeated(&mut self, atom: Node, least: u32, most: Option<u32>, fixed: bool) -> Result<Node> {
+    fn repeated(&mut self, atom: Node, min: u32, max: Option<u32>, fixed: bool) -> Result<Node> {
         let lazy = !self.flags.basic && self.eat("?");
         self.skip()?;
         let again = match self.peek() {
@@ -302,7 +302,7 @@ impl Parser<'_> {
             (_, true) => Taste::Lazy,
             _ => Taste::Greedy,
         };
-        Ok(Node::Repeat { node: Box::new(atom), least, most, taste })
+        Ok(Node::Repeat { node: Box::new(atom), min, max, taste })
     }
 
     fn basic_escape(&mut self) -> Result<Node> {
@@ -390,10 +390,10 @@ impl Parser<'_> {
         })
     }
 
-    fn hex(&mut self, least: usize, most: usize) -> Result<char> {
+    fn hex(&mut self, min: usize, max: usize) -> Result<char> {
         let wrong = || invalid("invalid escape \\ sequence");
-        let length = self.rest.bytes().take(most).take_while(u8::is_ascii_hexdigit).count();
-        if length < least {
+        let length = self.rest.bytes().take(max).take_while(u8::is_ascii_hexdigit).count();
+        if length < min {
             return Err(wrong());
         }
         let (digits, rest) = self.rest.split_at(length);
@@ -501,8 +501,8 @@ fn without_groups(node: Node) -> Node {
         Node::Group(_, inner) => without_groups(*inner),
         Node::Sequence(nodes) => Node::Sequence(all(nodes)),
         Node::Choice(nodes) => Node::Choice(all(nodes)),
-        Node::Repeat { node, least, most, taste } => {
-            Node::Repeat { node: Box::new(without_groups(*node)), least, most, taste }
+        Node::Repeat { node, min, max, taste } => {
+            Node::Repeat { node: Box::new(without_groups(*node)), min, max, taste }
         }
         other => other,
     }

@@ -20,8 +20,8 @@ pub(super) enum Node {
     Choice(Vec<Node>),
     Repeat {
         node: Box<Node>,
-        least: u32,
-        most: Option<u32>,
+        min: u32,
+        max: Option<u32>,
         taste: Taste,
     },
     /// A capturing group by its number from 1.
@@ -242,12 +242,12 @@ impl Node {
                 }
                 out.push(')');
             }
-            Node::Repeat { node, least, most, taste } => {
+            Node::Repeat { node, min, max, taste } => {
                 out.push_str("(?:");
                 node.write(out);
                 out.push_str(&format!(
-                    "){{{least},{}}}",
-                    most.map_or(String::new(), |most| most.to_string())
+                    "){{{min},{}}}",
+                    max.map_or(String::new(), |max| max.to_string())
                 ));
                 out.push_str(if *taste == Taste::Lazy { "?" } else { "" });
             }

@@ -16,11 +16,11 @@ const ELEMENTS: u32 = (1 << 14) - 1;
 
 impl RangeRow {
     /// How many range types a database can have over one type.
-    pub const MOST_OVER_ONE: u32 = 1 << 15;
+    pub const MAX_OVER_ONE: u32 = 1 << 15;
 
     /// The OIDs of a range type over a type of the registry.
     pub fn numbered(number: u32, element: Oid) -> RangeRow {
-        let range = MARK | (number % Self::MOST_OVER_ONE) << 15 | (element.0 & ELEMENTS) << 1;
+        let range = MARK | (number % Self::MAX_OVER_ONE) << 15 | (element.0 & ELEMENTS) << 1;
         RangeRow { range: Oid(range), element, multirange: Oid(range | 1) }
     }
 
@@ -36,7 +36,7 @@ mod tests {
 
     #[test]
     fn an_oid_is_as_documented() {
-        let made = RangeRow::numbered(RangeRow::MOST_OVER_ONE + 3, Oid::FLOAT8);
+        let made = RangeRow::numbered(RangeRow::MAX_OVER_ONE + 3, Oid::FLOAT8);
         assert_eq!(made.range.0, (1 << 30) + (3 << 15) + 701 * 2);
         assert_eq!([made.range, made.multirange].map(RangeRow::of_user), [Some(made); 2]);
         assert_eq!([Oid::INT4RANGE, Oid::FIRST_USER, Oid(3 << 30)].map(RangeRow::of_user), [None; 3]);

@@ -14,7 +14,7 @@ pub const MAX_DIMS: usize = 6;
 /// Maximum number of elements of an array (an array takes at most 1 GB).
 pub const MAX_ITEMS: i64 = 134_217_727;
 /// Maximum number of elements that `array_fill` and an assignment behind an array's end make.
-const MOST_MADE: i64 = 10_000_000;
+const MAX_MADE: i64 = 10_000_000;
 
 /// 22P02 with a detail.
 fn malformed(text: &str, detail: &str) -> SqlError {
@@ -123,8 +123,8 @@ pub fn too_large() -> SqlError {
     more_than(MAX_ITEMS)
 }
 
-fn more_than(most: i64) -> SqlError {
-    let message = format!("array size exceeds the maximum allowed ({most})");
+fn more_than(max: i64) -> SqlError {
+    let message = format!("array size exceeds the maximum allowed ({max})");
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
 }
 
@@ -132,7 +132,7 @@ fn more_than(most: i64) -> SqlError {
 pub fn check_made(count: i64) -> Result<()> {
     match count {
         _ if count > MAX_ITEMS => Err(too_large()),
-        _ if count > MOST_MADE => Err(more_than(MOST_MADE)),
+        _ if count > MAX_MADE => Err(more_than(MAX_MADE)),
         _ => Ok(()),
     }
 }

@@ -144,7 +144,7 @@ impl Parser<'_> {
             pairs.push((key, (!is_null).then_some(value)));
             match self.next_word() {
                 Some(',') => {}
-                Some(_) => return Err(self.refused()),
+                Some(_) => return Err(self.rejected()),
                 None => break,
             }
         }
@@ -171,7 +171,7 @@ impl Parser<'_> {
         for wanted in ['=', '>'] {
             let next = if wanted == '=' { self.next_word() } else { self.next() };
             if next.ok_or_else(ends)? != wanted {
-                return Err(self.refused());
+                return Err(self.rejected());
             }
         }
         Ok(())
@@ -189,7 +189,7 @@ impl Parser<'_> {
                     c => word.push(c),
                 }
             },
-            Some('=') if end == '=' => return Err(self.refused()),
+            Some('=') if end == '=' => return Err(self.rejected()),
             Some('\\') => word.push(self.next().ok_or_else(ends)?),
             Some(c) => word.push(c),
         }
@@ -214,7 +214,7 @@ impl Parser<'_> {
     }
 
     /// For the character that was read last.
-    fn refused(&self) -> SqlError {
+    fn rejected(&self) -> SqlError {
         let (place, near) = self.text[..self.at].char_indices().next_back().unwrap_or_default();
         SqlError::internal(format!("Syntax error near \"{near}\" at position {place}"))
     }

@@ -26,8 +26,8 @@ fn print(value: &Datum, out: &mut Vec<u8>) {
 }
 
 /// Deepest nesting, and most operators: chains of them nest to the left.
-const MOST_DEPTH: usize = 500;
-const MOST_OPERATORS: usize = 1000;
+const MAX_DEPTH: usize = 500;
+const MAX_OPERATORS: usize = 1000;
 
 #[derive(Debug)]
 pub enum IntQuery {
@@ -130,7 +130,7 @@ impl Reader<'_> {
 
     fn one(&mut self) -> Result<IntQuery> {
         self.depth += 1;
-        if self.depth > MOST_DEPTH {
+        if self.depth > MAX_DEPTH {
             return Err(too_complex());
         }
         let query = if self.takes('!') {
@@ -159,7 +159,7 @@ impl Reader<'_> {
 
     fn count(&mut self) -> Result<()> {
         self.operators += 1;
-        if self.operators > MOST_OPERATORS { Err(too_complex()) } else { Ok(()) }
+        if self.operators > MAX_OPERATORS { Err(too_complex()) } else { Ok(()) }
     }
 }
 

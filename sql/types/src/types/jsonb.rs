@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn refuses_what_would_fill_the_stack() {
+    fn rejects_what_would_fill_the_stack() {
         let nested = |levels: usize| (0..levels).fold(Json::Null, |inner, _| Json::Array(vec![inner]));
         let deepest = nested(json::MAX_DEPTH);
         assert!(compare(&decode(&encode(&deepest).unwrap()), &deepest).is_eq());

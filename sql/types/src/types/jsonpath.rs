@@ -1,6 +1,6 @@
 //! jsonpath: `$.a[*] ? (@ > 1)`. A value is the path's text as PostgreSQL prints it.
 //!
-//! Binary format: version byte 1, then the text. `parse` reads a path; running one is `kernels::json::path`.
+//! Binary format: version byte 1, then the text. `parse` reads a path; running one is `sql_functions::json::path`.
 
 mod parse;
 

@@ -32,9 +32,9 @@ pub(super) const FAMILY: Family = Family {
 };
 
 /// Maximum number of labels of a path, items of a pattern, and labels that one item stands for.
-const MOST: usize = 65_535;
+const MAX_LABELS: usize = 65_535;
 /// Maximum number of characters of a label.
-const LONGEST_LABEL: usize = 255;
+const MAX_LABEL_LENGTH: usize = 255;
 
 fn name(ty: Oid) -> &'static str {
     match ty {
@@ -74,7 +74,7 @@ fn is_letter(c: char) -> bool {
 /// 42601 for a text that is no path.
 pub fn check(path: &str) -> Result<()> {
     let count = path.matches('.').count() + 1;
-    if count > MOST {
+    if count > MAX_LABELS {
         return Err(too_many("ltree labels", count));
     }
     let end = path.chars().count();
@@ -88,7 +88,7 @@ pub fn check(path: &str) -> Result<()> {
             letters if letters == 0 || letters < label.len() => {
                 return Err(unexpected("ltree", start + letters));
             }
-            letters => refuse_long(letters, start + letters)?,
+            letters => reject_long(letters, start + letters)?,
         }
         start += letters + 1;
     }
@@ -96,7 +96,7 @@ pub fn check(path: &str) -> Result<()> {
 }
 
 fn too_many(what: &str, count: usize) -> SqlError {
-    let message = format!("number of {what} ({count}) exceeds the maximum allowed ({MOST})");
+    let message = format!("number of {what} ({count}) exceeds the maximum allowed ({MAX_LABELS})");
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
 }
 
@@ -111,11 +111,11 @@ fn unfinished(ty: &str) -> SqlError {
 }
 
 /// 42622 for a label that ends before a character.
-fn refuse_long(letters: usize, end: usize) -> Result<()> {
-    if letters <= LONGEST_LABEL {
+fn reject_long(letters: usize, end: usize) -> Result<()> {
+    if letters <= MAX_LABEL_LENGTH {
         return Ok(());
     }
-    let detail = format!("Label length is {letters}, must be at most {LONGEST_LABEL}, at character {end}.");
+    let detail = format!("Label length is {letters}, must be at most {MAX_LABEL_LENGTH}, at character {end}.");
     Err(SqlError::new(SqlState::NAME_TOO_LONG, "label string is too long").with_detail(detail))
 }
 

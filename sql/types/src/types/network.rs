@@ -135,9 +135,9 @@ impl Inet {
     }
 }
 
-fn mask_length(text: &str, most: u8) -> Option<u8> {
+fn mask_length(text: &str, max: u8) -> Option<u8> {
     let digits = !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit());
-    text.parse::<u8>().ok().filter(|bits| digits && *bits <= most)
+    text.parse::<u8>().ok().filter(|bits| digits && *bits <= max)
 }
 
 fn parse_v6(text: &str) -> Option<Inet> {

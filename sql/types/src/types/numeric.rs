@@ -264,11 +264,11 @@ impl Numeric {
         }
         let mut value = self.round(scale);
         value.scale = scale.max(0) as u16;
-        let most = precision - scale;
+        let max = precision - scale;
         if let Some(first) = value.digits.first() {
             let width = first.ilog10() as i32 + 1;
-            if value.weight * DIGIT_WIDTH + width > most {
-                let limit = if most == 0 { "1".to_owned() } else { format!("10^{most}") };
+            if value.weight * DIGIT_WIDTH + width > max {
+                let limit = if max == 0 { "1".to_owned() } else { format!("10^{max}") };
                 return Err(error(format!(
                     "A field with precision {precision}, scale {scale} must round to an absolute value less than {limit}."
                 )));

@@ -48,7 +48,7 @@ impl RowShape {
 }
 
 /// Shapes known at most: a client that makes up names for ever gets rows without names.
-const MOST_SHAPES: usize = 100_000;
+const MAX_SHAPES: usize = 100_000;
 
 #[derive(Default)]
 struct Shapes {
@@ -68,7 +68,7 @@ pub fn shape<'n>(names: impl Iterator<Item = &'n str>) -> i32 {
         return *known;
     }
     let mut shapes = shapes().write();
-    if shapes.all.len() >= MOST_SHAPES {
+    if shapes.all.len() >= MAX_SHAPES {
         return -1;
     }
     let next = shapes.all.len() as i32;

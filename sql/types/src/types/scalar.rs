@@ -28,7 +28,7 @@ pub fn is_reg(ty: Oid) -> bool {
 /// Unique prefixes of true, false, yes, no, on, off, 1, 0 in any case.
 pub(super) fn bool_in(text: &str) -> Result<Datum> {
     let word = text.trim_matches(is_space).to_ascii_lowercase();
-    let prefix_of = |whole: &str, least: usize| word.len() >= least && whole.starts_with(word.as_str());
+    let prefix_of = |whole: &str, min: usize| word.len() >= min && whole.starts_with(word.as_str());
     if prefix_of("true", 1) || prefix_of("yes", 1) || word == "on" || word == "1" {
         Ok(Datum::Bool(true))
     } else if prefix_of("false", 1) || prefix_of("no", 1) || prefix_of("off", 2) || word == "0" {

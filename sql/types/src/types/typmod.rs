@@ -31,12 +31,12 @@ pub fn apply_typmod(ty: TypeRef, value: Datum, coercion: Coercion) -> Result<Dat
         return Ok(value);
     }
     // Only a function called by hand meets a modifier that no type has: below its least one nothing is done.
-    let least = match ty.oid {
+    let min = match ty.oid {
         Oid::VARCHAR | Oid::BPCHAR => HEADER,
         Oid::BIT | Oid::VARBIT => 1,
         _ => 0,
     };
-    if ty.typmod < least {
+    if ty.typmod < min {
         return Ok(value);
     }
     let length = (ty.typmod - HEADER).max(0) as usize;
@@ -58,7 +58,7 @@ pub fn apply_typmod(ty: TypeRef, value: Datum, coercion: Coercion) -> Result<Dat
         }
         (Oid::NUMERIC, Datum::Numeric(value)) => Datum::Numeric(value.apply_typmod(ty.typmod)?),
         (oid @ (Oid::VECTOR | Oid::HALFVEC), Datum::Bytes(value)) => {
-            vector::refuse_length(oid, &value, ty.typmod)?;
+            vector::reject_length(oid, &value, ty.typmod)?;
             Datum::Bytes(value)
         }
         (Oid::TIME, Datum::Time(value)) => Datum::Time(datetime::round_micros(value, ty.typmod)),
@@ -144,9 +144,9 @@ pub fn typmod_in(oid: Oid, numbers: &[i32]) -> Result<i32> {
             if n < 1 {
                 return Err(invalid(format!("dimensions for type {name} must be at least 1")));
             }
-            if n > vector::MOST_DIMENSIONS as i32 {
-                let most = vector::MOST_DIMENSIONS;
-                return Err(invalid(format!("dimensions for type {name} cannot exceed {most}")));
+            if n > vector::MAX_DIMENSIONS as i32 {
+                let max = vector::MAX_DIMENSIONS;
+                return Err(invalid(format!("dimensions for type {name} cannot exceed {max}")));
             }
             Ok(n)
         }

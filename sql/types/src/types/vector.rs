@@ -14,7 +14,7 @@ use bytes::Bytes;
 use half::f16;
 
 /// Numbers in a vector.
-pub(crate) const MOST_DIMENSIONS: usize = 16_000;
+pub(crate) const MAX_DIMENSIONS: usize = 16_000;
 
 pub(super) const FAMILY: Family = Family {
     types: &[Oid::VECTOR, Oid::HALFVEC],
@@ -123,7 +123,7 @@ pub fn numbers<N: Number>(kept: &[u8]) -> impl ExactSizeIterator<Item = f32> {
 
 /// A vector of these numbers. 22000 for none, too many, or one that is no number or has no end.
 pub fn made<N: Number>(numbers: impl ExactSizeIterator<Item = f32>) -> Result<Datum> {
-    refuse_count::<N>(numbers.len())?;
+    reject_count::<N>(numbers.len())?;
     let mut kept = Vec::with_capacity(numbers.len() * N::BYTES);
     for number in numbers {
         finite::<N>(number)?.push_kept(&mut kept);
@@ -150,19 +150,19 @@ fn out_of_range(number: &str, ty: &str) -> SqlError {
     SqlError::new(SqlState::NUMERIC_VALUE_OUT_OF_RANGE, message)
 }
 
-fn refuse_count<N: Number>(count: usize) -> Result<()> {
+fn reject_count<N: Number>(count: usize) -> Result<()> {
     match count {
         0 => Err(wrong(format!("{} must have at least 1 dimension", N::NAME))),
-        1..=MOST_DIMENSIONS => Ok(()),
+        1..=MAX_DIMENSIONS => Ok(()),
         _ => {
-            let message = format!("{} cannot have more than {MOST_DIMENSIONS} dimensions", N::NAME);
+            let message = format!("{} cannot have more than {MAX_DIMENSIONS} dimensions", N::NAME);
             Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message))
         }
     }
 }
 
 /// 22000 for a vector that a column with a length does not take.
-pub(super) fn refuse_length(ty: Oid, kept: &[u8], length: i32) -> Result<()> {
+pub(super) fn reject_length(ty: Oid, kept: &[u8], length: i32) -> Result<()> {
     let count = kept.len() / if ty == Oid::HALFVEC { f16::BYTES } else { f32::BYTES };
     if usize::try_from(length) == Ok(count) {
         return Ok(());
@@ -179,11 +179,11 @@ fn read<N: Number>(text: &str) -> Result<Datum> {
     };
     let (inside, behind) = inside.split_once(']').ok_or_else(invalid)?;
     if inside.trim_matches(is_blank).is_empty() {
-        refuse_count::<N>(0)?;
+        reject_count::<N>(0)?;
     }
     let mut numbers = vec![];
     for word in inside.split(',').map(|word| word.trim_matches(is_blank)) {
-        refuse_count::<N>(numbers.len() + 1)?;
+        reject_count::<N>(numbers.len() + 1)?;
         let number: f32 = word.parse().map_err(|_| invalid())?;
         let is_written_out = word.bytes().any(|byte| byte.is_ascii_digit());
         if is_written_out && N::near(number).wide().is_infinite() {
@@ -214,7 +214,7 @@ fn receive<N: Number>(bytes: &[u8]) -> Result<Datum> {
         return Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, "insufficient data left in message"));
     };
     let count = usize::from(u16::from_be_bytes([high, low]));
-    refuse_count::<N>(count)?;
+    reject_count::<N>(count)?;
     if [zero, also_zero] != [0, 0] {
         let unused = i16::from_be_bytes([zero, also_zero]);
         return Err(wrong(format!("expected unused to be 0, not {unused}")));

@@ -14,7 +14,7 @@ use crate::{Error, Result, Ts, mvcc};
 /// Memory that is written out at a time: the writer waits for a millisecond or two.
 pub(super) const SLICE_BYTES: u64 = 1 << 20;
 /// A node counts its bytes in 32 bits, and may hold a few of the longest keys.
-const MOST_KEY_BYTES: usize = 256 << 20;
+const MAX_KEY_BYTES: usize = 256 << 20;
 
 pub(super) struct Draft<'d> {
     pub(super) view: View,
@@ -113,7 +113,7 @@ impl<'d> Draft<'d> {
     }
 
     fn put(&mut self, space: Space, key: &[u8], value: &[u8]) -> Result<()> {
-        if key.len() > MOST_KEY_BYTES || u32::try_from(value.len()).is_err() {
+        if key.len() > MAX_KEY_BYTES || u32::try_from(value.len()).is_err() {
             return Err(Error::Malformed { what: "write batch: an entry is too long" });
         }
         self.make_room()?;

@@ -152,14 +152,14 @@ impl Node {
 
     /// Whether it has to be split. One with a few long keys cannot be, and takes several pages.
     pub(super) fn is_overfull(&self, page_bytes: usize) -> bool {
-        self.stored_bytes() > page_bytes && self.len() >= 2 * self.least()
+        self.stored_bytes() > page_bytes && self.len() >= 2 * self.min_len()
     }
 
     pub(super) fn is_underfull(&self, page_bytes: usize) -> bool {
-        self.stored_bytes() < page_bytes / 4 || self.len() < self.least()
+        self.stored_bytes() < page_bytes / 4 || self.len() < self.min_len()
     }
 
-    fn least(&self) -> usize {
+    fn min_len(&self) -> usize {
         match self {
             Node::Leaf(_) => 1,
             Node::Inner(_) => 2,

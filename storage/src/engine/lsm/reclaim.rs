@@ -19,7 +19,7 @@ use crate::Result;
 /// Files are rewritten when this part of them is garbage: a fifth.
 const WORTH_PART: u64 = 5;
 /// Spans that wait; the oldest ones are left to RocksDB.
-const MOST: usize = 1024;
+const MAX: usize = 1024;
 /// Readers hold a snapshot only until their iterators are open, so a short wait nearly always suffices.
 const SNAPSHOT_POLLS: u32 = 50;
 const SNAPSHOT_POLL_INTERVAL: Duration = Duration::from_millis(2);
@@ -50,7 +50,7 @@ impl Reclaimer {
         let removal = Removal { space, span: span.clone(), sequence: self.store.sequence() };
         if !self.wait_for_snapshots(&removal)? {
             let mut deferred = self.deferred.lock();
-            if deferred.len() < MOST {
+            if deferred.len() < MAX {
                 deferred.push(removal);
             }
             return Ok(());
@@ -117,7 +117,7 @@ impl Reclaimer {
         }
         if garbage < cost / WORTH_PART {
             waiting.extend(together.into_iter().map(|span| (space, span)));
-            let surplus = waiting.len().saturating_sub(MOST);
+            let surplus = waiting.len().saturating_sub(MAX);
             waiting.drain(..surplus);
             return Ok(vec![]);
         }

@@ -56,9 +56,9 @@ pub(super) async fn check(whole: &Desk, history: &[Checkpoint], random: &mut Std
 
 /// Returns the file that it has chosen.
 fn apply(damage: Damage, location: &str, foreign: &str, random: &mut StdRng) -> String {
-    let [own, other] = [location, foreign].map(|folder| {
+    let [own, other] = [location, foreign].map(|directory| {
         let mut files: Vec<_> =
-            shell(folder, &["find", ".", "-type", "f"]).lines().map(str::to_owned).collect();
+            shell(directory, &["find", ".", "-type", "f"]).lines().map(str::to_owned).collect();
         files.sort_unstable();
         files.choose(random).unwrap().clone()
     });
@@ -85,8 +85,8 @@ async fn is_listed(location: String, wanted: &Checkpoint) -> bool {
         .any(|(from, to)| (from.millis()..=to.millis()).contains(&(wanted.time.as_millisecond() as u64)))
 }
 
-fn shell(folder: &str, words: &[&str]) -> String {
-    let output = Command::new(words[0]).args(&words[1..]).current_dir(folder).output().unwrap();
+fn shell(directory: &str, words: &[&str]) -> String {
+    let output = Command::new(words[0]).args(&words[1..]).current_dir(directory).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }

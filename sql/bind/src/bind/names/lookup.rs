@@ -5,7 +5,7 @@ use super::{Names, split};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::registry::{ProcRow, Registry};
 use crate::types::builtin_type_named;
-use crate::{Oid, Result, SqlError, SqlState, parse};
+use crate::{Oid, Result, SqlError, SqlState, syntax};
 
 impl Names<'_> {
     /// The type that a text means: `numeric(3,2)`, `"S"."Mood"[]`, `timestamp with time zone`.
@@ -18,7 +18,7 @@ impl Names<'_> {
         if text.trim().is_empty() {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, invalid()));
         }
-        let tree = parse::data_type(text).map_err(|error| error.unplaced().within(invalid()))?;
+        let tree = syntax::data_type(text).map_err(|error| error.unplaced().within(invalid()))?;
         let mut params = ParamTypes::default();
         let mut cx = BindContext {
             catalog: self.catalog,

@@ -16,7 +16,7 @@ use crate::{Oid, Result};
 /// Bytes that a character may take.
 const BYTES_A_CHARACTER: i32 = 4;
 /// Maximum length of the text in bytes.
-const LONGEST: i32 = 1 << 30;
+const MAX_LENGTH: i32 = 1 << 30;
 /// Digits after the second's point.
 const MICROSECONDS: i32 = 6;
 
@@ -59,7 +59,7 @@ pub(crate) fn lengths(ty: TypeRef) -> (Option<i32>, Option<i32>) {
             (Some(characters), Some(characters.saturating_mul(BYTES_A_CHARACTER)))
         }
         Oid::BIT | Oid::VARBIT if ty.typmod > 0 => (Some(ty.typmod), None),
-        Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR => (None, Some(LONGEST)),
+        Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR => (None, Some(MAX_LENGTH)),
         _ => (None, None),
     }
 }

@@ -43,8 +43,8 @@ struct Timing {
     /// The bits of an `f64`: the square of two hours does not fit an integer.
     squares: AtomicU64,
     /// With its bits inverted, so that it begins as the greatest number.
-    least: AtomicU64,
-    most: AtomicU64,
+    min: AtomicU64,
+    max: AtomicU64,
 }
 
 /// Durations in milliseconds; zeros if there were none.
@@ -52,15 +52,15 @@ struct Timing {
 pub struct Times {
     pub count: u64,
     pub total: f64,
-    pub least: f64,
-    pub most: f64,
+    pub min: f64,
+    pub max: f64,
     pub(crate) mean: f64,
     pub(crate) deviation: f64,
 }
 
 impl Timing {
     fn add(&self, micros: u64) {
-        for (extreme, value) in [(&self.least, !micros), (&self.most, micros)] {
+        for (extreme, value) in [(&self.min, !micros), (&self.max, micros)] {
             if extreme.load(Relaxed) < value {
                 extreme.fetch_max(value, Relaxed);
             }
@@ -76,23 +76,23 @@ impl Timing {
 
 impl Times {
     fn of<'t>(timings: impl Iterator<Item = &'t Timing>) -> Times {
-        let (mut count, mut total, mut squares, mut least, mut most) = (0, 0, 0.0, u64::MAX, 0);
+        let (mut count, mut total, mut squares, mut min, mut max) = (0, 0, 0.0, u64::MAX, 0);
         for timing in timings {
             count += timing.count.load(Relaxed);
             total += timing.total.load(Relaxed);
             squares += f64::from_bits(timing.squares.load(Relaxed));
-            least = least.min(!timing.least.load(Relaxed));
-            most = most.max(timing.most.load(Relaxed));
+            min = min.min(!timing.min.load(Relaxed));
+            max = max.max(timing.max.load(Relaxed));
         }
         if count == 0 {
             return Times::default();
         }
         let mean = total as f64 / count as f64;
         let deviation = (squares / count as f64 - mean * mean).max(0.0).sqrt();
-        let [total, least, most, mean, deviation] =
-            [total as f64, least.min(most) as f64, most as f64, mean, deviation]
+        let [total, min, max, mean, deviation] =
+            [total as f64, min.min(max) as f64, max as f64, mean, deviation]
                 .map(|micros| micros / 1000.0);
-        Times { count, total, least, most, mean, deviation }
+        Times { count, total, min, max, mean, deviation }
     }
 }
 
@@ -153,8 +153,8 @@ impl Default for Statements {
 }
 
 impl Statements {
-    /// The counters of a statement. A new one takes the place of the least used if there are `most` already.
-    pub fn of(&self, key: StatementKey, most: usize, text: impl FnOnce() -> String) -> Arc<StatementUsage> {
+    /// The counters of a statement. A new one takes the place of the least used if there are `max` already.
+    pub fn of(&self, key: StatementKey, max: usize, text: impl FnOnce() -> String) -> Arc<StatementUsage> {
         if let Some(entry) = self.0.read().entries.get(&key) {
             return entry.usage.clone();
         }
@@ -167,8 +167,8 @@ impl Statements {
             running: Striped::default(),
         });
         let mut table = self.0.write();
-        if table.entries.len() >= most {
-            table.evict_to(most - most.div_ceil(EVICTED_ONE_IN));
+        if table.entries.len() >= max {
+            table.evict_to(max - max.div_ceil(EVICTED_ONE_IN));
         }
         table.entries.entry(key).or_insert_with(|| Entry { usage, weight: 0.0, weighed: 0 }).usage.clone()
     }

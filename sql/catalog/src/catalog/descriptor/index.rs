@@ -146,7 +146,7 @@ impl IndexColumn {
     pub fn plain_name(&self, table: &TableDescriptor) -> String {
         match &self.expr {
             None => table.column(self.column).map_or_else(String::new, |c| c.name.clone()),
-            Some(text) => match crate::parse::expression(text) {
+            Some(text) => match crate::syntax::expression(text) {
                 Ok(sqlparser::ast::Expr::Function(call)) => {
                     let last = call.name.0.last().and_then(|part| part.as_ident());
                     last.map(|ident| ident.value.clone()).unwrap_or_default()

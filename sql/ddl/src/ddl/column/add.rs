@@ -5,7 +5,7 @@ use super::definition::{Definition, handed_down, push, settle_generated};
 use super::neutral_text;
 use crate::catalog::{Column, Descriptor, SequenceDescriptor, TableDescriptor};
 use crate::ddl::binding::bind_default;
-use crate::ddl::family::{self, refused, unfit};
+use crate::ddl::family::{self, rejected, unfit};
 use crate::ddl::names::fold;
 use crate::ddl::table::set_layout;
 use crate::ddl::{change, composite, constraint, inherit, rewrite};
@@ -42,9 +42,9 @@ pub(in crate::ddl) async fn add(
     let Definition { mut table, constraints, sequences, .. } = definition;
     settle_generated(&mut table, at, cx)?;
     match family::has_children(cx, oid) {
-        true if only => return Err(refused("column must be added to child tables too")),
+        true if only => return Err(rejected("column must be added to child tables too")),
         true if table.columns[at].identity.is_some() => {
-            return Err(refused("cannot recursively add identity column to table that has child tables"));
+            return Err(rejected("cannot recursively add identity column to table that has child tables"));
         }
         _ => {}
     }
@@ -69,7 +69,7 @@ async fn hand_down(cx: &mut ExecContext<'_>, parent: Oid, column: &Column) -> Re
             continue;
         }
         let own_row = crate::oid::derived::row_type(child);
-        composite::refuse_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
+        composite::reject_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
         push(&mut table, column.clone())?;
         fill(cx, table, vec![]).await?;
         open.extend(family::children(cx, child).into_iter().rev());
@@ -92,7 +92,7 @@ async fn fill(
         false => missing(cx, &added, !sequences.is_empty())?,
     };
     if added.default.is_some() || !matches!(missing, Missing::Same(None)) {
-        composite::refuse_rewrite(cx.txn.catalog().snapshot(), &table)?;
+        composite::reject_rewrite(cx.txn.catalog().snapshot(), &table)?;
     }
     set_layout(&mut table);
     match &missing {

@@ -6,18 +6,18 @@ use crate::catalog::sequences::Purpose;
 use crate::catalog::{Column, ColumnHints, Identity, Persistence, SequenceDescriptor, TableDescriptor};
 use crate::ddl::binding::{self, Place, bind_text, check_place, usable_type};
 use crate::ddl::names::{fold, made_up};
-use crate::ddl::stored::{self, StoredText, for_heirs};
+use crate::ddl::stored::{self, StoredText, for_children};
 use crate::ddl::{composite, constraint, sequence, volatility};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::SequenceOption;
-use crate::parse::sequence_name;
+use crate::syntax::definition::SequenceOption;
+use crate::syntax::sequence_name;
 use crate::pgcatalog::expression::columns_read;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, ColumnOptionDef, DataType, GeneratedAs, TableConstraint};
 
 /// PostgreSQL's limit of columns, the dropped ones among them.
-const MOST_COLUMNS: usize = 1600;
+const MAX_COLUMNS: usize = 1600;
 
 /// A table being defined: its descriptor, and what has to be made with it.
 #[derive(Default)]
@@ -44,7 +44,7 @@ impl Definition {
     ) -> Result<()> {
         let serial = serial_type(&given.data_type);
         let ty = serial.map_or_else(|| usable_type(cx, &given.data_type), |oid| Ok(TypeRef::of(oid)))?;
-        refuse_contradictions(&self.table, given, serial.is_some())?;
+        reject_contradictions(&self.table, given, serial.is_some())?;
         let number = self.declare(Column::new(0, fold(&given.name), ty), cx)?;
         if let Some(ty) = serial {
             let sequence = self.add_sequence(number, ty, &[], cx).await?;
@@ -60,9 +60,9 @@ impl Definition {
 
     /// Takes a column as the table's own; its number. It takes the place of an inherited one of its name.
     pub(in crate::ddl) fn declare(&mut self, column: Column, cx: &ExecContext<'_>) -> Result<i16> {
-        refuse_system_name(&column.name)?;
+        reject_system_name(&column.name)?;
         let own_row = crate::oid::derived::row_type(self.table.oid);
-        composite::refuse_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
+        composite::reject_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
         let number = match self.table.column_named(&column.name).map(|known| (known.number, known.inherited))
         {
             Some((number, true)) => {
@@ -91,7 +91,7 @@ impl Definition {
             return Err(twice(&name));
         }
         self.declared.push(number);
-        refuse_contradictions(&self.table, given, false)?;
+        reject_contradictions(&self.table, given, false)?;
         for option in &given.options {
             let what = match source_of(&option.option) {
                 Some(Source::Identity) => "identity",
@@ -185,8 +185,8 @@ impl Definition {
 
 /// Puts a column behind the others; the number that it gets.
 pub(in crate::ddl) fn push(table: &mut TableDescriptor, column: Column) -> Result<i16> {
-    if table.columns.len() >= MOST_COLUMNS {
-        let message = format!("tables can have at most {MOST_COLUMNS} columns");
+    if table.columns.len() >= MAX_COLUMNS {
+        let message = format!("tables can have at most {MAX_COLUMNS} columns");
         return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
     }
     let number = table.columns.len() as i16 + 1;
@@ -203,7 +203,7 @@ pub(in crate::ddl) fn handed_down(
     Ok(Column {
         not_null: column.not_null,
         default: column.default.clone(),
-        generated: column.generated.as_ref().map(|text| for_heirs(cx, parent, text)).transpose()?,
+        generated: column.generated.as_ref().map(|text| for_children(cx, parent, text)).transpose()?,
         hints: ColumnHints { statistics_target: None, ..column.hints },
         inherited: true,
         ..Column::new(0, column.name.clone(), column.ty)
@@ -215,7 +215,7 @@ fn twice(name: &str) -> SqlError {
 }
 
 /// 42701 for a name that every table has a column of.
-pub(in crate::ddl) fn refuse_system_name(name: &str) -> Result<()> {
+pub(in crate::ddl) fn reject_system_name(name: &str) -> Result<()> {
     if system_column_number(name).is_none() {
         return Ok(());
     }
@@ -243,7 +243,7 @@ fn source_of(option: &ColumnOption) -> Option<Source> {
 }
 
 /// 42601 for options of a column that exclude each other.
-fn refuse_contradictions(table: &TableDescriptor, given: &ColumnDef, is_serial: bool) -> Result<()> {
+fn reject_contradictions(table: &TableDescriptor, given: &ColumnDef, is_serial: bool) -> Result<()> {
     let options = || given.options.iter().map(|given| &given.option);
     let mut sources: Vec<Source> =
         options().filter_map(source_of).chain(is_serial.then_some(Source::Default)).collect();
@@ -276,9 +276,9 @@ pub(in crate::ddl) fn settle_generated(
     let Some(text) = table.columns[at].generated.clone() else { return Ok(()) };
     let text = stored::kept_value(cx, text, Some(&*table), table.columns[at].ty)?;
     let read = columns_read(&check_place(cx, Place::Generated, &text, Some(&*table))?);
-    let refused = |message: &str| SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message);
+    let rejected = |message: &str| SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message);
     if read.contains(&0) {
-        return Err(refused("cannot use whole-row variable in column generation expression")
+        return Err(rejected("cannot use whole-row variable in column generation expression")
             .with_detail("This would cause the generated column to depend on its own value."));
     }
     if let Some(other) =
@@ -287,12 +287,12 @@ pub(in crate::ddl) fn settle_generated(
         let message =
             format!("cannot use generated column \"{}\" in column generation expression", other.name);
         return Err(
-            refused(&message).with_detail("A generated column cannot reference another generated column.")
+            rejected(&message).with_detail("A generated column cannot reference another generated column.")
         );
     }
     let expr = bind_text(cx, &text, Some(&*table), table.columns[at].ty)?;
     if volatility::kept_may_change(cx, table, &text, &expr)? {
-        return Err(refused("generation expression is not immutable"));
+        return Err(rejected("generation expression is not immutable"));
     }
     table.columns[at].generated =
         Some(StoredText::new(&text).unqualified(cx.txn.catalog().snapshot(), table));

@@ -5,7 +5,7 @@ use crate::catalog::{Descriptor, Identity, SequenceDescriptor, TableDescriptor};
 use crate::ddl::dependency::Object;
 use crate::ddl::{change, drop as dropping, names, sequence};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::SequenceOption;
+use crate::syntax::definition::SequenceOption;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// 22023 for a type that no sequence counts in.
@@ -35,16 +35,16 @@ pub(super) async fn add(
 ) -> Result<()> {
     let column = &table.columns[at];
     let on = format!("column \"{}\" of relation \"{}\"", column.name, table.name);
-    let refused = |message| Err(unfit(message));
+    let rejected = |message| Err(unfit(message));
     let (number, ty) = (column.number, require_integer(column.ty.oid)?);
     if !column.not_null {
-        return refused(format!("{on} must be declared NOT NULL before identity can be added"));
+        return rejected(format!("{on} must be declared NOT NULL before identity can be added"));
     }
     if column.identity.is_some() {
-        return refused(format!("{on} is already an identity column"));
+        return rejected(format!("{on} is already an identity column"));
     }
     if column.default.is_some() || column.generated.is_some() {
-        return refused(format!("{on} already has a default value"));
+        return rejected(format!("{on} already has a default value"));
     }
     let mut definition = Definition::of(table);
     definition.table.columns[at].identity = Some(identity(always));

@@ -11,7 +11,7 @@ use crate::{Oid, SqlError, SqlState};
 use std::collections::HashSet;
 
 /// Lines of an error's detail; a note shows how many more there are.
-const MOST_LINES: usize = 100;
+const MAX_LINES: usize = 100;
 
 /// An object as messages name it.
 pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
@@ -192,8 +192,8 @@ fn constraint_of(names: &Names<'_>, object: Object) -> Option<String> {
 }
 
 fn listed(lines: impl ExactSizeIterator<Item = String>) -> String {
-    let more = lines.len().saturating_sub(MOST_LINES);
-    let mut shown: Vec<String> = lines.take(MOST_LINES).collect();
+    let more = lines.len().saturating_sub(MAX_LINES);
+    let mut shown: Vec<String> = lines.take(MAX_LINES).collect();
     if more > 0 {
         let objects = if more == 1 { "object" } else { "objects" };
         shown.push(format!("and {more} other {objects} (see server log for list)"));

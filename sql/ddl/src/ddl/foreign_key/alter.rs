@@ -41,7 +41,7 @@ async fn change_copies(
 ) -> Result<()> {
     for (table, key) in with_copies(cx.txn.catalog().snapshot(), table, key) {
         let mut table = current(cx, table)?;
-        change::refuse_waiting(cx, &table, "ALTER TABLE")?;
+        change::reject_waiting(cx, &table, "ALTER TABLE")?;
         table.foreign_keys.iter_mut().filter(|own| own.oid == key).for_each(&change);
         change::replace(cx, Descriptor::Table(table)).await?;
     }
@@ -92,7 +92,7 @@ fn derived_from(
 
 /// Before DROP CONSTRAINT: 42P16 for a key, foreign or unique, that represents another one; 55006 while a copy of it has checks
 /// that wait.
-pub(in crate::ddl) fn refuse_drop(cx: &ExecContext<'_>, table: &TableDescriptor, name: &str) -> Result<()> {
+pub(in crate::ddl) fn reject_drop(cx: &ExecContext<'_>, table: &TableDescriptor, name: &str) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let derived = catalog.derived_keys(table);
     let key = table.foreign_keys.iter().chain(derived.iter()).find(|key| key.name == name);
@@ -104,10 +104,10 @@ pub(in crate::ddl) fn refuse_drop(cx: &ExecContext<'_>, table: &TableDescriptor,
         return Err(SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message));
     }
     if let Some(index) = index {
-        crate::ddl::index::refuse_part(cx, index)?;
+        crate::ddl::index::reject_part(cx, index)?;
     }
     let copies = key.map(|key| catalog.key_with_copies((table, key))).unwrap_or_default();
-    copies.into_iter().try_for_each(|(table, _)| change::refuse_waiting(cx, table, "ALTER TABLE"))
+    copies.into_iter().try_for_each(|(table, _)| change::reject_waiting(cx, table, "ALTER TABLE"))
 }
 
 /// ENABLE and DISABLE TRIGGER ALL: the keys of a table are checked, and those to it followed, or no longer. The checks

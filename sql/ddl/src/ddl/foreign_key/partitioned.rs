@@ -9,7 +9,7 @@ use crate::ddl::change;
 use crate::ddl::constraint::has_constraint;
 use crate::ddl::index::current;
 use crate::exec::access::ExecContext;
-use crate::exec::write::{Hold, refuse_leaving};
+use crate::exec::write::{Hold, reject_leaving};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -64,7 +64,7 @@ pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child
         require_on_columns(cx, &leaving, &referenced, Privileges::SELECT)?;
         write_again(cx, &referencing).await?;
         let plan = plan_of(cx, table, key)?;
-        refuse_leaving(&plan, child, cx).await?;
+        reject_leaving(&plan, child, cx).await?;
     }
     let mut table = current(cx, child)?;
     if table.foreign_keys.iter().all(|key| key.parent == Oid::NONE) {
@@ -74,7 +74,7 @@ pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child
     let catalog = cx.txn.catalog().snapshot();
     catalog
         .partitioned_above(&table)
-        .try_for_each(|above| change::refuse_waiting(cx, above, "ALTER TABLE"))?;
+        .try_for_each(|above| change::reject_waiting(cx, above, "ALTER TABLE"))?;
     let copies = table.foreign_keys.iter_mut().filter(|key| key.parent != Oid::NONE);
     let mut referenced = vec![];
     for key in copies {
@@ -154,7 +154,7 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<(Oid, ForeignKey, Oid)
     while let Some((table, key, partition)) = open.pop() {
         cx.cancel.check()?;
         let (table, mut partition) = (current(cx, table)?, current(cx, partition)?);
-        change::refuse_waiting(cx, &partition, "ALTER TABLE")?;
+        change::reject_waiting(cx, &partition, "ALTER TABLE")?;
         let mut copy = ForeignKey {
             columns: partition.numbers_of(&table, &key.columns),
             set_columns: partition.numbers_of(&table, &key.set_columns),

@@ -16,12 +16,12 @@ use sqlparser::ast::ObjectName;
 pub(in crate::ddl) fn require_key(table: &TableDescriptor, index: &IndexDescriptor) -> Result<()> {
     let Some(key) = table.partitioned.as_ref().filter(|_| index.unique) else { return Ok(()) };
     let kind = if index.primary { "PRIMARY KEY" } else { "UNIQUE" };
-    let refused = |message: String, detail: String| {
+    let rejected = |message: String, detail: String| {
         Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message).with_detail(detail))
     };
     for part in &key.columns {
         let Some(column) = table.column(part.column) else {
-            return refused(
+            return rejected(
                 format!("unsupported {kind} constraint with partition key definition"),
                 format!("{kind} constraints cannot be used when partition keys include expressions."),
             );
@@ -29,7 +29,7 @@ pub(in crate::ddl) fn require_key(table: &TableDescriptor, index: &IndexDescript
         let collation =
             |of: &IndexColumn| if of.collation == Oid::NONE { column.ty.collation } else { of.collation };
         if !index.columns.iter().any(|own| own.column == part.column && collation(own) == collation(part)) {
-            return refused(
+            return rejected(
                 "unique constraint on partitioned table must include all partitioning columns".to_owned(),
                 format!(
                     "{kind} constraint on table \"{}\" lacks column \"{}\" which is part of the partition key.",
@@ -110,7 +110,7 @@ async fn make(
     partition: TableDescriptor,
     mut part: IndexDescriptor,
 ) -> Result<Oid> {
-    change::refuse_waiting(cx, &partition, "CREATE INDEX")?;
+    change::reject_waiting(cx, &partition, "CREATE INDEX")?;
     part.name = generated_name(cx, &partition, &part);
     if part.constraint != Oid::NONE {
         part.constraint = cx.node.next_oid().await?;
@@ -199,14 +199,14 @@ pub(in crate::ddl) async fn attach(
     change::replace(cx, Descriptor::Index(index.clone())).await?;
     if part.parent != index.oid {
         let partition = current(cx, part.table)?;
-        refuse_part(cx, (index, &table), (part, &partition))?;
+        reject_part(cx, (index, &table), (part, &partition))?;
         change::keep_definition(cx, &partition).await?;
         change::replace(cx, Descriptor::Index(IndexDescriptor { parent: index.oid, ..part.clone() })).await?;
     }
     validate(cx, index.oid).await
 }
 
-fn refuse_part(
+fn reject_part(
     cx: &ExecContext<'_>,
     (index, table): (&IndexDescriptor, &TableDescriptor),
     (part, partition): (&IndexDescriptor, &TableDescriptor),

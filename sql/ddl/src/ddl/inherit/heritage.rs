@@ -3,7 +3,7 @@
 use super::fit::{is_same_type, mismatch, require_same_collation, type_shown};
 use crate::catalog::{CheckConstraint, Column, TableDescriptor};
 use crate::ddl::column::{Definition, handed_down, push};
-use crate::ddl::stored::{for_heirs, spelling};
+use crate::ddl::stored::{for_children, spelling};
 use crate::exec::access::ExecContext;
 use crate::pgcatalog::type_storage;
 use crate::{Result, SqlError, SqlState};
@@ -162,7 +162,7 @@ async fn give_checks(
     parent: &TableDescriptor,
 ) -> Result<()> {
     for check in parent.checks.iter().filter(|check| !check.no_inherit) {
-        let (name, expr) = (check.name.clone(), for_heirs(cx, parent, &check.expr)?);
+        let (name, expr) = (check.name.clone(), for_children(cx, parent, &check.expr)?);
         match table.checks.iter().find(|known| known.name == name) {
             Some(known) if spelling(cx, table, &known.expr) == spelling(cx, table, &expr) => {}
             Some(_) => {

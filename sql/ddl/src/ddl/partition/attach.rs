@@ -1,6 +1,6 @@
 //! ATTACH and DETACH PARTITION. No row moves, and those who use the other partitions go on.
 
-use super::{bound, default_of, invalid, keys, narrow_default, refuse_lifetime, require_belonging};
+use super::{bound, default_of, invalid, keys, narrow_default, reject_lifetime, require_belonging};
 use crate::bind::bind_stored_expr;
 use crate::catalog::{CheckConstraint, Descriptor, Partition, PartitionBound, TableDescriptor};
 use crate::ddl::constraint::has_constraint;
@@ -9,7 +9,7 @@ use crate::ddl::names::{find, made_up, no_relation};
 use crate::ddl::stored::spelling;
 use crate::ddl::{change, index, inherit};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::{Detaching, ForValues};
+use crate::syntax::definition::{Detaching, ForValues};
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::partition::condition_text;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -28,10 +28,10 @@ pub(in crate::ddl) async fn attach(
     let found = find(name, cx)?.ok_or_else(|| no_relation(name, cx))?;
     let mut child = family::plain_table(&found, "ATTACH PARTITION")?;
     change::require_owner(cx, "table", &child.name, child.owner)?;
-    change::refuse_waiting(cx, &child, "ALTER TABLE")?;
+    change::reject_waiting(cx, &child, "ALTER TABLE")?;
     change::exclude_writers(cx, &child).await?;
-    refuse_table(cx, parent, &child)?;
-    bound::refuse_overlap(cx, parent, &child.name, &bound, given)?;
+    reject_table(cx, parent, &child)?;
+    bound::reject_overlap(cx, parent, &child.name, &bound, given)?;
     inherit::require_all_of(cx, parent, &child)?;
 
     child.partition = Some(Partition { of: parent.oid, bound, has_rows: true });
@@ -55,7 +55,7 @@ fn require_partitioned(table: &TableDescriptor) -> Result<()> {
 }
 
 /// What keeps a table from being a partition, whatever its bounds.
-fn refuse_table(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDescriptor) -> Result<()> {
+fn reject_table(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDescriptor) -> Result<()> {
     if child.partition.is_some() {
         return Err(unfit(format!("\"{}\" is already a partition", child.name)));
     }
@@ -67,8 +67,8 @@ fn refuse_table(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDes
     if let Some((_, kind)) = kinds.iter().find(|(is, _)| *is) {
         return Err(unfit(format!("cannot attach {kind} as partition")));
     }
-    family::refuse_circle(cx, parent, child)?;
-    refuse_lifetime(cx, parent, child, "attach")?;
+    family::reject_circle(cx, parent, child)?;
+    reject_lifetime(cx, parent, child, "attach")?;
     if let Some(extra) = child.live_columns().find(|column| parent.column_named(&column.name).is_none()) {
         let message = format!(
             "table \"{}\" contains column \"{}\" not found in parent \"{}\"",
@@ -77,7 +77,7 @@ fn refuse_table(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDes
         return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message)
             .with_detail("The new partition may contain only the columns present in parent."));
     }
-    family::refuse_transitions(child, "a partition", "on partitions")
+    family::reject_transitions(child, "a partition", "on partitions")
 }
 
 pub(in crate::ddl) async fn detach(
@@ -91,7 +91,7 @@ pub(in crate::ddl) async fn detach(
     let child = partition_named(cx, parent, name, how)?;
     for member in family::members(cx, child, false) {
         let table = index::current(cx, member)?;
-        change::refuse_waiting(cx, &table, "ALTER TABLE")?;
+        change::reject_waiting(cx, &table, "ALTER TABLE")?;
         match how {
             Detaching::Concurrently => change::exclude_gently(cx, &table, TableMode::AccessExclusive).await?,
             _ => change::exclude_users(cx, &table).await?,

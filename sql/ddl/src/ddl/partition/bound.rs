@@ -5,12 +5,12 @@ use crate::bind::Names;
 use crate::catalog::{IndexColumn, PartitionBound, PartitionStrategy, RangeEdge, TableDescriptor};
 use crate::ddl::binding::{Place, bind_text, check_place};
 use crate::ddl::column::neutral_text;
-use crate::ddl::family::refused;
+use crate::ddl::family::rejected;
 use crate::ddl::names::fold;
 use crate::ddl::stored::{granted_text, spelling};
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
-use crate::parse::definition::{BoundValues, ForValues, Placed};
+use crate::syntax::definition::{BoundValues, ForValues, Placed};
 use crate::pgcatalog::partition::range_end;
 use crate::table::{Bounds, KeyRange, Partitions};
 use crate::types::Datum;
@@ -28,13 +28,13 @@ pub(super) fn read(
     let key = parent.partitioned.as_ref().ok_or_else(|| SqlError::internal("bounds without a key"))?;
     match (key.strategy, &given.values) {
         (PartitionStrategy::Hash, BoundValues::Default) => {
-            Err(refused("a hash-partitioned table may not have a default partition"))
+            Err(rejected("a hash-partitioned table may not have a default partition"))
         }
         (_, BoundValues::Default) => Ok(PartitionBound::Default),
         (PartitionStrategy::Hash, &BoundValues::Hash { modulus, remainder }) => match modulus {
-            0 => Err(refused("modulus for hash partition must be an integer value greater than zero")),
+            0 => Err(rejected("modulus for hash partition must be an integer value greater than zero")),
             _ if remainder >= modulus => {
-                Err(refused("remainder for hash partition must be less than modulus"))
+                Err(rejected("remainder for hash partition must be less than modulus"))
             }
             _ => Ok(PartitionBound::Hash { modulus, remainder }),
         },
@@ -49,7 +49,7 @@ pub(super) fn read(
             if let Some((word, _)) =
                 [("FROM", from), ("TO", to)].iter().find(|(_, end)| end.len() != key.columns.len())
             {
-                return Err(refused(format!(
+                return Err(rejected(format!(
                     "{word} must specify exactly one value per partitioning column"
                 )));
             }
@@ -58,7 +58,7 @@ pub(super) fn read(
         }
         (strategy, _) => {
             let strategy = strategy.word().to_lowercase();
-            Err(refused(format!("invalid bound specification for a {strategy} partition")).at(given.at))
+            Err(rejected(format!("invalid bound specification for a {strategy} partition")).at(given.at))
         }
     }
 }
@@ -117,7 +117,7 @@ fn constant(
 }
 
 /// 42P17 for bounds that take no key, or one that another partition takes.
-pub(super) fn refuse_overlap(
+pub(super) fn reject_overlap(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,
     name: &str,
@@ -160,7 +160,7 @@ pub(super) fn refuse_overlap(
             })
         }
         (&PartitionBound::Hash { modulus, remainder }, Bounds::Hash { partitions, .. }, _) => {
-            refuse_modulus(cx, partitions, modulus, remainder)?;
+            reject_modulus(cx, partitions, modulus, remainder)?;
             let meets = |(m, r): (u32, u32)| r % m.min(modulus) == remainder % m.min(modulus);
             let met = partitions.iter().filter(|(slot, _)| meets(**slot)).min_by_key(|((_, r), _)| *r);
             met.map(|(_, other)| (*other, given.at))
@@ -200,7 +200,7 @@ fn empty_range(parent: &TableDescriptor, name: &str, from: &[RangeEdge], to: &[R
 }
 
 /// Each modulus divides the next greater one: so two partitions either have the same hashes in common or none.
-fn refuse_modulus(
+fn reject_modulus(
     cx: &ExecContext<'_>,
     others: &BTreeMap<(u32, u32), Oid>,
     modulus: u32,

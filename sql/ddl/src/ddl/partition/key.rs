@@ -7,13 +7,13 @@ use crate::catalog::{
     AccessMethod, CatalogSnapshot, IndexColumn, PartitionKey, PartitionStrategy, TableDescriptor,
 };
 use crate::ddl::binding::{self, Place, check_place};
-use crate::ddl::family::refused;
+use crate::ddl::family::rejected;
 use crate::ddl::names::{fold, parts};
 use crate::ddl::stored::{StoredText, granted_text};
 use crate::ddl::volatility::kept_may_change;
 use crate::exec::access::ExecContext;
-use crate::kernels::is_hashable;
-use crate::parse::definition::{KeyElement, PartitionBy};
+use crate::functions::is_hashable;
+use crate::syntax::definition::{KeyElement, PartitionBy};
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::{class_for, class_of};
 use crate::table::storable;
@@ -22,7 +22,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 
 /// PostgreSQL's limit of columns in a key.
-const MOST_COLUMNS: usize = 32;
+const MAX_COLUMNS: usize = 32;
 
 /// The key of a table that has all its columns.
 pub(in crate::ddl) fn read(
@@ -30,8 +30,8 @@ pub(in crate::ddl) fn read(
     table: &TableDescriptor,
     by: &PartitionBy,
 ) -> Result<PartitionKey> {
-    if by.key.len() > MOST_COLUMNS {
-        let message = format!("cannot partition using more than {MOST_COLUMNS} columns");
+    if by.key.len() > MAX_COLUMNS {
+        let message = format!("cannot partition using more than {MAX_COLUMNS} columns");
         return Err(SqlError::new(SqlState::TOO_MANY_COLUMNS, message));
     }
     let strategy = match &*by.strategy.to_lowercase() {
@@ -102,11 +102,11 @@ fn column(table: &TableDescriptor, name: &Ident) -> Result<IndexColumn> {
         let message = format!("column \"{name}\" named in partition key does not exist");
         return Err(SqlError::new(SqlState::UNDEFINED_COLUMN, message));
     };
-    refuse_generated(table, &[column.number])?;
+    reject_generated(table, &[column.number])?;
     Ok(IndexColumn { column: column.number, ..IndexColumn::default() })
 }
 
-fn refuse_generated(table: &TableDescriptor, numbers: &[i16]) -> Result<()> {
+fn reject_generated(table: &TableDescriptor, numbers: &[i16]) -> Result<()> {
     match numbers.iter().filter_map(|number| table.column(*number)).find(|column| column.generated.is_some())
     {
         Some(column) => Err(invalid("cannot use generated column in partition key")
@@ -129,7 +129,7 @@ fn expression(
         matches!(expr, Expr::Value(ValueWithSpan { value: Value::SingleQuotedString(_) | Value::Null, .. }));
     let ty = if is_untyped { TypeRef::of(Oid::UNKNOWN) } else { output_type(&bound) };
     if is_untyped || !storable(catalog.base_type(ty).oid) {
-        return Err(refused(format!(
+        return Err(rejected(format!(
             "partition key column {place} has pseudo-type {}",
             format_type(ty.oid, -1)
         )));
@@ -138,7 +138,7 @@ fn expression(
         return Err(invalid("partition key expressions cannot contain system column references"));
     }
     let whole_row: Vec<i16> = table.live_columns().map(|column| column.number).collect();
-    refuse_generated(table, if read.contains(&0) { &whole_row } else { &read })?;
+    reject_generated(table, if read.contains(&0) { &whole_row } else { &read })?;
     if read.contains(&0) {
         return Err(SqlError::not_built("a whole row in a partition key").with_hint("Name its columns."));
     }
@@ -203,7 +203,7 @@ pub(in crate::ddl) fn is_in_key(catalog: &CatalogSnapshot, table: &TableDescript
 }
 
 /// 42P16 for a column of the key that is to be dropped or altered.
-pub(in crate::ddl) fn refuse_key_column(
+pub(in crate::ddl) fn reject_key_column(
     cx: &ExecContext<'_>,
     table: Oid,
     name: &str,
@@ -214,7 +214,7 @@ pub(in crate::ddl) fn refuse_key_column(
         table.column_named(name).is_some_and(|it| is_in_key(catalog, table, it.number))
     };
     match catalog.table(table).filter(has_it) {
-        Some(table) => Err(refused(format!(
+        Some(table) => Err(rejected(format!(
             "cannot {verb} column \"{name}\" because it is part of the partition key of relation \"{}\"",
             table.name
         ))),

@@ -3,7 +3,7 @@
 use super::notice;
 use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor, schema_name};
 use crate::ddl::foreign_key::partitioned::{spread, validate_all, write_again};
-use crate::ddl::foreign_key::{refuse_other_types, unique_index};
+use crate::ddl::foreign_key::{reject_other_types, unique_index};
 use crate::ddl::{change, index};
 use crate::exec::access::ExecContext;
 use crate::quote::quote_identifier;
@@ -84,7 +84,7 @@ fn counterpart(
     let referenced_index = unique_index(cx, parent, &referenced_columns)?;
     let referenced_index =
         referenced_index.ok_or_else(|| notice(format!("{shown} has no such unique key")))?;
-    refuse_other_types(cx, &key.name, (child, &key.columns), (parent, &referenced_columns))?;
+    reject_other_types(cx, &key.name, (child, &key.columns), (parent, &referenced_columns))?;
     let key = ForeignKey {
         parent: Oid::NONE,
         referenced_table: parent.oid,

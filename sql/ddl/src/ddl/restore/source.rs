@@ -12,7 +12,7 @@ use crate::ddl::migrate::separate;
 use crate::ddl::names::no_database;
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store::spans as large_objects;
-use crate::parse::backup::{Restore, Restored};
+use crate::syntax::backup::{Restore, Restored};
 use crate::shared::SequenceState;
 use crate::shared::backup_words::ts_of;
 use crate::shared::backups::{BackupImage, Backups, DatabaseScope, Image, Moment};

@@ -12,7 +12,7 @@ use crate::ddl::duplicate::{count_from, lasting};
 use crate::ddl::table::fresh_storage;
 use crate::ddl::{change, index, names};
 use crate::exec::access::ExecContext;
-use crate::parse::backup::TableName;
+use crate::syntax::backup::TableName;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
@@ -227,7 +227,7 @@ fn free_name(name: &str, (old, new): (&str, &str), is_taken: impl Fn(&str) -> bo
     let stem = rest.map_or_else(|| name.to_owned(), |rest| format!("{new}{rest}"));
     let numbered = |n: u32| {
         let number = if n == 0 { String::new() } else { n.to_string() };
-        format!("{}{number}", &stem[..stem.floor_char_boundary(names::LONGEST - number.len())])
+        format!("{}{number}", &stem[..stem.floor_char_boundary(names::MAX_LENGTH - number.len())])
     };
     (0..).map(numbered).find(|name| !is_taken(name)).expect("some number is free")
 }

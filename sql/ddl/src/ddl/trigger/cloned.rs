@@ -8,7 +8,7 @@ use crate::ddl::index::current;
 use crate::ddl::names::fold;
 use crate::ddl::{change, foreign_key};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::Triggers;
+use crate::syntax::definition::Triggers;
 use crate::words::{Fires, Privileges};
 use crate::{Oid, Result, SqlError, SqlState, privilege};
 use sqlparser::ast::{Ident, ObjectName};
@@ -18,7 +18,7 @@ fn shows_rows_with_tables(trigger: &Trigger) -> bool {
 }
 
 /// Rejects a new trigger that the place of its table in a partition tree does not allow.
-pub(super) fn refuse_new(table: &TableDescriptor, trigger: &Trigger, or_replace: bool) -> Result<()> {
+pub(super) fn reject_new(table: &TableDescriptor, trigger: &Trigger, or_replace: bool) -> Result<()> {
     let unbuilt = |message: String| SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message);
     let not_on = |what: &str| format!("ROW triggers with transition tables are not supported on {what}");
     if shows_rows_with_tables(trigger) {

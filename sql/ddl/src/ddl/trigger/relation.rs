@@ -4,7 +4,7 @@ use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor};
 use crate::ddl::dependency::kind_word;
 use crate::ddl::names::{find, fold, no_relation};
 use crate::exec::access::ExecContext;
-use crate::parse::definition::CreateTrigger;
+use crate::syntax::definition::CreateTrigger;
 use crate::privilege::Object;
 use crate::words::{Privileges, TriggerEvent, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -52,7 +52,7 @@ pub(super) fn require_trigger(catalog: &CatalogSnapshot, role: Oid, table: &Tabl
 }
 
 /// Rejects the parts of a definition that do not go together.
-pub(super) fn refuse_misplaced(
+pub(super) fn reject_misplaced(
     create: &CreateTrigger,
     catalog: &CatalogSnapshot,
     table: &TableDescriptor,

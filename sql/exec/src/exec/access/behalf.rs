@@ -38,8 +38,8 @@ impl ExecContext<'_> {
         let done = work(&mut self.with_info(&info)).await;
         self.info.end_function(&info, function);
         if let Some((_, level)) = function.settings.iter().find(|(name, _)| name == "client_min_messages") {
-            let (least, since) = (notice_level(level), self.notices.split_off(told));
-            self.notices.extend(since.into_iter().filter(|n| NoticeLevel::of(n.severity) >= least));
+            let (min, since) = (notice_level(level), self.notices.split_off(told));
+            self.notices.extend(since.into_iter().filter(|n| NoticeLevel::of(n.severity) >= min));
         }
         done
     }

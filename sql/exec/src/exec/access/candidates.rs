@@ -18,9 +18,9 @@ use storage::key::{prefix_end, prefix_span};
 use txn::{Key, KvBlock, ReadView};
 
 /// Terms that a search follows side by side. Those beyond are taken to be in every row.
-const MOST_TERMS: usize = 1024;
+const MAX_TERMS: usize = 1024;
 /// Bytes of the blocks of all terms together, and as many for the rows of rare terms that prefixes represent.
-const MOST_BYTES: usize = 4 << 20;
+const MAX_BYTES: usize = 4 << 20;
 /// What a listed row takes beside its bytes.
 const LISTED_BYTES: usize = 24;
 /// Entries that make a term one to be followed by itself, among those with a prefix.
@@ -47,7 +47,7 @@ enum Formula {
     /// By position among the terms.
     Term(usize),
     /// One at least.
-    AtLeast(usize, Vec<Formula>),
+    AtMin(usize, Vec<Formula>),
 }
 
 impl Formula {
@@ -55,7 +55,7 @@ impl Formula {
     fn earliest<'t>(&self, terms: &'t [Postings]) -> Option<&'t [u8]> {
         match self {
             Formula::Term(at) => terms[*at].row(),
-            Formula::AtLeast(count, parts) => {
+            Formula::AtMin(count, parts) => {
                 let mut rows: SmallVec<[&[u8]; 8]> =
                     parts.iter().filter_map(|it| it.earliest(terms)).collect();
                 (rows.len() >= *count).then(|| *rows.select_nth_unstable(count - 1).1)
@@ -76,10 +76,10 @@ impl Candidates {
         let inverted = inverted.ok_or_else(|| SqlError::internal("terms of an index that has none"))?;
         // Between two blocks no scan holds the snapshot.
         let view = view.clone().pinned();
-        let mut opening = Opening { view: &view, inverted, terms: vec![], room: MOST_BYTES };
+        let mut opening = Opening { view: &view, inverted, terms: vec![], room: MAX_BYTES };
         let Some(wanted) = opening.formula(search).await? else { return Ok(None) };
         let mut terms = opening.terms;
-        let formula = Formula::AtLeast(1, vec![wanted, Formula::Term(terms.len())]);
+        let formula = Formula::AtMin(1, vec![wanted, Formula::Term(terms.len())]);
         terms.push(Postings::of(inverted.rows_of_all_terms()));
         Ok(Some(Candidates { view, index, terms, formula, place: vec![], seeks: 0, found: 0, beside: None }))
     }
@@ -112,11 +112,11 @@ impl Candidates {
 
     /// Moves `place` to the next candidate; `false`: there is none.
     async fn advance(&mut self) -> Result<bool> {
-        let most_bytes = MOST_BYTES / self.terms.len();
+        let max_bytes = MAX_BYTES / self.terms.len();
         loop {
             for term in &mut self.terms {
                 while !term.seek(&self.place) {
-                    term.read(&self.view, &self.place, most_bytes).await?;
+                    term.read(&self.view, &self.place, max_bytes).await?;
                 }
             }
             let Some(earliest) = self.formula.earliest(&self.terms) else { return Ok(false) };
@@ -156,7 +156,7 @@ impl Opening<'_> {
                 }
                 Ok(found)
             }
-            Search::AtLeast(mut count, parts) => {
+            Search::AtMin(mut count, parts) => {
                 let (before, mut telling) = (self.terms.len(), vec![]);
                 for part in parts {
                     match Box::pin(self.formula(part)).await? {
@@ -168,13 +168,13 @@ impl Opening<'_> {
                         return Ok(None);
                     }
                 }
-                Ok(Some(Formula::AtLeast(count, telling)))
+                Ok(Some(Formula::AtMin(count, telling)))
             }
         }
     }
 
     fn follow(&mut self, term: Postings) -> Option<Formula> {
-        (self.terms.len() < MOST_TERMS).then(|| {
+        (self.terms.len() < MAX_TERMS).then(|| {
             self.terms.push(term);
             Formula::Term(self.terms.len() - 1)
         })
@@ -184,7 +184,7 @@ impl Opening<'_> {
     async fn all_within(&mut self, span: Span) -> Result<Option<Formula>> {
         let (mut any, mut listed, mut block) = (vec![], KvBlock::default(), KvBlock::default());
         let mut scan = self.view.scan(span.clone(), Direction::Forward);
-        while scan.next_block(COMMON, MOST_BYTES, &mut block).await.map_err(txn_error)? {
+        while scan.next_block(COMMON, MAX_BYTES, &mut block).await.map_err(txn_error)? {
             let term = self.inverted.split(block.key(0))?.0;
             if block.len() == COMMON && block.key(COMMON - 1).starts_with(term) {
                 let Some(common) = self.follow(Postings::of(term.to_vec())) else { return Ok(None) };
@@ -201,6 +201,6 @@ impl Opening<'_> {
         }
         let Some(rare) = self.follow(Postings::listed(&listed)) else { return Ok(None) };
         any.push(rare);
-        Ok(Some(Formula::AtLeast(1, any)))
+        Ok(Some(Formula::AtMin(1, any)))
     }
 }

@@ -7,7 +7,7 @@ use super::{ExecContext, Progress, RowSink, Running};
 use crate::info::kept::Kept;
 use crate::info::opened::{CursorState, cannot_run};
 use crate::node::SqlNode;
-use crate::parse::FetchDirection;
+use crate::syntax::FetchDirection;
 use crate::plan::{Plan, PlanKind};
 use crate::types::{Datum, RowShape};
 use crate::{Oid, Result, SqlError};
@@ -138,22 +138,22 @@ impl Cursor {
     /// What a move is to `pass`; `None`: it is one to `scroll`. 55000 for one that it cannot make.
     pub fn passes(&self, direction: FetchDirection) -> Result<Option<Forward>> {
         match self.rows.forward(direction) {
-            Err(refused) if self.back == Back::Never => Err(refused),
+            Err(rejected) if self.back == Back::Never => Err(rejected),
             forward => Ok(forward.ok().filter(|_| !self.keeps)),
         }
     }
 
-    /// Moves on by `most` rows at most, which go to the sink if there is one; their count.
+    /// Moves on by `max` rows at most, which go to the sink if there is one; their count.
     pub async fn pass(
         &mut self,
         cx: &mut ExecContext<'_>,
-        most: Option<u64>,
+        max: Option<u64>,
         sink: Option<&mut dyn RowSink>,
     ) -> Result<(u64, Progress)> {
         let was_behind = matches!(self.state, State::Done) && self.rows.is_behind;
         let mut passed = Passed { sink, rows: 0, keys: self.tables.len(), last: vec![] };
-        let progress = self.read(cx, most, &mut passed).await?;
-        let is_behind = matches!(progress, Progress::Done(_)) && most.is_none_or(|most| passed.rows < most);
+        let progress = self.read(cx, max, &mut passed).await?;
+        let is_behind = matches!(progress, Progress::Done(_)) && max.is_none_or(|max| passed.rows < max);
         if passed.rows > 0 || is_behind {
             self.place(cx, Some(&passed.last[..]).filter(|_| !is_behind));
         }
@@ -220,7 +220,7 @@ impl Cursor {
     async fn read(
         &mut self,
         cx: &mut ExecContext<'_>,
-        most: Option<u64>,
+        max: Option<u64>,
         sink: &mut dyn RowSink,
     ) -> Result<Progress> {
         let mut running = match std::mem::replace(&mut self.state, State::Failed) {
@@ -235,7 +235,7 @@ impl Cursor {
         if let Some(own) = self.snapshot.take() {
             cx.txn.resume(own);
         }
-        let progress = running.go_on(cx, most, sink).await;
+        let progress = running.go_on(cx, max, sink).await;
         let is_done = matches!(progress, Ok(Progress::Done(_)));
         self.snapshot =
             (!is_done || self.back == Back::Again && !self.keeps).then(|| cx.txn.outer_statement());

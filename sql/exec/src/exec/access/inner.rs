@@ -5,7 +5,7 @@ use super::sink::AllRows;
 use super::{ExecContext, lock};
 use crate::bind::ParamTypes;
 use crate::ir::OutputColumn;
-use crate::parse::Piece;
+use crate::syntax::Piece;
 use crate::plan::{Plans, plan_inner};
 use crate::types::Datum;
 use crate::{Result, SqlError};

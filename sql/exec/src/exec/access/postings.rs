@@ -10,11 +10,11 @@ use txn::{KvBlock, ReadView, Scan};
 
 /// Entries of a block.
 const FEWEST: usize = 8;
-const MOST: usize = 1024;
+const MAX: usize = 1024;
 /// A seek takes about as long as reading so many entries.
 const SEEK_COST: usize = 16;
 /// A SERIALIZABLE transaction remembers every scan. After so many of one term, the last one goes on to the end.
-const MOST_REMEMBERED: usize = 256;
+const MAX_REMEMBERED: usize = 256;
 
 /// A row is the columns' part of its key.
 #[derive(Default)]
@@ -64,18 +64,18 @@ impl Postings {
         self.ended || self.at < self.block.len()
     }
 
-    /// Reads a block on the way to `target`, of `most_bytes` or one entry more.
-    pub(super) async fn read(&mut self, view: &ReadView, target: &[u8], most_bytes: usize) -> Result<()> {
+    /// Reads a block on the way to `target`, of `max_bytes` or one entry more.
+    pub(super) async fn read(&mut self, view: &ReadView, target: &[u8], max_bytes: usize) -> Result<()> {
         let was_used = self.uses > 2 && self.uses * SEEK_COST >= self.block.len();
         let ahead = if was_used || self.last.is_some() { self.ahead * 2 } else { self.ahead / 2 };
-        (self.ahead, self.at, self.uses) = (ahead.clamp(FEWEST, MOST), 0, 0);
+        (self.ahead, self.at, self.uses) = (ahead.clamp(FEWEST, MAX), 0, 0);
         let mut scan = self.last.take().unwrap_or_else(|| {
             let rest = Span { lo: [&self.prefix[..], target].concat(), hi: prefix_end(&self.prefix) };
             view.scan(rest, Direction::Forward)
         });
-        self.ended = !scan.next_block(self.ahead, most_bytes, &mut self.block).await.map_err(txn_error)?;
+        self.ended = !scan.next_block(self.ahead, max_bytes, &mut self.block).await.map_err(txn_error)?;
         self.scans += 1;
-        if self.scans >= MOST_REMEMBERED && view.remembers_reads() {
+        if self.scans >= MAX_REMEMBERED && view.remembers_reads() {
             self.last = Some(scan);
         }
         Ok(())

@@ -15,7 +15,7 @@ use txn::{Key, KvBlock, Lookup, ReadView, Scan};
 const BLOCK_ROWS: usize = 1024;
 const BLOCK_BYTES: usize = 256 << 10;
 /// Rows of the first block of a scan that is wanted for few rows: some may not pass its filter.
-const LEAST_ROWS: usize = 32;
+const MIN_ROWS: usize = 32;
 
 /// Walks the rows that a `TableRead` names, over one view.
 pub struct Cursor {
@@ -112,7 +112,7 @@ impl Cursor {
     /// The caller wants no more than so many rows: the first block need not read far beyond them.
     pub(crate) fn expect_rows(&mut self, rows: u64) {
         let ahead = usize::try_from(rows).unwrap_or(BLOCK_ROWS).saturating_mul(2);
-        self.ahead = ahead.clamp(LEAST_ROWS, BLOCK_ROWS);
+        self.ahead = ahead.clamp(MIN_ROWS, BLOCK_ROWS);
     }
 
     fn start(&mut self, source: Source) {

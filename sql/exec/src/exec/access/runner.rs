@@ -5,7 +5,7 @@ use super::variables::{Returned, Variables};
 use super::{ExecContext, Progress, RowSink};
 use crate::Oid;
 use crate::Result;
-use crate::kernels::set::Rows as Values;
+use crate::functions::set::Rows as Values;
 use crate::plan::{Plan, TriggerPlan};
 use crate::types::Datum;
 use futures::future::BoxFuture;

@@ -1,7 +1,7 @@
 //! Rows that a cursor keeps, and its position among them.
 
 use crate::Result;
-use crate::parse::FetchDirection;
+use crate::syntax::FetchDirection;
 use crate::resources::HeldRows;
 use crate::types::Datum;
 use crate::{SqlError, SqlState};
@@ -48,7 +48,7 @@ impl CursorRows {
 
     /// The part of a FETCH that a forward-only cursor can do; 55000 for the rest.
     pub(crate) fn forward(&self, direction: FetchDirection) -> Result<Forward> {
-        let refused = || {
+        let rejected = || {
             SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, "cursor can only scan forward")
                 .with_hint("Declare it with SCROLL option to enable backward scan.")
         };
@@ -60,7 +60,7 @@ impl CursorRows {
             FetchDirection::Absolute(n) if n > 0 && n as u64 > self.position as u64 => {
                 one(n as u64 - 1 - self.position as u64)
             }
-            _ => Err(refused()),
+            _ => Err(rejected()),
         }
     }
 

@@ -1,7 +1,7 @@
 //! What goes into the body of a function and comes out, and who has called it.
 
 use crate::Oid;
-use crate::parse::plpgsql::program::{Address, Program};
+use crate::syntax::plpgsql::program::{Address, Program};
 use crate::resources::Spool;
 use crate::types::{self, Datum, TypeRef};
 use smol_str::SmolStr;

@@ -24,7 +24,7 @@ pub(super) use user::kernel_of;
 use self::one::{Grouped, OneGroup};
 use super::column::{ColumnBuilder, ColumnReader, arrow_type};
 use super::env::QueryEnv;
-use crate::kernels::{AggregateKernel, AggregateState, Hypothetical};
+use crate::functions::{AggregateKernel, AggregateState, Hypothetical};
 use crate::plan::{CallOrder, compare_keys, row_key};
 use crate::resources::error::to_df;
 use crate::types::{Datum, TypeRef};

@@ -8,7 +8,7 @@ mod build;
 mod due;
 pub(super) mod stored;
 
-pub(super) use due::{is_worn, least_rows};
+pub(super) use due::{is_worn, min_rows};
 
 use crate::cancel::CancelToken;
 use crate::catalog::Descriptor;

@@ -7,8 +7,8 @@ use crate::cancel::CancelToken;
 use crate::exec::access::read::{Cursor, whole_key};
 use crate::expr::routine::{BoundSql, Rows};
 use crate::expr::{Compiled, EvalContext, UserFunctions};
-use crate::kernels::set::Rows as Values;
-use crate::parse::Piece;
+use crate::functions::set::Rows as Values;
+use crate::syntax::Piece;
 use crate::plan::{Access, Plan, PlanKind, SelectPlan, TableRead};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
@@ -32,7 +32,7 @@ impl UserFunctions for QueryEnv {
         text: &Piece,
         bound: &BoundSql,
         params: &[Datum],
-        most: usize,
+        max: usize,
     ) -> Result<Option<Rows>> {
         let bodies = &self.session.node.functions;
         let planned = bodies.of_piece(Some(function), (text, bound), &self.catalog, &self.info)?;
@@ -45,13 +45,13 @@ impl UserFunctions for QueryEnv {
             return Ok(None);
         };
         let eval = self.eval(params);
-        let most = match select.limit.as_ref().map(|limit| limit.eval(&eval, &[])).transpose()? {
-            None => most,
-            Some(Datum::Int8(limit @ 1..)) => most.min(usize::try_from(limit).unwrap_or(most)),
+        let max = match select.limit.as_ref().map(|limit| limit.eval(&eval, &[])).transpose()? {
+            None => max,
+            Some(Datum::Int8(limit @ 1..)) => max.min(usize::try_from(limit).unwrap_or(max)),
             Some(_) => return Ok(None),
         };
         self.lock_tables(&planned.plan)?;
-        let rows = self.wait(self.rows(select, read, &eval, most))??;
+        let rows = self.wait(self.rows(select, read, &eval, max))??;
         Ok(Some(Rows { shape: shape.clone(), rows }))
     }
 
@@ -90,7 +90,7 @@ impl QueryEnv {
         select: &SelectPlan,
         read: &TableRead,
         eval: &EvalContext<'_>,
-        most: usize,
+        max: usize,
     ) -> Result<Vec<Vec<Datum>>> {
         let (mut rows, mut values) = (Vec::new(), vec![Datum::Null; read.codec.width()]);
         // Whether that was the last one.
@@ -100,7 +100,7 @@ impl QueryEnv {
                 let value = |target: &Compiled| target.eval(eval, &values);
                 rows.push(select.targets.iter().map(value).collect::<Result<Vec<_>>>()?);
             }
-            Ok(rows.len() == most)
+            Ok(rows.len() == max)
         };
         if let Access::Key(bounds) = &read.access {
             let Some(key) = whole_key(&read.codec, bounds, eval)? else { return Ok(vec![]) };
@@ -110,7 +110,7 @@ impl QueryEnv {
             return Ok(rows);
         }
         let mut cursor = Box::pin(Cursor::open(read, self.view.clone(), eval)).await?;
-        cursor.expect_rows(most as u64);
+        cursor.expect_rows(max as u64);
         loop {
             while let Some((key, row)) = cursor.next_in_block() {
                 if take(key, row)? {

@@ -82,8 +82,8 @@ async fn answer(
     }
     let ty = subquery.query.targets.iter().find(|t| !t.junk).map(|t| t.expr.ty);
     let ty = ty.ok_or_else(|| SqlError::internal("a subquery without a column"))?;
-    let most = if list { usize::MAX } else { 2 };
-    let values = first_column(&alone, most, env, engine).await?;
+    let max = if list { usize::MAX } else { 2 };
+    let values = first_column(&alone, max, env, engine).await?;
     if let (true, SubqueryKind::Quantified { functions, .. }) = (list, &subquery.kind) {
         let array = Datum::array(ty.oid, values);
         return in_list(column, ty, functions, |ty| Expr::constant(array, TypeRef::of(ty)));
@@ -102,7 +102,7 @@ async fn answer(
 
 async fn first_column(
     query: &Query,
-    most: usize,
+    max: usize,
     env: &Arc<QueryEnv>,
     engine: &Engine,
 ) -> Result<Vec<Datum>> {
@@ -117,7 +117,7 @@ async fn first_column(
         let reader = ColumnReader::new(batch.column(0), ty)?;
         for row in 0..batch.num_rows() {
             values.push(reader.get(row)?);
-            if values.len() == most {
+            if values.len() == max {
                 return Ok(values);
             }
         }

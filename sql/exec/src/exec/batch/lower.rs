@@ -142,7 +142,7 @@ pub(super) struct Lowerer {
 }
 
 /// Queries inside queries: deeper ones are rejected before the stack ends.
-const MOST_DEPTH: u32 = 100;
+const MAX_DEPTH: u32 = 100;
 
 impl Lowerer {
     pub(super) fn new(env: Arc<QueryEnv>) -> Lowerer {
@@ -188,7 +188,7 @@ impl Lowerer {
 
     /// Plans a query and everything in it.
     pub(super) fn query(&mut self, query: &Query) -> Result<Lowered> {
-        if self.depth.get() >= MOST_DEPTH {
+        if self.depth.get() >= MAX_DEPTH {
             return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
         }
         if self.depth.get() == 0 {
@@ -283,7 +283,7 @@ impl Lowerer {
     }
 
     /// The rows that a limit reaches, if it is known before the query runs.
-    fn most_rows(&self, query: &Query) -> Result<Option<usize>> {
+    fn max_rows(&self, query: &Query) -> Result<Option<usize>> {
         if has_running_limit(query) {
             return Ok(None);
         }

@@ -7,7 +7,7 @@ use super::env::QueryEnv;
 use super::in_order::{in_written_order, without_reordering};
 use super::once::without_second_tries;
 use super::recursive::RecursiveNode;
-use super::scan::{lead_scans, most_rows};
+use super::scan::{lead_scans, max_rows};
 use super::sort::without_large_heaps;
 use super::spill::with_spilling_joins;
 use super::unary::UnaryNode;
@@ -49,7 +49,7 @@ impl Planned {
     pub(super) fn start(&self, env: &QueryEnv) -> Result<Batches> {
         let is_urgent = self.threads == Threads::Short || env.session.holds_locks.load(Ordering::Relaxed);
         let priority = if is_urgent { Priority::Normal } else { Priority::Low };
-        env.session.node.engine.start(self.plan.clone(), self.threads, priority, most_rows(&self.plan))
+        env.session.node.engine.start(self.plan.clone(), self.threads, priority, max_rows(&self.plan))
     }
 
     /// The same for a client, who gets the rows before an error if the query is short. Side effects wait for `demand`.

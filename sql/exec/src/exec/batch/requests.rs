@@ -5,7 +5,7 @@ use crate::exec::access::ExecContext;
 use crate::exec::access::lock::{Taken, lock_tables, take_definition, take_selected};
 use crate::exec::access::sequence::store_set;
 use crate::ir::RowLock;
-use crate::kernels::set::Rows as Values;
+use crate::functions::set::Rows as Values;
 use crate::node::SqlNode;
 use crate::plan::{Plan, TableUse};
 use crate::table::TableCodec;

@@ -149,9 +149,9 @@ fn is_of_column(value: &Arc<dyn PhysicalExpr>) -> bool {
 }
 
 /// The rows of the largest table that a plan scans.
-pub(super) fn most_rows(plan: &Arc<dyn ExecutionPlan>) -> f64 {
+pub(super) fn max_rows(plan: &Arc<dyn ExecutionPlan>) -> f64 {
     let own = plan.downcast_ref::<ScanExec>().map_or(0.0, |scan| scan.plan.rows());
-    plan.children().into_iter().map(most_rows).fold(own, f64::max)
+    plan.children().into_iter().map(max_rows).fold(own, f64::max)
 }
 
 impl DisplayAs for ScanExec {

@@ -1,6 +1,6 @@
 //! Sorts of which many rows are wanted.
 //!
-//! For the first few rows DataFusion keeps a heap, which cannot spill. Beyond `MOST_FIRST` the whole input is
+//! For the first few rows DataFusion keeps a heap, which cannot spill. Beyond `MAX_FIRST` the whole input is
 //! sorted, with files where memory does not do, and the rest is cut off.
 
 use datafusion::common::Result as DfResult;
@@ -11,13 +11,13 @@ use datafusion::physical_plan::sorts::sort::SortExec;
 use std::sync::Arc;
 
 /// Rows that are kept in a heap at most.
-const MOST_FIRST: usize = 100_000;
+const MAX_FIRST: usize = 100_000;
 
 /// Replaces the heaps that would grow too large.
 pub(crate) fn without_large_heaps(plan: Arc<dyn ExecutionPlan>) -> DfResult<Arc<dyn ExecutionPlan>> {
     let replaced = plan.transform_up(|node| {
         let large = node.downcast_ref::<SortExec>().and_then(|sort| {
-            let rows = sort.fetch().filter(|rows| *rows > MOST_FIRST)?;
+            let rows = sort.fetch().filter(|rows| *rows > MAX_FIRST)?;
             Some(LocalLimitExec::new(Arc::new(sort.with_fetch(None)), rows))
         });
         Ok(match large {

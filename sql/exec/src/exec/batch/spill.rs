@@ -26,7 +26,7 @@ use std::sync::{Arc, OnceLock};
 use table::Table;
 
 /// How often rows are split. Keys that are still too many then are mostly one and the same.
-const MOST_SPLITS: u64 = 3;
+const MAX_SPLITS: u64 = 3;
 
 /// Wraps a hash join, and returns its rows.
 #[derive(Default)]
@@ -46,7 +46,7 @@ pub(super) fn with_spilling_joins(plan: Plan) -> DfResult<Plan> {
 fn spilling(plan: Plan, splits: u64) -> DfResult<Plan> {
     let replaced = plan.transform_up(|node| {
         let Some(join) =
-            node.downcast_ref::<HashJoinExec>().filter(|join| splits < MOST_SPLITS && can_split(join))
+            node.downcast_ref::<HashJoinExec>().filter(|join| splits < MAX_SPLITS && can_split(join))
         else {
             return Ok(Transformed::no(node));
         };

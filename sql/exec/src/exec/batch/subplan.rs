@@ -6,7 +6,7 @@ use super::demand::gathered;
 use super::env::QueryEnv;
 use super::leaf::PlanColumn;
 use crate::expr::Compiled;
-use crate::kernels::aggregate::nest;
+use crate::functions::aggregate::nest;
 use crate::plan::row_key;
 use crate::registry::Registry;
 use crate::resources::error::{from_df, to_df};

@@ -1,6 +1,6 @@
 //! Functions over whole columns, for those that analytical queries call most.
 //!
-//! The scalar kernels (`kernels`) define what a function returns. A vectorized implementation gives the same result for every
+//! The scalar kernels (`functions`) define what a function returns. A vectorized implementation gives the same result for every
 //! row, which the tests compare, or none: a batch with a row that fails, or with arguments that it is not made for, goes to the
 //! scalar kernel, so errors have one home. A function is found by PostgreSQL's internal name, so one line serves every
 //! signature. What has no line runs a row at a time (`scalar`).
@@ -20,7 +20,7 @@ mod text;
 
 use super::column::{ColumnBuilder, ColumnReader, arrow_type};
 use super::env::QueryEnv;
-use crate::kernels::{self, ScalarFn};
+use crate::functions::{self, ScalarFn};
 use crate::registry::{ProcRow, Registry};
 use crate::resources::error::to_df;
 use crate::types::Datum;
@@ -70,9 +70,9 @@ pub(super) fn find(function: Oid) -> Option<&'static Vector> {
         let lines = TABLES
             .iter()
             .flat_map(|(failure, table)| table.iter().map(move |(name, run)| (*name, (*failure, *run))));
-        let found = kernels::by_oid(lines).filter_map(|(oid, (failure, run))| {
+        let found = functions::by_oid(lines).filter_map(|(oid, (failure, run))| {
             let row = Registry::get().proc(oid).filter(|row| row.strict)?;
-            Some((oid, Vector { row, failure, run, scalar: kernels::scalar(oid)? }))
+            Some((oid, Vector { row, failure, run, scalar: functions::scalar(oid)? }))
         });
         found.collect()
     });
@@ -101,7 +101,7 @@ impl Vector {
 
     /// Whether this collation of an argument changes the result. The vectorized implementations know only collation C.
     pub(super) fn depends_on(&self, collation: Oid) -> bool {
-        crate::bind::with_language(collation).is_some() && kernels::regexp::takes_pattern(self.row)
+        crate::bind::with_language(collation).is_some() && functions::regexp::takes_pattern(self.row)
     }
 
     /// The function in a plan of DataFusion.

@@ -69,7 +69,7 @@ pub async fn run(
     loop {
         if let Some(select) = member {
             let read = select.read.as_ref().ok_or_else(without_read)?;
-            let left = max_rows.map(|most| most - (running.sent - before));
+            let left = max_rows.map(|max| max - (running.sent - before));
             match select::scan(running, read, select, &eval, cx, left, sink).await? {
                 Progress::Done(_) => {}
                 progress => return Ok(progress),

@@ -1,7 +1,7 @@
 //! Queries over a few rows (`plan::nested`): a nested loop, then groups, order and projection. `source` reads the items of
 //! FROM, `family` those with child tables, `asked` evaluates subqueries, `group` collects aggregates, `number` numbers rows.
 //!
-//! All rows are found before the first goes out. Once more than `MOST_ROWS`, `MOST_BYTES` or `MOST_LOOKS` had to be read
+//! All rows are found before the first goes out. Once more than `MAX_ROWS`, `MAX_BYTES` or `MAX_LOOKS` had to be read
 //! nothing has happened that the batch executor could not do again, and it takes over.
 
 mod asked;
@@ -14,7 +14,7 @@ use super::select::row_count;
 use crate::exec::access::{ExecContext, Progress, RowSink, members};
 use crate::expr::{CallContext, Compiled, EvalContext};
 use crate::pgcatalog::CatalogRows;
-use crate::plan::choose::{MOST_ROWS, large_reads};
+use crate::plan::choose::{MAX_ROWS, large_reads};
 use crate::plan::{NestedPlan, NestedQuery, Plan, TableUse, compare_keys, row_key};
 use crate::statistics::Size;
 use crate::types::Datum;
@@ -27,9 +27,9 @@ use std::sync::Arc;
 use txn::ReadView;
 
 /// Their bytes. The batch executor has all rows of a query in sight of one limit for memory.
-const MOST_BYTES: usize = 4 << 20;
+const MAX_BYTES: usize = 4 << 20;
 /// Rows in memory that a query looks at, and that it makes of others.
-const MOST_LOOKS: usize = 100_000;
+const MAX_LOOKS: usize = 100_000;
 
 /// A query between two calls.
 #[derive(Default)]
@@ -153,17 +153,17 @@ impl<'s> Search<'s, '_> {
 
     fn check(&self) -> Found<()> {
         self.cx.cancel.check()?;
-        let over = self.rows > MOST_ROWS || self.bytes > MOST_BYTES || self.looks > MOST_LOOKS;
+        let over = self.rows > MAX_ROWS || self.bytes > MAX_BYTES || self.looks > MAX_LOOKS;
         if over { Err(Stop::TooMany) } else { Ok(()) }
     }
 
-    /// The rows of a query's result, `most` at most; `first` is what each of its rows begins with.
-    fn answer<'f>(&'f mut self, query: &'f NestedQuery, first: Row, most: u64) -> Finding<'f, Vec<Row>> {
+    /// The rows of a query's result, `max` at most; `first` is what each of its rows begins with.
+    fn answer<'f>(&'f mut self, query: &'f NestedQuery, first: Row, max: u64) -> Finding<'f, Vec<Row>> {
         Box::pin(async move {
             let skip = row_count(query.offset.as_ref(), &self.over(&first), "OFFSET")?.unwrap_or(0);
             let limit = row_count(query.limit.as_ref(), &self.over(&first), "LIMIT")?.unwrap_or(u64::MAX);
-            let most = limit.min(most);
-            let enough = if query.is_plain() || query.is_led { most.saturating_add(skip) } else { u64::MAX };
+            let max = limit.min(max);
+            let enough = if query.is_plain() || query.is_led { max.saturating_add(skip) } else { u64::MAX };
             let mut rows = self.join(query, first.clone(), enough).await?;
             self.ask(&query.inner, &mut rows).await?;
             if let Some(plan) = &query.groups {
@@ -190,7 +190,7 @@ impl<'s> Search<'s, '_> {
             if !query.distinct_on.is_empty() {
                 rows = self.each_once(&query.distinct_on, rows)?;
             }
-            let wanted = rows.iter().skip(skip as usize).take(usize::try_from(most).unwrap_or(usize::MAX));
+            let wanted = rows.iter().skip(skip as usize).take(usize::try_from(max).unwrap_or(usize::MAX));
             let output = |row: &Row| self.output(query, row);
             Ok(wanted.map(output).collect::<Result<_>>()?)
         })

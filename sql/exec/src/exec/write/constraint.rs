@@ -39,7 +39,7 @@ pub(super) async fn pin_table(
                 None => txn.require(key, newest),
             }
             let newest = locked_at.map_or(newest, |locked_at| locked_at.min(newest));
-            refuse_other_indexes(catalog, table, cx)?;
+            reject_other_indexes(catalog, table, cx)?;
             cx.txn.pin(table.oid, newest);
             newest
         }
@@ -49,7 +49,7 @@ pub(super) async fn pin_table(
 
 /// An index that is being built comes, and may go, without a change of its table's descriptor; so does a shadow table. An index
 /// build waits for every transaction that holds the table's lock and planned with the newest index list.
-fn refuse_other_indexes(
+fn reject_other_indexes(
     planned: &CatalogSnapshot,
     table: &TableDescriptor,
     cx: &ExecContext<'_>,

@@ -285,7 +285,7 @@ fn leaves_of(catalog: &CatalogSnapshot, codec: &TableCodec) -> Vec<Oid> {
 
 /// 23503 when a row refers to one in a partition that is to leave the referenced table. The referencing table has no
 /// writer.
-pub async fn refuse_leaving(
+pub async fn reject_leaving(
     reference: &ForeignKeyPlan,
     partition: Oid,
     cx: &mut ExecContext<'_>,

@@ -152,7 +152,7 @@ async fn referencing_leaves(
             leaves.push(oid);
             continue;
         }
-        refuse_newer(name_key(found)?.into(), cx).await?;
+        reject_newer(name_key(found)?.into(), cx).await?;
         match candidates(&catalog, table, Side::referencing(reference), key)? {
             Candidates::Only(partition) => open.extend(partition),
             Candidates::All => open.extend(catalog.children(oid).map(|partition| partition.oid)),
@@ -169,10 +169,10 @@ async fn enter(table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> 
         let wait = WaitPolicy::Wait { timeout: cx.info.lock_timeout() };
         lock_relation(cx, &table.name, object, TableMode::RowShare, wait).await?;
     }
-    refuse_newer(descriptor_key(table.database, table.oid).into(), cx).await
+    reject_newer(descriptor_key(table.database, table.oid).into(), cx).await
 }
 
-async fn refuse_newer(row: Key, cx: &mut ExecContext<'_>) -> Result<()> {
+async fn reject_newer(row: Key, cx: &mut ExecContext<'_>) -> Result<()> {
     let known = cx.txn.catalog().snapshot().version;
     match cx.txn.open(cx.node).latest(&row).await.map_err(txn_error)?.source {
         LatestSource::Committed(newest) if newest > known => Err(SqlError::schema_changed()),

@@ -58,7 +58,7 @@ pub(crate) struct References {
     mixed: Option<(u64, usize)>,
     hold: Hold,
     /// Keys of one foreign key that are remembered.
-    most_known: usize,
+    max_known: usize,
     /// Where to look them up, if not in what is there now.
     seen: Option<ReadView>,
     scratch: Vec<u8>,
@@ -68,8 +68,8 @@ impl References {
     pub(crate) fn new(db: &TxnDb, references: &[Arc<ForeignKeyPlan>], hold: Hold) -> References {
         let of = references.iter().map(|_| Referenced { keys: Run::new(KINDS), ..Default::default() });
         // A table of this size is not yet doubled.
-        let most_known = db.run_bytes() / size_of::<KeyValues>() / 8 * 7;
-        References { of: of.collect(), mixed: None, hold, most_known, seen: None, scratch: vec![] }
+        let max_known = db.run_bytes() / size_of::<KeyValues>() / 8 * 7;
+        References { of: of.collect(), mixed: None, hold, max_known, seen: None, scratch: vec![] }
     }
 
     /// Looks keys up in the snapshot that the referencing rows come from.
@@ -99,7 +99,7 @@ impl References {
                 continue;
             }
             own.last.clone_from(&self.scratch);
-            if own.known.len() >= self.most_known {
+            if own.known.len() >= self.max_known {
                 own.known.clear();
             }
             if !own.known.insert(KeyValues::from_slice(&self.scratch)) {
@@ -136,13 +136,13 @@ impl References {
         references: &[Arc<ForeignKeyPlan>],
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
-        let most = cx.node.db.run_bytes();
+        let max = cx.node.db.run_bytes();
         for (reference, own) in references.iter().zip(&mut self.of) {
             own.known = FxHashSet::default();
             own.look_up(reference, self.hold, self.seen.as_ref(), cx).await?;
             own.defer(reference, cx)?;
         }
-        if self.bytes() > most / 2 {
+        if self.bytes() > max / 2 {
             let missing = self.first_missing(references, cx)?;
             let final_one = missing.filter(|(at, _)| !refers_to_itself(&references[*at]));
             return Err(final_one.map_or_else(too_many, |(_, error)| error));

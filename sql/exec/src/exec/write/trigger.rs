@@ -51,14 +51,14 @@ impl Change<'_, '_> {
                 }
             }
             if let (Event::Insert, Some(row)) = (event, &row) {
-                self.refuse_moved(&trigger.trigger, row)?;
+                self.reject_moved(&trigger.trigger, row)?;
             }
         }
         Ok(Some(row.unwrap_or_default()))
     }
 
     /// A trigger of a partitioned table runs when the partition is chosen: the row has to stay there.
-    fn refuse_moved(&self, trigger: &Trigger, row: &[Datum]) -> Result<()> {
+    fn reject_moved(&self, trigger: &Trigger, row: &[Datum]) -> Result<()> {
         if self.member.is_none()
             || trigger.parent == Oid::NONE
             || self.modify.belonging.holds(&self.eval, row)?

@@ -13,7 +13,7 @@ use std::sync::LazyLock;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::json) enum Zone {
     Session,
-    Refused,
+    Rejected,
 }
 
 /// The forms of ISO 8601 that need no template.
@@ -86,7 +86,7 @@ fn local(moment: Moment) -> i128 {
 }
 
 fn zoned(cx: &KernelContext<'_>, rule: Zone, moment: Moment) -> Result<Moment> {
-    if rule == Zone::Refused {
+    if rule == Zone::Rejected {
         let (from, to) = match (moment.date, moment.time) {
             (None, _) => ("time", "timetz"),
             (_, None) => ("date", "timestamptz"),

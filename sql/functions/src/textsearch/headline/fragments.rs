@@ -56,7 +56,7 @@ impl Headline<'_> {
         let wanted = |at: &usize| self.pieces[*at].is_wanted();
         let first = (start..=last).find(wanted).unwrap_or(last);
         let (mut words, mut found, mut end) = (0, 0, first);
-        while end <= last && words < self.options.most {
+        while end <= last && words < self.options.max {
             words += usize::from(!self.pieces[end].is_no_word());
             found += usize::from(wanted(&end));
             end += 1;
@@ -75,13 +75,13 @@ impl Headline<'_> {
 
     /// An extent with words around it, as many as fit.
     fn widened(&self, stretch: &Stretch) -> (usize, usize) {
-        let (most, short) = (self.options.most, self.options.short);
+        let (max, short) = (self.options.max, self.options.short);
         let mut words = stretch.words;
         let (mut first, mut last) = (stretch.first, stretch.last);
-        if words >= most {
+        if words >= max {
             return (first, last);
         }
-        let (room, mut added) = ((most - words) / 2, 0);
+        let (room, mut added) = ((max - words) / 2, 0);
         while first > 0 && added < room && !self.pieces[first - 1].shown {
             first -= 1;
             added += usize::from(!self.pieces[first].is_no_word());
@@ -91,7 +91,7 @@ impl Headline<'_> {
             words -= usize::from(!self.pieces[first].is_no_word());
             first += 1;
         }
-        while last + 1 < self.pieces.len() && words < most && !self.pieces[last + 1].shown {
+        while last + 1 < self.pieces.len() && words < max && !self.pieces[last + 1].shown {
             last += 1;
             words += usize::from(!self.pieces[last].is_no_word());
         }

@@ -5,8 +5,8 @@ use sql_types::{Result, SqlError, SqlState};
 
 #[derive(Clone)]
 pub(super) struct Options {
-    pub(super) most: usize,
-    pub(super) least: usize,
+    pub(super) max: usize,
+    pub(super) min: usize,
     /// A headline does not end with words up to this length.
     pub(super) short: usize,
     pub(super) fragments: usize,
@@ -19,10 +19,10 @@ pub(super) struct Options {
 
 impl Options {
     pub(super) fn read(text: &str) -> Result<Options> {
-        let (mut most, mut least, mut short, mut fragments) = (35_i32, 15_i32, 3_i32, 0_i32);
+        let (mut max, mut min, mut short, mut fragments) = (35_i32, 15_i32, 3_i32, 0_i32);
         let mut options = Options {
-            most: 0,
-            least: 0,
+            max: 0,
+            min: 0,
             short: 0,
             fragments: 0,
             all: false,
@@ -32,8 +32,8 @@ impl Options {
         };
         for (name, value) in pairs(text)? {
             match name.to_ascii_lowercase().as_str() {
-                "maxwords" => most = integer(&value)?,
-                "minwords" => least = integer(&value)?,
+                "maxwords" => max = integer(&value)?,
+                "minwords" => min = integer(&value)?,
                 "shortword" => short = integer(&value)?,
                 "maxfragments" => fragments = integer(&value)?,
                 "startsel" => options.open = value,
@@ -47,8 +47,8 @@ impl Options {
             }
         }
         let checks = [
-            (least >= most, "MinWords should be less than MaxWords"),
-            (least <= 0, "MinWords should be positive"),
+            (min >= max, "MinWords should be less than MaxWords"),
+            (min <= 0, "MinWords should be positive"),
             (short < 0, "ShortWord should be >= 0"),
             (fragments < 0, "MaxFragments should be >= 0"),
         ];
@@ -56,14 +56,14 @@ impl Options {
             return Err(invalid(*message));
         }
         let size = |value: i32| usize::try_from(value).unwrap_or_default();
-        (options.most, options.least) = (size(most), size(least));
+        (options.max, options.min) = (size(max), size(min));
         (options.short, options.fragments) = (size(short), size(fragments));
         Ok(options)
     }
 
     /// Longer extents are not looked at.
     pub(super) fn longest_cover(&self) -> usize {
-        (self.most * 10).max(100).saturating_mul(self.fragments.max(1))
+        (self.max * 10).max(100).saturating_mul(self.fragments.max(1))
     }
 }
 

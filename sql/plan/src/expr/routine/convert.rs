@@ -4,10 +4,10 @@ use super::{Env, Typed, Value};
 use crate::bind::bind_assignment;
 use crate::expr::{DomainRules, EvalContext, compile, special};
 use crate::ir::{ARRAY_STORE, CastKind, Expr, ExprKind, JSONB_STORE};
-use crate::parse::plpgsql::program::Part;
+use crate::syntax::plpgsql::program::Part;
 use crate::registry::Registry;
 use crate::types::{self, ArrayValue, Coercion, Datum, RowShape, TypeRef};
-use crate::{Oid, Result, SqlError, SqlState, kernels};
+use crate::{Oid, Result, SqlError, SqlState, functions};
 
 /// A row of a type that knows what its fields are called.
 pub(super) fn with_names(value: Datum, shape: &RowShape) -> Datum {
@@ -150,7 +150,7 @@ impl Env<'_> {
 
     fn store(&self, function: Oid, args: &[Datum]) -> Result<Datum> {
         let store =
-            kernels::scalar(function).ok_or_else(|| SqlError::internal("no assignment to elements"))?;
+            functions::scalar(function).ok_or_else(|| SqlError::internal("no assignment to elements"))?;
         store(&self.call.kernel(&[], Oid::UNKNOWN), args)
     }
 

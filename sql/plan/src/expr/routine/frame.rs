@@ -5,7 +5,7 @@ use super::{Env, Value};
 use crate::bind::{self, BindContext, ParamTypes, not_assigned};
 use crate::catalog::CatalogSnapshot;
 use crate::oid::derived::row_type;
-use crate::parse::plpgsql::program::{Declared, Part, Slot, Target};
+use crate::syntax::plpgsql::program::{Declared, Part, Slot, Target};
 use crate::types::array::MAX_ITEMS;
 use crate::types::{Datum, Record, RowField, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -10,23 +10,23 @@ use crate::cancel::CancelToken;
 use crate::error::Notice;
 use crate::expr::CallContext;
 use crate::expr::call::stack_address;
-use crate::parse::plpgsql::program::{Command, Op, PieceId, Source};
+use crate::syntax::plpgsql::program::{Command, Op, PieceId, Source};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 /// Iterations of loops and calls that one call may take in place, about a tenth of a second: timers wait for the thread.
-const MOST_TURNS: u32 = 1 << 21;
+const MAX_TURNS: u32 = 1 << 21;
 
 /// What a query or a handled error counts as.
 const TURNS_OF_MUCH: u32 = 16;
 
 /// Bytes of stack that calls inside each other may take. `resources::STACK` leaves as much beside the deepest expression.
-const MOST_STACK: usize = 4 << 20;
+const MAX_STACK: usize = 4 << 20;
 
 /// Rows of one statement that are read in place.
-const MOST_ROWS: usize = 1024;
+const MAX_ROWS: usize = 1024;
 
 /// What the calls inside one call share. One thread uses it: it has atomics only to be part of what threads may share.
 #[derive(Debug)]
@@ -82,7 +82,7 @@ impl<'a> Calls<'a> {
     fn spend(&self, turns: u32) -> Result<()> {
         let spent = self.turns.load(Relaxed).saturating_add(turns);
         self.turns.store(spent, Relaxed);
-        if spent > MOST_TURNS {
+        if spent > MAX_TURNS {
             return Err(self.give_up());
         }
         self.cancel.map_or(Ok(()), CancelToken::check)
@@ -99,7 +99,7 @@ pub(in crate::expr) fn call(
 ) -> Result<Datum> {
     let routine = site.routine(function, types, cx)?.filter(|routine| routine.signature.may_run_in_place);
     if let Some(calls) = cx.around {
-        if stack_address().abs_diff(calls.stack) > MOST_STACK {
+        if stack_address().abs_diff(calls.stack) > MAX_STACK {
             return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
         }
         let Some(routine) = routine else { return Err(calls.give_up()) };
@@ -162,11 +162,11 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
                 .take_into(env, into, rows, &|machine| machine.variables_of(env, &program.pieces[*piece]))?;
         }
         (Stop::Command, Op::Command(Command::Perform(piece))) => {
-            machine.row_count = read(machine, env, *piece, MOST_ROWS)?.rows.len() as u64;
+            machine.row_count = read(machine, env, *piece, MAX_ROWS)?.rows.len() as u64;
             machine.set_found(env.routine, machine.row_count > 0);
         }
         (Stop::Command, Op::Command(Command::Rows(Source::Query(piece)))) => {
-            let rows = read(machine, env, *piece, MOST_ROWS)?;
+            let rows = read(machine, env, *piece, MAX_ROWS)?;
             machine.begin_rows(rows, false);
         }
         (Stop::Command, Op::Command(Command::Answer(piece))) => {
@@ -177,25 +177,25 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
     Ok(None)
 }
 
-/// The first rows of a query. `MOST_ROWS` represents all.
-fn read(machine: &Machine, env: &Env<'_>, piece: PieceId, most: usize) -> Result<Rows> {
+/// The first rows of a query. `MAX_ROWS` represents all.
+fn read(machine: &Machine, env: &Env<'_>, piece: PieceId, max: usize) -> Result<Rows> {
     let (bound, program) = (machine.frame.bound(env, piece)?, &env.routine.program);
     let sql = &program.pieces[piece];
     let rows = match (&bound.way, env.call.users, env.routine.signature.function) {
         _ if env.calls.is_given_up() => Ok(None),
-        (Way::Refused(error), ..) => Err(error.clone()),
+        (Way::Rejected(error), ..) => Err(error.clone()),
         (Way::Computed { shape, .. }, ..) => {
             let row = |(value, _)| Rows { shape: shape.clone(), rows: vec![vec![value]] };
             machine.computed(env, piece).map(|value| value.map(row))
         }
         (Way::Reads, Some(users), Some(function)) => {
             env.calls.spend(TURNS_OF_MUCH)?;
-            users.read(function, &sql.text, &bound, &machine.frame.arguments(&bound), most)
+            users.read(function, &sql.text, &bound, &machine.frame.arguments(&bound), max)
         }
         _ => Ok(None),
     };
     match rows {
-        Ok(Some(rows)) if rows.rows.len() < MOST_ROWS => Ok(rows),
+        Ok(Some(rows)) if rows.rows.len() < MAX_ROWS => Ok(rows),
         Ok(_) => Err(env.calls.give_up()),
         Err(error) if program.is_sql => Err(error),
         Err(error) => Err(within_piece(error, sql)),

@@ -5,7 +5,7 @@ use super::piece::Way;
 use super::regions::Region;
 use super::{Calls, Routine, Typed, Value};
 use crate::expr::{CallContext, EvalContext};
-use crate::parse::plpgsql::program::{Address, Failure, Op, PieceId, Slot};
+use crate::syntax::plpgsql::program::{Address, Failure, Op, PieceId, Slot};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 

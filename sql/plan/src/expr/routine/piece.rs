@@ -5,8 +5,8 @@ use super::{Env, shape_of};
 use crate::bind::{self, BindContext, NamedParam, ParamTypes};
 use crate::expr::{Compiled, compile};
 use crate::ir::{Bound, Distinct, Expr, ExprKind, Query, Target, rewrite};
-use crate::parse::plpgsql::program::{PieceId, SELECT, Slot, Sql, SqlKind};
-use crate::parse::{self, Body};
+use crate::syntax::plpgsql::program::{PieceId, SELECT, Slot, Sql, SqlKind};
+use crate::syntax::{self, Body};
 use crate::privilege::need;
 use crate::registry::Registry;
 use crate::types::{Datum, RowShape, TypeRef};
@@ -43,7 +43,7 @@ pub(super) enum Way {
     Reads,
     Statement,
     /// It cannot be bound, or the role may not run it.
-    Refused(SqlError),
+    Rejected(SqlError),
 }
 
 fn is_same(one: Option<&Arc<RowShape>>, other: Option<&Arc<RowShape>>) -> bool {
@@ -88,7 +88,7 @@ impl Frame {
             return Err(error);
         }
         if is_select {
-            bound.way = bound.way(env, sql).unwrap_or_else(Way::Refused);
+            bound.way = bound.way(env, sql).unwrap_or_else(Way::Rejected);
         }
         Ok(bound)
     }
@@ -96,7 +96,7 @@ impl Frame {
     /// First what `$n` means, then the variables that have names, then the fields of all.
     fn parameters(&self, env: &Env<'_>, sql: &Sql) -> BoundSql {
         let program = &env.routine.program;
-        let count = sql.numbers.iter().max().map_or(0, |most| program.numbered.min(*most));
+        let count = sql.numbers.iter().max().map_or(0, |max| program.numbered.min(*max));
         // A name and a number are one parameter: GROUP BY has to see that they are the same.
         let own = |slot: Slot| sql.names.iter().position(|(_, of)| *of == slot).filter(|_| slot < count);
         let numbered = (0..count).map(|slot| match own(slot) {
@@ -156,7 +156,7 @@ impl Frame {
 impl BoundSql {
     fn way(&self, env: &Env<'_>, sql: &Sql) -> Result<Way> {
         let (catalog, session, mut params) = (env.call.catalog, env.call.session, self.params.clone());
-        let statement = parse::parse(&sql.text)?.pop().filter(|it| matches!(it.body, Body::Bindable(_)));
+        let statement = syntax::parse(&sql.text)?.pop().filter(|it| matches!(it.body, Body::Bindable(_)));
         let Some(statement) = statement else { return Ok(Way::Statement) };
         let cx =
             &mut BindContext { catalog, search_path: &session.search_path, session, params: &mut params };

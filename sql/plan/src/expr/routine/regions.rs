@@ -1,7 +1,7 @@
 //! The regions that a machine is in: loops with their states, and blocks with handlers.
 
 use super::{Env, Machine, Rows, Stop, Typed, Value};
-use crate::parse::plpgsql::program::{Address, Op, Target};
+use crate::syntax::plpgsql::program::{Address, Op, Target};
 use crate::types::{ArrayValue, Datum, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;

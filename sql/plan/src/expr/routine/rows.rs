@@ -2,7 +2,7 @@
 
 use super::{Env, Machine, Typed, Value, shown_place};
 use crate::expr::CallContext;
-use crate::parse::plpgsql::program::{Gives, Into, Place, Sql, Target};
+use crate::syntax::plpgsql::program::{Gives, Into, Place, Sql, Target};
 use crate::types::{Datum, RowField, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
@@ -260,18 +260,18 @@ pub(in crate::expr) fn check_fields(
     wanted: &[Oid],
     message: &str,
 ) -> Result<()> {
-    let refused =
+    let rejected =
         |detail: String| Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_detail(detail));
     if given.len() != wanted.len() {
         let (given, wanted) = (given.len(), wanted.len());
-        return refused(format!(
+        return rejected(format!(
             "Number of returned columns ({given}) does not match expected column count ({wanted})."
         ));
     }
     let differs = given.zip(wanted).enumerate().find(|(_, (given, wanted))| given != *wanted);
     let Some((at, (given, wanted))) = differs else { return Ok(()) };
     let [given, wanted] = [given, *wanted].map(|ty| cx.names().format_type(ty, -1));
-    refused(format!("Returned type {given} does not match expected type {wanted} in column {}.", at + 1))
+    rejected(format!("Returned type {given} does not match expected type {wanted} in column {}.", at + 1))
 }
 
 fn types_of(shape: &RowShape) -> Vec<Oid> {

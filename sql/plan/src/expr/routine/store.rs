@@ -6,8 +6,8 @@ use crate::bind::body::program_of;
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::expr::{CallContext, Compiled};
 use crate::info::Outlook;
-use crate::parse::plpgsql::program::Program;
-use crate::parse::plpgsql::program::Reading;
+use crate::syntax::plpgsql::program::Program;
+use crate::syntax::plpgsql::program::Reading;
 use crate::settings::SettingsSnapshot;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
@@ -18,10 +18,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 /// Plan cache keys on one snapshot whose routines are cached; a new one beyond them ends the oldest.
-const MOST_OUTLOOKS: usize = 64;
+const MAX_OUTLOOKS: usize = 64;
 
 /// The maximum number of cached specializations: of a function for its argument types, of a fragment for its variable types.
-const MOST_FORMS: usize = 64;
+const MAX_FORMS: usize = 64;
 
 #[derive(Debug)]
 pub struct Routine {
@@ -88,7 +88,7 @@ impl<T> Forms<T> {
             (last, count) = (&link.1, count + 1);
         }
         let made = Arc::new(make()?);
-        if count < MOST_FORMS {
+        if count < MAX_FORMS {
             // Of two threads that come here at once, one keeps its own to itself.
             let _ = last.0.set(Box::new((made.clone(), Forms::new())));
         }
@@ -104,7 +104,7 @@ fn shelf(cx: &CallContext<'_>) -> Result<Arc<Shelf>> {
     if let Some(shelf) = shelves.iter().find(|shelf| shelf.outlook == outlook) {
         return Ok(shelf.clone());
     }
-    if shelves.len() >= MOST_OUTLOOKS {
+    if shelves.len() >= MAX_OUTLOOKS {
         shelves.remove(0);
     }
     let number = NEXT.fetch_add(1, Ordering::Relaxed);
@@ -134,7 +134,7 @@ impl Routine {
         let routine = Routine::new(Arc::new(program), Arc::new(signature), shelf.number);
         let mut routines = shelf.routines.lock();
         let forms = routines.entry(function.oid).or_default();
-        if forms.len() < MOST_FORMS {
+        if forms.len() < MAX_FORMS {
             forms.push((types.to_vec(), routine.clone()));
         }
         Ok(routine)

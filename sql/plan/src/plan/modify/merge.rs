@@ -3,7 +3,7 @@
 use super::by_query::{Elsewhere, over_row};
 use super::steps::never_waits;
 use super::{
-    ColumnSource, ModifyAction, RowCompiler, RowExprs, TargetRows, is_overridden, position, refuse_value,
+    ColumnSource, ModifyAction, RowCompiler, RowExprs, TargetRows, is_overridden, position, reject_value,
 };
 use crate::Result;
 use crate::ir::{Expr, ExprKind, MergeAction, MergeClause};
@@ -68,7 +68,7 @@ impl RowCompiler<'_> {
             MergeAction::Insert { columns, values: written, overriding } => {
                 let mut given = vec![];
                 for (number, expr) in columns.iter().zip(written).filter(|(_, e)| !is_default(e)) {
-                    refuse_value(self.column(*number)?, *overriding)?;
+                    reject_value(self.column(*number)?, *overriding)?;
                     given.push((*number, expr));
                 }
                 let live = self.table.live_columns().filter(|c| c.generated.is_none());

@@ -9,7 +9,7 @@ use crate::ir::{ExprKind, FromIndex, Query, TABLE_OID, rewrite};
 use crate::plan::table_read::slot_of;
 use crate::types::Datum;
 use crate::words::TriggerTiming;
-use crate::{Oid, Result, SqlError, bind, parse};
+use crate::{Oid, Result, SqlError, bind, syntax};
 use std::sync::Arc;
 
 impl ModifyPlan {
@@ -62,6 +62,6 @@ pub fn condition(table: &TableDescriptor, mut query: Query) -> Result<Compiled> 
 fn stored_condition(catalog: &CatalogSnapshot, table: &TableDescriptor, text: &str) -> Result<Compiled> {
     condition(
         table,
-        parse::with_expression(text, |tree| bind::trigger_condition(catalog, table, text, tree, Oid::NONE))?,
+        syntax::with_expression(text, |tree| bind::trigger_condition(catalog, table, text, tree, Oid::NONE))?,
     )
 }

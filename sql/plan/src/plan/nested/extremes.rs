@@ -72,8 +72,8 @@ fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Op
     let Some(slot) = column_of(value, codec.width()) else { return Ok(None) };
     let mut conditions: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
     // A table that inherits may have given up its parent's NOT NULL.
-    let has_heirs = matches!(query.ranges[0].kind, FromKind::Family(_)) && codec.table.partitioned.is_none();
-    if has_heirs || codec.table.columns.get(slot).is_none_or(|column| !column.not_null) {
+    let has_children = matches!(query.ranges[0].kind, FromKind::Family(_)) && codec.table.partitioned.is_none();
+    if has_children || codec.table.columns.get(slot).is_none_or(|column| !column.not_null) {
         let arg = Box::new(value.clone());
         conditions.push(Expr::new(ExprKind::IsNull { arg, negated: true }, TypeRef::of(Oid::BOOL)));
     }

@@ -20,12 +20,12 @@ use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
 
 /// Items of one query; more are left to the batch executor.
-const MOST_TABLES: usize = 16;
+const MAX_TABLES: usize = 16;
 /// Their columns, which are numbered like parameters; aggregates need some numbers too.
-const MOST_COLUMNS: usize = 60_000;
+const MAX_COLUMNS: usize = 60_000;
 
 /// Items that are tried as the first one.
-const MOST_TRIED: usize = 3;
+const MAX_TRIED: usize = 3;
 
 /// A query whose items are read, one after the other.
 #[derive(Clone)]
@@ -75,7 +75,7 @@ pub(super) fn order(mut rest: Query, catalog: &CatalogSnapshot, given: usize) ->
     }
     let Some(mut open) = flatten(&mut rest) else { return Ok(None) };
     lift_subqueries(&mut rest, &mut open)?;
-    if open.len() > MOST_TABLES || !are_plain(&rest, &open) {
+    if open.len() > MAX_TABLES || !are_plain(&rest, &open) {
         return Ok(None);
     }
     settle_system_columns(&mut rest, &mut open)?;
@@ -136,7 +136,7 @@ impl State<'_> {
         }
         first.sort_by(|a, b| a.0.total_cmp(&b.0).then(a.1.total_cmp(&b.1)));
         let mut best: Option<Self> = None;
-        for (.., at) in first.into_iter().take(MOST_TRIED) {
+        for (.., at) in first.into_iter().take(MAX_TRIED) {
             let mut begun = self.clone();
             if begun.take(at)?
                 && let Some(done) = begun.finish()?
@@ -178,11 +178,11 @@ impl State<'_> {
     fn best(&self) -> Result<Option<usize>> {
         // What lies in memory can wait for the first item.
         let has_first = !self.many && self.open.iter().any(|open| open.optional.is_none());
-        let least = if has_first { Rank::Columns(1) } else { Rank::Memory };
+        let min = if has_first { Rank::Columns(1) } else { Rank::Memory };
         let mut best: Option<(Rank, usize)> = None;
         for (at, open) in self.open.iter().enumerate() {
             let Some((rank, ..)) = self.rank(open)? else { continue };
-            if rank >= least && best.is_none_or(|(known, _)| rank > known) {
+            if rank >= min && best.is_none_or(|(known, _)| rank > known) {
                 best = Some((rank, at));
             }
         }
@@ -195,7 +195,7 @@ impl State<'_> {
         let (Some(step), Some((_, looks, found))) = (self.step(&open)?, self.rank(&open)?) else {
             return Ok(false);
         };
-        if self.known + step.wanted.len() > MOST_COLUMNS || (self.many && self.leader == Some(open.range)) {
+        if self.known + step.wanted.len() > MAX_COLUMNS || (self.many && self.leader == Some(open.range)) {
             return Ok(false);
         }
         self.cost += self.rows * looks;

@@ -6,11 +6,11 @@ use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, rewrite};
 use crate::plan::table_read::depends_on_rows;
 
 /// Equalities that are followed; more would cost more than they save.
-const MOST_EQUALITIES: usize = 64;
+const MAX_EQUALITIES: usize = 64;
 
 /// What `conjuncts`, which hold together, say of the columns of a range through other ranges.
 pub fn carried_to(range: FromIndex, conjuncts: &[&Expr]) -> Vec<Expr> {
-    let equalities: Vec<_> = conjuncts.iter().copied().filter_map(equality).take(MOST_EQUALITIES).collect();
+    let equalities: Vec<_> = conjuncts.iter().copied().filter_map(equality).take(MAX_EQUALITIES).collect();
     let both_ways = || equalities.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]);
     // A column of the range, and one that equals it.
     let mut equal: Vec<(ColumnRef, ColumnRef)> = both_ways().filter(|(own, _)| own.range == range).collect();

@@ -4,8 +4,8 @@ use super::term::{Hashed, Tag, Term, Terms, of_key, of_lexeme};
 use super::{Search, json, words};
 use crate::catalog::CatalogSnapshot;
 use crate::catalog::keys::{element_of, has_key, plain_kind_of};
-use crate::kernels::args::{array, bytes, text};
-use crate::kernels::trigram;
+use crate::functions::args::{array, bytes, text};
+use crate::functions::trigram;
 use crate::table::push_value;
 use crate::types::textsearch::{Vector, query};
 use crate::types::{Datum, TypeRef, hstore, jsonb};
@@ -17,7 +17,7 @@ const GIN_TRGM_OPS: Oid = Oid(15_854);
 const GIN_INT_OPS: Oid = Oid(16_008);
 
 /// Terms of an operand that are worth looking up.
-const MOST_ASKED: usize = 4096;
+const MAX_ASKED: usize = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
@@ -154,7 +154,7 @@ impl Class {
         if operand.is_null() {
             return Ok(Search::nothing());
         }
-        let mut terms = Terms::at_most(MOST_ASKED);
+        let mut terms = Terms::at_most(MAX_ASKED);
         match (operator, self) {
             (Operator::Matches, _) => {
                 let query = query::of(operand)?;

@@ -3,7 +3,7 @@
 use super::term::Term;
 
 /// Parts of a conjunction that are looked up. Further ones would hardly leave fewer candidates.
-const MOST_OF_ALL: usize = 32;
+const MAX_OF_ALL: usize = 32;
 
 #[derive(Debug)]
 pub enum Search {
@@ -14,7 +14,7 @@ pub enum Search {
     /// It has one that begins so.
     Prefix(u8, Term),
     /// So many of these hold, one at least. None of them is `Everything`.
-    AtLeast(usize, Vec<Search>),
+    AtMin(usize, Vec<Search>),
 }
 
 impl Search {
@@ -24,13 +24,13 @@ impl Search {
         match count.saturating_sub(before - parts.len()) {
             0 => Search::Everything,
             1 if parts.len() == 1 => parts.remove(0),
-            count => Search::AtLeast(count, parts),
+            count => Search::AtMin(count, parts),
         }
     }
 
     pub fn all(parts: impl IntoIterator<Item = Search>) -> Search {
         let telling = parts.into_iter().filter(|part| !matches!(part, Search::Everything));
-        let parts: Vec<Search> = telling.take(MOST_OF_ALL).collect();
+        let parts: Vec<Search> = telling.take(MAX_OF_ALL).collect();
         Search::at_least(parts.len(), parts)
     }
 
@@ -39,6 +39,6 @@ impl Search {
     }
 
     pub(super) fn nothing() -> Search {
-        Search::AtLeast(1, vec![])
+        Search::AtMin(1, vec![])
     }
 }

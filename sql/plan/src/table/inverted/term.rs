@@ -67,18 +67,18 @@ pub(super) fn of_lexeme(word: &str) -> Term {
 pub(super) struct Terms {
     /// `None`: too many.
     all: Option<Vec<Term>>,
-    most: usize,
+    max: usize,
 }
 
 impl Terms {
-    pub(super) fn at_most(most: usize) -> Terms {
-        Terms { all: Some(vec![]), most }
+    pub(super) fn at_most(max: usize) -> Terms {
+        Terms { all: Some(vec![]), max }
     }
 
     pub(super) fn add(&mut self, term: Term) {
         let Some(all) = &mut self.all else { return };
         all.push(term);
-        if all.len() > 2 * self.most {
+        if all.len() > 2 * self.max {
             self.settle();
         }
     }
@@ -93,7 +93,7 @@ impl Terms {
         let Some(all) = &mut self.all else { return };
         all.sort_unstable();
         all.dedup();
-        if all.len() > self.most {
+        if all.len() > self.max {
             self.all = None;
         }
     }

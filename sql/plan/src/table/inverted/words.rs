@@ -2,7 +2,7 @@
 
 use super::Search;
 use super::term::{KEPT_OF_LEXEME, Term, of_lexeme};
-use crate::kernels::trigram::{self, Trigram};
+use crate::functions::trigram::{self, Trigram};
 use crate::types::textsearch::Query;
 
 /// `@@`. Weights, distances and words that must be missing are left to the check of each candidate.

@@ -386,12 +386,12 @@ impl Reader<'_> {
             return Err(Fault::Range);
         }
         if self.wanted == Wanted::Date {
-            self.refuse_long_day()?;
+            self.reject_long_day()?;
         }
         Ok(TIME)
     }
 
-    fn refuse_long_day(&self) -> Result<(), Fault> {
+    fn reject_long_day(&self) -> Result<(), Fault> {
         let c = &self.civil;
         let fits = (0..=24).contains(&c.hour) && (0..60).contains(&c.minute) && (0..=60).contains(&c.second);
         if fits && c.time_micros() <= MICROS_PER_DAY { Ok(()) } else { Err(Fault::Range) }
@@ -524,7 +524,7 @@ impl Reader<'_> {
         let complete = match self.wanted {
             Wanted::Date => self.meant != Meant::Fields || self.given & DATE == DATE,
             Wanted::Time => {
-                self.refuse_long_day()?;
+                self.reject_long_day()?;
                 self.given & TIME == TIME
             }
         };

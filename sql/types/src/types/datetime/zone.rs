@@ -91,8 +91,8 @@ fn posix(name: &str) -> Option<TimeZone> {
     if parts.len() > 3 {
         return None;
     }
-    for (part, (unit, most)) in parts.iter().zip([(3600, 167), (60, 59), (1, 60)]) {
-        let value = part.parse::<i32>().ok().filter(|value| part.len() <= 3 && *value <= most)?;
+    for (part, (unit, max)) in parts.iter().zip([(3600, 167), (60, 59), (1, 60)]) {
+        let value = part.parse::<i32>().ok().filter(|value| part.len() <= 3 && *value <= max)?;
         seconds += value * unit;
     }
     fixed(sign * seconds)

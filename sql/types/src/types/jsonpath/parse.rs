@@ -6,9 +6,9 @@ use crate::types::io::{invalid_syntax, is_space};
 use crate::{Result, SqlError, SqlState};
 
 /// Deepest nesting of an expression.
-const MOST_DEPTH: usize = 500;
+const MAX_DEPTH: usize = 500;
 /// Maximum number of operators but comparisons: chains of them nest to the left.
-const MOST_JOINED: usize = 1000;
+const MAX_JOINED: usize = 1000;
 
 #[derive(Clone, Debug, PartialEq)]
 enum Token {
@@ -287,19 +287,19 @@ impl Parser<'_> {
         }
     }
 
-    /// An expression whose operators bind at least as tightly as `least`.
-    fn expr(&mut self, least: u8) -> Result<Found> {
+    /// An expression whose operators bind at least as tightly as `min`.
+    fn expr(&mut self, min: u8) -> Result<Found> {
         self.depth += 1;
-        if self.depth > MOST_DEPTH {
+        if self.depth > MAX_DEPTH {
             return Err(too_deep());
         }
         let mut left = self.unary()?;
-        while let Some(operator) = self.operator(least) {
+        while let Some(operator) = self.operator(min) {
             left = self.binary(left, operator)?;
         }
-        if least <= 2 && !left.predicate && self.eat_word("like_regex") {
+        if min <= 2 && !left.predicate && self.eat_word("like_regex") {
             left = self.like_regex(left)?;
-            while let Some(operator) = self.operator(least) {
+            while let Some(operator) = self.operator(min) {
                 left = self.binary(left, operator)?;
             }
         }
@@ -307,7 +307,7 @@ impl Parser<'_> {
         Ok(left)
     }
 
-    fn operator(&mut self, least: u8) -> Option<Operator> {
+    fn operator(&mut self, min: u8) -> Option<Operator> {
         let operator = match self.peek()? {
             Token::Sign(sign) => match *sign {
                 "||" => Operator::Or,
@@ -328,7 +328,7 @@ impl Parser<'_> {
             Token::Word(word) if word.eq_ignore_ascii_case("starts") => Operator::StartsWith,
             _ => return None,
         };
-        if operator.binding() < least {
+        if operator.binding() < min {
             return None;
         }
         self.at += 1;
@@ -352,7 +352,7 @@ impl Parser<'_> {
             return Err(self.unexpected());
         }
         self.joined += usize::from(operator.binding() != 2);
-        if self.joined > MOST_JOINED {
+        if self.joined > MAX_JOINED {
             return Err(too_deep());
         }
         let predicate = operator.binding() <= 2;

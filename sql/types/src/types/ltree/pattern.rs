@@ -1,6 +1,6 @@
 //! lquery: items with points between, each for some labels of a path: `*`, `*{2,3}`, `a`, `!a|b`, `a*{2}`.
 
-use super::{MOST, Wanted, is_letter, refuse_long, too_many, unexpected, unfinished};
+use super::{MAX_LABELS, Wanted, is_letter, reject_long, too_many, unexpected, unfinished};
 use crate::{Result, SqlError, SqlState};
 use std::fmt::{Display, Formatter};
 
@@ -21,7 +21,7 @@ impl Item {
     }
 
     fn count(&self) -> (usize, usize) {
-        self.count.unwrap_or(if self.variants.is_empty() { (0, MOST) } else { (1, 1) })
+        self.count.unwrap_or(if self.variants.is_empty() { (0, MAX_LABELS) } else { (1, 1) })
     }
 }
 
@@ -32,7 +32,7 @@ impl Pattern {
         let mut ends = vec![false; labels.len() + 1];
         ends[0] = true;
         for item in &self.0 {
-            let (least, most) = item.count();
+            let (min, max) = item.count();
             // How many ends there are before each place.
             let mut sums = vec![0; ends.len() + 1];
             for (at, end) in ends.iter().enumerate() {
@@ -44,8 +44,8 @@ impl Pattern {
                 if at > 0 && !item.takes(labels[at - 1]) {
                     run = at;
                 }
-                let first = run.max(at.saturating_sub(most));
-                *end = at >= least && first <= at - least && sums[at - least + 1] > sums[first];
+                let first = run.max(at.saturating_sub(max));
+                *end = at >= min && first <= at - min && sums[at - min + 1] > sums[first];
             }
         }
         ends[labels.len()]
@@ -63,13 +63,13 @@ impl Display for Pattern {
             let is_star = item.variants.is_empty();
             f.write_str(if is_star { "*" } else { "" })?;
             match item.count {
-                None | Some((0, MOST)) if is_star => {}
+                None | Some((0, MAX_LABELS)) if is_star => {}
                 None => {}
-                Some((least, most)) if least == most => write!(f, "{{{least}}}")?,
-                Some((least, most)) => {
+                Some((min, max)) if min == max => write!(f, "{{{min}}}")?,
+                Some((min, max)) => {
                     let bound =
                         |number: usize, open| if number == open { String::new() } else { number.to_string() };
-                    write!(f, "{{{},{}}}", bound(least, 0), bound(most, MOST))?;
+                    write!(f, "{{{},{}}}", bound(min, 0), bound(max, MAX_LABELS))?;
                 }
             }
         }
@@ -79,7 +79,7 @@ impl Display for Pattern {
 
 pub fn parse(text: &str) -> Result<Pattern> {
     let items = text.matches('.').count() + 1;
-    if items > MOST {
+    if items > MAX_LABELS {
         return Err(too_many("lquery items", items));
     }
     let mut parser = Parser { chars: text.chars().collect(), at: 0 };
@@ -108,11 +108,11 @@ impl Parser {
     }
 
     fn expect(&mut self, wanted: char) -> Result<()> {
-        if self.takes(wanted) { Ok(()) } else { Err(self.refused()) }
+        if self.takes(wanted) { Ok(()) } else { Err(self.rejected()) }
     }
 
     /// For the next character, or the end.
-    fn refused(&self) -> SqlError {
+    fn rejected(&self) -> SqlError {
         match self.peek() {
             Some(_) => unexpected("lquery", self.at + 1),
             None => unfinished("lquery"),
@@ -124,12 +124,12 @@ impl Parser {
         if !self.takes('*') {
             item.is_negated = self.takes('!');
             if !item.is_negated && !self.peek().is_some_and(is_letter) {
-                return Err(self.refused());
+                return Err(self.rejected());
             }
             item.variants.push(self.variant()?);
             while self.takes('|') {
                 if !self.peek().is_some_and(is_letter) {
-                    return Err(self.refused());
+                    return Err(self.rejected());
                 }
                 item.variants.push(self.variant()?);
             }
@@ -139,7 +139,7 @@ impl Parser {
         }
         match self.peek() {
             None | Some('.') => Ok(item),
-            Some(_) => Err(self.refused()),
+            Some(_) => Err(self.rejected()),
         }
     }
 
@@ -162,29 +162,29 @@ impl Parser {
             .with_detail("Empty labels are not allowed."));
         }
         if !is_over {
-            return Err(self.refused());
+            return Err(self.rejected());
         }
-        refuse_long(wanted.label.len(), end)?;
+        reject_long(wanted.label.len(), end)?;
         Ok(wanted)
     }
 
     /// `2}`, `2,}`, `,3}`, `2,3}`.
     fn count(&mut self) -> Result<(usize, usize)> {
         let begins = self.at + 1;
-        let least = self.number("Low", begins)?;
-        if least.is_some() && self.takes('}') {
-            return Ok((least.unwrap_or(0), least.unwrap_or(0)));
+        let min = self.number("Low", begins)?;
+        if min.is_some() && self.takes('}') {
+            return Ok((min.unwrap_or(0), min.unwrap_or(0)));
         }
         self.expect(',')?;
-        let (least, begins) = (least.unwrap_or(0), self.at + 1);
-        let most = self.number("High", begins)?.unwrap_or(MOST);
-        if least > most {
+        let (min, begins) = (min.unwrap_or(0), self.at + 1);
+        let max = self.number("High", begins)?.unwrap_or(MAX_LABELS);
+        if min > max {
             let detail =
-                format!("Low limit ({least}) is greater than high limit ({most}), at character {begins}.");
+                format!("Low limit ({min}) is greater than high limit ({max}), at character {begins}.");
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "lquery syntax error").with_detail(detail));
         }
         self.expect('}')?;
-        Ok((least, most))
+        Ok((min, max))
     }
 
     fn number(&mut self, which: &str, begins: usize) -> Result<Option<usize>> {
@@ -194,9 +194,9 @@ impl Parser {
             self.at += 1;
         }
         match number {
-            Some(number) if number > MOST => {
+            Some(number) if number > MAX_LABELS => {
                 let detail = format!(
-                    "{which} limit ({number}) exceeds the maximum allowed ({MOST}), at character {begins}."
+                    "{which} limit ({number}) exceeds the maximum allowed ({MAX_LABELS}), at character {begins}."
                 );
                 Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "lquery syntax error")
                     .with_detail(detail))

@@ -1,6 +1,6 @@
 //! ltxtquery: labels with `&`, `|`, `!` and parentheses: `Europe & (Russia* | !Asia@)`.
 
-use super::{Wanted, is_letter, refuse_long};
+use super::{Wanted, is_letter, reject_long};
 use crate::types::io::is_space;
 use crate::types::textsearch::query::too_deep;
 use crate::{Result, SqlError, SqlState};
@@ -64,7 +64,7 @@ pub fn parse(text: &str) -> Result<Condition> {
     let mut parser = Parser { rest: text, depth: 0 };
     let condition = parser.any()?;
     if parser.next().is_some() {
-        return Err(refused("syntax error"));
+        return Err(rejected("syntax error"));
     }
     Ok(condition)
 }
@@ -74,7 +74,7 @@ struct Parser<'t> {
     depth: usize,
 }
 
-fn refused(message: &str) -> SqlError {
+fn rejected(message: &str) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, message)
 }
 
@@ -126,10 +126,10 @@ impl Parser<'_> {
         }
         if self.takes('(') {
             let inner = self.inside(Parser::any)?;
-            return if self.takes(')') { Ok(inner) } else { Err(refused("syntax error")) };
+            return if self.takes(')') { Ok(inner) } else { Err(rejected("syntax error")) };
         }
         if !self.next().is_some_and(is_letter) {
-            return Err(refused("operand syntax error"));
+            return Err(rejected("operand syntax error"));
         }
         let mut wanted = Wanted::default();
         while let Some(next) =
@@ -138,12 +138,12 @@ impl Parser<'_> {
             self.rest = &self.rest[1..];
             if !wanted.modify(next) {
                 if wanted.is_modified() {
-                    return Err(refused("modifiers syntax error"));
+                    return Err(rejected("modifiers syntax error"));
                 }
                 wanted.label.push(next);
             }
         }
-        refuse_long(wanted.label.len(), wanted.label.len())?;
+        reject_long(wanted.label.len(), wanted.label.len())?;
         Ok(Condition::Label(wanted))
     }
 }

@@ -12,7 +12,7 @@ pub struct Units {
 }
 
 /// Maximum number of digits after the point of a value stored in units: all powers of ten up to it fit into 64 bits.
-pub const MOST_UNIT_SCALE: u8 = 18;
+pub const MAX_UNIT_SCALE: u8 = 18;
 
 /// 10^n, for n up to 38.
 pub const POWERS: [i128; 39] = {
@@ -28,7 +28,7 @@ pub const POWERS: [i128; 39] = {
 impl Units {
     /// `None` when the count or the scale does not fit.
     pub fn new(count: i128, scale: u32) -> Option<Units> {
-        let scale = u8::try_from(scale).ok().filter(|scale| *scale <= MOST_UNIT_SCALE)?;
+        let scale = u8::try_from(scale).ok().filter(|scale| *scale <= MAX_UNIT_SCALE)?;
         Some(Units { count: i64::try_from(count).ok()?, scale })
     }
 
@@ -80,7 +80,7 @@ impl Numeric {
 }
 
 fn units(negative: bool, weight: i32, scale: u16, len: usize, digit: impl Fn(usize) -> u16) -> Option<Units> {
-    if scale > u16::from(MOST_UNIT_SCALE) || len > 9 {
+    if scale > u16::from(MAX_UNIT_SCALE) || len > 9 {
         return None;
     }
     let count = (0..len).fold(0i128, |sum, at| sum * i128::from(BASE) + i128::from(digit(at)));
@@ -119,7 +119,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn units_give_the_value_back(count in any::<i64>(), scale in 0..=MOST_UNIT_SCALE) {
+        fn units_give_the_value_back(count in any::<i64>(), scale in 0..=MAX_UNIT_SCALE) {
             let value = Numeric::from_units(i128::from(count), scale);
             prop_assert_eq!(value.units(), Some(Units { count, scale }));
             let printed = Numeric::parse(&value.to_string()).unwrap();

@@ -8,11 +8,11 @@ use crate::types::textsearch::vector::weight_of;
 use crate::{Result, SqlError, SqlState};
 
 /// The greatest distance of a phrase.
-const MOST_DISTANCE: u16 = 16384;
+const MAX_DISTANCE: u16 = 16384;
 /// Deepest nesting.
-const MOST_DEPTH: usize = 1000;
+const MAX_DEPTH: usize = 1000;
 /// Maximum number of words that operators join: such chains nest to the left.
-pub const MOST_JOINED: usize = 2000;
+pub const MAX_JOINED: usize = 2000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Query {
@@ -151,12 +151,12 @@ impl Parser<'_, '_> {
         self.words.rest = self.words.rest.trim_start_matches(is_space);
     }
 
-    /// Operands joined by operators that bind at least as tightly as `least`. A side that dropped out leaves the other.
-    fn operators(&mut self, least: u8) -> Result<Option<Query>> {
+    /// Operands joined by operators that bind at least as tightly as `min`. A side that dropped out leaves the other.
+    fn operators(&mut self, min: u8) -> Result<Option<Query>> {
         let mut left = self.operand()?;
-        while let Some(operator) = self.operator(least)? {
+        while let Some(operator) = self.operator(min)? {
             self.joined += 1;
-            if self.joined > MOST_JOINED {
+            if self.joined > MAX_JOINED {
                 return Err(too_deep());
             }
             let join: fn(Box<Query>, Box<Query>, u16) -> Query = match operator {
@@ -178,7 +178,7 @@ impl Parser<'_, '_> {
         Ok(left)
     }
 
-    fn operator(&mut self, least: u8) -> Result<Option<Operator>> {
+    fn operator(&mut self, min: u8) -> Result<Option<Operator>> {
         self.skip();
         let rest = self.words.rest;
         let (operator, binding, length) = match rest.as_bytes().first() {
@@ -195,7 +195,7 @@ impl Parser<'_, '_> {
                                 "distance in phrase operator must be an integer value between zero and 16384 inclusive",
                             )
                         };
-                        digits.parse().ok().filter(|d| *d <= MOST_DISTANCE).ok_or_else(far)?
+                        digits.parse().ok().filter(|d| *d <= MAX_DISTANCE).ok_or_else(far)?
                     }
                     _ => return Err(self.words.wrong()),
                 };
@@ -203,7 +203,7 @@ impl Parser<'_, '_> {
             }
             _ => return Ok(None),
         };
-        if binding < least {
+        if binding < min {
             return Ok(None);
         }
         self.words.rest = &rest[length..];
@@ -212,7 +212,7 @@ impl Parser<'_, '_> {
 
     fn operand(&mut self) -> Result<Option<Query>> {
         self.depth += 1;
-        if self.depth > MOST_DEPTH {
+        if self.depth > MAX_DEPTH {
             return Err(too_deep());
         }
         self.skip();
@@ -303,7 +303,7 @@ pub(super) fn recv(reader: &mut Reader<'_>) -> Result<Option<Query>> {
 fn recv_node(reader: &mut Reader<'_>, depth: usize) -> Result<Query> {
     let malformed =
         || SqlError::new(SqlState::INVALID_BINARY_REPRESENTATION, "malformed tsquery: operand not found");
-    if depth > MOST_DEPTH {
+    if depth > MAX_DEPTH {
         return Err(malformed());
     }
     match reader.u8()? {

@@ -8,9 +8,9 @@ use crate::{Result, SqlError, SqlState};
 /// The last position that is distinguished.
 pub const LAST_POSITION: u16 = 16383;
 /// Maximum number of places kept for a word.
-const MOST_POSITIONS: usize = 255;
+const MAX_POSITIONS: usize = 255;
 /// Maximum length of the word in bytes.
-pub const LONGEST_WORD: usize = 2046;
+pub const MAX_WORD_LENGTH: usize = 2046;
 
 /// A place with its weight: 3 A, 2 B, 1 C, 0 D.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -42,7 +42,7 @@ impl Vector {
         for lexeme in &mut joined {
             lexeme.positions.sort_by(|a, b| a.at.cmp(&b.at).then(b.weight.cmp(&a.weight)));
             lexeme.positions.dedup_by_key(|position| position.at);
-            lexeme.positions.truncate(MOST_POSITIONS);
+            lexeme.positions.truncate(MAX_POSITIONS);
         }
         Vector(joined)
     }
@@ -189,8 +189,8 @@ impl Words<'_> {
         if !closed || out.is_empty() {
             return Err(self.wrong());
         }
-        if out.len() > LONGEST_WORD {
-            let message = format!("word is too long ({} bytes, max {LONGEST_WORD} bytes)", out.len());
+        if out.len() > MAX_WORD_LENGTH {
+            let message = format!("word is too long ({} bytes, max {MAX_WORD_LENGTH} bytes)", out.len());
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         self.rest = &self.rest[end..];

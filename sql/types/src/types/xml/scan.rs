@@ -5,9 +5,9 @@ use super::XmlOption;
 use rustc_hash::FxHashSet;
 
 /// Elements inside of each other.
-const MOST_OPEN: usize = 256;
+const MAX_OPEN: usize = 256;
 /// Maximum number of reported errors.
-const MOST_FAULTS: usize = 20;
+const MAX_FAULTS: usize = 20;
 /// Bytes of a line that are shown.
 const SHOWN: usize = 80;
 
@@ -35,7 +35,7 @@ pub(super) fn faults(text: &str, start: usize, option: XmlOption) -> String {
         open: vec![],
         entities: FxHashSet::default(),
         faults: vec![],
-        most: MOST_OPEN,
+        max: MAX_OPEN,
         counted: (0, 1),
     };
     let has_type = scanner.rest().trim_start_matches(is_space).starts_with("<!DOCTYPE");
@@ -55,7 +55,7 @@ struct Scanner<'t> {
     /// General entities that the document declares.
     entities: FxHashSet<&'t str>,
     faults: Vec<String>,
-    most: usize,
+    max: usize,
     /// A place and its line, from which the next ones are counted.
     counted: (usize, usize),
 }
@@ -111,7 +111,7 @@ impl<'t> Scanner<'t> {
     }
 
     fn fault_at(&mut self, at: usize, message: impl std::fmt::Display) {
-        if self.faults.len() == MOST_FAULTS {
+        if self.faults.len() == MAX_FAULTS {
             self.at = self.text.len();
             return;
         }
@@ -132,7 +132,7 @@ impl<'t> Scanner<'t> {
     }
 
     fn document(&mut self) {
-        self.most = MOST_OPEN + 1;
+        self.max = MAX_OPEN + 1;
         if self.text.is_empty() {
             self.fault("switching encoding : no input");
             return self.fault("Document is empty");
@@ -294,9 +294,9 @@ impl<'t> Scanner<'t> {
                 return;
             }
             if self.take(">") {
-                if self.open.len() >= self.most {
-                    let most = MOST_OPEN;
-                    self.fault(format!("Excessive depth in document: {most} use XML_PARSE_HUGE option"));
+                if self.open.len() >= self.max {
+                    let max = MAX_OPEN;
+                    self.fault(format!("Excessive depth in document: {max} use XML_PARSE_HUGE option"));
                     self.at = self.text.len();
                     self.open.clear();
                     return;
@@ -431,8 +431,8 @@ mod tests {
             assert_eq!(faults(text, 0, XmlOption::Content), "", "{text}");
         }
         let deep = |n| "<a>".repeat(n) + &"</a>".repeat(n);
-        assert_eq!(faults(&deep(MOST_OPEN), 0, XmlOption::Content), "");
-        assert!(faults(&deep(MOST_OPEN + 1), 0, XmlOption::Content).contains("Excessive depth"));
+        assert_eq!(faults(&deep(MAX_OPEN), 0, XmlOption::Content), "");
+        assert!(faults(&deep(MAX_OPEN + 1), 0, XmlOption::Content).contains("Excessive depth"));
     }
 
     #[test]

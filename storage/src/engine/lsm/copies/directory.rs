@@ -21,10 +21,10 @@ use crate::vfs::{RealVfs, Room, Vfs};
 use crate::{Error, Result};
 
 /// The directory of the files, inside of the database's.
-const FOLDER: &str = "col";
+const DIRECTORY: &str = "col";
 
 pub(in crate::engine::lsm) struct Directory {
-    folder: PathBuf,
+    directory: PathBuf,
     next_id: AtomicU64,
     /// Bytes that all delta keys together may take.
     budget: usize,
@@ -52,11 +52,11 @@ impl Directory {
         states: &[(RangeId, ApplyState)],
         budget: usize,
     ) -> Result<Directory> {
-        let folder = store.dir().join(FOLDER);
-        let found = record::read(store, states, shared.version(), |id| file(&folder, id))?;
+        let directory = store.dir().join(DIRECTORY);
+        let found = record::read(store, states, shared.version(), |id| file(&directory, id))?;
         let next_id = AtomicU64::new(found.last_key_value().map_or(0, |(id, _)| id + 1));
-        let names = if RealVfs.exists(&folder)? { RealVfs.list(&folder)? } else { vec![] };
-        let mut files: BTreeSet<_> = names.iter().map(|name| folder.join(name)).collect();
+        let names = if RealVfs.exists(&directory)? { RealVfs.list(&directory)? } else { vec![] };
+        let mut files: BTreeSet<_> = names.iter().map(|name| directory.join(name)).collect();
         let (mut state, mut unwritten) = (State::default(), vec![]);
         for (id, segment) in found {
             match segment.filter(|segment| files.remove(segment.path())) {
@@ -70,7 +70,7 @@ impl Directory {
         let ours = |path: &&PathBuf| path.extension().is_some_and(|ending| ending == "parquet");
         files.iter().filter(ours).try_for_each(|path| RealVfs.remove(path))?;
         let (state, unwritten) = (RwLock::new(state), Mutex::new(unwritten));
-        Ok(Directory { folder, next_id, budget, shared, state, unwritten })
+        Ok(Directory { directory, next_id, budget, shared, state, unwritten })
     }
 
     pub(super) fn within(&self, span: &Span) -> Vec<Arc<Segment>> {
@@ -84,17 +84,17 @@ impl Directory {
     }
 
     pub(super) fn new_file(&self) -> Result<(u64, PathBuf)> {
-        RealVfs.create_dir_all(&self.folder)?;
+        RealVfs.create_dir_all(&self.directory)?;
         let id = self.next_id.fetch_add(1, Relaxed);
-        match Room::at(&self.folder)?.is_scarce() {
-            true => Err(Error::DiskFull { op: "spare the room for", path: file(&self.folder, id) }),
-            false => Ok((id, file(&self.folder, id))),
+        match Room::at(&self.directory)?.is_scarce() {
+            true => Err(Error::DiskFull { op: "spare the room for", path: file(&self.directory, id) }),
+            false => Ok((id, file(&self.directory, id))),
         }
     }
 
     pub(super) fn sync_names(&self) -> Result<()> {
-        RealVfs.create_dir_all(&self.folder)?;
-        RealVfs.sync_dir(&self.folder)
+        RealVfs.create_dir_all(&self.directory)?;
+        RealVfs.sync_dir(&self.directory)
     }
 
     /// Ended segments that nobody holds.
@@ -198,7 +198,7 @@ impl Directory {
         }
         let segment = segment.clone();
         state.mark_bytes += bytes;
-        match segment.marks() > segment.most_marks() || state.mark_bytes > self.budget {
+        match segment.marks() > segment.max_marks() || state.mark_bytes > self.budget {
             true => state.end(&segment, unwritten),
             false => unwritten.push(Record::mark(segment.id, key)),
         }
@@ -251,6 +251,6 @@ impl State {
     }
 }
 
-fn file(folder: &Path, id: u64) -> PathBuf {
-    folder.join(format!("{id:010}.parquet"))
+fn file(directory: &Path, id: u64) -> PathBuf {
+    directory.join(format!("{id:010}.parquet"))
 }

@@ -9,7 +9,7 @@ use crate::engine::{Iter as _, ReadMode, Snapshot as _, Space, Span};
 use crate::{Result, Ts, mvcc};
 
 /// Bytes of written keys that a builder takes before it is spoiled.
-const MOST_WRITTEN_BYTES: usize = 4 << 20;
+const MAX_WRITTEN_BYTES: usize = 4 << 20;
 /// Older versions of a key that are stepped over before seeking.
 const STEPS: usize = 8;
 
@@ -28,7 +28,7 @@ impl Watch {
     pub(super) fn note(&self, key: &[u8]) {
         let mut written = self.written.lock();
         match &mut *written {
-            Some((keys, bytes)) if *bytes < MOST_WRITTEN_BYTES => {
+            Some((keys, bytes)) if *bytes < MAX_WRITTEN_BYTES => {
                 keys.push(key.into());
                 *bytes += key.len();
             }

@@ -16,7 +16,7 @@ use crate::{Result, Ts, mvcc};
 /// Memory overhead of a delta key, beyond its bytes.
 const MARK_BYTES: usize = 48;
 /// A segment ends when more than this part of its rows is marked: reading the rows is cheaper then.
-const MOST_MARKED_PART: usize = 8;
+const MAX_MARKED_PART: usize = 8;
 /// Delta keys that a segment of any size takes.
 const FEW_MARKS: usize = 64;
 
@@ -92,8 +92,8 @@ impl Segment {
         self.toll.fetch_add(toll, Relaxed) + toll
     }
 
-    pub(super) fn most_marks(&self) -> usize {
-        self.contents.rows / MOST_MARKED_PART + FEW_MARKS
+    pub(super) fn max_marks(&self) -> usize {
+        self.contents.rows / MAX_MARKED_PART + FEW_MARKS
     }
 
     /// Adds a delta key that the engine's change `version` writes; returns the memory that this takes.

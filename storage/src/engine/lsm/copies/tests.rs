@@ -50,9 +50,9 @@ fn put(engine: &LsmEngine, numbers: impl IntoIterator<Item = u16>, ts: u64, row:
 }
 
 /// Makes a segment of at most so many rows, which holds their keys and bytes; `meanwhile` runs before it is published.
-fn build(engine: &LsmEngine, span: &Span, most: usize, meanwhile: impl FnOnce()) -> bool {
+fn build(engine: &LsmEngine, span: &Span, max: usize, meanwhile: impl FnOnce()) -> bool {
     let (mut draft, mut rows) = (Copies(engine).draft(span).unwrap(), Rows::new());
-    while rows.len() < most && draft.next(|key, row| drop(rows.insert(key.to_vec(), row.to_vec()))).unwrap() {
+    while rows.len() < max && draft.next(|key, row| drop(rows.insert(key.to_vec(), row.to_vec()))).unwrap() {
     }
     meanwhile();
     let column = |number, values: BinaryViewArray| {

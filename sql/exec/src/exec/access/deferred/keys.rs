@@ -17,7 +17,7 @@ const CHUNK: usize = 256 << 10;
 /// A chunk that somebody else keeps is copied if it is no longer than this: short ones would cost more as a chain.
 const SHORT: usize = 4 << 10;
 /// Foreign keys of a chunk, and how many of them are looked at before one comes in again.
-const MOST_REFERENCES: usize = 1 << 15;
+const MAX_REFERENCES: usize = 1 << 15;
 const LOOKED_AT: usize = 8;
 
 #[derive(Clone, Debug, Default)]
@@ -111,7 +111,7 @@ impl Chunk {
     }
 
     fn is_full(&self) -> bool {
-        self.entries.len() >= CHUNK || self.references.len() >= MOST_REFERENCES
+        self.entries.len() >= CHUNK || self.references.len() >= MAX_REFERENCES
     }
 
     fn bytes(&self) -> usize {

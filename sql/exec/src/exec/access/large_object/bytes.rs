@@ -7,9 +7,9 @@ use storage::engine::Direction;
 use txn::{KvBlock, LockMode, ReadView, WaitPolicy};
 
 /// The maximum size of a large object: PostgreSQL numbers pages by 31 bits.
-pub(super) const MOST: u64 = i32::MAX as u64 * PAGE as u64;
+pub(super) const MAX: u64 = i32::MAX as u64 * PAGE as u64;
 
-/// The page of a place below `MOST`, and the place in it.
+/// The page of a place below `MAX`, and the place in it.
 fn split(at: u64) -> Result<(u32, usize)> {
     let page = u32::try_from(at / PAGE as u64);
     let page = page.map_err(|_| SqlError::internal("a place behind the end of every large object"))?;
@@ -33,10 +33,10 @@ pub(super) async fn read(
     cx: &ExecContext<'_>,
 ) -> Result<Vec<u8>> {
     let mut out = Vec::new();
-    if count == 0 || from >= MOST {
+    if count == 0 || from >= MAX {
         return Ok(out);
     }
-    let end = from.saturating_add(count as u64).min(MOST);
+    let end = from.saturating_add(count as u64).min(MAX);
     let mut span = pages_from(cx.info.database, object, split(from)?.0);
     span.hi = page_key(cx.info.database, object, split(end.next_multiple_of(PAGE as u64))?.0).to_vec();
     let mut scan = view.scan(span, Direction::Forward);
@@ -65,7 +65,7 @@ pub(super) async fn read(
 
 /// Writes bytes at a place of an object that is locked. Each page that they touch is written once.
 pub(super) async fn write(cx: &mut ExecContext<'_>, object: Oid, from: u64, bytes: &[u8]) -> Result<()> {
-    if from + bytes.len() as u64 > MOST {
+    if from + bytes.len() as u64 > MAX {
         let message = format!("invalid large object write request size: {}", bytes.len());
         return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
     }

@@ -2,7 +2,7 @@
 
 use super::{bytes, missing, store};
 use crate::exec::access::context::ExecContext;
-use crate::kernels::args;
+use crate::functions::args;
 use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::Privileges;
@@ -14,7 +14,7 @@ use txn::{LockMode, ReadView};
 const READ: i32 = 0x40000;
 const WRITE: i32 = 0x20000;
 /// A value has at most so many bytes.
-const MOST_BYTES: usize = 0x3fff_ffff - 4;
+const MAX_BYTES: usize = 0x3fff_ffff - 4;
 
 /// What a descriptor is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -158,7 +158,7 @@ fn view_of(descriptor: i32, cx: &mut ExecContext<'_>) -> Result<(Oid, u64, ReadV
 
 async fn read(descriptor: i32, count: i32, cx: &mut ExecContext<'_>) -> Result<Vec<u8>> {
     let (object, at, view) = view_of(descriptor, cx)?;
-    let count = usize::try_from(count).unwrap_or(0).min(MOST_BYTES);
+    let count = usize::try_from(count).unwrap_or(0).min(MAX_BYTES);
     let piece = bytes::read(&view, object, (at, count), cx).await?;
     cx.txn.large_objects.get(descriptor)?.at += piece.len() as u64;
     Ok(piece)
@@ -183,7 +183,7 @@ async fn write(descriptor: i32, piece: &[u8], cx: &mut ExecContext<'_>) -> Resul
 
 /// A place in an object: 22023 for one that no object has.
 fn place(at: i64, what: &str) -> Result<u64> {
-    let found = u64::try_from(at).ok().filter(|at| *at <= bytes::MOST);
+    let found = u64::try_from(at).ok().filter(|at| *at <= bytes::MAX);
     found.ok_or_else(|| invalid(format!("invalid large object {what} target: {at}")))
 }
 
@@ -234,7 +234,7 @@ async fn get(object: Oid, from: i64, count: Option<usize>, cx: &mut ExecContext<
     let from = place(from, "seek")?;
     let behind = usize::try_from(size.saturating_sub(from)).unwrap_or(usize::MAX);
     let count = count.map_or(behind, |count| count.min(behind));
-    if count > MOST_BYTES {
+    if count > MAX_BYTES {
         let message = "large object read request is too large";
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
     }

@@ -5,7 +5,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use txn::ReadView;
 
 /// Descriptors of one transaction, at most.
-const MOST: usize = 100_000;
+const MAX: usize = 100_000;
 
 /// One that `lo_open` made.
 #[derive(Clone)]
@@ -36,8 +36,8 @@ pub(crate) struct Since(u64);
 impl OpenObjects {
     pub(super) fn open(&mut self, object: Oid, mode: Mode, view: Option<ReadView>) -> Result<i32> {
         let free = self.slots.iter().position(Option::is_none).unwrap_or(self.slots.len());
-        if free >= MOST {
-            let message = format!("a transaction can have at most {MOST} large objects open");
+        if free >= MAX {
+            let message = format!("a transaction can have at most {MAX} large objects open");
             return Err(SqlError::new(SqlState::CONFIGURATION_LIMIT_EXCEEDED, message));
         }
         let open = Some(Open { object, at: 0, mode, view, number: self.opened });

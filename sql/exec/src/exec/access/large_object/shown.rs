@@ -15,7 +15,7 @@ use txn::KvBlock;
 const PG_LARGEOBJECT_METADATA: Oid = Oid(2995);
 const PG_DESCRIPTION: Oid = Oid(2609);
 /// Bytes of the pages that a query may read at once.
-const MOST: usize = 256 << 20;
+const MAX: usize = 256 << 20;
 
 /// The rows that large objects have in a catalog, beside those that it computes itself. `None`: it shows none of them.
 pub async fn rows(source: &CatalogSource<'_>, relation: Oid, keys: &[KeyValues]) -> Result<Option<Vec<Row>>> {
@@ -64,8 +64,8 @@ async fn pages(source: &CatalogSource<'_>, keys: &[KeyValues]) -> Result<Vec<Row
                 let number = i32::try_from(number).map_err(|_| SqlError::internal("a page too far"))?;
                 rows.push(vec![Datum::Oid(object), Datum::Int4(number), Datum::Bytes(page.to_vec().into())]);
             }
-            if held > MOST {
-                let message = format!("a query can read at most {} MiB of pg_largeobject", MOST >> 20);
+            if held > MAX {
+                let message = format!("a query can read at most {} MiB of pg_largeobject", MAX >> 20);
                 return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
                     .with_hint("Name the loid, or use lo_get()."));
             }

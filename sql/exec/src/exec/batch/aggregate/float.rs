@@ -2,7 +2,7 @@
 
 use super::numeric::kept;
 use super::one::{Grouped, OneGroup};
-use crate::kernels::aggregate::{FloatWork, Moments};
+use crate::functions::aggregate::{FloatWork, Moments};
 use crate::resources::error::to_df;
 use crate::{Oid, SqlError};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanArray, Float32Array, Float64Array};

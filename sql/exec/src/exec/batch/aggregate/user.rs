@@ -4,7 +4,7 @@ use crate::bind::{BindContext, ParamTypes, aggregate_steps};
 use crate::exec::batch::env::QueryEnv;
 use crate::expr::{Compiled, compile};
 use crate::ir::Expr;
-use crate::kernels::{self, AggregateKernel, AggregateState, KernelContext};
+use crate::functions::{self, AggregateKernel, AggregateState, KernelContext};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub(in crate::exec::batch) fn kernel_of(
     env: &Arc<QueryEnv>,
 ) -> Result<Option<Arc<dyn AggregateKernel>>> {
     let own = env.catalog.function(function).and_then(|own| Some((own, &own.aggregate.as_ref()?.plain)));
-    let Some((function, mode)) = own else { return Ok(kernels::aggregate(function).cloned()) };
+    let Some((function, mode)) = own else { return Ok(functions::aggregate(function).cloned()) };
     let types: Vec<TypeRef> = args.iter().map(|arg| arg.ty).collect();
     let (search_path, params) = (&env.info.search_path, &mut ParamTypes::default());
     let mut cx = BindContext { catalog: &env.catalog, search_path, session: &env.info, params };

@@ -39,9 +39,9 @@ pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, stretch: &mut Str
     let had: usize = old.iter().map(|segment| segment.contents.rows).sum();
     let is_one =
         old.last().is_some_and(|last| last.span.hi == stretch.span.hi) && had <= form.segment_rows / 4 * 5;
-    let most = if is_one { form.segment_rows / 2 * 3 } else { form.segment_rows };
+    let max = if is_one { form.segment_rows / 2 * 3 } else { form.segment_rows };
     let mut draft = copies.draft(&stretch.span)?;
-    let gathered = gather(&mut draft, codec, most)?;
+    let gathered = gather(&mut draft, codec, max)?;
     if gathered.rows == 0 {
         copies.discard(&old)?;
         return Ok(false);
@@ -55,13 +55,13 @@ pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, stretch: &mut Str
     Ok(is_taken)
 }
 
-fn gather(draft: &mut Draft, codec: &TableCodec, most: usize) -> Result<Gathered> {
+fn gather(draft: &mut Draft, codec: &TableCodec, max: usize) -> Result<Gathered> {
     let live = codec.live_columns();
     let mut all = Gathered { keys: vec![], columns: vec![vec![]; live.len()], rows: 0, last_key: vec![] };
     let (mut block, mut bytes) = (KvBlock::new(), 0);
-    while all.rows < most && bytes < SEGMENT_BYTES {
+    while all.rows < max && bytes < SEGMENT_BYTES {
         block.clear();
-        let room = BATCH_ROWS.min(most - all.rows);
+        let room = BATCH_ROWS.min(max - all.rows);
         while block.len() < room
             && block.bytes() < BLOCK_BYTES
             && draft.next(|key, row| block.push(key, row))?

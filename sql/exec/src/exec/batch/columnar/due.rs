@@ -39,7 +39,7 @@ pub(in crate::exec::batch) fn is_worn(segment: &Segment) -> bool {
 }
 
 /// Rows between segments from which on they are due.
-pub(in crate::exec::batch) fn least_rows(form: &CopyForm) -> usize {
+pub(in crate::exec::batch) fn min_rows(form: &CopyForm) -> usize {
     FEW_ROWS.min(form.segment_rows / 2)
 }
 
@@ -54,7 +54,7 @@ pub(super) fn stretches(db: &TxnDb, codec: &TableCodec, care: Care) -> Result<Ve
         }
         return Ok(vec![]);
     }
-    let least = if care == Care::All || segments.is_empty() { 1 } else { least_rows(form) };
+    let min = if care == Care::All || segments.is_empty() { 1 } else { min_rows(form) };
     let (mut due, mut from) = (vec![], whole.lo.clone());
     // A small segment goes into the key range behind it.
     let mut small: Option<Stretch> = None;
@@ -62,7 +62,7 @@ pub(super) fn stretches(db: &TxnDb, codec: &TableCodec, care: Care) -> Result<Ve
         let gap = Span { lo: from.clone(), hi: segment.map_or(&whole.hi, |next| &next.span.lo).clone() };
         if gap.lo < gap.hi {
             let before = small.take();
-            if has_rows(copies, &gap, least)? {
+            if has_rows(copies, &gap, min)? {
                 due.push(joined(before, Stretch { span: gap, old: vec![] }));
             }
         }
@@ -85,9 +85,9 @@ fn joined(before: Option<Stretch>, own: Stretch) -> Stretch {
     Stretch { span: Span { lo: before.span.lo, hi: own.span.hi }, old: [before.old, own.old].concat() }
 }
 
-fn has_rows(copies: Copies<'_>, span: &Span, least: usize) -> Result<bool> {
+fn has_rows(copies: Copies<'_>, span: &Span, min: usize) -> Result<bool> {
     let mut draft = copies.draft(span)?;
-    for _ in 0..least {
+    for _ in 0..min {
         if !draft.next(|_, _| ())? {
             return Ok(false);
         }

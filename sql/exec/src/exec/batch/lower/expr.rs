@@ -304,8 +304,8 @@ pub(super) fn columns_of(e: &Expr) -> Vec<ColumnRef> {
 
 /// Whether an expression is too deep to be taken apart: DataFusion's passes recurse, some of them once more at each level.
 pub(super) fn is_deep(e: &Expr) -> bool {
-    const MOST_LEVELS: usize = 48;
-    e.size().0 > MOST_LEVELS
+    const MAX_LEVELS: usize = 48;
+    e.size().0 > MAX_LEVELS
 }
 
 /// Whether every evaluation may give another value.

@@ -96,7 +96,7 @@ impl Lowerer {
     /// Rounds in the order in which a query wants rows, if it wants the first ones only.
     fn up_to_enough(&self, query: &Query) -> Result<Option<Arc<Turns>>> {
         let Some(FirstRows { range, table, order }) = FirstRows::of(query) else { return Ok(None) };
-        let Some(enough) = (if query.aggregated { Some(1) } else { self.most_rows(query)? }) else {
+        let Some(enough) = (if query.aggregated { Some(1) } else { self.max_rows(query)? }) else {
             return Ok(None);
         };
         let runs = Pruning::new(&self.env.catalog, table, range, &[])?.runs(&order, &self.env.eval(&[]))?;

@@ -17,7 +17,7 @@ use crate::plan::{CallOrder, conjuncts_of};
 use crate::registry::Registry;
 use crate::resources::error::from_df;
 use crate::types::TypeRef;
-use crate::{Oid, Result, SqlError, kernels};
+use crate::{Oid, Result, SqlError, functions};
 use datafusion::arrow::datatypes::DataType;
 use datafusion::functions_aggregate::bit_and_or_xor::{bit_and_udaf, bit_or_udaf, bit_xor_udaf};
 use datafusion::functions_aggregate::bool_and_or::{bool_and_udaf, bool_or_udaf};
@@ -215,7 +215,7 @@ impl Lowerer {
             return Ok(native(&function, exprs, false, filter));
         }
         let kernel = kernel_of(call.function, &call.args, &self.env)?.map(Compute::Kernel);
-        let compute = kernel.or_else(|| kernels::hypothetical(call.function).map(Compute::Hypothetical));
+        let compute = kernel.or_else(|| functions::hypothetical(call.function).map(Compute::Hypothetical));
         let compute = compute.ok_or_else(|| SqlError::not_built(format!("aggregate {name}")))?;
         if exprs.is_empty() {
             exprs.push(lit(true));

@@ -52,9 +52,9 @@ impl Lowerer {
     /// Whether DataFusion could lose the order of a sorted subquery, though an outer query shows it or OFFSET cuts it.
     pub(super) fn is_order_at_risk(&self, query: &Query) -> Result<bool> {
         Ok(!self.is_root()
-            && match self.most_rows(query)? {
+            && match self.max_rows(query)? {
                 // A LIMIT requires its sort.
-                Some(most) => self.order_is_seen && most > ONE_BATCH,
+                Some(max) => self.order_is_seen && max > ONE_BATCH,
                 None => self.order_is_seen || query.offset.is_some() || query.limit.is_some(),
             })
     }

@@ -162,7 +162,7 @@ fn selectivity(edges: &[&Edge], sizes: &Sizes) -> f64 {
         let own: Vec<i16> = own.map(|c| c.column).collect();
         (own.len() == edges.len() && own.len() > 1 && !size.groups.is_empty()).then(|| size.combinations(own))
     };
-    let by_group = sizes.iter().filter_map(of_side).reduce(f64::max).map(|most| 1.0 / most);
+    let by_group = sizes.iter().filter_map(of_side).reduce(f64::max).map(|max| 1.0 / max);
     by_key.chain(by_group).fold(apart, f64::max)
 }
 

@@ -60,8 +60,8 @@ impl Lowerer {
         out = self.sorted(out, &query, &list, !after_sort.is_empty())?;
         if !after_sort.is_empty() {
             let keeps_count = marked.is_none() && !after_sort.iter().any(|(_, e)| e.returns_set());
-            if let Some(most) = self.most_rows(&query)?.filter(|_| keeps_count) {
-                out.rows = out.rows.limit(0, Some(most)).map_err(from_df)?;
+            if let Some(max) = self.max_rows(&query)?.filter(|_| keeps_count) {
+                out.rows = out.rows.limit(0, Some(max)).map_err(from_df)?;
             }
             out = self.complete(out, after_sort)?;
         }
@@ -74,7 +74,7 @@ impl Lowerer {
             list.order.iter().take(query.order_by.len()).map(|(at, _)| &out.columns[*at]).collect();
         out.rows = self.limit(out.rows, &query, &keys)?;
         // DataFusion would remove OFFSET 0, and move the divisions below the sort again.
-        let is_fenced = query.offset.is_some() && self.most_rows(&query)?.is_none() && !self.is_root();
+        let is_fenced = query.offset.is_some() && self.max_rows(&query)?.is_none() && !self.is_root();
         if query.secured || is_fenced || !after_limit.is_empty() {
             out.rows = self.unary(out.rows, Work::Barrier, vec![], vec![])?;
         }
@@ -144,7 +144,7 @@ impl Lowerer {
             && !query.order_by.is_empty()
             && matches!(query.distinct, Distinct::No)
             && !self.effort.is_short()
-            && self.most_rows(query)?.is_some_and(|most| most <= ONE_BATCH);
+            && self.max_rows(query)?.is_some_and(|max| max <= ONE_BATCH);
         Ok(postpone(list, |at, _| are_few && means.get(at) == Some(&true)))
     }
 

@@ -211,18 +211,18 @@ impl Lowerer {
     /// Plans a subquery with an environment of its own.
     fn nested(&self, query: &Query, order_is_seen: bool) -> Result<(super::Lowered, Arc<QueryEnv>)> {
         let env = self.env.nested();
-        let mut most = self.params;
+        let mut max = self.params;
         let mut copy = query.clone();
         rewrite::query(&mut copy, 0, &mut |e, _| {
             if let ExprKind::Param(n) = e.kind {
-                most = most.max(usize::from(n));
+                max = max.max(usize::from(n));
             }
             Ok(())
         })?;
         let mut lowerer = Lowerer {
             env: env.clone(),
             client: self.client.clone(),
-            params: most,
+            params: max,
             frames: self.frames.clone(),
             next: self.next.clone(),
             effort: self.effort.clone(),

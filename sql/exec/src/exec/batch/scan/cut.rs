@@ -15,7 +15,7 @@ use txn::ReadView;
 
 /// Rows that a morsel should have, and the most morsels of a span.
 const PIECE_ROWS: f64 = 65_536.0;
-const MOST_PIECES: f64 = 4096.0;
+const MAX_PIECES: f64 = 4096.0;
 /// Bytes in the store that make a morsel, where rows are not counted.
 const PIECE_BYTES: f64 = 4e6;
 
@@ -98,7 +98,7 @@ impl Cut {
     }
 
     fn spans(&self, span: &Span, pieces: f64) -> Result<Vec<Span>> {
-        self.view.pieces(span, pieces.clamp(1.0, MOST_PIECES) as usize + 1).map_err(txn_error)
+        self.view.pieces(span, pieces.clamp(1.0, MAX_PIECES) as usize + 1).map_err(txn_error)
     }
 
     /// The morsels of an earlier scan, if the table's rows are the same.

@@ -142,8 +142,8 @@ impl Lead {
     }
 
     fn end(self, zone: &Zone) -> Option<i64> {
-        let Zone::Integers(least, most) = *zone else { return None };
-        Some(if self.is_greatest { most } else { least })
+        let Zone::Integers(min, max) = *zone else { return None };
+        Some(if self.is_greatest { max } else { min })
     }
 
     fn better(self, a: i64, b: i64) -> i64 {

@@ -69,7 +69,7 @@ impl Taker {
                     let origin = if reader.is_kept() { Origin::KeptRows } else { Origin::Rows };
                     return Sifted::of(sieve, &columns, rows, origin).map(Some);
                 }
-                if cut.has_copy && reader.rows() >= columnar::least_rows(codec.copy_form()) {
+                if cut.has_copy && reader.rows() >= columnar::min_rows(codec.copy_form()) {
                     columnar::wish(&env.session.node, codec);
                 }
                 self.reader = None;

@@ -78,14 +78,14 @@ fn chunk_of<'c>(expr: &Expr, chunks: Chunks<'_, 'c>) -> Option<&'c Chunk> {
 }
 
 fn may_compare(chunk: &Chunk, op: Operator, value: &ScalarValue) -> bool {
-    let Some((least, most)) = beside(&chunk.zone, value).filter(|_| chunk.form == PLAIN) else { return true };
+    let Some((min, max)) = beside(&chunk.zone, value).filter(|_| chunk.form == PLAIN) else { return true };
     match op {
-        Operator::Eq => least.is_le() && most.is_ge(),
-        Operator::NotEq => least.is_ne() || most.is_ne(),
-        Operator::Lt => least.is_lt(),
-        Operator::LtEq => least.is_le(),
-        Operator::Gt => most.is_gt(),
-        Operator::GtEq => most.is_ge(),
+        Operator::Eq => min.is_le() && max.is_ge(),
+        Operator::NotEq => min.is_ne() || max.is_ne(),
+        Operator::Lt => min.is_lt(),
+        Operator::LtEq => min.is_le(),
+        Operator::Gt => max.is_gt(),
+        Operator::GtEq => max.is_ge(),
         _ => true,
     }
 }
@@ -93,7 +93,7 @@ fn may_compare(chunk: &Chunk, op: Operator, value: &ScalarValue) -> bool {
 /// How the two bounds compare with a value.
 fn beside(zone: &Zone, value: &ScalarValue) -> Option<(Ordering, Ordering)> {
     match zone {
-        Zone::Integers(least, most) => {
+        Zone::Integers(min, max) => {
             let value = match value {
                 ScalarValue::Int16(value) => i64::from((*value)?),
                 ScalarValue::Int32(value) => i64::from((*value)?),
@@ -101,9 +101,9 @@ fn beside(zone: &Zone, value: &ScalarValue) -> Option<(Ordering, Ordering)> {
                 ScalarValue::Int64(value) => (*value)?,
                 _ => return None,
             };
-            Some((least.cmp(&value), most.cmp(&value)))
+            Some((min.cmp(&value), max.cmp(&value)))
         }
-        Zone::Bytes(least, most) => {
+        Zone::Bytes(min, max) => {
             let value = match value {
                 ScalarValue::Utf8View(text) => text.as_deref()?.as_bytes(),
                 ScalarValue::BinaryView(bytes) | ScalarValue::FixedSizeBinary(_, bytes) => {
@@ -111,7 +111,7 @@ fn beside(zone: &Zone, value: &ScalarValue) -> Option<(Ordering, Ordering)> {
                 }
                 _ => return None,
             };
-            Some((least[..].cmp(value), most[..].cmp(value)))
+            Some((min[..].cmp(value), max[..].cmp(value)))
         }
         Zone::Unknown => None,
     }

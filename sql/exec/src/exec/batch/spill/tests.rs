@@ -128,6 +128,6 @@ async fn one_key_is_too_much_only_if_both_sides_are_full_of_it() {
     let (same, different, nulls) = (side(3000, 1, |_| Some(7)), side(3000, 1, Some), side(3000, 1, |_| None));
     assert_eq!(rows(&spilling(&same, &different), MEMORY).await.unwrap().len(), 3000);
     assert!(rows(&spilling(&nulls, &nulls), MEMORY).await.unwrap().is_empty());
-    let refusal = rows(&spilling(&same, &same), MEMORY).await.unwrap_err();
-    assert!(matches!(refusal.find_root(), DataFusionError::ResourcesExhausted(_)), "{refusal}");
+    let rejection = rows(&spilling(&same, &same), MEMORY).await.unwrap_err();
+    assert!(matches!(rejection.find_root(), DataFusionError::ResourcesExhausted(_)), "{rejection}");
 }

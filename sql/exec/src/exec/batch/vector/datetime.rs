@@ -3,7 +3,7 @@
 use super::Line;
 use super::input::{Arg, Input, widened};
 use super::numeric::{ZERO, shorts};
-use crate::kernels::datetime::{field_of_date, field_of_timestamp, truncate, truncate_in_zone};
+use crate::functions::datetime::{field_of_date, field_of_timestamp, truncate, truncate_in_zone};
 use crate::types::datetime::unit::Unit;
 use crate::types::datetime::{MICROS_PER_DAY, calendar, zone};
 use crate::types::numeric::units::{POWERS, Units};

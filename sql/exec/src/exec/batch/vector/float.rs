@@ -3,7 +3,7 @@
 
 use super::input::{Input, Lane};
 use super::{Line, VectorFn};
-use crate::kernels::float::{compute4, compute8};
+use crate::functions::float::{compute4, compute8};
 use datafusion::arrow::array::ArrayRef;
 
 pub(super) const SAFE: &[Line] = &[

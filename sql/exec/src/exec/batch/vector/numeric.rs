@@ -5,7 +5,7 @@ use super::input::{Input, Lane, widened};
 use crate::Result;
 use crate::exec::batch::decimal::{NumericBuilder, Numerics, count, units};
 use crate::types::Numeric;
-use crate::types::numeric::units::{MOST_UNIT_SCALE, POWERS, Units};
+use crate::types::numeric::units::{MAX_UNIT_SCALE, POWERS, Units};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray};
 use std::cmp::Ordering;
 
@@ -57,7 +57,7 @@ fn sum(a: Units, b: Units, combine: impl Fn(i64, i64) -> Option<i64>) -> Option<
 
 /// The result has the sum of the scales.
 fn product(a: Units, b: Units) -> Option<Units> {
-    let scale = Some(a.scale + b.scale).filter(|scale| *scale <= MOST_UNIT_SCALE)?;
+    let scale = Some(a.scale + b.scale).filter(|scale| *scale <= MAX_UNIT_SCALE)?;
     Some(Units { count: a.count.checked_mul(b.count)?, scale })
 }
 
@@ -127,7 +127,7 @@ fn sums(
 
 fn products(input: &Input<'_>) -> Option<ArrayRef> {
     let regular = Regular::of(input).and_then(|both| {
-        let scale = Some(both.scales.0 + both.scales.1).filter(|scale| *scale <= MOST_UNIT_SCALE)?;
+        let scale = Some(both.scales.0 + both.scales.1).filter(|scale| *scale <= MAX_UNIT_SCALE)?;
         both.counts(input, scale, i64::checked_mul)
     });
     regular.or_else(|| arithmetic(input, product, Numeric::mul))
@@ -186,7 +186,7 @@ fn mapped(input: &Input<'_>, compute: impl Fn(Units) -> Option<Units>) -> Option
 }
 
 fn round(input: &Input<'_>) -> Option<ArrayRef> {
-    let scale = u8::try_from(input.constant_integer(1)?).ok().filter(|scale| *scale <= MOST_UNIT_SCALE)?;
+    let scale = u8::try_from(input.constant_integer(1)?).ok().filter(|scale| *scale <= MAX_UNIT_SCALE)?;
     mapped(input, |value| Some(Units { count: at_scale(value, scale)?, scale }))
 }
 

@@ -2,8 +2,8 @@
 
 use super::Line;
 use super::input::Input;
-use crate::kernels::pattern::like;
-use crate::kernels::regexp::Replacer;
+use crate::functions::pattern::like;
+use crate::functions::regexp::Replacer;
 use datafusion::arrow::array::ArrayRef;
 use memchr::memmem::Finder;
 use sql_types::regex::{Flags, Regex};

@@ -9,7 +9,7 @@ use crate::expr::CallContext;
 use crate::info::SessionInfo;
 use crate::registry::{ProcRow, Registry};
 use crate::types::{Datum, Numeric};
-use crate::{Oid, kernels};
+use crate::{Oid, functions};
 use proptest::prelude::*;
 
 /// Values that reach every branch: short and long, special, of both signs and many scales.
@@ -60,8 +60,8 @@ fn word(of: &'static [&'static str]) -> impl Strategy<Value = Datum> {
     proptest::sample::select(of).prop_map(Datum::text)
 }
 
-fn integer(least: i64, most: i64) -> impl Strategy<Value = i64> {
-    prop_oneof![8 => -3i64..9, 1 => Just(least), 1 => Just(most), 1 => least..=most]
+fn integer(min: i64, max: i64) -> impl Strategy<Value = i64> {
+    prop_oneof![8 => -3i64..9, 1 => Just(min), 1 => Just(max), 1 => min..=max]
 }
 
 /// Argument `at` of a function.
@@ -134,7 +134,7 @@ proptest! {
         let (session, catalog) = (SessionInfo::neutral(), CatalogSnapshot::default());
         let call = CallContext::new(&session, &catalog);
         let cx = call.kernel(&row.args, row.ret);
-        let kernel = kernels::scalar(function).unwrap();
+        let kernel = functions::scalar(function).unwrap();
         let expected: Vec<String> = rows.iter().map(|args| match args.iter().any(Datum::is_null) {
             true => show(Ok(Datum::Null)),
             false => show(kernel(&cx, args)),

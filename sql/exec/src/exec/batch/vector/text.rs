@@ -2,7 +2,7 @@
 
 use super::Line;
 use super::input::Input;
-use crate::kernels::text::substring;
+use crate::functions::text::substring;
 use datafusion::arrow::array::{ArrayRef, AsArray};
 use memchr::memmem::Finder;
 

@@ -1,7 +1,7 @@
 //! Subqueries in expressions: evaluated per row, and memoized for equal rows.
 
 use super::{Finding, Found, Row, Search, Stop};
-use crate::kernels::aggregate::nest;
+use crate::functions::aggregate::nest;
 use crate::plan::{AskedQuery, NestedQuery, Question};
 use crate::types::{Datum, opaque};
 use crate::{Result, SqlError, SqlState};
@@ -31,12 +31,12 @@ impl Search<'_, '_> {
         {
             return Ok(Datum::Null);
         }
-        let most = match asked.question {
+        let max = match asked.question {
             Question::Exists => 1,
             Question::Scalar => 2,
             Question::Array { .. } | Question::Compared { .. } => u64::MAX,
         };
-        let rows = self.remembered(&asked.query, &asked.reads, row, most).await?;
+        let rows = self.remembered(&asked.query, &asked.reads, row, max).await?;
         Ok(match &asked.question {
             Question::Exists => Datum::Bool(!rows.is_empty()),
             Question::Scalar => match &rows[..] {
@@ -83,7 +83,7 @@ impl Search<'_, '_> {
         query: &'f NestedQuery,
         reads: &'f [usize],
         row: &'f Row,
-        most: u64,
+        max: u64,
     ) -> Finding<'f, Arc<Vec<Row>>> {
         Box::pin(async move {
             let mut key = vec![];
@@ -95,7 +95,7 @@ impl Search<'_, '_> {
             if let Some(rows) = self.memory.0.get(&key) {
                 return Ok::<_, Stop>(rows.clone());
             }
-            let rows = Arc::new(self.answer(query, row.clone(), most).await?);
+            let rows = Arc::new(self.answer(query, row.clone(), max).await?);
             self.memory.0.insert(key, rows.clone());
             Ok(rows)
         })

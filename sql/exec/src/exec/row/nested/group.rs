@@ -2,7 +2,7 @@
 
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
-use crate::kernels::{self, AggregateState};
+use crate::functions::{self, AggregateState};
 use crate::plan::{GroupCall, GroupPlan, compare_keys, row_key};
 use crate::types::Datum;
 use crate::{Result, SqlError};
@@ -79,7 +79,7 @@ impl<'p> Groups<'p> {
 impl Group {
     fn new(calls: &[GroupCall], first: Vec<Datum>) -> Result<Group> {
         let state = |call: &GroupCall| {
-            let kernel = kernels::aggregate(call.function);
+            let kernel = functions::aggregate(call.function);
             let kernel = kernel.ok_or_else(|| SqlError::internal("an aggregate without a kernel"))?;
             Ok(State { state: kernel.start(), sorted: vec![], seen: FxHashSet::default() })
         };

@@ -6,7 +6,7 @@ use crate::exec::access::CatalogSource;
 use crate::exec::access::read::{Cursor, lookup, whole_key};
 use crate::exec::row::select::passes;
 use crate::expr::{Compiled, EvalContext, side_by_side};
-use crate::plan::choose::MOST_ROWS;
+use crate::plan::choose::MAX_ROWS;
 use crate::plan::{Access, CatalogRead, NestedQuery, NestedSource, NestedTable, TableRead};
 use crate::types::Datum;
 
@@ -37,7 +37,7 @@ impl Search<'_, '_> {
         let enough = if query.is_led { u64::MAX } else { enough };
         let read = self.cheapest(read, row)?;
         let mut cursor = Cursor::open(read, self.view.clone(), &self.over(row)).await?;
-        if enough < MOST_ROWS as u64 {
+        if enough < MAX_ROWS as u64 {
             cursor.expect_rows(enough);
         }
         let (mut found, mut has_matched) = (vec![], false);
@@ -183,19 +183,19 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// The next rows of a cursor, `most` at most; `false`: it has no more.
+    /// The next rows of a cursor, `max` at most; `false`: it has no more.
     pub(super) async fn take_some(
         &mut self,
         cursor: &mut Cursor,
         table: (&NestedTable, &TableRead),
         row: &Row,
-        most: u64,
+        max: u64,
         joined: &mut Vec<Row>,
     ) -> Result<bool> {
         if !cursor.has_row() && !cursor.refill(&table.1.codec).await? {
             return Ok(false);
         }
-        for _ in 0..most {
+        for _ in 0..max {
             let Some(found) = cursor.next_in_block() else { break };
             self.rows += 1;
             self.add_stored(table, row, found, joined)?;

@@ -18,8 +18,8 @@ pub(super) async fn answer(
     for query in &first.queries {
         let (mut state, mut found) = (SelectState::default(), AllRows::default());
         // One row more than there may be shows that there are too many.
-        let most = if query.all.is_some() { None } else { Some(2) };
-        select::run(&mut state, plan, &query.select, params, cx, most, &mut found).await?;
+        let max = if query.all.is_some() { None } else { Some(2) };
+        select::run(&mut state, plan, &query.select, params, cx, max, &mut found).await?;
         let mut values = found.0.into_iter().filter_map(|mut row| row.pop());
         answered.push(match query.all {
             Some(ty) => Datum::array(ty, values.collect()),

@@ -28,13 +28,13 @@ impl Change<'_, '_> {
         for check in modify.row_checks.iter().filter(|check| check.row == row) {
             let named = self.written().as_named(values);
             if !Box::pin(self.holds(&check.condition, &named)).await? {
-                return Err(self.refused(check, values));
+                return Err(self.rejected(check, values));
             }
         }
         Ok(())
     }
 
-    fn refused(&self, check: &RowCheckPlan, values: &[Datum]) -> SqlError {
+    fn rejected(&self, check: &RowCheckPlan, values: &[Datum]) -> SqlError {
         let name = check.name.as_ref().map_or_else(String::new, |name| format!(" \"{name}\""));
         let (row, part) = match check.row {
             CheckedRow::Written => {

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 /// The share that a predicate lets through which the statistics of a table cannot estimate.
 const PASSING: f64 = 0.333;
 /// Queries inside each other that are looked into. Each is sized again for all those around it.
-const MOST_DEPTH: u32 = 4;
+const MAX_DEPTH: u32 = 4;
 
 impl Lowerer {
     /// The size of an item under the conjuncts that are over it alone; `None`: nothing is known of it.
@@ -43,8 +43,8 @@ impl Lowerer {
                 }
                 Some(of_rows(rows))
             }
-            FromKind::Subquery { query, .. } if depth < MOST_DEPTH => self.size_of_query(query, depth + 1)?,
-            FromKind::Cte { levels_up: 0, index } if depth < MOST_DEPTH => {
+            FromKind::Subquery { query, .. } if depth < MAX_DEPTH => self.size_of_query(query, depth + 1)?,
+            FromKind::Cte { levels_up: 0, index } if depth < MAX_DEPTH => {
                 match query.ctes.get(*index as usize).filter(|cte| !cte.recursive).map(|cte| &cte.body) {
                     Some(CteBody::Query(body)) => self.size_of_query(body, depth + 1)?,
                     _ => None,
@@ -59,7 +59,7 @@ impl Lowerer {
 
     fn size_of_query(&self, query: &Query, depth: u32) -> Result<Option<TableSize>> {
         let size = match &query.set_op {
-            Some(_) if depth >= MOST_DEPTH => None,
+            Some(_) if depth >= MAX_DEPTH => None,
             Some(op) if op.kind == SetOpKind::Union => {
                 let (left, right) =
                     (self.size_of_query(&op.left, depth + 1)?, self.size_of_query(&op.right, depth + 1)?);
@@ -68,15 +68,15 @@ impl Lowerer {
             Some(op) => self.size_of_query(&op.left, depth + 1)?,
             None => self.size_of_select(query, depth)?,
         };
-        let most = match query.limit.as_ref().map(|limit| &limit.kind) {
-            Some(ExprKind::Const(Datum::Int8(most))) => Some((*most as f64).max(1.0)),
+        let max = match query.limit.as_ref().map(|limit| &limit.kind) {
+            Some(ExprKind::Const(Datum::Int8(max))) => Some((*max as f64).max(1.0)),
             _ => None,
         };
-        Ok(match (size, most) {
-            (Some(size), Some(most)) if most < size.all => {
-                Some(TableSize { all: most, passing: most, ..size })
+        Ok(match (size, max) {
+            (Some(size), Some(max)) if max < size.all => {
+                Some(TableSize { all: max, passing: max, ..size })
             }
-            (None, Some(most)) => Some(of_rows(most)),
+            (None, Some(max)) => Some(of_rows(max)),
             (size, _) => size,
         })
     }
