@@ -20,7 +20,7 @@ use crate::proxy::moving::{Rest, send};
 use crate::proxy::tunnel::{self, Arrival, Origin, Want};
 use crate::proxy::visit::{Visitor, terminated};
 use crate::role::Leading;
-use sql::resources::Aside;
+use sql::resources::BlockingTask;
 use sql::session::retry::{self, PendingCommit};
 use sql::session::{Portal, Session, Step};
 use sql::settings::{ErrorLevel, NoticeLevel, Statements};
@@ -145,7 +145,7 @@ impl Connection {
         let outcome = loop {
             match self.serve_here().await {
                 Ok(Next::Apart(frame, left)) => {
-                    let moved = elsewhere.spawn(Aside::new(self.message_apart(frame, left)));
+                    let moved = elsewhere.spawn(BlockingTask::new(self.message_apart(frame, left)));
                     let (connection, outcome) = moved.await.map_err(io::Error::other)?;
                     self = connection;
                     if let Err(error) = outcome {
@@ -164,7 +164,7 @@ impl Connection {
         let close = async move { session.close().await };
         if is_short {
             close.await;
-        } else if let Err(error) = elsewhere.spawn(Aside::new(close)).await {
+        } else if let Err(error) = elsewhere.spawn(BlockingTask::new(close)).await {
             tracing::error!(%error, "a session was not closed");
         }
         socket.lease = None;

@@ -16,7 +16,7 @@ mod push_down;
 mod spool;
 pub(crate) mod threads;
 
-pub use aside::Aside;
+pub use aside::BlockingTask;
 pub use engine::Engine;
 pub use engine::STACK;
 pub(crate) use held::{HeldBytes, HeldRows, bytes_of};

@@ -12,15 +12,15 @@ use tokio::runtime::{Handle, RuntimeFlavor};
 /// A future whose polls may take any time. While one does, its thread has nothing else to do: another thread has taken
 /// over the rest, timers included. So there are as many threads as such futures compute at once, and none for those that
 /// wait. A poll costs the waking of a thread. Only for runtimes with several threads.
-pub struct Aside<F>(Pin<Box<F>>);
+pub struct BlockingTask<F>(Pin<Box<F>>);
 
-impl<F> Aside<F> {
-    pub fn new(work: F) -> Aside<F> {
-        Aside(Box::pin(work))
+impl<F> BlockingTask<F> {
+    pub fn new(work: F) -> BlockingTask<F> {
+        BlockingTask(Box::pin(work))
     }
 }
 
-impl<F: Future> Future for Aside<F> {
+impl<F: Future> Future for BlockingTask<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<F::Output> {

@@ -1,6 +1,6 @@
 //! The threads on which queries compute, in two sets: the system gives those of the second the CPUs that all others leave.
 
-use super::aside::Aside;
+use super::aside::BlockingTask;
 use super::engine::STACK;
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
@@ -45,7 +45,7 @@ impl ThreadSet {
         let threads = threads.as_ref().ok_or_else(|| {
             SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
         })?;
-        Ok(threads.spawn(Aside::new(work)))
+        Ok(threads.spawn(BlockingTask::new(work)))
     }
 
     /// Ends all work, and comes back when the threads have left it.
