@@ -52,7 +52,7 @@ fn schedules(page: &mut Page, leading: &Leading) {
 
 /// A value that the system does not report has no sample.
 fn process(page: &mut Page, role: &Role) {
-    let disk = storage::vfs::Room::at(&role.config.data_dir).ok();
+    let disk = storage::vfs::DiskSpace::at(&role.config.data_dir).ok();
     let help = "Bytes that can still be written to the file system of the data directory";
     page.known_gauge("phantomdb_disk_free_bytes", help, disk.map(|disk| disk.free as f64));
     let help = "Size of the file system of the data directory";

@@ -108,7 +108,7 @@ pub trait Engine: Send + Sync + 'static {
     /// Ranges that survived the restart.
     fn ranges(&self) -> Result<Vec<(RangeId, ApplyState)>>;
     /// Applies the batches of one iteration of the apply loop as one atom: every range's effects and its new apply state.
-    fn apply(&self, turn: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()>;
+    fn apply(&self, iteration: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()>;
     /// Applies a batch that no log holds: after a crash it may be there or not, whatever came after it. For what means nothing
     /// then. Nothing has happened when `ReadMode::CacheOnly` made it return `Error::WouldBlock`.
     fn apply_unlogged(&self, batch: &WriteBatch, mode: ReadMode) -> Result<()>;

@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_tells_where_the_row_before_went() {
+    fn a_version_records_where_the_previous_row_went() {
         for (row, to) in
             [(None, &b"there"[..]), (Some(&b"row"[..]), &b"there"[..]), (Some(&b""[..]), &b""[..])]
         {

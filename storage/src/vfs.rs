@@ -20,7 +20,7 @@ use crate::{Error, Result};
 
 pub use memory::MemoryFile;
 pub use real::RealVfs;
-pub use room::Room;
+pub use room::DiskSpace;
 pub use sim::{FaultCounts, Faults, SimVfs};
 
 /// A file system.
@@ -42,7 +42,7 @@ pub trait Vfs: Send + Sync + 'static {
     /// Makes the names in a directory durable.
     fn sync_dir(&self, dir: &Path) -> Result<()>;
     /// Size and free space of the file system that a directory is on.
-    fn room(&self, dir: &Path) -> Result<Room>;
+    fn room(&self, dir: &Path) -> Result<DiskSpace>;
     /// Takes the exclusive lock file `path` (created when missing) until the guard drops or the
     /// process ends; [`Error::InUse`] when another holder has it.
     fn lock(&self, path: &Path) -> Result<DirLock>;

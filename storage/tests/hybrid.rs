@@ -114,17 +114,17 @@ fn contents(snapshot: &impl Snapshot) -> (Vec<Entries>, Option<ApplyState>) {
 fn wander(snapshot: &impl Snapshot, seed: u64) -> Vec<Option<Vec<u8>>> {
     let (rng, mut found) = (&mut SmallRng::seed_from_u64(seed), vec![]);
     let span = Span { lo: random_bound(rng), hi: random_bound(rng) };
-    let (mut iter, mut stands) = (snapshot.iter(Space::Data, &span, ReadMode::Block).unwrap(), false);
+    let (mut iter, mut is_valid) = (snapshot.iter(Space::Data, &span, ReadMode::Block).unwrap(), false);
     for _ in 0..60 {
         let key = random_key(rng);
-        let moved = match rng.random_range(if stands { 0..12 } else { 0..2 }) {
+        let moved = match rng.random_range(if is_valid { 0..12 } else { 0..2 }) {
             0 => iter.seek_ge(&key),
             1 => iter.seek_lt(&key),
             2..7 => iter.next(),
             _ => iter.prev(),
         };
-        stands = moved.unwrap();
-        found.push(stands.then(|| [iter.key(), iter.value()].concat()));
+        is_valid = moved.unwrap();
+        found.push(is_valid.then(|| [iter.key(), iter.value()].concat()));
         found.push(snapshot.get(Space::Data, &key, ReadMode::Block).unwrap().map(|value| value.to_vec()));
         let (user, ts) = mvcc::split(&key).unwrap();
         found.push(snapshot.get_le_ts(user, ts, ReadMode::Block).unwrap().map(|(_, value)| value.to_vec()));
@@ -221,7 +221,7 @@ fn put_in_both(engine: &HybridEngine, ts: u64) {
 }
 
 #[test]
-fn no_snapshot_has_a_turn_in_one_store_alone() {
+fn no_snapshot_has_a_iteration_in_one_store_alone() {
     let dir = tempfile::tempdir().unwrap();
     let engine = open(dir.path()).unwrap();
     std::thread::scope(|threads| {

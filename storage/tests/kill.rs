@@ -38,7 +38,7 @@ fn btree(dir: &Path) -> BtreeEngine {
 }
 
 /// The effects of iteration `i`.
-fn turn(i: u64) -> WriteBatch {
+fn iteration(i: u64) -> WriteBatch {
     let mut batch = WriteBatch::new();
     batch.put(Space::Data, &(i % 97).to_be_bytes(), &i.to_be_bytes().repeat(20));
     let intent = (i % 13).to_be_bytes();
@@ -55,7 +55,7 @@ type Contents = BTreeMap<Vec<u8>, Vec<u8>>;
 fn expected(i: u64) -> [Contents; 2] {
     let mut spaces = [Contents::new(), Contents::new()];
     for j in i.saturating_sub(2_000) + 1..=i {
-        for op in turn(j).iter() {
+        for op in iteration(j).iter() {
             use storage::engine::Op;
             match op {
                 Op::Put { space, key, value } => {
@@ -104,7 +104,7 @@ fn child<E: Engine>(open: fn(&Path) -> E) {
     let engine = open(Path::new(&dir));
     let mut out = std::io::stdout();
     for i in applied(&engine) + 1.. {
-        engine.apply(&[(RANGE, &turn(i), ApplyState { applied: i, term: 1 })]).unwrap();
+        engine.apply(&[(RANGE, &iteration(i), ApplyState { applied: i, term: 1 })]).unwrap();
         if i % 500 == 0 {
             engine.checkpoint().unwrap();
         }

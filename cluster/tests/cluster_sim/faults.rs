@@ -76,7 +76,7 @@ pub(crate) enum Fault {
     Unmuffle(Vec<(NodeId, NodeId)>),
     Unskew,
     Calm,
-    Room(NodeId),
+    DiskSpace(NodeId),
 }
 
 impl World {
@@ -119,7 +119,7 @@ impl World {
             Fault::Unmuffle(links) => self.net.muffled.retain(|link| !links.contains(link)),
             Fault::Unskew => self.net.skewed.clear(),
             Fault::Calm => self.net.weather = Weather::default(),
-            Fault::Room(node) => self.host(node).set_faults(|faults| faults.space = None),
+            Fault::DiskSpace(node) => self.host(node).set_faults(|faults| faults.space = None),
         }
         Ok(())
     }
@@ -267,7 +267,7 @@ impl World {
         let space = if self.chance(50) { self.host(node).vfs.used() } else { 0 };
         self.host(node).set_faults(|faults| faults.space = Some(space));
         self.count(Tally::DiskFull);
-        self.after(lasts + SECOND, Due::Fault(Fault::Room(node)));
+        self.after(lasts + SECOND, Due::Fault(Fault::DiskSpace(node)));
     }
 
     /// Also in the start of a node that is down.

@@ -72,8 +72,8 @@ impl Engine for AnyEngine {
         each!(self, engine => engine.ranges())
     }
 
-    fn apply(&self, turn: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
-        each!(self, engine => engine.apply(turn))
+    fn apply(&self, iteration: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
+        each!(self, engine => engine.apply(iteration))
     }
 
     fn snapshot(&self) -> AnySnapshot {

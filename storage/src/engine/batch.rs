@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_wire_form_is_the_documented_picture() {
+    fn the_wire_format_is_as_documented() {
         let mut batch = WriteBatch::new();
         batch.put(Space::Data, b"k", b"val");
         batch.delete(Space::Intent, b"k2");

@@ -1,6 +1,6 @@
 //! The engine of our own: a B+tree for each space, copied on write, in one file. It has no log and no threads.
 //!
-//! - An iteration of the apply loop is one `draft`: `edit` copies the nodes (`node`, `leaf`, `strings`) on the paths to its keys, and
+//! - An iteration of the apply loop is one `builder`: `edit` copies the nodes (`node`, `leaf`, `strings`) on the paths to its keys, and
 //!   `gc` takes old versions and deleted keys out of them. The new roots are published as a `View`, so a snapshot is a pointer
 //!   (`read`, `cursor`), and an iteration that fails has not happened.
 //! - Changed nodes stay in memory up to a budget. Beyond it, and for a checkpoint, `output` writes them to pages that `free`
@@ -18,7 +18,7 @@
 mod cache;
 mod check;
 mod cursor;
-mod draft;
+mod builder;
 mod edit;
 mod format;
 mod free;
@@ -42,8 +42,8 @@ use parking_lot::{Mutex, RwLock};
 use super::{ApplyState, Collected, Engine, Fill, RangeId, ReadMode, Space, Span, WriteBatch};
 use crate::vfs::Vfs;
 use crate::{Error, Result, Ts};
-pub use check::Census;
-use draft::{Draft, SLICE_BYTES};
+pub use check::TreeStats;
+use builder::{TreeBuilder, SLICE_BYTES};
 use format::{Extent, Manifest};
 use free::Allocator;
 use node::Child;
@@ -145,7 +145,7 @@ impl BtreeEngine {
     }
 
     /// Reads every page that is in use and tests the trees and the list of free pages. The writer waits for it.
-    pub fn check(&self) -> Result<Census> {
+    pub fn check(&self) -> Result<TreeStats> {
         let allocator = self.writer.lock();
         check::check(&self.view(), &allocator)
     }
@@ -181,13 +181,13 @@ impl BtreeEngine {
         &self,
         allocator: &mut Allocator,
         mode: ReadMode,
-        change: impl FnOnce(&mut Draft<'_>) -> Result<T>,
+        change: impl FnOnce(&mut TreeBuilder<'_>) -> Result<T>,
     ) -> Result<T> {
         let base = self.view();
-        let mut draft = Draft::after(&base, allocator, self.dirty_bytes, mode);
-        let answer = change(&mut draft)?;
-        let gone = draft.collected;
-        let (view, retired) = draft.finish();
+        let mut builder = TreeBuilder::after(&base, allocator, self.dirty_bytes, mode);
+        let answer = change(&mut builder)?;
+        let gone = builder.collected;
+        let (view, retired) = builder.finish();
         let number = view.number;
         // `base` keeps the old view from being taken apart under the lock.
         *self.current.write() = Arc::new(view);
@@ -207,10 +207,10 @@ impl BtreeEngine {
     fn write_all(&self) -> Result<(Extent, Durable)> {
         // In slices, so that iterations get in between.
         for _ in 0..self.view().dirty() / SLICE_BYTES {
-            self.change(&mut self.writer.lock(), ReadMode::Block, |draft| draft.write_out(SLICE_BYTES))?;
+            self.change(&mut self.writer.lock(), ReadMode::Block, |builder| builder.write_out(SLICE_BYTES))?;
         }
         let mut allocator = self.writer.lock();
-        self.change(&mut allocator, ReadMode::Block, |draft| draft.write_out(u64::MAX))?;
+        self.change(&mut allocator, ReadMode::Block, |builder| builder.write_out(u64::MAX))?;
         let view = self.view();
         let (roots, states) = (view.roots.clone(), view.states.clone());
         let mut bytes = Manifest { roots, states, pages: allocator.end(), free: allocator.unused() }.encode();
@@ -230,17 +230,17 @@ impl Engine for BtreeEngine {
     }
 
     /// One atom, with the files that it loads.
-    fn apply(&self, turn: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
+    fn apply(&self, iteration: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         let mut allocator = self.writer.lock();
         let mut run = |safe_point| {
-            self.change(&mut allocator, ReadMode::Block, |draft| {
-                draft.safe_point = safe_point;
-                for (range, batch, state) in turn {
-                    draft.apply(batch, &self.staged)?;
-                    draft.set_state(*range, *state);
+            self.change(&mut allocator, ReadMode::Block, |builder| {
+                builder.safe_point = safe_point;
+                for (range, batch, state) in iteration {
+                    builder.apply(batch, &self.staged)?;
+                    builder.set_state(*range, *state);
                 }
-                draft.collect_after(turn.iter().map(|(_, batch, _)| batch.len()).sum())?;
-                Ok(draft.view.number)
+                builder.collect_after(iteration.iter().map(|(_, batch, _)| batch.len()).sum())?;
+                Ok(builder.view.number)
             })
         };
         let number = match run(self.safe_point()) {
@@ -248,7 +248,7 @@ impl Engine for BtreeEngine {
             Err(Error::Corruption { .. }) => run(None)?,
             other => other?,
         };
-        turn.iter().for_each(|(_, batch, _)| self.staged.applied(batch, number));
+        iteration.iter().for_each(|(_, batch, _)| self.staged.applied(batch, number));
         Ok(())
     }
 
@@ -257,7 +257,7 @@ impl Engine for BtreeEngine {
             ReadMode::Block => self.writer.lock(),
             ReadMode::CacheOnly => self.writer.try_lock_for(SHORT_WAIT).ok_or(Error::WouldBlock)?,
         };
-        self.change(&mut allocator, mode, |draft| draft.apply(batch, &self.staged))?;
+        self.change(&mut allocator, mode, |builder| builder.apply(batch, &self.staged))?;
         self.staged.applied(batch, self.view().number);
         Ok(())
     }
@@ -305,9 +305,9 @@ impl Engine for BtreeEngine {
     fn compact(&self, span: &Span) -> Result<()> {
         let mut rest = Some(span.clone());
         while let Some(span) = rest {
-            rest = self.change(&mut self.writer.lock(), ReadMode::Block, |draft| {
-                draft.safe_point = self.safe_point();
-                draft.collect_span(span)
+            rest = self.change(&mut self.writer.lock(), ReadMode::Block, |builder| {
+                builder.safe_point = self.safe_point();
+                builder.collect_span(span)
             })?;
         }
         Ok(())

@@ -42,7 +42,7 @@ use super::{
 };
 use crate::{Error, Result, Ts};
 use copies::Directory;
-pub use copies::{Copies, CopyTotals, Delta, Draft, Segment, Settled};
+pub use copies::{Copies, CopyTotals, Delta, SegmentBuilder, Segment, Settled};
 use gc::Garbage;
 pub use options::LsmOptions;
 use purge::Purges;
@@ -50,7 +50,7 @@ pub use read::{LsmIter, LsmSnapshot};
 use read::{Shared, View};
 use reclaim::Reclaimer;
 use staged::StagedFiles;
-use store::{Family, Store};
+use store::{ColumnFamilyId, Store};
 
 /// Below this estimate `approx_bytes` counts entries, because RocksDB's estimate sees files only.
 const ESTIMATE_TRUSTED_FROM: u64 = 1 << 20;
@@ -59,7 +59,7 @@ const SHORT_WAIT: Duration = Duration::from_millis(1);
 /// Entries `approx_bytes` counts at most: about a millisecond.
 const COUNT_AT_MAX: usize = 10_000;
 /// The delta keys of columnar copies may take as much memory as this part of the cache.
-const MARKS_PART: usize = 8;
+const DELTA_KEYS_PART: usize = 8;
 
 /// See the module header. Dropping it flushes what is in memory; the database closes when the last
 /// snapshot and cursor are gone too.
@@ -84,7 +84,7 @@ impl LsmEngine {
         let shared = Arc::new(Shared::new(store.clone()));
         let view = Arc::new(View::take(&shared));
         let copies =
-            Directory::open(&store, shared.clone(), &view.states()?, options.cache_bytes / MARKS_PART)?;
+            Directory::open(&store, shared.clone(), &view.states()?, options.cache_bytes / DELTA_KEYS_PART)?;
         let current = RwLock::new(view);
         let staged = StagedFiles::open(store.clone())?;
         let reclaimer = Reclaimer::new(store.clone());
@@ -127,7 +127,7 @@ impl LsmEngine {
                 for op in effects.iter() {
                     match op {
                         Op::Purge { key } => {
-                            purges.each_version(key, |key| out.delete_cf(store.family(Family::Data), key))?;
+                            purges.each_version(key, |key| out.delete_cf(store.family(ColumnFamilyId::Data), key))?;
                         }
                         op => push_op(store, &mut out, batches, op)?,
                     }
@@ -191,8 +191,8 @@ impl Engine for LsmEngine {
     }
 
     /// One atom, unless files are loaded: those go in between the batches before and behind them.
-    fn apply(&self, turn: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
-        for run in turn.chunk_by(|(_, a, _), (_, b, _)| !a.is_load() && !b.is_load()) {
+    fn apply(&self, iteration: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
+        for run in iteration.chunk_by(|(_, a, _), (_, b, _)| !a.is_load() && !b.is_load()) {
             match run {
                 [(range, files, state)] if files.is_load() => self.load(*range, files, *state)?,
                 batches => self.write(batches)?,
@@ -292,21 +292,21 @@ impl Engine for LsmEngine {
 }
 
 fn push_state(store: &Store, out: &mut rocksdb::WriteBatch, range: RangeId, state: ApplyState) {
-    out.put_cf(store.family(Family::Meta), store::range_key(range), store::encode_state(state));
+    out.put_cf(store.family(ColumnFamilyId::Meta), store::range_key(range), store::encode_state(state));
 }
 
 /// Adds one effect to a batch.
 fn push_op(
     store: &Store,
     out: &mut rocksdb::WriteBatch,
-    turn: &[(RangeId, &WriteBatch, ApplyState)],
+    iteration: &[(RangeId, &WriteBatch, ApplyState)],
     op: Op<'_>,
 ) -> Result<()> {
     match op {
         Op::Put { space, key, value } => out.put_cf(store.family(space.into()), key, value),
         Op::Delete { space, key } => out.delete_cf(store.family(space.into()), key),
         Op::DeleteRange { space, lo, hi: [] } => {
-            let last = last_key(store, turn, space)?;
+            let last = last_key(store, iteration, space)?;
             if let Some(mut end) = last.filter(|last| last[..] >= *lo) {
                 end.push(0);
                 out.delete_range_cf(store.family(space.into()), lo, &end);
@@ -326,21 +326,21 @@ fn push_op(
 /// not in the database yet.
 fn last_key(
     store: &Store,
-    turn: &[(RangeId, &WriteBatch, ApplyState)],
+    iteration: &[(RangeId, &WriteBatch, ApplyState)],
     wanted: Space,
 ) -> Result<Option<Vec<u8>>> {
-    let puts = turn.iter().flat_map(|(_, batch, _)| batch.iter()).filter_map(|op| match op {
+    let puts = iteration.iter().flat_map(|(_, batch, _)| batch.iter()).filter_map(|op| match op {
         Op::Put { space, key, .. } if space == wanted => Some(key.to_vec()),
         _ => None,
     });
     Ok(puts.max().max(store.last_key(wanted)?))
 }
 
-impl From<Space> for Family {
-    fn from(space: Space) -> Family {
+impl From<Space> for ColumnFamilyId {
+    fn from(space: Space) -> ColumnFamilyId {
         match space {
-            Space::Data => Family::Data,
-            Space::Intent => Family::Intent,
+            Space::Data => ColumnFamilyId::Data,
+            Space::Intent => ColumnFamilyId::Intent,
         }
     }
 }

@@ -1,6 +1,6 @@
 //! The engine in memory: the oracle of every test, and the engine of the simulator.
 //!
-//! State is an `Image` of persistent trees (`tree`): a snapshot copies three pointers, a writer
+//! State is an `MemContents` of persistent trees (`tree`): a snapshot copies three pointers, a writer
 //! copies the nodes on its path. Nothing reaches a disk; instead the engine keeps the image of the
 //! last checkpoint, and `crash` goes back to it, as an engine on disk would.
 
@@ -21,15 +21,15 @@ use tree::Tree;
 
 /// Everything the engine holds at one point in time.
 #[derive(Clone, Default)]
-struct Image {
+struct MemContents {
     spaces: [Tree; 2],
     states: BTreeMap<RangeId, ApplyState>,
 }
 
 #[derive(Default)]
-struct State {
-    live: Image,
-    durable: Image,
+struct MemState {
+    live: MemContents,
+    durable: MemContents,
     /// Bytes applied since the last checkpoint.
     dirty: u64,
     safe_point: Ts,
@@ -42,14 +42,14 @@ struct State {
     files: u64,
 }
 
-impl State {
+impl MemState {
     /// Drops versions as an engine does that rewrites its files: what goes is durable, and so is what covers it.
     fn collect_garbage(&mut self) {
         for (key, value) in self.durable.garbage(self.safe_point) {
             self.collected.versions += 1;
             self.collected.bytes += (key.len() + value.len()) as u64;
-            for image in [&mut self.durable, &mut self.live] {
-                image.spaces[Space::Data as usize].remove(&key);
+            for contents in [&mut self.durable, &mut self.live] {
+                contents.spaces[Space::Data as usize].remove(&key);
             }
         }
     }
@@ -94,7 +94,7 @@ impl Sorted for Entries {
 /// See the module header. Clones share one engine.
 #[derive(Clone, Default)]
 pub struct MemEngine {
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<MemState>>,
 }
 
 impl MemEngine {
@@ -120,9 +120,9 @@ impl Engine for MemEngine {
         Ok(state.live.states.iter().map(|(range, applied)| (*range, *applied)).collect())
     }
 
-    fn apply(&self, turn: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
+    fn apply(&self, iteration: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         let mut state = self.state.lock();
-        for (range, batch, applied) in turn {
+        for (range, batch, applied) in iteration {
             batch.iter().try_for_each(|op| state.apply(op))?;
             state.live.states.insert(*range, *applied);
             state.dirty += batch.as_bytes().len() as u64;
@@ -131,7 +131,7 @@ impl Engine for MemEngine {
     }
 
     fn snapshot(&self) -> MemSnapshot {
-        MemSnapshot { image: Arc::new(self.state.lock().live.clone()) }
+        MemSnapshot { contents: Arc::new(self.state.lock().live.clone()) }
     }
 
     fn persisted(&self, range: RangeId) -> Result<Option<ApplyState>> {
@@ -162,7 +162,7 @@ impl Engine for MemEngine {
     }
 
     fn unstage(&self, only: Option<&str>) -> Result<()> {
-        let State { staged, loaded, .. } = &mut *self.state.lock();
+        let MemState { staged, loaded, .. } = &mut *self.state.lock();
         staged.retain(|name, _| loaded.contains(name) || only.is_some_and(|only| only != name));
         Ok(())
     }
@@ -214,7 +214,7 @@ impl Engine for MemEngine {
     fn end_background_work(&self) {}
 }
 
-impl Image {
+impl MemContents {
     /// The versions of table keys that have a newer version at or below the safe point. Tombstones are none, as in the engine
     /// on disk.
     fn garbage(&self, safe_point: Ts) -> Vec<(Value, Value)> {
@@ -240,14 +240,14 @@ impl Image {
 /// A frozen image.
 #[derive(Clone)]
 pub struct MemSnapshot {
-    image: Arc<Image>,
+    contents: Arc<MemContents>,
 }
 
 impl Snapshot for MemSnapshot {
     type Iter = MemIter;
 
     fn get(&self, space: Space, key: &[u8], _mode: ReadMode) -> Result<Option<Value>> {
-        let found = self.image.spaces[space as usize].first_ge(key);
+        let found = self.contents.spaces[space as usize].first_ge(key);
         Ok(found.filter(|(found, _)| *found == key).map(|(_, value)| value.clone()))
     }
 
@@ -255,7 +255,7 @@ impl Snapshot for MemSnapshot {
         let mut key = Vec::with_capacity(user_key.len() + SUFFIX);
         key.extend_from_slice(user_key);
         mvcc::push_suffix(&mut key, ts);
-        let Some((found, value)) = self.image.spaces[Space::Data as usize].first_ge(&key) else {
+        let Some((found, value)) = self.contents.spaces[Space::Data as usize].first_ge(&key) else {
             return Ok(None);
         };
         if found.len() != key.len() || !found.starts_with(user_key) {
@@ -266,11 +266,11 @@ impl Snapshot for MemSnapshot {
     }
 
     fn iter(&self, space: Space, span: &Span, _mode: ReadMode) -> Result<MemIter> {
-        Ok(MemIter { tree: self.image.spaces[space as usize].clone(), span: span.clone(), at: None })
+        Ok(MemIter { tree: self.contents.spaces[space as usize].clone(), span: span.clone(), at: None })
     }
 
     fn state(&self, range: RangeId) -> Result<Option<ApplyState>> {
-        Ok(self.image.states.get(&range).copied())
+        Ok(self.contents.states.get(&range).copied())
     }
 }
 

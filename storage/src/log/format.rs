@@ -233,7 +233,7 @@ pub(super) enum Stored {
 
 /// Decodes the items of a record; `None` when the payload does not decode.
 pub(super) fn read_items(bytes: &[u8], payload: Range<usize>, segment: u64) -> Option<Vec<Stored>> {
-    let mut reader = Reader { rest: bytes.get(payload.clone())?, end: payload.end, segment };
+    let mut reader = RecordReader { rest: bytes.get(payload.clone())?, end: payload.end, segment };
     let mut items = vec![];
     while !reader.rest.is_empty() {
         items.push(reader.item()?);
@@ -241,14 +241,14 @@ pub(super) fn read_items(bytes: &[u8], payload: Range<usize>, segment: u64) -> O
     Some(items)
 }
 
-struct Reader<'a> {
+struct RecordReader<'a> {
     rest: &'a [u8],
     /// Offset in the segment where `rest` ends.
     end: usize,
     segment: u64,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> RecordReader<'a> {
     fn item(&mut self) -> Option<Stored> {
         let tag = self.byte()?;
         if tag == OLDEST {

@@ -28,7 +28,7 @@ pub(super) fn open(vfs: Arc<dyn Vfs>, dir: &Path, options: LogOptions) -> Result
 }
 
 /// A segment in memory.
-struct Image {
+struct LoadedSegment {
     number: u64,
     path: PathBuf,
     file: Box<dyn VfsFile>,
@@ -38,7 +38,7 @@ struct Image {
 
 /// The newest segment, scanned.
 struct Newest {
-    image: Image,
+    loaded: LoadedSegment,
     records: Vec<Record>,
     /// Where the last record ends.
     end: usize,
@@ -46,7 +46,7 @@ struct Newest {
     torn: bool,
 }
 
-impl Image {
+impl LoadedSegment {
     fn read(vfs: &dyn Vfs, dir: &Path, number: u64) -> Result<(PathBuf, Box<dyn VfsFile>, Vec<u8>)> {
         let path = segment::path(dir, number);
         let file = vfs.open(&path)?;
@@ -92,12 +92,12 @@ impl Newest {
     /// Makes durable what is accepted. After a kill it may be in the page cache only; after a failed
     /// fsync the cache may even call it clean, so what no record calls durable is written again.
     fn make_durable(&self) -> Result<()> {
-        let image = &self.image;
-        let durable = self.records.iter().map(|r| r.durable_seq).fold(image.header.durable_seq, u64::max);
-        let sure = (durable + 1).saturating_sub(image.header.first_seq) as usize;
+        let loaded = &self.loaded;
+        let durable = self.records.iter().map(|r| r.durable_seq).fold(loaded.header.durable_seq, u64::max);
+        let sure = (durable + 1).saturating_sub(loaded.header.first_seq) as usize;
         let start = sure.checked_sub(1).map_or(0, |last| self.records[last].payload.end);
-        image.file.write_at(start as u64, &image.bytes[start..self.end])?;
-        image.file.sync_data()
+        loaded.file.write_at(start as u64, &loaded.bytes[start..self.end])?;
+        loaded.file.sync_data()
     }
 }
 
@@ -143,7 +143,7 @@ fn remove(vfs: &dyn Vfs, dir: &Path, path: &Path) -> Result<()> {
 
 /// Reads a segment as the newest one; `None` when it never came into use.
 fn scan_newest(vfs: &dyn Vfs, dir: &Path, number: u64) -> Result<Option<Newest>> {
-    let (path, file, bytes) = Image::read(vfs, dir, number)?;
+    let (path, file, bytes) = LoadedSegment::read(vfs, dir, number)?;
     let header = match Header::decode(&bytes) {
         Ok(header) => header,
         Err(HeaderError::Newer(found)) => {
@@ -153,37 +153,37 @@ fn scan_newest(vfs: &dyn Vfs, dir: &Path, number: u64) -> Result<Option<Newest>>
         Err(HeaderError::Bad) => return Err(segment::corrupt(&path, 0, "the segment header is damaged")),
         Err(HeaderError::Empty) => {
             let header = Header { segment: number, first_seq: 1, durable_seq: 0, oldest: 0 };
-            let image = Image { number, path, file, bytes, header };
+            let loaded = LoadedSegment { number, path, file, bytes, header };
             // A record that knows of durable ones was written after a durable header, or with it in
             // one sector.
-            return match image.declared_durable(0, 1) {
-                Some(_) => Err(image.corrupt(0, "the segment header is gone")),
+            return match loaded.declared_durable(0, 1) {
+                Some(_) => Err(loaded.corrupt(0, "the segment header is gone")),
                 None => Ok(None),
             };
         }
     };
-    let image = Image { number, path, file, bytes, header };
+    let loaded = LoadedSegment { number, path, file, bytes, header };
     if header.segment != number {
-        return Err(image.corrupt(16, "the header names another segment"));
+        return Err(loaded.corrupt(16, "the header names another segment"));
     }
-    let (records, end) = image.records(u64::MAX);
+    let (records, end) = loaded.records(u64::MAX);
     let seq = header.first_seq + records.len() as u64;
     let known = records.iter().map(|r| r.durable_seq).fold(header.durable_seq, u64::max);
-    if known >= seq || image.declared_durable(end, seq).is_some() {
-        return Err(image.corrupt(end, &format!("record {seq} was durable and does not read back")));
+    if known >= seq || loaded.declared_durable(end, seq).is_some() {
+        return Err(loaded.corrupt(end, &format!("record {seq} was durable and does not read back")));
     }
     if records.is_empty() {
         return Ok(None);
     }
-    let torn = image.bytes[end..].iter().any(|b| *b != 0);
-    Ok(Some(Newest { image, records, end, torn }))
+    let torn = loaded.bytes[end..].iter().any(|b| *b != 0);
+    Ok(Some(Newest { loaded, records, end, torn }))
 }
 
 fn oldest_needed(newest: &Newest) -> Result<u64> {
-    let image = &newest.image;
-    let mut oldest = image.header.oldest;
+    let loaded = &newest.loaded;
+    let mut oldest = loaded.header.oldest;
     for record in &newest.records {
-        for item in items(image, record)? {
+        for item in items(loaded, record)? {
             if let Stored::Oldest(segment) = item {
                 oldest = oldest.max(segment);
             }
@@ -192,9 +192,9 @@ fn oldest_needed(newest: &Newest) -> Result<u64> {
     Ok(oldest)
 }
 
-fn items(image: &Image, record: &Record) -> Result<Vec<Stored>> {
-    let items = format::read_items(&image.bytes, record.payload.clone(), image.number);
-    items.ok_or_else(|| image.corrupt(record.payload.start, "a record with an unknown item"))
+fn items(loaded: &LoadedSegment, record: &Record) -> Result<Vec<Stored>> {
+    let items = format::read_items(&loaded.bytes, record.payload.clone(), loaded.number);
+    items.ok_or_else(|| loaded.corrupt(record.payload.start, "a record with an unknown item"))
 }
 
 /// Deletes segments that nobody needs and checks that all others are there.
@@ -221,27 +221,27 @@ fn replay(
     let mut index = Index::new(options.cache_bytes);
     let mut segments = VecDeque::new();
     let mut next_seq = None;
-    let mut images = kept.iter().filter(|n| **n != newest.image.number).peekable();
-    while let Some(&number) = images.next() {
-        let following = match images.peek() {
+    let mut loaded_segments = kept.iter().filter(|n| **n != newest.loaded.number).peekable();
+    while let Some(&number) = loaded_segments.next() {
+        let following = match loaded_segments.peek() {
             Some(&&next) => header_of(&*vfs, dir, next)?,
-            None => newest.image.header,
+            None => newest.loaded.header,
         };
-        let image = complete(&*vfs, dir, number)?;
-        let (records, end) = image.records(following.first_seq);
-        let seq = image.header.first_seq + records.len() as u64;
+        let loaded = complete(&*vfs, dir, number)?;
+        let (records, end) = loaded.records(following.first_seq);
+        let seq = loaded.header.first_seq + records.len() as u64;
         if seq != following.first_seq {
-            return Err(image.corrupt(end, &format!("record {seq} was durable and does not read back")));
+            return Err(loaded.corrupt(end, &format!("record {seq} was durable and does not read back")));
         }
-        apply(&mut index, &image, &records, &mut next_seq)?;
-        segments.push_back(image.into_segment(end));
+        apply(&mut index, &loaded, &records, &mut next_seq)?;
+        segments.push_back(loaded.into_segment(end));
     }
-    let Newest { image, records, end, torn } = newest;
-    apply(&mut index, &image, &records, &mut next_seq)?;
+    let Newest { loaded, records, end, torn } = newest;
+    apply(&mut index, &loaded, &records, &mut next_seq)?;
     if let Some(group) = index.incomplete() {
-        return Err(image.corrupt(0, &format!("entries of group {} are missing", group.0)));
+        return Err(loaded.corrupt(0, &format!("entries of group {} are missing", group.0)));
     }
-    segments.push_back(image.into_segment(end));
+    segments.push_back(loaded.into_segment(end));
     let next_seq = next_seq.unwrap_or(1);
     let mut log = assemble(vfs, dir, options, index, segments);
     (log.next_seq, log.durable_seq) = (next_seq, next_seq - 1);
@@ -253,9 +253,9 @@ fn replay(
     Ok(log)
 }
 
-impl Image {
+impl LoadedSegment {
     fn into_segment(self, end: usize) -> Segment {
-        let Image { number, path, file, bytes, .. } = self;
+        let LoadedSegment { number, path, file, bytes, .. } = self;
         let allocated = bytes.len() as u64;
         Segment { number, path, file, end: end as u64, allocated, written: allocated }
     }
@@ -269,10 +269,10 @@ fn header_of(vfs: &dyn Vfs, dir: &Path, number: u64) -> Result<Header> {
 }
 
 /// Reads a segment that is not the newest one.
-fn complete(vfs: &dyn Vfs, dir: &Path, number: u64) -> Result<Image> {
-    let (path, file, bytes) = Image::read(vfs, dir, number)?;
+fn complete(vfs: &dyn Vfs, dir: &Path, number: u64) -> Result<LoadedSegment> {
+    let (path, file, bytes) = LoadedSegment::read(vfs, dir, number)?;
     let header = checked_header(&path, &bytes, number)?;
-    Ok(Image { number, path, file, bytes, header })
+    Ok(LoadedSegment { number, path, file, bytes, header })
 }
 
 fn checked_header(path: &Path, bytes: &[u8], number: u64) -> Result<Header> {
@@ -286,20 +286,20 @@ fn checked_header(path: &Path, bytes: &[u8], number: u64) -> Result<Header> {
 }
 
 /// Replays a segment's records; the first dump sets all states, later ones must agree.
-fn apply(index: &mut Index, image: &Image, records: &[Record], next_seq: &mut Option<u64>) -> Result<()> {
-    let first_seq = image.header.first_seq;
+fn apply(index: &mut Index, loaded: &LoadedSegment, records: &[Record], next_seq: &mut Option<u64>) -> Result<()> {
+    let first_seq = loaded.header.first_seq;
     if next_seq.is_some_and(|next| next != first_seq) {
-        return Err(image.corrupt(24, "the segment does not follow the one before"));
+        return Err(loaded.corrupt(24, "the segment does not follow the one before"));
     }
     for record in records {
         let at = record.payload.start;
-        let items = items(image, record)?;
+        let items = items(loaded, record)?;
         match record.kind {
-            RecordKind::Dump if next_seq.is_none() => load(index, image, at, items)?,
-            RecordKind::Dump => compare(index, image, at, items)?,
+            RecordKind::Dump if next_seq.is_none() => load(index, loaded, at, items)?,
+            RecordKind::Dump => compare(index, loaded, at, items)?,
             RecordKind::Batch | RecordKind::Seal => {
                 let replayed = items.into_iter().try_for_each(|item| index.replay(item));
-                replayed.map_err(|what| image.corrupt(at, &format!("{what} out of order")))?;
+                replayed.map_err(|what| loaded.corrupt(at, &format!("{what} out of order")))?;
             }
         }
         *next_seq = Some(record.seq + 1);
@@ -307,23 +307,23 @@ fn apply(index: &mut Index, image: &Image, records: &[Record], next_seq: &mut Op
     Ok(())
 }
 
-fn load(index: &mut Index, image: &Image, at: usize, items: Vec<Stored>) -> Result<()> {
+fn load(index: &mut Index, loaded: &LoadedSegment, at: usize, items: Vec<Stored>) -> Result<()> {
     for item in items {
         let Stored::GroupState { group, state } = item else {
-            return Err(image.corrupt(at, "a dump with something else than group states"));
+            return Err(loaded.corrupt(at, "a dump with something else than group states"));
         };
         index.load(group, state);
     }
     Ok(())
 }
 
-fn compare(index: &Index, image: &Image, at: usize, items: Vec<Stored>) -> Result<()> {
+fn compare(index: &Index, loaded: &LoadedSegment, at: usize, items: Vec<Stored>) -> Result<()> {
     let agree = items.len() == index.groups.len()
         && items.iter().all(|item| match item {
             Stored::GroupState { group, state } => index.groups.get(group).is_some_and(|g| g.state == *state),
             _ => false,
         });
-    if agree { Ok(()) } else { Err(image.corrupt(at, "the dump contradicts the segments before")) }
+    if agree { Ok(()) } else { Err(loaded.corrupt(at, "the dump contradicts the segments before")) }
 }
 
 fn begin(vfs: Arc<dyn Vfs>, dir: &Path, options: LogOptions) -> Result<RaftLog> {

@@ -35,7 +35,7 @@ pub(super) struct Extent {
 pub struct Chunk {
     pub id: ColumnId,
     /// How the writer has put its values into Arrow's types.
-    pub form: u8,
+    pub format: u8,
     pub nulls: usize,
     pub zone: Zone,
     pub(super) extent: Extent,
@@ -68,8 +68,8 @@ impl Contents {
     pub(crate) fn pack(&self, out: &mut Vec<u8>) {
         let Contents { rows, footer, chunks } = self;
         put_all(out, &[*rows as u64, footer.offset, footer.len, footer.crc.into(), chunks.len() as u64]);
-        for Chunk { id, form, nulls, zone, extent } in chunks {
-            put_all(out, &[id.number.into(), id.version, u64::from(*form), *nulls as u64]);
+        for Chunk { id, format, nulls, zone, extent } in chunks {
+            put_all(out, &[id.number.into(), id.version, u64::from(*format), *nulls as u64]);
             put_all(out, &[extent.offset, extent.len, extent.crc.into()]);
             match zone {
                 Zone::Unknown => put_all(out, &[0]),
@@ -120,13 +120,13 @@ impl Unpacker<'_> {
 
     fn chunk(&mut self) -> Option<Chunk> {
         let id = ColumnId { number: self.number()?, version: self.number()? };
-        let (form, nulls, extent) = (self.number()?, self.number()?, self.extent()?);
+        let (format, nulls, extent) = (self.number()?, self.number()?, self.extent()?);
         let zone = match self.number::<u8>()? {
             0 => Zone::Unknown,
             1 => Zone::Integers(self.number::<u64>()?.cast_signed(), self.number::<u64>()?.cast_signed()),
             2 => Zone::Bytes(self.bytes()?, self.bytes()?),
             _ => return None,
         };
-        Some(Chunk { id, form, nulls, zone, extent })
+        Some(Chunk { id, format, nulls, zone, extent })
     }
 }

@@ -20,7 +20,7 @@ fn written(path: &Path, arrays: &[ArrayRef]) -> Contents {
     let column = |(at, array): (usize, &ArrayRef)| {
         // Batches of another size than those that are read.
         let batches = vec![array.slice(0, 3), array.slice(3, array.len() - 3)];
-        NewColumn { id: id(at), form: 0, ascending: at == 0, batches }
+        NewColumn { id: id(at), format: 0, ascending: at == 0, batches }
     };
     write(&RealVfs, path, &arrays.iter().enumerate().map(column).collect::<Vec<_>>()).unwrap()
 }
@@ -67,7 +67,7 @@ fn every_type_reads_back_and_has_its_bounds() {
 }
 
 #[test]
-fn a_flipped_byte_is_told_with_its_place_or_is_not_read() {
+fn a_flipped_byte_is_reported_with_its_offset_or_is_not_read() {
     let dir = tempfile::tempdir().unwrap();
     let (path, arrays) = (dir.path().join("s"), of_every_type(20));
     let contents = written(&path, &arrays);
@@ -94,7 +94,7 @@ fn a_flipped_byte_is_told_with_its_place_or_is_not_read() {
 fn contents_are_the_documented_picture() {
     let chunk = |number, zone| Chunk {
         id: id(number),
-        form: 3,
+        format: 3,
         nulls: 1,
         zone,
         extent: Extent { offset: 4, len: 5, crc: 6 },

@@ -25,8 +25,8 @@ const NARROW: u64 = 1 << 24;
 /// A column to write.
 pub struct NewColumn {
     pub id: ColumnId,
-    /// See `Chunk::form`.
-    pub form: u8,
+    /// See `Chunk::format`.
+    pub format: u8,
     /// Its values are bytes in ascending order.
     pub ascending: bool,
     /// All columns are cut alike.
@@ -49,7 +49,7 @@ pub fn write(vfs: &dyn Vfs, path: &Path, columns: &[NewColumn]) -> Result<Conten
     };
     let chunk = |((column, zone), pages): ((&NewColumn, Zone), (u64, u64))| {
         let nulls = column.batches.iter().map(|batch| batch.null_count()).sum();
-        Chunk { id: column.id, form: column.form, nulls, zone, extent: extent(pages) }
+        Chunk { id: column.id, format: column.format, nulls, zone, extent: extent(pages) }
     };
     let pages = group.columns().iter().map(|column| column.byte_range());
     let end = pages.clone().map(|(offset, len)| offset + len).max().unwrap_or(0);

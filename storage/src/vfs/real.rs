@@ -6,7 +6,7 @@ use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use super::{DirLock, Room, Vfs, VfsFile, io_error};
+use super::{DirLock, DiskSpace, Vfs, VfsFile, io_error};
 use crate::{Error, Result};
 
 /// The operating system's file system.
@@ -80,8 +80,8 @@ impl Vfs for RealVfs {
         File::open(name).and_then(|d| d.sync_all()).map_err(|e| io_error("sync directory", dir, e))
     }
 
-    fn room(&self, dir: &Path) -> Result<Room> {
-        Room::at(dir)
+    fn room(&self, dir: &Path) -> Result<DiskSpace> {
+        DiskSpace::at(dir)
     }
 
     fn lock(&self, path: &Path) -> Result<DirLock> {

@@ -15,15 +15,15 @@ const SCARCE_BYTES: u64 = 4 << 30;
 
 /// Bytes of a file system.
 #[derive(Clone, Copy, Debug)]
-pub struct Room {
+pub struct DiskSpace {
     /// Without what is kept back for root.
     pub free: u64,
     pub total: u64,
 }
 
-impl Room {
+impl DiskSpace {
     /// Of the file system that `dir` is on.
-    pub fn at(dir: &Path) -> Result<Room> {
+    pub fn at(dir: &Path) -> Result<DiskSpace> {
         let failed = |error| io_error("measure the room for", dir, error);
         let path = CString::new(dir.as_os_str().as_bytes()).map_err(|error| failed(error.into()))?;
         let mut found = MaybeUninit::<libc::statvfs>::uninit();
@@ -34,7 +34,7 @@ impl Room {
         // SAFETY: it has been written.
         let found = unsafe { found.assume_init() };
         let bytes = |blocks| found.f_frsize.saturating_mul(blocks);
-        Ok(Room { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
+        Ok(DiskSpace { free: bytes(found.f_bavail), total: bytes(found.f_blocks) })
     }
 
     /// Whether what is left belongs to commits, and to nothing that can be done without.
@@ -49,7 +49,7 @@ mod tests {
 
     #[test]
     fn a_small_disk_keeps_a_tenth_and_a_large_one_four_gibibytes() {
-        let is_scarce = |free: u64, total: u64| Room { free: free << 20, total: total << 20 }.is_scarce();
+        let is_scarce = |free: u64, total: u64| DiskSpace { free: free << 20, total: total << 20 }.is_scarce();
         assert_eq!([is_scarce(99, 1000), is_scarce(101, 1000)], [true, false]);
         assert_eq!([is_scarce(4000, 1_000_000), is_scarce(4100, 1_000_000)], [true, false]);
     }

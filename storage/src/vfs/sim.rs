@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::{DirLock, Room, Vfs, VfsFile};
+use super::{DirLock, DiskSpace, Vfs, VfsFile};
 use crate::Result;
 use disk::{Change, Disk, Node, TreeChange};
 
@@ -151,11 +151,11 @@ impl Vfs for SimVfs {
         self.disk.lock().sync_dir(dir)
     }
 
-    fn room(&self, dir: &Path) -> Result<Room> {
+    fn room(&self, dir: &Path) -> Result<DiskSpace> {
         let disk = self.disk.lock();
         disk.powered("measure the room for", dir)?;
         let total = disk.faults.space.unwrap_or(u64::MAX);
-        Ok(Room { free: total.saturating_sub(disk.used()), total })
+        Ok(DiskSpace { free: total.saturating_sub(disk.used()), total })
     }
 
     fn lock(&self, path: &Path) -> Result<DirLock> {

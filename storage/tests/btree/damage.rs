@@ -57,7 +57,7 @@ fn flipped_bytes() {
 }
 
 #[test]
-fn a_superblock_is_mended_from_its_twin() {
+fn a_superblock_is_repaired_from_its_twin() {
     let (run, contents) = finished(1);
     let vfs = run.vfs.power_cut();
     for offset in [20, 4096 + 20, 511, 4096] {

@@ -78,14 +78,14 @@ fn errors_of_the_disk() {
 
 #[test]
 fn a_full_disk_loses_nothing() {
-    let (mut turns, mut checkpoints) = (0, 0);
+    let (mut iterations, mut checkpoints) = (0, 0);
     for seed in 0..crate::cases("PHANTOM_CASES", 500) / 20 {
         let mut run = Run::new(seed);
         run.steps(50).unwrap();
         let space = Some(run.vfs.used() + run.rng.random_range(0..4_000));
         run.vfs.set_faults(Faults { space, ..Faults::default() });
         let mut errors: Vec<_> = (0..150).filter_map(|_| run.step().err()).collect();
-        turns += errors.len();
+        iterations += errors.len();
         errors.extend(run.checkpoint().inspect_err(|_| checkpoints += 1).err());
         assert!(
             errors.iter().all(|error| matches!(error, Error::DiskFull { .. })),
@@ -98,5 +98,5 @@ fn a_full_disk_loses_nothing() {
         }
         run.crash();
     }
-    assert!(turns > 0 && checkpoints > 0, "{turns} operations and {checkpoints} checkpoints met a full disk");
+    assert!(iterations > 0 && checkpoints > 0, "{iterations} operations and {checkpoints} checkpoints met a full disk");
 }

@@ -95,9 +95,9 @@ fn readers_and_checkpoints_beside_the_writer() {
                 assert_whole(&snapshot);
             }
         });
-        let written = (1..=300u64).try_for_each(|turn| {
+        let written = (1..=300u64).try_for_each(|iteration| {
             let mut batch = WriteBatch::new();
-            (0..200).for_each(|row| batch.put(Space::Intent, &row_key(row), &turn.to_le_bytes()));
+            (0..200).for_each(|row| batch.put(Space::Intent, &row_key(row), &iteration.to_le_bytes()));
             apply(&engine, &batch)
         });
         is_done.store(true, SeqCst);
@@ -110,7 +110,7 @@ fn readers_and_checkpoints_beside_the_writer() {
 }
 
 #[test]
-fn a_checkpoint_holds_what_was_there_before_the_other_store_was_asked() {
+fn a_checkpoint_holds_what_was_there_before_the_other_store_was_called() {
     let mut run = Run::new(2);
     run.steps(50).unwrap();
     run.checkpoint().unwrap();

@@ -33,8 +33,8 @@ fn a_queue_stays_small() {
         }
         if job % 1000 == 0 {
             engine.checkpoint().unwrap();
-            let census = engine.check().unwrap();
-            assert!(census.entries <= 2 * 300 + 50 && census.leaves < 100, "job {job}: {census:?}");
+            let stats = engine.check().unwrap();
+            assert!(stats.entries <= 2 * 300 + 50 && stats.leaves < 100, "job {job}: {stats:?}");
             assert!(vfs.used() < 300 << 10, "job {job}: {} bytes", vfs.used());
         }
     }
@@ -42,15 +42,15 @@ fn a_queue_stays_small() {
 }
 
 #[test]
-fn a_large_turn_keeps_the_budgets_and_fills_its_leaves() {
+fn a_large_iteration_keeps_the_budgets_and_fills_its_leaves() {
     let vfs = SimVfs::new(1);
     let engine = open(&vfs, &OPTIONS).unwrap();
     // The rows arrive in front of another table's.
     apply(&engine, &rows(1 << 30..(1 << 30) + 3, 1)).unwrap();
     apply(&engine, &rows(0..30_000, 1)).unwrap();
-    let census = engine.check().unwrap();
-    assert!(census.dirty_bytes <= 72 << 10 && census.cached_bytes <= 256 << 10, "{census:?}");
-    assert!(census.leaves < 30_000 / 15, "16 entries fit into a leaf: {census:?}");
+    let stats = engine.check().unwrap();
+    assert!(stats.dirty_bytes <= 72 << 10 && stats.cached_bytes <= 256 << 10, "{stats:?}");
+    assert!(stats.leaves < 30_000 / 15, "16 entries fit into a leaf: {stats:?}");
     assert_eq!(engine.ranges().unwrap().len(), 1);
     assert_eq!(open(&vfs.power_cut(), &OPTIONS).unwrap().ranges().unwrap(), [], "written is not durable");
 }
@@ -62,8 +62,8 @@ fn leaves_merge_and_the_file_shrinks() {
     apply(&engine, &rows(0..10_000, 1)).unwrap();
     (0..10_000).filter(|row| row % 20 != 0).for_each(|row| batch.delete(Space::Intent, &row_key(row)));
     apply(&engine, &batch).unwrap();
-    let census = engine.check().unwrap();
-    assert!(census.entries == 500 && census.leaves <= 500 / 4 + 1, "{census:?}");
+    let stats = engine.check().unwrap();
+    assert!(stats.entries == 500 && stats.leaves <= 500 / 4 + 1, "{stats:?}");
     let mut batch = WriteBatch::new();
     batch.delete_range(Space::Intent, &[], &[]);
     // The first checkpoint may have to put its own pages behind the old ones.
@@ -71,8 +71,8 @@ fn leaves_merge_and_the_file_shrinks() {
         apply(&engine, &batch).unwrap();
         engine.checkpoint().unwrap();
     }
-    let census = engine.check().unwrap();
-    assert_eq!((census.height, census.used_pages), (1, 2));
+    let stats = engine.check().unwrap();
+    assert_eq!((stats.height, stats.used_pages), (1, 2));
     assert!(vfs.used() < 32 << 10, "{} bytes", vfs.used());
 }
 

@@ -1,7 +1,7 @@
 //! Random iterations against the model: snapshots kept, checkpoints, crashes, and the replay after them.
 
 use crate::RANGES;
-use crate::subject::{Model, Subject, Turn, apply, backwards, dump, forwards, whole};
+use crate::subject::{Model, Subject, Iteration, apply, backwards, dump, forwards, whole};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;
@@ -16,9 +16,9 @@ fn random_key(rng: &mut SmallRng) -> Vec<u8> {
     start.iter().copied().chain((0..len).map(|_| [0u8, 3, 5, 0xFF][rng.random_range(0..4)])).collect()
 }
 
-fn random_turn(rng: &mut SmallRng, applied: &mut u64) -> Turn {
+fn random_iteration(rng: &mut SmallRng, applied: &mut u64) -> Iteration {
     let space = |rng: &mut SmallRng| if rng.random_bool(0.7) { Space::Data } else { Space::Intent };
-    let mut turn = vec![];
+    let mut iteration = vec![];
     for range in RANGES {
         if rng.random_bool(0.3) {
             continue;
@@ -37,9 +37,9 @@ fn random_turn(rng: &mut SmallRng, applied: &mut u64) -> Turn {
             }
         }
         *applied += 1;
-        turn.push((range, batch, ApplyState { applied: *applied, term: *applied / 7 }));
+        iteration.push((range, batch, ApplyState { applied: *applied, term: *applied / 7 }));
     }
-    turn
+    iteration
 }
 
 fn check_point_reads(rng: &mut SmallRng, snapshot: &impl Snapshot, model: &Model) {
@@ -78,18 +78,18 @@ fn check_spans(rng: &mut SmallRng, snapshot: &impl Snapshot, model: &Model) {
 }
 
 /// Random iterations, snapshots kept over later iterations, checkpoints and crashes, against a model.
-fn random_operations(mut subject: Subject<impl Engine>, seed: u64, turns: usize) {
+fn random_operations(mut subject: Subject<impl Engine>, seed: u64, iterations: usize) {
     let mut rng = SmallRng::seed_from_u64(seed);
     let mut applied = 0;
     // The model after every iteration; a crash goes back to one of them.
     let mut history = vec![Model::default()];
     let mut kept: Vec<(_, Model)> = vec![];
     let mut persisted = BTreeMap::new();
-    for _ in 0..turns {
-        let turn = random_turn(&mut rng, &mut applied);
+    for _ in 0..iterations {
+        let iteration = random_iteration(&mut rng, &mut applied);
         let mut model = history.last().unwrap().clone();
-        model.apply(&turn);
-        apply(&subject.engine, &turn);
+        model.apply(&iteration);
+        apply(&subject.engine, &iteration);
         history.push(model.clone());
         let snapshot = subject.engine.snapshot();
         check_point_reads(&mut rng, &snapshot, &model);
@@ -173,11 +173,11 @@ fn few(n: u8) -> Vec<u8> {
 /// iterations, loaded files, removed spans, checkpoints and rewriting in any order.
 fn recovers_by_replay(mut subject: Subject<impl Engine>, seed: u64, steps: u64) {
     let mut rng = SmallRng::seed_from_u64(seed);
-    let mut turns: Vec<Turn> = vec![];
+    let mut iterations: Vec<Iteration> = vec![];
     let mut model = Model::default();
     let mut durable = 0;
     for step in 0..steps {
-        let state = ApplyState { applied: turns.len() as u64 + 1, term: 1 };
+        let state = ApplyState { applied: iterations.len() as u64 + 1, term: 1 };
         let mut batch = WriteBatch::new();
         match rng.random_range(0..10) {
             0..5 => {
@@ -199,33 +199,33 @@ fn recovers_by_replay(mut subject: Subject<impl Engine>, seed: u64, steps: u64) 
                 let span = Span { lo: few(rng.random_range(0..50)), hi: few(rng.random_range(50..99)) };
                 let space = if rng.random_bool(0.5) { Space::Data } else { Space::Intent };
                 batch.delete_range(space, &span.lo, &span.hi);
-                let turn = vec![(RANGES[0], batch, state)];
-                model.apply(&turn);
-                apply(&subject.engine, &turn);
-                turns.push(turn);
+                let iteration = vec![(RANGES[0], batch, state)];
+                model.apply(&iteration);
+                apply(&subject.engine, &iteration);
+                iterations.push(iteration);
                 subject.engine.reclaim(space, &span).unwrap();
                 batch = WriteBatch::new();
             }
             8 => subject.engine.compact(&whole()).unwrap(),
             _ => {
                 subject.engine.checkpoint().unwrap();
-                durable = turns.len() as u64;
+                durable = iterations.len() as u64;
             }
         }
         if !batch.is_empty() {
-            let turn = vec![(RANGES[0], batch, state)];
-            if !turn[0].1.is_load() {
-                model.apply(&turn);
+            let iteration = vec![(RANGES[0], batch, state)];
+            if !iteration[0].1.is_load() {
+                model.apply(&iteration);
             }
             model.states.insert(RANGES[0], state);
-            apply(&subject.engine, &turn);
-            turns.push(turn);
+            apply(&subject.engine, &iteration);
+            iterations.push(iteration);
         }
         subject.crash();
         let held = subject.engine.ranges().unwrap().first().map_or(0, |(_, state)| state.applied);
         assert!(held >= durable, "seed {seed}, step {step}: {held} is left of {durable}");
-        for turn in &turns[held as usize..] {
-            apply(&subject.engine, turn);
+        for iteration in &iterations[held as usize..] {
+            apply(&subject.engine, iteration);
         }
         assert!(dump(&subject.engine.snapshot()) == model, "seed {seed}, step {step}");
     }

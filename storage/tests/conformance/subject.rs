@@ -119,12 +119,12 @@ pub(crate) struct Model {
 }
 
 /// One iteration in the form both sides take.
-pub(crate) type Turn = Vec<(RangeId, WriteBatch, ApplyState)>;
+pub(crate) type Iteration = Vec<(RangeId, WriteBatch, ApplyState)>;
 
 impl Model {
-    pub(crate) fn apply(&mut self, turn: &Turn) {
+    pub(crate) fn apply(&mut self, iteration: &Iteration) {
         use storage::engine::Op;
-        for (range, batch, state) in turn {
+        for (range, batch, state) in iteration {
             for op in batch.iter() {
                 match op {
                     Op::Put { space, key, value } => {
@@ -143,9 +143,9 @@ impl Model {
     }
 }
 
-pub(crate) fn apply(engine: &impl Engine, turn: &Turn) {
-    let turn: Vec<_> = turn.iter().map(|(range, batch, state)| (*range, batch, *state)).collect();
-    engine.apply(&turn).unwrap();
+pub(crate) fn apply(engine: &impl Engine, iteration: &Iteration) {
+    let iteration: Vec<_> = iteration.iter().map(|(range, batch, state)| (*range, batch, *state)).collect();
+    engine.apply(&iteration).unwrap();
 }
 
 pub(crate) fn whole() -> Span {

@@ -86,13 +86,13 @@ fn btree_reads_at_a_timestamp() {
 
 /// Readers beside the writer: a point read through a fresh snapshot never misses what was applied before the snapshot was
 /// taken, and never sees half an iteration.
-fn readers_beside_the_writer(subject: &Subject<impl Engine>, turns: u64) {
+fn readers_beside_the_writer(subject: &Subject<impl Engine>, iterations: u64) {
     let done = std::sync::atomic::AtomicU64::new(0);
     let order = std::sync::atomic::Ordering::SeqCst;
     std::thread::scope(|s| {
         for _ in 0..2 {
             s.spawn(|| {
-                while done.load(order) < turns {
+                while done.load(order) < iterations {
                     let floor = done.load(order);
                     let snapshot = subject.engine.snapshot();
                     let newest = |n: u8| {
@@ -107,7 +107,7 @@ fn readers_beside_the_writer(subject: &Subject<impl Engine>, turns: u64) {
                 }
             });
         }
-        for i in 1..=turns {
+        for i in 1..=iterations {
             let mut batch = WriteBatch::new();
             batch.put(Space::Data, &versioned(1, i), &version(Some(b"a")));
             batch.put(Space::Data, &versioned(2, i), &version(Some(b"b")));

@@ -13,7 +13,7 @@ use crate::Result;
 
 /// What a check has found.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Census {
+pub struct TreeStats {
     pub entries: u64,
     pub leaves: u64,
     /// Nodes from a root to a leaf, in the taller tree.
@@ -28,21 +28,21 @@ pub struct Census {
 
 struct Check<'c> {
     pages: &'c Pages,
-    census: Census,
+    stats: TreeStats,
     used: Vec<Range<u64>>,
 }
 
 /// For who holds the writer's lock.
-pub(super) fn check(view: &View, allocator: &Allocator) -> Result<Census> {
+pub(super) fn check(view: &View, allocator: &Allocator) -> Result<TreeStats> {
     let pages = &*view.pages;
-    let census =
-        Census { dirty_bytes: view.dirty(), cached_bytes: pages.cache.bytes() as u64, ..Census::default() };
-    let mut check = Check { pages, census, used: vec![] };
+    let stats =
+        TreeStats { dirty_bytes: view.dirty(), cached_bytes: pages.cache.bytes() as u64, ..TreeStats::default() };
+    let mut check = Check { pages, stats, used: vec![] };
     for root in &view.roots {
         check.subtree(root, None, &[], None)?;
     }
-    let Check { mut census, used: mut runs, .. } = check;
-    census.used_pages = runs.iter().map(|run| run.end - run.start).sum();
+    let Check { mut stats, used: mut runs, .. } = check;
+    stats.used_pages = runs.iter().map(|run| run.end - run.start).sum();
     runs.extend(allocator.unused());
     runs.push(allocator.end()..u64::MAX);
     runs.sort_unstable_by_key(|run| run.start);
@@ -51,7 +51,7 @@ pub(super) fn check(view: &View, allocator: &Allocator) -> Result<Census> {
         start if start < next => Err(pages.damaged(start, "is taken twice")),
         _ => Ok(run.end),
     })?;
-    Ok(census)
+    Ok(stats)
 }
 
 impl Check<'_> {
@@ -70,11 +70,11 @@ impl Check<'_> {
                 Link::Dirty(_) => crate::Error::Engine(format!("a node of the B+tree in memory {fault}")),
             });
         }
-        self.census.height = self.census.height.max(node.level() + 1);
+        self.stats.height = self.stats.height.max(node.level() + 1);
         match &*node {
             Node::Leaf(leaf) => {
-                self.census.leaves += 1;
-                self.census.entries += leaf.len() as u64;
+                self.stats.leaves += 1;
+                self.stats.entries += leaf.len() as u64;
                 leaf.overflows.iter().try_for_each(|(_, value)| self.overflow(value))
             }
             Node::Inner(inner) => inner.children.iter().enumerate().try_for_each(|(at, child)| {

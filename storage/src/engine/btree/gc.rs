@@ -9,7 +9,7 @@
 //! to leaves that nobody touches any more, like the used up head of a queue, and looks at nothing when there is none.
 
 use super::cursor::Cursor;
-use super::draft::Draft;
+use super::builder::TreeBuilder;
 use super::node::Summary;
 use crate::engine::{Direction, Space, Span, versioned};
 use crate::{Result, Ts, mvcc};
@@ -29,7 +29,7 @@ struct Visit {
     covered: Option<Span>,
 }
 
-impl Draft<'_> {
+impl TreeBuilder<'_> {
     /// Ends an iteration of so many effects.
     pub(super) fn collect_after(&mut self, effects: usize) -> Result<()> {
         let Some(safe_point) = self.safe_point.filter(|_| effects > 0) else { return Ok(()) };

@@ -32,9 +32,9 @@ pub fn reaches_btree(lo: &[u8], hi: &[u8]) -> bool {
 
 /// The parts of `[lo, hi)` in the data space, ascending; none is empty.
 pub(super) fn parts(lo: &[u8], hi: &[u8]) -> impl Iterator<Item = (Store, Span)> {
-    let stretches: [(Store, &[u8], &[u8]); 3] =
+    let key_ranges: [(Store, &[u8], &[u8]); 3] =
         [(Store::Lsm, &[], LO), (Store::Btree, LO, HI), (Store::Lsm, HI, &[])];
-    stretches.into_iter().filter_map(move |(store, from, to)| {
+    key_ranges.into_iter().filter_map(move |(store, from, to)| {
         let lo = lo.max(from);
         let hi = if hi.is_empty() || !to.is_empty() && to < hi { to } else { hi };
         (hi.is_empty() || lo < hi).then(|| (store, Span { lo: lo.to_vec(), hi: hi.to_vec() }))
@@ -91,7 +91,7 @@ mod tests {
     use crate::key::{BTREE_SIDS, UNLOGGED_SIDS, table_prefix};
 
     #[test]
-    fn the_stretch_is_that_of_the_storage_ids() {
+    fn the_key_range_is_that_of_the_storage_ids() {
         for sid in
             [0, 0xFFFF, 0x80_0000, BTREE_SIDS - 1, BTREE_SIDS, UNLOGGED_SIDS - 1, UNLOGGED_SIDS, u64::MAX]
         {

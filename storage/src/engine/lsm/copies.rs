@@ -7,21 +7,21 @@
 //!
 //! - `directory` is the segments in memory, and hears of every write before the database does.
 //! - `record` keeps entries and delta keys in the database, in the batch of the rows: a crash leaves one prefix of both.
-//! - `draft` reads the rows for a new segment, and collects the delta keys that it will begin with.
+//! - `segment_builder` reads the rows for a new segment, and collects the delta keys that it will begin with.
 //!
 //! Copies are each node's own: no log and no snapshot for another node has them.
 //!
 //! Locks, in order: the engine's `writer`, the directory, the delta keys of a segment or builder.
 
 mod directory;
-mod draft;
+mod segment_builder;
 mod record;
 mod segment;
 
 use std::sync::Arc;
 
 pub(super) use directory::Directory;
-pub use draft::Draft;
+pub use segment_builder::SegmentBuilder;
 pub use segment::{Delta, Segment, Settled};
 
 use super::super::{Engine as _, ReadMode, Span};
@@ -60,19 +60,19 @@ impl Copies<'_> {
     }
 
     /// Begins a segment at the first key of a span.
-    pub fn draft(&self, span: &Span) -> Result<Draft> {
+    pub fn segment_builder(&self, span: &Span) -> Result<SegmentBuilder> {
         let (snapshot, watch) = {
             let _writer = self.0.writer.lock();
             (self.0.snapshot(), self.0.copies.watch(span))
         };
-        Draft::open(&snapshot, watch)
+        SegmentBuilder::open(&snapshot, watch)
     }
 
     /// Makes a segment of all rows that a builder has shown, in the place of those that it meets. It reaches to `hi`, or to the
     /// next row if the builder has more. `shape` is the caller's name for the set of columns. `false`: so much has changed
     /// meanwhile that it would be of no use.
-    pub fn publish(&self, draft: Draft, hi: &[u8], shape: u64, columns: &[NewColumn]) -> Result<bool> {
-        let (span, newest, watch) = draft.end(hi)?;
+    pub fn publish(&self, segment_builder: SegmentBuilder, hi: &[u8], shape: u64, columns: &[NewColumn]) -> Result<bool> {
+        let (span, newest, watch) = segment_builder.end(hi)?;
         let (id, path) = self.0.copies.new_file()?;
         let contents = file::write(&RealVfs, &path, columns)?;
         let segment = Arc::new(Segment::new(id, span, newest, shape, contents, path));

@@ -43,10 +43,10 @@ impl LsmOptions {
     }
 
     /// Options of the database and of its column families.
-    pub(super) fn build(&self, garbage: &Arc<Garbage>) -> Families {
+    pub(super) fn build(&self, garbage: &Arc<Garbage>) -> ColumnFamilyOptions {
         // An estimated charge of 0 lets the cache find out the size of its entries by itself.
         let cache = Cache::new_hyper_clock_cache(self.cache_bytes, 0);
-        Families {
+        ColumnFamilyOptions {
             db: self.database(),
             data: self.data(&cache, garbage),
             intent: self.intent(&cache),
@@ -131,7 +131,7 @@ impl LsmOptions {
 }
 
 /// Options of the database and its column families.
-pub(super) struct Families {
+pub(super) struct ColumnFamilyOptions {
     pub(super) db: Options,
     pub(super) data: Options,
     pub(super) intent: Options,

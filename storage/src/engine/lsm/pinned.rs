@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rocksdb::{DB, DBRawIteratorWithThreadMode, ReadOptions, SnapshotWithThreadMode};
 
-use super::store::{Family, Store};
+use super::store::{ColumnFamilyId, Store};
 
 /// A snapshot that holds its database open. Fields drop in order: the snapshot before the store.
 pub(super) struct PinnedSnapshot {
@@ -36,7 +36,7 @@ impl PinnedSnapshot {
     }
 
     /// An iterator that shows this snapshot; it does not need the snapshot any more.
-    pub(super) fn iter(&self, family: Family, options: ReadOptions) -> PinnedIter {
+    pub(super) fn iter(&self, family: ColumnFamilyId, options: ReadOptions) -> PinnedIter {
         let iter = self.snapshot.raw_iterator_cf_opt(self.store.family(family), options);
         // SAFETY: as for the snapshot above. The iterator pins the memtables and files it reads by
         // itself and takes its sequence number from the snapshot when it is made; what it borrows for

@@ -11,15 +11,15 @@ use crate::{Result, mvcc};
 /// Finds the versions that the purges of one iteration remove. For who holds the writer's lock.
 pub(super) struct Purges<'t> {
     engine: &'t LsmEngine,
-    turn: &'t [(RangeId, &'t WriteBatch, ApplyState)],
+    iteration: &'t [(RangeId, &'t WriteBatch, ApplyState)],
     /// Versions that the iteration puts, and the database does not have yet. A node that catches up takes a row's whole life at
     /// once.
     puts: OnceCell<BTreeSet<&'t [u8]>>,
 }
 
 impl<'t> Purges<'t> {
-    pub(super) fn of(engine: &'t LsmEngine, turn: &'t [(RangeId, &'t WriteBatch, ApplyState)]) -> Purges<'t> {
-        Purges { engine, turn, puts: OnceCell::new() }
+    pub(super) fn of(engine: &'t LsmEngine, iteration: &'t [(RangeId, &'t WriteBatch, ApplyState)]) -> Purges<'t> {
+        Purges { engine, iteration, puts: OnceCell::new() }
     }
 
     pub(super) fn each_version(&self, newest: &[u8], mut remove: impl FnMut(&[u8])) -> Result<()> {
@@ -41,6 +41,6 @@ impl<'t> Purges<'t> {
             _ => None,
         };
         self.puts
-            .get_or_init(|| self.turn.iter().flat_map(|(_, batch, _)| batch.iter()).filter_map(put).collect())
+            .get_or_init(|| self.iteration.iter().flat_map(|(_, batch, _)| batch.iter()).filter_map(put).collect())
     }
 }

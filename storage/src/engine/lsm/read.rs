@@ -18,7 +18,7 @@ use rocksdb::{ReadOptions, ReadTier};
 
 use super::super::{ApplyState, Iter, RangeId, ReadMode, Snapshot, Space, Span, Value};
 use super::pinned::{PinnedIter, PinnedSnapshot};
-use super::store::{self, Family, Store};
+use super::store::{self, ColumnFamilyId, Store};
 use crate::mvcc::{self, SUFFIX};
 use crate::{Result, Ts};
 
@@ -84,7 +84,7 @@ impl View {
     }
 
     pub(super) fn states(&self) -> Result<Vec<(RangeId, ApplyState)>> {
-        let mut iter = self.snapshot.iter(Family::Meta, ReadOptions::default());
+        let mut iter = self.snapshot.iter(ColumnFamilyId::Meta, ReadOptions::default());
         let mut states = vec![];
         iter.seek(&[]);
         while let Some((key, value)) = iter.get().item() {
@@ -95,7 +95,7 @@ impl View {
         Ok(states)
     }
 
-    fn get(&self, family: Family, key: &[u8], mode: ReadMode) -> Result<Option<Value>> {
+    fn get(&self, family: ColumnFamilyId, key: &[u8], mode: ReadMode) -> Result<Option<Value>> {
         let store = self.snapshot.store();
         let options = read_options(mode);
         let found = self.snapshot.get().get_pinned_cf_opt(store.family(family), key, options);
@@ -147,7 +147,7 @@ impl Snapshot for LsmSnapshot {
 
     fn state(&self, range: RangeId) -> Result<Option<ApplyState>> {
         let key = store::range_key(range);
-        let Some(value) = self.view.get(Family::Meta, &key, ReadMode::Block)? else { return Ok(None) };
+        let Some(value) = self.view.get(ColumnFamilyId::Meta, &key, ReadMode::Block)? else { return Ok(None) };
         store::decode_entry(self.view.snapshot.store(), &key, &value).map(|(_, state)| Some(state))
     }
 }
@@ -206,7 +206,7 @@ impl Cursor {
         let mut options = read_options(mode);
         // All versions of a key share its prefix: filters let the seek skip files without it.
         options.set_prefix_same_as_start(true);
-        Cursor { iter: view.snapshot.iter(Family::Data, options), version: view.version }
+        Cursor { iter: view.snapshot.iter(ColumnFamilyId::Data, options), version: view.version }
     }
 
     /// The cursor at a view's version; `None` when it cannot be brought there.

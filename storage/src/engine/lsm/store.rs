@@ -28,7 +28,7 @@ const WITH_JOURNAL: u32 = 2;
 
 /// A column family.
 #[derive(Clone, Copy)]
-pub(super) enum Family {
+pub(super) enum ColumnFamilyId {
     Data,
     Intent,
     Meta,
@@ -36,15 +36,15 @@ pub(super) enum Family {
     Delta,
 }
 
-impl Family {
-    const ALL: [Family; 4] = [Family::Data, Family::Intent, Family::Meta, Family::Delta];
+impl ColumnFamilyId {
+    const ALL: [ColumnFamilyId; 4] = [ColumnFamilyId::Data, ColumnFamilyId::Intent, ColumnFamilyId::Meta, ColumnFamilyId::Delta];
 
     fn name(self) -> &'static str {
         match self {
-            Family::Data => "data",
-            Family::Intent => "intent",
-            Family::Meta => "meta",
-            Family::Delta => "default",
+            ColumnFamilyId::Data => "data",
+            ColumnFamilyId::Intent => "intent",
+            ColumnFamilyId::Meta => "meta",
+            ColumnFamilyId::Delta => "default",
         }
     }
 }
@@ -78,20 +78,20 @@ impl Store {
         let families = options.build(garbage);
         let (data, intent) = (families.data.clone(), families.intent.clone());
         let descriptors = [
-            ColumnFamilyDescriptor::new(Family::Delta.name(), families.delta),
-            ColumnFamilyDescriptor::new(Family::Data.name(), families.data),
-            ColumnFamilyDescriptor::new(Family::Intent.name(), families.intent),
-            ColumnFamilyDescriptor::new(Family::Meta.name(), families.meta),
+            ColumnFamilyDescriptor::new(ColumnFamilyId::Delta.name(), families.delta),
+            ColumnFamilyDescriptor::new(ColumnFamilyId::Data.name(), families.data),
+            ColumnFamilyDescriptor::new(ColumnFamilyId::Intent.name(), families.intent),
+            ColumnFamilyDescriptor::new(ColumnFamilyId::Meta.name(), families.meta),
         ];
         let db = DB::open_cf_descriptors(&families.db, dir, descriptors);
         let db = db.map_err(|e| super::error(dir, "open", e))?;
         let store = Store { db, dir: dir.to_owned(), data, intent, cache: families.cache };
-        store.set(Family::Data, &[LASTING_FILES, WARM_WRITES])?;
-        store.set(Family::Intent, &[LASTING_FILES])?;
+        store.set(ColumnFamilyId::Data, &[LASTING_FILES, WARM_WRITES])?;
+        store.set(ColumnFamilyId::Intent, &[LASTING_FILES])?;
         Ok(store)
     }
 
-    fn set(&self, family: Family, options: &[(&str, &str)]) -> Result<()> {
+    fn set(&self, family: ColumnFamilyId, options: &[(&str, &str)]) -> Result<()> {
         self.db.set_options_cf(self.family(family), options).map_err(|e| self.error("set options", e))
     }
 
@@ -119,7 +119,7 @@ impl Store {
         &self.db
     }
 
-    pub(super) fn family(&self, family: Family) -> &ColumnFamily {
+    pub(super) fn family(&self, family: ColumnFamilyId) -> &ColumnFamily {
         self.db.cf_handle(family.name()).expect("open made the family")
     }
 
@@ -140,7 +140,7 @@ impl Store {
     pub(super) fn flush(&self) -> Result<()> {
         let mut options = FlushOptions::default();
         options.set_wait(true);
-        let families = Family::ALL.map(|family| self.family(family));
+        let families = ColumnFamilyId::ALL.map(|family| self.family(family));
         self.db.flush_cfs_opt(&families, &options).map_err(|e| self.error("flush", e))
     }
 
@@ -149,7 +149,7 @@ impl Store {
         let mut options = ReadOptions::default();
         options.set_read_tier(ReadTier::Persisted);
         let key = range_key(range);
-        let found = self.db.get_pinned_cf_opt(self.family(Family::Meta), key, &options);
+        let found = self.db.get_pinned_cf_opt(self.family(ColumnFamilyId::Meta), key, &options);
         let Some(value) = found.map_err(|e| self.error("read", e))? else { return Ok(None) };
         decode_entry(self, &key, &value).map(|(_, state)| Some(state))
     }
@@ -164,7 +164,7 @@ impl Store {
 
     /// The table files of a space.
     pub(super) fn files(&self, space: Space) -> Result<Vec<TableFile>> {
-        let family = Family::from(space).name();
+        let family = ColumnFamilyId::from(space).name();
         let files = self.db.live_files().map_err(|e| self.error("list files", e))?;
         let of_family = files.into_iter().filter(|file| file.column_family_name == family);
         let table = |file: LiveFile| {
@@ -227,7 +227,7 @@ impl Store {
             let name = "rocksdb.cur-size-all-mem-tables";
             self.db.property_int_value_cf(self.family(family), name).ok().flatten().unwrap_or(0)
         };
-        Family::ALL.into_iter().map(bytes).sum()
+        ColumnFamilyId::ALL.into_iter().map(bytes).sum()
     }
 
     /// Bytes of a span in files; what is in memtables is not seen.

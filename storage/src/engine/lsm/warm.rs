@@ -12,7 +12,7 @@ use rocksdb::{Cache, ReadOptions};
 
 use super::super::Span;
 use super::pinned::PinnedSnapshot;
-use super::store::{Family, Store};
+use super::store::{ColumnFamilyId, Store};
 
 /// The cache counts as full above this part of its capacity: a hot block is worth more than a new one.
 const FULL_PERCENT: usize = 90;
@@ -77,7 +77,7 @@ fn warm(store: &Arc<Store>, span: &Span, stopped: &AtomicBool) {
     options.set_total_order_seek(true);
     options.set_readahead_size(READAHEAD);
     options.set_iterate_upper_bound(&span.hi[..]);
-    let mut iter = PinnedSnapshot::take(store.clone()).iter(Family::Data, options);
+    let mut iter = PinnedSnapshot::take(store.clone()).iter(ColumnFamilyId::Data, options);
     iter.seek(&span.lo);
     // An error ends the walk; whoever needs the block meets it again and reports it.
     while iter.get().valid() && !stopped.load(Ordering::Relaxed) && has_room(store.cache()) {

@@ -13,11 +13,11 @@ use parking_lot::{Mutex, RwLock};
 
 use super::super::read::Shared;
 use super::super::store::Store;
-use super::draft::Watch;
+use super::segment_builder::Watch;
 use super::record::{self, Record};
 use super::{CopyTotals, Segment};
 use crate::engine::{ApplyState, Op, RangeId, ReadMode, Space, Span, versioned};
-use crate::vfs::{RealVfs, Room, Vfs};
+use crate::vfs::{RealVfs, DiskSpace, Vfs};
 use crate::{Error, Result};
 
 /// The directory of the files, inside of the database's.
@@ -29,19 +29,19 @@ pub(in crate::engine::lsm) struct Directory {
     /// Bytes that all delta keys together may take.
     budget: usize,
     shared: Arc<Shared>,
-    state: RwLock<State>,
+    state: RwLock<DirectoryState>,
     /// Nobody but the holder of the writer's lock takes it.
     unwritten: Mutex<Vec<Record>>,
 }
 
 #[derive(Default)]
-struct State {
+struct DirectoryState {
     /// By first key; apart from each other.
     segments: BTreeMap<Vec<u8>, Arc<Segment>>,
-    drafts: Vec<Weak<Watch>>,
+    builders: Vec<Weak<Watch>>,
     /// Their files wait for the last reader.
     ended: Vec<Arc<Segment>>,
-    mark_bytes: usize,
+    delta_key_bytes: usize,
 }
 
 impl Directory {
@@ -57,11 +57,11 @@ impl Directory {
         let next_id = AtomicU64::new(found.last_key_value().map_or(0, |(id, _)| id + 1));
         let names = if RealVfs.exists(&directory)? { RealVfs.list(&directory)? } else { vec![] };
         let mut files: BTreeSet<_> = names.iter().map(|name| directory.join(name)).collect();
-        let (mut state, mut unwritten) = (State::default(), vec![]);
+        let (mut state, mut unwritten) = (DirectoryState::default(), vec![]);
         for (id, segment) in found {
             match segment.filter(|segment| files.remove(segment.path())) {
                 Some(segment) => {
-                    state.mark_bytes += segment.mark_bytes();
+                    state.delta_key_bytes += segment.delta_key_bytes();
                     state.segments.insert(segment.span.lo.clone(), Arc::new(segment));
                 }
                 None => unwritten.push(Record::Erase(id)),
@@ -80,13 +80,13 @@ impl Directory {
     pub(super) fn totals(&self) -> CopyTotals {
         let state = self.state.read();
         let file_bytes = state.segments.values().map(|segment| segment.contents.bytes()).sum();
-        CopyTotals { segments: state.segments.len(), file_bytes, delta_bytes: state.mark_bytes }
+        CopyTotals { segments: state.segments.len(), file_bytes, delta_bytes: state.delta_key_bytes }
     }
 
     pub(super) fn new_file(&self) -> Result<(u64, PathBuf)> {
         RealVfs.create_dir_all(&self.directory)?;
         let id = self.next_id.fetch_add(1, Relaxed);
-        match Room::at(&self.directory)?.is_scarce() {
+        match DiskSpace::at(&self.directory)?.is_scarce() {
             true => Err(Error::DiskFull { op: "spare the room for", path: file(&self.directory, id) }),
             false => Ok((id, file(&self.directory, id))),
         }
@@ -107,7 +107,7 @@ impl Directory {
 
     pub(super) fn watch(&self, span: &Span) -> Arc<Watch> {
         let watch = Arc::new(Watch::new(span.clone()));
-        self.state.write().drafts.push(Arc::downgrade(&watch));
+        self.state.write().builders.push(Arc::downgrade(&watch));
         watch
     }
 
@@ -124,13 +124,13 @@ impl Directory {
             return Ok(false);
         };
         if state.segments.is_empty() {
-            unwritten.extend(states()?.into_iter().map(|(range, state)| Record::witness(range, state)));
+            unwritten.extend(states()?.into_iter().map(|(range, state)| Record::apply_state_copy(range, state)));
         }
         state.end_within(&segment.span, &mut unwritten);
         state.segments.insert(segment.span.lo.clone(), segment.clone());
         unwritten.push(Record::entry(segment));
         for key in written.iter().filter(|key| segment.span.contains(key)) {
-            self.mark(&mut state, key, &mut unwritten);
+            self.add_delta_key(&mut state, key, &mut unwritten);
         }
         Ok(state.has(segment))
     }
@@ -150,13 +150,13 @@ impl Directory {
             return;
         }
         let (mut unwritten, mut state) = (self.unwritten.lock(), self.state.write());
-        let drafts = state.drafts();
+        let builders = state.builders();
         for op in ops {
             match op {
                 Op::Put { space: Space::Data, key, .. } | Op::Delete { space: Space::Data, key } => {
                     let Some((key, _)) = versioned(key) else { continue };
-                    drafts.iter().filter(|draft| draft.span.contains(key)).for_each(|draft| draft.note(key));
-                    self.mark(&mut state, key, &mut unwritten);
+                    builders.iter().filter(|segment_builder| segment_builder.span.contains(key)).for_each(|segment_builder| segment_builder.note(key));
+                    self.add_delta_key(&mut state, key, &mut unwritten);
                 }
                 Op::DeleteRange { space: Space::Data, lo, hi } => {
                     state.outdate(&Span { lo: lo.to_vec(), hi: hi.to_vec() }, &mut unwritten);
@@ -166,7 +166,7 @@ impl Directory {
             }
         }
         if !state.segments.is_empty() {
-            unwritten.extend(states.map(|(range, state)| Record::witness(range, state)));
+            unwritten.extend(states.map(|(range, state)| Record::apply_state_copy(range, state)));
         }
     }
 
@@ -190,29 +190,29 @@ impl Directory {
         Ok(())
     }
 
-    fn mark(&self, state: &mut State, key: &[u8], unwritten: &mut Vec<Record>) {
+    fn add_delta_key(&self, state: &mut DirectoryState, key: &[u8], unwritten: &mut Vec<Record>) {
         let Some(segment) = state.holding(key) else { return };
-        let bytes = segment.mark(key, self.shared.version());
+        let bytes = segment.add_delta_key(key, self.shared.version());
         if bytes == 0 {
             return;
         }
         let segment = segment.clone();
-        state.mark_bytes += bytes;
-        match segment.marks() > segment.max_marks() || state.mark_bytes > self.budget {
+        state.delta_key_bytes += bytes;
+        match segment.delta_keys() > segment.max_delta_keys() || state.delta_key_bytes > self.budget {
             true => state.end(&segment, unwritten),
-            false => unwritten.push(Record::mark(segment.id, key)),
+            false => unwritten.push(Record::add_delta_key(segment.id, key)),
         }
     }
 }
 
-impl State {
+impl DirectoryState {
     fn is_empty(&self) -> bool {
-        self.segments.is_empty() && self.drafts.is_empty()
+        self.segments.is_empty() && self.builders.is_empty()
     }
 
-    fn drafts(&mut self) -> Vec<Arc<Watch>> {
-        self.drafts.retain(|draft| draft.strong_count() > 0);
-        self.drafts.iter().filter_map(Weak::upgrade).collect()
+    fn builders(&mut self) -> Vec<Arc<Watch>> {
+        self.builders.retain(|segment_builder| segment_builder.strong_count() > 0);
+        self.builders.iter().filter_map(Weak::upgrade).collect()
     }
 
     fn has(&self, segment: &Segment) -> bool {
@@ -233,7 +233,7 @@ impl State {
 
     /// Nothing that was read of a span holds any more.
     fn outdate(&mut self, span: &Span, unwritten: &mut Vec<Record>) {
-        self.drafts().iter().filter(|draft| draft.span.meets(span)).for_each(|draft| draft.spoil());
+        self.builders().iter().filter(|segment_builder| segment_builder.span.meets(span)).for_each(|segment_builder| segment_builder.spoil());
         self.end_within(span, unwritten);
     }
 
@@ -244,7 +244,7 @@ impl State {
     fn end(&mut self, segment: &Arc<Segment>, unwritten: &mut Vec<Record>) {
         if self.has(segment) {
             self.segments.remove(&segment.span.lo);
-            self.mark_bytes -= segment.mark_bytes();
+            self.delta_key_bytes -= segment.delta_key_bytes();
             self.ended.push(segment.clone());
             unwritten.push(Record::Erase(segment.id));
         }

@@ -14,14 +14,14 @@ use std::path::PathBuf;
 
 use rocksdb::{IteratorMode, WriteBatch};
 
-use super::super::store::{self, Family, Store};
+use super::super::store::{self, ColumnFamilyId, Store};
 use super::Segment;
 use crate::engine::batch::put_varint;
 use crate::engine::{ApplyState, RangeId, Span};
 use crate::segment::{Unpacker, put_bytes};
 use crate::{Result, Ts};
 
-const WITNESS: u8 = 1;
+const APPLY_STATE: u8 = 1;
 const SEGMENT: u8 = 2;
 const FORMAT: u64 = 1;
 
@@ -33,8 +33,8 @@ pub(super) enum Record {
 }
 
 impl Record {
-    pub(super) fn witness(range: RangeId, state: ApplyState) -> Record {
-        Record::Put(key(WITNESS, range.0, &[]), store::encode_state(state).to_vec())
+    pub(super) fn apply_state_copy(range: RangeId, state: ApplyState) -> Record {
+        Record::Put(key(APPLY_STATE, range.0, &[]), store::encode_state(state).to_vec())
     }
 
     pub(super) fn entry(segment: &Segment) -> Record {
@@ -48,12 +48,12 @@ impl Record {
         Record::Put(key(SEGMENT, segment.id, &[]), value)
     }
 
-    pub(super) fn mark(segment: u64, user_key: &[u8]) -> Record {
+    pub(super) fn add_delta_key(segment: u64, user_key: &[u8]) -> Record {
         Record::Put(key(SEGMENT, segment, user_key), vec![])
     }
 
     pub(super) fn push(&self, store: &Store, out: &mut WriteBatch) {
-        let family = store.family(Family::Delta);
+        let family = store.family(ColumnFamilyId::Delta);
         match self {
             Record::Put(key, value) => out.put_cf(family, key, value),
             Record::Erase(id) => {
@@ -74,19 +74,19 @@ pub(super) fn read(
     version: u64,
     path: impl Fn(u64) -> PathBuf,
 ) -> Result<BTreeMap<u64, Option<Segment>>> {
-    let (mut witnesses, mut segments) = (vec![], BTreeMap::new());
-    for item in store.db().iterator_cf(store.family(Family::Delta), IteratorMode::Start) {
+    let (mut apply_state_copies, mut segments) = (vec![], BTreeMap::new());
+    for item in store.db().iterator_cf(store.family(ColumnFamilyId::Delta), IteratorMode::Start) {
         let (key, value) = item.map_err(|e| store.error("read", e))?;
         let Some(([kind, id @ ..], user_key)) = key.split_first_chunk::<9>() else { continue };
         let number = u64::from_be_bytes(*id);
         match *kind {
-            WITNESS => witnesses.push(store::decode_entry(store, id, &value)?),
+            APPLY_STATE => apply_state_copies.push(store::decode_entry(store, id, &value)?),
             SEGMENT if user_key.is_empty() => {
-                segments.insert(number, entry(number, &value, path(number)).filter(|_| witnesses == states));
+                segments.insert(number, entry(number, &value, path(number)).filter(|_| apply_state_copies == states));
             }
             SEGMENT => {
                 if let Some(segment) = segments.entry(number).or_default() {
-                    segment.mark(user_key, version);
+                    segment.add_delta_key(user_key, version);
                 }
             }
             _ => {}

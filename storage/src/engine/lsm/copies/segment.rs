@@ -14,11 +14,11 @@ use crate::vfs::RealVfs;
 use crate::{Result, Ts, mvcc};
 
 /// Memory overhead of a delta key, beyond its bytes.
-const MARK_BYTES: usize = 48;
+const DELTA_KEY_BYTES: usize = 48;
 /// A segment ends when more than this part of its rows is marked: reading the rows is cheaper then.
-const MAX_MARKED_PART: usize = 8;
+const MAX_DELTA_PART: usize = 8;
 /// Delta keys that a segment of any size takes.
-const FEW_MARKS: usize = 64;
+const FEW_DELTA_KEYS: usize = 64;
 
 /// See `copies`.
 #[derive(Debug)]
@@ -33,8 +33,8 @@ pub struct Segment {
     pub contents: Contents,
     path: PathBuf,
     /// Each key with the version of the engine that has written it last.
-    marks: Mutex<BTreeMap<Box<[u8]>, u64>>,
-    /// The version of the engine whose write came last; 0: there is no delta key. Changes under `marks`.
+    delta_keys: Mutex<BTreeMap<Box<[u8]>, u64>>,
+    /// The version of the engine whose write came last; 0: there is no delta key. Changes under `delta_keys`.
     changed: AtomicU64,
     toll: AtomicU64,
 }
@@ -64,8 +64,8 @@ impl Segment {
         contents: Contents,
         path: PathBuf,
     ) -> Segment {
-        let (marks, changed, toll) = Default::default();
-        Segment { id, span, newest, shape, contents, path, marks, changed, toll }
+        let (delta_keys, changed, toll) = Default::default();
+        Segment { id, span, newest, shape, contents, path, delta_keys, changed, toll }
     }
 
     /// Reads and checks a column of the file.
@@ -83,8 +83,8 @@ impl Segment {
     }
 
     /// How many keys have changed.
-    pub fn marks(&self) -> usize {
-        self.marks.lock().len()
+    pub fn delta_keys(&self) -> usize {
+        self.delta_keys.lock().len()
     }
 
     /// Adds to what readers have paid for its delta keys, in a unit of theirs; returns the sum.
@@ -92,31 +92,31 @@ impl Segment {
         self.toll.fetch_add(toll, Relaxed) + toll
     }
 
-    pub(super) fn max_marks(&self) -> usize {
-        self.contents.rows / MAX_MARKED_PART + FEW_MARKS
+    pub(super) fn max_delta_keys(&self) -> usize {
+        self.contents.rows / MAX_DELTA_PART + FEW_DELTA_KEYS
     }
 
     /// Adds a delta key that the engine's change `version` writes; returns the memory that this takes.
-    pub(super) fn mark(&self, key: &[u8], version: u64) -> usize {
-        let mut marks = self.marks.lock();
+    pub(super) fn add_delta_key(&self, key: &[u8], version: u64) -> usize {
+        let mut delta_keys = self.delta_keys.lock();
         self.changed.store(version, SeqCst);
-        if let Some(last) = marks.get_mut(key) {
+        if let Some(last) = delta_keys.get_mut(key) {
             *last = version;
             return 0;
         }
-        marks.insert(key.into(), version);
-        key.len() + MARK_BYTES
+        delta_keys.insert(key.into(), version);
+        key.len() + DELTA_KEY_BYTES
     }
 
-    pub(super) fn mark_bytes(&self) -> usize {
-        self.marks.lock().keys().map(|key| key.len() + MARK_BYTES).sum()
+    pub(super) fn delta_key_bytes(&self) -> usize {
+        self.delta_keys.lock().keys().map(|key| key.len() + DELTA_KEY_BYTES).sum()
     }
 
     /// The snapshot is from before the look at the delta keys: a change that it shows has made all of its delta keys.
     pub(super) fn delta(&self, snapshot: &LsmSnapshot, ts: Ts, known: Settled) -> Result<Delta> {
         let (keys, changed): (Vec<_>, _) = {
-            let marks = self.marks.lock();
-            let later = marks.iter().filter(|(_, written)| **written > known.through);
+            let delta_keys = self.delta_keys.lock();
+            let later = delta_keys.iter().filter(|(_, written)| **written > known.through);
             (later.map(|(key, written)| (key.clone(), *written)).collect(), self.changed.load(SeqCst))
         };
         let mut rows = Vec::with_capacity(keys.len());

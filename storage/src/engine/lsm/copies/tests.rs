@@ -6,7 +6,7 @@ use arrow::array::{ArrayRef, AsArray, BinaryViewArray};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
-use super::super::store::{self, Family};
+use super::super::store::{self, ColumnFamilyId};
 use super::*;
 use crate::engine::lsm::LsmOptions;
 use crate::engine::{ApplyState, RangeId, Space, WriteBatch};
@@ -51,19 +51,19 @@ fn put(engine: &LsmEngine, numbers: impl IntoIterator<Item = u16>, ts: u64, row:
 
 /// Makes a segment of at most so many rows, which holds their keys and bytes; `meanwhile` runs before it is published.
 fn build(engine: &LsmEngine, span: &Span, max: usize, meanwhile: impl FnOnce()) -> bool {
-    let (mut draft, mut rows) = (Copies(engine).draft(span).unwrap(), Rows::new());
-    while rows.len() < max && draft.next(|key, row| drop(rows.insert(key.to_vec(), row.to_vec()))).unwrap() {
+    let (mut segment_builder, mut rows) = (Copies(engine).segment_builder(span).unwrap(), Rows::new());
+    while rows.len() < max && segment_builder.next(|key, row| drop(rows.insert(key.to_vec(), row.to_vec()))).unwrap() {
     }
     meanwhile();
     let column = |number, values: BinaryViewArray| {
         let batches: Vec<ArrayRef> = vec![Arc::new(values)];
-        NewColumn { id: ColumnId { number, version: 0 }, form: 0, ascending: false, batches }
+        NewColumn { id: ColumnId { number, version: 0 }, format: 0, ascending: false, batches }
     };
     let columns = [
         column(0, BinaryViewArray::from_iter_values(rows.keys())),
         column(1, BinaryViewArray::from_iter_values(rows.values())),
     ];
-    !rows.is_empty() && Copies(engine).publish(draft, &span.hi, 0, &columns).unwrap()
+    !rows.is_empty() && Copies(engine).publish(segment_builder, &span.hi, 0, &columns).unwrap()
 }
 
 /// The rows of a segment's file, before any delta.
@@ -136,7 +136,7 @@ fn a_segment_with_its_delta_shows_the_rows_of_every_snapshot_from_its_newest_on(
             let next = caught_up(&engine, segment, at, known.unwrap_or_else(|| filed(segment)));
             assert_eq!(next.0, wanted, "at {at} of {ts}, from an earlier delta on");
             kept.insert(segment.id, next);
-            compared += usize::from(segment.marks() > 0);
+            compared += usize::from(segment.delta_keys() > 0);
         }
     }
     assert!(compared > 200 && continued > 50, "{compared}, {continued}");
@@ -164,7 +164,7 @@ fn a_delta_has_what_was_written_since_the_last_and_what_its_reader_could_not_see
 }
 
 #[test]
-fn loads_removed_spans_and_many_changes_end_segments_and_spoil_drafts() {
+fn loads_removed_spans_and_many_changes_end_segments_and_spoil_builders() {
     let dir = tempfile::tempdir().unwrap();
     let engine = open(dir.path());
     put(&engine, 0..400, 1, Some(b"row"));
@@ -201,7 +201,7 @@ fn a_start_trusts_no_entry_without_file_and_none_that_an_older_build_has_written
     let engine = open(dir.path());
     assert_eq!((segments(&engine).len(), files(dir.path())), (1, 1));
     let (mut older, state) = (rocksdb::WriteBatch::default(), ApplyState { applied: 2, term: 1 });
-    older.put_cf(engine.store.family(Family::Meta), store::range_key(RANGE), store::encode_state(state));
+    older.put_cf(engine.store.family(ColumnFamilyId::Meta), store::range_key(RANGE), store::encode_state(state));
     engine.store.write(older, ReadMode::Block).unwrap();
     drop(engine);
     assert_eq!((segments(&open(dir.path())).len(), files(dir.path())), (0, 0));

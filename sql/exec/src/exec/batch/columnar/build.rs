@@ -10,7 +10,7 @@ use crate::table::{CopyForm, TableCodec};
 use datafusion::arrow::array::{Array, ArrayRef, BinaryViewArray};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use storage::engine::lsm::Draft;
+use storage::engine::lsm::SegmentBuilder;
 use storage::segment::NewColumn;
 use txn::KvBlock;
 
@@ -40,8 +40,8 @@ pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, stretch: &mut Str
     let is_one =
         old.last().is_some_and(|last| last.span.hi == stretch.span.hi) && had <= form.segment_rows / 4 * 5;
     let max = if is_one { form.segment_rows / 2 * 3 } else { form.segment_rows };
-    let mut draft = copies.draft(&stretch.span)?;
-    let gathered = gather(&mut draft, codec, max)?;
+    let mut segment_builder = copies.segment_builder(&stretch.span)?;
+    let gathered = gather(&mut segment_builder, codec, max)?;
     if gathered.rows == 0 {
         copies.discard(&old)?;
         return Ok(false);
@@ -49,13 +49,13 @@ pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, stretch: &mut Str
     // Rows that are added at the table's end change no segment.
     let is_last = stretch.span.hi == codec.span().hi;
     let hi = if is_last { [&gathered.last_key[..], &[0]].concat() } else { stretch.span.hi.clone() };
-    stretch.span.lo = draft.peek()?.map_or_else(|| stretch.span.hi.clone(), <[u8]>::to_vec);
-    let is_taken = copies.publish(draft, &hi, form.shape, &gathered.into_columns(codec))?;
+    stretch.span.lo = segment_builder.peek()?.map_or_else(|| stretch.span.hi.clone(), <[u8]>::to_vec);
+    let is_taken = copies.publish(segment_builder, &hi, form.shape, &gathered.into_columns(codec))?;
     node.columnar.segments_built.fetch_add(u64::from(is_taken), Ordering::Relaxed);
     Ok(is_taken)
 }
 
-fn gather(draft: &mut Draft, codec: &TableCodec, max: usize) -> Result<Gathered> {
+fn gather(segment_builder: &mut SegmentBuilder, codec: &TableCodec, max: usize) -> Result<Gathered> {
     let live = codec.live_columns();
     let mut all = Gathered { keys: vec![], columns: vec![vec![]; live.len()], rows: 0, last_key: vec![] };
     let (mut block, mut bytes) = (KvBlock::new(), 0);
@@ -64,7 +64,7 @@ fn gather(draft: &mut Draft, codec: &TableCodec, max: usize) -> Result<Gathered>
         let room = BATCH_ROWS.min(max - all.rows);
         while block.len() < room
             && block.bytes() < BLOCK_BYTES
-            && draft.next(|key, row| block.push(key, row))?
+            && segment_builder.next(|key, row| block.push(key, row))?
         {}
         let Some(last) = block.len().checked_sub(1) else { break };
         let mut decoder = RowDecoder::new(codec, live, block.len());
@@ -83,13 +83,13 @@ fn gather(draft: &mut Draft, codec: &TableCodec, max: usize) -> Result<Gathered>
 impl Gathered {
     fn into_columns(self, codec: &TableCodec) -> Vec<NewColumn> {
         let mut columns =
-            vec![NewColumn { id: CopyForm::KEYS, form: 0, ascending: true, batches: self.keys }];
+            vec![NewColumn { id: CopyForm::KEYS, format: 0, ascending: true, batches: self.keys }];
         for (at, batches) in codec.live_columns().iter().zip(self.columns) {
             let bytes: usize = batches.iter().map(|batch| batch.get_buffer_memory_size()).sum();
             let is_wide = bytes > BLOCK_BYTES.max(self.rows * WIDE_BYTES);
             if let Some(id) = codec.copy_form().column(*at).filter(|_| !is_wide) {
-                let (form, batches) = stored::to_file(codec.column_type(*at).oid, batches);
-                columns.push(NewColumn { id, form, ascending: false, batches });
+                let (format, batches) = stored::to_file(codec.column_type(*at).oid, batches);
+                columns.push(NewColumn { id, format, ascending: false, batches });
             }
         }
         columns

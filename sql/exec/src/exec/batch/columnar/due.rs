@@ -35,7 +35,7 @@ pub(super) struct Stretch {
 /// Whether a segment has so many changes that it is due.
 pub(in crate::exec::batch) fn is_worn(segment: &Segment) -> bool {
     let rows = segment.contents.rows;
-    segment.marks() > rows / CHANGED_PART || segment.pay(0) > BUILD_COST * rows as u64
+    segment.delta_keys() > rows / CHANGED_PART || segment.pay(0) > BUILD_COST * rows as u64
 }
 
 /// Rows between segments from which on they are due.
@@ -86,9 +86,9 @@ fn joined(before: Option<Stretch>, own: Stretch) -> Stretch {
 }
 
 fn has_rows(copies: Copies<'_>, span: &Span, min: usize) -> Result<bool> {
-    let mut draft = copies.draft(span)?;
+    let mut segment_builder = copies.segment_builder(span)?;
     for _ in 0..min {
-        if !draft.next(|_, _| ())? {
+        if !segment_builder.next(|_, _| ())? {
             return Ok(false);
         }
     }

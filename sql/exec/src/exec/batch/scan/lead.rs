@@ -172,7 +172,7 @@ impl Best {
     ) -> bool {
         let all = self.0.lock();
         leads.iter().enumerate().all(|(at, lead)| {
-            let Some(chunk) = chunk(lead.output).filter(|chunk| chunk.form == PLAIN) else { return false };
+            let Some(chunk) = chunk(lead.output).filter(|chunk| chunk.format == PLAIN) else { return false };
             let both = all.get(at).copied().flatten().zip(lead.end(&chunk.zone));
             chunk.nulls == rows || both.is_some_and(|(best, end)| lead.better(best, end) == best)
         })

@@ -201,7 +201,7 @@ impl<'r> SegmentRead<'r> {
             self.damage = Some(error);
             SqlError::internal("a damaged segment")
         })?;
-        let batches = batches.into_iter().map(|batch| stored::from_file(ty, chunk.form, batch));
+        let batches = batches.into_iter().map(|batch| stored::from_file(ty, chunk.format, batch));
         let batches: Arc<[ArrayRef]> = batches.collect::<Result<_>>()?;
         self.keep(slot, Kept::Batches(batches.clone()), memory_of(&batches));
         Ok(batches)

@@ -78,7 +78,7 @@ fn chunk_of<'c>(expr: &Expr, chunks: Chunks<'_, 'c>) -> Option<&'c Chunk> {
 }
 
 fn may_compare(chunk: &Chunk, op: Operator, value: &ScalarValue) -> bool {
-    let Some((min, max)) = beside(&chunk.zone, value).filter(|_| chunk.form == PLAIN) else { return true };
+    let Some((min, max)) = beside(&chunk.zone, value).filter(|_| chunk.format == PLAIN) else { return true };
     match op {
         Operator::Eq => min.is_le() && max.is_ge(),
         Operator::NotEq => min.is_ne() || max.is_ne(),

@@ -46,7 +46,7 @@ impl Watch {
 }
 
 /// A cursor over the rows of a span. It pins files and memory: keep it for seconds at most.
-pub struct Draft {
+pub struct SegmentBuilder {
     iter: LsmIter,
     /// The iterator is positioned at the newest version of a key.
     valid: bool,
@@ -57,13 +57,13 @@ pub struct Draft {
     key: Vec<u8>,
 }
 
-impl Draft {
-    pub(super) fn open(snapshot: &LsmSnapshot, watch: Arc<Watch>) -> Result<Draft> {
+impl SegmentBuilder {
+    pub(super) fn open(snapshot: &LsmSnapshot, watch: Arc<Watch>) -> Result<SegmentBuilder> {
         // Without an upper bound: versions of a key below `hi` may lie above it.
         let lo = &watch.span.lo;
         let mut iter = snapshot.iter(Space::Data, &Span { lo: lo.clone(), hi: vec![] }, ReadMode::Block)?;
         let valid = iter.seek_ge(lo)?;
-        Ok(Draft { iter, valid, watch, newest: Ts::ZERO, key: vec![] })
+        Ok(SegmentBuilder { iter, valid, watch, newest: Ts::ZERO, key: vec![] })
     }
 
     /// Shows the next key and its row; `false`: there is none.

@@ -16,7 +16,7 @@ pub(super) const SLICE_BYTES: u64 = 1 << 20;
 /// A node counts its bytes in 32 bits, and may hold a few of the longest keys.
 const MAX_KEY_BYTES: usize = 256 << 20;
 
-pub(super) struct Draft<'d> {
+pub(super) struct TreeBuilder<'d> {
     pub(super) view: View,
     pub(super) editor: Editor<'d>,
     output: Output<'d>,
@@ -29,16 +29,16 @@ pub(super) struct Draft<'d> {
     pub(super) collected: Collected,
 }
 
-impl<'d> Draft<'d> {
+impl<'d> TreeBuilder<'d> {
     pub(super) fn after(
         base: &'d View,
         allocator: &'d mut Allocator,
         dirty_bytes: u64,
         mode: ReadMode,
-    ) -> Draft<'d> {
+    ) -> TreeBuilder<'d> {
         let View { pages, number, roots, states, applied_bytes } = base;
         let (number, applied_bytes) = (number + 1, *applied_bytes);
-        Draft {
+        TreeBuilder {
             view: View {
                 pages: pages.clone(),
                 number,
