@@ -28,7 +28,7 @@ const TICKS: f64 = 100.0;
 const DEPTH: usize = 2;
 
 type Request = (WriteBatch, oneshot::Sender<()>);
-type Turn = (Vec<LogEntry>, Vec<Request>);
+type Iteration = (Vec<LogEntry>, Vec<Request>);
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Threads {
@@ -57,9 +57,9 @@ impl Loop {
                 node.propose(FIRST_DATA, batch).await.expect("committed");
             }
             Loop::Parts(sender, _) => {
-                let (answer, answered) = oneshot::channel();
-                sender.send((batch, answer)).expect("the loop runs");
-                answered.await.expect("answered");
+                let (reply, replied) = oneshot::channel();
+                sender.send((batch, reply)).expect("the loop runs");
+                replied.await.expect("answered");
             }
         }
     }
@@ -96,7 +96,7 @@ fn spawn(
     engine: Arc<AnyEngine>,
     syncs: Arc<Syncs>,
 ) {
-    let (to_log, turns) = bounded(DEPTH);
+    let (to_log, iterations) = bounded(DEPTH);
     let (to_apply, synced) = bounded(DEPTH);
     let mut log = Log { log, syncs };
     let mut gather = Gather { requests, index: 0 };
@@ -104,34 +104,34 @@ fn spawn(
         Threads::Node => {}
         Threads::One => {
             std::thread::spawn(move || {
-                while let Some(turn) = gather.turn() {
-                    log.write(&turn);
-                    apply(&engine, turn);
+                while let Some(iteration) = gather.iteration() {
+                    log.write(&iteration);
+                    apply(&engine, iteration);
                 }
             });
         }
         Threads::Apply => {
             std::thread::spawn(move || {
-                while let Some(turn) = gather.turn() {
-                    log.write(&turn);
-                    to_apply.send(turn).expect("the apply thread runs");
+                while let Some(iteration) = gather.iteration() {
+                    log.write(&iteration);
+                    to_apply.send(iteration).expect("the apply thread runs");
                 }
             });
-            std::thread::spawn(move || synced.iter().for_each(|turn| apply(&engine, turn)));
+            std::thread::spawn(move || synced.iter().for_each(|iteration| apply(&engine, iteration)));
         }
         Threads::Three => {
             std::thread::spawn(move || {
-                while let Some(turn) = gather.turn() {
-                    to_log.send(turn).expect("the log thread runs");
+                while let Some(iteration) = gather.iteration() {
+                    to_log.send(iteration).expect("the log thread runs");
                 }
             });
             std::thread::spawn(move || {
-                for turn in turns {
-                    log.write(&turn);
-                    to_apply.send(turn).expect("the apply thread runs");
+                for iteration in iterations {
+                    log.write(&iteration);
+                    to_apply.send(iteration).expect("the apply thread runs");
                 }
             });
-            std::thread::spawn(move || synced.iter().for_each(|turn| apply(&engine, turn)));
+            std::thread::spawn(move || synced.iter().for_each(|iteration| apply(&engine, iteration)));
         }
     }
 }
@@ -143,7 +143,7 @@ struct Gather {
 
 impl Gather {
     /// Everything that waits; `None` when all proposers are gone.
-    fn turn(&mut self) -> Option<Turn> {
+    fn iteration(&mut self) -> Option<Iteration> {
         let mut requests = vec![self.requests.recv().ok()?];
         requests.extend(self.requests.try_iter());
         let entries = requests.iter().map(|(batch, _)| {
@@ -161,7 +161,7 @@ struct Log {
 }
 
 impl Log {
-    fn write(&mut self, (entries, _): &Turn) {
+    fn write(&mut self, (entries, _): &Iteration) {
         let mut batch = LogBatch::new();
         batch.append(FIRST_DATA, entries);
         let commit = entries.first().map_or(0, |e| e.index - 1);
@@ -174,13 +174,13 @@ impl Log {
     }
 }
 
-fn apply(engine: &AnyEngine, (entries, requests): Turn) {
+fn apply(engine: &AnyEngine, (entries, requests): Iteration) {
     let states = entries.iter().map(|e| ApplyState { applied: e.index, term: e.term });
-    let turn: Vec<_> =
+    let iteration: Vec<_> =
         requests.iter().zip(states).map(|((batch, _), state)| (FIRST_DATA, batch, state)).collect();
-    engine.apply(&turn).expect("apply");
-    for (_, answer) in requests {
-        let _ = answer.send(());
+    engine.apply(&iteration).expect("apply");
+    for (_, reply) in requests {
+        let _ = reply.send(());
     }
 }
 
@@ -206,7 +206,7 @@ fn cpu() -> f64 {
     (field(11) + field(12)) / TICKS
 }
 
-struct Figures {
+struct Results {
     tps: f64,
     per_sync: f64,
     cpu_micros: f64,
@@ -214,7 +214,7 @@ struct Figures {
     sync_micros: f64,
 }
 
-fn measure(dir: &Path, threads: Threads, proposers: usize, time: Duration) -> Figures {
+fn measure(dir: &Path, threads: Threads, proposers: usize, time: Duration) -> Results {
     let dir = tempfile::tempdir_in(dir).expect("a directory");
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).build().expect("runtime");
     let work = Arc::new(open(dir.path(), threads));
@@ -237,7 +237,7 @@ fn measure(dir: &Path, threads: Threads, proposers: usize, time: Duration) -> Fi
     let syncs = (work.syncs().0 - syncs_before.0) as f64;
     let sync_nanos = (work.syncs().1 - syncs_before.1) as f64;
     let commits = commits as f64;
-    Figures {
+    Results {
         tps: commits / elapsed.as_secs_f64(),
         per_sync: commits / syncs,
         cpu_micros: cpu * 1e6 / commits,
@@ -257,14 +257,14 @@ fn main() {
     let seconds = args.next().map_or(2.0, |s| s.parse().expect("seconds"));
     let kinds = [Threads::Node, Threads::One, Threads::Apply, Threads::Three];
     for proposers in PROPOSERS {
-        let mut figures: Vec<Vec<Figures>> = kinds.iter().map(|_| vec![]).collect();
+        let mut results: Vec<Vec<Results>> = kinds.iter().map(|_| vec![]).collect();
         for _ in 0..ROUNDS {
-            for (kind, figures) in kinds.iter().zip(&mut figures) {
-                figures.push(measure(Path::new(&dir), *kind, proposers, Duration::from_secs_f64(seconds)));
+            for (kind, results) in kinds.iter().zip(&mut results) {
+                results.push(measure(Path::new(&dir), *kind, proposers, Duration::from_secs_f64(seconds)));
             }
         }
-        for (kind, figures) in kinds.iter().zip(&figures) {
-            let of = |f: fn(&Figures) -> f64| median(figures.iter().map(f).collect());
+        for (kind, results) in kinds.iter().zip(&results) {
+            let of = |f: fn(&Results) -> f64| median(results.iter().map(f).collect());
             let (tps, per_sync, cpu) = (of(|f| f.tps), of(|f| f.per_sync), of(|f| f.cpu_micros));
             let (sync, latency) = (of(|f| f.sync_micros), of(|f| f.latency_micros));
             let around = of(|f| f.latency_micros - f.sync_micros);

@@ -5,9 +5,9 @@
 //! and the waiters get their replies. `split` makes two ranges of one, `cut` lets old entries go, sooner when the `disk` fills
 //! up. `open` brings a node back: engine, log and groups are compared and the log replayed.
 //!
-//! With other nodes: `elect` wins the meta group and then all others, `office` begins and ends the lease. The leader looks
+//! With other nodes: `elect` wins the meta group and then all others, `lease_state` begins and ends the lease. The leader looks
 //! after its followers (`follow_up`, `catch_up`) and who they are (`replicas`), and gives up when its entries do not reach them
-//! (`starve`); they take snapshots in (`install`). While nothing happens no timer looks at a range (`rest`). `recover` is
+//! (`stall_check`); they take snapshots in (`install`). While nothing happens no timer looks at a range (`quiesce`). `recover` is
 //! for when most nodes are lost.
 //!
 //! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler notified ->
@@ -25,13 +25,13 @@ mod disk;
 mod elect;
 mod follow_up;
 mod install;
-mod office;
+mod lease_state;
 mod open;
 mod recover;
 mod replicas;
-mod rest;
+mod quiesce;
 mod split;
-mod starve;
+mod stall_check;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -44,10 +44,10 @@ use storage::log::RaftLog;
 
 use crate::command::{Command, Split};
 use crate::descriptor::Role;
-use crate::group::{Group, Lead, Origin, SharedLog};
+use crate::group::{Group, Leadership, Origin, SharedLog};
 use crate::keys::META;
 use crate::metrics::Counters;
-use crate::snapshot::{Inbox, Marks};
+use crate::snapshot::{Inbox, AppliedIndexes};
 use crate::transport::{Frame, Transport};
 use crate::{
     Applied, Env, Liveness, Members, NodeId, ProposeError, RangeHandler, Ranges, ReserveOptions, Result,
@@ -56,7 +56,7 @@ use crate::{
 pub(crate) use disk::durable_indexes;
 pub use follow_up::{Follower, Followers};
 pub use install::covers;
-use office::Office;
+use lease_state::LeaseState;
 pub use recover::Recovery;
 
 /// What happens to a driver from outside. `W` identifies a waiter.
@@ -87,12 +87,12 @@ pub enum Event<W> {
     HandOver,
     /// Completes when this node has reached these applied indexes of another node, and the handler has been notified.
     Reach {
-        marks: Marks,
+        applied_indexes: AppliedIndexes,
         waiter: W,
     },
     /// A snapshot lies in the inbox. Rejected when it would take back what this node has applied.
     Install {
-        marks: Marks,
+        applied_indexes: AppliedIndexes,
         waiter: W,
     },
     /// What became of `Transport::send_snapshot`.
@@ -130,13 +130,13 @@ pub enum Step {
 
 /// Faults put in on purpose, to show that the tests see them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PlantedBug {
+pub enum InjectedBug {
     /// The applied index reaches the engine in a batch of its own, ahead of the data.
     IndexApartFromData,
     /// The log is cut to what is applied instead of what the engine holds durably.
     CutToApplied,
     /// Proposers are acknowledged when their entry is appended.
-    AnswerBeforeSync,
+    ReplyBeforeSync,
     /// Votes and acknowledgements leave before the sync.
     AckBeforeSync,
     /// Batches that name files of the leader are replicated.
@@ -146,11 +146,11 @@ pub enum PlantedBug {
     /// A lease stays valid without acknowledgements.
     LeaseNeverLapses,
     /// A node votes at once after its start.
-    RestartForgetsPromise,
+    RestartForgetsLeaseAck,
     /// Entries go to the followers before the leader's log has had room for them.
     SentBeforeRejected,
     /// A follower cuts the log of each range without regard to the others.
-    CutAcrossLine,
+    CutPastTruncationPoint,
     /// Ranges change their voters by way of one set of the old and the new ones.
     UnionOfVoters,
     /// There is no reserve, and a full disk releases log only after a checkpoint.
@@ -171,7 +171,7 @@ pub struct Parts {
     /// `None`: no disk space is held back.
     pub reserve: Option<ReserveOptions>,
     /// Always `None` outside tests.
-    pub planted: Option<PlantedBug>,
+    pub injected: Option<InjectedBug>,
 }
 
 /// What a node needs to be one of several.
@@ -217,21 +217,21 @@ pub struct Driver<W> {
     network: Option<Network>,
     shared: Arc<Shared>,
     groups: BTreeMap<RangeId, Group<W>>,
-    office: Office,
+    lease_state: LeaseState,
     timers: elect::Timers,
     /// Snapshots in transit to followers, or just arrived there.
     transfers: BTreeMap<NodeId, follow_up::Transfer>,
     catch_up: catch_up::CatchUp,
-    hunger: starve::Hunger,
-    lines: cut::Lines,
+    stalled_voters: stall_check::StalledVoters,
+    truncation_points: cut::TruncationPoints,
     disk: disk::DiskState,
-    rest: rest::Rest,
+    quiesce: quiesce::Quiescence,
     work: Work<W>,
-    answers: Vec<(W, Result<Applied, ProposeError>)>,
+    replies: Vec<(W, Result<Applied, ProposeError>)>,
     /// Set while the log's device is full: proposals are rejected until then.
     full_until: Option<Duration>,
     applied_bytes: u64,
-    planted: Option<PlantedBug>,
+    injected: Option<InjectedBug>,
 }
 
 /// What `advance` has to do.
@@ -243,7 +243,7 @@ struct Work<W> {
     unsynced: Option<append::Task>,
     commits: VecDeque<(RangeId, Entry)>,
     /// What was found while applying was tried and the engine was full: not looked up twice.
-    turn: Vec<apply::Committed<W>>,
+    iteration: Vec<apply::Committed<W>>,
     /// How far the engine is durable, to be passed on to the log.
     durable: Vec<(RangeId, u64)>,
     install: Option<install::Install<W>>,
@@ -259,7 +259,7 @@ impl<W> Default for Work<W> {
             task: append::Task::default(),
             unsynced: None,
             commits: VecDeque::new(),
-            turn: vec![],
+            iteration: vec![],
             durable: vec![],
             install: None,
             reaches: vec![],
@@ -283,8 +283,8 @@ impl<W> Driver<W> {
             Event::Tick => self.tick(),
             Event::Frames(from, frames) => frames.into_iter().for_each(|frame| self.receive(from, frame)),
             Event::HandOver => self.hand_over(),
-            Event::Reach { marks, waiter } => self.reach(marks, waiter),
-            Event::Install { marks, waiter } => self.offer_snapshot(marks, waiter),
+            Event::Reach { applied_indexes, waiter } => self.reach(applied_indexes, waiter),
+            Event::Install { applied_indexes, waiter } => self.offer_snapshot(applied_indexes, waiter),
             Event::SnapshotSent { to, installed } => self.snapshot_sent(to, installed),
         }
     }
@@ -311,15 +311,15 @@ impl<W> Driver<W> {
             self.sync()?;
             return Ok(Step::Synced);
         }
-        if self.work.install.is_some() && self.work.turn.is_empty() {
+        if self.work.install.is_some() && self.work.iteration.is_empty() {
             self.install()?;
             return Ok(Step::Applied);
         }
         loop {
             self.collect();
             // A leader has clients waiting for what is committed, a follower has its leader waiting for the sync.
-            let acknowledges = self.work.task.must_sync() && matches!(self.office, Office::Following);
-            if !self.work.turn.is_empty() || !self.work.commits.is_empty() && !acknowledges {
+            let acknowledges = self.work.task.must_sync() && matches!(self.lease_state, LeaseState::Following);
+            if !self.work.iteration.is_empty() || !self.work.commits.is_empty() && !acknowledges {
                 self.apply()?;
                 return Ok(Step::Applied);
             }
@@ -335,8 +335,8 @@ impl<W> Driver<W> {
     }
 
     /// Takes the replies that are due.
-    pub fn take_answers(&mut self) -> Vec<(W, Result<Applied, ProposeError>)> {
-        std::mem::take(&mut self.answers)
+    pub fn take_replies(&mut self) -> Vec<(W, Result<Applied, ProposeError>)> {
+        std::mem::take(&mut self.replies)
     }
 
     /// Bytes applied since this was last called.
@@ -361,12 +361,12 @@ impl<W> Driver<W> {
     /// A proposal from above.
     fn offer(&mut self, term: Term, route: Route, command: Command, waiter: W) {
         self.watch_disk();
-        let any_term = self.planted == Some(PlantedBug::TermUnchecked);
+        let any_term = self.injected == Some(InjectedBug::TermUnchecked);
         let names_files = matches!(&command, Command::Write(batch) if batch.is_load())
-            && self.planted != Some(PlantedBug::FilesByName);
-        let rejected = match self.groups.get(&route.range).map(|group| group.lead) {
+            && self.injected != Some(InjectedBug::FilesByName);
+        let rejected = match self.groups.get(&route.range).map(|group| group.leadership) {
             _ if !self.lease().is_some_and(|lease| any_term || lease.term() == term) => {
-                ProposeError::LeadLost
+                ProposeError::LeadershipLost
             }
             _ if names_files && self.network.is_some() => ProposeError::LocalFiles,
             // After a recovery the allocator of ids may know less than the ranges do.
@@ -375,13 +375,13 @@ impl<W> Driver<W> {
             }
             _ if !self.is_current(route) => ProposeError::RangeChanged,
             _ if !self.disk.admits(&command) => ProposeError::DiskFull,
-            Some(Lead::Served) => {
+            Some(Leadership::Served) => {
                 return self.propose(route.range, command, Origin::Client(waiter));
             }
             _ if self.is_full() => ProposeError::DiskFull,
             _ => ProposeError::NotLeader,
         };
-        self.answer(Origin::Client(waiter), Err(rejected));
+        self.reply(Origin::Client(waiter), Err(rejected));
     }
 
     fn propose(&mut self, range: RangeId, command: Command, origin: Origin<W>) {
@@ -393,7 +393,7 @@ impl<W> Driver<W> {
         };
         match proposed {
             Ok(()) => self.touch(range),
-            Err((origin, error)) => self.answer(origin, Err(error)),
+            Err((origin, error)) => self.reply(origin, Err(error)),
         }
     }
 
@@ -404,9 +404,9 @@ impl<W> Driver<W> {
         unchanged && self.groups.get(&route.range).is_some_and(|group| !group.is_splitting())
     }
 
-    fn answer(&mut self, origin: Origin<W>, result: Result<Applied, ProposeError>) {
+    fn reply(&mut self, origin: Origin<W>, result: Result<Applied, ProposeError>) {
         match origin {
-            Origin::Client(waiter) => self.answers.push((waiter, result)),
+            Origin::Client(waiter) => self.replies.push((waiter, result)),
             _ if result.is_ok() => {}
             Origin::TsoLimit(_) => self.tso.rejected(),
             Origin::Descriptor | Origin::Opening { .. } => self.resign(None),
@@ -422,7 +422,7 @@ impl<W> Driver<W> {
         if !std::mem::replace(&mut group.queued, true) {
             self.work.dirty.push(range);
         }
-        self.rest.stir();
+        self.quiesce.wake();
     }
 
     /// Does something to a group, which may then have work.

@@ -48,7 +48,7 @@ pub enum Error {
     #[error("range is not ready")]
     NotReady,
     /// The limit of the timestamp oracle could not be moved on for a long time: the disk hangs.
-    #[error("timestamp oracle has run out of timestamps and the log does not answer")]
+    #[error("timestamp oracle has run out of timestamps and the log does not respond")]
     TimestampsExhausted,
     #[error("node is shutting down")]
     ShuttingDown,
@@ -77,8 +77,8 @@ pub enum ProposeError {
     #[error("not the leader of the range")]
     NotLeader,
     /// The lease under which the batch was validated is over: it must not be retried.
-    #[error("this node has lost the lead")]
-    LeadLost,
+    #[error("this node has lost leadership")]
+    LeadershipLost,
     /// The batch names files, which only this node has, and the range has other replicas.
     #[error("files cannot be loaded into a range that is replicated")]
     LocalFiles,

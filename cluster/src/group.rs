@@ -2,10 +2,10 @@
 //!
 //! A group is a pure machine. Proposals, messages and `campaign` step it; `collect` moves what it wants done (entries to write,
 //! hard state, committed entries, messages) into the driver's task; `persisted` and `applied` notify it that the driver has
-//! done so. It is never ticked: the driver says when to campaign (`ballot`) and when to look after followers (`followers`), and
+//! done so. It is never ticked: the driver says when to campaign (`vote`) and when to look after followers (`followers`), and
 //! a group that nobody speaks to costs nothing.
 
-mod ballot;
+mod vote;
 mod followers;
 mod logger;
 mod store;
@@ -21,7 +21,7 @@ use crate::command::Command;
 use crate::limits::{MAX_BATCH_BYTES, MAX_COMMITTED_BYTES, MAX_QUEUED_BYTES};
 use crate::{Error, NodeId, ProposeError, Result};
 
-use ballot::Candidacy;
+use vote::Candidacy;
 pub(crate) use store::{GroupLog, SharedLog, from_raft, to_raft};
 
 /// Ticks are required by the library's configuration; nothing ticks.
@@ -55,7 +55,7 @@ pub(crate) struct Waiting<W> {
 
 /// How far this node has come with leading the range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Lead {
+pub(crate) enum Leadership {
     /// Not leader, or the first entry of the term is not applied yet.
     None,
     /// Everything before this leader's term is applied.
@@ -66,9 +66,9 @@ pub(crate) enum Lead {
 
 pub(crate) struct Group<W> {
     pub(crate) range: RangeId,
-    pub(crate) lead: Lead,
+    pub(crate) leadership: Leadership,
     /// Every replica holds the log up to here, as the leader said last.
-    pub(crate) kept: u64,
+    pub(crate) retained: u64,
     candidacy: Candidacy,
     /// The driver has the group on its list of those with something to do.
     pub(crate) queued: bool,
@@ -120,8 +120,8 @@ impl<W> Group<W> {
             .map_err(|e| Error::Raft { range, what: e.to_string() })?;
         Ok(Group {
             range,
-            lead: Lead::None,
-            kept: 0,
+            leadership: Leadership::None,
+            retained: 0,
             candidacy: Candidacy::default(),
             queued: false,
             durable_term: raw.raft.term,
@@ -189,7 +189,7 @@ impl<W> Group<W> {
 
     /// Takes what raft wants done. Entries are readable through the group's log from here on.
     pub(crate) fn collect(&mut self) -> Option<Collected> {
-        self.raw.mut_store().end_turn();
+        self.raw.mut_store().end_iteration();
         if !self.raw.has_ready() {
             return None;
         }
@@ -202,7 +202,7 @@ impl<W> Group<W> {
             early: ready.take_messages(),
             late: ready.take_persisted_messages(),
         };
-        self.tell_cut(&mut collected.early);
+        self.announce_truncation(&mut collected.early);
         self.number_heartbeats(&mut collected.early);
         if !self.is_term_durable() {
             collected.late.append(&mut collected.early);
@@ -258,7 +258,7 @@ impl<W> Group<W> {
     }
 
     /// Whether `entry` is the one raft made when this node became leader.
-    pub(crate) fn begins_lead(&self, entry: &Entry) -> bool {
+    pub(crate) fn begins_leadership(&self, entry: &Entry) -> bool {
         let is_empty = entry.entry_type == EntryType::EntryNormal && entry.data.is_empty();
         is_empty && self.leads() && entry.term == self.raw.raft.term
     }

@@ -31,7 +31,7 @@ const DESCRIPTOR: u8 = 0x00;
 const TSO_LIMIT: u8 = 0x10;
 const ALLOCATOR: u8 = 0x11;
 const NODE: u8 = 0x12;
-const FORMS: u8 = 0x13;
+const FEATURES: u8 = 0x13;
 /// First tag byte of range-local keys that the layer above names.
 pub const UPPER_TAGS: u8 = 0x80;
 
@@ -64,8 +64,8 @@ pub(crate) fn node(id: NodeId) -> Vec<u8> {
     key
 }
 
-pub(crate) fn forms() -> Vec<u8> {
-    range_local(META, FORMS)
+pub(crate) fn features() -> Vec<u8> {
+    range_local(META, FEATURES)
 }
 
 /// The records of all nodes.

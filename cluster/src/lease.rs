@@ -15,7 +15,7 @@ pub struct Term(pub u64);
 
 /// Who serves, as far as this node knows.
 #[derive(Clone, Debug, Default)]
-pub enum Seat {
+pub enum Leaseholder {
     /// Nobody, or nobody who can be heard.
     #[default]
     Vacant,
@@ -23,12 +23,12 @@ pub enum Seat {
     At(NodeId, Term),
 }
 
-impl Seat {
+impl Leaseholder {
     pub fn term(&self) -> Option<Term> {
         match self {
-            Seat::Vacant => None,
-            Seat::Here(lease) => Some(lease.term),
-            Seat::At(_, term) => Some(*term),
+            Leaseholder::Vacant => None,
+            Leaseholder::Here(lease) => Some(lease.term),
+            Leaseholder::At(_, term) => Some(*term),
         }
     }
 }

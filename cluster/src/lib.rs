@@ -56,7 +56,7 @@ pub use descriptor::Descriptor;
 pub use env::{Env, SystemEnv};
 pub use error::{Error, ProposeError, Result};
 pub use handler::{NoHandler, RangeHandler};
-pub use lease::{Lease, Seat, Term};
+pub use lease::{Lease, Leaseholder, Term};
 pub use liveness::Liveness;
 pub use members::Members;
 pub use metrics::NodeMetrics;
@@ -71,7 +71,7 @@ pub struct NodeId(pub u64);
 
 impl NodeId {
     /// The node that a cluster begins with.
-    pub const FOUNDER: NodeId = NodeId(1);
+    pub const FIRST_NODE: NodeId = NodeId(1);
 }
 
 /// The position of a batch in the log of its range. The engine holds the batch.

@@ -9,9 +9,9 @@ pub const MAX_BATCH_BYTES: usize = 65 << 20;
 /// nothing else waits.
 pub const MAX_QUEUED_BYTES: usize = 32 << 20;
 /// Events taken from the mailbox in one iteration: bounds the latency of the first one.
-pub const MAX_TURN_EVENTS: usize = 4096;
+pub const MAX_ITERATION_EVENTS: usize = 4096;
 /// Bytes of proposals taken in one iteration: bounds the log record and the engine batch.
-pub const MAX_TURN_BYTES: usize = 8 << 20;
+pub const MAX_ITERATION_BYTES: usize = 8 << 20;
 /// Committed entries handed out at once: bounds the memory of one engine batch.
 pub const MAX_COMMITTED_BYTES: u64 = 8 << 20;
 /// Entries read from the log at once when it is replayed.
@@ -42,33 +42,33 @@ pub const LOW_DISK_TRANSFER_DELAY: Duration = Duration::from_secs(1);
 /// filled the disk briefly.
 pub const LOW_DISK_KEEP_LOG_FOR: Duration = Duration::from_secs(15);
 /// A full disk is logged so often at most.
-pub const TELL_FULL_EVERY: Duration = Duration::from_secs(10);
+pub const DISK_FULL_LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Quiet time after which the last record of the log is sealed.
 pub const SEAL_AFTER: Duration = Duration::from_millis(20);
 
 /// How often loop and liveness of a node with a network look at the clock: the grain of all times below.
 pub const TICK: Duration = Duration::from_millis(20);
 /// How often a leader requests lease acknowledgements, and looks after followers that are behind.
-pub const BEAT_EVERY: Duration = Duration::from_millis(100);
+pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a node that has acknowledged a heartbeat votes for nobody: what a failover takes at least.
-pub const PROMISE: Duration = Duration::from_millis(500);
+pub const LEASE_ACK_DURATION: Duration = Duration::from_millis(500);
 /// How long the leader relies on that: seven eighths, for clocks that differ in rate.
-pub const PROMISE_COUNTED: Duration = Duration::from_micros(437_500);
+pub const LEASE_DURATION: Duration = Duration::from_micros(437_500);
 /// A leader whose lease has not been valid for so long gives up. Until then its clients wait.
 pub const LAPSE: Duration = Duration::from_secs(1);
 /// A leader whose disk has not responded for so long stops sending heartbeats.
 pub const SYNC_STALL: Duration = Duration::from_millis(250);
 /// A node whose loop has been in one iteration for so long counts as dead: above what the engine stalls under load.
-pub const TURN_STALL: Duration = Duration::from_secs(10);
+pub const ITERATION_STALL: Duration = Duration::from_secs(10);
 /// A node that has not been heard for so long is not live.
 pub const SILENCE: Duration = Duration::from_secs(1);
 /// A connection that has shown no sign of carrying what is sent for so long is recreated.
-pub const SILENT_LINK: Duration = Duration::from_secs(2);
+pub const LINK_TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for one that carries clients, whose transactions end with it.
-pub const SILENT_CLIENT_LINK: Duration = Duration::from_secs(8);
+pub const CLIENT_LINK_TIMEOUT: Duration = Duration::from_secs(8);
 /// A leader gives up when voters that it needs have acknowledged its heartbeats and taken none of its entries for so long:
-/// above `SILENT_LINK`, since a new connection may help.
-pub const STARVED_FOR: Duration = Duration::from_secs(3);
+/// above `LINK_TIMEOUT`, since a new connection may help.
+pub const REPLICATION_STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// It waits a second longer for each so many bytes that are not committed: a slow link is not a broken one.
 pub const SLOWEST_LINK_BYTES: usize = 1 << 20;
 /// A disk counts as full for so long after it has rejected something: above the pauses before it is retried.
@@ -76,7 +76,7 @@ pub const FULL_FOR: Duration = Duration::from_secs(1);
 /// Time between the candidacies of two ranks: above what an election takes.
 pub const RANK_DELAY: Duration = Duration::from_millis(80);
 /// Pause before a candidate retries a pre-vote that got no response. A pre-vote writes nothing.
-pub const ASK_AGAIN: Duration = Duration::from_millis(40);
+pub const PRE_VOTE_RETRY_INTERVAL: Duration = Duration::from_millis(40);
 /// How long a node that has voted leaves the election alone; doubled with each that fails, up to three times.
 pub const ELECTION: Duration = Duration::from_millis(250);
 /// How much later a node campaigns that had better not lead: it drains, or has just given up.
@@ -84,15 +84,15 @@ pub const RELUCTANCE: Duration = Duration::from_millis(600);
 /// For how long a node that has given up is reluctant.
 pub const RELUCTANT_FOR: Duration = Duration::from_secs(5);
 /// The leader of the meta group gives up when it has not won all ranges by then.
-pub const GATHER_LIMIT: Duration = Duration::from_secs(2);
+pub const GATHER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a leader that hands over waits for a follower to hold all of its log.
-pub const HAND_OVER_LIMIT: Duration = Duration::from_millis(500);
+pub const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Pause between two snapshots for one node.
 pub const SNAPSHOT_PAUSE: Duration = Duration::from_millis(500);
 /// Bytes of one piece of a snapshot, in memory and on the wire.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 /// Timeout of a wait for a node to reach given applied indexes.
-pub const REACH_LIMIT: Duration = Duration::from_secs(2);
+pub const REACH_TIMEOUT: Duration = Duration::from_secs(2);
 /// A follower is in sync while it holds what was committed so many heartbeats ago: about what a commit would wait for it.
 pub const IN_SYNC_HEARTBEATS: usize = 3;
 /// A follower counts as caught up for so long after it was last in sync: one large commit or slow fsync changes nothing.
@@ -100,7 +100,7 @@ pub const CAUGHT_UP_FOR: Duration = Duration::from_secs(1);
 /// Entries travel in messages of about this size, so that a follower on a slow link keeps acknowledging them.
 pub const APPEND_MESSAGE_BYTES: usize = 256 << 10;
 /// Bytes of log that are retained for a live follower. For a dead one, the log's own size is the bound.
-pub const MAX_KEPT_BYTES: u64 = 4 << 30;
+pub const MAX_RETAINED_BYTES: u64 = 4 << 30;
 /// Bytes of frames that wait to go to one node, and that wait for this node's loop: three of the largest entries.
 pub const MAX_FRAME_QUEUE_BYTES: usize = 3 * MAX_BATCH_BYTES;
 /// Nodes of a cluster, without the removed ones.

@@ -1,7 +1,7 @@
 //! Heartbeats and lease acknowledgements: they make a lease valid, and let followers detect that their leader is gone.
 //!
 //! The leader of the meta group sends a heartbeat to every node. A node that acknowledges it does not vote in the meta group,
-//! not even for itself, for [`PROMISE`] after receiving it. The leader counts each lease acknowledgement from when it sent the
+//! not even for itself, for [`LEASE_ACK_DURATION`] after receiving it. The leader counts each lease acknowledgement from when it sent the
 //! heartbeat, and for a shorter time: clocks may differ in rate by an eighth. Only durations of monotonic clocks count.
 //!
 //! Why two leases are never valid at once: a new leader needs the votes of a majority, which shares a node with the one that
@@ -12,9 +12,9 @@
 //! This machine runs beside the loop, so that a loop that applies a large batch keeps its lease. It stops sending heartbeats
 //! when the loop waits for its disk for too long: the others then elect another leader.
 //!
-//! One lock, held briefly; a [`Ballot`] holds it while raft casts a vote.
+//! One lock, held briefly; a [`VoteGuard`] holds it while raft casts a vote.
 
-mod lead;
+mod leadership;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,20 +24,20 @@ use std::time::Duration;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 
-use crate::driver::PlantedBug;
+use crate::driver::InjectedBug;
 use crate::lease::nanos;
 use crate::limits::{
-    BEAT_EVERY, CAUGHT_UP_FOR, FULL_FOR, IN_SYNC_HEARTBEATS, PROMISE, SYNC_STALL, TURN_STALL,
+    HEARTBEAT_INTERVAL, CAUGHT_UP_FOR, FULL_FOR, IN_SYNC_HEARTBEATS, LEASE_ACK_DURATION, SYNC_STALL, ITERATION_STALL,
 };
-use crate::transport::{Pulse, Transport, Trouble};
-use crate::{Env, Lease, NodeId, Seat, Term};
-use lead::Lead;
-pub(crate) use lead::Quorum;
+use crate::transport::{HeartbeatMessage, Transport, Trouble};
+use crate::{Env, Lease, NodeId, Leaseholder, Term};
+use leadership::Leadership;
+pub(crate) use leadership::Quorum;
 
 /// A trouble report comes with every heartbeat while it holds; some may be lost.
-const TROUBLE_FOR: Duration = BEAT_EVERY.saturating_mul(5);
+const TROUBLE_FOR: Duration = HEARTBEAT_INTERVAL.saturating_mul(5);
 /// A heartbeat that comes sooner after a start may speak of a time before it, when the node had missed nothing yet.
-const IN_SYNC_DELAY: Duration = BEAT_EVERY.saturating_mul(IN_SYNC_HEARTBEATS as u32 + 2);
+const IN_SYNC_DELAY: Duration = HEARTBEAT_INTERVAL.saturating_mul(IN_SYNC_HEARTBEATS as u32 + 2);
 
 /// See the module.
 pub struct Liveness {
@@ -45,20 +45,20 @@ pub struct Liveness {
     started_at: Duration,
     env: Arc<dyn Env>,
     transport: Option<Arc<dyn Transport>>,
-    state: Mutex<State>,
-    seat: watch::Sender<Seat>,
+    state: Mutex<LivenessState>,
+    leaseholder: watch::Sender<Leaseholder>,
     /// When the loop counts as stalled, for the disk and for any reason: nanoseconds, `u64::MAX` while it is not busy.
     disk_stalls_at: AtomicU64,
-    turn_stalls_at: AtomicU64,
-    planted: Option<PlantedBug>,
+    iteration_stalls_at: AtomicU64,
+    injected: Option<InjectedBug>,
 }
 
 #[derive(Default)]
-struct State {
+struct LivenessState {
     /// No lease of a lower term is acknowledged: this node has voted in it, or the leader before it has left.
     min_term: u64,
-    promise: Promise,
-    lead: Option<Lead>,
+    lease_ack: LeaseAck,
+    leadership: Option<Leadership>,
     /// The nodes to which a leader sends heartbeats.
     peers: Vec<NodeId>,
     /// This node holds no range yet.
@@ -79,7 +79,7 @@ struct State {
 
 /// The last lease acknowledgement, which may have expired.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Promise {
+pub(crate) struct LeaseAck {
     /// `None`: to whoever led before this process began.
     pub(crate) to: Option<NodeId>,
     pub(crate) until: Duration,
@@ -100,9 +100,9 @@ pub struct Heard {
 }
 
 /// Permission to vote in the meta group: no lease is acknowledged while it is held.
-pub(crate) struct Ballot<'l>(MutexGuard<'l, State>);
+pub(crate) struct VoteGuard<'l>(MutexGuard<'l, LivenessState>);
 
-impl Ballot<'_> {
+impl VoteGuard<'_> {
     /// Raft is in `term` now, and may have voted.
     pub(crate) fn cast(mut self, term: u64) {
         self.0.min_term = self.0.min_term.max(term);
@@ -114,27 +114,27 @@ impl Liveness {
         node: NodeId,
         env: Arc<dyn Env>,
         transport: Option<Arc<dyn Transport>>,
-        planted: Option<PlantedBug>,
+        injected: Option<InjectedBug>,
     ) -> Liveness {
-        let forgets = planted == Some(PlantedBug::RestartForgetsPromise);
-        let until = env.mono() + if forgets { Duration::ZERO } else { PROMISE };
-        let state = State { promise: Promise { until, ..Promise::default() }, ..State::default() };
+        let forgets = injected == Some(InjectedBug::RestartForgetsLeaseAck);
+        let until = env.mono() + if forgets { Duration::ZERO } else { LEASE_ACK_DURATION };
+        let state = LivenessState { lease_ack: LeaseAck { until, ..LeaseAck::default() }, ..LivenessState::default() };
         Liveness {
             node,
             started_at: env.mono(),
             env,
             transport,
             state: Mutex::new(state),
-            seat: watch::Sender::default(),
+            leaseholder: watch::Sender::default(),
             disk_stalls_at: AtomicU64::new(u64::MAX),
-            turn_stalls_at: AtomicU64::new(u64::MAX),
-            planted,
+            iteration_stalls_at: AtomicU64::new(u64::MAX),
+            injected,
         }
     }
 
     /// Follows who serves.
-    pub fn seat(&self) -> watch::Receiver<Seat> {
-        self.seat.subscribe()
+    pub fn leaseholder(&self) -> watch::Receiver<Leaseholder> {
+        self.leaseholder.subscribe()
     }
 
     pub fn heard(&self, node: NodeId) -> Option<Heard> {
@@ -158,52 +158,52 @@ impl Liveness {
     /// Whether this node serves, or its leader has lately called it in sync.
     pub fn is_caught_up(&self) -> bool {
         let state = self.state.lock();
-        state.lead.as_ref().and_then(Lead::lease).is_some() || self.env.mono() < state.caught_up_until
+        state.leadership.as_ref().and_then(Leadership::lease).is_some() || self.env.mono() < state.caught_up_until
     }
 
     /// Sends heartbeats and handles expired timers. To be called every [`TICK`](crate::limits::TICK).
     pub fn tick(&self) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
-        self.beat(&mut state, now);
+        self.send_heartbeats(&mut state, now);
         self.publish(&state, now);
     }
 
-    pub fn receive(&self, from: NodeId, pulse: Pulse) {
+    pub fn receive(&self, from: NodeId, heartbeat: HeartbeatMessage) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
         let heard = |is_blank, wall_millis: u64| {
             let clock_offset_millis = wall_millis.wrapping_sub(self.env.wall_millis()).cast_signed();
             Heard { at: now, is_blank, clock_offset_millis }
         };
-        match pulse {
-            Pulse::Beat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
+        match heartbeat {
+            HeartbeatMessage::Heartbeat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
                 state.heard.insert(from, heard(false, wall_millis));
-                let promise = Promise { to: Some(from), until: now + PROMISE, term, serves, successor: None };
-                self.support(&mut state, promise, sent, now);
-                if serves.is_some() && state.promise.term == term {
+                let lease_ack = LeaseAck { to: Some(from), until: now + LEASE_ACK_DURATION, term, serves, successor: None };
+                self.support(&mut state, lease_ack, sent, now);
+                if serves.is_some() && state.lease_ack.term == term {
                     state.is_spare = is_spare;
                     if is_in_sync && self.started_at + IN_SYNC_DELAY <= now {
                         state.caught_up_until = now + CAUGHT_UP_FOR;
                     }
                 }
                 if let Some(trouble) = self.own_trouble(&state, now) {
-                    self.send(from, Pulse::Trouble(trouble));
+                    self.send(from, HeartbeatMessage::Trouble(trouble));
                 }
             }
-            Pulse::Trouble(trouble) => {
+            HeartbeatMessage::Trouble(trouble) => {
                 state.troubles.insert(from, (trouble, now + TROUBLE_FOR));
             }
-            Pulse::Support { term, sent, is_blank, wall_millis } => {
+            HeartbeatMessage::LeaseAck { term, sent, is_blank, wall_millis } => {
                 state.heard.insert(from, heard(is_blank, wall_millis));
-                if let Some(lead) = &mut state.lead {
-                    lead.supported(from, term, sent);
+                if let Some(leadership) = &mut state.leadership {
+                    leadership.supported(from, term, sent);
                 }
                 self.renew(&state);
             }
-            Pulse::Release { term, successor } => {
+            HeartbeatMessage::Release { term, successor } => {
                 state.min_term = state.min_term.max(term.saturating_add(1));
-                let promise = &mut state.promise;
-                if promise.to == Some(from) && promise.term == term {
-                    (promise.until, promise.successor) = (promise.until.min(now), successor);
+                let lease_ack = &mut state.lease_ack;
+                if lease_ack.to == Some(from) && lease_ack.term == term {
+                    (lease_ack.until, lease_ack.successor) = (lease_ack.until.min(now), successor);
                 }
             }
         }
@@ -216,8 +216,8 @@ impl Liveness {
     }
 
     /// The loop begins an iteration, or has ended it.
-    pub fn turns(&self, since: Option<Duration>) {
-        self.turn_stalls_at.store(since.map_or(u64::MAX, |since| nanos(since + TURN_STALL)), SeqCst);
+    pub fn iterations(&self, since: Option<Duration>) {
+        self.iteration_stalls_at.store(since.map_or(u64::MAX, |since| nanos(since + ITERATION_STALL)), SeqCst);
     }
 
     /// What the loop has found on its disk, or in a snapshot.
@@ -248,55 +248,55 @@ impl Liveness {
         self.state.lock().has_low_disk = is_low;
     }
 
-    pub(crate) fn promise(&self) -> Promise {
-        self.state.lock().promise
+    pub(crate) fn lease_ack(&self) -> LeaseAck {
+        self.state.lock().lease_ack
     }
 
     /// `None`: this node is bound by a lease acknowledgement, or counts itself for its own lease.
-    pub(crate) fn ballot(&self) -> Option<Ballot<'_>> {
+    pub(crate) fn vote_guard(&self) -> Option<VoteGuard<'_>> {
         let state = self.state.lock();
-        let is_free = state.lead.is_none() && state.promise.until <= self.env.mono();
-        is_free.then_some(Ballot(state))
+        let is_free = state.leadership.is_none() && state.lease_ack.until <= self.env.mono();
+        is_free.then_some(VoteGuard(state))
     }
 
     /// Acknowledges the lease, if this node may.
-    fn support(&self, state: &mut State, promise: Promise, sent: Duration, now: Duration) {
-        let Promise { to: Some(leader), term, .. } = promise else { return };
-        let own_term = state.lead.as_ref().map_or(0, Lead::term);
-        if term < state.min_term.max(state.promise.term).max(own_term) {
+    fn support(&self, state: &mut LivenessState, lease_ack: LeaseAck, sent: Duration, now: Duration) {
+        let LeaseAck { to: Some(leader), term, .. } = lease_ack else { return };
+        let own_term = state.leadership.as_ref().map_or(0, Leadership::term);
+        if term < state.min_term.max(state.lease_ack.term).max(own_term) {
             return;
         }
-        self.end_lead(state, None, now);
-        state.promise = promise;
+        self.end_leadership(state, None, now);
+        state.lease_ack = lease_ack;
         // A node that hangs is of no use to its leader, who has to know.
-        if nanos(now) < self.turn_stalls_at.load(SeqCst) {
+        if nanos(now) < self.iteration_stalls_at.load(SeqCst) {
             let (is_blank, wall_millis) = (state.is_blank, self.env.wall_millis());
-            self.send(leader, Pulse::Support { term, sent, is_blank, wall_millis });
+            self.send(leader, HeartbeatMessage::LeaseAck { term, sent, is_blank, wall_millis });
         }
     }
 
-    fn own_trouble(&self, state: &State, now: Duration) -> Option<Trouble> {
+    fn own_trouble(&self, state: &LivenessState, now: Duration) -> Option<Trouble> {
         // An iteration counts as long when a wait for the disk would.
         let is_busy = self.disk_stalls_at.load(SeqCst) <= nanos(now)
-            || self.turn_stalls_at.load(SeqCst) <= nanos(now + TURN_STALL - SYNC_STALL);
+            || self.iteration_stalls_at.load(SeqCst) <= nanos(now + ITERATION_STALL - SYNC_STALL);
         let full = (now < state.full_until).then_some(Trouble::DiskFull);
         full.or(state.has_low_disk.then_some(Trouble::DiskLow)).or(is_busy.then_some(Trouble::Busy))
     }
 
-    fn send(&self, to: NodeId, pulse: Pulse) {
+    fn send(&self, to: NodeId, heartbeat: HeartbeatMessage) {
         if let Some(transport) = &self.transport {
-            transport.pulse(to, pulse);
+            transport.heartbeat(to, heartbeat);
         }
     }
 
-    fn publish(&self, state: &State, now: Duration) {
-        let seat = match (state.lead.as_ref().map(Lead::lease), state.promise) {
-            (Some(lease), _) => lease.map_or(Seat::Vacant, |lease: &Arc<Lease>| Seat::Here(lease.clone())),
-            (None, Promise { to: Some(node), serves: Some(term), until, .. }) if now < until => {
-                Seat::At(node, term)
+    fn publish(&self, state: &LivenessState, now: Duration) {
+        let leaseholder = match (state.leadership.as_ref().map(Leadership::lease), state.lease_ack) {
+            (Some(lease), _) => lease.map_or(Leaseholder::Vacant, |lease: &Arc<Lease>| Leaseholder::Here(lease.clone())),
+            (None, LeaseAck { to: Some(node), serves: Some(term), until, .. }) if now < until => {
+                Leaseholder::At(node, term)
             }
-            _ => Seat::Vacant,
+            _ => Leaseholder::Vacant,
         };
-        self.seat.send_if_modified(|known| std::mem::replace(known, seat.clone()).term() != seat.term());
+        self.leaseholder.send_if_modified(|known| std::mem::replace(known, leaseholder.clone()).term() != leaseholder.term());
     }
 }

@@ -115,9 +115,9 @@ impl FromStr for Locality {
 
 impl fmt::Display for Locality {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let told =
+        let reported =
             [("region", &self.region), ("zone", &self.zone)].into_iter().filter(|(_, n)| !n.is_empty());
-        f.write_str(&told.map(|(kind, name)| format!("{kind}={name}")).collect::<Vec<_>>().join(","))
+        f.write_str(&reported.map(|(kind, name)| format!("{kind}={name}")).collect::<Vec<_>>().join(","))
     }
 }
 
@@ -152,12 +152,12 @@ impl Member {
 #[derive(Default)]
 pub struct Members {
     records: ArcSwap<BTreeMap<NodeId, Member>>,
-    forms: ArcSwap<BTreeSet<String>>,
+    features: ArcSwap<BTreeSet<String>>,
 }
 
 /// Adds the names of all format features to a batch for the meta group.
-pub(crate) fn put_forms(batch: &mut WriteBatch, forms: &BTreeSet<String>) {
-    keys::put(batch, keys::forms(), &serde_json::to_vec(forms).expect("texts are JSON"));
+pub(crate) fn put_features(batch: &mut WriteBatch, features: &BTreeSet<String>) {
+    keys::put(batch, keys::features(), &serde_json::to_vec(features).expect("texts are JSON"));
 }
 
 impl Members {
@@ -176,8 +176,8 @@ impl Members {
     }
 
     /// The format features that the data may have: a member must know them.
-    pub fn forms(&self) -> Arc<BTreeSet<String>> {
-        self.forms.load_full()
+    pub fn features(&self) -> Arc<BTreeSet<String>> {
+        self.features.load_full()
     }
 
     pub(crate) fn load(&self, snapshot: &AnySnapshot) -> Result<()> {
@@ -194,8 +194,8 @@ impl Members {
             all.insert(id, member);
             more = records.next()?;
         }
-        let forms = keys::get(snapshot, &keys::forms())?.map(|names| serde_json::from_slice(&names));
-        self.forms.store(Arc::new(forms.transpose().map_err(|_| malformed())?.unwrap_or_default()));
+        let features = keys::get(snapshot, &keys::features())?.map(|names| serde_json::from_slice(&names));
+        self.features.store(Arc::new(features.transpose().map_err(|_| malformed())?.unwrap_or_default()));
         self.records.store(Arc::new(all));
         Ok(())
     }

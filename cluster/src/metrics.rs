@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeMetrics {
     /// Iterations that did something.
-    pub turns: u64,
+    pub iterations: u64,
     /// `fdatasync` calls on the log.
     pub fsyncs: u64,
     /// Raft entries written to the log, empty ones included.
@@ -21,7 +21,7 @@ pub struct NodeMetrics {
     /// Engine checkpoints.
     pub checkpoints: u64,
     /// Times of the loop, nanoseconds: whole iterations, and the parts spent in sync and in apply.
-    pub turn_nanos: u64,
+    pub iteration_nanos: u64,
     pub sync_nanos: u64,
     pub apply_nanos: u64,
     /// Bytes proposed and not yet applied.
@@ -36,14 +36,14 @@ pub struct NodeMetrics {
 
 #[derive(Debug, Default)]
 pub(crate) struct Counters {
-    pub(crate) turns: AtomicU64,
+    pub(crate) iterations: AtomicU64,
     pub(crate) syncs: Histogram,
     pub(crate) entries: AtomicU64,
     pub(crate) batches: AtomicU64,
     pub(crate) bytes: AtomicU64,
     pub(crate) rejected: AtomicU64,
     pub(crate) checkpoints: AtomicU64,
-    pub(crate) turn_nanos: AtomicU64,
+    pub(crate) iteration_nanos: AtomicU64,
     pub(crate) apply_nanos: AtomicU64,
     pub(crate) elections: AtomicU64,
     pub(crate) leases: AtomicU64,
@@ -60,14 +60,14 @@ impl Counters {
         let get = |c: &AtomicU64| c.load(Relaxed);
         let syncs = self.syncs.read();
         NodeMetrics {
-            turns: get(&self.turns),
+            iterations: get(&self.iterations),
             fsyncs: syncs.counts.iter().sum(),
             entries: get(&self.entries),
             batches: get(&self.batches),
             bytes: get(&self.bytes),
             rejected: get(&self.rejected),
             checkpoints: get(&self.checkpoints),
-            turn_nanos: get(&self.turn_nanos),
+            iteration_nanos: get(&self.iteration_nanos),
             sync_nanos: u64::try_from(syncs.sum.as_nanos()).unwrap_or(u64::MAX),
             apply_nanos: get(&self.apply_nanos),
             queued_bytes,

@@ -1,29 +1,29 @@
 //! The network between nodes: framed TCP, with mutual TLS unless the cluster is insecure.
 //!
 //! - A node finds its cluster (`join`, `bootstrap`) and keeps who it is in its data directory (`identity`, `tls`).
-//! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in, by its `gate`.
+//! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in, by its `connection_limit`.
 //! - Towards each other node there is one for heartbeats and one for frames (`peers`, in the bytes of `wire`), so that a lease acknowledgement
-//!   never waits behind data; each is recreated when no `receipt` comes. A snapshot has one of its own (`transfer`), and so has
+//!   never waits behind data; each is recreated when no `keepalive` comes. A snapshot has one of its own (`transfer`), and so has
 //!   each client that is handed on.
-//! - A `request` comes from a node or an operator; the leader handles it (`admin`). `upkeep` is what every node does
-//!   by itself. `forms` keeps nodes of different versions from data that they cannot read.
+//! - A `request` comes from a node or an operator; the leader handles it (`admin`). `timers` is what every node does
+//!   by itself. `features` keeps nodes of different versions from data that they cannot read.
 //!
-//! Two threads: `pulse` has the heartbeats and their timer and nothing else, `rpc` has all the rest.
+//! Two threads: `heartbeat` has the heartbeats and their timer and nothing else, `rpc` has all the rest.
 
 mod admin;
 mod bootstrap;
-mod forms;
-mod gate;
+mod features;
+mod connection_limit;
 mod identity;
 mod join;
 mod link;
 mod peers;
 mod port;
-mod receipt;
+mod keepalive;
 mod request;
 mod tls;
 mod transfer;
-mod upkeep;
+mod timers;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -34,14 +34,14 @@ use parking_lot::Mutex;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::{oneshot, watch};
 
-use crate::limits::SILENT_CLIENT_LINK;
+use crate::limits::CLIENT_LINK_TIMEOUT;
 use crate::members::Profile;
 use crate::snapshot::Inbox;
 use crate::{Env, Node, NodeId};
-pub use forms::FormError;
-pub use gate::{Gate, Pass};
+pub use features::FeatureGateError;
+pub use connection_limit::{ConnectionLimit, ConnectionPermit};
 pub use identity::{ClusterId, Identity, Security};
-pub use join::{Entrance, enter};
+pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
 pub use request::{Operator, Status};
 
@@ -93,21 +93,21 @@ pub struct Net {
     expelled: watch::Sender<Option<Rejection>>,
     sent_bytes: AtomicU64,
     dropped_frames: AtomicU64,
-    pulse: Handle,
+    heartbeat: Handle,
     rpc: Handle,
     /// The threads end when these go.
     stops: Mutex<Vec<oneshot::Sender<()>>>,
 }
 
 impl Net {
-    pub fn new(identity: Identity, entrance: &Entrance, inbox: Inbox) -> std::io::Result<Arc<Net>> {
-        let ((pulse, first), (rpc, second)) = (thread("pulse")?, thread("rpc")?);
+    pub fn new(identity: Identity, join_options: &JoinOptions, inbox: Inbox) -> std::io::Result<Arc<Net>> {
+        let ((heartbeat, first), (rpc, second)) = (thread("heartbeat")?, thread("rpc")?);
         Ok(Arc::new_cyclic(|own| Net {
             identity,
-            profile: entrance.profile.clone(),
-            hints: entrance.join.clone(),
+            profile: join_options.profile.clone(),
+            hints: join_options.join.clone(),
             inbox,
-            env: entrance.env.clone(),
+            env: join_options.env.clone(),
             own: own.clone(),
             node: OnceLock::new(),
             host: OnceLock::new(),
@@ -118,7 +118,7 @@ impl Net {
             expelled: watch::Sender::new(None),
             sent_bytes: AtomicU64::new(0),
             dropped_frames: AtomicU64::new(0),
-            pulse,
+            heartbeat,
             rpc,
             stops: Mutex::new(vec![first, second]),
         }))
@@ -128,9 +128,9 @@ impl Net {
     pub fn serve(self: &Arc<Net>, node: &Arc<Node>, port: std::net::TcpListener, host: Box<dyn Host>) {
         self.node.get_or_init(|| Arc::downgrade(node));
         self.host.get_or_init(|| host);
-        self.pulse.spawn(upkeep::tick(self.clone()));
+        self.heartbeat.spawn(timers::tick(self.clone()));
         self.rpc.spawn(port::accept(self.clone(), port));
-        self.rpc.spawn(upkeep::run(self.clone()));
+        self.rpc.spawn(timers::run(self.clone()));
     }
 
     /// Ends the threads, and with them the port and the connections to other nodes.
@@ -149,7 +149,7 @@ impl Net {
     /// A connection for clients to the node that leads, on the caller's runtime.
     pub async fn client_link(&self, leader: NodeId) -> Result<Link, NetError> {
         let link = self.dial(leader, link::Purpose::Client).await?;
-        link.give_up_after(SILENT_CLIENT_LINK)?;
+        link.give_up_after(CLIENT_LINK_TIMEOUT)?;
         Ok(link)
     }
 
@@ -160,9 +160,9 @@ impl Net {
 
     /// Waits until the cluster has said that it will never have this node with this directory.
     pub async fn expelled(&self) -> Rejection {
-        let mut told = self.expelled.subscribe();
-        let told = told.wait_for(Option::is_some).await.ok().and_then(|rejection| rejection.clone());
-        told.expect("the sender is part of this")
+        let mut reported = self.expelled.subscribe();
+        let reported = reported.wait_for(Option::is_some).await.ok().and_then(|rejection| rejection.clone());
+        reported.expect("the sender is part of this")
     }
 
     pub fn metrics(&self) -> NetMetrics {
@@ -177,8 +177,8 @@ impl Net {
     }
 
     async fn dial(&self, to: NodeId, purpose: link::Purpose) -> Result<Link, NetError> {
-        let told = self.addresses.lock().get(&to).cloned();
-        let address = told.or(self.node()?.members().get(to).map(|member| member.profile.address));
+        let reported = self.addresses.lock().get(&to).cloned();
+        let address = reported.or(self.node()?.members().get(to).map(|member| member.profile.address));
         self.dial_at(&address.ok_or(crate::Error::NotReady)?, Some(to), purpose).await
     }
 

@@ -26,11 +26,11 @@ use tokio::sync::{oneshot, watch};
 
 use crate::driver::{Driver, Event, Followers, Network, Parts, Shared};
 use crate::latency::Latencies;
-use crate::snapshot::Marks;
+use crate::snapshot::AppliedIndexes;
 use crate::transport::{Frame, Full};
 use crate::{
     Applied, Env, Error, Liveness, Members, NoHandler, NodeId, NodeMetrics, ProposeError, RangeHandler,
-    Ranges, ReserveOptions, Result, Seat, Tso,
+    Ranges, ReserveOptions, Result, Leaseholder, Tso,
 };
 use checkpoint::Checkpointer;
 pub use leader::Leader;
@@ -52,7 +52,7 @@ pub struct NodeOptions {
 impl Default for NodeOptions {
     fn default() -> NodeOptions {
         NodeOptions {
-            node_id: NodeId::FOUNDER,
+            node_id: NodeId::FIRST_NODE,
             checkpoint_bytes: crate::limits::CHECKPOINT_BYTES,
             network: None,
             reserve: None,
@@ -110,7 +110,7 @@ impl Node {
             tso: Arc::clone(&tso),
             network,
             reserve,
-            planted: None,
+            injected: None,
         })?;
         let shared = driver.shared().clone();
         if !has_network && shared.members.present().iter().any(|member| member.id != id) {
@@ -136,13 +136,13 @@ impl Node {
 
     /// This node under the lease that it has now.
     pub fn leader(self: &Arc<Self>) -> Option<Leader> {
-        let Seat::Here(lease) = self.seat().borrow().clone() else { return None };
+        let Leaseholder::Here(lease) = self.leaseholder().borrow().clone() else { return None };
         Some(Leader { node: self.clone(), lease })
     }
 
     /// Follows who serves.
-    pub fn seat(&self) -> watch::Receiver<Seat> {
-        self.shared.liveness.seat()
+    pub fn leaseholder(&self) -> watch::Receiver<Leaseholder> {
+        self.shared.liveness.leaseholder()
     }
 
     /// Hears of every batch that is applied from now on, in the place of the handler before.
@@ -156,8 +156,8 @@ impl Node {
     }
 
     /// Waits until this node has applied what another one had, and the handler has heard of it; for two seconds at most.
-    pub fn reach(&self, marks: Marks) -> Proposal {
-        self.ask(|waiter| Event::Reach { marks, waiter })
+    pub fn reach(&self, applied_indexes: AppliedIndexes) -> Proposal {
+        self.submit(|waiter| Event::Reach { applied_indexes, waiter })
     }
 
     pub fn engine(&self) -> &Arc<AnyEngine> {
@@ -196,8 +196,8 @@ impl Node {
     }
 
     /// Installs the snapshot that lies in the inbox.
-    pub(crate) fn install(&self, marks: Marks) -> Proposal {
-        self.ask(|waiter| Event::Install { marks, waiter })
+    pub(crate) fn install(&self, applied_indexes: AppliedIndexes) -> Proposal {
+        self.submit(|waiter| Event::Install { applied_indexes, waiter })
     }
 
     pub(crate) fn snapshot_sent(&self, to: NodeId, installed: bool) {
@@ -205,10 +205,10 @@ impl Node {
     }
 
     /// Posts an event that takes nothing of the budget of proposals.
-    fn ask(&self, event: impl FnOnce(Ticket) -> Event<Ticket>) -> Proposal {
+    fn submit(&self, event: impl FnOnce(Ticket) -> Event<Ticket>) -> Proposal {
         let (sender, receiver) = oneshot::channel();
         self.mailbox.post(event(Ticket { sender, bytes: 0 }));
-        Proposal(State::Waiting(receiver))
+        Proposal(ProposalState::Waiting(receiver))
     }
 
     /// Completes pending proposals, makes engine and log durable and stops the threads. Later proposals are rejected. Blocks; a
@@ -239,10 +239,10 @@ impl Drop for Node {
 /// The outcome of a proposed batch, to be awaited, or waited for from a thread.
 #[must_use = "only the outcome tells whether the batch was replicated"]
 #[derive(Debug)]
-pub struct Proposal(State);
+pub struct Proposal(ProposalState);
 
 #[derive(Debug)]
-enum State {
+enum ProposalState {
     Rejected(ProposeError),
     Waiting(oneshot::Receiver<Result<Applied, ProposeError>>),
 }
@@ -251,8 +251,8 @@ impl Proposal {
     /// Waits on the calling thread, which must not be one of an async runtime.
     pub fn wait(self) -> Result<Applied, ProposeError> {
         match self.0 {
-            State::Rejected(error) => Err(error),
-            State::Waiting(receiver) => receiver.blocking_recv().unwrap_or(Err(ProposeError::Unknown)),
+            ProposalState::Rejected(error) => Err(error),
+            ProposalState::Waiting(receiver) => receiver.blocking_recv().unwrap_or(Err(ProposeError::Unknown)),
         }
     }
 }
@@ -262,9 +262,9 @@ impl Future for Proposal {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.0 {
-            State::Rejected(error) => Poll::Ready(Err(*error)),
-            State::Waiting(receiver) => {
-                Pin::new(receiver).poll(context).map(|answer| answer.unwrap_or(Err(ProposeError::Unknown)))
+            ProposalState::Rejected(error) => Poll::Ready(Err(*error)),
+            ProposalState::Waiting(receiver) => {
+                Pin::new(receiver).poll(context).map(|reply| reply.unwrap_or(Err(ProposeError::Unknown)))
             }
         }
     }

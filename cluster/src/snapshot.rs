@@ -26,14 +26,14 @@ use crate::Result;
 use crate::limits::SNAPSHOT_CHUNK_BYTES;
 
 /// How far each range is applied.
-pub type Marks = Vec<(RangeId, ApplyState)>;
+pub type AppliedIndexes = Vec<(RangeId, ApplyState)>;
 
 const SPACES: [(Space, &str); 2] = [(Space::Data, "data.kvf"), (Space::Intent, "intent.kvf")];
 const MARKS: &str = "MARKS";
 
 /// An engine as it was at one point in time. It holds the engine's files until dropped.
 pub struct Export {
-    pub marks: Marks,
+    pub applied_indexes: AppliedIndexes,
     /// The spaces that are left, the next one last; each cursor is positioned at an entry.
     cursors: Vec<(Space, AnyIter)>,
 }
@@ -41,7 +41,7 @@ pub struct Export {
 impl Export {
     /// For the loop: nothing may be applied meanwhile.
     pub(crate) fn take(engine: &AnyEngine) -> Result<Export> {
-        let (marks, snapshot, mut cursors) = (engine.ranges()?, engine.snapshot(), vec![]);
+        let (applied_indexes, snapshot, mut cursors) = (engine.ranges()?, engine.snapshot(), vec![]);
         for (space, _) in SPACES {
             // A snapshot alone does not keep versions from being collected; a cursor does.
             let mut cursor = snapshot.iter(space, &Span { lo: vec![], hi: vec![] }, ReadMode::Block)?;
@@ -49,7 +49,7 @@ impl Export {
                 cursors.push((space, cursor));
             }
         }
-        Ok(Export { marks, cursors })
+        Ok(Export { applied_indexes, cursors })
     }
 
     /// The next entries, in order within their space; `None` at the end. Reads the disk.
@@ -125,14 +125,14 @@ impl Inbox {
     }
 
     /// From here on there is no way back.
-    pub(crate) fn decide(&self, marks: &Marks) -> Result<()> {
-        let mut bytes = encode_marks(marks);
+    pub(crate) fn decide(&self, applied_indexes: &AppliedIndexes) -> Result<()> {
+        let mut bytes = encode_applied_indexes(applied_indexes);
         bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
         Ok(replace_file(&*self.vfs, &self.dir.join(MARKS), &bytes)?)
     }
 
     /// The snapshot that was being installed when the process ended.
-    pub(crate) fn decided(&self) -> Result<Option<Marks>> {
+    pub(crate) fn decided(&self) -> Result<Option<AppliedIndexes>> {
         let path = self.dir.join(MARKS);
         if !self.vfs.exists(&path)? {
             return Ok(None);
@@ -141,13 +141,13 @@ impl Inbox {
         self.vfs.sync_dir(&self.dir)?;
         let bytes = read_file(&*self.vfs, &path)?;
         let checked =
-            bytes.split_last_chunk().filter(|(marks, sum)| crc32c::crc32c(marks).to_le_bytes() == **sum);
+            bytes.split_last_chunk().filter(|(applied_indexes, sum)| crc32c::crc32c(applied_indexes).to_le_bytes() == **sum);
         let damaged = storage::Error::Corruption { path, what: "its checksum does not match".to_owned() };
-        Ok(Some(checked.and_then(|(marks, _)| decode_marks(marks)).ok_or(damaged)?))
+        Ok(Some(checked.and_then(|(applied_indexes, _)| decode_applied_indexes(applied_indexes)).ok_or(damaged)?))
     }
 
     /// Makes the engine hold the snapshot and nothing else, durably. Doing it twice changes nothing.
-    pub(crate) fn load(&self, engine: &AnyEngine, marks: &Marks) -> Result<()> {
+    pub(crate) fn load(&self, engine: &AnyEngine, applied_indexes: &AppliedIndexes) -> Result<()> {
         for (space, name) in SPACES {
             let file = KvfReader::open(&*self.vfs, &self.dir.join(name))?;
             let (mut entries, mut chunk) = (file.cursor(), WriteBatch::new());
@@ -161,24 +161,24 @@ impl Inbox {
             engine.apply_unlogged(&chunk, ReadMode::Block)?;
         }
         let nothing = WriteBatch::new();
-        engine.apply(&marks.iter().map(|(range, state)| (*range, &nothing, *state)).collect::<Vec<_>>())?;
+        engine.apply(&applied_indexes.iter().map(|(range, state)| (*range, &nothing, *state)).collect::<Vec<_>>())?;
         Ok(engine.checkpoint()?)
     }
 }
 
-pub(crate) fn encode_marks(marks: &Marks) -> Vec<u8> {
+pub(crate) fn encode_applied_indexes(applied_indexes: &AppliedIndexes) -> Vec<u8> {
     let mut bytes = vec![];
-    for (range, state) in marks {
+    for (range, state) in applied_indexes {
         [range.0, state.applied, state.term].into_iter().for_each(|number| put_varint(&mut bytes, number));
     }
     bytes
 }
 
-pub(crate) fn decode_marks(mut bytes: &[u8]) -> Option<Marks> {
-    let mut marks = vec![];
+pub(crate) fn decode_applied_indexes(mut bytes: &[u8]) -> Option<AppliedIndexes> {
+    let mut applied_indexes = vec![];
     while !bytes.is_empty() {
         let mut number = || get_varint(&mut bytes);
-        marks.push((RangeId(number()?), ApplyState { applied: number()?, term: number()? }));
+        applied_indexes.push((RangeId(number()?), ApplyState { applied: number()?, term: number()? }));
     }
-    Some(marks)
+    Some(applied_indexes)
 }

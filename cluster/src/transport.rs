@@ -9,7 +9,7 @@ use crate::snapshot::Export;
 use crate::{NodeId, Term};
 
 /// How far a leader had applied each range at one instant of its lease.
-pub type Line = Vec<(RangeId, u64)>;
+pub type TruncationPoint = Vec<(RangeId, u64)>;
 
 /// What one loop says to another.
 #[derive(Clone, Debug, PartialEq)]
@@ -17,14 +17,14 @@ pub enum Frame {
     Raft {
         range: RangeId,
         /// From a leader: every replica holds the log up to here.
-        kept: u64,
+        retained: u64,
         message: Message,
     },
     /// The leader of the meta group cannot win this range, because the receiver has the longer log: the receiver shall win
     /// it, and hand it over.
-    Stand(RangeId),
+    Campaign(RangeId),
     /// From a leader: logs may be cut along it.
-    Line(Line),
+    TruncationPoint(TruncationPoint),
 }
 
 impl Frame {
@@ -35,18 +35,18 @@ impl Frame {
             Frame::Raft { message, .. } => {
                 FIXED + message.entries.iter().map(|entry| FIXED + entry.data.len()).sum::<usize>()
             }
-            Frame::Stand(_) => FIXED,
-            Frame::Line(line) => FIXED + size_of_val(&line[..]),
+            Frame::Campaign(_) => FIXED,
+            Frame::TruncationPoint(line) => FIXED + size_of_val(&line[..]),
         }
     }
 }
 
 /// What the `liveness` of one node says to another's. Terms are the meta group's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Pulse {
+pub enum HeartbeatMessage {
     /// Requests a lease acknowledgement; `sent` is the leader's monotonic clock. A spare node has no vote, and is not about to
     /// get one. `is_in_sync`: the receiver holds all but the most recent commits.
-    Beat {
+    Heartbeat {
         term: u64,
         sent: Duration,
         serves: Option<Term>,
@@ -55,7 +55,7 @@ pub enum Pulse {
         wall_millis: u64,
     },
     /// The lease acknowledgement that a heartbeat requested. A blank node holds no range yet.
-    Support { term: u64, sent: Duration, is_blank: bool, wall_millis: u64 },
+    LeaseAck { term: u64, sent: Duration, is_blank: bool, wall_millis: u64 },
     /// The leader has ended its lease.
     Release { term: u64, successor: Option<NodeId> },
     /// Replies to a heartbeat, with or without a lease acknowledgement: why the node takes no entries now.
@@ -85,7 +85,7 @@ pub struct Full;
 
 /// Never waits. Anything may be lost, repeated or overtaken.
 pub trait Transport: Send + Sync + 'static {
-    fn pulse(&self, to: NodeId, pulse: Pulse);
+    fn heartbeat(&self, to: NodeId, heartbeat: HeartbeatMessage);
     /// All that one iteration has for a node.
     fn send(&self, to: NodeId, frames: Vec<Frame>) -> Result<(), Full>;
     /// However it ends, [`Event::SnapshotSent`](crate::driver::Event::SnapshotSent) has to follow.

@@ -29,21 +29,21 @@ pub struct Tso {
     /// Values stay below it; zero while this node may give out none.
     limit: AtomicU64,
     /// A higher limit has been requested and is in flight.
-    asked: AtomicBool,
-    ask: Box<dyn Fn() + Send + Sync>,
+    requested: AtomicBool,
+    request_limit: Box<dyn Fn() + Send + Sync>,
     waiting: Mutex<()>,
     raised: Condvar,
 }
 
 impl Tso {
-    /// An oracle that is closed; `ask` is called when it needs a higher limit and must not block.
-    pub fn new(env: Arc<dyn Env>, ask: Box<dyn Fn() + Send + Sync>) -> Tso {
+    /// An oracle that is closed; `request_limit` is called when it needs a higher limit and must not block.
+    pub fn new(env: Arc<dyn Env>, request_limit: Box<dyn Fn() + Send + Sync>) -> Tso {
         Tso {
             env,
             last: AtomicU64::new(0),
             limit: AtomicU64::new(0),
-            asked: AtomicBool::new(false),
-            ask,
+            requested: AtomicBool::new(false),
+            request_limit,
             waiting: Mutex::new(()),
             raised: Condvar::new(),
         }
@@ -89,7 +89,7 @@ impl Tso {
             }
             let ts = following(last, limit, wall);
             if limit.saturating_sub(wall) <= reserve() || limit.saturating_sub(ts) <= span(TSO_ROOM) / 2 {
-                self.ask_once();
+                self.request_once();
             }
             if ts >= limit {
                 return Ok(None);
@@ -126,14 +126,14 @@ impl Tso {
     /// `limit` is durable.
     pub(crate) fn raise(&self, limit: Ts) {
         self.limit.fetch_max(limit.0, SeqCst);
-        self.asked.store(false, SeqCst);
+        self.requested.store(false, SeqCst);
         drop(self.waiting.lock());
         self.raised.notify_all();
     }
 
     /// A limit that was requested will not come; the next caller repeats the request.
     pub(crate) fn rejected(&self) {
-        self.asked.store(false, SeqCst);
+        self.requested.store(false, SeqCst);
     }
 
     /// Gives out nothing any more: the meta group is led elsewhere, or the node stops.
@@ -143,9 +143,9 @@ impl Tso {
         self.raised.notify_all();
     }
 
-    fn ask_once(&self) {
-        if !self.asked.swap(true, SeqCst) {
-            (self.ask)();
+    fn request_once(&self) {
+        if !self.requested.swap(true, SeqCst) {
+            (self.request_limit)();
         }
     }
 }
@@ -184,33 +184,33 @@ mod tests {
 
     fn oracle(wall: u64) -> (Arc<Fixed>, Arc<AtomicUsize>, Tso) {
         let env = Arc::new(Fixed(AtomicU64::new(wall)));
-        let asked = Arc::new(AtomicUsize::new(0));
-        let count = asked.clone();
-        let ask = Box::new(move || {
+        let requested = Arc::new(AtomicUsize::new(0));
+        let count = requested.clone();
+        let request_limit = Box::new(move || {
             count.fetch_add(1, SeqCst);
         });
-        (env.clone(), asked, Tso::new(env, ask))
+        (env.clone(), requested, Tso::new(env, request_limit))
     }
 
     #[test]
-    fn values_increase_stay_below_the_limit_and_ask_once() {
-        let (env, asked, tso) = oracle(1_000);
+    fn values_increase_stay_below_the_limit_and_request_a_new_one_once() {
+        let (env, requested, tso) = oracle(1_000);
         assert!(tso.next().is_err(), "closed until the meta group leads");
         tso.open(Ts::from_millis(500), Ts::from_millis(3_000));
         assert_eq!(tso.current(), Ts::from_millis(500).prev());
         let first = tso.next().unwrap();
         assert_eq!(first.millis(), 1_000);
-        assert_eq!(asked.load(SeqCst), 0);
+        assert_eq!(requested.load(SeqCst), 0);
 
         env.0.store(2_500, SeqCst);
         let first = tso.next().unwrap();
-        assert_eq!((first.millis(), asked.load(SeqCst)), (2_500, 1), "it follows while it asks");
+        assert_eq!((first.millis(), requested.load(SeqCst)), (2_500, 1), "it follows while it asks");
 
         env.0.store(60_000, SeqCst);
         let after_pause = tso.next().unwrap();
         assert_eq!(after_pause, first.next().unwrap(), "a clock beyond the limit moves nothing");
         assert!(tso.next().unwrap() > after_pause);
-        assert_eq!(asked.load(SeqCst), 1, "asked once, not per call");
+        assert_eq!(requested.load(SeqCst), 1, "asked once, not per call");
 
         let limit = tso.wanted_limit();
         assert_eq!(limit.millis(), 62_000);
@@ -227,12 +227,12 @@ mod tests {
     fn restarts_in_a_row_stay_near_the_clock() {
         let mut stored = Ts::from_millis(1_000);
         for _ in 0..100 {
-            let (_, asked, tso) = oracle(1_000);
+            let (_, requested, tso) = oracle(1_000);
             let limit = tso.first_limit(stored);
             assert!(limit > stored);
             tso.open(stored, limit);
             assert!(tso.next().unwrap() >= stored);
-            assert_eq!(asked.load(SeqCst), 0, "a fresh limit leaves room");
+            assert_eq!(requested.load(SeqCst), 0, "a fresh limit leaves room");
             stored = limit;
         }
         assert!(stored.millis() < 1_000 + 2_000 + 100 * 100, "{stored}");
@@ -240,12 +240,12 @@ mod tests {
 
     #[test]
     fn at_the_limit_nothing_is_given() {
-        let (_, asked, tso) = oracle(1_000);
+        let (_, requested, tso) = oracle(1_000);
         tso.open(Ts(10), Ts(12));
         assert_eq!(tso.try_next().unwrap(), Some(Ts(10)));
         assert_eq!(tso.try_next().unwrap(), Some(Ts(11)));
         assert_eq!(tso.try_next().unwrap(), None);
-        assert_eq!(asked.load(SeqCst), 1);
+        assert_eq!(requested.load(SeqCst), 1);
         tso.close();
         assert!(tso.try_next().is_err());
     }

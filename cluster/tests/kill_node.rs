@@ -75,29 +75,29 @@ fn spawn(dir: &Path) -> Child {
 
 /// Reads acknowledgements until `enough` have come, kills, and reads on to the end.
 fn kill_after(mut child: Child, enough: u64) -> u64 {
-    let mut answered = 0;
+    let mut acknowledged = 0;
     let lines = BufReader::new(child.stderr.take().unwrap()).lines();
     for (count, line) in lines.map_while(Result::ok).enumerate() {
         let number = line.strip_prefix("answered ").and_then(|n| n.parse().ok());
-        answered = number.unwrap_or_else(|| panic!("the child says: {line}"));
+        acknowledged = number.unwrap_or_else(|| panic!("the child says: {line}"));
         if count as u64 == enough {
             child.kill().unwrap();
         }
     }
     child.wait().unwrap();
-    answered
+    acknowledged
 }
 
 #[test]
-fn no_answered_command_is_lost_by_kill_9() {
+fn no_acknowledged_command_is_lost_by_kill_9() {
     let dir = tempfile::tempdir().unwrap();
     for round in 0..ROUNDS {
-        let answered = kill_after(spawn(dir.path()), 150 * (round % 5) + 7 * round);
+        let acknowledged = kill_after(spawn(dir.path()), 150 * (round % 5) + 7 * round);
         let begin = std::time::Instant::now();
         let node = start(dir.path());
         assert!(begin.elapsed() < Duration::from_secs(10), "restart took {:?}", begin.elapsed());
         let held = newest(&node);
-        assert!(held >= answered, "round {round}: {answered} was answered, {held} is there");
+        assert!(held >= acknowledged, "round {round}: {acknowledged} was answered, {held} is there");
         let snapshot = node.engine().snapshot();
         for n in 1..=held {
             let value = snapshot.get(Space::Intent, &key(n), ReadMode::Block).unwrap();

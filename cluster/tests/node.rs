@@ -44,7 +44,7 @@ fn start_on_disk(dir: &Path) -> Leader {
 }
 
 #[test]
-fn a_proposed_batch_is_in_the_engine_when_it_is_answered() {
+fn a_proposed_batch_is_in_the_engine_when_it_is_acknowledged() {
     let node = start_in_memory();
     let applied = node.propose(FIRST_DATA, put("k", "v")).wait().unwrap();
     assert_eq!(applied.range, FIRST_DATA);
@@ -65,14 +65,14 @@ fn what_cannot_be_replicated_is_rejected() {
     assert_eq!(node.propose(RangeId(77), put("k", "v")).wait(), Err(ProposeError::NotLeader));
     let twenty_mib = || put("k", &"x".repeat(20 << 20));
     let waiting: Vec<_> = (0..8).map(|_| node.propose(FIRST_DATA, twenty_mib())).collect();
-    let answers: Vec<_> = waiting.into_iter().map(|p| p.wait()).collect();
-    assert!(answers[0].is_ok());
-    assert!(answers.contains(&Err(ProposeError::Overloaded)), "{answers:?}");
+    let replies: Vec<_> = waiting.into_iter().map(|p| p.wait()).collect();
+    assert!(replies[0].is_ok());
+    assert!(replies.contains(&Err(ProposeError::Overloaded)), "{replies:?}");
     assert!(node.propose(FIRST_DATA, twenty_mib()).wait().is_ok(), "room comes back");
 }
 
 #[test]
-fn a_node_comes_back_with_everything_answered() {
+fn a_node_comes_back_with_everything_acknowledged() {
     let dir = tempfile::tempdir().unwrap();
     let mut newest = storage::Ts::ZERO;
     for round in 0..6 {
@@ -174,8 +174,8 @@ fn child_with_a_failing_sync() {
         start(AnyEngine::from(MemEngine::new()), open_log(Arc::new(vfs.clone()), Path::new("/log"))).unwrap();
     // The next operations are the write of the record and its sync.
     vfs.set_faults(Faults { eio_at: Some(vfs.ops() + 1), ..Faults::default() });
-    let answer = node.propose(FIRST_DATA, put("k", "v")).wait();
-    eprintln!("answered {answer:?}");
+    let reply = node.propose(FIRST_DATA, put("k", "v")).wait();
+    eprintln!("answered {reply:?}");
 }
 
 #[test]

@@ -59,7 +59,7 @@ pub struct Options {
     /// Where other nodes reach this one [default: the address of --rpc-addr]
     #[arg(long, env = "PHANTOMDB_ADVERTISE_ADDR", value_name = "HOST[:PORT]")]
     pub advertise_addr: Option<String>,
-    /// Nodes of the cluster that an empty node joins [default: it founds a cluster]
+    /// Nodes of the cluster that an empty node joins [default: it bootstraps a cluster]
     #[arg(long, env = "PHANTOMDB_JOIN", value_name = "HOST:PORT,..")]
     pub join: Option<String>,
     /// Where the node runs: votes are spread over regions and zones

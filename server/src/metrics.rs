@@ -229,7 +229,7 @@ fn lease(page: &mut Page, shared: &Shared) {
         "1 on the node that runs the sessions, else 0",
         f64::from(leading.is_some()),
     );
-    let term = node.seat().borrow().term().map_or(0, |term| term.0);
+    let term = node.leaseholder().borrow().term().map_or(0, |term| term.0);
     page.gauge(
         "phantomdb_lease_term",
         "Term of the lease that this node knows of, 0 without a leader",

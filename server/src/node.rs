@@ -17,7 +17,7 @@ use crate::private::make_private;
 use crate::store::{self, Store};
 use cluster::driver::Network;
 use cluster::members::Profile;
-use cluster::net::{self, Entrance, Identity, Net};
+use cluster::net::{self, JoinOptions, Identity, Net};
 use cluster::snapshot::Inbox;
 use cluster::{Env, NodeId, NodeOptions, ReserveOptions, SystemEnv};
 use std::net::{SocketAddr, TcpListener};
@@ -67,7 +67,7 @@ impl Node {
         let lock = RealVfs.lock(&dir.join("LOCK")).map_err(|e| e.to_string())?;
         let store = Arc::new(Store::open(&dir)?);
         let (env, budget) = (Arc::new(SystemEnv::default()), Budget::of(config));
-        let node_id = Identity::of_directory(&dir).map_err(|e| e.to_string())?.unwrap_or(NodeId::FOUNDER);
+        let node_id = Identity::of_directory(&dir).map_err(|e| e.to_string())?.unwrap_or(NodeId::FIRST_NODE);
         let reserve = reserve(&dir, &budget.engine).map_err(|e| e.to_string())?;
         let (mut options, mut net) = (NodeOptions { node_id, reserve, ..NodeOptions::default() }, None);
         if let Some((cluster, ports)) = config.cluster.as_ref().zip(ports) {
@@ -113,7 +113,7 @@ async fn enter(
         None => ports.sql.to_string(),
     };
     let (version, knows) = (cluster::version::full().to_owned(), store::known().map(str::to_owned).collect());
-    let entrance = Entrance {
+    let join_options = JoinOptions {
         dir: dir.to_owned(),
         has_data: dir.join(LOG).try_exists()?,
         profile: Profile { address, sql_address, locality: config.locality.clone(), version, knows },
@@ -121,14 +121,14 @@ async fn enter(
         security: config.security.clone(),
         env,
     };
-    let identity = net::enter(&entrance, ports.rpc).await?;
-    if identity.has_run_before() && !entrance.has_data {
+    let identity = net::enter(&join_options, ports.rpc).await?;
+    if identity.has_run_before() && !join_options.has_data {
         let (id, dir) = (identity.id().0, dir.display());
         return Err(std::io::Error::other(format!(
             "{dir} is node {id}'s and has lost its log: empty it, and join again"
         )));
     }
-    Net::new(identity, &entrance, inbox(dir))
+    Net::new(identity, &join_options, inbox(dir))
 }
 
 /// `None`: the file system does not report its size.

@@ -22,7 +22,7 @@ const TELL_AFTER: Duration = Duration::from_secs(10);
 pub async fn node(command: NodeCommand) -> Result<(), StartError> {
     match command {
         NodeCommand::Status(show) => {
-            let status = ask(&show).await?;
+            let status = send_request(&show).await?;
             print(&if show.json { json(&status.nodes)? } else { table(&status.nodes) });
             Ok(())
         }
@@ -33,7 +33,7 @@ pub async fn node(command: NodeCommand) -> Result<(), StartError> {
 }
 
 pub async fn cluster(ClusterCommand::Status(show): ClusterCommand) -> Result<(), StartError> {
-    let status = ask(&show).await?;
+    let status = send_request(&show).await?;
     print(&if show.json { json(&status)? } else { summary(&status) });
     status.leader.map(drop).ok_or_else(|| failed("the node that was asked knows no leader"))
 }
@@ -59,7 +59,7 @@ fn rejected(operator: &Operator, error: &NetError) -> StartError {
     }
 }
 
-async fn ask(show: &Show) -> Result<Status, StartError> {
+async fn send_request(show: &Show) -> Result<Status, StartError> {
     let operator = operator(&show.target)?;
     patiently(&operator, async || operator.status().await).await
 }
@@ -67,11 +67,11 @@ async fn ask(show: &Show) -> Result<Status, StartError> {
 /// Retries while the response is "later", as it is during a failover.
 async fn patiently<T>(
     operator: &Operator,
-    ask: impl AsyncFn() -> Result<T, NetError>,
+    send_request: impl AsyncFn() -> Result<T, NetError>,
 ) -> Result<T, StartError> {
     let began = Instant::now();
     loop {
-        match ask().await {
+        match send_request().await {
             Err(NetError::Rejected(Rejection::Later(_))) if began.elapsed() < TIMEOUT => sleep(ASK_EVERY).await,
             answer => return answer.map_err(|error| rejected(operator, &error)),
         }

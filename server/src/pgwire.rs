@@ -1,7 +1,7 @@
 //! PostgreSQL's wire protocol, version 3 (PostgreSQL 15, chapter 55): one task per connection, on the
 //! `threads` of the network.
 //!
-//! The way of a connection: `listener` accepts if there is a place (`cluster::net::Gate`), `startup` negotiates TLS and reads the
+//! The way of a connection: `listener` accepts if there is a place (`cluster::net::ConnectionLimit`), `startup` negotiates TLS and reads the
 //! startup packet, `login` has `admit` find the rule and `auth` ask for the password (`scram`, `mock`),
 //! `connection` runs the session loop with the messages of the
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal for

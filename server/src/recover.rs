@@ -8,7 +8,7 @@ use cluster::driver::{Driver, Network, Parts, Recovery};
 use cluster::limits::REPLACE_AFTER;
 use cluster::net::Identity;
 use cluster::snapshot::Export;
-use cluster::transport::{Frame, Full, Pulse, Transport};
+use cluster::transport::{Frame, Full, HeartbeatMessage, Transport};
 use cluster::{NoHandler, NodeId, SystemEnv, Tso};
 use std::sync::Arc;
 use storage::engine::hybrid::HybridOptions;
@@ -21,7 +21,7 @@ const ENGINE_BYTES: usize = 256 << 20;
 struct Offline;
 
 impl Transport for Offline {
-    fn pulse(&self, _: NodeId, _: Pulse) {}
+    fn heartbeat(&self, _: NodeId, _: HeartbeatMessage) {}
 
     fn send(&self, _: NodeId, _: Vec<Frame>) -> Result<(), Full> {
         Err(Full)
@@ -51,7 +51,7 @@ pub fn run(options: &Recover) -> Result<(), StartError> {
         tso,
         network,
         reserve: None,
-        planted: None,
+        injected: None,
     };
     let driver = Driver::<()>::open(parts).map_err(failed)?;
     print(&report(node, &driver.survey().map_err(failed)?));

@@ -15,7 +15,7 @@ use crate::caller::{HttpCaller, SagaTargets};
 use crate::config::Config;
 use crate::node::Node;
 use cluster::members::MemberState;
-use cluster::{Leader, NodeId, Seat, Term};
+use cluster::{Leader, NodeId, Leaseholder, Term};
 pub(crate) use following::Following;
 pub(crate) use leading::{DRAIN, Leading, until};
 use parking_lot::{Mutex, RwLock};
@@ -151,7 +151,7 @@ impl Role {
         let following = Following::start(self);
         *self.following.write() = Some(following.clone());
         tokio::select! {
-            () = self.tell_seat() => {}
+            () = self.publish_leaseholder() => {}
             () = self.closes() => {}
         }
         *self.following.write() = None;
@@ -160,19 +160,19 @@ impl Role {
     }
 
     /// Reports where the leader is, until it is here.
-    async fn tell_seat(&self) {
-        let mut seat = self.node.cluster.seat();
+    async fn publish_leaseholder(&self) {
+        let mut leaseholder = self.node.cluster.leaseholder();
         loop {
-            let serving = match &*seat.borrow_and_update() {
-                Seat::Here(lease) if !lease.is_over() => return,
-                Seat::Here(_) | Seat::Vacant => Serving::Nobody,
-                Seat::At(node, term) => Serving::At(*node, *term),
+            let serving = match &*leaseholder.borrow_and_update() {
+                Leaseholder::Here(lease) if !lease.is_over() => return,
+                Leaseholder::Here(_) | Leaseholder::Vacant => Serving::Nobody,
+                Leaseholder::At(node, term) => Serving::At(*node, *term),
             };
             if let Serving::At(node, term) = serving {
                 tracing::info!(leader = node.0, term = term.0, "this node follows");
             }
             self.serving.send_replace(serving);
-            if seat.changed().await.is_err() {
+            if leaseholder.changed().await.is_err() {
                 return;
             }
         }
@@ -181,7 +181,7 @@ impl Role {
     /// For one lease. The leader services start once: work that the first instance had begun would meet the second one's.
     async fn lead(self: &Arc<Role>, leader: Leader) -> Result<(), String> {
         if let Some(net) = &self.node.net {
-            net.check_own_forms(leader.members()).map_err(|rejection| rejection.to_string())?;
+            net.check_own_features(leader.members()).map_err(|rejection| rejection.to_string())?;
         }
         self.serving.send_replace(Serving::Soon);
         let leading = match Leading::start(self, leader.clone()).await {
@@ -263,8 +263,8 @@ fn has_successor(leader: &Leader) -> bool {
 /// Whether this node is rid of the lease. When it is, its successor is named, or no longer waited for.
 async fn hand_over(leader: &Leader) -> bool {
     leader.hand_over();
-    let mut seat = leader.seat();
-    let is_elsewhere = seat.wait_for(|seat| seat.term().is_some_and(|term| term != leader.lease().term()));
+    let mut leaseholder = leader.leaseholder();
+    let is_elsewhere = leaseholder.wait_for(|leaseholder| leaseholder.term().is_some_and(|term| term != leader.lease().term()));
     drop(tokio::time::timeout(HAND_OVER_TIMEOUT, is_elsewhere).await);
     leader.lease().is_over()
 }

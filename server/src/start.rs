@@ -10,7 +10,7 @@ use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, SocketFile};
 use crate::proxy::trunk::Trunks;
 use crate::role::{DRAIN, Role, Serving, until};
 use crate::{demo, machine, reload, telemetry};
-use cluster::net::Gate;
+use cluster::net::ConnectionLimit;
 use cluster::net::{Host, Link};
 use futures::future::BoxFuture;
 use parking_lot::RwLock;
@@ -85,7 +85,7 @@ impl Server {
             welcome: RwLock::new(Arc::new(reload::welcome(&config).map_err(failed)?)),
             role: Role::new(node, config.clone(), reload::shown(&config), saga_targets),
             pauses: Pauses::default(),
-            gate: Gate::new(config.max_connections + descriptors::LOGINS),
+            connection_limit: ConnectionLimit::new(config.max_connections + descriptors::LOGINS),
             relayed: AtomicUsize::new(0),
             trunks: Trunks::default(),
             cancels: Cancels::default(),

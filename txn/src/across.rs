@@ -46,7 +46,7 @@ use crate::detach::ToTheEnd;
 use crate::large;
 use crate::participant::cache::Newest;
 use crate::participant::decode;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Error, Key, Result, TxnDb};
 pub(crate) use recover::recover;
 pub(crate) use resolve::Resolver;
@@ -75,7 +75,7 @@ pub(crate) async fn commit(commit: Stamped, parts: Parts) -> Result<()> {
 async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
     let db = commit.db.clone();
     let pin = db.pins.pin(commit.ts.prev());
-    if !db.participant.planted.has(Bug::PartsShowEarly) {
+    if !db.participant.injected.has(Bug::PartsShowEarly) {
         commit.slot.divide();
     }
     let traces = loop {
@@ -102,7 +102,7 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
             }
         }
     };
-    match db.participant.planted.has(Bug::CommittedLocksBlock) {
+    match db.participant.injected.has(Bug::CommittedLocksBlock) {
         true => db.backend.spawn(Box::new(move || publish(&commit))),
         false => publish(&commit),
     }
@@ -178,7 +178,7 @@ fn publish(commit: &Stamped) {
 
 /// Undoes what a commit that has not happened has written. Doing it twice changes nothing.
 async fn take_back(db: &Arc<TxnDb>, traces: &Traces, keys: &[Key]) -> Result<()> {
-    if db.participant.planted.has(Bug::RecordGoesFirst) {
+    if db.participant.injected.has(Bug::RecordGoesFirst) {
         remove_record(db, traces).await?;
     }
     let (at, looked_at, ts) = (db.clone(), keys.to_vec(), traces.ts);
@@ -213,8 +213,8 @@ impl Undone {
         let unresolved = db.participant.large.unresolved(ts);
         let snapshot = db.backend.snapshot();
         let written = snapshot.get_le_ts(&key, ts, ReadMode::Block)?;
-        let planted = db.participant.planted.has(Bug::TakenBackVanishes);
-        if planted || written.is_none_or(|(at, _)| at != ts) {
+        let injected = db.participant.injected.has(Bug::TakenBackVanishes);
+        if injected || written.is_none_or(|(at, _)| at != ts) {
             return Ok(Undone { key, before: Newest::NEVER });
         }
         let found = snapshot.get_le_ts(&key, ts.prev(), ReadMode::Block)?;

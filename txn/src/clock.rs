@@ -55,7 +55,7 @@ impl TxnDb {
     /// The limit that the oracle has requested is in the same log, before this empty batch.
     async fn await_limit(&self) -> Result<()> {
         match self.backend.replicate(cluster::keys::META.into(), WriteBatch::new).await {
-            Err(Error::OutcomeUnknown) => Err(Error::LeadLost),
+            Err(Error::OutcomeUnknown) => Err(Error::LeadershipLost),
             ended => ended.map(drop),
         }
     }

@@ -34,7 +34,7 @@ use crate::large::{self, area::AreaCursor};
 use crate::participant::cache::Newest;
 use crate::participant::inflight::{CommitSlot, Latches};
 use crate::participant::{KeyHash, RANGE};
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{Access, Error, Isolation, Key, Result, Transaction, TxnDb, across, departures, key, unlogged};
 
@@ -90,12 +90,12 @@ async fn commit_writes(txn: &mut Transaction, bytes: usize) -> Result<Commit> {
 }
 
 async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
-    let planted = &db.participant.planted;
+    let injected = &db.participant.injected;
     let is_unlogged = work.keys.iter().all(|key| storage::key::is_unlogged(key));
     if !is_unlogged {
         db.keep_time().await;
     }
-    let latched = if planted.has(Bug::OneLatch) { &work.keys[..1] } else { &work.keys };
+    let latched = if injected.has(Bug::OneLatch) { &work.keys[..1] } else { &work.keys };
     let (slot, latches) = loop {
         let slot = CommitSlot::new();
         let latches = Latches::acquire(&db.participant.inflight, slot.clone(), latched).await;
@@ -113,7 +113,7 @@ async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
     }
     let is_own = |key: &Key| -> Result<bool> { Ok(work.keys.binary_search(key).is_ok()) };
     validate_reads(db, &slot, &work.required, &work.spans, ts, &is_own).await?;
-    let ts = if planted.has(Bug::TimestampMoves) { stamp(db, &slot, &work.keys)? } else { ts };
+    let ts = if injected.has(Bug::TimestampMoves) { stamp(db, &slot, &work.keys)? } else { ts };
     if work.writes.iter().all(Write::is_nothing) {
         return Ok(ts);
     }
@@ -136,7 +136,7 @@ impl Work {
     fn of(txn: &mut Transaction) -> Work {
         let writes = txn.buffer.write().take();
         let keeps_snapshot =
-            txn.options.isolation.keeps_snapshot() || txn.db.participant.planted.has(Bug::ReadCommittedFails);
+            txn.options.isolation.keeps_snapshot() || txn.db.participant.injected.has(Bug::ReadCommittedFails);
         let mut work = Work {
             keys: Vec::with_capacity(writes.len()),
             writes: Vec::with_capacity(writes.len()),
@@ -197,8 +197,8 @@ fn row_len(write: &Write) -> usize {
 
 /// Step 2. Returns the timestamp if the writes are there already: the commit was sent twice.
 async fn validate_writes(db: &Arc<TxnDb>, work: &Work, tag: TxnTag) -> Result<Option<Ts>> {
-    let planted = &db.participant.planted;
-    let snapshot = work.snapshot.filter(|_| !planted.has(Bug::SnapshotUnchecked));
+    let injected = &db.participant.injected;
+    let snapshot = work.snapshot.filter(|_| !injected.has(Bug::SnapshotUnchecked));
     for (at, key) in work.keys.iter().enumerate() {
         if work.is_own(at) {
             continue;
@@ -207,9 +207,9 @@ async fn validate_writes(db: &Arc<TxnDb>, work: &Work, tag: TxnTag) -> Result<Op
         if newest.tag == tag && newest.ts > Ts::ZERO {
             return Ok(Some(newest.ts));
         }
-        let required = work.own_required[at].filter(|_| !planted.has(Bug::LocksBelieved));
+        let required = work.own_required[at].filter(|_| !injected.has(Bug::LocksBelieved));
         match check_write(key, &newest, &work.writes[at], required, snapshot) {
-            Err(Error::DuplicateKey { .. }) if planted.has(Bug::TakenKeysUnchecked) => {}
+            Err(Error::DuplicateKey { .. }) if injected.has(Bug::TakenKeysUnchecked) => {}
             checked => checked?,
         }
         db.participant.covered.note(key, &newest, work.writes[at].row.is_none());
@@ -255,8 +255,8 @@ pub(crate) fn check_required(key: &Key, newest: &Newest, require: Require) -> Re
 /// Step 3.
 fn stamp(db: &TxnDb, slot: &CommitSlot, keys: &[Key]) -> Result<Ts> {
     let hashes: Vec<KeyHash> = keys.iter().map(|key| KeyHash::of(key)).collect();
-    let (marks, planted) = (&db.participant.highwater, &db.participant.planted);
-    let served = || match planted.has(Bug::HighWaterIgnored) {
+    let (marks, injected) = (&db.participant.highwater, &db.participant.injected);
+    let served = || match injected.has(Bug::HighWaterIgnored) {
         true => Ts::ZERO,
         false => hashes.iter().map(|hash| marks.of(hash.key, hash.index)).max().unwrap_or(Ts::ZERO),
     };
@@ -272,18 +272,18 @@ pub(crate) async fn validate_reads(
     ts: Ts,
     is_own: &(dyn Fn(&Key) -> Result<bool> + Sync),
 ) -> Result<()> {
-    let planted = &db.participant.planted;
-    for (key, require) in required.iter().filter(|_| !planted.has(Bug::OtherLocksBelieved)) {
+    let injected = &db.participant.injected;
+    for (key, require) in required.iter().filter(|_| !injected.has(Bug::OtherLocksBelieved)) {
         let hash = key::hash(key);
         while let Some(commit) = db.participant.fence_key(hash, key, ts) {
-            if Arc::ptr_eq(&commit, slot) || planted.has(Bug::ValidationHurries) {
+            if Arc::ptr_eq(&commit, slot) || injected.has(Bug::ValidationHurries) {
                 break;
             }
             db.await_commit(&commit).await;
         }
         check_required(key, &db.read_fenced(hash, key, ts).await?, *require)?;
     }
-    for required in spans.iter().filter(|_| !planted.has(Bug::SpansUnchecked)) {
+    for required in spans.iter().filter(|_| !injected.has(Bug::SpansUnchecked)) {
         fence_span(db, slot, &required.span, ts).await;
         check_span(db, required, ts, is_own).await?;
     }
@@ -397,7 +397,7 @@ impl Proposed {
     fn propose(&mut self) {
         let commit = self.commit.as_ref().expect("only its end takes it");
         let batch = commit.batch(0..commit.work.keys.len());
-        if commit.db.participant.planted.has(Bug::SeenBeforeDurable) {
+        if commit.db.participant.injected.has(Bug::SeenBeforeDurable) {
             commit.db.participant.on_applied(&batch);
         }
         self.proposed = Some(commit.db.backend.propose(self.route, batch));

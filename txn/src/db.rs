@@ -23,7 +23,7 @@ use crate::participant::cache::Newest;
 use crate::participant::inflight::CommitSlot;
 use crate::participant::{Participant, decode};
 use crate::pins::Pins;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Error, Limits, ReadView, Result, Transaction, TxnOptions};
 
 /// The result of the path that never waits.
@@ -256,7 +256,7 @@ impl TxnDb {
         let ticket = self.participant.cache.ticket(hash);
         // The list before the snapshot: what is resolved in between is in the data space.
         let mut unresolved = self.participant.large.unresolved(Ts::MAX);
-        unresolved.retain(|_| !self.participant.planted.has(Bug::LargeUnseen));
+        unresolved.retain(|_| !self.participant.injected.has(Bug::LargeUnseen));
         let snapshot = self.backend.snapshot();
         let read = |at| {
             let newest = match snapshot.get_le_ts(key, at, mode)? {
@@ -276,7 +276,7 @@ impl TxnDb {
     /// another leader's.
     pub(crate) fn check_age(&self, ts: Ts) -> Result<()> {
         if self.backend.is_over() {
-            return Err(Error::LeadLost);
+            return Err(Error::LeadershipLost);
         }
         if ts < self.participant.gc_floor() { Err(Error::SnapshotTooOld) } else { Ok(()) }
     }

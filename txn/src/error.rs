@@ -53,8 +53,8 @@ pub enum Error {
     #[error("outcome of the commit is unknown")]
     OutcomeUnknown,
     /// The node has lost leadership; nothing of the transaction has happened. Run it again.
-    #[error("this node has lost the lead")]
-    LeadLost,
+    #[error("this node has lost leadership")]
+    LeadershipLost,
     /// The stored serialized state of a detached transaction cannot be read.
     #[error("damaged image of a prepared transaction")]
     DamagedImage,
@@ -76,7 +76,7 @@ impl Error {
             Error::WriteConflict { .. }
             | Error::ReadConflict { .. }
             | Error::Deadlock { .. }
-            | Error::LeadLost
+            | Error::LeadershipLost
             | Error::Cluster(_) => true,
             Error::Storage(source) => source.retry(),
             _ => false,

@@ -38,7 +38,7 @@ use storage::mvcc::{TxnTag, Version, push_suffix, push_version, read_version};
 
 use crate::large::spill::Pipeline;
 use crate::participant::RANGE;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Result, TxnDb};
 pub(crate) use btree::BtreeGc;
 pub(crate) use covered::{Covered, CoveredKeys};
@@ -156,10 +156,10 @@ impl TxnDb {
     fn oldest_needed(&self) -> Ts {
         // A version of a large transaction that comes to the data space late must not find the tombstone above it gone.
         let large = self.participant.large.all();
-        let planted = &self.participant.planted;
-        let unmoved = large.iter().filter(|_| !planted.has(Bug::UnmovedIgnored));
+        let injected = &self.participant.injected;
+        let unmoved = large.iter().filter(|_| !injected.has(Bug::UnmovedIgnored));
         let unmoved = unmoved.filter_map(|large| large.slot.ts()).map(Ts::prev);
-        let pinned = self.pins.oldest().filter(|_| !planted.has(Bug::PinsIgnored));
+        let pinned = self.pins.oldest().filter(|_| !injected.has(Bug::PinsIgnored));
         unmoved.chain(pinned).min().unwrap_or(Ts::MAX)
     }
 

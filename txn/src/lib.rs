@@ -54,7 +54,7 @@ mod ordered;
 mod participant;
 mod pieces;
 mod pins;
-mod planted;
+mod injected;
 mod prepared;
 mod reads;
 mod replica;

@@ -32,7 +32,7 @@ use crate::large::{LargeTxns, record};
 use crate::lock::LockTable;
 use crate::memory::Memory;
 use crate::metrics::Metrics;
-use crate::planted::{Bug, Planted};
+use crate::injected::{Bug, Planted};
 use crate::{Key, Limits, Result};
 use cache::{Newest, RowCache};
 use changes::Changes;
@@ -70,7 +70,7 @@ pub struct Participant {
     applied: AtomicU64,
     /// Snapshots below it may miss versions.
     gc_floor: AtomicU64,
-    pub(crate) planted: Planted,
+    pub(crate) injected: Planted,
 }
 
 impl Participant {
@@ -92,7 +92,7 @@ impl Participant {
             metrics: Metrics::default(),
             applied: AtomicU64::new(0),
             gc_floor: AtomicU64::new(0),
-            planted: Planted::default(),
+            injected: Planted::default(),
         })
     }
 
@@ -101,7 +101,7 @@ impl Participant {
     /// one was applied.
     pub(crate) fn snapshot_ts(&self) -> Ts {
         let newest = Ts(self.applied.load(SeqCst));
-        if self.planted.has(Bug::SnapshotStepsBack) {
+        if self.injected.has(Bug::SnapshotStepsBack) {
             let under_way = self.inflight.slots_in(&Span { lo: vec![], hi: vec![] }, Coverage::All);
             return under_way.iter().filter_map(|slot| slot.ts()).map(Ts::prev).fold(newest, Ts::min);
         }
@@ -119,7 +119,7 @@ impl Participant {
     /// Closes `ts` for the key of a point read; returns the commit that it has to wait for.
     pub(crate) fn fence_key(&self, hash: u64, key: &[u8], ts: Ts) -> Option<Arc<CommitSlot>> {
         self.highwater.raise_key(hash, ts);
-        if self.planted.has(Bug::ReadsPassCommits) {
+        if self.injected.has(Bug::ReadsPassCommits) {
             return None;
         }
         let large = || self.large.blocker(key, ts).map(|large| large.slot.clone());
@@ -129,7 +129,7 @@ impl Participant {
     /// Closes `ts` for the span of a scan; returns the commits that it has to wait for.
     pub(crate) fn fence_span(&self, span: &Span, coverage: Coverage, ts: Ts) -> Vec<Arc<CommitSlot>> {
         self.highwater.raise_span(coverage, ts);
-        if self.planted.has(Bug::ScansPassCommits) {
+        if self.injected.has(Bug::ScansPassCommits) {
             return Vec::new();
         }
         let mut commits = self.inflight.blockers_in(span, coverage, ts);
@@ -160,7 +160,7 @@ impl Participant {
                     if !mvcc::continues(value) {
                         broken.add(&self.breaks, key, ts);
                     }
-                    let publish = || match self.planted.has(Bug::StaleRows) {
+                    let publish = || match self.injected.has(Bug::StaleRows) {
                         true => {}
                         false => self.cache.publish(key, || version(ts, value), small),
                     };
@@ -232,7 +232,7 @@ impl Participant {
         let record = record::read(mvcc::read_version(value).ok()?.row?).ok()?;
         self.taps.bypassed(&large.spans(), record.ts);
         self.large.commit_applied(large.id, record.ts, |spans| {
-            match self.planted.has(Bug::LargeKeepsCache) {
+            match self.injected.has(Bug::LargeKeepsCache) {
                 true => {
                     [&self.changes, &self.breaks].into_iter().for_each(|changes| changes.note_all(record.ts))
                 }

@@ -29,7 +29,7 @@ use crate::buffer::{Expect, Position, Write};
 use crate::commit::{check_required, check_span, check_write, validate_reads};
 use crate::lock::Modes;
 use crate::participant::inflight::CommitSlot;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::reserved::{Footprint, SpanSet, span_of};
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions, departures};
@@ -194,7 +194,7 @@ impl TxnDb {
         // What it requires was seen before the restart; nothing that happened since has been collected.
         txn.anchor_at(self.gc_safe_point());
         for (key, modes, require) in std::mem::take(&mut image.locks) {
-            if require.is_none() && self.participant.planted.has(Bug::RestoredWithoutTables) {
+            if require.is_none() && self.participant.injected.has(Bug::RestoredWithoutTables) {
                 continue;
             }
             if !txn.restore_lock(key, modes, require) {

@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::{AnyEngine, ApplyState, Engine as _, Op, RangeId, Space, Span, WriteBatch};
 
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Limits, Participant, Result, TxnDb};
 
 /// Removed spans that wait for `tidy`. The space of further ones comes back when the engine rewrites their files.
@@ -70,7 +70,7 @@ impl Replica {
         }
         // The record of a large transaction changes nothing here: no closed timestamp lies at or above it before its versions
         // have come, as batches of their own.
-        if !self.db.participant.planted.has(Bug::ReplicaUntold) {
+        if !self.db.participant.injected.has(Bug::ReplicaUntold) {
             self.db.participant.on_applied(batch);
         }
         for op in batch.iter() {
@@ -114,7 +114,7 @@ impl Replica {
             unheard.within = Some(within);
         }
         let is_passed = unheard.below.is_some() && unheard.noted >= unheard.below
-            || self.db.participant.planted.has(Bug::ReplicaStartsInformed);
+            || self.db.participant.injected.has(Bug::ReplicaStartsInformed);
         if !is_passed && unheard.noted < Some(fence.ts) {
             self.db.participant.changes.note_all(fence.ts);
             unheard.noted = Some(fence.ts);

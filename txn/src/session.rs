@@ -10,7 +10,7 @@ use crate::lock::object::LockObject;
 use crate::lock::table::LockEntry;
 use crate::lock::wait::{Request, await_end};
 use crate::lock::{Modes, TxnId};
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Key, Result, TableMode, Transaction, TxnDb, TxnOptions, WaitPolicy};
 
 /// How long an advisory lock lasts.
@@ -96,7 +96,7 @@ impl LockSession {
     ) -> Result<()> {
         let (key, table) = (object.key(), &self.db.participant.locks);
         let mut watched = table.watch(&key, mode.into(), self.id);
-        watched.retain(|_| !self.db.participant.planted.has(Bug::WritersNotAwaited));
+        watched.retain(|_| !self.db.participant.injected.has(Bug::WritersNotAwaited));
         let total = watched.len();
         for (done, watched) in watched.into_iter().enumerate() {
             told(Holders { total, done, current: table.number_of(watched.holder) });

@@ -30,7 +30,7 @@ use crate::large::{Large, resolve, spill};
 use crate::lock::TxnId;
 use crate::memory::Share;
 use crate::pins::Pin;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::reads::ReadSet;
 use crate::view::Overlay;
 use crate::{Access, Error, Isolation, Key, Lookup, ReadView, Result, Span, TxnDb, TxnOptions};
@@ -166,7 +166,7 @@ impl Transaction {
     pub fn start_statement(&mut self) -> Ts {
         let limit = self.freeze();
         let ts = match (&self.statement, self.options.isolation) {
-            (Some(statement), level) if level.keeps_snapshot() && !self.planted(Bug::SnapshotMoves) => {
+            (Some(statement), level) if level.keeps_snapshot() && !self.injected(Bug::SnapshotMoves) => {
                 statement.pin.ts()
             }
             _ => self.db.snapshot_ts(),
@@ -334,14 +334,14 @@ impl Transaction {
         let Savepoint { at, locks, .. } = self.savepoints[at];
         {
             let mut buffer = self.buffer.write();
-            if !self.planted(Bug::SavepointsKeepWrites) {
+            if !self.injected(Bug::SavepointsKeepWrites) {
                 buffer.rollback_to(at);
             }
-            if let Some(large) = self.large.get().filter(|_| !self.planted(Bug::LargeRollsNothingBack)) {
+            if let Some(large) = self.large.get().filter(|_| !self.injected(Bug::LargeRollsNothingBack)) {
                 large.roll_back(at, buffer.position());
             }
         }
-        if self.planted(Bug::RollbackForgetsReads) {
+        if self.injected(Bug::RollbackForgetsReads) {
             self.forget_reads();
         }
         self.release_locks(locks);
@@ -454,12 +454,12 @@ impl Transaction {
         self.anchor = Some(self.db.pins.pin(ts));
     }
 
-    fn planted(&self, bug: Bug) -> bool {
-        self.db.participant.planted.has(bug)
+    fn injected(&self, bug: Bug) -> bool {
+        self.db.participant.injected.has(bug)
     }
 
     fn freeze(&self) -> Position {
-        if !self.has_writes || self.planted(Bug::OwnWritesUnseen) {
+        if !self.has_writes || self.injected(Bug::OwnWritesUnseen) {
             return Position(0);
         }
         self.buffer.write().freeze()

@@ -7,8 +7,8 @@ use raft::eraftpb::{HardState, Message, MessageType};
 use storage::engine::RangeId;
 use storage::log::{HardState as LogHardState, LogBatch, LogEntry};
 
-use super::{Driver, PlantedBug, Step};
-use crate::group::{Collected, Lead, from_raft};
+use super::{Driver, InjectedBug, Step};
+use crate::group::{Collected, Leadership, from_raft};
 use crate::limits::{APPEND_MESSAGE_BYTES, LOG_FULL_PAUSE};
 use crate::metrics::Counters;
 use crate::transport::Frame;
@@ -35,7 +35,7 @@ struct Outbox(BTreeMap<NodeId, (Vec<Frame>, usize)>);
 
 impl Outbox {
     /// Raft makes a message of each proposal; those in a row become one, which is acknowledged once.
-    fn add(&mut self, range: RangeId, kept: u64, mut message: Message) {
+    fn add(&mut self, range: RangeId, retained: u64, mut message: Message) {
         let (frames, last_bytes) = self.0.entry(NodeId(message.to)).or_default();
         let bytes: usize = message.entries.iter().map(|entry| entry.data.len()).sum();
         if let Some(Frame::Raft { range: of, message: last, .. }) = frames.last_mut()
@@ -49,7 +49,7 @@ impl Outbox {
             message.take_entries().into_iter().for_each(|entry| last.entries.push(entry));
         } else {
             *last_bytes = bytes;
-            frames.push(Frame::Raft { range, kept, message });
+            frames.push(Frame::Raft { range, retained, message });
         }
     }
 }
@@ -59,7 +59,7 @@ impl Task {
         self.must_sync
     }
 
-    fn add(&mut self, range: RangeId, kept: u64, collected: Collected) {
+    fn add(&mut self, range: RangeId, retained: u64, collected: Collected) {
         if !collected.entries.is_empty() {
             self.entries.push((range, collected.entries.into_iter().map(from_raft).collect()));
         }
@@ -68,7 +68,7 @@ impl Task {
         }
         self.must_sync |= collected.must_sync;
         self.collected.push(range);
-        collected.early.into_iter().for_each(|message| self.early.add(range, kept, message));
+        collected.early.into_iter().for_each(|message| self.early.add(range, retained, message));
         collected.late.into_iter().for_each(|message| self.late.add(range, 0, message));
     }
 
@@ -93,20 +93,20 @@ impl<W> Driver<W> {
             group.queued = false;
             if let Some(mut collected) = group.collect() {
                 self.work.commits.extend(collected.committed.drain(..).map(|entry| (range, entry)));
-                let kept = group.matched().map(|(_, matched)| matched).min().unwrap_or(0);
-                self.work.task.add(range, kept, collected);
+                let retained = group.matched().map(|(_, matched)| matched).min().unwrap_or(0);
+                self.work.task.add(range, retained, collected);
             }
             if group.has_more() {
                 self.touch(range);
             }
-            self.check_lead(range);
+            self.check_leadership(range);
         }
     }
 
     /// Appends the task. A full device rejects all of it and leaves the log as it was.
     pub(super) fn append(&mut self) -> Result<Step> {
         let mut task = std::mem::take(&mut self.work.task);
-        if self.planted == Some(PlantedBug::SentBeforeRejected) {
+        if self.injected == Some(InjectedBug::SentBeforeRejected) {
             self.send(&mut task.early);
         }
         let batch = task.to_batch();
@@ -126,9 +126,9 @@ impl<W> Driver<W> {
         Counters::add(&self.shared.counters.entries, entries.clone().count() as u64);
         self.disk.logged_bytes += entries.map(|entry| entry.data.len() as u64).sum::<u64>();
         self.send(&mut task.early);
-        match self.planted {
-            Some(PlantedBug::AnswerBeforeSync) => self.answer_early(),
-            Some(PlantedBug::AckBeforeSync) => self.send(&mut task.late),
+        match self.injected {
+            Some(InjectedBug::ReplyBeforeSync) => self.reply_early(),
+            Some(InjectedBug::AckBeforeSync) => self.send(&mut task.late),
             _ => {}
         }
         self.work.unsynced = Some(task);
@@ -211,7 +211,7 @@ impl<W> Driver<W> {
             let logged = group.last_index();
             let fate = |index| if index > logged { ProposeError::DiskFull } else { ProposeError::Unknown };
             rejected.extend(old.abandon().into_iter().map(|(index, origin)| (origin, fate(index))));
-            group.lead = if is_alone && old.lead == Lead::Served { Lead::Served } else { Lead::None };
+            group.leadership = if is_alone && old.leadership == Leadership::Served { Leadership::Served } else { Leadership::None };
             group.queued = old.queued;
             // Raft takes this commit index for written. A change of the replicas must not be in the log without the news that
             // the one before is committed: after a crash the node would campaign with voters of two changes ago.
@@ -219,17 +219,17 @@ impl<W> Driver<W> {
             self.groups.insert(range, group);
         }
         if !is_alone {
-            self.give_way();
+            self.yield_leadership();
         }
-        rejected.into_iter().for_each(|(origin, error)| self.answer(origin, Err(error)));
+        rejected.into_iter().for_each(|(origin, error)| self.reply(origin, Err(error)));
         Ok(())
     }
 
     /// The injected bug: replies before the sync.
-    fn answer_early(&mut self) {
-        let Driver { groups, answers, .. } = self;
+    fn reply_early(&mut self) {
+        let Driver { groups, replies, .. } = self;
         for (range, group) in groups {
-            answers.extend(
+            replies.extend(
                 group.take_clients().into_iter().map(|(index, w)| (w, Ok(Applied { range: *range, index }))),
             );
         }

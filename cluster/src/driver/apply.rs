@@ -4,7 +4,7 @@ use raft::eraftpb::{ConfChangeV2, Entry};
 use storage::engine::{ApplyState, Engine as _, Op, RangeId, WriteBatch};
 
 use super::split::Halves;
-use super::{Driver, PlantedBug};
+use super::{Driver, InjectedBug};
 use crate::command::Command;
 use crate::group::Origin;
 use crate::keys::{self, META};
@@ -19,13 +19,13 @@ pub(super) struct Committed<W> {
     batch: WriteBatch,
     change: Option<Change>,
     origin: Option<Origin<W>>,
-    begins_lead: bool,
+    begins_leadership: bool,
 }
 
 impl<W> Committed<W> {
     /// The next entry has to find a change of the range in the engine. And an iteration that a full disk stops is repeated,
     /// while the next checkpoint removes the files of a load that has succeeded.
-    fn ends_turn(&self) -> bool {
+    fn ends_iteration(&self) -> bool {
         self.change.is_some() || self.batch.is_load()
     }
 }
@@ -40,16 +40,16 @@ impl<W> Driver<W> {
     /// Applies what is committed, up to an entry that ends an iteration. When the engine's device is full the call may be
     /// repeated.
     pub(super) fn apply(&mut self) -> Result<()> {
-        while !self.work.turn.last().is_some_and(Committed::ends_turn)
+        while !self.work.iteration.last().is_some_and(Committed::ends_iteration)
             && let Some((range, entry)) = self.work.commits.pop_front()
         {
             let committed = self.committed(range, &entry)?;
-            self.work.turn.push(committed);
+            self.work.iteration.push(committed);
         }
         let begin = self.env.mono();
-        self.write(&self.work.turn)?;
+        self.write(&self.work.iteration)?;
         Counters::add(&self.shared.counters.apply_nanos, nanos(self.env.mono().saturating_sub(begin)));
-        for committed in std::mem::take(&mut self.work.turn) {
+        for committed in std::mem::take(&mut self.work.iteration) {
             self.applied_one(committed)?;
         }
         self.open_when_gathered()
@@ -57,34 +57,34 @@ impl<W> Driver<W> {
 
     /// Applies entries of the log to the engine alone: no group is open yet.
     pub(super) fn replay_entries(&self, range: RangeId, entries: impl Iterator<Item = Entry>) -> Result<()> {
-        let mut turn = vec![];
+        let mut iteration = vec![];
         for entry in entries {
             let command = Command::of_entry(range, &entry)?;
             // The first descriptor of a range is written like any other key.
             if !matches!(command, Command::Write(_)) {
-                self.write(&std::mem::take(&mut turn))?;
+                self.write(&std::mem::take(&mut iteration))?;
             }
-            turn.push(self.effects(range, &entry, command)?);
+            iteration.push(self.effects(range, &entry, command)?);
         }
-        self.write(&turn)
+        self.write(&iteration)
     }
 
     fn write(&self, entries: &[Committed<W>]) -> Result<()> {
         if entries.is_empty() {
             return Ok(());
         }
-        if self.planted == Some(PlantedBug::IndexApartFromData) {
+        if self.injected == Some(InjectedBug::IndexApartFromData) {
             self.write_index_ahead(entries)?;
         }
-        let mut turn = Vec::with_capacity(entries.len());
+        let mut iteration = Vec::with_capacity(entries.len());
         for committed in entries {
-            turn.push((committed.range, &committed.batch, committed.state));
+            iteration.push((committed.range, &committed.batch, committed.state));
             if let Some(Change::Split(halves)) = &committed.change {
                 self.make_group(halves)?;
-                turn.push(halves.birth());
+                iteration.push(halves.birth());
             }
         }
-        Ok(self.engine.apply(&turn)?)
+        Ok(self.engine.apply(&iteration)?)
     }
 
     /// Who waits for the entry, or its own bytes.
@@ -92,13 +92,13 @@ impl<W> Driver<W> {
         let group = self.groups.get_mut(&range).expect("commits come from a group of this node");
         let mut lost = vec![];
         let waiting = group.waiting_for(entry, &mut lost);
-        let begins_lead = group.begins_lead(entry);
-        lost.into_iter().for_each(|origin| self.answer(origin, Err(ProposeError::Unknown)));
+        let begins_leadership = group.begins_leadership(entry);
+        lost.into_iter().for_each(|origin| self.reply(origin, Err(ProposeError::Unknown)));
         let (command, origin) = match waiting {
             Some(waiting) => (waiting.command, Some(waiting.origin)),
             None => (Command::of_entry(range, entry)?, None),
         };
-        Ok(Committed { origin, begins_lead, ..self.effects(range, entry, command)? })
+        Ok(Committed { origin, begins_leadership, ..self.effects(range, entry, command)? })
     }
 
     fn effects(&self, range: RangeId, entry: &Entry, command: Command) -> Result<Committed<W>> {
@@ -114,11 +114,11 @@ impl<W> Driver<W> {
             }
         };
         let state = ApplyState { applied: entry.index, term: entry.term };
-        Ok(Committed { range, state, batch, change, origin: None, begins_lead: false })
+        Ok(Committed { range, state, batch, change, origin: None, begins_leadership: false })
     }
 
     fn applied_one(&mut self, committed: Committed<W>) -> Result<()> {
-        let Committed { range, state, batch, change, origin, begins_lead } = committed;
+        let Committed { range, state, batch, change, origin, begins_leadership } = committed;
         match change {
             Some(Change::Split(halves)) => self.has_split(halves)?,
             Some(Change::Replicas(change, descriptor)) => self.replicas_changed(&change, descriptor)?,
@@ -131,16 +131,16 @@ impl<W> Driver<W> {
             Counters::add(&self.shared.counters.bytes, batch.as_bytes().len() as u64);
             self.handler.applied(range, state.applied, &batch);
         }
-        let is_member = |op| matches!(op, Op::Put { key, .. } if keys::node_of(key).is_some() || key.starts_with(&keys::forms()));
+        let is_member = |op| matches!(op, Op::Put { key, .. } if keys::node_of(key).is_some() || key.starts_with(&keys::features()));
         if range == META && batch.iter().any(is_member) {
             self.load_members()?;
         }
         match origin {
             Some(Origin::TsoLimit(limit)) => self.tso.raise(limit),
-            Some(Origin::Descriptor) => self.begin_lead(range, state.term)?,
+            Some(Origin::Descriptor) => self.begin_leadership(range, state.term)?,
             Some(Origin::Opening { stored, limit }) => self.serve(stored, limit)?,
-            Some(client) => self.answer(client, Ok(Applied { range, index: state.applied })),
-            None if begins_lead => self.begin_lead(range, state.term)?,
+            Some(client) => self.reply(client, Ok(Applied { range, index: state.applied })),
+            None if begins_leadership => self.begin_leadership(range, state.term)?,
             None => {}
         }
         Ok(())

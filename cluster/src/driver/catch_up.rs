@@ -10,13 +10,13 @@ use std::time::Duration;
 use super::Driver;
 use crate::NodeId;
 use crate::limits::{CAUGHT_UP_FOR, IN_SYNC_HEARTBEATS};
-use crate::transport::Line;
+use crate::transport::TruncationPoint;
 
 /// Of the lease that this node has.
 #[derive(Default)]
 pub(super) struct CatchUp {
     /// What was applied at the last heartbeats, oldest first. A stall of the leader's own does not age them.
-    history: VecDeque<Line>,
+    history: VecDeque<TruncationPoint>,
     /// Of the followers that have been live since.
     in_sync_at: BTreeMap<NodeId, Duration>,
     tracked_at: Duration,
@@ -51,8 +51,8 @@ impl<W> Driver<W> {
     }
 
     /// A range that has just been split off says nothing yet.
-    fn holds(&self, node: NodeId, line: &Line) -> bool {
-        line.iter().all(|(range, index)| {
+    fn holds(&self, node: NodeId, point: &TruncationPoint) -> bool {
+        point.iter().all(|(range, index)| {
             let led = self.groups.get(range).filter(|group| group.leads());
             led.is_none_or(|group| group.matched_by(node) >= Some(*index))
         })

@@ -11,19 +11,19 @@ use std::collections::BTreeMap;
 
 use storage::engine::RangeId;
 
-use super::{Driver, PlantedBug};
+use super::{Driver, InjectedBug};
 use crate::group::Group;
-use crate::limits::{LOW_DISK_KEEP_LOG_FOR, MAX_KEPT_BYTES, TELL_FULL_EVERY};
-use crate::transport::{Frame, Line};
+use crate::limits::{LOW_DISK_KEEP_LOG_FOR, MAX_RETAINED_BYTES, DISK_FULL_LOG_INTERVAL};
+use crate::transport::{Frame, TruncationPoint};
 use crate::{NodeId, Result};
 
 /// A restart forgets them: the next one comes with the leader's next look at its followers.
 #[derive(Default)]
-pub(super) struct Lines {
+pub(super) struct TruncationPoints {
     /// The latest that this node has reached, by range.
     reached: BTreeMap<RangeId, u64>,
     /// The next truncation point for this node to reach. Later ones are passed over, or a node that lags would never reach any.
-    next: Option<Line>,
+    next: Option<TruncationPoint>,
 }
 
 /// The replicas for which entries are retained: the less room, the fewer.
@@ -49,34 +49,34 @@ impl<W> Driver<W> {
             (log.pressure(), log.stats().bytes)
         };
         let was_full = std::mem::take(&mut self.timers.lacks_room);
-        let kept = |group: &Group<W>| {
+        let retained = |group: &Group<W>| {
             self.log
                 .lock()
                 .bytes_after(group.range, self.needed_from(group, KeepFor::All).min(group.last_index()))
         };
-        let frees_space = self.disk.is_worth_releasing(self.groups.values().map(kept).sum());
+        let frees_space = self.disk.is_worth_releasing(self.groups.values().map(retained).sum());
         self.take_own_line();
         self.pass_line();
         for (range, durable) in std::mem::take(&mut self.work.durable) {
             let Some(group) = self.groups.get(&range) else { continue };
             // A full disk may have stopped an iteration of which the engine holds a part.
             let durable = durable.min(group.applied_index());
-            let line = match self.planted {
-                Some(PlantedBug::CutAcrossLine) => u64::MAX,
+            let point = match self.injected {
+                Some(InjectedBug::CutPastTruncationPoint) => u64::MAX,
                 _ if group.is_only_voter() => u64::MAX,
-                _ => self.lines.reached.get(&range).copied().unwrap_or(0),
+                _ => self.truncation_points.reached.get(&range).copied().unwrap_or(0),
             };
             let keep_for = match pressed.contains(&range) || self.disk.is_tight && frees_space {
-                _ if was_full || bytes > MAX_KEPT_BYTES => KeepFor::Nobody,
+                _ if was_full || bytes > MAX_RETAINED_BYTES => KeepFor::Nobody,
                 _ if self.disk.is_low() && frees_space => KeepFor::RecentlyInSync,
                 true => KeepFor::Live,
                 false => KeepFor::All,
             };
             let unneeded = self.needed_from(group, KeepFor::All);
-            let to = match self.planted {
-                Some(PlantedBug::CutToApplied) => group.applied_index(),
+            let to = match self.injected {
+                Some(InjectedBug::CutToApplied) => group.applied_index(),
                 _ if group.is_alone() => durable,
-                _ => durable.min(unneeded.max(line.min(self.needed_from(group, keep_for)))),
+                _ => durable.min(unneeded.max(point.min(self.needed_from(group, keep_for)))),
             };
             self.cut(range, to)?;
         }
@@ -86,24 +86,24 @@ impl<W> Driver<W> {
 
     /// A leader sends its truncation point to its followers.
     pub(super) fn draw_line(&mut self) {
-        let Some((line, network)) = self.take_own_line().zip(self.network.as_ref()) else { return };
+        let Some((point, network)) = self.take_own_line().zip(self.network.as_ref()) else { return };
         for (node, _) in self.shared.followers.load().iter().filter(|(_, follower)| follower.is_live) {
             // The next one says more.
-            let _ = network.transport.send(*node, vec![Frame::Line(line.clone())]);
+            let _ = network.transport.send(*node, vec![Frame::TruncationPoint(point.clone())]);
         }
     }
 
-    pub(super) fn hear_line(&mut self, line: Line) {
+    pub(super) fn on_truncation_point(&mut self, point: TruncationPoint) {
         self.pass_line();
-        self.lines.next.get_or_insert(line);
+        self.truncation_points.next.get_or_insert(point);
         self.pass_line();
     }
 
-    fn take_own_line(&mut self) -> Option<Line> {
+    fn take_own_line(&mut self) -> Option<TruncationPoint> {
         self.lease().filter(|lease| lease.is_valid())?;
-        let line = self.applied();
-        self.lines = Lines { reached: line.iter().copied().collect(), next: None };
-        Some(line)
+        let point = self.applied();
+        self.truncation_points = TruncationPoints { reached: point.iter().copied().collect(), next: None };
+        Some(point)
     }
 
     /// Notes the next line as reached, if it is.
@@ -111,8 +111,8 @@ impl<W> Driver<W> {
         let has = |(range, index): &(RangeId, u64)| {
             self.groups.get(range).is_some_and(|group| *index <= group.applied_index())
         };
-        for (range, index) in self.lines.next.take_if(|line| line.iter().all(has)).unwrap_or_default() {
-            let reached = self.lines.reached.entry(range).or_default();
+        for (range, index) in self.truncation_points.next.take_if(|point| point.iter().all(has)).unwrap_or_default() {
+            let reached = self.truncation_points.reached.entry(range).or_default();
             *reached = index.max(*reached);
         }
     }
@@ -120,7 +120,7 @@ impl<W> Driver<W> {
     /// These replicas may need the entries behind this one. A follower knows only what all of them hold.
     fn needed_from(&self, group: &Group<W>, keep_for: KeepFor) -> u64 {
         if !group.leads() {
-            return if keep_for == KeepFor::All { group.kept } else { u64::MAX };
+            return if keep_for == KeepFor::All { group.retained } else { u64::MAX };
         }
         let counts = |(node, _): &(NodeId, u64)| match keep_for {
             KeepFor::All => true,
@@ -149,8 +149,8 @@ impl<W> Driver<W> {
     pub(super) fn note_full_disk(&mut self) {
         let now = self.env.mono();
         self.timers.lacks_room = true;
-        if self.timers.full_told_at.is_none_or(|at| at + TELL_FULL_EVERY <= now) {
-            self.timers.full_told_at = Some(now);
+        if self.timers.full_logged_at.is_none_or(|at| at + DISK_FULL_LOG_INTERVAL <= now) {
+            self.timers.full_logged_at = Some(now);
             tracing::error!("no space left on device: the raft log takes no entries until there is room");
         }
     }

@@ -15,7 +15,7 @@ use storage::engine::{AnyEngine, Engine as _, Op, RangeId, Space, WriteBatch};
 use storage::key::split_table_prefix;
 use storage::mvcc::read_version;
 
-use super::{Driver, PlantedBug};
+use super::{Driver, InjectedBug};
 use crate::Result;
 use crate::command::Command;
 use crate::limits::{DISK_CHECK_INTERVAL, LOW_DISK_CHECKPOINT_INTERVAL, LOW_DISK_TRANSFER_DELAY};
@@ -148,7 +148,7 @@ impl<W> Driver<W> {
 
     /// A write has found no room. Returns whether there is more of it now.
     pub(super) fn make_room(&mut self) -> Result<bool> {
-        if self.planted == Some(PlantedBug::TruncationNeedsCheckpoint) {
+        if self.injected == Some(InjectedBug::TruncationNeedsCheckpoint) {
             return Ok(false);
         }
         self.work.durable = durable_indexes(&self.engine)?;

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use storage::engine::RangeId;
 
-use super::{Driver, Office};
+use super::{Driver, LeaseState};
 use crate::group::Group;
 use crate::keys::META;
-use crate::limits::{REACH_LIMIT, SILENCE, SNAPSHOT_PAUSE};
+use crate::limits::{REACH_TIMEOUT, SILENCE, SNAPSHOT_PAUSE};
 use crate::metrics::Counters;
-use crate::snapshot::{Export, Marks};
+use crate::snapshot::{Export, AppliedIndexes};
 use crate::transport::Trouble;
 use crate::{Applied, NodeId, ProposeError};
 
@@ -45,7 +45,7 @@ impl Follower {
 
 /// A snapshot for a follower. The log behind it is retained.
 pub(super) struct Transfer {
-    marks: Marks,
+    applied_indexes: AppliedIndexes,
     /// `None` while it is in flight.
     ended_at: Option<Duration>,
     has_failed: bool,
@@ -53,13 +53,13 @@ pub(super) struct Transfer {
 
 impl Transfer {
     pub(super) fn index_of(&self, range: RangeId) -> u64 {
-        self.marks.iter().find(|(of, _)| *of == range).map_or(0, |(_, state)| state.applied)
+        self.applied_indexes.iter().find(|(of, _)| *of == range).map_or(0, |(_, state)| state.applied)
     }
 }
 
 /// Somebody waits until this node has applied so far.
 pub(super) struct Reach<W> {
-    marks: Marks,
+    applied_indexes: AppliedIndexes,
     until: Duration,
     waiter: W,
 }
@@ -76,7 +76,7 @@ impl<W> Driver<W> {
     /// Whether a snapshot is in transit to a node. It gets nothing else meanwhile, or it would get ahead of the snapshot.
     pub(super) fn is_receiving(&self, node: NodeId) -> bool {
         // A follower responds to any leader, however long its last transfer hangs.
-        !matches!(self.office, Office::Following)
+        !matches!(self.lease_state, LeaseState::Following)
             && self.transfers.get(&node).is_some_and(|transfer| transfer.ended_at.is_none())
     }
 
@@ -91,7 +91,7 @@ impl<W> Driver<W> {
     pub(super) fn follow_up(&mut self) {
         let now = self.env.mono();
         self.transfers.retain(|_, transfer| transfer.ended_at.is_none_or(|at| now < at + SNAPSHOT_PAUSE));
-        if matches!(self.office, Office::Following) {
+        if matches!(self.lease_state, LeaseState::Following) {
             // It leads these briefly, and does not know which nodes are live.
             let won = self.ranges_where(Group::leads);
             return won.into_iter().for_each(|range| self.with_group(range, Group::ping));
@@ -138,7 +138,7 @@ impl<W> Driver<W> {
             Ok(export) => {
                 tracing::info!(node = to.0, "sending a snapshot");
                 self.transfers
-                    .insert(to, Transfer { marks: export.marks.clone(), ended_at: None, has_failed: false });
+                    .insert(to, Transfer { applied_indexes: export.applied_indexes.clone(), ended_at: None, has_failed: false });
                 network.transport.send_snapshot(to, export);
             }
             Err(error) => self.work.fault = Some(error),
@@ -150,7 +150,7 @@ impl<W> Driver<W> {
         (transfer.ended_at, transfer.has_failed) = (Some(self.env.mono()), !installed);
         self.timers.gathers_since.take_if(|_| installed);
         Counters::add(&self.shared.counters.snapshots_sent, u64::from(installed));
-        for (range, state) in transfer.marks.clone() {
+        for (range, state) in transfer.applied_indexes.clone() {
             self.with_group(range, |group| match group.leads() {
                 true if installed => group.has_installed(to, state.applied),
                 true => group.unreachable(to),
@@ -159,8 +159,8 @@ impl<W> Driver<W> {
         }
     }
 
-    pub(super) fn reach(&mut self, marks: Marks, waiter: W) {
-        self.work.reaches.push(Reach { marks, until: self.env.mono() + REACH_LIMIT, waiter });
+    pub(super) fn reach(&mut self, applied_indexes: AppliedIndexes, waiter: W) {
+        self.work.reaches.push(Reach { applied_indexes, until: self.env.mono() + REACH_TIMEOUT, waiter });
     }
 
     /// What another node has applied is committed: this one need not wait for its leader to say so.
@@ -168,18 +168,18 @@ impl<W> Driver<W> {
         for mut reach in std::mem::take(&mut self.work.reaches) {
             let groups = &self.groups;
             reach
-                .marks
+                .applied_indexes
                 .retain(|(range, state)| groups.get(range).is_none_or(|g| g.applied_index() < state.applied));
-            for (range, state) in &reach.marks {
+            for (range, state) in &reach.applied_indexes {
                 if self.groups.get_mut(range).is_some_and(|group| group.commit_to(state.applied, state.term))
                 {
                     self.touch(*range);
                 }
             }
             match self.groups.get(&META).map(|meta| Applied { range: META, index: meta.applied_index() }) {
-                Some(applied) if reach.marks.is_empty() => self.answers.push((reach.waiter, Ok(applied))),
+                Some(applied) if reach.applied_indexes.is_empty() => self.replies.push((reach.waiter, Ok(applied))),
                 _ if reach.until <= self.env.mono() => {
-                    self.answers.push((reach.waiter, Err(ProposeError::Behind)))
+                    self.replies.push((reach.waiter, Err(ProposeError::Behind)))
                 }
                 _ => self.work.reaches.push(reach),
             }

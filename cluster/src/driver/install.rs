@@ -6,30 +6,30 @@
 use storage::engine::{ApplyState, Engine as _, RangeId};
 use storage::log::{HardState, LogBatch, RaftLog};
 
-use super::{Driver, Office, Work};
+use super::{Driver, LeaseState, Work};
 use crate::keys::META;
 use crate::metrics::Counters;
-use crate::snapshot::{Inbox, Marks};
+use crate::snapshot::{Inbox, AppliedIndexes};
 use crate::{Applied, ProposeError, Result};
 
 pub(super) struct Install<W> {
-    marks: Marks,
+    applied_indexes: AppliedIndexes,
     waiter: W,
     /// A full disk has interrupted it: the engine may hold any part of it.
     is_decided: bool,
 }
 
 /// Whether a snapshot has everything that an engine has, which is applied up to `own`.
-pub fn covers(snapshot: &Marks, own: &Marks) -> bool {
+pub fn covers(snapshot: &AppliedIndexes, own: &AppliedIndexes) -> bool {
     let has = |range, applied| snapshot.iter().any(|(of, state)| *of == range && state.applied >= applied);
     has(META, 1) && own.iter().all(|(range, state)| has(*range, state.applied))
 }
 
 impl<W> Driver<W> {
-    pub(super) fn offer_snapshot(&mut self, marks: Marks, waiter: W) {
+    pub(super) fn offer_snapshot(&mut self, applied_indexes: AppliedIndexes, waiter: W) {
         match self.work.install {
-            None => self.work.install = Some(Install { marks, waiter, is_decided: false }),
-            Some(_) => self.answers.push((waiter, Err(ProposeError::Overloaded))),
+            None => self.work.install = Some(Install { applied_indexes, waiter, is_decided: false }),
+            Some(_) => self.replies.push((waiter, Err(ProposeError::Overloaded))),
         }
     }
 
@@ -38,40 +38,40 @@ impl<W> Driver<W> {
         let inbox = self.network.as_ref().map(|network| network.inbox.clone());
         let install = self.work.install.as_mut().expect("asked for by the caller");
         let is_welcome = install.is_decided
-            || matches!(self.office, Office::Following) && covers(&install.marks, &self.engine.ranges()?);
-        let answer = match inbox.filter(|_| is_welcome) {
+            || matches!(self.lease_state, LeaseState::Following) && covers(&install.applied_indexes, &self.engine.ranges()?);
+        let reply = match inbox.filter(|_| is_welcome) {
             Some(inbox) => {
                 install.is_decided = true;
-                let marks = install.marks.clone();
-                Ok(self.replace_engine(&inbox, &marks)?)
+                let applied_indexes = install.applied_indexes.clone();
+                Ok(self.replace_engine(&inbox, &applied_indexes)?)
             }
             None => Err(ProposeError::RangeChanged),
         };
-        self.answers.extend(self.work.install.take().map(|install| (install.waiter, answer)));
+        self.replies.extend(self.work.install.take().map(|install| (install.waiter, reply)));
         Ok(())
     }
 
-    fn replace_engine(&mut self, inbox: &Inbox, marks: &Marks) -> Result<Applied> {
+    fn replace_engine(&mut self, inbox: &Inbox, applied_indexes: &AppliedIndexes) -> Result<Applied> {
         // What the groups have not written yet, they have not spoken of.
         self.groups.clear();
         let (install, reaches) = (self.work.install.take(), std::mem::take(&mut self.work.reaches));
         self.work = Work { install, reaches, ..Work::default() };
         self.handler.replaced();
-        inbox.decide(marks)?;
-        self.finish_install(inbox, marks)?;
+        inbox.decide(applied_indexes)?;
+        self.finish_install(inbox, applied_indexes)?;
         self.open_all()?;
         inbox.clear()?;
         self.handler.replaced();
         Counters::add(&self.shared.counters.snapshots_installed, 1);
-        tracing::info!(ranges = marks.len(), "a snapshot is installed");
+        tracing::info!(ranges = applied_indexes.len(), "a snapshot is installed");
         Ok(Applied { range: META, index: self.groups.get(&META).map_or(0, |meta| meta.applied_index()) })
     }
 
     /// Engine, then log. Doing it twice changes nothing.
-    pub(super) fn finish_install(&self, inbox: &Inbox, marks: &Marks) -> Result<()> {
-        inbox.load(&self.engine, marks)?;
+    pub(super) fn finish_install(&self, inbox: &Inbox, applied_indexes: &AppliedIndexes) -> Result<()> {
+        inbox.load(&self.engine, applied_indexes)?;
         let (mut log, mut batch) = (self.log.lock(), LogBatch::new());
-        for (range, state) in marks {
+        for (range, state) in applied_indexes {
             begin_behind(&log, &mut batch, *range, *state)?;
         }
         log.append(&batch)?;

@@ -11,7 +11,7 @@ use storage::engine::{Engine as _, RangeId, Snapshot as _};
 use storage::log::{GroupState, HardState, LogBatch};
 
 use super::disk::DiskState;
-use super::{Driver, Office, Parts, PlantedBug, Shared, Work};
+use super::{Driver, LeaseState, Parts, InjectedBug, Shared, Work};
 use crate::group::{Group, GroupLog, to_raft};
 use crate::keys::{self, FIRST_DATA, META};
 use crate::limits::REPLAY_CHUNK_BYTES;
@@ -21,13 +21,13 @@ impl<W> Driver<W> {
     /// Opens what is on the disk; on an empty one the first node makes the first two groups. Reads the whole unapplied log.
     /// Nothing is led before a tick and some iterations.
     pub fn open(parts: Parts) -> Result<Driver<W>> {
-        let Parts { node, engine, log, handler, env, tso, network, reserve, planted } = parts;
-        let reserve = reserve.filter(|_| planted != Some(PlantedBug::TruncationNeedsCheckpoint));
+        let Parts { node, engine, log, handler, env, tso, network, reserve, injected } = parts;
+        let reserve = reserve.filter(|_| injected != Some(InjectedBug::TruncationNeedsCheckpoint));
         let transport = network.as_ref().map(|network| network.transport.clone());
         let shared = Arc::new(Shared {
             ranges: Default::default(),
             members: Default::default(),
-            liveness: Liveness::new(node, env.clone(), transport, planted),
+            liveness: Liveness::new(node, env.clone(), transport, injected),
             followers: Default::default(),
             counters: Default::default(),
         });
@@ -41,22 +41,22 @@ impl<W> Driver<W> {
             network,
             shared,
             groups: BTreeMap::new(),
-            office: Office::Following,
+            lease_state: LeaseState::Following,
             timers: Default::default(),
             transfers: BTreeMap::new(),
             catch_up: Default::default(),
-            hunger: Default::default(),
-            lines: Default::default(),
+            stalled_voters: Default::default(),
+            truncation_points: Default::default(),
             disk: DiskState::new(reserve),
-            rest: Default::default(),
+            quiesce: Default::default(),
             work: Work::default(),
-            answers: vec![],
+            replies: vec![],
             full_until: None,
             applied_bytes: 0,
-            planted,
+            injected,
         };
         driver.settle_inbox()?;
-        if driver.log.lock().groups().is_empty() && node == NodeId::FOUNDER {
+        if driver.log.lock().groups().is_empty() && node == NodeId::FIRST_NODE {
             driver.bootstrap()?;
         }
         driver.check_engine()?;
@@ -67,8 +67,8 @@ impl<W> Driver<W> {
     /// A snapshot that was being installed is installed again; one that was arriving is thrown away.
     fn settle_inbox(&self) -> Result<()> {
         let Some(network) = &self.network else { return Ok(()) };
-        if let Some(marks) = network.inbox.decided()? {
-            self.finish_install(&network.inbox, &marks)?;
+        if let Some(applied_indexes) = network.inbox.decided()? {
+            self.finish_install(&network.inbox, &applied_indexes)?;
         }
         network.inbox.clear()
     }
@@ -76,7 +76,7 @@ impl<W> Driver<W> {
     /// Opens every group, in the order of their ids: a range is born by an entry of one with a smaller id. One
     /// whose birth is in the log but not known as committed is opened when that is applied.
     pub(super) fn open_all(&mut self) -> Result<()> {
-        self.rest.stir();
+        self.quiesce.wake();
         let mut next = RangeId(0);
         loop {
             let groups = self.log.lock().groups();

@@ -48,7 +48,7 @@ impl<W> Driver<W> {
     pub fn recover_alone(mut self) -> Result<()> {
         self.commit_everything()?;
         self.open_all()?;
-        let mut turn: Vec<(RangeId, WriteBatch, ApplyState)> = vec![];
+        let mut iteration: Vec<(RangeId, WriteBatch, ApplyState)> = vec![];
         for (range, descriptor) in self.shared.ranges.all() {
             let mut descriptor = (*descriptor).clone();
             let own = descriptor.replicas.iter().find(|replica| replica.node == self.node);
@@ -62,10 +62,10 @@ impl<W> Driver<W> {
                     if member.id == self.node { MemberState::Active } else { MemberState::Removed };
                 member.put(&mut batch);
             }
-            turn.push((range, batch, self.engine.snapshot().state(range)?.unwrap_or_default()));
+            iteration.push((range, batch, self.engine.snapshot().state(range)?.unwrap_or_default()));
         }
         self.engine
-            .apply(&turn.iter().map(|(range, batch, state)| (*range, batch, *state)).collect::<Vec<_>>())?;
+            .apply(&iteration.iter().map(|(range, batch, state)| (*range, batch, *state)).collect::<Vec<_>>())?;
         Ok(self.engine.checkpoint()?)
     }
 

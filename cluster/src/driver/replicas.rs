@@ -13,8 +13,8 @@ use std::sync::Arc;
 use raft::eraftpb::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
 use storage::engine::{Engine as _, RangeId};
 
-use super::{Driver, PlantedBug};
-use crate::group::{Group, Lead};
+use super::{Driver, InjectedBug};
+use crate::group::{Group, Leadership};
 use crate::keys::META;
 use crate::members::Member;
 use crate::placement::{self, Candidate, Health};
@@ -33,14 +33,14 @@ struct Wanted {
 impl<W> Driver<W> {
     pub(super) fn place_replicas(&mut self) {
         // A change that is not applied yet may be towards other voters than those that are wanted now.
-        let can_change = |group: &Group<W>| group.lead == Lead::Served && !group.is_changing();
+        let can_change = |group: &Group<W>| group.leadership == Leadership::Served && !group.is_changing();
         if self.lease().is_none() || !self.groups.values().all(can_change) {
             return;
         }
         let ranges = self.shared.ranges.all();
         let Some(wanted) = self.wanted(&ranges) else { return };
-        let changes = match self.planted {
-            Some(PlantedBug::UnionOfVoters) => changes_through_union(&ranges, &wanted),
+        let changes = match self.injected {
+            Some(InjectedBug::UnionOfVoters) => changes_through_union(&ranges, &wanted),
             _ => next_changes(&ranges, &wanted),
         };
         for (range, change) in changes {
@@ -80,7 +80,7 @@ impl<W> Driver<W> {
         let now = ranges.get(&META)?.voters();
         let nodes = self.candidates(&now);
         let begun = ranges.values().find(|range| range.is_joint());
-        let voters = match begun.filter(|_| self.planted != Some(PlantedBug::UnionOfVoters)) {
+        let voters = match begun.filter(|_| self.injected != Some(InjectedBug::UnionOfVoters)) {
             Some(range) => voters_of(range),
             None => {
                 Some(placement::voters(&nodes, self.node)).filter(|voters| voters.contains(&self.node))?

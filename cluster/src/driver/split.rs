@@ -6,7 +6,7 @@
 //!    holds a range must find its group there. A crash leaves a group whose range is not in the engine yet;
 //!    it waits for the split to be applied again (`open`).
 //! 3. Both descriptors and the new range's apply state reach the engine in one batch with the entry itself.
-//! 4. The node that leads campaigns in the new range, and takes it into its lease (`office`).
+//! 4. The node that leads campaigns in the new range, and takes it into its lease (`lease_state`).
 //!
 //! A new group's log begins behind an entry that nobody has: a replica without the keys needs a snapshot, the
 //! log alone would not bring them.
@@ -14,7 +14,7 @@
 use storage::engine::{ApplyState, Engine as _, RangeId, WriteBatch};
 use storage::log::{HardState, LogBatch};
 
-use super::{Driver, Office};
+use super::{Driver, LeaseState};
 use crate::command::Split;
 use crate::{Descriptor, Result};
 
@@ -80,7 +80,7 @@ impl<W> Driver<W> {
             let mut ranges = self.engine.ranges()?.into_iter().map(|(range, _)| range);
             unopened = ranges.find(|range| !self.groups.contains_key(range));
         }
-        if !matches!(self.office, Office::Following) {
+        if !matches!(self.lease_state, LeaseState::Following) {
             self.gather();
         }
         Ok(())

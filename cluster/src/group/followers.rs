@@ -47,7 +47,7 @@ impl<W> Group<W> {
 
     /// Raft says nothing to a replica that it has left behind, but heartbeats. Their `index`, which it does not use, says how
     /// far the log is truncated.
-    pub(super) fn tell_cut(&self, messages: &mut [Message]) {
+    pub(super) fn announce_truncation(&self, messages: &mut [Message]) {
         for heartbeat in messages.iter_mut().filter(|m| m.msg_type == MessageType::MsgHeartbeat) {
             heartbeat.index = self.raw.raft.raft_log.first_index() - 1;
         }

@@ -12,7 +12,7 @@ use storage::engine::RangeId;
 use storage::log::{EntryKind, GroupState, LogEntry, RaftLog};
 
 use crate::Result;
-use crate::limits::MAX_TURN_BYTES;
+use crate::limits::MAX_ITERATION_BYTES;
 
 /// The node's log. Only the loop thread locks it, so that the lock is never waited for.
 pub(crate) type SharedLog = Arc<Mutex<RaftLog>>;
@@ -78,7 +78,7 @@ impl GroupLog {
         self.last = self.tail.back().map_or(self.last, |e| (e.index, e.term));
     }
 
-    pub(super) fn end_turn(&mut self) {
+    pub(super) fn end_iteration(&mut self) {
         self.read.set(0);
     }
 
@@ -130,7 +130,7 @@ impl Storage for GroupLog {
         if let Some(entries) = self.in_tail(low, high, max) {
             return Ok(entries);
         }
-        if context.can_async() && self.read.get() >= MAX_TURN_BYTES {
+        if context.can_async() && self.read.get() >= MAX_ITERATION_BYTES {
             return Err(StorageError::LogTemporarilyUnavailable.into());
         }
         // The tail may not be in the log yet.

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use storage::engine::WriteBatch;
 
-use super::link::{self, Caller, HANDSHAKE_LIMIT, Link, Preamble, Purpose, within};
+use super::link::{self, Caller, HANDSHAKE_TIMEOUT, Link, Preamble, Purpose, within};
 use super::request::{self, Reply, Request, Status};
 use super::{Net, NetError, Rejection, wire};
 use crate::keys::META;
 use crate::limits::MAX_MEMBERS;
-use crate::members::{Member, MemberState, Profile, Start, put_forms};
-use crate::{Leader, Node, NodeId, Seat};
+use crate::members::{Member, MemberState, Profile, Start, put_features};
+use crate::{Leader, Node, NodeId, Leaseholder};
 
 /// Clocks that differ by more are wrong. They decide nothing, but timestamps follow the leader's, and never go back.
 pub(super) const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(60);
@@ -31,8 +31,8 @@ impl From<NetError> for Rejection {
 }
 
 impl Net {
-    pub(super) async fn answer(&self, mut link: Link, caller: &Caller) -> Result<(), NetError> {
-        let request = within(HANDSHAKE_LIMIT, wire::read_json(&mut link)).await?;
+    pub(super) async fn handle_request(&self, mut link: Link, caller: &Caller) -> Result<(), NetError> {
+        let request = within(HANDSHAKE_TIMEOUT, wire::read_json(&mut link)).await?;
         let reply = match (&request, caller) {
             (Request::Announce { node, .. }, Caller::Node { id, .. }) if node == id => {
                 self.decide(request).await
@@ -47,12 +47,12 @@ impl Net {
 
     /// To the leader, wherever that is.
     pub(super) async fn pass_on(&self, request: Request) -> Result<Reply, Rejection> {
-        let seat = self.node()?.seat().borrow().clone();
-        let Seat::At(leader, _) = seat else { return self.decide(request).await };
+        let leaseholder = self.node()?.leaseholder().borrow().clone();
+        let Leaseholder::At(leader, _) = leaseholder else { return self.decide(request).await };
         let link = self.dial(leader, Purpose::Request).await;
         let link =
-            link.map_err(|error| later(format!("its leader, node {}, does not answer: {error}", leader.0)))?;
-        Ok(request::ask(link, &request).await?)
+            link.map_err(|error| later(format!("its leader, node {}, does not respond: {error}", leader.0)))?;
+        Ok(request::send_request(link, &request).await?)
     }
 
     async fn decide(&self, request: Request) -> Result<Reply, Rejection> {
@@ -97,12 +97,12 @@ impl Net {
 
     /// At the address of a node that joins there must be one that is in no cluster yet.
     async fn call_back(&self, address: &str) -> Result<(), Rejection> {
-        let there = within(HANDSHAKE_LIMIT, async {
+        let there = within(HANDSHAKE_TIMEOUT, async {
             Preamble::of(&self.identity).exchange(&mut link::connect(address).await?).await
         });
         let why = match there.await {
             Ok(None) => return Ok(()),
-            Ok(Some(_)) => "another member answers there".to_owned(),
+            Ok(Some(_)) => "another member responds there".to_owned(),
             Err(error) => error.to_string(),
         };
         Err(later(Rejection::Unreachable { address: address.to_owned(), why }))
@@ -183,7 +183,7 @@ impl Net {
 
     /// As this node sees it.
     fn status_of(&self, node: &Node) -> Status {
-        let (term, ranges) = (node.seat().borrow().term().map(|term| term.0), node.ranges().all().len());
+        let (term, ranges) = (node.leaseholder().borrow().term().map(|term| term.0), node.ranges().all().len());
         Status {
             cluster: self.identity.cluster(),
             leader: node.leader_id(),
@@ -197,7 +197,7 @@ impl Net {
     async fn store(&self, leader: &Leader, members: &[Member]) -> Result<Reply, Rejection> {
         let mut batch = WriteBatch::new();
         members.iter().for_each(|member| member.put(&mut batch));
-        put_forms(&mut batch, &self.forms(leader.members()));
+        put_features(&mut batch, &self.features(leader.members()));
         leader.propose(META, batch).await.map(|_| Reply::Done).map_err(later)
     }
 }

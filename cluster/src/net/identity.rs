@@ -91,8 +91,8 @@ impl Record {
         if self.credentials.is_none() {
             return Ok(Security::Insecure);
         }
-        let kept = read(dir, TOKEN)?.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
-        Ok(Security::Token(given.or(kept)))
+        let stored = read(dir, TOKEN)?.map(|bytes| String::from_utf8_lossy(&bytes).trim().to_owned());
+        Ok(Security::Token(given.or(stored)))
     }
 }
 
@@ -136,7 +136,7 @@ impl Identity {
             }
             (None, _) => {
                 return Err(io::Error::other(
-                    "this node's cluster was founded with --insecure, and stays so",
+                    "this node's cluster was bootstrapped with --insecure, and stays so",
                 ));
             }
             (Some(_), _) => {

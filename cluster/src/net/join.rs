@@ -20,13 +20,13 @@ use crate::members::{Profile, Start};
 use crate::{Env, NodeId};
 
 /// How long a node tries to join: others may start later, and their names be known later still.
-const JOIN_LIMIT: Duration = Duration::from_secs(60);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(60);
 const JOIN_PAUSE: Duration = Duration::from_millis(100);
 /// What keeps it from joining is logged after this time, once.
-const TELL_AFTER: Duration = Duration::from_secs(3);
+const REPORT_AFTER: Duration = Duration::from_secs(3);
 
 /// What a node that starts knows of itself and of others.
-pub struct Entrance {
+pub struct JoinOptions {
     pub dir: PathBuf,
     /// The directory holds a database: it can found a cluster, but not join one.
     pub has_data: bool,
@@ -37,13 +37,13 @@ pub struct Entrance {
 }
 
 /// The identity of this start. `port` is the node's rpc port, where it responds meanwhile. The error is one line.
-pub async fn enter(entrance: &Entrance, port: &std::net::TcpListener) -> io::Result<Identity> {
-    if let Some(record) = Record::read(&entrance.dir)? {
-        return Identity::begin(&entrance.dir, record, &entrance.profile.address, &entrance.security);
+pub async fn enter(join_options: &JoinOptions, port: &std::net::TcpListener) -> io::Result<Identity> {
+    if let Some(record) = Record::read(&join_options.dir)? {
+        return Identity::begin(&join_options.dir, record, &join_options.profile.address, &join_options.security);
     }
-    let is_first = entrance.join.first().is_none_or(|first| *first == entrance.profile.address);
-    if entrance.has_data && !is_first {
-        let dir = entrance.dir.display();
+    let is_first = join_options.join.first().is_none_or(|first| *first == join_options.profile.address);
+    if join_options.has_data && !is_first {
+        let dir = join_options.dir.display();
         return Err(io::Error::other(format!(
             "{dir} holds a database of its own: only an empty directory can join a cluster"
         )));
@@ -52,18 +52,18 @@ pub async fn enter(entrance: &Entrance, port: &std::net::TcpListener) -> io::Res
     let port = TcpListener::from_std(port.try_clone()?)?;
     let caller = Arc::default();
     tokio::select! {
-        entered = find(entrance, is_first, &caller) => entered,
-        never = bootstrap::answer_unjoined(&port, entrance, &caller) => match never {},
+        entered = find(join_options, is_first, &caller) => entered,
+        never = bootstrap::reply_unjoined(&port, join_options, &caller) => match never {},
     }
 }
 
-async fn find(entrance: &Entrance, is_first: bool, caller: &CallingCluster) -> io::Result<Identity> {
-    let (began, mut is_told) = (entrance.env.mono(), false);
+async fn find(join_options: &JoinOptions, is_first: bool, caller: &CallingCluster) -> io::Result<Identity> {
+    let (began, mut is_logged) = (join_options.env.mono(), false);
     loop {
         let mut failures = vec![];
-        for address in entrance.join.iter().filter(|address| **address != entrance.profile.address) {
-            match join_at(entrance, address).await {
-                Ok(record) => return begin(entrance, record, &entrance.security),
+        for address in join_options.join.iter().filter(|address| **address != join_options.profile.address) {
+            match join_at(join_options, address).await {
+                Ok(record) => return begin(join_options, record, &join_options.security),
                 Err(NetError::Rejected(rejection)) if is_final(&rejection) => {
                     return Err(io::Error::other(format!("cannot join through {address}: {rejection}")));
                 }
@@ -72,19 +72,19 @@ async fn find(entrance: &Entrance, is_first: bool, caller: &CallingCluster) -> i
         }
         if is_first && failures.iter().all(|(_, error)| matches!(error, NetError::Rejected(Rejection::Unjoined)))
         {
-            bootstrap::check_no_cluster_exists(entrance, caller).await?;
-            return found(entrance);
+            bootstrap::check_no_cluster_exists(join_options, caller).await?;
+            return found(join_options);
         }
         let why = failures
             .iter()
             .map(|(address, error)| format!("{address}: {error}"))
             .collect::<Vec<_>>()
             .join("; ");
-        let waited = entrance.env.mono() - began;
-        if waited > JOIN_LIMIT {
-            return Err(io::Error::other(format!("no cluster could be joined within {JOIN_LIMIT:?}: {why}")));
+        let waited = join_options.env.mono() - began;
+        if waited > JOIN_TIMEOUT {
+            return Err(io::Error::other(format!("no cluster could be joined within {JOIN_TIMEOUT:?}: {why}")));
         }
-        if waited > TELL_AFTER && !std::mem::replace(&mut is_told, true) {
+        if waited > REPORT_AFTER && !std::mem::replace(&mut is_logged, true) {
             tracing::warn!("no cluster can be joined yet: {why}");
         }
         tokio::time::sleep(JOIN_PAUSE).await;
@@ -95,9 +95,9 @@ fn is_final(rejection: &Rejection) -> bool {
     !matches!(rejection, Rejection::Unjoined | Rejection::Later(_) | Rejection::NoNode)
 }
 
-async fn join_at(entrance: &Entrance, address: &str) -> Result<Record, NetError> {
-    let operator = Operator { address: address.to_owned(), security: entrance.security.clone() };
-    if entrance.has_data {
+async fn join_at(join_options: &JoinOptions, address: &str) -> Result<Record, NetError> {
+    let operator = Operator { address: address.to_owned(), security: join_options.security.clone() };
+    if join_options.has_data {
         let cluster = operator.status().await?.cluster;
         return Err(Rejection::Never(format!(
             "it is in cluster {cluster}, and this node has a database of its own"
@@ -105,24 +105,24 @@ async fn join_at(entrance: &Entrance, address: &str) -> Result<Record, NetError>
         .into());
     }
     let request =
-        Request::Join { profile: entrance.profile.clone(), wall_millis: entrance.env.wall_millis() };
-    match operator.ask(&request).await? {
+        Request::Join { profile: join_options.profile.clone(), wall_millis: join_options.env.wall_millis() };
+    match operator.send_request(&request).await? {
         Reply::Joined { cluster, node, credentials } => Ok(new_record(cluster, node, credentials)),
         _ => Err(unexpected()),
     }
 }
 
-fn found(entrance: &Entrance) -> io::Result<Identity> {
+fn found(join_options: &JoinOptions) -> io::Result<Identity> {
     let cluster = ClusterId::draw();
-    let (credentials, security) = match &entrance.security {
+    let (credentials, security) = match &join_options.security {
         Security::Insecure => (None, Security::Insecure),
         Security::Token(given) => {
             let token = given.clone().unwrap_or_else(|| format!("{:032x}", rand::random::<u128>()));
-            (Some(Credentials::found(cluster, NodeId::FOUNDER)?), Security::Token(Some(token)))
+            (Some(Credentials::found(cluster, NodeId::FIRST_NODE)?), Security::Token(Some(token)))
         }
     };
-    tracing::info!(%cluster, "this node founds a cluster");
-    begin(entrance, new_record(cluster, NodeId::FOUNDER, credentials), &security)
+    tracing::info!(%cluster, "this node bootstraps a cluster");
+    begin(join_options, new_record(cluster, NodeId::FIRST_NODE, credentials), &security)
 }
 
 fn new_record(cluster: ClusterId, id: NodeId, credentials: Option<Credentials>) -> Record {
@@ -130,6 +130,6 @@ fn new_record(cluster: ClusterId, id: NodeId, credentials: Option<Credentials>) 
     Record { cluster, id, address: String::new(), start, is_announced: false, credentials }
 }
 
-fn begin(entrance: &Entrance, record: Record, security: &Security) -> io::Result<Identity> {
-    Identity::begin(&entrance.dir, record, &entrance.profile.address, security)
+fn begin(join_options: &JoinOptions, record: Record, security: &Security) -> io::Result<Identity> {
+    Identity::begin(&join_options.dir, record, &join_options.profile.address, security)
 }

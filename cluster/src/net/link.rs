@@ -25,9 +25,9 @@ const MAGIC: &[u8; 7] = b"PHANTOM";
 /// Rises when nodes of two versions can no longer understand each other.
 const PROTOCOL: u8 = 2;
 /// Until TCP has connected: a packet that is lost is not waited for, since another attempt follows.
-const CONNECT_LIMIT: Duration = Duration::from_secs(1);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// For all three steps.
-pub(super) const HANDSHAKE_LIMIT: Duration = Duration::from_secs(5);
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The operating system closes a connection whose other end has been silent for five probes of a second.
 const KEEPALIVE: [(libc::c_int, libc::c_int); 3] =
     [(libc::TCP_KEEPIDLE, 1), (libc::TCP_KEEPINTVL, 1), (libc::TCP_KEEPCNT, 5)];
@@ -35,7 +35,7 @@ const KEEPALIVE: [(libc::c_int, libc::c_int); 3] =
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Purpose {
-    Pulses,
+    #[serde(rename = "Pulses")] Heartbeats,
     Frames,
     Snapshot,
     /// The only one that guests may have.
@@ -147,14 +147,14 @@ pub(super) async fn within<T, E: From<io::Error>>(
     limit: Duration,
     work: impl Future<Output = Result<T, E>>,
 ) -> Result<T, E> {
-    let late = || io::Error::new(io::ErrorKind::TimedOut, format!("no answer within {limit:?}"));
+    let late = || io::Error::new(io::ErrorKind::TimedOut, format!("no response within {limit:?}"));
     tokio::time::timeout(limit, work).await.unwrap_or_else(|_| Err(late().into()))
 }
 
 pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
     let mut last = io::Error::other("the name has no address");
-    for found in within(HANDSHAKE_LIMIT, tokio::net::lookup_host(address)).await? {
-        match within(CONNECT_LIMIT, TcpStream::connect(found)).await {
+    for found in within(HANDSHAKE_TIMEOUT, tokio::net::lookup_host(address)).await? {
+        match within(CONNECT_TIMEOUT, TcpStream::connect(found)).await {
             Ok(socket) => return Ok(socket),
             Err(error) => last = error,
         }
@@ -164,7 +164,7 @@ pub(super) async fn connect(address: &str) -> io::Result<TcpStream> {
 
 pub(super) async fn dial(address: &str, dialer: Dialer<'_>, purpose: Purpose) -> Result<Link, NetError> {
     let mut socket = connect(address).await?;
-    within(HANDSHAKE_LIMIT, async {
+    within(HANDSHAKE_TIMEOUT, async {
         let own = match dialer {
             Dialer::Node { identity, .. } => Preamble::of(identity),
             Dialer::Guest(security) => Preamble { is_secure: *security != Security::Insecure, cluster: None },

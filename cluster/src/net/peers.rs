@@ -12,16 +12,16 @@ use tokio::io::WriteHalf;
 use tokio::sync::mpsc;
 
 use super::link::{Link, Purpose};
-use super::receipt::{Owed, PROBE_EVERY};
+use super::keepalive::{PendingAck, PROBE_EVERY};
 use super::{Net, NetError, transfer, wire};
 use crate::NodeId;
-use crate::limits::{APPEND_MESSAGE_BYTES, MAX_FRAME_QUEUE_BYTES, SILENT_LINK};
+use crate::limits::{APPEND_MESSAGE_BYTES, MAX_FRAME_QUEUE_BYTES, LINK_TIMEOUT};
 use crate::snapshot::Export;
-use crate::transport::{Frame, Full, Pulse, Transport};
+use crate::transport::{Frame, Full, HeartbeatMessage, Transport};
 
 /// Heartbeats of some seconds, and frames of some thousand iterations.
-const MAX_PULSES: usize = 64;
-const MAX_TURNS: usize = 4096;
+const MAX_HEARTBEATS: usize = 64;
+const MAX_ITERATIONS: usize = 4096;
 /// Pause after a connection could not be made.
 const REDIAL: Duration = Duration::from_millis(50);
 /// What waits is written together up to this size.
@@ -31,7 +31,7 @@ const WRITE_BYTES: usize = 256 << 10;
 pub(super) struct Peers(RwLock<BTreeMap<NodeId, Arc<Peer>>>);
 
 struct Peer {
-    pulses: Queue,
+    heartbeats: Queue,
     frames: Queue,
 }
 
@@ -55,11 +55,11 @@ impl Queue {
 }
 
 impl Transport for Net {
-    fn pulse(&self, to: NodeId, pulse: Pulse) {
+    fn heartbeat(&self, to: NodeId, heartbeat: HeartbeatMessage) {
         let mut message = vec![];
-        wire::put_message(&mut message, |out| wire::put_pulse(out, pulse));
+        wire::put_message(&mut message, |out| wire::put_heartbeat(out, heartbeat));
         // The next one says as much.
-        let _ = self.peer(to).map(|peer| peer.pulses.push(message));
+        let _ = self.peer(to).map(|peer| peer.heartbeats.push(message));
     }
 
     fn send(&self, to: NodeId, frames: Vec<Frame>) -> Result<(), Full> {
@@ -97,8 +97,8 @@ impl Net {
             Queue { sender, bytes }
         };
         let new = || Peer {
-            pulses: queue(Purpose::Pulses, MAX_PULSES, &self.pulse),
-            frames: queue(Purpose::Frames, MAX_TURNS, &self.rpc),
+            heartbeats: queue(Purpose::Heartbeats, MAX_HEARTBEATS, &self.heartbeat),
+            frames: queue(Purpose::Frames, MAX_ITERATIONS, &self.rpc),
         };
         Some(self.peers.0.write().entry(to).or_insert_with(|| Arc::new(new())).clone())
     }
@@ -115,19 +115,19 @@ struct Writer {
 impl Writer {
     /// Reports a node that cannot be reached once for each reason, and again when it is back.
     async fn run(mut self) {
-        let (node, mut told) = (self.to.0, None);
-        let is_teller = self.purpose == Purpose::Pulses;
+        let (node, mut reported) = (self.to.0, None);
+        let is_teller = self.purpose == Purpose::Heartbeats;
         while let Some(first) = self.next().await {
             match self.net.dial(self.to, self.purpose).await {
                 Ok(link) => {
-                    if told.take().is_some() && is_teller {
+                    if reported.take().is_some() && is_teller {
                         tracing::info!(node, "a node can be reached again");
                     }
                     let error = self.carry(link, first).await;
                     tracing::debug!(node, ?error, "a connection to a node has ended");
                 }
                 Err(error) => {
-                    let is_news = told.replace(error.to_string()) != Some(error.to_string());
+                    let is_news = reported.replace(error.to_string()) != Some(error.to_string());
                     if is_news && is_teller && !matches!(error, NetError::Node(_)) {
                         tracing::warn!(node, %error, "a node cannot be reached");
                     }
@@ -141,19 +141,19 @@ impl Writer {
     /// That the other end is gone must be known before the next message is lost to it.
     async fn carry(&mut self, link: Link, first: Vec<u8>) -> io::Result<()> {
         // So that the operating system, too, lets go of what it holds for the connection.
-        link.give_up_after(SILENT_LINK)?;
-        let ((back, forth), owed) = (tokio::io::split(link), Owed::default());
+        link.give_up_after(LINK_TIMEOUT)?;
+        let ((back, forth), pending_ack) = (tokio::io::split(link), PendingAck::default());
         tokio::select! {
             biased;
-            lost = owed.watch(back) => lost,
-            failed = self.write_all(forth, &owed, first) => failed,
+            lost = pending_ack.watch(back) => lost,
+            failed = self.write_all(forth, &pending_ack, first) => failed,
         }
     }
 
     async fn write_all(
         &mut self,
         mut link: WriteHalf<Link>,
-        owed: &Owed,
+        pending_ack: &PendingAck,
         mut out: Vec<u8>,
     ) -> io::Result<()> {
         let mut probes = tokio::time::interval(PROBE_EVERY);
@@ -164,7 +164,7 @@ impl Writer {
             {
                 out.extend_from_slice(&more);
             }
-            owed.write(&mut link, &out).await?;
+            pending_ack.write(&mut link, &out).await?;
             self.net.sent_bytes.fetch_add(out.len() as u64, Relaxed);
             out = tokio::select! {
                 biased;

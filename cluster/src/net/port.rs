@@ -10,9 +10,9 @@ use parking_lot::Mutex;
 use tokio::io::BufReader;
 use tokio::net::{TcpListener, TcpStream};
 
-use super::link::{Caller, HANDSHAKE_LIMIT, Hello, Link, Preamble, Purpose, Welcome, within};
+use super::link::{Caller, HANDSHAKE_TIMEOUT, Hello, Link, Preamble, Purpose, Welcome, within};
 use super::tls::{self, Prover};
-use super::{Gate, Net, NetError, Rejection, receipt, transfer, wire};
+use super::{ConnectionLimit, Net, NetError, Rejection, keepalive, transfer, wire};
 use crate::NodeId;
 use crate::members::{MemberState, Start};
 
@@ -21,7 +21,7 @@ const MAX_UNKNOWN: usize = 256;
 /// Pause after an accept that failed, for want of file descriptors say.
 pub(super) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Rejections are logged so often at most: a rejected peer keeps retrying.
-const TELL_EVERY: Duration = Duration::from_secs(10);
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
 const READ_BYTES: usize = 64 << 10;
 
 pub(super) async fn accept(net: Arc<Net>, port: std::net::TcpListener) {
@@ -29,22 +29,22 @@ pub(super) async fn accept(net: Arc<Net>, port: std::net::TcpListener) {
         Ok(port) => port,
         Err(error) => return tracing::error!(%error, "the rpc port failed"),
     };
-    let (gate, told_at) = (Gate::new(MAX_UNKNOWN), Arc::new(Mutex::new(None)));
+    let (connection_limit, logged_at) = (ConnectionLimit::new(MAX_UNKNOWN), Arc::new(Mutex::new(None)));
     loop {
         let Ok((socket, peer)) = port.accept().await else {
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
-        let (net, told_at, place) = (net.clone(), told_at.clone(), gate.enter());
+        let (net, logged_at, place) = (net.clone(), logged_at.clone(), connection_limit.enter());
         tokio::spawn(async move {
             let admitted = tokio::select! {
-                admitted = within(HANDSHAKE_LIMIT, net.admit(socket)) => admitted,
+                admitted = within(HANDSHAKE_TIMEOUT, net.admit(socket)) => admitted,
                 () = poll_fn(|cx| place.poll_turned_out(cx)) => return,
             };
             drop(place);
             match admitted {
                 Ok((link, hello)) => net.clone().dispatch(link, hello).await,
-                Err(error) => net.tell_rejection(&told_at, peer, &error),
+                Err(error) => net.log_rejection(&logged_at, peer, &error),
             }
         });
     }
@@ -97,25 +97,25 @@ impl Net {
         }
     }
 
-    fn tell_rejection(&self, told_at: &Mutex<Option<Duration>>, peer: SocketAddr, error: &NetError) {
-        let (mut told_at, now) = (told_at.lock(), self.env.mono());
-        if matches!(error, NetError::Rejected(_)) && told_at.is_none_or(|at| at + TELL_EVERY <= now) {
-            *told_at = Some(now);
-            tracing::warn!(%peer, %error, "a connection to the rpc port is refused");
+    fn log_rejection(&self, logged_at: &Mutex<Option<Duration>>, peer: SocketAddr, error: &NetError) {
+        let (mut logged_at, now) = (logged_at.lock(), self.env.mono());
+        if matches!(error, NetError::Rejected(_)) && logged_at.is_none_or(|at| at + LOG_INTERVAL <= now) {
+            *logged_at = Some(now);
+            tracing::warn!(%peer, %error, "a connection to the rpc port was rejected");
         }
     }
 
     async fn dispatch(self: Arc<Net>, link: Link, hello: Hello) {
         let Some(host) = self.host.get() else { return };
         let ended = match (hello.purpose, hello.caller) {
-            (Purpose::Request, caller) => self.answer(link, &caller).await,
+            (Purpose::Request, caller) => self.handle_request(link, &caller).await,
             (_, Caller::Guest { .. }) => return,
             (Purpose::Client, _) => return host.client(link),
             (Purpose::Query, _) => return host.query(link),
             (Purpose::Snapshot, _) => transfer::receive(&self, link).await,
             (Purpose::Frames, Caller::Node { id, start, .. }) => self.read_frames(link, id, start).await,
-            (Purpose::Pulses, Caller::Node { id, start, .. }) => {
-                return drop(self.pulse.spawn(self.clone().read_pulses(link, id, start)));
+            (Purpose::Heartbeats, Caller::Node { id, start, .. }) => {
+                return drop(self.heartbeat.spawn(self.clone().read_heartbeats(link, id, start)));
             }
         };
         if let Err(error) = ended {
@@ -134,11 +134,11 @@ impl Net {
         .await
     }
 
-    async fn read_pulses(self: Arc<Net>, mut link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
+    async fn read_heartbeats(self: Arc<Net>, mut link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
         link.move_here()?;
         read_all(link, wire::MAX_SMALL_LENGTH, |message| {
             self.check_member(from, start)?;
-            self.node()?.liveness().receive(from, wire::pulse(message)?);
+            self.node()?.liveness().receive(from, wire::heartbeat(message)?);
             Ok(())
         })
         .await
@@ -151,7 +151,7 @@ async fn read_all(
     longest: usize,
     mut take: impl FnMut(Vec<u8>) -> Result<(), NetError>,
 ) -> Result<(), NetError> {
-    let (link, receipts) = receipt::receive(link);
+    let (link, keepalive_acks) = keepalive::receive(link);
     let mut link = BufReader::with_capacity(READ_BYTES, link);
     let messages = async {
         loop {
@@ -164,6 +164,6 @@ async fn read_all(
     tokio::select! {
         biased;
         failed = messages => failed,
-        error = receipts => Err(error.into()),
+        error = keepalive_acks => Err(error.into()),
     }
 }

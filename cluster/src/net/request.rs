@@ -14,7 +14,7 @@ use crate::members::{MemberState, Profile, Start};
 use crate::{NodeId, NodeStatus};
 
 /// Above what a leader may take for a reply, and a node for passing it on.
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+const REPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) enum Request {
@@ -52,13 +52,13 @@ pub struct Status {
     pub nodes: Vec<NodeStatus>,
 }
 
-pub(super) async fn ask(mut link: Link, request: &Request) -> Result<Reply, NetError> {
+pub(super) async fn send_request(mut link: Link, request: &Request) -> Result<Reply, NetError> {
     wire::write_json(&mut link, request).await?;
-    Ok(within(ANSWER_LIMIT, wire::read_json::<Result<Reply, Rejection>>(&mut link)).await??)
+    Ok(within(REPLY_TIMEOUT, wire::read_json::<Result<Reply, Rejection>>(&mut link)).await??)
 }
 
 pub(super) fn unexpected() -> NetError {
-    wire::malformed("the answer is to another question").into()
+    wire::malformed("the reply does not match the request").into()
 }
 
 /// An administrative client: it has the join token and a node to contact.
@@ -78,7 +78,7 @@ impl Operator {
     }
 
     pub async fn status(&self) -> Result<Status, NetError> {
-        match self.ask(&Request::Status).await? {
+        match self.send_request(&Request::Status).await? {
             Reply::Status(status) => Ok(status),
             _ => Err(unexpected()),
         }
@@ -86,10 +86,10 @@ impl Operator {
 
     /// Returns when the state is on record; what follows from it takes its time.
     pub async fn set_state(&self, node: NodeId, state: MemberState) -> Result<(), NetError> {
-        self.ask(&Request::SetState { node, state }).await.map(drop)
+        self.send_request(&Request::SetState { node, state }).await.map(drop)
     }
 
-    pub(super) async fn ask(&self, request: &Request) -> Result<Reply, NetError> {
-        ask(link::dial(&self.address, Dialer::Guest(&self.security), Purpose::Request).await?, request).await
+    pub(super) async fn send_request(&self, request: &Request) -> Result<Reply, NetError> {
+        send_request(link::dial(&self.address, Dialer::Guest(&self.security), Purpose::Request).await?, request).await
     }
 }

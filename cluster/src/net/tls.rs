@@ -39,13 +39,13 @@ pub(super) struct Credentials {
 }
 
 impl Credentials {
-    pub(super) fn found(cluster: ClusterId, founder: NodeId) -> io::Result<Credentials> {
+    pub(super) fn found(cluster: ClusterId, first_node: NodeId) -> io::Result<Credentials> {
         let key = KeyPair::generate().map_err(io::Error::other)?;
         let authority = authority(cluster).self_signed(&key).map_err(io::Error::other)?.pem();
         let none = String::new;
         let bare =
             Credentials { authority, authority_key: key.serialize_pem(), certificate: none(), key: none() };
-        bare.issue(cluster, founder)
+        bare.issue(cluster, first_node)
     }
 
     /// Those of another node.

@@ -12,10 +12,10 @@ use super::link::{Link, Purpose, within};
 use super::{Net, NetError, Rejection, wire};
 use crate::NodeId;
 use crate::driver::covers;
-use crate::snapshot::{Export, Marks, decode_marks, encode_marks};
+use crate::snapshot::{Export, AppliedIndexes, decode_applied_indexes, encode_applied_indexes};
 
 /// A transfer of which no chunk passes for so long has failed. Installing may take any time, while the connection is open.
-const CHUNK_LIMIT: Duration = Duration::from_secs(30);
+const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause after a failure: a full disk, say, would be filled again at once.
 const AFTER_FAILURE: Duration = Duration::from_secs(1);
 
@@ -26,7 +26,7 @@ pub(super) async fn send(net: Arc<Net>, to: NodeId, export: Export) {
     match &sent {
         Ok(bytes) => tracing::info!(node = to.0, bytes, "a snapshot has been installed on a node"),
         Err(error) => {
-            tracing::warn!(node = to.0, %error, "a snapshot did not reach a node; it is tried again");
+            tracing::warn!(node = to.0, %error, "a snapshot did not reach a node; it will be retried");
             tokio::time::sleep(AFTER_FAILURE).await;
         }
     }
@@ -37,14 +37,14 @@ pub(super) async fn send(net: Arc<Net>, to: NodeId, export: Export) {
 
 async fn try_send(net: &Net, to: NodeId, mut export: Export) -> Result<u64, NetError> {
     let mut link = net.dial(to, Purpose::Snapshot).await?;
-    wire::write_message(&mut link, &encode_marks(&export.marks)).await?;
-    within(CHUNK_LIMIT, wire::read_json::<Verdict>(&mut link)).await??;
+    wire::write_message(&mut link, &encode_applied_indexes(&export.applied_indexes)).await?;
+    within(CHUNK_TIMEOUT, wire::read_json::<Verdict>(&mut link)).await??;
     let mut bytes = 0;
     loop {
         let chunk;
-        (chunk, export) = aside(move || Ok((export.next_chunk()?, export))).await?;
+        (chunk, export) = run_blocking(move || Ok((export.next_chunk()?, export))).await?;
         let payload = chunk.as_ref().map_or(&[][..], WriteBatch::as_bytes);
-        within(CHUNK_LIMIT, wire::write_message(&mut link, payload)).await?;
+        within(CHUNK_TIMEOUT, wire::write_message(&mut link, payload)).await?;
         net.sent_bytes.fetch_add(payload.len() as u64, Relaxed);
         bytes += payload.len() as u64;
         if chunk.is_none() {
@@ -55,23 +55,23 @@ async fn try_send(net: &Net, to: NodeId, mut export: Export) -> Result<u64, NetE
 }
 
 pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
-    let marks = within(CHUNK_LIMIT, wire::read_message(&mut link, wire::MAX_LENGTH)).await?;
-    let marks =
-        decode_marks(&marks).ok_or_else(|| wire::malformed("the marks of a snapshot are malformed"))?;
+    let applied_indexes = within(CHUNK_TIMEOUT, wire::read_message(&mut link, wire::MAX_LENGTH)).await?;
+    let applied_indexes =
+        decode_applied_indexes(&applied_indexes).ok_or_else(|| wire::malformed("the applied indexes of a snapshot are malformed"))?;
     let (only_one, node) = (net.importing.try_lock(), net.node()?);
     let later = |why: &str| Err(Rejection::Later(why.to_owned()));
     let wanted: Verdict = match only_one {
         Err(_) => later("it is busy with another snapshot"),
-        Ok(_) if !covers(&marks, &node.engine().ranges().map_err(crate::Error::from)?) => {
+        Ok(_) if !covers(&applied_indexes, &node.engine().ranges().map_err(crate::Error::from)?) => {
             later("it is ahead in some range")
         }
         Ok(_) => Ok(()),
     };
     wire::write_json(&mut link, &wanted).await?;
     wanted?;
-    let installed = take_in(net, &mut link, marks).await;
+    let installed = take_in(net, &mut link, applied_indexes).await;
     let inbox = net.inbox.clone();
-    aside(move || inbox.discard()).await?;
+    run_blocking(move || inbox.discard()).await?;
     let verdict: Verdict = installed.or_else(|error| {
         tracing::warn!(%error, "a snapshot was not installed");
         later(&error.to_string())
@@ -79,22 +79,22 @@ pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
     Ok(wire::write_json(&mut link, &verdict).await?)
 }
 
-async fn take_in(net: &Net, link: &mut Link, marks: Marks) -> Result<(), NetError> {
+async fn take_in(net: &Net, link: &mut Link, applied_indexes: AppliedIndexes) -> Result<(), NetError> {
     let inbox = net.inbox.clone();
-    let mut import = aside(move || inbox.receive()).await?;
+    let mut import = run_blocking(move || inbox.receive()).await?;
     loop {
-        let chunk = within(CHUNK_LIMIT, wire::read_message(link, wire::MAX_LENGTH)).await?;
+        let chunk = within(CHUNK_TIMEOUT, wire::read_message(link, wire::MAX_LENGTH)).await?;
         if chunk.is_empty() {
             break;
         }
-        import = aside(move || import.add(&WriteBatch::from_bytes(chunk)?).map(|()| import)).await?;
+        import = run_blocking(move || import.add(&WriteBatch::from_bytes(chunk)?).map(|()| import)).await?;
     }
-    aside(move || import.finish()).await?;
-    let installed = net.node()?.install(marks);
+    run_blocking(move || import.finish()).await?;
+    let installed = net.node()?.install(applied_indexes);
     Ok(installed.await.map(drop).map_err(crate::Error::from)?)
 }
 
-async fn aside<T: Send + 'static>(
+async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> crate::Result<T> + Send + 'static,
 ) -> Result<T, NetError> {
     Ok(tokio::task::spawn_blocking(work).await.map_err(io::Error::other)??)

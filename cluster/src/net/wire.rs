@@ -14,7 +14,7 @@
 //!
 //! A reader ignores what follows the numbers of a heartbeat that it knows: that is how nodes of two versions get along. Hellos
 //! and requests are JSON; the chunks of a snapshot are write batches. Among frames and heartbeats there are empty messages, and
-//! against their direction single bytes travel (`receipt`).
+//! against their direction single bytes travel (`keepalive`).
 
 use std::io;
 use std::time::Duration;
@@ -29,7 +29,7 @@ use storage::engine::batch::{get_varint, put_varint};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use crate::lease::nanos;
-use crate::transport::{Frame, Pulse, Trouble};
+use crate::transport::{Frame, HeartbeatMessage, Trouble};
 use crate::{NodeId, Term};
 
 const HEADER: usize = 8;
@@ -95,15 +95,15 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 pub(super) fn put_frame(out: &mut Vec<u8>, frame: &Frame) {
-    let (range, kept, m) = match frame {
-        Frame::Stand(range) => return put_numbers(out, &[1, range.0]),
-        Frame::Line(line) => {
+    let (range, retained, m) = match frame {
+        Frame::Campaign(range) => return put_numbers(out, &[1, range.0]),
+        Frame::TruncationPoint(line) => {
             put_numbers(out, &[2, line.len() as u64]);
             return line.iter().for_each(|(range, index)| put_numbers(out, &[range.0, *index]));
         }
-        Frame::Raft { range, kept, message } => (range, kept, message),
+        Frame::Raft { range, retained, message } => (range, retained, message),
     };
-    put_numbers(out, &[0, range.0, *kept, m.msg_type as u64, m.to, m.from, m.term, m.log_term, m.index]);
+    put_numbers(out, &[0, range.0, *retained, m.msg_type as u64, m.to, m.from, m.term, m.log_term, m.index]);
     put_numbers(out, &[m.commit, m.commit_term, u64::from(m.reject), m.reject_hint]);
     put_bytes(out, &m.context);
     put_varint(out, m.entries.len() as u64);
@@ -113,22 +113,22 @@ pub(super) fn put_frame(out: &mut Vec<u8>, frame: &Frame) {
     }
 }
 
-pub(super) fn put_pulse(out: &mut Vec<u8>, pulse: Pulse) {
-    match pulse {
-        Pulse::Beat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
+pub(super) fn put_heartbeat(out: &mut Vec<u8>, heartbeat: HeartbeatMessage) {
+    match heartbeat {
+        HeartbeatMessage::Heartbeat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
             let serves = serves.map_or(0, |term| term.0);
             put_numbers(
                 out,
                 &[0, term, nanos(sent), serves, wall_millis, is_spare.into(), is_in_sync.into()],
             );
         }
-        Pulse::Support { term, sent, is_blank, wall_millis } => {
+        HeartbeatMessage::LeaseAck { term, sent, is_blank, wall_millis } => {
             put_numbers(out, &[1, term, nanos(sent), u64::from(is_blank), wall_millis]);
         }
-        Pulse::Release { term, successor } => {
+        HeartbeatMessage::Release { term, successor } => {
             put_numbers(out, &[2, term, successor.map_or(0, |node| node.0)])
         }
-        Pulse::Trouble(trouble) => {
+        HeartbeatMessage::Trouble(trouble) => {
             put_numbers(out, &[3, trouble.is_disk_space().into(), (trouble == Trouble::DiskLow).into()])
         }
     }
@@ -136,20 +136,20 @@ pub(super) fn put_pulse(out: &mut Vec<u8>, pulse: Pulse) {
 
 /// The data of entries stays where it is.
 pub(super) fn frames(payload: Vec<u8>) -> io::Result<Vec<Frame>> {
-    let (mut reader, mut frames) = (Reader(payload.into()), vec![]);
+    let (mut reader, mut frames) = (MessageReader(payload.into()), vec![]);
     while !reader.0.is_empty() {
         frames.push(reader.frame().ok_or_else(|| malformed("a frame is malformed"))?);
     }
     Ok(frames)
 }
 
-pub(super) fn pulse(payload: Vec<u8>) -> io::Result<Pulse> {
-    Reader(payload.into()).pulse().ok_or_else(|| malformed("a pulse is malformed"))
+pub(super) fn heartbeat(payload: Vec<u8>) -> io::Result<HeartbeatMessage> {
+    MessageReader(payload.into()).heartbeat().ok_or_else(|| malformed("a heartbeat message is malformed"))
 }
 
-struct Reader(Bytes);
+struct MessageReader(Bytes);
 
-impl Reader {
+impl MessageReader {
     fn number(&mut self) -> Option<u64> {
         let mut rest = &self.0[..];
         let number = get_varint(&mut rest)?;
@@ -170,13 +170,13 @@ impl Reader {
         match self.number()? {
             0 => Some(Frame::Raft {
                 range: RangeId(self.number()?),
-                kept: self.number()?,
+                retained: self.number()?,
                 message: self.message()?,
             }),
-            1 => Some(Frame::Stand(RangeId(self.number()?))),
+            1 => Some(Frame::Campaign(RangeId(self.number()?))),
             2 => {
                 let line = (0..self.number()?).map(|_| Some((RangeId(self.number()?), self.number()?)));
-                line.collect::<Option<_>>().map(Frame::Line)
+                line.collect::<Option<_>>().map(Frame::TruncationPoint)
             }
             _ => None,
         }
@@ -216,28 +216,28 @@ impl Reader {
         })
     }
 
-    fn pulse(&mut self) -> Option<Pulse> {
+    fn heartbeat(&mut self) -> Option<HeartbeatMessage> {
         let kind = self.number()?;
         if kind == 3 {
             return match (self.number()?, self.number()) {
-                (0, _) => Some(Pulse::Trouble(Trouble::Busy)),
-                (1, Some(1)) => Some(Pulse::Trouble(Trouble::DiskLow)),
-                (1, _) => Some(Pulse::Trouble(Trouble::DiskFull)),
+                (0, _) => Some(HeartbeatMessage::Trouble(Trouble::Busy)),
+                (1, Some(1)) => Some(HeartbeatMessage::Trouble(Trouble::DiskLow)),
+                (1, _) => Some(HeartbeatMessage::Trouble(Trouble::DiskFull)),
                 _ => None,
             };
         }
         let term = self.number()?;
         if kind == 2 {
-            return Some(Pulse::Release { term, successor: self.optional()?.map(NodeId) });
+            return Some(HeartbeatMessage::Release { term, successor: self.optional()?.map(NodeId) });
         }
-        let (sent, told, wall_millis) =
+        let (sent, reported, wall_millis) =
             (Duration::from_nanos(self.number()?), self.optional()?, self.number()?);
         match kind {
             0 => {
                 let (is_spare, is_in_sync) = (self.number()? != 0, self.number() != Some(0));
-                Some(Pulse::Beat { term, sent, serves: told.map(Term), is_spare, is_in_sync, wall_millis })
+                Some(HeartbeatMessage::Heartbeat { term, sent, serves: reported.map(Term), is_spare, is_in_sync, wall_millis })
             }
-            1 => Some(Pulse::Support { term, sent, is_blank: told.is_some(), wall_millis }),
+            1 => Some(HeartbeatMessage::LeaseAck { term, sent, is_blank: reported.is_some(), wall_millis }),
             _ => None,
         }
     }
@@ -262,7 +262,7 @@ mod tests {
             entries,
             ..Message::default()
         };
-        let both = [Frame::Raft { range: RangeId(2), kept: 4, message }, Frame::Stand(RangeId(3))];
+        let both = [Frame::Raft { range: RangeId(2), retained: 4, message }, Frame::Campaign(RangeId(3))];
         let mut bytes = vec![];
         both.iter().for_each(|frame| put_frame(&mut bytes, frame));
         assert_eq!(bytes, b"\0\x02\x04\x03\x02\x01\x06\x05\x08\x07\0\0\0\0\x01\0\x06\x09\x02ab\x01\x03");
@@ -270,21 +270,21 @@ mod tests {
         assert!((1..bytes.len() - 2).all(|cut| frames(bytes[..cut].to_vec()).is_err()));
         bytes[3] = MessageType::MsgPropose as u8;
         assert!(frames(bytes).is_err(), "nobody proposes over the network");
-        let line = Frame::Line(vec![(RangeId(2), 9)]);
+        let line = Frame::TruncationPoint(vec![(RangeId(2), 9)]);
         assert_eq!(frames(b"\x02\x01\x02\x09".to_vec()).unwrap(), [line]);
     }
 
     #[test]
     fn a_leader_that_does_not_track_who_is_in_sync_keeps_nobody_from_getting_ready() {
-        let heartbeat = pulse(b"\0\x03\x07\x03\x09\0".to_vec()).unwrap();
-        assert!(matches!(heartbeat, Pulse::Beat { is_in_sync: true, .. }));
+        let raft_heartbeat = heartbeat(b"\0\x03\x07\x03\x09\0".to_vec()).unwrap();
+        assert!(matches!(raft_heartbeat, HeartbeatMessage::Heartbeat { is_in_sync: true, .. }));
     }
 
     #[tokio::test]
-    async fn pulses_read_back_and_a_flipped_bit_or_a_wild_length_is_rejected() {
+    async fn heartbeats_read_back_and_a_flipped_bit_or_a_wild_length_is_rejected() {
         let sent = Duration::from_nanos(300);
         for sent in [
-            Pulse::Beat {
+            HeartbeatMessage::Heartbeat {
                 term: 3,
                 sent,
                 serves: Some(Term(2)),
@@ -292,14 +292,14 @@ mod tests {
                 is_in_sync: false,
                 wall_millis: 9,
             },
-            Pulse::Trouble(Trouble::DiskLow),
-            Pulse::Trouble(Trouble::DiskFull),
-            Pulse::Support { term: 3, sent, is_blank: true, wall_millis: 9 },
-            Pulse::Release { term: 3, successor: None },
+            HeartbeatMessage::Trouble(Trouble::DiskLow),
+            HeartbeatMessage::Trouble(Trouble::DiskFull),
+            HeartbeatMessage::LeaseAck { term: 3, sent, is_blank: true, wall_millis: 9 },
+            HeartbeatMessage::Release { term: 3, successor: None },
         ] {
             let mut bytes = vec![];
-            put_message(&mut bytes, |out| put_pulse(out, sent));
-            assert_eq!(pulse(read_message(&mut &bytes[..], MAX_SMALL_LENGTH).await.unwrap()).unwrap(), sent);
+            put_message(&mut bytes, |out| put_heartbeat(out, sent));
+            assert_eq!(heartbeat(read_message(&mut &bytes[..], MAX_SMALL_LENGTH).await.unwrap()).unwrap(), sent);
             for at in [3, HEADER] {
                 let mut damaged = bytes.clone();
                 damaged[at] ^= 0x40;

@@ -76,16 +76,16 @@ impl Checkpointer {
     }
 
     pub(super) fn run(&self) -> Result<()> {
-        let mut is_told = false;
+        let mut is_logged = false;
         while self.wait() {
             match self.checkpoint() {
                 Ok(durable) => {
-                    is_told = false;
+                    is_logged = false;
                     self.mailbox.post(Event::Durable(durable));
                 }
                 // Nothing is lost: the log keeps what the engine could not write.
                 Err(crate::Error::Storage(error @ storage::Error::DiskFull { .. })) => {
-                    if !std::mem::replace(&mut is_told, true) {
+                    if !std::mem::replace(&mut is_logged, true) {
                         tracing::error!(%error, "checkpoints fail; the log is kept");
                     }
                 }

@@ -12,7 +12,7 @@ use crate::{Error, Result};
 /// Serialises allocations: each reads what the one before has replicated.
 #[derive(Default)]
 pub(super) struct Allocators {
-    turn: Mutex<()>,
+    allocation_lock: Mutex<()>,
 }
 
 impl Allocators {
@@ -23,7 +23,7 @@ impl Allocators {
         first: u64,
         count: u64,
     ) -> Result<Range<u64>> {
-        let _turn = self.turn.lock().await;
+        let _guard = self.allocation_lock.lock().await;
         let key = keys::allocator(name);
         let stored = keys::get_u64(&node.engine().snapshot(), &key)?;
         let begin = stored.unwrap_or(first).max(first);

@@ -8,12 +8,12 @@ use storage::engine::{RangeId, WriteBatch};
 use tokio::sync::oneshot;
 
 use super::mailbox::Ticket;
-use super::{Node, Proposal, State};
+use super::{Node, Proposal, ProposalState};
 use crate::driver::Event;
 use crate::metrics::Counters;
 use crate::{Error, Lease, ProposeError, Result, Route, keys, split};
 
-/// See the module. When the lease is over everything is rejected with `LeadLost`.
+/// See the module. When the lease is over everything is rejected with `LeadershipLost`.
 #[derive(Clone)]
 pub struct Leader {
     pub(super) node: Arc<Node>,
@@ -36,7 +36,7 @@ impl Leader {
     /// A timestamp above every one that any node has given out before.
     pub fn next_ts(&self) -> Result<Ts> {
         let next = self.tso.next();
-        if self.lease.is_over() { Err(ProposeError::LeadLost.into()) } else { next }
+        if self.lease.is_over() { Err(ProposeError::LeadershipLost.into()) } else { next }
     }
 
     /// The time that timestamps follow.
@@ -63,15 +63,15 @@ impl Leader {
     fn admit(&self, route: Route, batch: WriteBatch) -> (Option<Event<Ticket>>, Proposal) {
         // The loop checks again; but it may hang, and nobody should wait for it.
         let is_lost = self.lease.is_over() && self.has_network;
-        match if is_lost { Err(ProposeError::LeadLost) } else { self.mailbox.admit(batch.as_bytes().len()) } {
+        match if is_lost { Err(ProposeError::LeadershipLost) } else { self.mailbox.admit(batch.as_bytes().len()) } {
             Ok(bytes) => {
                 let (sender, receiver) = oneshot::channel();
                 let (term, waiter) = (self.lease.term(), Ticket { sender, bytes });
-                (Some(Event::Propose { term, route, batch, waiter }), Proposal(State::Waiting(receiver)))
+                (Some(Event::Propose { term, route, batch, waiter }), Proposal(ProposalState::Waiting(receiver)))
             }
             Err(error) => {
                 Counters::add(&self.shared.counters.rejected, 1);
-                (None, Proposal(State::Rejected(error)))
+                (None, Proposal(ProposalState::Rejected(error)))
             }
         }
     }
@@ -85,7 +85,7 @@ impl Leader {
         }
         let child = RangeId(self.allocate_ids("range", keys::FIRST_DATA.0 + 1, 1).await?.start);
         let (term, route, key) = (self.lease.term(), parent.route(), key.to_vec());
-        self.ask(|waiter| Event::Split { term, route, key, child, waiter }).await?;
+        self.submit(|waiter| Event::Split { term, route, key, child, waiter }).await?;
         Ok(child)
     }
 

@@ -109,8 +109,8 @@ impl Mailbox {
     }
 
     /// Takes what has come, sleeping until something has; `Err` once the end was requested and (when it is a clean one) nothing
-    /// is left. With a `nap` it gives up after that time, and takes nothing.
-    pub(super) fn take(&self, into: &mut Vec<Event<Ticket>>, nap: Option<Duration>) -> Result<(), Ending> {
+    /// is left. With a `timeout` it gives up after that time, and takes nothing.
+    pub(super) fn take(&self, into: &mut Vec<Event<Ticket>>, timeout: Option<Duration>) -> Result<(), Ending> {
         let mut inner = self.inner.lock();
         loop {
             if inner.ending == Some(Ending::Abrupt) {
@@ -125,9 +125,9 @@ impl Mailbox {
                 return Err(ending);
             }
             inner.asleep = true;
-            match nap {
+            match timeout {
                 None => self.bell.wait(&mut inner),
-                Some(nap) if self.bell.wait_for(&mut inner, nap).timed_out() => {
+                Some(timeout) if self.bell.wait_for(&mut inner, timeout).timed_out() => {
                     inner.asleep = false;
                     return Ok(());
                 }

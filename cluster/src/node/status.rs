@@ -9,7 +9,7 @@ use crate::descriptor::Role;
 use crate::driver::Follower;
 use crate::members::{Locality, Member, MemberState, Profile};
 use crate::transport::Trouble;
-use crate::{Descriptor, NodeId, Seat};
+use crate::{Descriptor, NodeId, Leaseholder};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeStatus {
@@ -36,10 +36,10 @@ pub struct NodeStatus {
 
 impl Node {
     pub fn leader_id(&self) -> Option<NodeId> {
-        match *self.seat().borrow() {
-            Seat::Vacant => None,
-            Seat::Here(_) => Some(self.id),
-            Seat::At(leader, _) => Some(leader),
+        match *self.leaseholder().borrow() {
+            Leaseholder::Vacant => None,
+            Leaseholder::Here(_) => Some(self.id),
+            Leaseholder::At(leader, _) => Some(leader),
         }
     }
 

@@ -9,14 +9,14 @@ use super::checkpoint::Checkpointer;
 use super::mailbox::{Ending, Mailbox, Ticket};
 use crate::driver::{Driver, Event, Step};
 use crate::lease::nanos;
-use crate::limits::{ENGINE_FULL_PAUSE, MAX_TURN_BYTES, MAX_TURN_EVENTS, SEAL_AFTER, TELL_FULL_EVERY, TICK};
+use crate::limits::{ENGINE_FULL_PAUSE, MAX_ITERATION_BYTES, MAX_ITERATION_EVENTS, SEAL_AFTER, DISK_FULL_LOG_INTERVAL, TICK};
 use crate::metrics::Counters;
 use crate::transport::Frame;
 use crate::{Env, Error, Result};
 
 /// The threads of a node.
 pub(super) struct Threads {
-    turns: JoinHandle<()>,
+    iterations: JoinHandle<()>,
     checkpoints: JoinHandle<()>,
     checkpointer: Arc<Checkpointer>,
 }
@@ -32,24 +32,24 @@ impl Threads {
         let own = Arc::clone(&checkpointer);
         let checkpoints = spawn("checkpoint", move || own.run())?;
         let own = Arc::clone(&checkpointer);
-        let turns = spawn("loop", move || {
-            let (ending, full_told_at) = (mailbox.clone(), None);
-            match (Loop { driver, mailbox, checkpointer: own, env, tick_at, full_told_at }).run() {
+        let iterations = spawn("loop", move || {
+            let (ending, full_logged_at) = (mailbox.clone(), None);
+            match (Loop { driver, mailbox, checkpointer: own, env, tick_at, full_logged_at }).run() {
                 // As after kill -9: the next start replays the log.
                 Err(Error::Storage(storage::Error::DiskFull { .. })) if ending.is_closed() => Ok(()),
                 ended => ended,
             }
         })?;
-        Ok(Threads { turns, checkpoints, checkpointer })
+        Ok(Threads { iterations, checkpoints, checkpointer })
     }
 
     pub(super) fn stop(self, mailbox: &Mailbox, ending: Ending) -> Result<()> {
         mailbox.end(ending);
-        let turns = self.turns.join();
+        let iterations = self.iterations.join();
         self.checkpointer.end();
         let checkpoints = self.checkpoints.join();
         // Either thread ends the process rather than unwind.
-        turns.and(checkpoints).map_err(|_| Error::ShuttingDown)
+        iterations.and(checkpoints).map_err(|_| Error::ShuttingDown)
     }
 }
 
@@ -99,7 +99,7 @@ struct Loop {
     env: Arc<dyn Env>,
     /// `None`: the node has no network, and nothing of it is timed.
     tick_at: Option<Duration>,
-    full_told_at: Option<Duration>,
+    full_logged_at: Option<Duration>,
 }
 
 impl Loop {
@@ -107,9 +107,9 @@ impl Loop {
         let (mut events, mut busy_at) = (vec![], self.env.mono());
         loop {
             let seal_at = self.driver.wants_seal().then_some(busy_at + SEAL_AFTER);
-            let nap =
+            let timeout =
                 seal_at.into_iter().chain(self.tick_at).min().map(|at| at.saturating_sub(self.env.mono()));
-            match self.mailbox.take(&mut events, nap) {
+            match self.mailbox.take(&mut events, timeout) {
                 Ok(()) => {}
                 Err(Ending::Clean) => return self.finish(),
                 Err(Ending::Abrupt) => return Ok(()),
@@ -123,22 +123,22 @@ impl Loop {
                 self.tick_at = Some(now + TICK);
                 events.push(Event::Tick);
             }
-            let ended = self.turns(&mut events, now)?;
+            let ended = self.iterations(&mut events, now)?;
             busy_at = if is_quiet { busy_at } else { ended };
         }
     }
 
     /// Processes the events; returns the time at which it finished.
-    fn turns(&mut self, events: &mut Vec<Event<Ticket>>, mut begin: Duration) -> Result<Duration> {
+    fn iterations(&mut self, events: &mut Vec<Event<Ticket>>, mut begin: Duration) -> Result<Duration> {
         let mut waiting = events.drain(..).peekable();
         while waiting.peek().is_some() {
-            self.driver.shared().liveness.turns(Some(begin));
+            self.driver.shared().liveness.iterations(Some(begin));
             self.step_some(&mut waiting);
             self.advance()?;
             let (shared, end) = (self.driver.shared(), self.env.mono());
-            shared.liveness.turns(None);
-            Counters::add(&shared.counters.turns, 1);
-            Counters::add(&shared.counters.turn_nanos, nanos(end.saturating_sub(begin)));
+            shared.liveness.iterations(None);
+            Counters::add(&shared.counters.iterations, 1);
+            Counters::add(&shared.counters.iteration_nanos, nanos(end.saturating_sub(begin)));
             begin = end;
         }
         Ok(begin)
@@ -147,14 +147,14 @@ impl Loop {
     /// Steps as many events as make up one log record and one engine batch.
     fn step_some(&mut self, waiting: &mut impl Iterator<Item = Event<Ticket>>) {
         let mut bytes = 0;
-        for event in waiting.take(MAX_TURN_EVENTS) {
+        for event in waiting.take(MAX_ITERATION_EVENTS) {
             bytes += match &event {
                 Event::Propose { batch, .. } => batch.as_bytes().len(),
                 Event::Frames(_, frames) => frames.iter().map(Frame::bytes).sum(),
                 _ => 0,
             };
             self.driver.step(event);
-            if bytes >= MAX_TURN_BYTES {
+            if bytes >= MAX_ITERATION_BYTES {
                 break;
             }
         }
@@ -168,10 +168,10 @@ impl Loop {
                 Ok(Step::Appended | Step::Synced) => {}
                 Ok(Step::Applied) => {
                     self.driver.shared().liveness.waits_for_disk(None);
-                    self.answer();
+                    self.reply();
                 }
                 Ok(Step::Rejected) => {
-                    self.answer();
+                    self.reply();
                     self.checkpointer.hurry();
                 }
                 Err(Error::Storage(storage::Error::DiskFull { .. })) if !self.mailbox.is_closed() => {
@@ -181,7 +181,7 @@ impl Loop {
             }
         }
         self.mailbox.set_engine_full(false);
-        self.answer();
+        self.reply();
         if self.driver.take_checkpoint_request() {
             self.checkpointer.hurry();
         }
@@ -190,8 +190,8 @@ impl Loop {
         Ok(())
     }
 
-    fn answer(&mut self) {
-        for (ticket, result) in self.driver.take_answers() {
+    fn reply(&mut self) {
+        for (ticket, result) in self.driver.take_replies() {
             self.mailbox.release(ticket.bytes);
             // The proposer may have stopped listening.
             let _ = ticket.sender.send(result);
@@ -202,8 +202,8 @@ impl Loop {
     /// room; until then nothing new is let in.
     fn pause(&mut self) {
         let now = self.env.mono();
-        if self.full_told_at.is_none_or(|at| at + TELL_FULL_EVERY <= now) {
-            self.full_told_at = Some(now);
+        if self.full_logged_at.is_none_or(|at| at + DISK_FULL_LOG_INTERVAL <= now) {
+            self.full_logged_at = Some(now);
             tracing::error!("no space left on device: the engine cannot apply and waits for room");
         }
         self.mailbox.set_engine_full(true);
@@ -215,12 +215,12 @@ impl Loop {
     /// A clean end: engine durable, log cut to it and sealed.
     fn finish(mut self) -> Result<()> {
         self.driver.leave();
-        self.answer();
+        self.reply();
         self.driver.flush()?;
         let durable = self.checkpointer.checkpoint()?;
         self.driver.step(Event::Durable(durable));
         while self.driver.advance()? != Step::Idle {}
-        self.answer();
+        self.reply();
         self.driver.seal()
     }
 }

@@ -8,7 +8,7 @@ use cluster::NodeId;
 use cluster::keys::META;
 
 use crate::host::{Process, SMALL_DISK_BYTES};
-use crate::net::Weather;
+use crate::net::NetworkFaults;
 use crate::world::{SECOND, Verdict, World};
 
 /// Above a failover that has to wait for a snapshot on a slow link.
@@ -105,7 +105,7 @@ impl World {
 
     /// Nodes that run and all reach each other. A slow link is no fault, nor is a disk that only the log could fill.
     fn healthy_nodes(&self) -> Vec<NodeId> {
-        if self.load.is_quiet || self.net.weather != Weather::default() || !self.net.skewed.is_empty() {
+        if self.load.is_quiet || self.net.network_faults != NetworkFaults::default() || !self.net.skewed.is_empty() {
             return vec![];
         }
         let is_healthy = |process: &&Process| {

@@ -11,7 +11,7 @@ use storage::engine::{AnySnapshot, Engine as _, Iter as _, RangeId, ReadMode, Sn
 
 use crate::host::Process;
 use crate::ledger::{id_of, key};
-use crate::report::Tally;
+use crate::report::Counter;
 use crate::world::{Verdict, World};
 
 const MAX_VOTERS: usize = 5;
@@ -27,16 +27,16 @@ fn scan(engine: &AnySnapshot, space: Space, span: &Span, mut each: impl FnMut(&[
 
 /// The hash of all that a range holds, and its markers.
 fn contents(engine: &AnySnapshot, range: RangeId) -> (u32, Vec<u64>) {
-    let (mut hash, mut receipts, next) = (0, vec![], RangeId(range.0 + 1));
+    let (mut hash, mut markers, next) = (0, vec![], RangeId(range.0 + 1));
     let ours = Span { lo: key(range, 0), hi: key(next, 0) };
     let own = Span { lo: keys::range_local(range, 0), hi: keys::range_local(next, 0) };
-    scan(engine, Space::Intent, &ours, |key, _| receipts.push(id_of(key)));
+    scan(engine, Space::Intent, &ours, |key, _| markers.push(id_of(key)));
     for span in [ours, own] {
         scan(engine, Space::Data, &span, |key, value| {
             hash = crc32c::crc32c_append(crc32c::crc32c_append(hash, key), value);
         });
     }
-    (hash.wrapping_add(receipts.len() as u32), receipts)
+    (hash.wrapping_add(markers.len() as u32), markers)
 }
 
 fn tiles(process: &Process) -> Verdict {
@@ -77,7 +77,7 @@ impl World {
                 Err(format!("I4: lease {} of node {} is valid after lease {}", term.0, node.0, newest.0))
             }
             _ => {
-                self.count(Tally::Lease);
+                self.count(Counter::Lease);
                 let engine = self.host(node).engine.snapshot();
                 self.ledger.lease_began(term, floor, &engine)
             }
@@ -91,12 +91,12 @@ impl World {
             return Ok(());
         };
         let engine = host.engine.snapshot();
-        let audited = host.marks().into_iter().try_for_each(|(range, state)| {
-            let (hash, receipts) = contents(&engine, range);
-            self.ledger.state(range, state.applied, hash, receipts)
+        let audited = host.applied_indexes().into_iter().try_for_each(|(range, state)| {
+            let (hash, markers) = contents(&engine, range);
+            self.ledger.state(range, state.applied, hash, markers)
         });
         audited.and_then(|()| tiles(process)).map_err(|why| format!("node {}: {why}", node.0))?;
-        self.count(Tally::Audit);
+        self.count(Counter::Audit);
         Ok(())
     }
 
@@ -167,8 +167,8 @@ impl World {
         for process in self.processes() {
             let (shared, leads) = (process.driver.shared(), process.driver.leads());
             let state = shared.members.get(process.pid.node).map(|member| member.state);
-            let seat = shared.liveness.seat().borrow().clone();
-            let _ = write!(text, "node {} {state:?} {seat:?} {:?}:", process.pid.node.0, process.turn);
+            let leaseholder = shared.liveness.leaseholder().borrow().clone();
+            let _ = write!(text, "node {} {state:?} {leaseholder:?} {:?}:", process.pid.node.0, process.iteration);
             for (range, applied) in process.driver.applied() {
                 let led = if leads.iter().any(|(led, _)| *led == range) { "*" } else { "" };
                 let replicas = shared.ranges.get(range).map(|range| roles(&range)).unwrap_or_default();

@@ -5,9 +5,9 @@ use cluster::driver::Event;
 use storage::vfs::Faults;
 
 use crate::host::{Ending, Process};
-use crate::net::Weather;
+use crate::net::NetworkFaults;
 use crate::operator::{MIN_NODES, MAX_NODES};
-use crate::report::Tally;
+use crate::report::Counter;
 use crate::world::{Due, MS, SECOND, Verdict, World};
 
 /// Thousandths by which a clock may run fast or slow.
@@ -15,8 +15,8 @@ pub(crate) const MAX_DRIFT: u64 = 50;
 const HOUR_MILLIS: u64 = 3_600_000;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Kind {
-    Weather,
+pub(crate) enum FaultKind {
+    NetworkFaults,
     Partition,
     OneWay,
     Ring,
@@ -40,37 +40,37 @@ pub(crate) enum Kind {
 }
 
 /// With their weights.
-const KINDS: [(Kind, usize); 23] = [
-    (Kind::Weather, 10),
-    (Kind::Partition, 6),
-    (Kind::OneWay, 5),
-    (Kind::Ring, 4),
-    (Kind::Muffle, 4),
-    (Kind::Skew, 4),
-    (Kind::Pause, 5),
-    (Kind::Drift, 6),
-    (Kind::Jump, 3),
-    (Kind::Stall, 5),
-    (Kind::Full, 7),
-    (Kind::CutSoon, 5),
-    (Kind::End(Ending::Kill), 4),
-    (Kind::End(Ending::Clean), 3),
-    (Kind::End(Ending::PowerCut), 4),
-    (Kind::CutAll, 2),
-    (Kind::RestartAround, 2),
-    (Kind::HandOver, 5),
-    (Kind::Split, 5),
-    (Kind::Member, 12),
-    (Kind::Resize, 3),
-    (Kind::LoseVoter, 7),
-    (Kind::Audit, 3),
+const KINDS: [(FaultKind, usize); 23] = [
+    (FaultKind::NetworkFaults, 10),
+    (FaultKind::Partition, 6),
+    (FaultKind::OneWay, 5),
+    (FaultKind::Ring, 4),
+    (FaultKind::Muffle, 4),
+    (FaultKind::Skew, 4),
+    (FaultKind::Pause, 5),
+    (FaultKind::Drift, 6),
+    (FaultKind::Jump, 3),
+    (FaultKind::Stall, 5),
+    (FaultKind::Full, 7),
+    (FaultKind::CutSoon, 5),
+    (FaultKind::End(Ending::Kill), 4),
+    (FaultKind::End(Ending::Clean), 3),
+    (FaultKind::End(Ending::PowerCut), 4),
+    (FaultKind::CutAll, 2),
+    (FaultKind::RestartAround, 2),
+    (FaultKind::HandOver, 5),
+    (FaultKind::Split, 5),
+    (FaultKind::Member, 12),
+    (FaultKind::Resize, 3),
+    (FaultKind::LoseVoter, 7),
+    (FaultKind::Audit, 3),
 ];
 
 pub(crate) enum Fault {
     /// One of the storm that ends then.
     Next {
         storm_until: u64,
-        kinds: Vec<Kind>,
+        kinds: Vec<FaultKind>,
     },
     Reconnect(Vec<(NodeId, NodeId)>),
     Unmuffle(Vec<(NodeId, NodeId)>),
@@ -84,7 +84,7 @@ impl World {
     pub(crate) fn storm(&mut self, micros: u64) -> Verdict {
         self.storm_until = self.now + micros;
         let share = self.pick(&[20, 40, 100]).expect("there are some");
-        let chosen = KINDS.into_iter().filter(|(kind, _)| matches!(kind, Kind::Audit) || self.chance(share));
+        let chosen = KINDS.into_iter().filter(|(kind, _)| matches!(kind, FaultKind::Audit) || self.chance(share));
         let kinds = chosen.flat_map(|(kind, weight)| vec![kind; weight]).collect();
         self.after(0, Due::Fault(Fault::Next { storm_until: self.storm_until, kinds }));
         self.run_for(micros)
@@ -92,12 +92,12 @@ impl World {
 
     /// Ends every fault. Clocks go on drifting, and nodes that are gone for good stay so.
     pub(crate) fn heal(&mut self) {
-        self.tell(format_args!("all heals"));
+        self.log_event(format_args!("all heals"));
         self.net.cut.clear();
         self.net.muffled.clear();
         self.net.skewed.clear();
         self.net.slow.clear();
-        self.net.weather = Weather::default();
+        self.net.network_faults = NetworkFaults::default();
         for node in self.nodes() {
             let host = self.host(node);
             (host.stalled_until, host.down_until) = (0, 0);
@@ -118,7 +118,7 @@ impl World {
             Fault::Reconnect(links) => self.net.cut.retain(|link| !links.contains(link)),
             Fault::Unmuffle(links) => self.net.muffled.retain(|link| !links.contains(link)),
             Fault::Unskew => self.net.skewed.clear(),
-            Fault::Calm => self.net.weather = Weather::default(),
+            Fault::Calm => self.net.network_faults = NetworkFaults::default(),
             Fault::DiskSpace(node) => self.host(node).set_faults(|faults| faults.space = None),
         }
         Ok(())
@@ -129,49 +129,49 @@ impl World {
         self.hosts.iter().filter(|(_, host)| host.down_until != u64::MAX).map(|(node, _)| *node).collect()
     }
 
-    fn any_fault(&mut self, kinds: &[Kind]) -> Verdict {
+    fn any_fault(&mut self, kinds: &[FaultKind]) -> Verdict {
         let anybody = self.pick(&self.nodes()).expect("a majority stays");
         let leads = |process: &&Process| !process.driver.leads().is_empty();
         let leaders: Vec<NodeId> = self.processes().filter(leads).map(|process| process.pid.node).collect();
         let node = self.pick(&leaders).filter(|_| self.chance(40)).unwrap_or(anybody);
         let longest = self.pick(&[50 * MS, 700 * MS, 2 * SECOND, 5 * SECOND]).expect("there are some");
         let (lasts, kind) = (self.random(MS..longest), self.pick(kinds).expect("a storm has some"));
-        self.tell(format_args!("{kind:?} at node {} for {} ms", node.0, lasts / MS));
+        self.log_event(format_args!("{kind:?} at node {} for {} ms", node.0, lasts / MS));
         match kind {
-            Kind::Weather => self.turn_weather(lasts),
-            Kind::Partition => self.partition(node, lasts),
-            Kind::OneWay => self.partition_one_way(node, lasts),
-            Kind::Ring => self.ring(lasts),
-            Kind::Muffle => {
+            FaultKind::NetworkFaults => self.change_network_faults(lasts),
+            FaultKind::Partition => self.partition(node, lasts),
+            FaultKind::OneWay => self.partition_one_way(node, lasts),
+            FaultKind::Ring => self.ring(lasts),
+            FaultKind::Muffle => {
                 let is_mute = self.chance(50);
                 self.muffle(2 * lasts, |from, to| node == if is_mute { from } else { to });
             }
-            Kind::Skew => self.skew(lasts),
-            Kind::Pause => self.pause(node, lasts),
-            Kind::Drift => self.drift(node),
-            Kind::Jump => self.jump(node),
-            Kind::Stall => self.stall_disk(node, lasts),
-            Kind::Full => self.fill_disk(node, lasts),
-            Kind::CutSoon => self.cut_power_soon(node),
-            Kind::End(ending) => return self.end(node, ending, lasts),
-            Kind::CutAll => return self.cut_all(),
-            Kind::RestartAround => return self.restart_around(node, lasts),
-            Kind::HandOver => return self.hand_over(),
-            Kind::Split => return self.split(),
-            Kind::Member => return self.change_member(),
-            Kind::Resize => {
+            FaultKind::Skew => self.skew(lasts),
+            FaultKind::Pause => self.pause(node, lasts),
+            FaultKind::Drift => self.drift(node),
+            FaultKind::Jump => self.jump(node),
+            FaultKind::Stall => self.stall_disk(node, lasts),
+            FaultKind::Full => self.fill_disk(node, lasts),
+            FaultKind::CutSoon => self.cut_power_soon(node),
+            FaultKind::End(ending) => return self.end(node, ending, lasts),
+            FaultKind::CutAll => return self.cut_all(),
+            FaultKind::RestartAround => return self.restart_around(node, lasts),
+            FaultKind::HandOver => return self.hand_over(),
+            FaultKind::Split => return self.split(),
+            FaultKind::Member => return self.change_member(),
+            FaultKind::Resize => {
                 self.operator.nodes = self.random(MIN_NODES as u64..MAX_NODES as u64 + 1) as usize
             }
-            Kind::LoseVoter => return self.lose_voter(),
-            Kind::Audit => return self.audit_all(),
+            FaultKind::LoseVoter => return self.lose_voter(),
+            FaultKind::Audit => return self.audit_all(),
         }
         Ok(())
     }
 
-    fn turn_weather(&mut self, lasts: u64) {
+    fn change_network_faults(&mut self, lasts: u64) {
         let [dropped, delayed, reordered, repeated] =
             [40, 10, 30, 30].map(|max| if self.chance(60) { self.random(1..max) } else { 0 });
-        self.net.weather = Weather { dropped, delayed, reordered, repeated };
+        self.net.network_faults = NetworkFaults { dropped, delayed, reordered, repeated };
         self.after(lasts + SECOND, Due::Fault(Fault::Calm));
     }
 
@@ -186,7 +186,7 @@ impl World {
     pub(crate) fn muffle(&mut self, lasts: u64, is_muffled: impl Fn(NodeId, NodeId) -> bool) {
         let links = self.links(is_muffled);
         self.net.muffled.extend(&links);
-        self.count(Tally::Muffled);
+        self.count(Counter::Muffled);
         self.after(lasts, Due::Fault(Fault::Unmuffle(links)));
     }
 
@@ -204,7 +204,7 @@ impl World {
         rand::seq::SliceRandom::shuffle(&mut ranges[..], &mut self.rng);
         let followers = self.nodes().into_iter().filter(|other| *other != node);
         self.net.skewed.extend(followers.zip(ranges.into_iter().cycle()));
-        self.count(Tally::Skewed);
+        self.count(Counter::Skewed);
         self.after(lasts, Due::Fault(Fault::Unskew));
     }
 
@@ -214,13 +214,13 @@ impl World {
 
     fn partition(&mut self, node: NodeId, lasts: u64) {
         let side = self.side_of(node);
-        self.count(Tally::WholePartition);
+        self.count(Counter::WholePartition);
         self.cut(lasts, |from, to| side.contains(&from) != side.contains(&to));
     }
 
     fn partition_one_way(&mut self, node: NodeId, lasts: u64) {
         let (side, is_mute) = (self.side_of(node), self.chance(50));
-        self.count(Tally::OneWayPartition);
+        self.count(Counter::OneWayPartition);
         self.cut(lasts, |from, to| side.contains(&from) == is_mute && side.contains(&to) != is_mute);
     }
 
@@ -230,7 +230,7 @@ impl World {
         rand::seq::SliceRandom::shuffle(&mut order[..], &mut self.rng);
         let place = |node| order.iter().position(|other| *other == node).unwrap_or(0);
         let closes = |apart| order.len() > 3 && apart == order.len() - 1;
-        self.count(Tally::RingPartition);
+        self.count(Counter::RingPartition);
         self.cut(lasts, |from, to| {
             place(from).abs_diff(place(to)) > 1 && !closes(place(from).abs_diff(place(to)))
         });
@@ -240,7 +240,7 @@ impl World {
         let until = self.now + lasts;
         let Some(process) = &mut self.host(node).process else { return };
         process.paused_until = until;
-        self.count(Tally::Pause);
+        self.count(Counter::Pause);
     }
 
     /// Mostly to the very edge of what is allowed.
@@ -248,25 +248,25 @@ impl World {
         let (slow, fast) = (1000 - MAX_DRIFT, 1000 + MAX_DRIFT);
         let any = self.random(slow..fast);
         self.host(node).rate = self.pick(&[slow, fast, any]).expect("there are some");
-        self.count(Tally::Drift);
+        self.count(Counter::Drift);
     }
 
     fn jump(&mut self, node: NodeId) {
         let millis = self.random(0..2 * HOUR_MILLIS).cast_signed() - HOUR_MILLIS.cast_signed();
         self.host(node).jump(millis);
-        self.count(Tally::WallClockJump);
+        self.count(Counter::WallClockJump);
     }
 
     pub(crate) fn stall_disk(&mut self, node: NodeId, lasts: u64) {
         self.host(node).stalled_until = self.now + lasts;
-        self.count(Tally::DiskStall);
+        self.count(Counter::DiskStall);
     }
 
     /// What the log has reserved is still its own; what it frees, somebody else takes.
     pub(crate) fn fill_disk(&mut self, node: NodeId, lasts: u64) {
         let space = if self.chance(50) { self.host(node).vfs.used() } else { 0 };
         self.host(node).set_faults(|faults| faults.space = Some(space));
-        self.count(Tally::DiskFull);
+        self.count(Counter::DiskFull);
         self.after(lasts + SECOND, Due::Fault(Fault::DiskSpace(node)));
     }
 
@@ -277,7 +277,7 @@ impl World {
     }
 
     fn cut_all(&mut self) -> Verdict {
-        self.count(Tally::PowerCutOfAll);
+        self.count(Counter::PowerCutOfAll);
         self.nodes().into_iter().try_for_each(|node| {
             let down_for = self.random(MS..400 * MS);
             self.end(node, Ending::PowerCut, down_for)
@@ -293,7 +293,7 @@ impl World {
 
     fn hand_over(&mut self) -> Verdict {
         let Some(leader) = self.leader().map(|leader| leader.pid) else { return Ok(()) };
-        self.count(Tally::HandOver);
+        self.count(Counter::HandOver);
         self.post(leader, Event::HandOver)
     }
 }

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use cluster::driver::{Driver, Event, Network, Parts, Step};
-use cluster::snapshot::{Inbox, Marks};
-use cluster::{Error, Lease, NodeId, RangeHandler, ReserveOptions, Seat, Tso};
+use cluster::snapshot::{Inbox, AppliedIndexes};
+use cluster::{Error, Lease, NodeId, RangeHandler, ReserveOptions, Leaseholder, Tso};
 use parking_lot::Mutex;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine as _, RangeId, WriteBatch};
@@ -16,7 +16,7 @@ use storage::vfs::{Faults, SimVfs};
 
 use crate::clock::Clock;
 use crate::net::Wire;
-use crate::report::Tally;
+use crate::report::Counter;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
 /// Small, so that logs are cut and followers need snapshots.
@@ -34,9 +34,9 @@ pub(crate) enum Waiter {
         version: u64,
         child: RangeId,
     },
-    Member(Tally),
+    Member(Counter),
     /// With the commands that were acknowledged when the applied indexes were taken.
-    Reach(Marks, Vec<u64>),
+    Reach(AppliedIndexes, Vec<u64>),
     Install {
         from: Pid,
     },
@@ -63,7 +63,7 @@ pub(crate) struct Host {
     /// Its clock's microseconds in a true millisecond.
     pub(crate) rate: u64,
     /// Thousandths of a microsecond that its clock has not been given yet.
-    owed: u64,
+    pending_ack: u64,
     wall_offset_millis: i64,
 }
 
@@ -78,7 +78,7 @@ pub(crate) struct Process {
     pub(crate) lease: Option<Arc<Lease>>,
     pub(crate) mailbox: Vec<Event<Waiter>>,
     /// The last step of the iteration that the loop is in.
-    pub(crate) turn: Option<Step>,
+    pub(crate) iteration: Option<Step>,
     pub(crate) paused_until: u64,
     pub(crate) is_importing: bool,
     pub(crate) quiet_ticks: u32,
@@ -105,9 +105,9 @@ impl RangeHandler for Upwards {
 impl Host {
     pub(crate) fn pass(&mut self, micros: u64) {
         let Some(process) = &self.process else { return };
-        self.owed += micros * self.rate;
-        process.clock.pass(self.owed / 1000);
-        self.owed %= 1000;
+        self.pending_ack += micros * self.rate;
+        process.clock.pass(self.pending_ack / 1000);
+        self.pending_ack %= 1000;
     }
 
     pub(crate) fn jump(&mut self, millis: i64) {
@@ -124,7 +124,7 @@ impl Host {
         Inbox { vfs: Arc::new(self.vfs.clone()), dir: "/inbox".into() }
     }
 
-    pub(crate) fn marks(&self) -> Marks {
+    pub(crate) fn applied_indexes(&self) -> AppliedIndexes {
         self.engine.ranges().expect("memory does not fail")
     }
 
@@ -136,7 +136,7 @@ impl Host {
     /// Makes the engine durable, and returns how far.
     pub(crate) fn checkpoint(&self) -> Vec<(RangeId, u64)> {
         self.engine.checkpoint().expect("memory does not fail");
-        self.marks().into_iter().map(|(range, state)| (range, state.applied)).collect()
+        self.applied_indexes().into_iter().map(|(range, state)| (range, state.applied)).collect()
     }
 
     /// Whether a fault that was put in explains an error.
@@ -161,7 +161,7 @@ impl World {
             stalled_until: 0,
             sync_micros: self.random(200..slowest),
             rate: 1000,
-            owed: 0,
+            pending_ack: 0,
             wall_offset_millis: 0,
         };
         self.hosts.insert(node, host);
@@ -172,7 +172,7 @@ impl World {
         if self.host(node).process.is_some() || self.host(node).down_until > self.now {
             return Ok(());
         }
-        self.tell(format_args!("node {} starts", node.0));
+        self.log_event(format_args!("node {} starts", node.0));
         match self.open(node) {
             Ok(process) => {
                 self.after(0, Due::Tick(process.pid));
@@ -185,7 +185,7 @@ impl World {
 
     /// As with a real process, the monotonic clock begins at zero.
     pub(crate) fn open(&mut self, node: NodeId) -> Result<Process, Error> {
-        let (planted, millis) = (self.planted, (self.now / MS).cast_signed());
+        let (injected, millis) = (self.injected, (self.now / MS).cast_signed());
         let host = self.host(node);
         let (clock, wire) = (Arc::new(Clock::new()), Arc::new(Wire::default()));
         clock.jump(millis + host.wall_offset_millis);
@@ -209,7 +209,7 @@ impl World {
                 dir: "/".into(),
                 bytes: RESERVE_BYTES,
             }),
-            planted,
+            injected,
         })?;
         host.starts += 1;
         Ok(Process {
@@ -221,7 +221,7 @@ impl World {
             upwards,
             lease: None,
             mailbox: vec![],
-            turn: None,
+            iteration: None,
             paused_until: 0,
             is_importing: false,
             quiet_ticks: 0,
@@ -243,10 +243,10 @@ impl World {
             ending = Ending::Kill;
         }
         if self.host(node).vfs.crashed() {
-            self.count(Tally::CutAtDiskOperation);
+            self.count(Counter::CutAtDiskOperation);
             ending = Ending::PowerCut;
         }
-        self.tell(format_args!("node {} ends: {ending:?}, for {} ms", node.0, down_for / MS));
+        self.log_event(format_args!("node {} ends: {ending:?}, for {} ms", node.0, down_for / MS));
         if let Some(process) = self.host(node).process.take() {
             self.availability.excuse(node);
             self.count_end(&process, ending);
@@ -270,14 +270,14 @@ impl World {
     }
 
     fn count_end(&mut self, process: &Process, ending: Ending) {
-        let has_promised = matches!(*process.driver.shared().liveness.seat().borrow(), Seat::At(..));
+        let has_acked_lease = matches!(*process.driver.shared().liveness.leaseholder().borrow(), Leaseholder::At(..));
         let seen = [
-            (ending == Ending::Clean, Tally::CleanStop),
-            (ending == Ending::Kill, Tally::Kill),
-            (ending == Ending::PowerCut, Tally::PowerCut),
-            (process.turn == Some(Step::Appended), Tally::CutBeforeSync),
-            (has_promised, Tally::CrashInPromise),
-            (process.upwards.is_installing.load(SeqCst), Tally::CrashInInstall),
+            (ending == Ending::Clean, Counter::CleanStop),
+            (ending == Ending::Kill, Counter::Kill),
+            (ending == Ending::PowerCut, Counter::PowerCut),
+            (process.iteration == Some(Step::Appended), Counter::CutBeforeSync),
+            (has_acked_lease, Counter::CrashInLeaseAck),
+            (process.upwards.is_installing.load(SeqCst), Counter::CrashInInstall),
         ];
         seen.into_iter().filter(|(is, _)| *is).for_each(|(_, what)| self.count(what));
     }
@@ -286,7 +286,7 @@ impl World {
     fn finish(&mut self, node: NodeId) -> Verdict<bool> {
         let host = self.host(node);
         let durable = host.checkpoint();
-        let Some(process) = host.process.as_mut().filter(|process| process.turn.is_none()) else {
+        let Some(process) = host.process.as_mut().filter(|process| process.iteration.is_none()) else {
             return Ok(false);
         };
         let (pid, driver) = (process.pid, &mut process.driver);

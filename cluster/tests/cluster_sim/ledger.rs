@@ -14,7 +14,7 @@ use crate::world::Verdict;
 pub(crate) const SLOTS: u64 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fate {
+pub(crate) enum CommandState {
     Open,
     /// Some engine has held it.
     Applied,
@@ -30,7 +30,7 @@ pub(crate) struct Command {
     pub(crate) route: Route,
     pub(crate) term: Term,
     pub(crate) proposed_at: u64,
-    pub(crate) fate: Fate,
+    pub(crate) fate: CommandState,
 }
 
 #[derive(Default)]
@@ -50,15 +50,15 @@ pub(crate) struct Ledger {
     batches: BTreeMap<(RangeId, u64), u32>,
     states: BTreeMap<(RangeId, u64), u32>,
     /// The longest sequence of markers that an engine has shown.
-    receipts: BTreeMap<RangeId, Vec<u64>>,
+    markers: BTreeMap<RangeId, Vec<u64>>,
 }
 
 pub(crate) fn key(range: RangeId, number: u64) -> Vec<u8> {
     [&[3][..], &range.0.to_be_bytes(), &number.to_be_bytes()].concat()
 }
 
-pub(crate) fn id_of(receipt: &[u8]) -> u64 {
-    u64::from_be_bytes(*receipt.last_chunk().expect("a receipt ends with an id"))
+pub(crate) fn id_of(marker: &[u8]) -> u64 {
+    u64::from_be_bytes(*marker.last_chunk().expect("a receipt ends with an id"))
 }
 
 impl Ledger {
@@ -66,7 +66,7 @@ impl Ledger {
     pub(crate) fn propose(&mut self, command: Command, bytes: Option<usize>) -> (u64, WriteBatch) {
         let (id, range, mut batch) = (self.commands.len() as u64, command.route.range, WriteBatch::new());
         let is_late = self.serving().is_some_and(|newest| command.term < newest);
-        self.commands.push(Command { fate: if is_late { Fate::Overtaken } else { Fate::Open }, ..command });
+        self.commands.push(Command { fate: if is_late { CommandState::Overtaken } else { CommandState::Open }, ..command });
         batch.put(Space::Intent, &key(range, id), &[]);
         let mut slot = key(range, id % SLOTS);
         storage::mvcc::push_suffix(&mut slot, Ts::ZERO);
@@ -83,8 +83,8 @@ impl Ledger {
     }
 
     pub(crate) fn holds(&self, engine: &AnySnapshot, id: u64) -> bool {
-        let receipt = key(self.commands[id as usize].route.range, id);
-        engine.get(Space::Intent, &receipt, ReadMode::Block).expect("memory does not fail").is_some()
+        let marker = key(self.commands[id as usize].route.range, id);
+        engine.get(Space::Intent, &marker, ReadMode::Block).expect("memory does not fail").is_some()
     }
 
     pub(crate) fn leads(&mut self, node: NodeId, leads: &[(RangeId, u64)]) -> Verdict {
@@ -115,28 +115,28 @@ impl Ledger {
     fn seen(&mut self, id: u64) -> Verdict {
         let command = &mut self.commands[id as usize];
         match command.fate {
-            Fate::Rejected(why) => return Err(format!("I3: command {id} is applied, and was refused: {why}")),
-            Fate::Overtaken => return Err(format!("I6: command {id} is applied after a later lease began")),
-            Fate::Open => command.fate = Fate::Applied,
-            Fate::Applied | Fate::Acknowledged { .. } => {}
+            CommandState::Rejected(why) => return Err(format!("I3: command {id} is applied, and was refused: {why}")),
+            CommandState::Overtaken => return Err(format!("I6: command {id} is applied after a later lease began")),
+            CommandState::Open => command.fate = CommandState::Applied,
+            CommandState::Applied | CommandState::Acknowledged { .. } => {}
         }
         Ok(())
     }
 
     pub(crate) fn acknowledged(&mut self, id: u64, index: u64) -> Verdict {
         let command = &mut self.commands[id as usize];
-        if command.fate != Fate::Applied {
+        if command.fate != CommandState::Applied {
             return Err(format!("I3: command {id} is acknowledged, and is {:?}", command.fate));
         }
-        command.fate = Fate::Acknowledged { index };
+        command.fate = CommandState::Acknowledged { index };
         let newest = self.newest.entry(command.route.range).or_default();
         *newest = id.max(*newest);
         Ok(())
     }
 
     pub(crate) fn rejected(&mut self, id: u64, why: ProposeError) -> Verdict {
-        match std::mem::replace(&mut self.commands[id as usize].fate, Fate::Rejected(why)) {
-            Fate::Open | Fate::Overtaken => Ok(()),
+        match std::mem::replace(&mut self.commands[id as usize].fate, CommandState::Rejected(why)) {
+            CommandState::Open | CommandState::Overtaken => Ok(()),
             _ => Err(format!("I3: command {id} was applied, and is refused: {why}")),
         }
     }
@@ -154,14 +154,14 @@ impl Ledger {
         self.given.entry(term).or_insert(floor);
         for id in 0..self.commands.len() {
             let Command { term: older, fate, .. } = self.commands[id];
-            let is_decided = matches!(fate, Fate::Rejected(_) | Fate::Overtaken);
+            let is_decided = matches!(fate, CommandState::Rejected(_) | CommandState::Overtaken);
             if older >= term || is_decided || self.holds(engine, id as u64) {
                 continue;
             }
-            if fate != Fate::Open {
+            if fate != CommandState::Open {
                 return Err(format!("I3: lease {} begins without command {id}, which is {fate:?}", term.0));
             }
-            self.commands[id].fate = Fate::Overtaken;
+            self.commands[id].fate = CommandState::Overtaken;
         }
         Ok(())
     }
@@ -180,14 +180,14 @@ impl Ledger {
     }
 
     /// An engine has applied a range up to `index`.
-    pub(crate) fn state(&mut self, range: RangeId, index: u64, hash: u32, receipts: Vec<u64>) -> Verdict {
+    pub(crate) fn state(&mut self, range: RangeId, index: u64, hash: u32, markers: Vec<u64>) -> Verdict {
         if *self.states.entry((range, index)).or_insert(hash) != hash {
             return Err(format!("I2: range {} was something else at index {index}", range.0));
         }
-        receipts.iter().try_for_each(|id| self.seen(*id))?;
+        markers.iter().try_for_each(|id| self.seen(*id))?;
         for (id, command) in (0..).zip(&self.commands).filter(|(_, command)| command.route.range == range) {
-            let Fate::Acknowledged { index: at } = command.fate else { continue };
-            if (at <= index) != receipts.binary_search(&id).is_ok() {
+            let CommandState::Acknowledged { index: at } = command.fate else { continue };
+            if (at <= index) != markers.binary_search(&id).is_ok() {
                 return Err(format!(
                     "I3: range {} at {index} is wrong about command {id} of index {at}",
                     range.0
@@ -198,12 +198,12 @@ impl Ledger {
                 return Err(format!("I5: command {id} was applied after its range had split"));
             }
         }
-        let longest = self.receipts.entry(range).or_default();
-        if !longest.iter().zip(&receipts).all(|(a, b)| a == b) {
+        let longest = self.markers.entry(range).or_default();
+        if !longest.iter().zip(&markers).all(|(a, b)| a == b) {
             return Err(format!("I2: range {} at index {index} has another history", range.0));
         }
-        if receipts.len() > longest.len() {
-            *longest = receipts;
+        if markers.len() > longest.len() {
+            *longest = markers;
         }
         Ok(())
     }

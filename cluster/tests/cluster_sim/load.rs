@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use cluster::driver::Event;
 use cluster::keys::FIRST_DATA;
-use cluster::snapshot::Marks;
+use cluster::snapshot::AppliedIndexes;
 use cluster::{Applied, Lease, NodeId, ProposeError, Term};
 use storage::engine::{Engine as _, RangeId, Space, WriteBatch};
 
 use crate::host::Waiter;
-use crate::ledger::{Command, Fate, key};
-use crate::report::Tally;
+use crate::ledger::{Command, CommandState, key};
+use crate::report::Counter;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
 /// Ranges that a run tries to split off at most.
@@ -62,10 +62,10 @@ impl World {
             70..72 => self.propose(pid, lease.term(), true),
             72..90 => self.take_timestamps(pid, lease),
             _ => {
-                let (marks, commands) = (self.host(pid.node).marks(), self.ledger.newest.values().copied());
+                let (applied_indexes, commands) = (self.host(pid.node).applied_indexes(), self.ledger.newest.values().copied());
                 let commands = commands.filter(|_| lease.is_valid()).collect();
-                let waiter = Waiter::Reach(marks.clone(), commands);
-                self.within(100..MS, Due::Post(anybody, Event::Reach { marks, waiter }));
+                let waiter = Waiter::Reach(applied_indexes.clone(), commands);
+                self.within(100..MS, Due::Post(anybody, Event::Reach { applied_indexes, waiter }));
                 Ok(())
             }
         }
@@ -78,7 +78,7 @@ impl World {
         let Some(route) = self.pick(&routes) else { return Ok(()) };
         let longest = if self.chance(10) { 4000 } else { 200 };
         let bytes = (!self.chance(15)).then(|| self.random(0..longest) as usize);
-        let command = Command { route, term, proposed_at: self.now, fate: Fate::Open };
+        let command = Command { route, term, proposed_at: self.now, fate: CommandState::Open };
         let (id, mut batch) = self.ledger.propose(command, bytes);
         if by_file {
             let engine = &self.hosts[&pid.node].engine;
@@ -91,28 +91,28 @@ impl World {
         self.post(pid, Event::Propose { term, route, batch, waiter: Waiter::Command(id) })
     }
 
-    pub(crate) fn command_answered(
+    pub(crate) fn on_command_reply(
         &mut self,
         pid: Pid,
         id: u64,
-        answer: Result<Applied, ProposeError>,
+        reply: Result<Applied, ProposeError>,
     ) -> Verdict {
         let names_file = self.load.files.iter().any(|(of, _)| *of == id);
         let is_old = self.process(pid).and_then(|p| Some(p.driver.lease()?.term()))
             > Some(self.ledger.commands[id as usize].term);
-        let (tally, verdict) = match answer {
+        let (counter, verdict) = match reply {
             // The injected bug is for the followers to show.
-            Ok(_) if names_file && self.planted.is_some() => return Ok(()),
+            Ok(_) if names_file && self.injected.is_some() => return Ok(()),
             Err(ProposeError::LocalFiles) if names_file => {
-                (Tally::FilesRejected, self.ledger.rejected(id, ProposeError::LocalFiles))
+                (Counter::FilesRejected, self.ledger.rejected(id, ProposeError::LocalFiles))
             }
             Ok(_) if names_file => return Err(format!("command {id} names a file, and is acknowledged")),
-            Ok(applied) => (Tally::Commit, self.ledger.acknowledged(id, applied.index)),
-            Err(ProposeError::Unknown) => (Tally::Unknown, Ok(())),
-            Err(why) if is_old => (Tally::OldLeaseRejected, self.ledger.rejected(id, why)),
-            Err(why) => (Tally::Rejected, self.ledger.rejected(id, why)),
+            Ok(applied) => (Counter::Commit, self.ledger.acknowledged(id, applied.index)),
+            Err(ProposeError::Unknown) => (Counter::Unknown, Ok(())),
+            Err(why) if is_old => (Counter::OldLeaseRejected, self.ledger.rejected(id, why)),
+            Err(why) => (Counter::Rejected, self.ledger.rejected(id, why)),
         };
-        self.count(tally);
+        self.count(counter);
         verdict
     }
 
@@ -120,7 +120,7 @@ impl World {
         if !lease.is_valid() {
             return Ok(());
         }
-        self.count(Tally::LeaseRead);
+        self.count(Counter::LeaseRead);
         let engine = self.host(node).engine.snapshot();
         match self.ledger.newest.values().find(|id| !self.ledger.holds(&engine, **id)) {
             Some(id) => Err(format!("I4: node {} reads under its lease and misses command {id}", node.0)),
@@ -134,19 +134,19 @@ impl World {
             let next = self.process(pid).expect("it was just looked at").tso.try_next();
             let Some(ts) = next.ok().flatten().filter(|_| !lease.is_over()) else { break };
             self.ledger.timestamp(lease.term(), ts)?;
-            self.count(Tally::Timestamp);
+            self.count(Counter::Timestamp);
         }
         Ok(())
     }
 
-    pub(crate) fn reached(&mut self, node: NodeId, marks: &Marks, commands: &[u64]) -> Verdict {
-        self.count(Tally::Reached);
-        let (own, engine) = (self.host(node).marks(), self.host(node).engine.snapshot());
+    pub(crate) fn reached(&mut self, node: NodeId, applied_indexes: &AppliedIndexes, commands: &[u64]) -> Verdict {
+        self.count(Counter::Reached);
+        let (own, engine) = (self.host(node).applied_indexes(), self.host(node).engine.snapshot());
         let has = |range, index| own.iter().any(|(of, state)| *of == range && state.applied >= index);
-        let has_marks = marks.iter().all(|(range, state)| has(*range, state.applied));
-        match has_marks && commands.iter().all(|id| self.ledger.holds(&engine, *id)) {
+        let has_applied_indexes = applied_indexes.iter().all(|(range, state)| has(*range, state.applied));
+        match has_applied_indexes && commands.iter().all(|id| self.ledger.holds(&engine, *id)) {
             true => Ok(()),
-            false => Err(format!("I14: node {} has reached {marks:?} and holds {own:?}", node.0)),
+            false => Err(format!("I14: node {} has reached {applied_indexes:?} and holds {own:?}", node.0)),
         }
     }
 

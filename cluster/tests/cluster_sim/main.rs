@@ -1,7 +1,7 @@
 //! The simulator of a cluster: three to seven nodes of the shipped machine on simulated disks, in one thread, under one
 //! seed with virtual time.
 //!
-//! `world` is true time and what is due. A `host` runs a process, whose loop takes its `turn`s and waits for its disk; the
+//! `world` is true time and what is due. A `host` runs a process, whose loop takes its `iteration`s and waits for its disk; the
 //! `net` carries what it says, snapshots go by `transfer`. The `load` proposes and reads, the `operator` changes the members,
 //! `faults` break things; `runs`, `repairs` and `recovery` are the scenarios, the `report` counts. `ledger`, `checks` and
 //! `availability` hold:
@@ -39,15 +39,15 @@ mod repairs;
 mod report;
 mod runs;
 mod transfer;
-mod turn;
+mod iteration;
 mod world;
 
 use std::ops::Range;
 
-use cluster::driver::PlantedBug;
+use cluster::driver::InjectedBug;
 use faults::MAX_DRIFT;
-use report::{Report, Tally, Times};
-use runs::{Mishap, run};
+use report::{Report, Counter, Times};
+use runs::{LeaderFault, run};
 use world::{MS, SECOND, Verdict, World};
 
 const DEFAULT_SEEDS: u64 = 60;
@@ -91,14 +91,14 @@ fn seeds_hold_the_invariants() {
     if count >= DEFAULT_SEEDS {
         assert_ne!(reports[0].trace, reports[1].trace, "the trace tells runs apart");
         assert_eq!(total.rarer_than(count), [], "each of these should happen once a seed");
-        assert!(total.of(Tally::Commit) > total.of(Tally::Rejected) + total.of(Tally::Unknown));
+        assert!(total.of(Counter::Commit) > total.of(Counter::Rejected) + total.of(Counter::Unknown));
     }
 }
 
 /// The bounds are in virtual time, which no load of the machine moves.
 #[test]
 fn another_node_takes_over() {
-    use Mishap::{
+    use LeaderFault::{
         Deaf, DiskFull, DiskStall, FramesUnheard, FramesUnsent, HandOver, Kill, Mute, Partition, Pause,
     };
     let bounds = [
@@ -113,21 +113,21 @@ fn another_node_takes_over() {
         (FramesUnsent, 4 * SECOND),
         (FramesUnheard, 4 * SECOND),
     ];
-    for (mishap, median) in bounds {
+    for (leader_fault, median) in bounds {
         let course = |world: &mut World| {
             world.found()?;
-            (0..3).map(|_| world.failover(mishap)).collect::<Verdict<Vec<u64>>>()
+            (0..3).map(|_| world.failover(leader_fault)).collect::<Verdict<Vec<u64>>>()
         };
         let times = Times(passes(seeds(CALM_PART), course).concat());
-        eprintln!("writes resume after {mishap:?} of the leader: {times}");
+        eprintln!("writes resume after {leader_fault:?} of the leader: {times}");
         let worst = (median + SECOND).max(3 * SECOND);
-        assert!(times.percentile(50) <= median && times.percentile(100) <= worst, "{mishap:?}: {times}");
+        assert!(times.percentile(50) <= median && times.percentile(100) <= worst, "{leader_fault:?}: {times}");
     }
 }
 
 #[test]
 fn a_follower_that_leaves_and_returns_costs_nobody_the_lease() {
-    use Mishap::{Deaf, DiskFull, DiskStall, FramesUnheard, FramesUnsent, Kill, Mute, Partition, Pause};
+    use LeaderFault::{Deaf, DiskFull, DiskStall, FramesUnheard, FramesUnsent, Kill, Mute, Partition, Pause};
     passes(seeds(CALM_PART), |world| {
         world.found()?;
         [Kill, Pause, DiskStall, DiskFull, Partition, Deaf, Mute, FramesUnsent, FramesUnheard, Kill]
@@ -140,16 +140,16 @@ fn a_follower_that_leaves_and_returns_costs_nobody_the_lease() {
 fn followers_whose_disks_hang_or_are_full_cost_nobody_the_lease() {
     passes(seeds(CALM_PART), |world| {
         world.found()?;
-        [Mishap::DiskStall, Mishap::DiskFull].into_iter().try_for_each(|m| world.all_followers_suffer(m))
+        [LeaderFault::DiskStall, LeaderFault::DiskFull].into_iter().try_for_each(|m| world.all_followers_suffer(m))
     });
 }
 
 #[test]
 fn followers_that_have_cut_their_logs_elect_a_leader() {
     passes(seeds(2), World::leader_dies_after_cuts);
-    let planted = Some(PlantedBug::CutAcrossLine);
+    let injected = Some(InjectedBug::CutPastTruncationPoint);
     let mut broken =
-        (0..BUG_SEEDS).filter_map(|seed| run(seed, planted, World::leader_dies_after_cuts).err());
+        (0..BUG_SEEDS).filter_map(|seed| run(seed, injected, World::leader_dies_after_cuts).err());
     eprintln!("without lines: {}", broken.find(|why| why.contains("nobody serves")).expect("no leader"));
 }
 
@@ -168,7 +168,7 @@ fn a_healthy_majority_commits_throughout_repairs() {
 
 #[test]
 fn repairs_that_stop_commits_are_caught() {
-    for bug in [PlantedBug::UnionOfVoters, PlantedBug::TruncationNeedsCheckpoint] {
+    for bug in [InjectedBug::UnionOfVoters, InjectedBug::TruncationNeedsCheckpoint] {
         caught_in(World::repairs, bug, &["L1"]);
     }
 }
@@ -181,13 +181,13 @@ fn commits_do_not_wait_for_a_follower_that_is_ready() {
 }
 
 #[test]
-fn an_idle_cluster_rests() {
+fn an_idle_cluster_quiesces() {
     passes(seeds(CALM_PART), |world| {
         world.found()?;
         world.idle()?;
         let leader = world.leading_node()?;
         let away = world.nodes().into_iter().find(|node| *node != leader).expect("there are three");
-        world.befall(away, Mishap::Kill, 60 * SECOND)?;
+        world.befall(away, LeaderFault::Kill, 60 * SECOND)?;
         world.idle()?;
         world.heal();
         world.come_to_rest()
@@ -202,12 +202,12 @@ fn one_node_is_recovered_alone_and_others_join_it() {
     });
 }
 
-fn caught(bug: PlantedBug, words: &[&str]) {
+fn caught(bug: InjectedBug, words: &[&str]) {
     caught_in(World::storms, bug, words);
 }
 
 /// One of the first seeds must violate an invariant, and say so in one of these words.
-fn caught_in<T>(course: fn(&mut World) -> Verdict<T>, bug: PlantedBug, words: &[&str]) {
+fn caught_in<T>(course: fn(&mut World) -> Verdict<T>, bug: InjectedBug, words: &[&str]) {
     let mut broken = (0..BUG_SEEDS).filter_map(|seed| run(seed, Some(bug), course).err());
     let found = broken.find(|why| words.iter().any(|word| why.contains(word)));
     eprintln!("{bug:?}: {}", found.unwrap_or_else(|| panic!("{bug:?} was not seen in {BUG_SEEDS} seeds")));
@@ -215,32 +215,32 @@ fn caught_in<T>(course: fn(&mut World) -> Verdict<T>, bug: PlantedBug, words: &[
 
 #[test]
 fn an_acknowledgement_before_the_sync_is_caught() {
-    caught(PlantedBug::AckBeforeSync, &["I2", "I3", "older than what the node has acknowledged"]);
+    caught(InjectedBug::AckBeforeSync, &["I2", "I3", "older than what the node has acknowledged"]);
 }
 
 #[test]
 fn files_that_travel_by_name_are_caught() {
-    caught(PlantedBug::FilesByName, &["I2", "name of a staged file"]);
+    caught(InjectedBug::FilesByName, &["I2", "name of a staged file"]);
 }
 
 #[test]
 fn a_proposal_under_another_lease_is_caught() {
-    caught(PlantedBug::TermUnchecked, &["I6"]);
+    caught(InjectedBug::TermUnchecked, &["I6"]);
 }
 
 #[test]
 fn a_lease_that_never_lapses_is_caught() {
-    caught(PlantedBug::LeaseNeverLapses, &["I4"]);
+    caught(InjectedBug::LeaseNeverLapses, &["I4"]);
 }
 
 #[test]
-fn a_promise_forgotten_in_a_restart_is_caught() {
-    caught(PlantedBug::RestartForgetsPromise, &["I4"]);
+fn a_lease_ack_forgotten_in_a_restart_is_caught() {
+    caught(InjectedBug::RestartForgetsLeaseAck, &["I4"]);
 }
 
 #[test]
 fn an_entry_that_is_sent_and_rejected_is_caught() {
-    caught(PlantedBug::SentBeforeRejected, &["refused"]);
+    caught(InjectedBug::SentBeforeRejected, &["refused"]);
 }
 
 #[test]

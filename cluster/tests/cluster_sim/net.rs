@@ -7,16 +7,16 @@ use cluster::NodeId;
 use cluster::driver::Event;
 use cluster::members::MemberState;
 use cluster::snapshot::Export;
-use cluster::transport::{Frame, Full, Pulse, Transport};
+use cluster::transport::{Frame, Full, HeartbeatMessage, Transport};
 use parking_lot::Mutex;
 use storage::engine::RangeId;
 
-use crate::report::Tally;
+use crate::report::Counter;
 use crate::world::{Due, MS, Pid, SECOND, Verdict, World};
 
 #[derive(Clone)]
 enum Payload {
-    Pulse(Pulse),
+    HeartbeatMessage(HeartbeatMessage),
     Frames(Vec<Frame>),
 }
 
@@ -37,8 +37,8 @@ pub(crate) struct Wire {
 }
 
 impl Transport for Wire {
-    fn pulse(&self, to: NodeId, pulse: Pulse) {
-        self.said.lock().push((to, Payload::Pulse(pulse)));
+    fn heartbeat(&self, to: NodeId, heartbeat: HeartbeatMessage) {
+        self.said.lock().push((to, Payload::HeartbeatMessage(heartbeat)));
     }
 
     fn send(&self, to: NodeId, frames: Vec<Frame>) -> Result<(), Full> {
@@ -56,7 +56,7 @@ impl Transport for Wire {
 
 /// In percent of the packets.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct Weather {
+pub(crate) struct NetworkFaults {
     pub(crate) dropped: u64,
     pub(crate) delayed: u64,
     pub(crate) reordered: u64,
@@ -65,7 +65,7 @@ pub(crate) struct Weather {
 
 #[derive(Default)]
 pub(crate) struct Net {
-    pub(crate) weather: Weather,
+    pub(crate) network_faults: NetworkFaults,
     /// Nothing passes from the first node to the second.
     pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
     /// Heartbeats and snapshots pass from the first node to the second, frames do not.
@@ -95,16 +95,16 @@ impl World {
         let Some(process) = self.process(pid) else { return };
         let said = std::mem::take(&mut *process.wire.said.lock());
         let snapshots = std::mem::take(&mut *process.wire.snapshots.lock());
-        if !said.is_empty() && self.chance(self.net.weather.dropped / 4) {
+        if !said.is_empty() && self.chance(self.net.network_faults.dropped / 4) {
             self.process(pid).expect("it lives").wire.is_full.store(true, SeqCst);
-            self.count(Tally::QueueFull);
+            self.count(Counter::QueueFull);
         }
         said.into_iter().for_each(|(to, payload)| self.send(Packet { from: pid.node, to, payload }));
         snapshots.into_iter().for_each(|(to, export)| self.begin_transfer(pid, to, export));
     }
 
     fn send(&mut self, mut packet: Packet) {
-        let weather = self.net.weather;
+        let network_faults = self.net.network_faults;
         if self.net.cut.contains(&(packet.from, packet.to)) {
             return;
         }
@@ -116,29 +116,29 @@ impl World {
                 return;
             }
         }
-        if self.chance(weather.dropped) {
-            return self.count(Tally::Dropped);
+        if self.chance(network_faults.dropped) {
+            return self.count(Counter::Dropped);
         }
-        if self.chance(weather.repeated) {
-            self.count(Tally::Repeated);
+        if self.chance(network_faults.repeated) {
+            self.count(Counter::Repeated);
             self.within(100..1500 * MS, Due::Arrive(packet.clone()));
         }
-        if self.chance(weather.reordered) {
-            self.count(Tally::Reordered);
+        if self.chance(network_faults.reordered) {
+            self.count(Counter::Reordered);
             let longest = if self.chance(10) { 2000 * MS } else { 100 * MS };
             return self.within(MS..longest, Due::Arrive(packet));
         }
         let mut micros = self.random(100..600);
-        if self.chance(weather.delayed) {
-            self.count(Tally::Delayed);
+        if self.chance(network_faults.delayed) {
+            self.count(Counter::Delayed);
             micros += self.random(MS..400 * MS);
         }
-        let connection = (packet.from, packet.to, matches!(packet.payload, Payload::Pulse(_)));
+        let connection = (packet.from, packet.to, matches!(packet.payload, Payload::HeartbeatMessage(_)));
         let transmission = match &packet.payload {
             Payload::Frames(frames) => {
                 self.net.transmission_time(packet.to, frames.iter().map(Frame::bytes).sum())
             }
-            Payload::Pulse(_) => 0,
+            Payload::HeartbeatMessage(_) => 0,
         };
         let at = self.net.busy_until.entry(connection).or_default();
         *at = (self.now + micros).max(*at) + transmission;
@@ -159,11 +159,11 @@ impl World {
         if shared.members.all().get(&packet.from).is_some_and(|from| from.state == MemberState::Removed) {
             return Ok(());
         }
-        self.tell(format_args!("  {packet}"));
+        self.log_event(format_args!("  {packet}"));
         match packet.payload {
             Payload::Frames(frames) => self.post(pid, Event::Frames(packet.from, frames)),
-            Payload::Pulse(pulse) => {
-                shared.liveness.receive(packet.from, pulse);
+            Payload::HeartbeatMessage(heartbeat) => {
+                shared.liveness.receive(packet.from, heartbeat);
                 self.transmit(pid);
                 self.check_leases()
             }
@@ -179,7 +179,7 @@ impl std::fmt::Display for Packet {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{}>{}", self.from.0, self.to.0)?;
         let frames = match &self.payload {
-            Payload::Pulse(pulse) => return write!(f, " {pulse:?}"),
+            Payload::HeartbeatMessage(heartbeat) => return write!(f, " {heartbeat:?}"),
             Payload::Frames(frames) => frames,
         };
         frames.iter().try_for_each(|frame| match frame {

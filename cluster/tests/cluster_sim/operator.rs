@@ -11,7 +11,7 @@ use cluster::{Descriptor, NodeId, Term};
 use storage::engine::{RangeId, WriteBatch};
 
 use crate::host::{Ending, Waiter};
-use crate::report::Tally;
+use crate::report::Counter;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
 pub(crate) const MIN_NODES: usize = 3;
@@ -36,8 +36,8 @@ impl Operator {
 }
 
 impl World {
-    pub(crate) fn upkeep(&mut self) -> Verdict {
-        self.after(100 * MS, Due::Upkeep);
+    pub(crate) fn run_timers(&mut self) -> Verdict {
+        self.after(100 * MS, Due::Timers);
         self.give_up_installs()?;
         let Some(leader) = self.leader().filter(|leader| leader.paused_until <= self.now) else {
             return Ok(());
@@ -47,7 +47,7 @@ impl World {
         members.values().try_for_each(|member| self.follow_record(member))?;
         let voters = ranges[&META].voters();
         if self.operator.dead_voter.take_if(|dead| !voters.contains(dead)).is_some() {
-            self.count(Tally::DeadVoterReplaced);
+            self.count(Counter::DeadVoterReplaced);
         }
         self.take_next_step(&members, &ranges)?;
         match members[&pid.node].state {
@@ -77,10 +77,10 @@ impl World {
                 && (is_replaced || is_due && self.is_gone(member.id) && staying >= MIN_NODES)
         };
         if let Some(member) = members.values().find(has_left) {
-            self.store(Tally::Removal, Member { state: MemberState::Removed, ..member.clone() })?;
+            self.store(Counter::Removal, Member { state: MemberState::Removed, ..member.clone() })?;
         } else if let Some(member) = members.values().find(is_written_off) {
             self.store(
-                Tally::Decommission,
+                Counter::Decommission,
                 Member { state: MemberState::Decommissioning, ..member.clone() },
             )?;
         } else if staying < self.operator.nodes.max(self.operator.dead_voter.map_or(0, |_| voters.len())) {
@@ -88,7 +88,7 @@ impl World {
             if self.operator.has_zones {
                 member.profile.locality.zone = self.random(0..3).to_string();
             }
-            self.store(Tally::Join, member)?;
+            self.store(Counter::Join, member)?;
         }
         Ok(())
     }
@@ -105,13 +105,13 @@ impl World {
         Ok(())
     }
 
-    fn store(&mut self, change: Tally, member: Member) -> Verdict {
+    fn store(&mut self, change: Counter, member: Member) -> Verdict {
         let Some(leader) = self.leader() else { return Ok(()) };
         let (pid, term) = (leader.pid, leader.lease.as_ref().expect("it leads").term());
         if self.operator.changing.contains(&(pid, term)) {
             return Ok(());
         }
-        self.tell(format_args!("node {} is to be {}", member.id.0, member.state.name()));
+        self.log_event(format_args!("node {} is to be {}", member.id.0, member.state.name()));
         self.operator.changing.push((pid, term));
         let mut batch = WriteBatch::new();
         member.put(&mut batch);
@@ -119,7 +119,7 @@ impl World {
     }
 
     /// A loop replies in the order of its leases.
-    pub(crate) fn member_answered(&mut self, pid: Pid, change: Tally, is_stored: bool) {
+    pub(crate) fn on_member_reply(&mut self, pid: Pid, change: Counter, is_stored: bool) {
         if let Some(oldest) = self.operator.changing.iter().position(|(of, _)| *of == pid) {
             self.operator.changing.remove(oldest);
         }
@@ -146,13 +146,13 @@ impl World {
         let (change, state) = match member.state {
             _ if self.operator.dead_voter == Some(member.id) => return Ok(()),
             MemberState::Active if could_lead && !self.is_gone(member.id) && self.chance(50) => {
-                (Tally::Drain, MemberState::Draining)
+                (Counter::Drain, MemberState::Draining)
             }
             state if state.stays() && others.len() >= MIN_NODES && !self.chance(20) => {
-                (Tally::Decommission, MemberState::Decommissioning)
+                (Counter::Decommission, MemberState::Decommissioning)
             }
             _ if self.is_gone(member.id) || others.len() >= MAX_NODES => return Ok(()),
-            _ => (Tally::Recommission, MemberState::Active),
+            _ => (Counter::Recommission, MemberState::Active),
         };
         self.store(change, Member { state, ..member })
     }

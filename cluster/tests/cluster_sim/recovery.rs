@@ -4,7 +4,7 @@ use cluster::NodeId;
 use storage::engine::Engine as _;
 
 use crate::host::Ending;
-use crate::ledger::Fate;
+use crate::ledger::CommandState;
 use crate::world::{Due, MS, SECOND, Verdict, World};
 
 /// A node that is up holds what was acknowledged so long ago.
@@ -51,10 +51,10 @@ impl World {
             let (is_held, command) = (self.ledger.holds(&engine, id as u64), &mut self.ledger.commands[id]);
             let is_owed = has_led || command.proposed_at + SURELY_HELD_AFTER < self.now;
             match command.fate {
-                Fate::Acknowledged { .. } if !is_held && is_owed => {
+                CommandState::Acknowledged { .. } if !is_held && is_owed => {
                     return Err(format!("the recovery has lost command {id}"));
                 }
-                _ if !is_held => command.fate = Fate::Overtaken,
+                _ if !is_held => command.fate = CommandState::Overtaken,
                 _ => {}
             }
         }

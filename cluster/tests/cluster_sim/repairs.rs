@@ -8,8 +8,8 @@ use cluster::keys::META;
 
 use crate::availability::LIVENESS_BOUND;
 use crate::host::{Ending, RESERVE_BYTES, SMALL_DISK_BYTES};
-use crate::report::Tally;
-use crate::runs::Mishap;
+use crate::report::Counter;
+use crate::runs::LeaderFault;
 use crate::world::{MS, SECOND, Verdict, World};
 
 const OUTAGE: u64 = LIVENESS_BOUND + 8 * SECOND;
@@ -70,8 +70,8 @@ impl World {
         let node = newcomer.filter(|_| self.chance(60)).or(anybody).expect("a majority stays");
         let moment = self.random(0..500 * MS);
         self.run_for(moment)?;
-        let mishap = self.pick(&[Mishap::Kill, Mishap::Partition, Mishap::DiskStall, Mishap::DiskFull]);
-        self.befall(node, mishap.expect("there are some"), OUTAGE)
+        let leader_fault = self.pick(&[LeaderFault::Kill, LeaderFault::Partition, LeaderFault::DiskStall, LeaderFault::DiskFull]);
+        self.befall(node, leader_fault.expect("there are some"), OUTAGE)
     }
 
     /// The disks have free space at first: it is the log that would fill them.
@@ -119,9 +119,9 @@ impl World {
         followers[followers.len() / 2..].iter().try_for_each(|node| self.end(*node, Ending::Kill, OUTAGE))?;
         // What the stopped nodes had acknowledged still arrives.
         self.run_for(30 * MS)?;
-        let commits = self.report.of(Tally::Commit);
+        let commits = self.report.of(Counter::Commit);
         self.wait(OUTAGE, |world| {
-            (world.report.of(Tally::Commit) == commits).then(|| "nothing commits".to_owned())
+            (world.report.of(Counter::Commit) == commits).then(|| "nothing commits".to_owned())
         })
     }
 }

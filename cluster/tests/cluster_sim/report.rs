@@ -3,20 +3,20 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-macro_rules! tallies {
+macro_rules! counters {
     ($($name:ident),* $(,)?) => {
         /// What is counted. A macro keeps `ALL` complete.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub(crate) enum Tally { $($name),* }
-        const ALL: &[Tally] = &[$(Tally::$name),*];
+        pub(crate) enum Counter { $($name),* }
+        const ALL: &[Counter] = &[$(Counter::$name),*];
     };
 }
 
-tallies! {
+counters! {
     Dropped, Delayed, Reordered, Repeated, QueueFull,
     WholePartition, OneWayPartition, RingPartition, Muffled, Skewed,
     Pause, Drift, WallClockJump, DiskStall, LoopStall, DiskFull, AppendRejected,
-    Kill, CleanStop, PowerCut, PowerCutOfAll, CutAtDiskOperation, CutBeforeSync, CrashInPromise, CrashInInstall,
+    Kill, CleanStop, PowerCut, PowerCutOfAll, CutAtDiskOperation, CutBeforeSync, CrashInLeaseAck, CrashInInstall,
     HandOver, Split, Join, Drain, Decommission, Recommission, Removal, DeadVoterReplaced,
     Snapshot, SnapshotFailed, Checkpoint,
     Lease, Commit, Rejected, Unknown, OldLeaseRejected, FilesRejected, Timestamp, LeaseRead, Reached, Audit,
@@ -24,18 +24,18 @@ tallies! {
 
 #[derive(Clone, Default)]
 pub(crate) struct Report {
-    counts: BTreeMap<Tally, u64>,
+    counts: BTreeMap<Counter, u64>,
     /// From the end of each storm until every range had committed again.
     pub(crate) recoveries: Times,
     pub(crate) trace: u64,
 }
 
 impl Report {
-    pub(crate) fn count(&mut self, what: Tally) {
+    pub(crate) fn count(&mut self, what: Counter) {
         *self.counts.entry(what).or_default() += 1;
     }
 
-    pub(crate) fn of(&self, what: Tally) -> u64 {
+    pub(crate) fn of(&self, what: Counter) -> u64 {
         self.counts.get(&what).copied().unwrap_or(0)
     }
 
@@ -46,7 +46,7 @@ impl Report {
     }
 
     /// What has happened less often than that.
-    pub(crate) fn rarer_than(&self, min: u64) -> Vec<Tally> {
+    pub(crate) fn rarer_than(&self, min: u64) -> Vec<Counter> {
         ALL.iter().copied().filter(|what| self.of(*what) < min).collect()
     }
 }

@@ -3,11 +3,11 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use cluster::NodeId;
-use cluster::driver::{Event, PlantedBug};
+use cluster::driver::{Event, InjectedBug};
 
 use crate::host::Ending;
 use crate::operator::{MIN_NODES, MAX_NODES};
-use crate::report::{Report, Tally};
+use crate::report::{Report, Counter};
 use crate::world::{MS, SECOND, Verdict, World};
 
 /// Storms end then; the rest of the minute is for converging.
@@ -22,11 +22,11 @@ const CONVERGED_WITHIN: u64 = 3 * SECOND;
 /// Runs a scenario. A panic of the machine is a violated invariant like any other.
 pub(crate) fn run<T>(
     seed: u64,
-    planted: Option<PlantedBug>,
+    injected: Option<InjectedBug>,
     course: impl FnOnce(&mut World) -> Verdict<T>,
 ) -> Verdict<T> {
     let nodes = MIN_NODES + [0, 0, 0, 1, 1, 2, 3, MAX_NODES - MIN_NODES][seed as usize % 8];
-    let mut world = World::new(seed, nodes, planted);
+    let mut world = World::new(seed, nodes, injected);
     let verdict = catch_unwind(AssertUnwindSafe(|| course(&mut world)));
     let verdict = verdict.unwrap_or_else(|_| Err("a node has panicked".to_owned()));
     verdict.map_err(|why| format!("seed {seed}, at {} ms: {why}", world.now / MS))
@@ -94,11 +94,11 @@ impl World {
     }
 
     /// How long writes stop when that happens to the leader, for ten seconds.
-    pub(crate) fn failover(&mut self, mishap: Mishap) -> Verdict<u64> {
+    pub(crate) fn failover(&mut self, leader_fault: LeaderFault) -> Verdict<u64> {
         let calm = self.random(0..SECOND);
         self.run_for(calm)?;
         let node = self.leading_node()?;
-        self.befall(node, mishap, 10 * SECOND)?;
+        self.befall(node, leader_fault, 10 * SECOND)?;
         let took = self.wait_for_commits(COMMITS_WITHIN)?;
         self.heal();
         self.run_for(5 * SECOND)?;
@@ -114,36 +114,36 @@ impl World {
             for (node, host) in &mut self.hosts {
                 host.rate = if *node == leader { 1000 - drift } else { 1000 + drift };
             }
-            self.failover(Mishap::Partition)?;
+            self.failover(LeaderFault::Partition)?;
         }
         Ok(())
     }
 
     /// What happens to a follower, and its return, costs nobody the lease.
-    pub(crate) fn follower_returns(&mut self, mishap: Mishap) -> Verdict {
+    pub(crate) fn follower_returns(&mut self, leader_fault: LeaderFault) -> Verdict {
         let (leader, term) = (self.leading_node()?, self.ledger.serving());
         let others: Vec<NodeId> = self.nodes().into_iter().filter(|node| *node != leader).collect();
         let (node, lasts) = (self.pick(&others).expect("there are three"), self.random(MS..8 * SECOND));
-        self.befall(node, mishap, lasts)?;
+        self.befall(node, leader_fault, lasts)?;
         self.run_for(lasts + 2 * SECOND)?;
         self.come_to_rest()?;
         match self.ledger.serving() == term {
             true => Ok(()),
-            false => Err(format!("{mishap:?} of follower {} has cost the lease", node.0)),
+            false => Err(format!("{leader_fault:?} of follower {} has cost the lease", node.0)),
         }
     }
 
     /// Commits wait, but another leader would do no better.
-    pub(crate) fn all_followers_suffer(&mut self, mishap: Mishap) -> Verdict {
+    pub(crate) fn all_followers_suffer(&mut self, leader_fault: LeaderFault) -> Verdict {
         let (leader, term) = (self.leading_node()?, self.ledger.serving());
         for node in self.nodes().into_iter().filter(|node| *node != leader) {
-            self.befall(node, mishap, 8 * SECOND)?;
+            self.befall(node, leader_fault, 8 * SECOND)?;
         }
         self.run_for(9 * SECOND)?;
         self.come_to_rest()?;
         match self.ledger.serving() == term {
             true => Ok(()),
-            false => Err(format!("{mishap:?} of all followers has cost the lease")),
+            false => Err(format!("{leader_fault:?} of all followers has cost the lease")),
         }
     }
 
@@ -163,7 +163,7 @@ impl World {
     /// Without load no frame travels and no node looks at its groups; also while a follower is away.
     pub(crate) fn idle(&mut self) -> Verdict {
         let is_awake = |world: &World| {
-            world.processes().find(|p| !p.driver.rests()).map(|p| format!("node {} is awake", p.pid.node.0))
+            world.processes().find(|p| !p.driver.is_quiesced()).map(|p| format!("node {} is awake", p.pid.node.0))
         };
         self.load.is_quiet = true;
         self.run_for(6 * SECOND)?;
@@ -178,26 +178,26 @@ impl World {
         }
     }
 
-    pub(crate) fn befall(&mut self, node: NodeId, mishap: Mishap, lasts: u64) -> Verdict {
-        self.tell(format_args!("{mishap:?} at node {} for {} ms", node.0, lasts / MS));
-        match mishap {
-            Mishap::Kill => return self.end(node, Ending::PowerCut, lasts),
-            Mishap::Pause => self.pause(node, lasts),
-            Mishap::DiskStall => self.stall_disk(node, lasts),
-            Mishap::DiskFull => {
+    pub(crate) fn befall(&mut self, node: NodeId, leader_fault: LeaderFault, lasts: u64) -> Verdict {
+        self.log_event(format_args!("{leader_fault:?} at node {} for {} ms", node.0, lasts / MS));
+        match leader_fault {
+            LeaderFault::Kill => return self.end(node, Ending::PowerCut, lasts),
+            LeaderFault::Pause => self.pause(node, lasts),
+            LeaderFault::DiskStall => self.stall_disk(node, lasts),
+            LeaderFault::DiskFull => {
                 // From when the log has used up what it had reserved.
-                let (rejected, until) = (self.report.of(Tally::AppendRejected), self.now + lasts);
+                let (rejected, until) = (self.report.of(Counter::AppendRejected), self.now + lasts);
                 self.fill_disk(node, lasts);
-                while self.report.of(Tally::AppendRejected) == rejected && self.now < until {
+                while self.report.of(Counter::AppendRejected) == rejected && self.now < until {
                     self.run_for(MS)?;
                 }
             }
-            Mishap::Partition => self.cut(lasts, |from, to| from == node || to == node),
-            Mishap::Deaf => self.cut(lasts, |_, to| to == node),
-            Mishap::Mute => self.cut(lasts, |from, _| from == node),
-            Mishap::FramesUnsent => self.muffle(lasts, |from, _| from == node),
-            Mishap::FramesUnheard => self.muffle(lasts, |_, to| to == node),
-            Mishap::HandOver => {
+            LeaderFault::Partition => self.cut(lasts, |from, to| from == node || to == node),
+            LeaderFault::Deaf => self.cut(lasts, |_, to| to == node),
+            LeaderFault::Mute => self.cut(lasts, |from, _| from == node),
+            LeaderFault::FramesUnsent => self.muffle(lasts, |from, _| from == node),
+            LeaderFault::FramesUnheard => self.muffle(lasts, |_, to| to == node),
+            LeaderFault::HandOver => {
                 let pid = self.host(node).process.as_ref().expect("all run in a calm").pid;
                 return self.post(pid, Event::HandOver);
             }
@@ -207,7 +207,7 @@ impl World {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Mishap {
+pub(crate) enum LeaderFault {
     Kill,
     Pause,
     DiskStall,

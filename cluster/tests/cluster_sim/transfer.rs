@@ -7,7 +7,7 @@ use cluster::driver::{Event, covers};
 use cluster::snapshot::{Export, Import};
 
 use crate::host::Waiter;
-use crate::report::Tally;
+use crate::report::Counter;
 use crate::world::{Due, MS, Pid, SECOND, Verdict, World};
 
 /// Disk operations of an installation, about.
@@ -23,7 +23,7 @@ pub(crate) struct Transfer {
 
 impl World {
     pub(crate) fn begin_transfer(&mut self, from: Pid, to: NodeId, export: Export) {
-        self.tell(format_args!("node {} sends a snapshot to {}", from.node.0, to.0));
+        self.log_event(format_args!("node {} sends a snapshot to {}", from.node.0, to.0));
         self.within(MS..5 * MS, Due::Transfer(Box::new(Transfer { from, to, export, import: None })));
     }
 
@@ -49,7 +49,7 @@ impl World {
     }
 
     fn is_wanted(&mut self, pid: Pid, export: &Export) -> bool {
-        covers(&export.marks, &self.host(pid.node).marks())
+        covers(&export.applied_indexes, &self.host(pid.node).applied_indexes())
             && self.process(pid).is_some_and(|p| !p.is_importing)
     }
 
@@ -71,9 +71,9 @@ impl World {
             None => {
                 return match import.finish() {
                     Ok(()) => {
-                        let (marks, waiter) = (transfer.export.marks, Waiter::Install { from });
+                        let (applied_indexes, waiter) = (transfer.export.applied_indexes, Waiter::Install { from });
                         self.net.installs.push((from, pid));
-                        self.post(pid, Event::Install { marks, waiter })
+                        self.post(pid, Event::Install { applied_indexes, waiter })
                     }
                     Err(error) => self.import_failed(from, pid, &error),
                 };
@@ -132,8 +132,8 @@ impl World {
     }
 
     fn report_transfer(&mut self, from: Pid, to: NodeId, is_installed: bool) {
-        self.tell(format_args!("snapshot of node {} installed on {}: {is_installed}", from.node.0, to.0));
-        self.count(if is_installed { Tally::Snapshot } else { Tally::SnapshotFailed });
+        self.log_event(format_args!("snapshot of node {} installed on {}: {is_installed}", from.node.0, to.0));
+        self.count(if is_installed { Counter::Snapshot } else { Counter::SnapshotFailed });
         let installed = is_installed && self.are_connected(from.node, to);
         let micros = if installed { 100..MS } else { SECOND..SECOND + 100 * MS };
         self.within(micros, Due::Post(from, Event::SnapshotSent { to, installed }));

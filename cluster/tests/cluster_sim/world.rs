@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::Range;
 
 use cluster::NodeId;
-use cluster::driver::{Event, PlantedBug};
+use cluster::driver::{Event, InjectedBug};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
@@ -16,7 +16,7 @@ use crate::ledger::Ledger;
 use crate::load::Load;
 use crate::net::{Net, Packet};
 use crate::operator::Operator;
-use crate::report::{Report, Tally};
+use crate::report::{Report, Counter};
 use crate::transfer::Transfer;
 
 /// True time is counted in microseconds.
@@ -42,12 +42,12 @@ pub(crate) enum Due {
     Arrive(Packet),
     Transfer(Box<Transfer>),
     Load,
-    Upkeep,
+    Timers,
     Fault(Fault),
 }
 
 pub(crate) struct World {
-    pub(crate) planted: Option<PlantedBug>,
+    pub(crate) injected: Option<InjectedBug>,
     pub(crate) now: u64,
     pub(crate) rng: StdRng,
     pub(crate) hosts: BTreeMap<NodeId, Host>,
@@ -60,7 +60,7 @@ pub(crate) struct World {
     /// Faults begin until then.
     pub(crate) storm_until: u64,
     agenda: Agenda,
-    tells: bool,
+    logs_events: bool,
 }
 
 /// What is due, by time and then in the order of planning.
@@ -93,9 +93,9 @@ impl Agenda {
 
 impl World {
     /// The first node starts, and the others begin to join.
-    pub(crate) fn new(seed: u64, nodes: usize, planted: Option<PlantedBug>) -> World {
+    pub(crate) fn new(seed: u64, nodes: usize, injected: Option<InjectedBug>) -> World {
         let mut world = World {
-            planted,
+            injected,
             now: 0,
             rng: StdRng::seed_from_u64(seed),
             hosts: BTreeMap::new(),
@@ -107,11 +107,11 @@ impl World {
             report: Report::default(),
             storm_until: 0,
             agenda: Agenda::default(),
-            tells: std::env::var_os("PHANTOM_TRACE").is_some(),
+            logs_events: std::env::var_os("PHANTOM_TRACE").is_some(),
         };
-        world.add_host(NodeId::FOUNDER);
+        world.add_host(NodeId::FIRST_NODE);
         world.after(MS, Due::Load);
-        world.after(MS, Due::Upkeep);
+        world.after(MS, Due::Timers);
         world
     }
 
@@ -161,7 +161,7 @@ impl World {
             Due::Arrive(packet) => self.arrive(packet),
             Due::Transfer(transfer) => self.transfer(transfer),
             Due::Load => self.work(),
-            Due::Upkeep => self.check_liveness().and_then(|()| self.upkeep()),
+            Due::Timers => self.check_liveness().and_then(|()| self.run_timers()),
             Due::Fault(fault) => self.strike(fault),
         }
     }
@@ -195,7 +195,7 @@ impl World {
         (!of.is_empty()).then(|| of[self.rng.random_range(0..of.len())])
     }
 
-    pub(crate) fn count(&mut self, what: Tally) {
+    pub(crate) fn count(&mut self, what: Counter) {
         self.report.count(what);
         self.trace(&[what as u64]);
     }
@@ -208,8 +208,8 @@ impl World {
     }
 
     /// For whoever follows one seed with `PHANTOM_TRACE`.
-    pub(crate) fn tell(&self, what: std::fmt::Arguments<'_>) {
-        if self.tells {
+    pub(crate) fn log_event(&self, what: std::fmt::Arguments<'_>) {
+        if self.logs_events {
             eprintln!("{:10.3} {what}", self.now as f64 / MS as f64);
         }
     }

@@ -9,7 +9,7 @@ use cluster::driver::Network;
 use cluster::keys::{FIRST_DATA, META};
 use cluster::limits::REPLACE_AFTER;
 use cluster::members::Profile;
-use cluster::net::{self, Entrance, Host, Link, Net, Operator, Security};
+use cluster::net::{self, JoinOptions, Host, Link, Net, Operator, Security};
 use cluster::snapshot::Inbox;
 use cluster::{Leader, Node, NodeOptions, ReserveOptions, SystemEnv};
 use storage::engine::mem::MemEngine;
@@ -104,7 +104,7 @@ impl Machine {
         let (port, env) = (TcpListener::bind("127.0.0.1:0")?, Arc::new(SystemEnv::default()));
         *self.proxy.target.lock() = Some(port.local_addr()?);
         let knows = knows.iter().map(|name| (*name).to_owned()).collect();
-        let entrance = Entrance {
+        let join_options = JoinOptions {
             dir: self.dir.path().to_owned(),
             has_data: false,
             profile: Profile {
@@ -118,7 +118,7 @@ impl Machine {
             env: env.clone(),
         };
         let inbox = Inbox { vfs: Arc::new(self.disk.clone()), dir: "/inbox".into() };
-        let net = Net::new(run(net::enter(&entrance, &port))?, &entrance, inbox.clone())?;
+        let net = Net::new(run(net::enter(&join_options, &port))?, &join_options, inbox.clone())?;
         let network = Some(Network { transport: net.clone(), inbox, replace_after: REPLACE_AFTER });
         let reserve =
             Some(ReserveOptions { vfs: Arc::new(self.disk.clone()), dir: "/".into(), bytes: RESERVE_BYTES });

@@ -7,14 +7,14 @@ mod proxy;
 
 use cluster::keys::META;
 use cluster::members::MemberState;
-use cluster::net::{FormError, Rejection};
+use cluster::net::{FeatureGateError, Rejection};
 use cluster::{NodeId, ProposeError};
 use machine::{Machine, NEW, OLD, comes, leader, run, three, write};
 use proxy::Proxy;
 use storage::vfs::Faults;
 
 #[test]
-fn a_link_that_takes_entries_and_passes_none_on_is_made_anew() {
+fn a_link_that_takes_entries_and_passes_none_on_is_reconnected() {
     let all = three([NEW; 3]);
     let (_, leader) = leader(&all);
     write(&leader).unwrap();
@@ -58,13 +58,13 @@ fn a_node_that_replaces_a_lost_one_is_settled_when_it_votes_and_a_spare_one_with
     let proxy = all.remove((leader(&all).0 + 1) % 3).proxy.clone();
     // It gets its snapshot, and cannot catch up.
     proxy.hang_all_links();
-    let mut child = Machine::at(proxy);
-    child.start(NEW, Some(all[0].address())).unwrap();
-    comes("its snapshot", || child.node().ranges().get(META).and(child.node().leader_id()));
-    assert!(!child.node().is_settled());
-    child.proxy.hang_open_links();
-    comes("its place", || child.node().is_settled().then_some(()));
-    assert!(child.votes());
+    let mut successor = Machine::at(proxy);
+    successor.start(NEW, Some(all[0].address())).unwrap();
+    comes("its snapshot", || successor.node().ranges().get(META).and(successor.node().leader_id()));
+    assert!(!successor.node().is_settled());
+    successor.proxy.hang_open_links();
+    comes("its place", || successor.node().is_settled().then_some(()));
+    assert!(successor.votes());
     let mut spare = Machine::at(Proxy::start());
     spare.start(NEW, Some(all[0].address())).unwrap();
     comes("the place of the spare", || spare.node().is_settled().then_some(()));
@@ -103,20 +103,20 @@ fn empty_nodes_do_not_bootstrap_beside_a_member_that_dials_any_of_them() {
     assert!(rejected.starts_with(&expected), "{rejected}");
 }
 
-fn require(all: &[Machine]) -> Result<(), FormError> {
+fn require(all: &[Machine]) -> Result<(), FeatureGateError> {
     comes("an answer", || {
         let (at, leader) = leader(all);
         Some(all[at].net().require(&leader, "novelty"))
-            .filter(|answer| !matches!(answer, Err(FormError::Propose(_))))
+            .filter(|reply| !matches!(reply, Err(FeatureGateError::Propose(_))))
     })
 }
 
 #[test]
-fn a_new_form_waits_for_the_last_old_node_which_cannot_come_back_under_any_leader() {
+fn a_new_feature_waits_for_the_last_old_node_which_cannot_come_back_under_any_leader() {
     let mut all = three([NEW, NEW, OLD]);
-    assert_eq!(require(&all), Err(FormError::Unknown(NodeId(3))));
+    assert_eq!(require(&all), Err(FeatureGateError::Unknown(NodeId(3))));
     all[2].stop();
-    assert_eq!(require(&all), Err(FormError::Unknown(NodeId(3))), "it may come back as it is");
+    assert_eq!(require(&all), Err(FeatureGateError::Unknown(NodeId(3))), "it may come back as it is");
     all[2].start(NEW, None).unwrap();
     comes("the form", || require(&all).ok());
 
@@ -130,18 +130,18 @@ fn a_new_form_waits_for_the_last_old_node_which_cannot_come_back_under_any_leade
     all[at].start(OLD, None).unwrap();
     assert_eq!(run(all[at].net().expelled()), too_old);
     assert_eq!(
-        all[at].net().check_own_forms(all[at].node().members()),
+        all[at].net().check_own_features(all[at].node().members()),
         Err(too_old),
         "nor would it serve if it were elected"
     );
     all[at].stop();
     all[at].start(NEW, None).unwrap();
     comes("its return", || all[at].node().leader_id());
-    assert_eq!(all[at].net().check_own_forms(all[at].node().members()), Ok(()));
+    assert_eq!(all[at].net().check_own_features(all[at].node().members()), Ok(()));
 }
 
 #[test]
-fn an_old_node_that_leaves_holds_no_form_up_and_is_not_taken_back() {
+fn an_old_node_that_leaves_holds_no_feature_up_and_is_not_taken_back() {
     let mut all = three([NEW, NEW, OLD]);
     // A spare that never runs: the old node keeps its vote.
     let mut spare = Machine::at(Proxy::start());

@@ -21,7 +21,7 @@ mod model;
 mod splits;
 mod world;
 
-use cluster::driver::PlantedBug;
+use cluster::driver::InjectedBug;
 use world::{Report, run, run_to_crash};
 
 const DEFAULT_SEEDS: u64 = 25;
@@ -86,7 +86,7 @@ fn a_seed_replays_with_the_same_trace() {
     assert_ne!(passes(3).trace, passes(4).trace, "the trace tells runs apart");
 }
 
-fn caught(bug: PlantedBug) {
+fn caught(bug: InjectedBug) {
     let found = (0..BUG_SEEDS).find_map(|seed| run(seed, Some(bug)).err().map(|v| (seed, v)));
     let (seed, violation) = found.unwrap_or_else(|| panic!("{bug:?} was not seen in {BUG_SEEDS} seeds"));
     eprintln!("{bug:?}: seed {seed}: {violation}");
@@ -94,15 +94,15 @@ fn caught(bug: PlantedBug) {
 
 #[test]
 fn an_index_applied_apart_from_its_data_is_caught() {
-    caught(PlantedBug::IndexApartFromData);
+    caught(InjectedBug::IndexApartFromData);
 }
 
 #[test]
 fn a_log_cut_to_applied_is_caught() {
-    caught(PlantedBug::CutToApplied);
+    caught(InjectedBug::CutToApplied);
 }
 
 #[test]
-fn an_answer_before_the_sync_is_caught() {
-    caught(PlantedBug::AnswerBeforeSync);
+fn an_reply_before_the_sync_is_caught() {
+    caught(InjectedBug::ReplyBeforeSync);
 }

@@ -11,7 +11,7 @@ pub(crate) const KEYS: u64 = 12;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Fate {
     Open,
-    Answered,
+    Acknowledged,
     Rejected,
 }
 
@@ -63,8 +63,8 @@ impl Model {
         (id, batch)
     }
 
-    pub(crate) fn answered(&mut self, range: RangeId, id: u64) {
-        self.set(range, id, Fate::Answered);
+    pub(crate) fn acknowledged(&mut self, range: RangeId, id: u64) {
+        self.set(range, id, Fate::Acknowledged);
     }
 
     /// Rejected for sure: it must never be seen.
@@ -99,7 +99,7 @@ impl Model {
         let mut unknown = 0;
         for (&range, commands) in &mut self.commands {
             let held = read_id(engine, &mark(range))?.unwrap_or(0);
-            if let Some(lost) = commands.iter().find(|c| c.id > held && c.fate == Fate::Answered) {
+            if let Some(lost) = commands.iter().find(|c| c.id > held && c.fate == Fate::Acknowledged) {
                 return Err(format!(
                     "range {}: answered command {} is lost, engine holds {held}",
                     range.0, lost.id
@@ -110,7 +110,7 @@ impl Model {
             }
             unknown += commands.iter().filter(|c| c.fate == Fate::Open).count() as u64;
             commands.retain(|c| c.id <= held && c.fate != Fate::Rejected);
-            commands.iter_mut().for_each(|c| c.fate = Fate::Answered);
+            commands.iter_mut().for_each(|c| c.fate = Fate::Acknowledged);
             compare(engine, range, commands)?;
         }
         Ok(unknown)

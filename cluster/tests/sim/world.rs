@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use cluster::driver::{Driver, Event, Parts, PlantedBug, Step};
+use cluster::driver::{Driver, Event, Parts, InjectedBug, Step};
 use cluster::keys::META;
 use cluster::{Error, Lease, NodeId, ProposeError, RangeHandler, Tso};
 use parking_lot::Mutex;
@@ -117,7 +117,7 @@ pub(crate) struct Life {
     tso: Arc<Tso>,
     handler: Arc<Handler>,
     /// The oracle has requested a higher limit.
-    asked: Arc<Mutex<bool>>,
+    requested: Arc<Mutex<bool>>,
     /// A checkpoint has been made whose outcome has not reached the driver.
     durable: Option<Vec<(RangeId, u64)>>,
 }
@@ -131,13 +131,13 @@ pub(crate) struct World {
     model: Model,
     pub(crate) splits: Splits,
     faults: Faults,
-    planted: Option<PlantedBug>,
+    injected: Option<InjectedBug>,
     report: Report,
 }
 
 /// Runs a seed; `Err` reports which invariant was violated.
-pub(crate) fn run(seed: u64, planted: Option<PlantedBug>) -> Result<Report, String> {
-    let mut world = World::new(seed, planted);
+pub(crate) fn run(seed: u64, injected: Option<InjectedBug>) -> Result<Report, String> {
+    let mut world = World::new(seed, injected);
     let mut life = world.recover()?;
     for _ in 0..ACTIONS {
         life = world.act(life)?;
@@ -186,7 +186,7 @@ fn staged(engine: &AnyEngine, batch: &WriteBatch) -> WriteBatch {
 }
 
 impl World {
-    fn new(seed: u64, planted: Option<PlantedBug>) -> World {
+    fn new(seed: u64, injected: Option<InjectedBug>) -> World {
         let mem = MemEngine::new();
         World {
             rng: StdRng::seed_from_u64(seed),
@@ -197,7 +197,7 @@ impl World {
             model: Model::default(),
             splits: Splits::default(),
             faults: Faults::default(),
-            planted,
+            injected,
             report: Report { seed, trace: 0xcbf2_9ce4_8422_2325, ..Report::default() },
         }
     }
@@ -285,7 +285,7 @@ impl World {
 
     /// Advances up to `steps` steps; an error ends the process.
     fn advance(&mut self, mut life: Life, steps: u32) -> Result<Life, String> {
-        if std::mem::take(&mut *life.asked.lock()) {
+        if std::mem::take(&mut *life.requested.lock()) {
             life.driver.step(Event::RaiseTsoLimit);
         }
         for _ in 0..steps {
@@ -294,7 +294,7 @@ impl World {
             if life.handler.loads.lock().iter().rev().skip(1).any(|is_load| *is_load) {
                 return Err("a turn went on behind a load".to_owned());
             }
-            self.take_answers(&mut life)?;
+            self.take_replies(&mut life)?;
             match step {
                 Ok(Step::Idle) => break,
                 Ok(step) => self.trace(&[step as u64]),
@@ -329,9 +329,9 @@ impl World {
         Ok(())
     }
 
-    fn take_answers(&mut self, life: &mut Life) -> Result<(), String> {
-        for ((range, id), answer) in life.driver.take_answers() {
-            match answer {
+    fn take_replies(&mut self, life: &mut Life) -> Result<(), String> {
+        for ((range, id), reply) in life.driver.take_replies() {
+            match reply {
                 Ok(_) if id == SPLIT => {
                     self.splits.born.push(range);
                     self.report.splits += 1;
@@ -340,10 +340,10 @@ impl World {
                 Err(error) if id == SPLIT && error != ProposeError::Unknown => self.trace(&[range.0]),
                 Ok(applied) => {
                     let heard = life.handler.heard.lock().contains(&(range, applied.index));
-                    if !heard && self.planted.is_none() {
+                    if !heard && self.injected.is_none() {
                         return Err(format!("command {id} answered before the handler heard of it"));
                     }
-                    self.model.answered(range, id);
+                    self.model.acknowledged(range, id);
                     self.report.commits += 1;
                     self.trace(&[id, applied.index]);
                 }
@@ -434,8 +434,8 @@ impl World {
     fn try_recover(&mut self) -> Result<Life, Error> {
         let options = LogOptions { segment_bytes: 64 << 10, cache_bytes: 16 << 10, max_bytes: 256 << 10 };
         let log = RaftLog::open(Arc::new(self.vfs.clone()), Path::new("/log"), options)?;
-        let asked = Arc::new(Mutex::new(false));
-        let bell = Arc::clone(&asked);
+        let requested = Arc::new(Mutex::new(false));
+        let bell = Arc::clone(&requested);
         let tso = Arc::new(Tso::new(self.clock.clone(), Box::new(move || *bell.lock() = true)));
         let handler = Arc::new(Handler::default());
         let mut driver = Driver::open(Parts {
@@ -447,14 +447,14 @@ impl World {
             tso: Arc::clone(&tso),
             network: None,
             reserve: None,
-            planted: self.planted,
+            injected: self.injected,
         })?;
         driver.step(Event::Tick);
         while driver.advance()? != Step::Idle {}
         let lease = driver.lease().ok_or(Error::NotReady)?.clone();
         // Everything in the log is applied: what no batch has named will not be named.
         self.engine.unstage(None)?;
-        Ok(Life { driver, lease, tso, handler, asked, durable: None })
+        Ok(Life { driver, lease, tso, handler, requested, durable: None })
     }
 
     fn check(&mut self, life: Life) -> Result<Life, String> {

@@ -1,6 +1,6 @@
 //! The HTTP port's connections: few, and the oldest makes room for the next one, so that `/health` always responds.
 
-use cluster::net::{Gate, Pass};
+use cluster::net::{ConnectionLimit, ConnectionPermit};
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
@@ -17,12 +17,12 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 pub(crate) struct Port {
     listener: TcpListener,
-    gate: Arc<Gate>,
+    connection_limit: Arc<ConnectionLimit>,
 }
 
 impl Port {
     pub(crate) fn new(listener: TcpListener) -> Port {
-        Port { listener, gate: Gate::new(PLACES) }
+        Port { listener, connection_limit: ConnectionLimit::new(PLACES) }
     }
 }
 
@@ -33,7 +33,7 @@ impl axum::serve::Listener for Port {
     async fn accept(&mut self) -> (Guest, SocketAddr) {
         loop {
             match self.listener.accept().await {
-                Ok((socket, peer)) => return (Guest { socket, pass: self.gate.enter() }, peer),
+                Ok((socket, peer)) => return (Guest { socket, pass: self.connection_limit.enter() }, peer),
                 Err(error) => {
                     tracing::warn!(%error, "accept failed");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -50,7 +50,7 @@ impl axum::serve::Listener for Port {
 /// A connection; it reads as closed when its place is needed.
 pub(crate) struct Guest {
     socket: TcpStream,
-    pass: Pass,
+    pass: ConnectionPermit,
 }
 
 impl AsyncRead for Guest {

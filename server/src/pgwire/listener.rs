@@ -17,7 +17,7 @@ use crate::proxy::visit::Visitor;
 use crate::role::{Role, Serving};
 use crate::tls::Tls;
 use cluster::net::Link;
-use cluster::net::{Gate, Pass};
+use cluster::net::{ConnectionLimit, ConnectionPermit};
 use futures::future::OptionFuture;
 use parking_lot::RwLock;
 use sql::shared::Peer;
@@ -39,7 +39,7 @@ const SOON: Duration = Duration::from_secs(1);
 pub(crate) struct Shared {
     pub(crate) role: Arc<Role>,
     pub(crate) pauses: Pauses,
-    pub(crate) gate: Arc<Gate>,
+    pub(crate) connection_limit: Arc<ConnectionLimit>,
     pub(crate) welcome: RwLock<Arc<Welcome>>,
     /// Clients of this node whose sessions run on another one.
     pub(crate) relayed: AtomicUsize,
@@ -60,7 +60,7 @@ impl Shared {
     /// Runs a step of a login, unless its time is over or others need its place.
     pub(super) async fn while_unknown<T>(
         &self,
-        pass: &Pass,
+        pass: &ConnectionPermit,
         step: impl Future<Output = io::Result<T>>,
     ) -> io::Result<T> {
         let limit = self.welcome.read().authentication_timeout;
@@ -122,7 +122,7 @@ impl Listener {
             };
             match accepted {
                 Ok(accepted) => {
-                    let (listener, pass) = (self.clone(), self.shared.gate.enter());
+                    let (listener, pass) = (self.clone(), self.shared.connection_limit.enter());
                     tokio::spawn(async move {
                         let received =
                             listener.shared.while_unknown(&pass, listener.receive(accepted, &pass)).await;
@@ -156,7 +156,7 @@ impl Listener {
     }
 
     fn take_relayed(self, stream: Stream, seat: Seat) {
-        let (door, pass) = (self.threads.door().clone(), self.shared.gate.enter());
+        let (door, pass) = (self.threads.door().clone(), self.shared.connection_limit.enter());
         door.spawn(async move {
             let received = self.shared.while_unknown(&pass, self.receive_relayed(stream, &pass)).await;
             self.seat(&seat, received, pass);
@@ -164,7 +164,7 @@ impl Listener {
     }
 
     /// From the first byte to the first ReadyForQuery, if the session is to run here; `None`: there is none to be.
-    async fn receive(&self, accepted: Accepted, pass: &Pass) -> io::Result<Option<Received>> {
+    async fn receive(&self, accepted: Accepted, pass: &ConnectionPermit) -> io::Result<Option<Received>> {
         let (welcome, role) = (self.shared.welcome.read().clone(), &self.shared.role);
         let (socket, mut origin) = accepted.open()?;
         let (peer, mut input) = (origin.peer, Input::default());
@@ -220,7 +220,7 @@ impl Listener {
         Ok(())
     }
 
-    async fn receive_relayed(&self, mut stream: Stream, pass: &Pass) -> io::Result<Option<Received>> {
+    async fn receive_relayed(&self, mut stream: Stream, pass: &ConnectionPermit) -> io::Result<Option<Received>> {
         let arrival = Arrival::read(&mut stream).await?;
         if let Want::Cancel(key) = arrival.want
             && self.shared.role.cancel(key.pid, &key.secret)
@@ -248,7 +248,7 @@ impl Listener {
     }
 
     /// Gives a client to a thread of the network.
-    fn seat(&self, seat: &Seat, received: io::Result<Option<Received>>, pass: Pass) {
+    fn seat(&self, seat: &Seat, received: io::Result<Option<Received>>, pass: ConnectionPermit) {
         let received = match received {
             Ok(Some(received)) => received,
             Ok(None) => return,
@@ -263,7 +263,7 @@ impl Listener {
     }
 }
 
-async fn serve(received: Received, shared: &Shared, pass: &Pass, elsewhere: Handle) -> io::Result<()> {
+async fn serve(received: Received, shared: &Shared, pass: &ConnectionPermit, elsewhere: Handle) -> io::Result<()> {
     let visitor = match received {
         Received::Session(connection) => connection.serve(elsewhere.clone()).await?,
         Received::Visitor(mut visitor) => visitor.socket.move_here().map(|()| Some(visitor))?,

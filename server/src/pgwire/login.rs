@@ -10,7 +10,7 @@ use crate::access::Method;
 use crate::proxy::tunnel::{Origin, Want, keepalive, parse_image};
 use crate::proxy::visit::{LAST_WORD, Visitor, terminated};
 use crate::role::Leading;
-use cluster::net::Pass;
+use cluster::net::ConnectionPermit;
 use pgwire::messages::startup::Authentication;
 use sql::session::run::Login;
 use sql::session::{Session, SessionStart};
@@ -25,7 +25,7 @@ pub(crate) async fn in_time(
     visitor: Visitor,
     shared: &Shared,
     leading: &Arc<Leading>,
-    pass: &Pass,
+    pass: &ConnectionPermit,
 ) -> io::Result<Option<Connection>> {
     let connection = shared.while_unknown(pass, begin(visitor, shared, leading)).await?;
     pass.is_known();

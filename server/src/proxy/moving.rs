@@ -4,7 +4,7 @@
 //! and gets the session's serialized state whenever that has changed, so that it can do without a leader that dies.
 
 use super::tunnel::{Aside, Want, image_json};
-use super::visit::{LAST_WORD, lead_lost};
+use super::visit::{LAST_WORD, leadership_lost};
 use crate::pgwire::auth::{flush, reject};
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::connection::Connection;
@@ -106,8 +106,8 @@ pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
 
 async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
     out.clear();
-    let trace = crate::pgwire::journal::rejected(&sql::log::Who::of(session), &lead_lost().into());
-    tokio::time::timeout(LAST_WORD, reject(socket, out, &lead_lost(), trace)).await??;
+    let trace = crate::pgwire::journal::rejected(&sql::log::Who::of(session), &leadership_lost().into());
+    tokio::time::timeout(LAST_WORD, reject(socket, out, &leadership_lost(), trace)).await??;
     socket.shutdown().await
 }
 

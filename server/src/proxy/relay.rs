@@ -10,7 +10,7 @@ use super::tunnel::{Arrival, Aside, Want, keepalive, numbers};
 use super::visit::Visitor;
 use crate::pgwire::input::Input;
 use crate::pgwire::line::Line;
-use cluster::net::Pass;
+use cluster::net::ConnectionPermit;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -47,7 +47,7 @@ pub(super) enum Parting {
 pub(super) struct Relay<'v> {
     visitor: &'v mut Visitor,
     stream: Stream,
-    pass: &'v Pass,
+    pass: &'v ConnectionPermit,
     buffer: Box<[u8]>,
     up: Up,
     sieve: Sieve,
@@ -80,7 +80,7 @@ struct Known {
 
 impl<'v> Relay<'v> {
     /// The stream has taken the handshake.
-    pub(super) fn new(visitor: &'v mut Visitor, stream: Stream, pass: &'v Pass) -> Relay<'v> {
+    pub(super) fn new(visitor: &'v mut Visitor, stream: Stream, pass: &'v ConnectionPermit) -> Relay<'v> {
         let up = Up { bytes: visitor.input.take_unread(), first: 0, sent: 0, client_has_closed: false };
         let (buffer, session) = (vec![0; READ_BYTES].into(), Known { rest: Some(0), ..Known::default() });
         Relay { visitor, stream, pass, buffer, up, sieve: Sieve::default(), down: vec![], told: 0, session }
@@ -194,7 +194,7 @@ impl Up {
 }
 
 impl Known {
-    fn hear(&mut self, sifted: Sifted, visitor: &mut Visitor, pass: &Pass) {
+    fn hear(&mut self, sifted: Sifted, visitor: &mut Visitor, pass: &ConnectionPermit) {
         self.has_spoken = true;
         let Arrival { origin, want, cancels, .. } = &mut visitor.arrival;
         match sifted {

@@ -27,7 +27,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 /// Room that is read into at once.
 const READ_BYTES: usize = 64 << 10;
-const BEAT_EVERY: Duration = Duration::from_secs(1);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// After so many heartbeats of silence the leader ends the link, and with it transactions that hold locks. TCP would wait for a
 /// dead machine for a quarter of an hour, and for a stopped process for ever. Counted, not timed: its own thread may have stood
 /// still.
@@ -77,7 +77,7 @@ impl Trunk {
 
     async fn beat(&self, end: End) {
         while self.0.lock().beat() <= MAX_SILENT_BEATS || end == End::Relay {
-            tokio::time::sleep(BEAT_EVERY).await;
+            tokio::time::sleep(HEARTBEAT_INTERVAL).await;
         }
     }
 

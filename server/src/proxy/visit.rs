@@ -9,7 +9,7 @@ use crate::pgwire::input::Input;
 use crate::pgwire::socket::Socket;
 use crate::pgwire::{auth, journal, login};
 use crate::role::Serving;
-use cluster::net::Pass;
+use cluster::net::ConnectionPermit;
 use cluster::{NodeId, Term};
 use futures::FutureExt;
 use sql::{SqlError, SqlState};
@@ -44,7 +44,7 @@ pub(crate) struct Visitor {
     pub(crate) heard: Option<Heard>,
 }
 
-pub(crate) fn lead_lost() -> SqlError {
+pub(crate) fn leadership_lost() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
         .with_detail(
             "An open transaction is rolled back. A commit that was not answered may have happened or not.",
@@ -62,7 +62,7 @@ impl Visitor {
     }
 
     /// Serves the client until it leaves or is sent away, on a thread of the network.
-    pub(crate) async fn stay(mut self, shared: &Shared, pass: &Pass, elsewhere: &Handle) -> io::Result<()> {
+    pub(crate) async fn stay(mut self, shared: &Shared, pass: &ConnectionPermit, elsewhere: &Handle) -> io::Result<()> {
         let (mut serving, mut leader_wait) = (shared.role.serving(), LeaderWait::default());
         loop {
             auth::flush(&mut self.socket, &mut self.out).await?;
@@ -83,7 +83,7 @@ impl Visitor {
                 }
                 Serving::At(leader, term) => match self.relay(shared, (*leader, *term), pass).await {
                     Some(Parting::Over) => return self.send_away_silently().await,
-                    Some(Parting::Lost) => return self.send_away(&lead_lost()).await,
+                    Some(Parting::Lost) => return self.send_away(&leadership_lost()).await,
                     Some(Parting::GoesOn) if began.elapsed() > TRY_AGAIN => leader_wait = LeaderWait::default(),
                     Some(Parting::GoesOn) | None => {}
                 },
@@ -120,7 +120,7 @@ impl Visitor {
         &mut self,
         shared: &Shared,
         (leader, term): (NodeId, Term),
-        pass: &Pass,
+        pass: &ConnectionPermit,
     ) -> Option<Parting> {
         let mut replaced = pin!(replaced(shared, term));
         let mut stream = tokio::select! {

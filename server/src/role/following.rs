@@ -55,7 +55,7 @@ impl Following {
 
     /// Runs the statements that come over a link, on the runtime for work that takes long.
     pub(crate) async fn serve(self: Arc<Following>, mut link: Link) {
-        let reach = |marks| self.cluster.reach(marks).map(|reached| reached.is_ok()).boxed();
+        let reach = |applied_indexes| self.cluster.reach(applied_indexes).map(|reached| reached.is_ok()).boxed();
         if link.move_here().is_ok() {
             self.stopped.run_until_cancelled(self.reader.serve(link, reach)).await;
         }

@@ -6,7 +6,7 @@ use cluster::NodeId;
 use cluster::NodeStatus;
 use cluster::descriptor::Role;
 use cluster::members::MemberState;
-use cluster::net::{FormError, Net};
+use cluster::net::{FeatureGateError, Net};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::{Feature, Requirements};
@@ -119,13 +119,13 @@ impl Requirements for View {
     fn require(&self, feature: &'static Feature) -> storage::Result<()> {
         match (&self.net, self.cluster.leader()) {
             (Some(net), Some(leader)) => net.require(&leader, feature.name).map_err(|error| match error {
-                FormError::Unknown(node) => {
+                FeatureGateError::Unknown(node) => {
                     storage::Error::NewerThanNode { feature: feature.name, node: node.0 }
                 }
-                FormError::Propose(error) => storage::Error::Engine(error.to_string()),
+                FeatureGateError::Propose(error) => storage::Error::Engine(error.to_string()),
             })?,
             // A session that has outlived its lease commits nothing.
-            (Some(_), None) if !self.cluster.members().forms().contains(feature.name) => return Ok(()),
+            (Some(_), None) if !self.cluster.members().features().contains(feature.name) => return Ok(()),
             _ => {}
         }
         self.store.require(feature)

@@ -32,7 +32,7 @@ pub fn txn_error(error: txn::Error) -> SqlError {
         Error::LockNotAvailable { .. } => {
             SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row")
         }
-        Error::LeadLost => SqlError::new(
+        Error::LeadershipLost => SqlError::new(
             SqlState::SERIALIZATION_FAILURE,
             "could not serialize access due to a change of the leader",
         )

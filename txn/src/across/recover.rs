@@ -11,7 +11,7 @@ use super::record::{self, Lock, Record};
 use super::{Traces, take_back};
 use crate::cursor::Cursor;
 use crate::key::LOCAL_BYTE;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Key, Result, TxnDb};
 
 /// Names a commit: its timestamp is its own.
@@ -28,7 +28,7 @@ pub(super) struct Found {
 /// that have happened are resolved in the background.
 pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
     for ((anchor, ts), found) in find(db)? {
-        let happened = found.has_happened() || db.participant.planted.has(Bug::WitnessesUncounted);
+        let happened = found.has_happened() || db.participant.injected.has(Bug::WitnessesUncounted);
         let witnesses = found.locks.keys().cloned().collect();
         let traces = Traces { anchor, ts, witnesses };
         if happened {

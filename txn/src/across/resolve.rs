@@ -13,7 +13,7 @@ use storage::Ts;
 use storage::engine::{RangeId, WriteBatch};
 
 use super::{Traces, record};
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Key, Result, TxnDb};
 
 /// The commits whose records and intents can go.
@@ -61,7 +61,7 @@ fn run(db: &Arc<TxnDb>) {
 async fn resolve(db: &Arc<TxnDb>, commits: &[Traces]) -> Result<()> {
     let mut by_anchor: BTreeMap<RangeId, Vec<Ts>> = BTreeMap::new();
     commits.iter().for_each(|commit| by_anchor.entry(commit.anchor).or_default().push(commit.ts));
-    if !db.participant.planted.has(Bug::LocksGoFirst) {
+    if !db.participant.injected.has(Bug::LocksGoFirst) {
         for (anchor, all) in &by_anchor {
             db.backend.replicate((*anchor).into(), || committed(*anchor, all)).await?;
         }

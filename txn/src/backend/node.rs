@@ -15,7 +15,7 @@ use crate::{Error, Limits, Participant, Result, TxnDb};
 impl Backend for Leader {
     fn next_ts(&self) -> Result<Ts> {
         Leader::next_ts(self).map_err(|error| match error {
-            cluster::Error::Propose(ProposeError::LeadLost) => Error::LeadLost,
+            cluster::Error::Propose(ProposeError::LeadershipLost) => Error::LeadershipLost,
             other => Error::Cluster(Box::new(other)),
         })
     }
@@ -98,7 +98,7 @@ fn rejected(error: ProposeError) -> Rejected {
         ProposeError::Overloaded | ProposeError::NotLeader => Rejected::Busy,
         ProposeError::RangeChanged => Rejected::Moved,
         ProposeError::DiskFull => Rejected::Not(Error::DiskFull),
-        ProposeError::LeadLost => Rejected::Not(Error::LeadLost),
+        ProposeError::LeadershipLost => Rejected::Not(Error::LeadershipLost),
         ProposeError::Unknown => Rejected::Unknown(Error::OutcomeUnknown),
         other => Rejected::Not(Error::Cluster(Box::new(other))),
     }

@@ -28,7 +28,7 @@ use crate::large::area::{AreaCursor, Spilled};
 use crate::large::spill::Pipeline;
 use crate::ordered::OrderedReads;
 use crate::participant::RANGE;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::transaction::Require;
 use crate::{Isolation, Key, Result, Transaction, TxnDb, departures};
 
@@ -37,7 +37,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     let db = txn.db.clone();
     let large = spill::area_of(txn)?;
     let _one_at_a_time = db.participant.large_commit.lock().await;
-    if !db.participant.planted.has(Bug::LargeUnfenced) {
+    if !db.participant.injected.has(Bug::LargeUnfenced) {
         fence(&db, &large).await;
     }
     let snapshot = txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts());
@@ -94,7 +94,7 @@ async fn fence(db: &Arc<TxnDb>, large: &Large) {
 /// Step 3. Returns what the writes will cover.
 fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredKeys> {
     let covered = CoveredKeys::default();
-    if db.participant.planted.has(Bug::LargeUnchecked) {
+    if db.participant.injected.has(Bug::LargeUnchecked) {
         return Ok(covered);
     }
     let unresolved = db.participant.large.unresolved(Ts::MAX);

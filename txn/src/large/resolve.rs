@@ -17,7 +17,7 @@ use super::files::Files;
 use super::spill::Pipeline;
 use super::{Large, area, record};
 use crate::participant::RANGE;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Error, Result, TxnDb, key};
 
 /// Pause after a full disk, before a step is retried.
@@ -160,7 +160,7 @@ pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
         db.participant.large.add(large.clone());
         finish_later(db, &large);
     }
-    if db.participant.planted.has(Bug::LeftoversSoughtLate) {
+    if db.participant.injected.has(Bug::LeftoversSoughtLate) {
         let late = db.clone();
         db.backend.spawn(Box::new(move || drop(remove_lost(&late, &late.backend.snapshot()))));
         return Ok(());

@@ -19,7 +19,7 @@ use storage::engine::RangeId;
 
 use super::machine::{Crash, Ground, Machine};
 use crate::across::steps::{Step, left_behind};
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Key, Limits, TxnDb, TxnOptions};
 
 /// Crashes at each place.

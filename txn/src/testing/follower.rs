@@ -15,7 +15,7 @@ use storage::engine::mem::MemEngine;
 use storage::engine::{Engine as _, RangeId};
 
 use super::{Entry, TestNode, key, pause, table};
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Direction, Fence, Key, KvBlock, Limits, ReadView, Replica, Stamp, TxnDb, TxnOptions};
 
 const SEEDS: u64 = 100;
@@ -196,7 +196,7 @@ impl Follower {
 
 fn replica(engine: &MemEngine, limits: &Limits, bug: Option<Bug>) -> Arc<Replica> {
     let replica = Replica::new(Arc::new(engine.clone().into()), limits.clone());
-    replica.db().participant.planted.plant(bug);
+    replica.db().participant.injected.plant(bug);
     replica
 }
 

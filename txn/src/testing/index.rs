@@ -17,7 +17,7 @@ use storage::Ts;
 use storage::engine::mem::MemEngine;
 
 use super::{TestNode, key, pause};
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{
     Direction, Error, Key, KvBlock, Limits, LockMode, LockObject, LockSession, Participant, Result, Span,
     TableMode, Transaction, TxnDb, TxnOptions, WaitPolicy,
@@ -59,7 +59,7 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
     let (mut rng, limits) = (StdRng::seed_from_u64(seed), Limits::default());
     let lead = |engine, floor| {
         let participant = Participant::new(&limits);
-        participant.planted.plant(bug);
+        participant.injected.plant(bug);
         TestNode::restart_with(engine, &limits, floor, participant)
     };
     let (mut node, mut db) = lead(MemEngine::new(), Ts(100));

@@ -26,7 +26,7 @@ use super::machine::{Ground, Machine};
 use super::model::{History, check, client, collector};
 use super::report::Report;
 use crate::across::steps::left_behind;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Limits, TxnDb};
 
 const SEEDS: u64 = 20;

@@ -22,7 +22,7 @@ use tokio::sync::oneshot;
 use super::pause;
 use crate::across::steps::Step;
 use crate::backend::{Backend, Proposed, Rejected, answer};
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Error, Limits, Participant, Result, TxnDb};
 
 type Answer = oneshot::Sender<std::result::Result<Applied, ProposeError>>;
@@ -148,7 +148,7 @@ impl Machine {
         let tso = Arc::new(Tso::new(ground.clock.clone(), Box::new(move || bell.store(true, SeqCst))));
         let engine = Arc::new(AnyEngine::from(ground.engine.clone()));
         let participant = Participant::new(&ground.limits);
-        participant.planted.plant(ground.bug);
+        participant.injected.plant(ground.bug);
         let mut driver = Driver::open(Parts {
             node: NodeId(1),
             engine: engine.clone(),
@@ -158,7 +158,7 @@ impl Machine {
             tso: tso.clone(),
             network: None,
             reserve: None,
-            planted: None,
+            injected: None,
         })
         .map_err(fail)?;
         driver.step(Event::Tick);
@@ -219,7 +219,7 @@ impl Machine {
                 driver.step(Event::RaiseTsoLimit);
             }
             let done = driver.advance();
-            for (waiter, outcome) in driver.take_answers() {
+            for (waiter, outcome) in driver.take_replies() {
                 let _ = waiter.send(outcome);
             }
             match done {

@@ -2,7 +2,7 @@
 //! `tests/golden` that says what goes wrong then, and must give other results as soon as the rule is broken.
 
 use super::scripts::{CACHES, path, play};
-use crate::planted::Bug;
+use crate::injected::Bug;
 
 /// The script of each rule, and how it can be broken.
 const RULES: [(&str, &[Bug]); 9] = [

@@ -13,7 +13,7 @@ use futures::future::BoxFuture;
 
 use super::TestNode;
 use crate::backend::Backend;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{
     Direction, Error, Isolation, Key, KvBlock, Limits, LockMode, LockObject, LockSession, SavepointId, Span,
     TableMode, Transaction, TxnDb, TxnOptions, WaitPolicy,
@@ -70,7 +70,7 @@ fn the_scripts_answer_as_written() {
 /// The script with its results. An injected bug ends it where it shows: what follows would make no sense.
 pub(super) fn play(text: &str, cache_bytes: usize, bug: Option<Bug>) -> String {
     let (node, db) = TestNode::start(&Limits { cache_bytes, ..Limits::default() });
-    node.participant.planted.plant(bug);
+    node.participant.injected.plant(bug);
     let mut stage = Stage { node, db, sessions: BTreeMap::new(), late: None };
     let mut out = String::new();
     for line in text.lines().filter(|line| !line.starts_with("=>") && !line.starts_with("   =>")) {

@@ -3,7 +3,7 @@
 use std::panic::catch_unwind;
 
 use super::model::run;
-use crate::planted::Bug;
+use crate::injected::Bug;
 
 const SEEDS: u64 = 500;
 

@@ -8,7 +8,7 @@ use storage::engine::Span;
 
 use crate::commit::check_span;
 use crate::key::coverage;
-use crate::planted::Bug;
+use crate::injected::Bug;
 use crate::{Error, Key, Result, Transaction};
 
 /// A required read: what must still hold when the transaction commits.
@@ -140,7 +140,7 @@ impl Transaction {
     /// What a SERIALIZABLE transaction read becomes required; once, when it commits.
     pub(crate) fn require_reads(&mut self) {
         let Some(reads) = self.reads.take() else { return };
-        if self.planted(Bug::ReadsForgotten) {
+        if self.injected(Bug::ReadsForgotten) {
             return;
         }
         let at = self.statement_ts();

@@ -12,70 +12,70 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 /// See the module.
-pub struct Gate {
+pub struct ConnectionLimit {
     max: usize,
-    state: Mutex<State>,
+    state: Mutex<LimitState>,
 }
 
 #[derive(Default)]
-struct State {
+struct LimitState {
     open: usize,
     next: u64,
     /// Those that are not known, the oldest first.
-    waiting: BTreeMap<u64, Arc<Call>>,
+    waiting: BTreeMap<u64, Arc<Eviction>>,
 }
 
 /// Signals a connection to close.
 #[derive(Default)]
-struct Call {
+struct Eviction {
     was_made: AtomicBool,
     waker: AtomicWaker,
 }
 
 /// A connection's place, until dropped.
-pub struct Pass {
-    gate: Arc<Gate>,
+pub struct ConnectionPermit {
+    connection_limit: Arc<ConnectionLimit>,
     number: u64,
-    call: Arc<Call>,
+    eviction: Arc<Eviction>,
 }
 
-impl Gate {
-    pub fn new(max: usize) -> Arc<Gate> {
-        Arc::new(Gate { max, state: Mutex::default() })
+impl ConnectionLimit {
+    pub fn new(max: usize) -> Arc<ConnectionLimit> {
+        Arc::new(ConnectionLimit { max, state: Mutex::default() })
     }
 
-    pub fn enter(self: &Arc<Gate>) -> Pass {
+    pub fn enter(self: &Arc<ConnectionLimit>) -> ConnectionPermit {
         let mut state = self.state.lock();
-        let (number, call) = (state.next, Arc::new(Call::default()));
+        let (number, eviction) = (state.next, Arc::new(Eviction::default()));
         state.next += 1;
         state.open += 1;
-        state.waiting.insert(number, call.clone());
+        state.waiting.insert(number, eviction.clone());
         if state.open > self.max
             && let Some((_, oldest)) = state.waiting.pop_first()
         {
             oldest.was_made.store(true, Ordering::Release);
             oldest.waker.wake();
         }
-        Pass { gate: self.clone(), number, call }
+        ConnectionPermit { connection_limit: self.clone(), number, eviction }
     }
 }
 
-impl Pass {
+impl ConnectionPermit {
     /// It is known who this is: nobody takes the place any more.
     pub fn is_known(&self) {
-        self.gate.state.lock().waiting.remove(&self.number);
+        self.connection_limit.state.lock().waiting.remove(&self.number);
     }
 
     /// Ready when somebody else needs the place.
     pub fn poll_turned_out(&self, cx: &mut Context<'_>) -> Poll<()> {
-        self.call.waker.register(cx.waker());
-        if self.call.was_made.load(Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }
+        self.eviction.waker.register(cx.waker());
+        if self.eviction.was_made.load(Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }
     }
 }
 
-impl Drop for Pass {
+impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut state = self.gate.state.lock();
+        let mut state = self.connection_limit.state.lock();
         state.waiting.remove(&self.number);
         state.open -= 1;
     }
@@ -87,16 +87,16 @@ mod tests {
 
     #[test]
     fn the_oldest_that_is_not_known_makes_room() {
-        let gate = Gate::new(2);
-        let (first, second) = (gate.enter(), gate.enter());
+        let connection_limit = ConnectionLimit::new(2);
+        let (first, second) = (connection_limit.enter(), connection_limit.enter());
         first.is_known();
-        let third = gate.enter();
+        let third = connection_limit.enter();
         let mut cx = Context::from_waker(std::task::Waker::noop());
-        let mut is_out = |pass: &Pass| pass.poll_turned_out(&mut cx).is_ready();
+        let mut is_out = |pass: &ConnectionPermit| pass.poll_turned_out(&mut cx).is_ready();
         assert_eq!([is_out(&first), is_out(&second), is_out(&third)], [false, true, false]);
         drop(second);
         drop(first);
-        let fourth = gate.enter();
+        let fourth = connection_limit.enter();
         assert_eq!([is_out(&third), is_out(&fourth)], [false, false]);
     }
 }

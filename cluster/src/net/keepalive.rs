@@ -1,8 +1,8 @@
 //! Shows that a connection for frames or heartbeats carries what is written to it. TCP cannot: a proxy on the way may take the
 //! bytes and pass nothing on.
 //!
-//! The reading end replies with one byte for each [`RECEIPT_EVERY`] in which anything has arrived, also a part of a message.
-//! The writing end gives a connection up that has owed a keepalive acknowledgement for [`SILENT_LINK`]. It sends an empty
+//! The reading end replies with one byte for each [`KEEPALIVE_ACK_INTERVAL`] in which anything has arrived, also a part of a message.
+//! The writing end gives a connection up that has owed a keepalive acknowledgement for [`LINK_TIMEOUT`]. It sends an empty
 //! message every [`PROBE_EVERY`], so that a connection is not found broken only when it is needed.
 
 use std::io;
@@ -16,9 +16,9 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, Re
 use tokio::sync::Notify;
 
 use super::link::{Link, within};
-use crate::limits::SILENT_LINK;
+use crate::limits::LINK_TIMEOUT;
 
-const RECEIPT_EVERY: Duration = Duration::from_millis(250);
+const KEEPALIVE_ACK_INTERVAL: Duration = Duration::from_millis(250);
 pub(super) const PROBE_EVERY: Duration = Duration::from_millis(500);
 
 /// The reading end of a connection.
@@ -31,16 +31,16 @@ pub(super) struct Receiving {
 pub(super) fn receive(link: Link) -> (Receiving, impl Future<Output = io::Error>) {
     let ((half, mut back), arrived) = (tokio::io::split(link), Arc::new(Notify::new()));
     let receiving = Receiving { half, arrived: arrived.clone() };
-    let receipts = async move {
+    let keepalive_acks = async move {
         loop {
             arrived.notified().await;
             if let Err(error) = write(&mut back, &[0]).await {
                 return error;
             }
-            tokio::time::sleep(RECEIPT_EVERY).await;
+            tokio::time::sleep(KEEPALIVE_ACK_INTERVAL).await;
         }
     };
-    (receiving, receipts)
+    (receiving, keepalive_acks)
 }
 
 impl AsyncRead for Receiving {
@@ -59,13 +59,13 @@ impl AsyncRead for Receiving {
 
 /// What the writing end waits for.
 #[derive(Default)]
-pub(super) struct Owed {
+pub(super) struct PendingAck {
     is_writing: AtomicBool,
     has_written: AtomicBool,
     begun: Notify,
 }
 
-impl Owed {
+impl PendingAck {
     pub(super) async fn write(&self, to: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
         self.is_writing.store(true, Relaxed);
         if !self.has_written.swap(true, Relaxed) {
@@ -81,10 +81,10 @@ impl Owed {
     pub(super) async fn watch(&self, mut back: impl AsyncRead + Unpin) -> io::Result<()> {
         loop {
             if self.has_written.load(Relaxed) {
-                within(SILENT_LINK, back.read_u8()).await?;
+                within(LINK_TIMEOUT, back.read_u8()).await?;
             } else {
                 tokio::select! {
-                    receipt = back.read_u8() => receipt?,
+                    ack = back.read_u8() => ack?,
                     () = self.begun.notified() => continue,
                 };
             }

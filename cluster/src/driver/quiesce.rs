@@ -3,22 +3,22 @@
 //! A node quiesces when two consecutive checks of all groups have found nothing to do, and nothing has happened to any of them
 //! in between. It wakes when something does, or when its leader's view of another node changes.
 
-use super::{Driver, Office};
+use super::{Driver, LeaseState};
 use crate::NodeId;
-use crate::group::{Group, Lead};
+use crate::group::{Group, Leadership};
 use crate::transport::Trouble;
 
 #[derive(Default)]
-pub(super) struct Rest {
+pub(super) struct Quiescence {
     /// Looks that have found nothing since a group was last touched.
-    quiet_looks: u8,
+    quiet_checks: u8,
     /// At the last of them.
-    company: Vec<Company>,
+    peer_views: Vec<PeerView>,
 }
 
 /// All that a look goes by and that changes without a group being touched.
 #[derive(PartialEq, Eq)]
-pub(super) struct Company {
+pub(super) struct PeerView {
     node: NodeId,
     is_live: bool,
     is_dead: bool,
@@ -27,47 +27,47 @@ pub(super) struct Company {
 }
 
 /// The first look may be the one that has touched a group.
-const QUIET_LOOKS: u8 = 2;
+const QUIET_CHECKS: u8 = 2;
 
-impl Rest {
-    pub(super) fn stir(&mut self) {
-        self.quiet_looks = 0;
+impl Quiescence {
+    pub(super) fn wake(&mut self) {
+        self.quiet_checks = 0;
     }
 }
 
 impl<W> Driver<W> {
     /// Whether a tick passes over the groups.
-    pub fn rests(&self) -> bool {
+    pub fn is_quiesced(&self) -> bool {
         let is_settled =
-            matches!(self.office, Office::Following) || self.lease().is_some_and(|l| l.is_valid());
-        self.rest.quiet_looks >= QUIET_LOOKS && is_settled && self.rest.company == self.company()
+            matches!(self.lease_state, LeaseState::Following) || self.lease().is_some_and(|l| l.is_valid());
+        self.quiesce.quiet_checks >= QUIET_CHECKS && is_settled && self.quiesce.peer_views == self.peer_views()
     }
 
-    pub(super) fn company(&self) -> Vec<Company> {
-        if matches!(self.office, Office::Following) {
+    pub(super) fn peer_views(&self) -> Vec<PeerView> {
+        if matches!(self.lease_state, LeaseState::Following) {
             return vec![];
         }
         let (members, liveness) = (self.shared.members.all(), &self.shared.liveness);
-        let company = |node: NodeId| Company {
+        let peer_views = |node: NodeId| PeerView {
             node,
             is_live: self.is_live(node),
             is_dead: self.is_dead(node),
             is_blank: liveness.heard(node).is_some_and(|heard| heard.is_blank),
             trouble: liveness.trouble(node),
         };
-        members.keys().copied().filter(|node| *node != self.node).map(company).collect()
+        members.keys().copied().filter(|node| *node != self.node).map(peer_views).collect()
     }
 
-    /// At the end of a look, which has begun in this `company`.
-    pub(super) fn rest_if_quiet(&mut self, company: Vec<Company>) {
-        let has_its_part = |group: &Group<W>| match self.office {
-            Office::Following => !group.leads(),
-            _ => group.leads() && group.lead == Lead::Served,
+    /// At the end of a look, which has begun in this `peer_views`.
+    pub(super) fn rest_if_quiet(&mut self, peer_views: Vec<PeerView>) {
+        let has_its_part = |group: &Group<W>| match self.lease_state {
+            LeaseState::Following => !group.leads(),
+            _ => group.leads() && group.leadership == Leadership::Served,
         };
         let is_quiet = self.transfers.is_empty()
-            && self.rest.company == company
+            && self.quiesce.peer_views == peer_views
             && self.groups.values().all(has_its_part);
-        let quiet_looks = if is_quiet { self.rest.quiet_looks.saturating_add(1) } else { 0 };
-        self.rest = Rest { quiet_looks, company };
+        let quiet_checks = if is_quiet { self.quiesce.quiet_checks.saturating_add(1) } else { 0 };
+        self.quiesce = Quiescence { quiet_checks, peer_views };
     }
 }

@@ -7,46 +7,46 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Driver, Office};
+use super::{Driver, LeaseState};
 use crate::NodeId;
 use crate::group::Group;
-use crate::limits::{BEAT_EVERY, MAX_BATCH_BYTES, SLOWEST_LINK_BYTES, STARVED_FOR};
+use crate::limits::{HEARTBEAT_INTERVAL, MAX_BATCH_BYTES, SLOWEST_LINK_BYTES, REPLICATION_STALL_TIMEOUT};
 
 /// The stalled voters. Time is counted in checks, so that a stall of the leader's own does not count.
-pub(super) type Hunger = BTreeMap<NodeId, Starving>;
+pub(super) type StalledVoters = BTreeMap<NodeId, Stall>;
 
-pub(super) struct Starving {
+pub(super) struct Stall {
     /// Entries that it has acknowledged, of all ranges.
     holds: u64,
     lasts: Duration,
 }
 
 impl<W> Driver<W> {
-    /// To be called every [`BEAT_EVERY`].
-    pub(super) fn give_way_if_starved(&mut self) {
-        if matches!(self.office, Office::Following) {
-            return self.hunger.clear();
+    /// To be called every [`HEARTBEAT_INTERVAL`].
+    pub(super) fn yield_if_stalled(&mut self) {
+        if matches!(self.lease_state, LeaseState::Following) {
+            return self.stalled_voters.clear();
         }
         let quorum = self.quorum();
         let voters = quorum.0.iter().flatten();
-        self.hunger = voters.filter_map(|node| Some((*node, self.starving(*node)?))).collect();
-        if self.hunger.values().all(|starving| starving.lasts < STARVED_FOR) {
+        self.stalled_voters = voters.filter_map(|node| Some((*node, self.stall(*node)?))).collect();
+        if self.stalled_voters.values().all(|stall| stall.lasts < REPLICATION_STALL_TIMEOUT) {
             return;
         }
         let uncommitted = self.groups.values().map(Group::uncommitted_bytes).sum::<usize>();
         // What a follower lacks may be one entry, which it acknowledges only as a whole.
-        let lag = self.hunger.keys().filter_map(|node| self.follower(*node).lag_bytes).min().unwrap_or(0);
+        let lag = self.stalled_voters.keys().filter_map(|node| self.follower(*node).lag_bytes).min().unwrap_or(0);
         let slowness = uncommitted.max(lag.min(MAX_BATCH_BYTES as u64) as usize) / SLOWEST_LINK_BYTES;
-        let timeout = STARVED_FOR + Duration::from_secs(slowness as u64);
-        let is_starved = |node| self.hunger.get(&node).is_some_and(|starving| timeout <= starving.lasts);
-        let can_commit = quorum.is_met(|node| node == self.node || self.is_live(node) && !is_starved(node));
-        if !can_commit && self.hunger.keys().copied().any(is_starved) {
-            tracing::warn!("this node gives up the lead: its beats reach a majority, its entries do not");
-            self.give_way();
+        let timeout = REPLICATION_STALL_TIMEOUT + Duration::from_secs(slowness as u64);
+        let is_replication_stalled = |node| self.stalled_voters.get(&node).is_some_and(|stall| timeout <= stall.lasts);
+        let can_commit = quorum.is_met(|node| node == self.node || self.is_live(node) && !is_replication_stalled(node));
+        if !can_commit && self.stalled_voters.keys().copied().any(is_replication_stalled) {
+            tracing::warn!("this node gives up leadership: its heartbeats reach a majority, its entries do not");
+            self.yield_leadership();
         }
     }
 
-    fn starving(&self, node: NodeId) -> Option<Starving> {
+    fn stall(&self, node: NodeId) -> Option<Stall> {
         let is_excused = self.shared.liveness.trouble(node).is_some() || self.transfers.contains_key(&node);
         if node == self.node || !self.is_live(node) || is_excused {
             return None;
@@ -57,10 +57,10 @@ impl<W> Driver<W> {
             holds += matched;
             lacks |= matched < group.last_index();
         }
-        let before = self.hunger.get(&node).filter(|before| before.holds == holds);
-        lacks.then(|| Starving {
+        let before = self.stalled_voters.get(&node).filter(|before| before.holds == holds);
+        lacks.then(|| Stall {
             holds,
-            lasts: before.map_or(Duration::ZERO, |before| before.lasts + BEAT_EVERY),
+            lasts: before.map_or(Duration::ZERO, |before| before.lasts + HEARTBEAT_INTERVAL),
         })
     }
 }

@@ -9,7 +9,7 @@ use super::link::Purpose;
 use super::request::Request;
 use super::{Net, NetError, Rejection};
 use crate::limits::TICK;
-use crate::{Node, Seat};
+use crate::{Node, Leaseholder};
 
 const ROUND: Duration = Duration::from_millis(100);
 /// Rounds between two searches for the others, and between two looks at their clocks.
@@ -32,7 +32,7 @@ pub(super) async fn run(net: Arc<Net>) {
     tokio::spawn(check_hints(net.clone()));
     for round in (0..CLOCKS_EVERY).cycle() {
         let Ok(node) = net.node() else { return };
-        let is_vacant = matches!(*node.seat().borrow(), Seat::Vacant);
+        let is_vacant = matches!(*node.leaseholder().borrow(), Leaseholder::Vacant);
         if is_vacant && round % SEARCH_EVERY == 0 {
             search(&net, &node);
         }

@@ -8,7 +8,7 @@ use cluster::limits::{ENGINE_FULL_PAUSE, TICK};
 use cluster::{Applied, Env as _, Error, ProposeError};
 
 use crate::host::{Ending, Waiter};
-use crate::report::Tally;
+use crate::report::Counter;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
 impl World {
@@ -19,7 +19,7 @@ impl World {
         if process.paused_until <= now {
             process.driver.shared().liveness.tick();
             process.quiet_ticks += 1;
-            let is_idle = process.turn.is_none();
+            let is_idle = process.iteration.is_none();
             if is_idle
                 && process.quiet_ticks == 2
                 && let Err(error) = process.driver.seal()
@@ -40,7 +40,7 @@ impl World {
         let now = self.now;
         let Some(process) = self.process(pid) else { return Ok(()) };
         process.mailbox.push(event);
-        if process.turn.is_some() || process.paused_until > now {
+        if process.iteration.is_some() || process.paused_until > now {
             return Ok(());
         }
         self.resume(pid)
@@ -50,14 +50,14 @@ impl World {
     pub(crate) fn resume(&mut self, pid: Pid) -> Verdict {
         let (now, stalled_until) = (self.now, self.host(pid.node).stalled_until);
         let Some(process) = self.process(pid) else { return Ok(()) };
-        let is_syncing = process.turn == Some(Step::Appended);
+        let is_syncing = process.iteration == Some(Step::Appended);
         let until = process.paused_until.max(if is_syncing { stalled_until } else { 0 });
         if until > now {
             // The fault may be ended early.
             self.after((until - now).min(20 * MS), Due::Resume(pid));
             return Ok(());
         }
-        while self.begin_turn(pid) {
+        while self.begin_iteration(pid) {
             if let Some(micros) = self.advance(pid)? {
                 self.after(micros, Due::Resume(pid));
                 break;
@@ -67,9 +67,9 @@ impl World {
     }
 
     /// Unless the loop is in one; `false`: there is nothing to do.
-    fn begin_turn(&mut self, pid: Pid) -> bool {
+    fn begin_iteration(&mut self, pid: Pid) -> bool {
         let Some(process) = self.process(pid) else { return false };
-        if process.turn.is_some() {
+        if process.iteration.is_some() {
             return true;
         }
         if process.upwards.wants_limit.swap(false, SeqCst) {
@@ -78,8 +78,8 @@ impl World {
         if process.mailbox.is_empty() {
             return false;
         }
-        process.driver.shared().liveness.turns(Some(process.clock.mono()));
-        process.turn = Some(Step::Idle);
+        process.driver.shared().liveness.iterations(Some(process.clock.mono()));
+        process.iteration = Some(Step::Idle);
         process.mailbox.sort_by_key(|event| matches!(event, Event::Tick));
         let installs = process.mailbox.iter().any(|event| matches!(event, Event::Install { .. }));
         process.mailbox.drain(..).for_each(|event| process.driver.step(event));
@@ -95,7 +95,7 @@ impl World {
         let step = process.driver.advance();
         let (liveness, mono) = (&process.driver.shared().liveness, process.clock.mono());
         match step {
-            Ok(Step::Idle) => liveness.turns(None),
+            Ok(Step::Idle) => liveness.iterations(None),
             Ok(Step::Appended) => liveness.waits_for_disk(Some(mono)),
             Ok(Step::Applied) => liveness.waits_for_disk(None),
             Ok(Step::Synced | Step::Rejected) => {}
@@ -107,7 +107,7 @@ impl World {
             Err(error) => return self.fail(pid.node, &error).map(|()| None),
         }
         let step = step.expect("errors have returned");
-        process.turn = Some(step).filter(|step| *step != Step::Idle);
+        process.iteration = Some(step).filter(|step| *step != Step::Idle);
         if step == Step::Idle && process.driver.take_checkpoint_request() {
             self.checkpoint(pid);
         }
@@ -132,14 +132,14 @@ impl World {
                 Ok(Some(self.random(micros / 2..micros * 3 / 2)))
             }
             Step::Rejected => {
-                self.tell(format_args!("node {}: its log is full", pid.node.0));
-                self.count(Tally::AppendRejected);
+                self.log_event(format_args!("node {}: its log is full", pid.node.0));
+                self.count(Counter::AppendRejected);
                 self.checkpoint(pid);
                 Ok(None)
             }
             Step::Applied if self.now < self.storm_until && self.random(0..1000) == 0 => {
-                self.tell(format_args!("node {}: its loop stalls", pid.node.0));
-                self.count(Tally::LoopStall);
+                self.log_event(format_args!("node {}: its loop stalls", pid.node.0));
+                self.count(Counter::LoopStall);
                 Ok(Some(self.random(50 * MS..1500 * MS)))
             }
             Step::Applied if self.chance(10) => Ok(Some(self.random(20..500))),
@@ -152,7 +152,7 @@ impl World {
             return;
         }
         let durable = self.host(pid.node).checkpoint();
-        self.count(Tally::Checkpoint);
+        self.count(Counter::Checkpoint);
         self.within(100..50 * MS, Due::Post(pid, Event::Durable(durable)));
     }
 
@@ -160,35 +160,35 @@ impl World {
     pub(crate) fn observe(&mut self, pid: Pid) -> Verdict {
         let Some(process) = self.process(pid) else { return Ok(()) };
         let applied = std::mem::take(&mut *process.upwards.applied.lock());
-        let answers = process.driver.take_answers();
+        let replies = process.driver.take_replies();
         let is_new =
             |lease: &&_| process.lease.as_ref().is_none_or(|old| !std::sync::Arc::ptr_eq(old, lease));
         if let Some(lease) = process.driver.lease().filter(is_new).cloned() {
             self.load.terms.push(lease.term());
-            self.tell(format_args!("node {} has the {lease:?}", pid.node.0));
+            self.log_event(format_args!("node {} has the {lease:?}", pid.node.0));
             self.process(pid).expect("it lives").lease = Some(lease);
         }
         self.check_leases()?;
         for (range, index, batch) in applied {
             self.ledger.applied(range, index, &batch).map_err(|why| format!("node {}: {why}", pid.node.0))?;
         }
-        answers.into_iter().try_for_each(|(waiter, answer)| self.answered(pid, waiter, answer))?;
+        replies.into_iter().try_for_each(|(waiter, reply)| self.on_reply(pid, waiter, reply))?;
         self.transmit(pid);
         Ok(())
     }
 
-    fn answered(&mut self, pid: Pid, waiter: Waiter, answer: Result<Applied, ProposeError>) -> Verdict {
-        self.trace(&[pid.node.0, answer.map_or(0, |applied| applied.index)]);
-        match (waiter, answer) {
-            (Waiter::Command(id), _) => return self.command_answered(pid, id, answer),
-            (Waiter::Member(change), _) => self.member_answered(pid, change, answer.is_ok()),
-            (Waiter::Install { from }, _) => return self.installed(from, pid, answer.is_ok()),
+    fn on_reply(&mut self, pid: Pid, waiter: Waiter, reply: Result<Applied, ProposeError>) -> Verdict {
+        self.trace(&[pid.node.0, reply.map_or(0, |applied| applied.index)]);
+        match (waiter, reply) {
+            (Waiter::Command(id), _) => return self.on_command_reply(pid, id, reply),
+            (Waiter::Member(change), _) => self.on_member_reply(pid, change, reply.is_ok()),
+            (Waiter::Install { from }, _) => return self.installed(from, pid, reply.is_ok()),
             (Waiter::Split { parent, version, child }, Ok(applied)) => {
-                self.tell(format_args!("range {} splits off range {}", parent.0, child.0));
+                self.log_event(format_args!("range {} splits off range {}", parent.0, child.0));
                 self.ledger.split(parent, version, child, applied.index);
-                self.count(Tally::Split);
+                self.count(Counter::Split);
             }
-            (Waiter::Reach(marks, commands), Ok(_)) => return self.reached(pid.node, &marks, &commands),
+            (Waiter::Reach(applied_indexes, commands), Ok(_)) => return self.reached(pid.node, &applied_indexes, &commands),
             (Waiter::Split { .. } | Waiter::Reach(..), Err(_)) => {}
         }
         Ok(())

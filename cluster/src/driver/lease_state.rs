@@ -17,14 +17,14 @@ use storage::engine::{Engine as _, RangeId, WriteBatch};
 
 use super::Driver;
 use crate::command::Command;
-use crate::group::{Group, Lead, Origin};
+use crate::group::{Group, Leadership, Origin};
 use crate::keys::{self, META};
-use crate::limits::{HAND_OVER_LIMIT, RELUCTANT_FOR};
+use crate::limits::{LEADER_TRANSFER_TIMEOUT, RELUCTANT_FOR};
 use crate::members::MemberState;
 use crate::metrics::Counters;
 use crate::{Descriptor, Error, Lease, NodeId, ProposeError, Result, Term};
 
-pub(super) enum Office {
+pub(super) enum LeaseState {
     Following,
     Gathering,
     Opening,
@@ -38,8 +38,8 @@ pub(super) enum Office {
 impl<W> Driver<W> {
     /// The lease that this node serves under.
     pub fn lease(&self) -> Option<&Arc<Lease>> {
-        match &self.office {
-            Office::Serving(lease) if !lease.is_over() => Some(lease),
+        match &self.lease_state {
+            LeaseState::Serving(lease) if !lease.is_over() => Some(lease),
             _ => None,
         }
     }
@@ -54,41 +54,41 @@ impl<W> Driver<W> {
     }
 
     /// Follows what raft has made of a group.
-    pub(super) fn check_lead(&mut self, range: RangeId) {
+    pub(super) fn check_leadership(&mut self, range: RangeId) {
         let Some(group) = self.groups.get(&range) else { return };
         if group.leads() {
             if range == META && self.timers.led_term != group.term() && group.is_term_durable() {
-                self.take_office(group.term());
+                self.acquire_lease(group.term());
             }
             return;
         }
-        let was_led = group.lead != Lead::None || range == META;
+        let was_led = group.leadership != Leadership::None || range == META;
         // A node that is alone has met a full disk, and will lead the group again.
-        if !was_led || group.lead == Lead::Served && self.is_alone() {
+        if !was_led || group.leadership == Leadership::Served && self.is_alone() {
             return;
         }
-        match self.office {
-            Office::Gathering | Office::Following if range != META => {
-                self.groups.entry(range).and_modify(|group| group.lead = Lead::None);
+        match self.lease_state {
+            LeaseState::Gathering | LeaseState::Following if range != META => {
+                self.groups.entry(range).and_modify(|group| group.leadership = Leadership::None);
             }
             _ => self.resign(None),
         }
     }
 
-    fn take_office(&mut self, term: u64) {
+    fn acquire_lease(&mut self, term: u64) {
         (self.timers.led_term, self.timers.elected_at) = (term, self.env.mono());
         self.timers.gathers_since = None;
         if self.lease().is_none() || !self.is_alone() {
             self.leave_groups(|group| group.range != META);
-            self.office = Office::Gathering;
+            self.lease_state = LeaseState::Gathering;
         }
-        self.shared.liveness.lead(term, self.quorum());
+        self.shared.liveness.start_leading(term, self.quorum());
         self.gather();
     }
 
     /// The first entry of this node's `term` is applied.
-    pub(super) fn begin_lead(&mut self, range: RangeId, term: u64) -> Result<()> {
-        let is_new = |group: &Group<W>| group.leads() && group.term() == term && group.lead == Lead::None;
+    pub(super) fn begin_leadership(&mut self, range: RangeId, term: u64) -> Result<()> {
+        let is_new = |group: &Group<W>| group.leads() && group.term() == term && group.leadership == Leadership::None;
         if !self.groups.get(&range).is_some_and(is_new) {
             return Ok(());
         }
@@ -98,15 +98,15 @@ impl<W> Driver<W> {
             return Ok(());
         };
         self.shared.ranges.put([descriptor]);
-        self.with_group(range, |group| group.lead = Lead::Begun);
+        self.with_group(range, |group| group.leadership = Leadership::Begun);
         self.serve_new_ranges();
         self.pass_on_leads();
         Ok(())
     }
 
     pub(super) fn open_when_gathered(&mut self) -> Result<()> {
-        let is_begun = |group: &Group<W>| group.leads() && group.lead == Lead::Begun;
-        if !matches!(self.office, Office::Gathering) || !self.groups.values().all(is_begun) {
+        let is_begun = |group: &Group<W>| group.leads() && group.leadership == Leadership::Begun;
+        if !matches!(self.lease_state, LeaseState::Gathering) || !self.groups.values().all(is_begun) {
             return Ok(());
         }
         let stored = Ts(keys::get_u64(&self.engine.snapshot(), &keys::tso_limit())?.unwrap_or(0));
@@ -115,21 +115,21 @@ impl<W> Driver<W> {
         if self.shared.members.get(self.node).is_none() {
             keys::put(&mut batch, keys::node(self.node), &[]);
         }
-        self.office = Office::Opening;
+        self.lease_state = LeaseState::Opening;
         self.propose(META, Command::Write(batch), Origin::Opening { stored, limit });
         Ok(())
     }
 
     /// The opening is applied.
     pub(super) fn serve(&mut self, stored: Ts, limit: Ts) -> Result<()> {
-        if !matches!(self.office, Office::Opening) {
+        if !matches!(self.lease_state, LeaseState::Opening) {
             return Ok(());
         }
         self.tso.open(stored, limit);
         let floor = self.tso.try_next()?.ok_or(Error::TimestampsExhausted)?;
         let lease = Lease::new(Term(self.timers.led_term), floor, self.env.clone());
-        self.groups.values_mut().for_each(|group| group.lead = Lead::Served);
-        self.office = Office::Serving(lease.clone());
+        self.groups.values_mut().for_each(|group| group.leadership = Leadership::Served);
+        self.lease_state = LeaseState::Serving(lease.clone());
         Counters::add(&self.shared.counters.leases, 1);
         if !self.is_alone() {
             tracing::info!(term = lease.term().0, "this node leads");
@@ -147,22 +147,22 @@ impl<W> Driver<W> {
     /// one in which a later lease has written.
     pub(super) fn serve_new_ranges(&mut self) {
         if self.lease().is_some_and(|lease| lease.is_valid()) {
-            let begun = self.groups.values_mut().filter(|group| group.lead == Lead::Begun);
-            begun.for_each(|group| group.lead = Lead::Served);
+            let begun = self.groups.values_mut().filter(|group| group.leadership == Leadership::Begun);
+            begun.for_each(|group| group.leadership = Leadership::Served);
         }
     }
 
     pub(super) fn hand_over(&mut self) {
         if self.lease().is_some() && self.successors().next().is_some() {
             self.shared.liveness.serve(None);
-            self.office = Office::Leaving { until: self.env.mono() + HAND_OVER_LIMIT };
+            self.lease_state = LeaseState::Leaving { until: self.env.mono() + LEADER_TRANSFER_TIMEOUT };
             self.leave_when_followed();
         }
     }
 
     /// Resigns as soon as that leaves no proposal open, and lets the successor win at once.
     pub(super) fn leave_when_followed(&mut self) {
-        let Office::Leaving { until } = self.office else { return };
+        let LeaseState::Leaving { until } = self.lease_state else { return };
         let has_all = |node: &NodeId| {
             let is_settled = |g: &Group<W>| g.lag(*node) == Some(0) && g.applied_index() == g.last_index();
             self.groups.values().all(is_settled)
@@ -171,7 +171,7 @@ impl<W> Driver<W> {
         if successor.is_some() || until <= self.env.mono() {
             let lag = |node: &NodeId| self.follower(*node).lag_bytes.unwrap_or(u64::MAX);
             let successor = successor.or_else(|| self.successors().min_by_key(lag));
-            tracing::info!(to = successor.map(|node| node.0), "this node hands the lead over");
+            tracing::info!(to = successor.map(|node| node.0), "this node transfers leadership");
             self.timers.reluctant_until = self.env.mono() + RELUCTANT_FOR;
             self.resign(successor);
         }
@@ -203,14 +203,14 @@ impl<W> Driver<W> {
     }
 
     /// Resigns, and lets the others campaign first.
-    pub(super) fn give_way(&mut self) {
+    pub(super) fn yield_leadership(&mut self) {
         self.timers.reluctant_until = self.env.mono() + RELUCTANT_FOR;
         self.resign(None);
     }
 
     /// Ends the lease, if there is one, and leadership of every group. No waiter learns the outcome here.
     pub(super) fn resign(&mut self, successor: Option<NodeId>) {
-        if matches!(std::mem::replace(&mut self.office, Office::Following), Office::Following) {
+        if matches!(std::mem::replace(&mut self.lease_state, LeaseState::Following), LeaseState::Following) {
             return;
         }
         self.shared.liveness.release(successor);
@@ -224,11 +224,11 @@ impl<W> Driver<W> {
         for range in self.ranges_where(which) {
             self.with_group(range, |group| {
                 group.step_down();
-                group.lead = Lead::None;
+                group.leadership = Leadership::None;
                 abandoned.extend(group.abandon());
             });
         }
-        abandoned.into_iter().for_each(|(_, origin)| self.answer(origin, Err(ProposeError::Unknown)));
+        abandoned.into_iter().for_each(|(_, origin)| self.reply(origin, Err(ProposeError::Unknown)));
     }
 }
 

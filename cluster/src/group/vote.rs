@@ -7,7 +7,7 @@ use raft::{INVALID_ID, StateRole};
 
 use super::Group;
 use crate::NodeId;
-use crate::limits::{ASK_AGAIN, ELECTION};
+use crate::limits::{PRE_VOTE_RETRY_INTERVAL, ELECTION};
 
 /// How often the election timeout doubles at most.
 const MAX_DOUBLINGS: u32 = 3;
@@ -71,10 +71,10 @@ impl<W> Group<W> {
             None => known(log.committed).is_some_and(|last| last < term),
         };
         let entries = message.entries.iter().map(|entry| (entry.index, entry.term));
-        let told = [(message.index, message.log_term)].into_iter().chain(entries);
+        let reported = [(message.index, message.log_term)].into_iter().chain(entries);
         message.msg_type == MessageType::MsgAppend
             && message.term >= self.term()
-            && told
+            && reported
                 .take_while(|(index, _)| *index <= log.committed)
                 .filter(|(_, term)| *term > 0)
                 .any(differs)
@@ -102,7 +102,7 @@ impl<W> Group<W> {
         self.raw.raft.state == StateRole::Candidate
     }
 
-    pub(crate) fn may_stand(&self, now: Duration) -> bool {
+    pub(crate) fn may_campaign(&self, now: Duration) -> bool {
         let is_durable = self.raw.raft.raft_log.persisted == self.last_index();
         let is_due = self.candidacy.not_before <= now || self.is_only_voter();
         self.is_voter() && !self.leads() && is_durable && is_due
@@ -110,10 +110,10 @@ impl<W> Group<W> {
 
     /// Starts a pre-vote, and campaigns if it succeeds. Raft does nothing while a change of the replicas is not applied.
     pub(crate) fn campaign(&mut self, now: Duration) {
-        self.candidacy.not_before = now + ASK_AGAIN;
+        self.candidacy.not_before = now + PRE_VOTE_RETRY_INTERVAL;
         self.candidacy.ahead.clear();
         if let Err(error) = self.raw.campaign() {
-            tracing::warn!(range = self.range.0, %error, "raft refused to campaign");
+            tracing::warn!(range = self.range.0, %error, "raft failed to campaign");
         }
     }
 

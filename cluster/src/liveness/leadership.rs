@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use super::{Liveness, Promise, State};
-use crate::driver::PlantedBug;
+use super::{Liveness, LeaseAck, LivenessState};
+use crate::driver::InjectedBug;
 use crate::lease::nanos;
-use crate::limits::{BEAT_EVERY, LAPSE, PROMISE_COUNTED, TURN_STALL};
-use crate::transport::Pulse;
+use crate::limits::{HEARTBEAT_INTERVAL, LAPSE, LEASE_DURATION, ITERATION_STALL};
+use crate::transport::HeartbeatMessage;
 use crate::{Lease, NodeId};
 
 /// The voters of the meta group: two sets while they change, each of which needs its majority.
@@ -25,20 +25,20 @@ impl Quorum {
 }
 
 /// This node leads the meta group.
-pub(super) struct Lead {
+pub(super) struct Leadership {
     term: u64,
     quorum: Quorum,
     /// By node: when the newest heartbeat that it has acknowledged was sent.
-    answered: BTreeMap<NodeId, Duration>,
+    acknowledged: BTreeMap<NodeId, Duration>,
     /// `None` before the node serves, and while it hands over.
     lease: Option<Arc<Lease>>,
-    beat_at: Duration,
+    heartbeat_at: Duration,
     /// From when on silence counts against it: its election, or the end of a stall of its own.
     listens_since: Duration,
     elected_at: Duration,
 }
 
-impl Lead {
+impl Leadership {
     pub(super) fn term(&self) -> u64 {
         self.term
     }
@@ -49,16 +49,16 @@ impl Lead {
 
     pub(super) fn supported(&mut self, by: NodeId, term: u64, sent: Duration) {
         if term == self.term {
-            let newest = self.answered.entry(by).or_default();
+            let newest = self.acknowledged.entry(by).or_default();
             *newest = sent.max(*newest);
         }
     }
 
     /// Until when a majority will vote for nobody else.
     fn supported_until(&self, own: NodeId) -> Duration {
-        let of = |node: &NodeId| match self.answered.get(node) {
+        let of = |node: &NodeId| match self.acknowledged.get(node) {
             _ if *node == own => Duration::MAX,
-            Some(sent) => sent.saturating_add(PROMISE_COUNTED),
+            Some(sent) => sent.saturating_add(LEASE_DURATION),
             None => Duration::ZERO,
         };
         let majority = |voters: &Vec<NodeId>| {
@@ -72,24 +72,24 @@ impl Lead {
 
 impl Liveness {
     /// This node has won the meta group in `term`. A lone node that wins it again keeps its lease.
-    pub(crate) fn lead(&self, term: u64, quorum: Quorum) {
+    pub(crate) fn start_leading(&self, term: u64, quorum: Quorum) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
-        let lease = state.lead.take().and_then(|lead| lead.lease);
-        let answered = BTreeMap::new();
+        let lease = state.leadership.take().and_then(|leadership| leadership.lease);
+        let acknowledged = BTreeMap::new();
         state.min_term = state.min_term.max(term);
-        state.lead =
-            Some(Lead { term, quorum, answered, lease, beat_at: now, listens_since: now, elected_at: now });
-        self.beat(&mut state, now);
+        state.leadership =
+            Some(Leadership { term, quorum, acknowledged, lease, heartbeat_at: now, listens_since: now, elected_at: now });
+        self.send_heartbeats(&mut state, now);
     }
 
     pub(crate) fn leads(&self) -> bool {
-        self.state.lock().lead.is_some()
+        self.state.lock().leadership.is_some()
     }
 
     pub(crate) fn set_quorum(&self, quorum: Quorum) {
         let mut state = self.state.lock();
-        if let Some(lead) = &mut state.lead {
-            lead.quorum = quorum;
+        if let Some(leadership) = &mut state.leadership {
+            leadership.quorum = quorum;
         }
         self.renew(&state);
     }
@@ -97,65 +97,65 @@ impl Liveness {
     /// Begins a lease, or with `None` ends the one there is; the other nodes hear of it at once.
     pub(crate) fn serve(&self, lease: Option<Arc<Lease>>) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
-        let ended = match &mut state.lead {
-            Some(lead) => {
-                lead.beat_at = now;
-                std::mem::replace(&mut lead.lease, lease)
+        let ended = match &mut state.leadership {
+            Some(leadership) => {
+                leadership.heartbeat_at = now;
+                std::mem::replace(&mut leadership.lease, lease)
             }
             None => lease,
         };
         ended.inspect(|lease| lease.end());
         self.renew(&state);
-        self.beat(&mut state, now);
+        self.send_heartbeats(&mut state, now);
         self.publish(&state, now);
     }
 
     /// Ends leadership, and releases the followers from their lease acknowledgements.
     pub(crate) fn release(&self, successor: Option<NodeId>) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
-        self.end_lead(&mut state, successor, now);
+        self.end_leadership(&mut state, successor, now);
         self.publish(&state, now);
     }
 
     /// In this order: nobody is free to vote before the lease is over.
-    pub(super) fn end_lead(&self, state: &mut State, successor: Option<NodeId>, now: Duration) {
-        let Some(Lead { term, lease, .. }) = state.lead.take() else { return };
+    pub(super) fn end_leadership(&self, state: &mut LivenessState, successor: Option<NodeId>, now: Duration) {
+        let Some(Leadership { term, lease, .. }) = state.leadership.take() else { return };
         lease.inspect(|lease| lease.end());
-        let until = state.promise.until.max(now);
-        state.promise = Promise { to: Some(self.node), until, term, serves: None, successor };
-        state.peers.iter().for_each(|peer| self.send(*peer, Pulse::Release { term, successor }));
+        let until = state.lease_ack.until.max(now);
+        state.lease_ack = LeaseAck { to: Some(self.node), until, term, serves: None, successor };
+        state.peers.iter().for_each(|peer| self.send(*peer, HeartbeatMessage::Release { term, successor }));
     }
 
-    pub(super) fn renew(&self, state: &State) {
-        if let Some(lead @ Lead { lease: Some(lease), .. }) = &state.lead {
-            let endless = self.planted == Some(PlantedBug::LeaseNeverLapses);
-            lease.hold_until(if endless { Duration::MAX } else { lead.supported_until(self.node) });
+    pub(super) fn renew(&self, state: &LivenessState) {
+        if let Some(leadership @ Leadership { lease: Some(lease), .. }) = &state.leadership {
+            let endless = self.injected == Some(InjectedBug::LeaseNeverLapses);
+            lease.hold_until(if endless { Duration::MAX } else { leadership.supported_until(self.node) });
         }
     }
 
-    pub(super) fn beat(&self, state: &mut State, now: Duration) {
-        let Some(lead) = &mut state.lead else { return };
-        let supported = lead.supported_until(self.node);
-        let stalls_at = self.disk_stalls_at.load(SeqCst).min(self.turn_stalls_at.load(SeqCst));
+    pub(super) fn send_heartbeats(&self, state: &mut LivenessState, now: Duration) {
+        let Some(leadership) = &mut state.leadership else { return };
+        let supported = leadership.supported_until(self.node);
+        let stalls_at = self.disk_stalls_at.load(SeqCst).min(self.iteration_stalls_at.load(SeqCst));
         let is_stalled = supported != Duration::MAX && stalls_at <= nanos(now);
         if is_stalled {
             // The disks of all may hang together. Then nobody takes over, and the sessions may as well stay.
-            lead.listens_since = now.min(supported.max(lead.elected_at) + TURN_STALL);
+            leadership.listens_since = now.min(supported.max(leadership.elected_at) + ITERATION_STALL);
         }
-        if supported.max(lead.listens_since).saturating_add(LAPSE) < now {
-            let why = if is_stalled { "its disk does not answer" } else { "a majority does not answer" };
-            tracing::warn!(term = lead.term, "this node gives up the lead: {why}");
-            return self.end_lead(state, None, now);
+        if supported.max(leadership.listens_since).saturating_add(LAPSE) < now {
+            let why = if is_stalled { "its disk does not respond" } else { "a majority does not respond" };
+            tracing::warn!(term = leadership.term, "this node gives up leadership: {why}");
+            return self.end_leadership(state, None, now);
         }
-        if is_stalled || now < lead.beat_at {
+        if is_stalled || now < leadership.heartbeat_at {
             return;
         }
-        lead.beat_at = now + BEAT_EVERY;
-        let serves = lead.lease.as_ref().map(|lease| lease.term());
-        let (term, wall_millis) = (lead.term, self.env.wall_millis());
+        leadership.heartbeat_at = now + HEARTBEAT_INTERVAL;
+        let serves = leadership.lease.as_ref().map(|lease| lease.term());
+        let (term, wall_millis) = (leadership.term, self.env.wall_millis());
         for peer in &state.peers {
             let (is_spare, is_in_sync) = (state.spares.contains(peer), state.in_sync.contains(peer));
-            self.send(*peer, Pulse::Beat { term, sent: now, serves, is_spare, is_in_sync, wall_millis });
+            self.send(*peer, HeartbeatMessage::Heartbeat { term, sent: now, serves, is_spare, is_in_sync, wall_millis });
         }
     }
 }
@@ -169,21 +169,21 @@ mod tests {
         let at = Duration::from_secs;
         let nodes = |ids: &[u64]| ids.iter().map(|id| NodeId(*id)).collect::<Vec<_>>();
         let until = |new: &[u64], old: &[u64]| {
-            let lead = Lead {
+            let leadership = Leadership {
                 term: 3,
                 quorum: Quorum([nodes(new), nodes(old)]),
-                answered: [(NodeId(2), at(9)), (NodeId(3), at(5))].into(),
+                acknowledged: [(NodeId(2), at(9)), (NodeId(3), at(5))].into(),
                 lease: None,
-                beat_at: at(0),
+                heartbeat_at: at(0),
                 listens_since: at(0),
                 elected_at: at(0),
             };
-            lead.supported_until(NodeId(1))
+            leadership.supported_until(NodeId(1))
         };
         assert_eq!(until(&[1], &[]), Duration::MAX);
-        assert_eq!(until(&[1, 2, 3], &[]), at(9) + PROMISE_COUNTED);
-        assert_eq!(until(&[1, 2, 3, 4, 5], &[]), at(5) + PROMISE_COUNTED);
-        assert_eq!(until(&[1, 2, 3], &[1, 3, 4]), at(5) + PROMISE_COUNTED);
+        assert_eq!(until(&[1, 2, 3], &[]), at(9) + LEASE_DURATION);
+        assert_eq!(until(&[1, 2, 3, 4, 5], &[]), at(5) + LEASE_DURATION);
+        assert_eq!(until(&[1, 2, 3], &[1, 3, 4]), at(5) + LEASE_DURATION);
         assert_eq!(until(&[1, 4, 5], &[1]), Duration::ZERO);
     }
 }
