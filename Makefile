@@ -319,7 +319,7 @@ query-memory: build
 sim: setup
 	PHANTOM_SEEDS=$(SEEDS) $(call RUN_CARGO,test) --test sim -- --nocapture
 	PHANTOM_SEEDS=$(CLUSTERS) $(call RUN_CARGO,test) --test cluster_sim -- --nocapture
-	PHANTOM_SEEDS=$(RESTARTS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::lives testing::crashes
+	PHANTOM_SEEDS=$(RESTARTS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::restart_simulation testing::crashes
 
 log-cases: setup
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test log_model --test conformance -- --nocapture

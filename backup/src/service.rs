@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use storage::Ts;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use txn::{ReadView, ToTheEnd, TxnDb};
+use txn::{ReadView, Uncancellable, TxnDb};
 
 use crate::error::wrong;
 use crate::state::{Remembered, Scheduled, Target};
@@ -131,7 +131,7 @@ impl Service {
         create(scheduled.schedule.place.clone()).await?;
         scheduled.repository = Some(self.claim(&scheduled.schedule.place, claim).await?.0.id);
         let service = self.clone();
-        ToTheEnd::new(async move {
+        Uncancellable::new(async move {
             let added = scheduled.clone();
             let add = service.state.change(move |state| {
                 check_room(&state.schedules, &added).map(|()| state.schedules.push(added))
@@ -151,7 +151,7 @@ impl Service {
     /// Its archive gets the last commits first. `false`: there is no such schedule.
     pub async fn remove_schedule(self: &Arc<Self>, id: u32) -> Result<bool> {
         let service = self.clone();
-        ToTheEnd::new(async move {
+        Uncancellable::new(async move {
             let remove = service.state.change(move |state| {
                 state.schedules.retain(|other| other.schedule.id != id);
                 Ok(())

@@ -19,7 +19,7 @@ use storage::Ts;
 use storage::engine::Span;
 use storage::key::{prefix_end, table_prefix};
 use storage::mvcc::{self, TxnTag, Version};
-use txn::{Key, ToTheEnd, TxnDb, TxnOptions};
+use txn::{Key, Uncancellable, TxnDb, TxnOptions};
 
 use crate::manifest::{Hex, number};
 use crate::owner::{Origin, Writer};
@@ -152,9 +152,9 @@ impl Remembered {
     }
 
     /// The first call commits the cluster's id, whoever has stopped waiting.
-    pub(crate) fn writer(self: &Arc<Self>) -> ToTheEnd<Result<Writer>> {
+    pub(crate) fn writer(self: &Arc<Self>) -> Uncancellable<Result<Writer>> {
         let own = self.clone();
-        ToTheEnd::new(async move {
+        Uncancellable::new(async move {
             let drawn = ClusterId(rand::random());
             let store = || async { write(&own.db, Row::Cluster, &drawn).await.map(|()| drawn) };
             let cluster = *own.cluster.get_or_try_init(store).await?;
@@ -166,9 +166,9 @@ impl Remembered {
     pub(crate) fn change<T: Send + 'static>(
         self: &Arc<Self>,
         change: impl FnOnce(&mut State) -> Result<T> + Send + 'static,
-    ) -> ToTheEnd<Result<T>> {
+    ) -> Uncancellable<Result<T>> {
         let own = self.clone();
-        ToTheEnd::new(async move {
+        Uncancellable::new(async move {
             let _in_order = own.writing.lock().await;
             let mut state = own.get();
             let answer = change(&mut state)?;

@@ -103,7 +103,7 @@ fn sessions_and_transactions(page: &mut Page, leading: &Leading) {
     page.counter(
         "phantomdb_txn_dead_keys",
         "Deleted rows and index entries that reads stepped over",
-        total.dead_keys,
+        total.tombstones_skipped,
     );
     page.counter(
         "phantomdb_txn_spilled_bytes",

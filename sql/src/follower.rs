@@ -15,6 +15,6 @@ mod request;
 mod ship;
 mod wire;
 
-pub use reader::{Marks, Reader};
+pub use reader::{AppliedIndexes, Reader};
 pub use ship::Shipped;
 pub(crate) use ship::{Shipment, ship};

@@ -4,7 +4,7 @@
 //! row bytes). The tag lets a re-sent commit recognise itself.
 //!
 //! Kinds 3 (tombstone) and 4 (put) tell where rows have gone that were under the key: behind the tag comes `length u32
-//! (little-endian) · bytes`, a list that `txn/src/departures.rs` defines.
+//! (little-endian) · bytes`, a list that `txn/src/key_changes.rs` defines.
 
 use crate::engine::Span;
 use crate::{Error, Result, Ts};
@@ -60,11 +60,11 @@ pub fn push_version(out: &mut Vec<u8>, version: Version<'_>) {
 }
 
 /// As `push_version`, when the row before went to another key; an empty one: nowhere.
-pub fn push_moved(out: &mut Vec<u8>, version: Version<'_>, departures: &[u8]) {
+pub fn push_moved(out: &mut Vec<u8>, version: Version<'_>, key_changes: &[u8]) {
     out.push(if version.row.is_some() { MOVED_PUT } else { MOVED_DELETE });
     out.extend_from_slice(&version.tag.0.to_le_bytes());
-    out.extend_from_slice(&(departures.len() as u32).to_le_bytes());
-    out.extend_from_slice(departures);
+    out.extend_from_slice(&(key_changes.len() as u32).to_le_bytes());
+    out.extend_from_slice(key_changes);
     out.extend_from_slice(version.row.unwrap_or_default());
 }
 
@@ -74,7 +74,7 @@ pub fn continues(value: &[u8]) -> bool {
 }
 
 /// Where the row before a version went, if it says so.
-pub fn departures(value: &[u8]) -> Result<Option<&[u8]>> {
+pub fn key_changes(value: &[u8]) -> Result<Option<&[u8]>> {
     match value.first() {
         Some(&(MOVED_DELETE | MOVED_PUT)) => Ok(Some(split_moved(value)?.0)),
         _ => Ok(None),
@@ -137,7 +137,7 @@ mod tests {
         {
             let (mut out, version) = (vec![], Version { tag: TxnTag(9), row });
             push_moved(&mut out, version, to);
-            assert_eq!((read_version(&out).unwrap(), departures(&out).unwrap()), (version, Some(to)));
+            assert_eq!((read_version(&out).unwrap(), key_changes(&out).unwrap()), (version, Some(to)));
             assert!(!continues(&out) && read_version(&out[..HEADER + 3]).is_err());
         }
     }

@@ -5,7 +5,7 @@
 
 mod node;
 #[cfg(test)]
-pub(crate) use node::answer;
+pub(crate) use node::result;
 
 use std::time::Duration;
 

@@ -7,7 +7,7 @@
 //! view of writes that were rolled back sees nothing of what came later.
 //!
 //! A write replaces the key's last one in place if no view or savepoint lies between the two; otherwise
-//! both stay. So do a delete and a row next to it: `departures` is made from them.
+//! both stay. So do a delete and a row next to it: `key_changes` is made from them.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 use storage::engine::{Direction, Span};
 use storage::mvcc::{self, TxnTag, Version};
 
-use crate::{Key, departures};
+use crate::{Key, key_changes};
 
 /// Bytes that a write costs beside its key and row: its place in the map, and two allocations.
 const WRITE_OVERHEAD: usize = 200;
@@ -33,20 +33,20 @@ pub(crate) struct Write {
     /// `None` deletes.
     pub(crate) row: Option<Bytes>,
     pub(crate) expect: Expect,
-    /// A list of `departures`: in the buffer that of this write, at commit that of all writes of the key.
-    pub(crate) departures: Option<Box<Key>>,
+    /// A list of `key_changes`: in the buffer that of this write, at commit that of all writes of the key.
+    pub(crate) key_changes: Option<Box<Key>>,
 }
 
 impl Write {
     /// Inserted and deleted by the same transaction: there is nothing to mark as deleted.
     pub(crate) fn is_nothing(&self) -> bool {
-        self.row.is_none() && self.departures.is_none() && matches!(self.expect, Expect::Absent { .. })
+        self.row.is_none() && self.key_changes.is_none() && matches!(self.expect, Expect::Absent { .. })
     }
 
     /// Appends the write as the value of a version.
     pub(crate) fn push_version(&self, out: &mut Vec<u8>, tag: TxnTag) {
         let version = Version { tag, row: self.row.as_deref() };
-        match &self.departures {
+        match &self.key_changes {
             None => mvcc::push_version(out, version),
             Some(to) => mvcc::push_moved(out, version, to),
         }
@@ -103,7 +103,7 @@ impl Buffer {
     pub(crate) fn moved(&mut self, key: Key, to: Key) {
         let Some(Write { row, expect, .. }) = self.newest(&key).cloned() else { return };
         let mut list = vec![];
-        departures::push(&mut list, self.position(), &to);
+        key_changes::push(&mut list, self.position(), &to);
         self.write(key, row, expect, Some(Box::new(list.into())));
     }
 
@@ -130,9 +130,9 @@ impl Buffer {
         key: Key,
         row: Option<Bytes>,
         expect: Expect,
-        departures: Option<Box<Key>>,
+        key_changes: Option<Box<Key>>,
     ) {
-        self.write(key, row, expect, departures);
+        self.write(key, row, expect, key_changes);
     }
 
     /// The limit of a view that sees everything written so far.
@@ -272,19 +272,19 @@ impl Buffer {
         self.newest(key).map_or(Expect::Any, |write| write.expect)
     }
 
-    fn write(&mut self, key: Key, row: Option<Bytes>, expect: Expect, departures: Option<Box<Key>>) {
-        let write = Write { at: Position(self.next), row, expect, departures };
+    fn write(&mut self, key: Key, row: Option<Bytes>, expect: Expect, key_changes: Option<Box<Key>>) {
+        let write = Write { at: Position(self.next), row, expect, key_changes };
         self.next += 1;
         if !self.savepoints.is_empty() {
             self.log.push((write.at, key.clone()));
         }
         self.bytes += cost(&key, &write);
         let writes = self.keys.entry(key.clone()).or_default();
-        let is_departure = |last: &Write| {
-            last.departures.is_some()
+        let is_key_change = |last: &Write| {
+            last.key_changes.is_some()
                 || last.row.is_some() != write.row.is_some() && last.expect != Expect::Own
         };
-        if writes.last().is_some_and(|last| last.at >= self.frozen && !is_departure(last)) {
+        if writes.last().is_some_and(|last| last.at >= self.frozen && !is_key_change(last)) {
             let last = writes.pop().expect("just seen");
             self.bytes -= cost(&key, &last);
         }

@@ -2,7 +2,7 @@
 //!
 //! A `Run` is an arena of keys and rows, with an entry each, by index. Once it is sorted its owner can look for duplicates;
 //! then the `Load` writes it to the spill area of its transaction, on another thread, while the owner gathers the next one.
-//! Others may want the same keys: `Load::claim` keeps them off before the look for duplicates. For everybody, the transaction
+//! Others may want the same keys: `Load::bulk_lock` keeps them off before the look for duplicates. For everybody, the transaction
 //! itself included, these are the same spilled writes as those of a buffer that ran over (`large`).
 //!
 //! A transaction that is given up while a run is being written: the run checks under `Large::loading` whether its spill area
@@ -18,10 +18,10 @@ use tokio::task::JoinHandle;
 use crate::buffer::{Expect, Position};
 use crate::db::off_thread;
 use crate::key::{check_prefix_free, index_prefix};
-use crate::large::area::AreaKeys;
-use crate::large::claims::Claim;
+use crate::large::spill_area::SpillAreaKeys;
+use crate::large::bulk_locks::BulkLock;
 use crate::large::files::Files;
-use crate::large::{Large, area, spill};
+use crate::large::{Large, spill_area, spill};
 use crate::memory::Share;
 use crate::participant::RANGE;
 use crate::{Error, Key, LockMode, Result, Transaction, TxnDb, WaitPolicy};
@@ -184,13 +184,13 @@ impl Run {
     }
 }
 
-/// A load of rows and index entries into one transaction, in sorted runs: `push` until `is_full`, `sort`, `claim` if
+/// A load of rows and index entries into one transaction, in sorted runs: `push` until `is_full`, `sort`, `bulk_lock` if
 /// others may write the same keys, look for duplicates in `run`, `write`; at the end `finish`. Nothing else may be
 /// written meanwhile. Needs a runtime.
 pub struct Load {
     run: Run,
     /// In place of `run`, until it is written.
-    claimed: Option<Claim>,
+    claimed: Option<BulkLock>,
     /// The run is written at the latest when it has so many bytes.
     max: usize,
     memory: Share,
@@ -237,7 +237,7 @@ impl Load {
 
     /// Keeps others off the keys of the sorted run that have to be new: whoever holds one is waited for, who wants one will
     /// wait. `last`: `finish` comes next.
-    pub async fn claim(
+    pub async fn bulk_lock(
         &mut self,
         txn: &mut Transaction,
         last: bool,
@@ -251,13 +251,13 @@ impl Load {
             return Ok(());
         }
         let run = Arc::new(std::mem::take(&mut self.run));
-        let claim = self.claimed.insert(Claim::publish(&txn.db, &spill::area_of(txn)?, run));
-        claim.settle(txn, timeout).await
+        let bulk_lock = self.claimed.insert(BulkLock::publish(&txn.db, &spill::spill_area_of(txn)?, run));
+        bulk_lock.settle(txn, timeout).await
     }
 
     /// What has been pushed since the last write.
     pub fn run(&self) -> &Run {
-        self.claimed.as_ref().map_or(&self.run, Claim::run)
+        self.claimed.as_ref().map_or(&self.run, BulkLock::run)
     }
 
     /// Whether all there is goes through the transaction's buffer.
@@ -274,14 +274,14 @@ impl Load {
                 // The buffer's writes are taken for newer than those of the spill area: they go there first.
                 spill::spill(txn).await?;
                 txn.note_write();
-                self.large.insert(spill::area_of(txn)?).clone()
+                self.large.insert(spill::spill_area_of(txn)?).clone()
             }
         };
         self.settle().await?;
         (self.max, self.noted, self.full) = (self.max.saturating_mul(2), 0, false);
         let indexes = self.run().entries.len();
         let next = self.free.take().unwrap_or_else(|| Run::new(indexes));
-        let run = Sorted { claim: self.claimed.take(), run: std::mem::replace(&mut self.run, next) };
+        let run = Sorted { bulk_lock: self.claimed.take(), run: std::mem::replace(&mut self.run, next) };
         let at = txn.buffer.write().spilled_run();
         for index in run.get().indexes() {
             let mut writes = run.get().index(index);
@@ -297,8 +297,8 @@ impl Load {
         large.spilled_up_to(end);
         let db = txn.db.clone();
         self.running = Some(tokio::spawn(async move {
-            let area = large.clone();
-            let (files, run) = off_thread(move || Ok((stage(&db, &area, run.get(), at)?, run))).await?;
+            let spill_area = large.clone();
+            let (files, run) = off_thread(move || Ok((stage(&db, &spill_area, run.get(), at)?, run))).await?;
             files.load(RANGE.into(), Some(&large)).await?;
             Ok(run.end())
         }));
@@ -327,19 +327,19 @@ impl Load {
 
 /// A run in flight, bulk-locked or not.
 struct Sorted {
-    claim: Option<Claim>,
+    bulk_lock: Option<BulkLock>,
     run: Run,
 }
 
 impl Sorted {
     fn get(&self) -> &Run {
-        self.claim.as_ref().map_or(&self.run, Claim::run)
+        self.bulk_lock.as_ref().map_or(&self.run, BulkLock::run)
     }
 
     /// The spill area has it; its memory, if that is free.
     fn end(self) -> Option<Run> {
-        match self.claim {
-            Some(claim) => claim.end(),
+        match self.bulk_lock {
+            Some(bulk_lock) => bulk_lock.end(),
             None => Some(self.run),
         }
     }
@@ -373,7 +373,7 @@ impl Transaction {
 fn stage(db: &Arc<TxnDb>, large: &Large, run: &Run, at: Position) -> Result<Files> {
     run.indexes().try_for_each(|index| check_prefix_free(run.index(index).map(|write| write.key)))?;
     let mut files = Files::new(db, Space::Intent);
-    let mut keys = AreaKeys::new(RANGE, large.id);
+    let mut keys = SpillAreaKeys::new(RANGE, large.id);
     let mut value = vec![];
     for indexes in run.files() {
         files.write(&mut |file| {
@@ -383,7 +383,7 @@ fn stage(db: &Arc<TxnDb>, large: &Large, run: &Run, at: Position) -> Result<File
                     None => Expect::Any,
                 };
                 value.clear();
-                area::push_row(&mut value, expect, write.row);
+                spill_area::push_row(&mut value, expect, write.row);
                 file.add(keys.key(write.key, at), &value)
             })
         })?;

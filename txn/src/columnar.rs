@@ -29,7 +29,7 @@ impl ReadView {
     /// a scan does, and the whole span counts as read.
     pub async fn segments(&self, span: &Span) -> Vec<Arc<Segment>> {
         let Some(copies) = self.db().copies() else { return vec![] };
-        self.scan(span.clone(), Direction::Forward).fence().await;
+        self.scan(span.clone(), Direction::Forward).close_timestamp().await;
         if let Some(reads) = self.reads() {
             reads.reach(reads.begin_span(), span, Direction::Forward, None);
         }

@@ -8,7 +8,7 @@
 //!    high-water mark, wait for commits below, compare.
 //! 5. Propose all versions as one batch, when their keys lie in one range. When it is applied,
 //!    `Participant::on_applied` refreshes the row cache and passes the latches on; then the proposer wakes,
-//!    returns, and drops its row locks. Keys in several ranges go through `across`. A batch of temporary
+//!    returns, and drops its row locks. Keys in several ranges go through `parallel_commit`. A batch of temporary
 //!    tables alone is applied here, bypassing log and ranges (`unlogged`).
 //!
 //! Waits cannot form a cycle: step 1 waits in key order for commits that have not begun step 3 or will end; step 4 waits only
@@ -30,13 +30,13 @@ use crate::cursor::Cursor;
 use crate::db::off_thread;
 use crate::detach::detach;
 use crate::large::commit::net_write;
-use crate::large::{self, area::AreaCursor};
+use crate::large::{self, spill_area::SpillAreaCursor};
 use crate::participant::cache::Newest;
 use crate::participant::inflight::{CommitSlot, Latches};
 use crate::participant::{KeyHash, RANGE};
 use crate::injected::Bug;
 use crate::transaction::{MayChange, Require, RequiredSpan};
-use crate::{Access, Error, Isolation, Key, Result, Transaction, TxnDb, across, departures, key, unlogged};
+use crate::{Access, Error, Isolation, Key, Result, Transaction, TxnDb, parallel_commit, key_changes, key, unlogged};
 
 /// Bytes of a write buffer that commits in one proposal: half of what may wait for the log.
 const MAX_ONE_ROUND: usize = cluster::limits::MAX_QUEUED_BYTES / 2;
@@ -127,7 +127,7 @@ async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
     let commit = Stamped { db: db.clone(), work, ts, tag, slot };
     match spread {
         Spread::One(route) => Proposed::new(commit, route).finish().await?,
-        Spread::Many(parts) => across::commit(commit, parts).await?,
+        Spread::Many(parts) => parallel_commit::commit(commit, parts).await?,
     }
     Ok(ts)
 }
@@ -148,9 +148,9 @@ impl Work {
         };
         for (key, mut versions) in writes {
             work.keys.push(key);
-            let departures = departures::of(versions.iter());
+            let key_changes = key_changes::of(versions.iter());
             work.writes
-                .push(Write { departures, ..versions.pop().expect("a key in the buffer has a write") });
+                .push(Write { key_changes, ..versions.pop().expect("a key in the buffer has a write") });
         }
         for (key, require) in txn.take_required() {
             match work.keys.binary_search(&key) {
@@ -275,7 +275,7 @@ pub(crate) async fn validate_reads(
     let injected = &db.participant.injected;
     for (key, require) in required.iter().filter(|_| !injected.has(Bug::OtherLocksBelieved)) {
         let hash = key::hash(key);
-        while let Some(commit) = db.participant.fence_key(hash, key, ts) {
+        while let Some(commit) = db.participant.close_ts_for_key(hash, key, ts) {
             if Arc::ptr_eq(&commit, slot) || injected.has(Bug::ValidationHurries) {
                 break;
             }
@@ -284,7 +284,7 @@ pub(crate) async fn validate_reads(
         check_required(key, &db.read_fenced(hash, key, ts).await?, *require)?;
     }
     for required in spans.iter().filter(|_| !injected.has(Bug::SpansUnchecked)) {
-        fence_span(db, slot, &required.span, ts).await;
+        close_ts_for_span(db, slot, &required.span, ts).await;
         check_span(db, required, ts, is_own).await?;
     }
     Ok(())
@@ -309,10 +309,10 @@ pub(crate) async fn check_span(
 }
 
 /// Nobody commits into the span at or below `ts` any more, except the commit of `slot`.
-pub(crate) async fn fence_span(db: &Arc<TxnDb>, slot: &Arc<CommitSlot>, span: &Span, ts: Ts) {
+pub(crate) async fn close_ts_for_span(db: &Arc<TxnDb>, slot: &Arc<CommitSlot>, span: &Span, ts: Ts) {
     let coverage = key::coverage(span);
     loop {
-        let mut commits = db.participant.fence_span(span, coverage, ts);
+        let mut commits = db.participant.close_ts_for_span(span, coverage, ts);
         commits.retain(|commit| !Arc::ptr_eq(commit, slot));
         if commits.is_empty() {
             return;
@@ -330,17 +330,17 @@ fn first_change(db: &TxnDb, required: &RequiredSpan, upto: Ts) -> Result<Option<
     let unresolved = db.participant.large.unresolved(upto);
     let snapshot = db.backend.snapshot();
     for large in unresolved.iter().filter(|large| large.committed() > Some(after)) {
-        let mut area = AreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
-        while let Some((key, writes)) = area.current() {
+        let mut spill_area = SpillAreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
+        while let Some((key, writes)) = spill_area.current() {
             if net_write(large, writes).is_some_and(|(write, _)| matters(write.row.is_some())) {
                 return Ok(Some(Key::copy_from_slice(key)));
             }
-            area.advance()?;
+            spill_area.advance()?;
         }
     }
     // Nothing has changed where no live row is: the head of a queue.
     let prefix = key::index_prefix(&span.lo);
-    let from = db.participant.dead.behind(prefix, &span.lo, Direction::Forward, after);
+    let from = db.participant.tombstones.behind(prefix, &span.lo, Direction::Forward, after);
     let span = &Span { lo: from.unwrap_or_else(|| span.lo.clone()), hi: span.hi.clone() };
     let mut cursor = Cursor::open(&snapshot, span, Direction::Forward, upto, None, ReadMode::Block)?;
     while let Some((key, ts, row)) = cursor.current()? {
@@ -428,7 +428,7 @@ impl Proposed {
                         Spread::One(route) => self.route = route,
                         Spread::Many(parts) => {
                             let commit = self.commit.take().expect("only its end takes it");
-                            return across::commit(commit, parts).await;
+                            return parallel_commit::commit(commit, parts).await;
                         }
                     }
                 }

@@ -11,7 +11,7 @@ use storage::Ts;
 use storage::engine::{Collected, Direction, Engine as _, Iter as _, ReadMode, Snapshot, Space, Span};
 use storage::mvcc;
 
-use crate::across::{self, Resolver};
+use crate::parallel_commit::{self, Resolver};
 use crate::backend::Backend;
 use crate::cursor::Cursor;
 use crate::gc::{BtreeGc, History};
@@ -60,7 +60,7 @@ impl TxnDb {
         db.restore_safe_point()?;
         // In this order: a commit that is taken back leaves what was there before, also what a large one wrote.
         resolve::recover(&db)?;
-        across::recover(&db)?;
+        parallel_commit::recover(&db)?;
         Ok(db)
     }
 
@@ -154,7 +154,7 @@ impl TxnDb {
     /// `read` runs under a short lock), or in the engine. Never waits.
     pub fn read_cached<R>(&self, key: &[u8], ts: Ts, mut read: impl FnMut(&Bytes) -> R) -> Lookup<R> {
         let hash = key::hash(key);
-        if self.participant.fence_key(hash, key, ts).is_some() {
+        if self.participant.close_ts_for_key(hash, key, ts).is_some() {
             return Lookup::Wait;
         }
         let cached = self.participant.cache.look(hash, key, |newest| match &newest.row {
@@ -178,7 +178,7 @@ impl TxnDb {
     /// The version of `key` that a snapshot at `ts` sees; waits for commits and for the disk.
     pub(crate) async fn read(self: &Arc<Self>, key: &[u8], ts: Ts) -> Result<Newest> {
         let hash = key::hash(key);
-        while let Some(commit) = self.participant.fence_key(hash, key, ts) {
+        while let Some(commit) = self.participant.close_ts_for_key(hash, key, ts) {
             self.await_commit(&commit).await;
         }
         self.read_fenced(hash, key, ts).await
@@ -223,7 +223,7 @@ impl TxnDb {
                 let (db, key) = (self.clone(), key.to_vec());
                 off_thread(move || db.read_engine(hash, &key, ts, ReadMode::Block)).await
             }
-            answer => answer,
+            result => result,
         }
     }
 
@@ -310,7 +310,7 @@ pub(crate) async fn off_thread<T: Send + 'static>(
 ) -> Result<T> {
     match tokio::runtime::Handle::try_current() {
         Ok(runtime) => match runtime.spawn_blocking(work).await {
-            Ok(answer) => answer,
+            Ok(result) => result,
             Err(failed) => Err(Error::Cluster(Box::new(failed))),
         },
         Err(_) => work(),

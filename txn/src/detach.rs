@@ -20,26 +20,26 @@ pub(crate) fn detach(rest: impl Future<Output = ()> + Send + 'static) {
 ///
 /// It begins when it is polled first, and what it holds is held until its end, whoever has gone.
 #[must_use = "nothing happens before it is awaited"]
-pub struct ToTheEnd<T: Send + 'static>(Option<BoxFuture<'static, T>>);
+pub struct Uncancellable<T: Send + 'static>(Option<BoxFuture<'static, T>>);
 
-impl<T: Send + 'static> ToTheEnd<T> {
-    pub fn new(work: impl Future<Output = T> + Send + 'static) -> ToTheEnd<T> {
-        ToTheEnd(Some(work.boxed()))
+impl<T: Send + 'static> Uncancellable<T> {
+    pub fn new(work: impl Future<Output = T> + Send + 'static) -> Uncancellable<T> {
+        Uncancellable(Some(work.boxed()))
     }
 }
 
-impl<T: Send + 'static> Future for ToTheEnd<T> {
+impl<T: Send + 'static> Future for Uncancellable<T> {
     type Output = T;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
         let work = self.0.as_mut().expect("not polled after its end");
-        let answer = futures::ready!(work.poll_unpin(context));
+        let result = futures::ready!(work.poll_unpin(context));
         self.0 = None;
-        Poll::Ready(answer)
+        Poll::Ready(result)
     }
 }
 
-impl<T: Send + 'static> Drop for ToTheEnd<T> {
+impl<T: Send + 'static> Drop for Uncancellable<T> {
     fn drop(&mut self) {
         if let Some(work) = self.0.take() {
             detach(work.map(drop));

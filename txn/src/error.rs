@@ -56,8 +56,8 @@ pub enum Error {
     #[error("this node has lost leadership")]
     LeadershipLost,
     /// The stored serialized state of a detached transaction cannot be read.
-    #[error("damaged image of a prepared transaction")]
-    DamagedImage,
+    #[error("damaged state of a prepared transaction")]
+    DamagedSerializedState,
     #[error("disk full")]
     DiskFull,
     #[error("out of memory")]

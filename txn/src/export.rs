@@ -38,7 +38,7 @@ impl TxnDb {
     /// Waits for the commits in progress up to `ts`, a snapshot or a sealed timestamp, and until large ones are resolved.
     pub async fn export(self: &Arc<Self>, ts: Ts) -> Result<Export> {
         let pin = self.pins.pin(ts);
-        self.view(ts).scan(lasting(), Direction::Forward).fence().await;
+        self.view(ts).scan(lasting(), Direction::Forward).close_timestamp().await;
         while !self.participant.large.unresolved(ts).is_empty() {
             self.check_age(ts)?;
             self.backend.pause(RESOLVE_POLL).await;

@@ -7,7 +7,7 @@
 //! - large transactions, whose versions come by files;
 //! - what has not fitted into `MAX_BYTES`, because nobody took the windows.
 //!
-//! A commit that is taken back (`across`) is written over or deleted before its slot ends, and a window waits for that.
+//! A commit that is taken back (`parallel_commit`) is written over or deleted before its slot ends, and a window waits for that.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use storage::Ts;
 use storage::engine::{Op, Space, Span, WriteBatch};
 use storage::mvcc;
 
-use crate::participant::dead::behind;
+use crate::participant::tombstones::behind;
 use crate::pins::Pin;
 use crate::{Error, Export, Result, TxnDb, key};
 

@@ -1,6 +1,6 @@
-//! Injected bugs for the tests to find: a checker that has never caught anything proves nothing. `testing::zoo` injects one of
+//! Injected bugs for the tests to find: a checker that has never caught anything proves nothing. `testing::injected_bugs` injects one of
 //! them at a time and demands that random transactions show it, `testing::rules` that a script does; those of a cluster are
-//! listed in docs/debugging.md. Outside of the tests none of them exists: there `Planted::has` is `false`, always.
+//! listed in docs/debugging.md. Outside of the tests none of them exists: there `InjectedBug::has` is `false`, always.
 
 /// One thing that the code then does not do. In the order of a transaction's way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +58,7 @@ pub(crate) enum Bug {
     /// What it has written is deleted, though older versions may have gone for it.
     TakenBackVanishes,
     /// A staged commit counts whether or not all its parts are there.
-    WitnessesUncounted,
+    IntentsUncounted,
     /// A committed large transaction is not seen before it is resolved.
     LargeUnseen,
     /// The row cache outlives the commit of a large transaction.
@@ -85,12 +85,12 @@ pub(crate) enum Bug {
 
 /// The injected bug of a node, if there is one.
 #[derive(Default)]
-pub(crate) struct Planted {
+pub(crate) struct InjectedBug {
     #[cfg(test)]
     bug: parking_lot::Mutex<Option<Bug>>,
 }
 
-impl Planted {
+impl InjectedBug {
     #[cfg(not(test))]
     #[inline(always)]
     pub(crate) fn has(&self, _: Bug) -> bool {

@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn a_span_inside_one_index_is_told_from_a_wider_one() {
+    fn a_span_inside_one_index_is_distinguished_from_a_wider_one() {
         let key = |sid: u64, rest: &[u8]| {
             let mut k = storage::key::table_prefix(sid, 0);
             k.extend_from_slice(rest);

@@ -2,16 +2,16 @@
 //!
 //! | entry | space | key | value |
 //! |---|---|---|---|
-//! | spilled write | `Intent` | `0x02 · range · 0x81 · txn id u64 BE · user key · !position u64 BE` | see `area` |
-//! | spilled read | `Intent` | `0x02 · range · 0x81 · txn id u64 BE · 0x01 · user key · !position u64 BE` | see `area` |
-//! | spilled lock | `Intent` | `0x02 · range · 0x81 · txn id u64 BE · 0x02 · user key · !position u64 BE` | see `area` |
+//! | spilled write | `Intent` | `0x02 · range · 0x81 · txn id u64 BE · user key · !position u64 BE` | see `spill_area` |
+//! | spilled read | `Intent` | `0x02 · range · 0x81 · txn id u64 BE · 0x01 · user key · !position u64 BE` | see `spill_area` |
+//! | spilled lock | `Intent` | `0x02 · range · 0x81 · txn id u64 BE · 0x02 · user key · !position u64 BE` | see `spill_area` |
 //! | record | `Data`, at `Ts::ZERO` | `0x02 · range · 0x80 · txn id u64 BE` | see `record` |
 //!
 //! 1. Spilled intents lie in a spill area of their own: nobody but their transaction sees them, whatever
 //!    happens to it. A spill area without a record is removed when the node starts.
 //! 2. Until the end of its transaction a spill area is also its row locks: whoever locks one of these rows waits for the
 //!    transaction (`crate::transaction`). So the locks in memory are given back. A load, whose keys were never
-//!    locked one by one, bulk-locks them before they go to the spill area (`claims`).
+//!    locked one by one, bulk-locks them before they go to the spill area (`bulk_locks`).
 //! 3. Commit (`commit`): fence writers off the keys, validate them, take a timestamp, propose the
 //!    record. When it is applied, all the writes are committed at that timestamp, at once.
 //! 4. From then on readers look into the spill area too, until the resolver (`resolve`) has moved the writes
@@ -22,8 +22,8 @@
 //!
 //! A read costs one load more while no large transaction exists.
 
-pub(crate) mod area;
-pub(crate) mod claims;
+pub(crate) mod spill_area;
+pub(crate) mod bulk_locks;
 pub(crate) mod commit;
 pub(crate) mod files;
 pub(crate) mod record;
@@ -79,7 +79,7 @@ pub(crate) struct Large {
     /// How often `given_back` has fired.
     releases: AtomicU64,
     /// Runs of a load in transit to the spill area.
-    claims: RwLock<Vec<(u64, Arc<Run>)>>,
+    bulk_locks: RwLock<Vec<(u64, Arc<Run>)>>,
 }
 
 /// Where the writes of a large transaction lie.
@@ -149,7 +149,7 @@ impl Large {
             reached: AtomicU64::new(0),
             given_back: Notify::new(),
             releases: AtomicU64::new(0),
-            claims: RwLock::default(),
+            bulk_locks: RwLock::default(),
         })
     }
 
@@ -208,24 +208,24 @@ impl Large {
 
     /// The row locks that the spill area represents, and what will go there.
     pub(crate) fn held(&self, db: &TxnDb, key: &[u8]) -> Result<Modes> {
-        if self.claims(key) {
+        if self.bulk_locks(key) {
             return Ok(LockMode::Update.into());
         }
         let keeps = |position| self.keeps(position);
-        let held = |key: &[u8]| area::held(&db.backend.snapshot(), RANGE, self.id, key, keeps);
+        let held = |key: &[u8]| spill_area::held(&db.backend.snapshot(), RANGE, self.id, key, keeps);
         let written = if self.covers(key) { held(key)? } else { Modes::NONE };
         Ok(match self.lock_indexes.read().contains(key::index_prefix(key)) {
-            true => written.and(held(&[&[area::LOCKS], key].concat())?),
+            true => written.and(held(&[&[spill_area::LOCKS], key].concat())?),
             false => written,
         })
     }
 
-    /// Returns when the transaction has ended, or may have given a row back, since `in_the_way` was last called.
-    pub(crate) async fn let_go(&self, in_the_way: impl Fn() -> Result<bool>) -> Result<()> {
+    /// Returns when the transaction has ended, or may have given a row back, since `blocking` was last called.
+    pub(crate) async fn let_go(&self, blocking: impl Fn() -> Result<bool>) -> Result<()> {
         let given_back = self.given_back.notified();
         futures::pin_mut!(given_back);
         given_back.as_mut().enable();
-        if in_the_way()? {
+        if blocking()? {
             let ended = self.slot.ended();
             futures::pin_mut!(ended);
             futures::future::select(given_back, ended).await;
@@ -319,7 +319,7 @@ fn whole_indexes(indexes: &BTreeSet<Vec<u8>>) -> Vec<Span> {
 pub(crate) struct LargeTxns {
     count: AtomicUsize,
     list: RwLock<Vec<Arc<Large>>>,
-    /// Bulk locks made so far; locked while one is published (`claims`).
+    /// Bulk locks made so far; locked while one is published (`bulk_locks`).
     claimed: Mutex<u64>,
 }
 
@@ -411,7 +411,7 @@ pub(crate) fn newest(
             continue;
         }
         let keeps = |position| large.keeps(position);
-        let found = area::get(snapshot, RANGE, large.id, key, Position(u64::MAX), keeps)?;
+        let found = spill_area::get(snapshot, RANGE, large.id, key, Position(u64::MAX), keeps)?;
         if let Some(write) = found {
             known = Newest { ts: at, tag: large.tag, row: write.row };
         }
@@ -426,7 +426,7 @@ impl Large {
             return Ok(None);
         }
         let keeps = |position| self.keeps(position);
-        Ok(area::get(&db.backend.snapshot(), RANGE, self.id, key, limit, keeps)?)
+        Ok(spill_area::get(&db.backend.snapshot(), RANGE, self.id, key, limit, keeps)?)
     }
 
     fn blocks_at(&self, ts: Ts) -> bool {

@@ -6,14 +6,14 @@
 //! 2. Rows are read through a `ReadView` (`view`): own writes first (`buffer`), then the check for commits in flight
 //!    (`participant::highwater`, `participant::inflight`), then the row cache (`participant::cache`),
 //!    then the engine. Spans are read by a `Scan` (`scan`, over the rows that are `live`) into a `KvBlock`
-//!    (`block`), in `pieces` by several threads, or through the engine's `columnar` copies.
+//!    (`block`), in `key_ranges` by several threads, or through the engine's `columnar` copies.
 //! 3. Rows to change are locked (`lock`): a hint that makes others wait. What was locked is remembered
 //!    as required; under SERIALIZABLE everything that was read is (`reads`). A row that got another key while it was
-//!    waited for is found there (`moves`).
+//!    waited for is found there (`follow_row`).
 //! 4. `put`, `delete` and `insert` go to the write buffer (`buffer`), which knows savepoints.
 //! 5. `commit` (`commit`) latches the keys, validates all that the transaction depends on, takes a
 //!    timestamp, proposes one batch (`backend`), and returns when it is applied. When its keys lie in several
-//!    ranges each gets its part, and all parts count at once (`across`). Temporary tables need no log (`unlogged`).
+//!    ranges each gets its part, and all parts count at once (`parallel_commit`). Temporary tables need no log (`unlogged`).
 //! 6. A transaction that outgrows its buffer spills to the range and commits by one record (`large`).
 //! 7. When no snapshot can see the versions that it covered, they are collected (`gc`).
 //!
@@ -26,7 +26,7 @@
 //! raises the high-water mark, then looks at the commits in progress, then reads; a writer publishes its keys, then takes a
 //! timestamp above the mark.
 
-mod across;
+mod parallel_commit;
 mod backend;
 mod block;
 mod buffer;
@@ -36,7 +36,7 @@ mod columnar;
 mod commit;
 mod cursor;
 mod db;
-mod departures;
+mod key_changes;
 mod detach;
 mod error;
 mod export;
@@ -48,11 +48,11 @@ mod live;
 mod lock;
 mod memory;
 mod metrics;
-mod moves;
+mod follow_row;
 mod options;
 mod ordered;
 mod participant;
-mod pieces;
+mod key_ranges;
 mod pins;
 mod injected;
 mod prepared;
@@ -72,7 +72,7 @@ pub use block::KvBlock;
 pub use bulk::{Load, Run, RunWrite};
 pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};
-pub use detach::ToTheEnd;
+pub use detach::Uncancellable;
 pub use error::{DeadlockEdge, Error, Result};
 pub use export::{Export, lasting};
 pub use feed::{Feed, Window};
@@ -84,7 +84,7 @@ pub use metrics::TxnMetrics;
 pub use options::{Access, Isolation, Limits, TxnOptions};
 pub use participant::Participant;
 pub use participant::changes::Stamp;
-pub use replica::{Fence, Replica};
+pub use replica::{ClosedTimestamp, Replica};
 pub use scan::Scan;
 pub use session::{Holders, LockScope, LockSession};
 pub use storage::engine::{Direction, Span};

@@ -1,5 +1,5 @@
 //! The rows of a span that one snapshot sees. Deleted keys are stepped over, and counted; where many of them lie in a
-//! row, nobody after this reader does it again (`participant::dead`).
+//! row, nobody after this reader does it again (`participant::tombstones`).
 //!
 //! Once a run of deleted keys is long enough to be remembered, the reader announces itself and crosses it again from
 //! its beginning, on a new engine snapshot: only that shows it what was applied before the announcement.
@@ -11,7 +11,7 @@ use storage::engine::{AnySnapshot, Direction, ReadMode, Span};
 
 use crate::cursor::Cursor;
 use crate::key::{self, Coverage};
-use crate::participant::dead::{WORTH, Watch, behind};
+use crate::participant::tombstones::{WORTH, Watch, behind};
 use crate::{Result, TxnDb};
 
 /// Deleted keys between two looks at what others have crossed.
@@ -19,7 +19,7 @@ const LOOK_EVERY: u64 = 16;
 
 /// What a `Live` reads.
 #[derive(Clone)]
-pub(crate) struct Place {
+pub(crate) struct ScanTarget {
     pub(crate) span: Span,
     pub(crate) direction: Direction,
     pub(crate) ts: Ts,
@@ -30,7 +30,7 @@ pub(crate) struct Place {
 pub(crate) struct Live {
     cursor: Cursor,
     db: Arc<TxnDb>,
-    place: Place,
+    place: ScanTarget,
     /// The cursor's current entry has been used.
     passed: bool,
     /// `None`: deleted keys are shown.
@@ -56,7 +56,7 @@ impl Live {
     pub(crate) fn open(
         db: &Arc<TxnDb>,
         snapshot: &AnySnapshot,
-        place: Place,
+        place: ScanTarget,
         after: Option<&[u8]>,
         alone: bool,
     ) -> Result<Live> {
@@ -72,7 +72,7 @@ impl Live {
             (Direction::Reverse, None) => place.span.hi.clone(),
             (Direction::Reverse, Some(after)) => after.to_vec(),
         };
-        let cursor = match db.participant.dead.behind(&run.prefix, &run.from, place.direction, place.ts) {
+        let cursor = match db.participant.tombstones.behind(&run.prefix, &run.from, place.direction, place.ts) {
             None => place.cursor(snapshot, after)?,
             Some(bound) => {
                 run.from = bound;
@@ -96,7 +96,7 @@ impl Live {
         let mut run = self.run.take().unwrap_or_default();
         let mut stepped = 0;
         let crossed = self.cross(&mut run, &mut stepped);
-        self.db.participant.metrics.dead_keys.add(stepped);
+        self.db.participant.metrics.tombstones_skipped.add(stepped);
         // What was crossed before the disk had to be waited for is crossed for good.
         run.end(&self.place);
         run.from.clear();
@@ -113,7 +113,7 @@ impl Live {
             if disturbed {
                 // Somebody writes here: one run ends before this key, another one begins behind it.
                 run.end(&self.place);
-                run.begin_past(key, self.place.direction);
+                run.begin_after(key, self.place.direction);
             } else {
                 run.add(key, self.place.direction);
             }
@@ -162,7 +162,7 @@ impl Live {
     }
 }
 
-impl Place {
+impl ScanTarget {
     /// What is left of the span from a bound on.
     fn rest(&self, bound: &[u8]) -> Span {
         match self.direction {
@@ -181,7 +181,7 @@ impl Place {
 }
 
 impl Run {
-    fn begin_past(&mut self, key: &[u8], direction: Direction) {
+    fn begin_after(&mut self, key: &[u8], direction: Direction) {
         self.from = match direction {
             Direction::Forward => behind(key),
             Direction::Reverse => key.to_vec(),
@@ -201,16 +201,16 @@ impl Run {
     }
 
     /// Where to go on if others have crossed what follows.
-    fn known(&self, db: &TxnDb, place: &Place) -> Option<Vec<u8>> {
-        let dead = &db.participant.dead;
+    fn known(&self, db: &TxnDb, place: &ScanTarget) -> Option<Vec<u8>> {
+        let tombstones = &db.participant.tombstones;
         match place.direction {
-            Direction::Forward => dead.behind(&self.prefix, &self.last, place.direction, place.ts),
-            Direction::Reverse => dead.behind(&self.prefix, &behind(&self.last), place.direction, place.ts),
+            Direction::Forward => tombstones.behind(&self.prefix, &self.last, place.direction, place.ts),
+            Direction::Reverse => tombstones.behind(&self.prefix, &behind(&self.last), place.direction, place.ts),
         }
     }
 
     /// The run is over: if it was announced, the next one to come here need not cross it.
-    fn end(&mut self, place: &Place) {
+    fn end(&mut self, place: &ScanTarget) {
         let keys = std::mem::take(&mut self.keys);
         if let Some(watch) = self.watch.take().filter(|_| keys > 0) {
             let span = match place.direction {

@@ -57,7 +57,7 @@ counters! {
     /// Point reads that missed the row cache.
     cache_misses,
     /// Deleted keys that scans stepped over.
-    dead_keys,
+    tombstones_skipped,
     /// Reads that waited for a commit in progress.
     read_waits,
     /// Bytes of write buffers moved to the range before commit.

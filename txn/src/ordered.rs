@@ -75,7 +75,7 @@ mod tests {
     use storage::mvcc::{TxnTag, Version};
 
     #[test]
-    fn it_answers_what_single_searches_answer() {
+    fn it_returns_what_point_lookups_return() {
         let engine = AnyEngine::from(MemEngine::new());
         let key = |n: u32| [&[3, 1, 0][..], &n.to_be_bytes()].concat();
         let mut batch = WriteBatch::new();

@@ -2,7 +2,7 @@
 //!
 //! Everything here is memory, rebuilt empty when the lease is gained with a floor above every read served before. Per key, in
 //! the order a reader goes: `highwater` (raise), `inflight` (look), `cache` (look), engine. `changes` reports which indexes
-//! changed at all, `dead` which spans hold only tombstones, `ends` how far temporary tables reach.
+//! changed at all, `tombstones` which spans hold only tombstones, `ends` how far temporary tables reach.
 //!
 //! Locks of the read and commit path, all short, sharded by key and never held across a wait:
 //! 1. a shard of `inflight`, then under it (only in `applied`) a shard of `cache`;
@@ -13,7 +13,7 @@
 
 pub(crate) mod cache;
 pub(crate) mod changes;
-pub(crate) mod dead;
+pub(crate) mod tombstones;
 pub(crate) mod ends;
 pub(crate) mod highwater;
 pub(crate) mod inflight;
@@ -32,11 +32,11 @@ use crate::large::{LargeTxns, record};
 use crate::lock::LockTable;
 use crate::memory::Memory;
 use crate::metrics::Metrics;
-use crate::injected::{Bug, Planted};
+use crate::injected::{Bug, InjectedBug};
 use crate::{Key, Limits, Result};
 use cache::{Newest, RowCache};
 use changes::Changes;
-use dead::DeadSpans;
+use tombstones::TombstoneSpans;
 use ends::Ends;
 use highwater::HighWater;
 use inflight::{CommitSlot, InFlight};
@@ -54,7 +54,7 @@ pub struct Participant {
     pub(crate) inflight: InFlight,
     pub(crate) cache: RowCache,
     pub(crate) changes: Changes,
-    pub(crate) dead: DeadSpans,
+    pub(crate) tombstones: TombstoneSpans,
     pub(crate) ends: Ends,
     /// When rows of each index were deleted last, or went to other keys.
     pub(crate) breaks: Changes,
@@ -70,7 +70,7 @@ pub struct Participant {
     applied: AtomicU64,
     /// Snapshots below it may miss versions.
     gc_floor: AtomicU64,
-    pub(crate) injected: Planted,
+    pub(crate) injected: InjectedBug,
 }
 
 impl Participant {
@@ -80,7 +80,7 @@ impl Participant {
             inflight: InFlight::new(),
             cache: RowCache::new(limits.cache_bytes),
             changes: Changes::new(),
-            dead: DeadSpans::new(),
+            tombstones: TombstoneSpans::new(),
             ends: Ends::default(),
             breaks: Changes::new(),
             locks: LockTable::new(),
@@ -92,7 +92,7 @@ impl Participant {
             metrics: Metrics::default(),
             applied: AtomicU64::new(0),
             gc_floor: AtomicU64::new(0),
-            injected: Planted::default(),
+            injected: InjectedBug::default(),
         })
     }
 
@@ -102,8 +102,8 @@ impl Participant {
     pub(crate) fn snapshot_ts(&self) -> Ts {
         let newest = Ts(self.applied.load(SeqCst));
         if self.injected.has(Bug::SnapshotStepsBack) {
-            let under_way = self.inflight.slots_in(&Span { lo: vec![], hi: vec![] }, Coverage::All);
-            return under_way.iter().filter_map(|slot| slot.ts()).map(Ts::prev).fold(newest, Ts::min);
+            let in_flight = self.inflight.slots_in(&Span { lo: vec![], hi: vec![] }, Coverage::All);
+            return in_flight.iter().filter_map(|slot| slot.ts()).map(Ts::prev).fold(newest, Ts::min);
         }
         newest
     }
@@ -117,7 +117,7 @@ impl Participant {
     }
 
     /// Closes `ts` for the key of a point read; returns the commit that it has to wait for.
-    pub(crate) fn fence_key(&self, hash: u64, key: &[u8], ts: Ts) -> Option<Arc<CommitSlot>> {
+    pub(crate) fn close_ts_for_key(&self, hash: u64, key: &[u8], ts: Ts) -> Option<Arc<CommitSlot>> {
         self.highwater.raise_key(hash, ts);
         if self.injected.has(Bug::ReadsPassCommits) {
             return None;
@@ -127,7 +127,7 @@ impl Participant {
     }
 
     /// Closes `ts` for the span of a scan; returns the commits that it has to wait for.
-    pub(crate) fn fence_span(&self, span: &Span, coverage: Coverage, ts: Ts) -> Vec<Arc<CommitSlot>> {
+    pub(crate) fn close_ts_for_span(&self, span: &Span, coverage: Coverage, ts: Ts) -> Vec<Arc<CommitSlot>> {
         self.highwater.raise_span(coverage, ts);
         if self.injected.has(Bug::ScansPassCommits) {
             return Vec::new();
@@ -146,14 +146,14 @@ impl Participant {
         let mut newest = Ts::ZERO;
         let mut erased: Vec<Span> = Vec::new();
         let (mut noted, mut broken) = (Noted::default(), Noted::default());
-        // The engine's change lies before every look at `dead`.
+        // The engine's change lies before every look at `tombstones`.
         fence(SeqCst);
         for op in batch.iter() {
             match op {
                 Op::Put { space: Space::Data, key, value } if key.first() > Some(&LOCAL_BYTE) => {
                     let Ok((key, ts)) = mvcc::split(key) else { continue };
                     noted.add(&self.changes, key, ts);
-                    self.dead.note(key::index_prefix(key), key);
+                    self.tombstones.note(key::index_prefix(key), key);
                     if storage::key::is_unlogged(key) {
                         self.ends.note(key);
                     }
@@ -191,7 +191,7 @@ impl Participant {
         }
         if !erased.is_empty() {
             // Nobody can read them: what others remember of their rows stays true.
-            self.dead.cut(&erased);
+            self.tombstones.cut(&erased);
             self.ends.forget(&erased);
             self.cache.forget(&erased);
         }
@@ -218,7 +218,7 @@ impl Participant {
     /// whatever is remembered of them goes.
     pub(crate) fn forget(&self, spans: &[Span], ts: Ts) {
         self.changes.note_all(ts);
-        self.dead.cut(spans);
+        self.tombstones.cut(spans);
         self.ends.forget(spans);
         self.breaks.note_all(ts);
         self.cache.forget(spans);

@@ -1,7 +1,7 @@
 //! Transactions that outlive their session, for two-phase commit from outside.
 //!
 //! `Transaction::detach` takes a transaction away from its session: it keeps its writes, its locks and what
-//! it requires, and nobody waits for it. `image` is all of that as bytes; whoever stores them can bring the
+//! it requires, and nobody waits for it. `serialized` is all of that as bytes; whoever stores them can bring the
 //! transaction back after a restart with `TxnDb::restore`, before sessions begin. It rolls back as any other, and
 //! commits by `commit_detached`: when that fails nothing has changed.
 //!
@@ -12,7 +12,7 @@
 //! | version | u8: 1, or 2 with reserved reads |
 //! | writes | count u32, each: key bytes, expectation, row |
 //! | expectation | 0: any; 1 · constraint u32: absent; 2 · constraint u32: never |
-//! | row | 0: deleted; 1 · bytes; 2 · the key's `departures`, bytes · one of the former |
+//! | row | 0: deleted; 1 · bytes; 2 · the key's `key_changes`, bytes · one of the former |
 //! | locks | count u32, each: key bytes, modes u16, 0 (of a table) or 1 · requirement |
 //! | required keys | count u32, each: key bytes, requirement |
 //! | requirement | 0: alive; 1 · timestamp u64: unchanged since |
@@ -32,7 +32,7 @@ use crate::participant::inflight::CommitSlot;
 use crate::injected::Bug;
 use crate::reserved::{Footprint, SpanSet, span_of};
 use crate::transaction::{MayChange, Require, RequiredSpan};
-use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions, departures};
+use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions, key_changes};
 
 const VERSION: u8 = 1;
 const VERSION_WITH_READS: u8 = 2;
@@ -106,27 +106,27 @@ impl Transaction {
         Ok(())
     }
 
-    /// Commits a detached transaction, to which more may have been written since its `image`. After an error it is as the
+    /// Commits a detached transaction, to which more may have been written since its `serialized`. After an error it is as the
     /// serialized state has it, and all the time it has held its locks. `Error::OutcomeUnknown`: it may have happened.
-    pub async fn commit_detached(&mut self, image: &[u8]) -> Result<Commit> {
+    pub async fn commit_detached(&mut self, serialized: &[u8]) -> Result<Commit> {
         let outcome = self.commit_here().await;
         if outcome.is_err() {
-            self.forget_area();
-            self.refill(Image::read(image)?);
+            self.forget_spill_area();
+            self.refill(SerializedState::read(serialized)?);
         }
         outcome
     }
 
-    fn refill(&mut self, image: Image) {
+    fn refill(&mut self, serialized: SerializedState) {
         self.buffer = Arc::default();
-        for (key, write) in image.writes {
+        for (key, write) in serialized.writes {
             self.restore_write(key, write);
         }
-        (self.required, self.required_spans) = (image.required, image.required_spans);
+        (self.required, self.required_spans) = (serialized.required, serialized.required_spans);
     }
 
     /// What has to be stored to bring a detached transaction back.
-    pub fn image(&self) -> Vec<u8> {
+    pub fn serialize(&self) -> Vec<u8> {
         let mut out = vec![if self.footprint.is_some() { VERSION_WITH_READS } else { VERSION }];
         let buffer = self.buffer.read();
         push_u32(&mut out, buffer.iter().count());
@@ -138,7 +138,7 @@ impl Transaction {
                 Expect::Absent { constraint } => tagged(&mut out, 1, constraint),
                 Expect::Never { constraint } => tagged(&mut out, 2, constraint),
             }
-            if let Some(list) = departures::of(writes.iter()) {
+            if let Some(list) = key_changes::of(writes.iter()) {
                 out.push(2);
                 push_bytes(&mut out, &list);
             }
@@ -187,13 +187,13 @@ impl Transaction {
 impl TxnDb {
     /// Brings a detached transaction back from its serialized state. To be called before sessions begin: its locks are taken
     /// without waiting.
-    pub fn restore(self: &Arc<Self>, image: &[u8]) -> Result<Transaction> {
-        let mut image = Image::read(image)?;
+    pub fn restore(self: &Arc<Self>, serialized: &[u8]) -> Result<Transaction> {
+        let mut serialized = SerializedState::read(serialized)?;
         let mut txn = self.begin(TxnOptions::default());
         txn.keeps_locks = true;
         // What it requires was seen before the restart; nothing that happened since has been collected.
-        txn.anchor_at(self.gc_safe_point());
-        for (key, modes, require) in std::mem::take(&mut image.locks) {
+        txn.gc_pin_at(self.gc_safe_point());
+        for (key, modes, require) in std::mem::take(&mut serialized.locks) {
             if require.is_none() && self.participant.injected.has(Bug::RestoredWithoutTables) {
                 continue;
             }
@@ -201,8 +201,8 @@ impl TxnDb {
                 return Err(damaged());
             }
         }
-        let reads = image.reads.take();
-        txn.refill(image);
+        let reads = serialized.reads.take();
+        txn.refill(serialized);
         if let Some(reads) = reads {
             txn.reserve(reads)?;
         }
@@ -211,7 +211,7 @@ impl TxnDb {
 }
 
 /// The decoded state of a prepared transaction.
-struct Image {
+struct SerializedState {
     writes: Vec<(Key, Write)>,
     locks: Vec<(Key, Modes, Option<Require>)>,
     required: Vec<(Key, Require)>,
@@ -219,14 +219,14 @@ struct Image {
     reads: Option<Vec<Span>>,
 }
 
-impl Image {
-    fn read(image: &[u8]) -> Result<Image> {
-        let mut reader = Reader { rest: image };
+impl SerializedState {
+    fn read(serialized: &[u8]) -> Result<SerializedState> {
+        let mut reader = StateReader { rest: serialized };
         let version = reader.u8()?;
         if !matches!(version, VERSION | VERSION_WITH_READS) {
             return Err(damaged());
         }
-        let image = Image {
+        let serialized = SerializedState {
             writes: reader.each(|reader| {
                 let key = reader.key()?;
                 let expect = match reader.u8()? {
@@ -235,12 +235,12 @@ impl Image {
                     2 => Expect::Never { constraint: reader.u32()? },
                     _ => return Err(damaged()),
                 };
-                let (mut departures, mut kind) = (None, reader.u8()?);
+                let (mut key_changes, mut kind) = (None, reader.u8()?);
                 if kind == 2 {
-                    (departures, kind) = (Some(Box::new(reader.key()?)), reader.u8()?);
+                    (key_changes, kind) = (Some(Box::new(reader.key()?)), reader.u8()?);
                 }
                 let row = if kind == 0 { None } else { Some(Bytes::copy_from_slice(reader.bytes()?)) };
-                Ok((key, Write { at: Position::default(), row, expect, departures }))
+                Ok((key, Write { at: Position::default(), row, expect, key_changes }))
             })?,
             locks: reader.each(|reader| {
                 let (key, modes) = (reader.key()?, Modes::from_bits(reader.u16()?));
@@ -251,14 +251,14 @@ impl Image {
                 let span = reader.span()?;
                 Ok(RequiredSpan { span, since: Ts(reader.u64()?), may_change: MayChange::Nothing })
             })?,
-            reads: (version == VERSION_WITH_READS).then(|| reader.each(Reader::span)).transpose()?,
+            reads: (version == VERSION_WITH_READS).then(|| reader.each(StateReader::span)).transpose()?,
         };
-        if reader.rest.is_empty() { Ok(image) } else { Err(damaged()) }
+        if reader.rest.is_empty() { Ok(serialized) } else { Err(damaged()) }
     }
 }
 
 fn damaged() -> Error {
-    Error::DamagedImage
+    Error::DamagedSerializedState
 }
 
 fn push_u32(out: &mut Vec<u8>, count: usize) {
@@ -285,11 +285,11 @@ fn push_require(out: &mut Vec<u8>, require: Require) {
     }
 }
 
-struct Reader<'a> {
+struct StateReader<'a> {
     rest: &'a [u8],
 }
 
-impl Reader<'_> {
+impl StateReader<'_> {
     fn take<const N: usize>(&mut self) -> Result<[u8; N]> {
         let (head, rest) = self.rest.split_first_chunk::<N>().ok_or_else(damaged)?;
         self.rest = rest;
@@ -373,12 +373,12 @@ mod tests {
         txn.insert(key("d"), Bytes::from_static(b"2"), 9);
         block_on(txn.verify()).unwrap();
         txn.detach();
-        let image = txn.image();
+        let serialized = txn.serialize();
         drop(txn);
 
         let (_, db) = TestNode::restart(node.engine.clone(), &limits, node.last_ts());
-        let txn = db.restore(&image).unwrap();
-        assert_eq!(txn.image(), image);
+        let txn = db.restore(&serialized).unwrap();
+        assert_eq!(txn.serialize(), serialized);
         let mut other = db.begin(TxnOptions::default());
         let rejected = block_on(other.lock(&[key("b")], LockMode::Share, WaitPolicy::NoWait));
         assert!(matches!(rejected, Err(Error::LockNotAvailable { .. })));
@@ -411,12 +411,12 @@ mod tests {
         let mut txn = reads_and_writes(&db, "a", "b");
         block_on(txn.verify()).unwrap();
         txn.detach();
-        let image = txn.image();
-        assert!(image[0] == 2 && image.ends_with(&[1, 0, 0, 0, 1, 0, 0, 0, b'a', 2, 0, 0, 0, b'a', 0]));
+        let serialized = txn.serialize();
+        assert!(serialized[0] == 2 && serialized.ends_with(&[1, 0, 0, 0, 1, 0, 0, 0, b'a', 2, 0, 0, 0, b'a', 0]));
         drop(txn);
 
         let (_, db) = TestNode::restart(node.engine.clone(), &limits, node.last_ts());
-        let txn = db.restore(&image).unwrap();
+        let txn = db.restore(&serialized).unwrap();
         assert!(matches!(
             block_on(reads_and_writes(&db, "b", "a").commit()),
             Err(Error::ReadConflict { .. })
@@ -434,7 +434,7 @@ mod tests {
 
     /// The picture in the module's header, byte by byte.
     #[test]
-    fn the_image_is_as_documented() {
+    fn the_serialized_state_is_as_documented() {
         let (_, db) = TestNode::start(&Limits::default());
         let mut txn = db.begin(TxnOptions::default());
         txn.insert(key("k"), Bytes::from_static(b"xy"), 7);
@@ -447,7 +447,7 @@ mod tests {
             &[1, 0, 0, 0, 1, 0, 0, 0, b'r', 1, 3, 0, 0, 0, 0, 0, 0, 0],
             &[1, 0, 0, 0, 1, 0, 0, 0, b's', 0, 0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0],
         ];
-        assert_eq!(txn.image(), expected.concat());
-        assert!(matches!(db.restore(&expected.concat()[..9]), Err(Error::DamagedImage)));
+        assert_eq!(txn.serialize(), expected.concat());
+        assert!(matches!(db.restore(&expected.concat()[..9]), Err(Error::DamagedSerializedState)));
     }
 }

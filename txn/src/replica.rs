@@ -1,6 +1,6 @@
 //! Follower reads: a node reads its own engine, at a timestamp that the leader has closed.
 //!
-//! 1. The leader makes a `Fence` (`fence`): nothing commits at or below its snapshot any more, and all that has lies
+//! 1. The leader makes a `ClosedTimestamp` (`closed_ts`): nothing commits at or below its snapshot any more, and all that has lies
 //!    within its applied indexes. It pins the snapshot for as long as the follower reads.
 //! 2. The follower waits until it has applied its logs up to the applied indexes, and `Replica::applied` has heard of it.
 //! 3. `Replica::admit`, then reads through `Replica::db` as anywhere else. None of them waits: there are no commits under
@@ -9,9 +9,9 @@
 //! Nothing is recovered, collected or proposed (`backend`): what looks left over may be the leader's work in hand.
 
 mod backend;
-mod fence;
+mod closed_ts;
 
-pub use fence::Fence;
+pub use closed_ts::ClosedTimestamp;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
@@ -103,23 +103,23 @@ impl Replica {
     }
 
     /// Lets readers in at the snapshot of a closed timestamp whose applied indexes have been reached.
-    pub fn admit(&self, fence: &Fence) -> Result<()> {
+    pub fn admit(&self, closed_ts: &ClosedTimestamp) -> Result<()> {
         let mut unheard = self.unheard.lock();
         if unheard.below.is_none() {
             let within = match unheard.within.take() {
                 Some(within) => within,
                 None => self.db.backend.engine().ranges()?,
             };
-            unheard.below = fence.covers(&within).then_some(fence.horizon);
+            unheard.below = closed_ts.covers(&within).then_some(closed_ts.horizon);
             unheard.within = Some(within);
         }
         let is_passed = unheard.below.is_some() && unheard.noted >= unheard.below
             || self.db.participant.injected.has(Bug::ReplicaStartsInformed);
-        if !is_passed && unheard.noted < Some(fence.ts) {
-            self.db.participant.changes.note_all(fence.ts);
-            unheard.noted = Some(fence.ts);
+        if !is_passed && unheard.noted < Some(closed_ts.ts) {
+            self.db.participant.changes.note_all(closed_ts.ts);
+            unheard.noted = Some(closed_ts.ts);
         }
-        self.db.check_age(fence.ts)
+        self.db.check_age(closed_ts.ts)
     }
 
     /// Takes up the safe point that the log has brought, and gives back the disk space of what batches have removed.

@@ -18,8 +18,8 @@ use storage::engine::{Direction, ReadMode, Span};
 use crate::buffer::Position;
 use crate::db::off_thread;
 use crate::large::Large;
-use crate::large::area::AreaCursor;
-use crate::live::{Live, Place};
+use crate::large::spill_area::SpillAreaCursor;
+use crate::live::{Live, ScanTarget};
 use crate::participant::RANGE;
 use crate::pins::Pin;
 use crate::reads::{ReadSet, SpanRead};
@@ -45,7 +45,7 @@ struct Core {
     base: Option<Live>,
     /// Whether `base` may wait for the disk.
     mode: ReadMode,
-    areas: Vec<Area>,
+    spill_areas: Vec<SpillArea>,
     opened: Instant,
     own: Option<OwnWrites>,
     /// The last key that was delivered or skipped.
@@ -65,13 +65,13 @@ struct OwnWrites {
 }
 
 /// The spill area of a large transaction that the scan sees.
-struct Area {
-    cursor: AreaCursor,
+struct SpillArea {
+    cursor: SpillAreaCursor,
     large: Arc<Large>,
-    source: Source,
+    source: VersionSource,
 }
 
-enum Source {
+enum VersionSource {
     /// The scan's own transaction, below a position.
     Own(Position),
     /// Another one, committed and not resolved.
@@ -95,7 +95,7 @@ impl Scan {
             direction,
             base: None,
             mode: ReadMode::Block,
-            areas: Vec::new(),
+            spill_areas: Vec::new(),
             opened: Instant::now(),
             own,
             last: None,
@@ -107,11 +107,11 @@ impl Scan {
     /// Replaces `out` by the next pairs, up to `max_rows`, and as soon as they have `max_bytes`.
     /// `false`: the scan is over and `out` is empty. After an error the scan is over, too.
     pub async fn next_block(&mut self, max_rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<bool> {
-        self.fence().await;
+        self.close_timestamp().await;
         if std::mem::replace(&mut self.first, false) {
             match self.fill(ReadMode::CacheOnly, max_rows, max_bytes, out) {
                 Err(Error::Storage(storage::Error::WouldBlock)) => {}
-                answer => return answer,
+                result => return result,
             }
         }
         let Some(mut core) = self.core.take() else {
@@ -129,11 +129,11 @@ impl Scan {
         Ok(!out.is_empty())
     }
 
-    /// As `next_block`, for a thread that may wait for the disk; await `fence` before the first one when
+    /// As `next_block`, for a thread that may wait for the disk; await `close_timestamp` before the first one when
     /// the thread belongs to a runtime.
     pub fn next_block_blocking(&mut self, rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<bool> {
         if !self.fenced {
-            futures::executor::block_on(self.fence());
+            futures::executor::block_on(self.close_timestamp());
         }
         self.first = false;
         self.fill(ReadMode::Block, rows, max_bytes, out)
@@ -154,14 +154,14 @@ impl Scan {
     }
 
     /// Waits for the commits in progress that the scan must see. `next_block` does it by itself.
-    pub async fn fence(&mut self) {
+    pub async fn close_timestamp(&mut self) {
         let Some(core) = &self.core else { return };
         if std::mem::replace(&mut self.fenced, true) {
             return;
         }
         let coverage = key::coverage(&core.span);
         loop {
-            let commits = core.db.participant.fence_span(&core.span, coverage, core.pin.ts());
+            let commits = core.db.participant.close_ts_for_span(&core.span, coverage, core.pin.ts());
             if commits.is_empty() {
                 return;
             }
@@ -224,34 +224,34 @@ impl Core {
             own.generation = own.overlay.buffer.read().generation();
         }
         // The list before the snapshot: what is resolved in between is in the data space.
-        let mut sources: Vec<(Arc<Large>, Source)> = Vec::new();
+        let mut sources: Vec<(Arc<Large>, VersionSource)> = Vec::new();
         for large in self.db.participant.large.unresolved(ts) {
             let at = large.committed().expect("unresolved ones are committed");
-            sources.push((large, Source::Committed(at)));
+            sources.push((large, VersionSource::Committed(at)));
         }
         if let Some(OwnWrites { overlay: Overlay { large, limit, .. }, .. }) = &self.own
             && let Some(large) = large.get()
         {
-            sources.push((large.clone(), Source::Own(*limit)));
+            sources.push((large.clone(), VersionSource::Own(*limit)));
         }
         let snapshot = self.db.backend.snapshot();
-        self.areas.clear();
+        self.spill_areas.clear();
         for (large, source) in sources.into_iter().filter(|(large, _)| large.touches(&self.span)) {
             if self.mode == ReadMode::CacheOnly {
                 return Err(storage::Error::WouldBlock.into());
             }
-            let cursor = AreaCursor::open(&snapshot, RANGE, large.id, &self.span, self.direction, after)?;
-            self.areas.push(Area { cursor, large, source });
+            let cursor = SpillAreaCursor::open(&snapshot, RANGE, large.id, &self.span, self.direction, after)?;
+            self.spill_areas.push(SpillArea { cursor, large, source });
         }
-        let place = Place { span: self.span.clone(), direction: self.direction, ts, mode: self.mode };
-        self.base = Some(Live::open(&self.db, &snapshot, place, after, self.areas.is_empty())?);
+        let place = ScanTarget { span: self.span.clone(), direction: self.direction, ts, mode: self.mode };
+        self.base = Some(Live::open(&self.db, &snapshot, place, after, self.spill_areas.is_empty())?);
         self.opened = Instant::now();
         Ok(())
     }
 
     /// Delivers or skips one key; `false` at the end.
     fn step(&mut self, out: &mut KvBlock) -> Result<bool> {
-        if self.own.is_some() || !self.areas.is_empty() {
+        if self.own.is_some() || !self.spill_areas.is_empty() {
             return self.merge_step(out);
         }
         let base = self.base.as_mut().expect("opened before the first step");
@@ -282,26 +282,26 @@ impl Core {
             (newest, row) = (ts, version.map(Bytes::copy_from_slice));
             base.pass();
         }
-        let mut own_area: Option<Option<Bytes>> = None;
-        for area in &mut self.areas {
-            let Some((at, writes)) = area.cursor.current() else { continue };
+        let mut own_spill_area: Option<Option<Bytes>> = None;
+        for spill_area in &mut self.spill_areas {
+            let Some((at, writes)) = spill_area.cursor.current() else { continue };
             if at != &key[..] {
                 continue;
             }
             let seen =
-                |limit: Position| writes.iter().find(|s| s.write.at < limit && area.large.keeps(s.write.at));
-            match area.source {
-                Source::Own(limit) => own_area = seen(limit).map(|spilled| spilled.write.row.clone()),
-                Source::Committed(ts) => {
+                |limit: Position| writes.iter().find(|s| s.write.at < limit && spill_area.large.keeps(s.write.at));
+            match spill_area.source {
+                VersionSource::Own(limit) => own_spill_area = seen(limit).map(|spilled| spilled.write.row.clone()),
+                VersionSource::Committed(ts) => {
                     if let Some(spilled) = seen(Position(u64::MAX)).filter(|_| ts > newest) {
                         (newest, row) = (ts, spilled.write.row.clone());
                     }
                 }
             }
-            area.cursor.advance()?;
+            spill_area.cursor.advance()?;
         }
         let page = self.own.as_mut().and_then(|own| own.take(&key));
-        if let Some(row) = page.or(own_area).unwrap_or(row) {
+        if let Some(row) = page.or(own_spill_area).unwrap_or(row) {
             out.push(&key, &row);
         }
         self.last = Some(key);
@@ -312,9 +312,9 @@ impl Core {
     fn next_key(&mut self) -> Option<Vec<u8>> {
         let direction = self.direction;
         let mut next: Option<&[u8]> = self.base.as_ref().and_then(Live::key);
-        let areas = self.areas.iter().filter_map(|area| area.cursor.current().map(|(key, _)| key));
+        let spill_areas = self.spill_areas.iter().filter_map(|spill_area| spill_area.cursor.current().map(|(key, _)| key));
         let own = self.own.as_mut().and_then(|own| own.peek(&self.span, direction)).map(|key| &key[..]);
-        for key in areas.chain(own) {
+        for key in spill_areas.chain(own) {
             let earlier = next.is_none_or(|next| match direction {
                 Direction::Forward => key < next,
                 Direction::Reverse => key > next,

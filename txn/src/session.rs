@@ -150,7 +150,7 @@ impl LockSession {
     }
 
     /// Whether ACCESS EXCLUSIVE locks are held or requested anywhere: a reader has to lock its table then.
-    pub fn must_ask(&self) -> bool {
+    pub fn must_lock_tables(&self) -> bool {
         self.db.participant.locks.has_exclusions()
     }
 

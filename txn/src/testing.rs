@@ -4,12 +4,12 @@
 mod btree_gc;
 mod clock;
 mod crashes;
-mod dead;
+mod tombstones;
 mod follower;
 mod gc;
 mod holders;
 mod index;
-mod lives;
+mod restart_simulation;
 mod machine;
 mod model;
 mod ranges;
@@ -19,7 +19,7 @@ mod restart;
 mod rules;
 mod scripts;
 mod unlogged;
-mod zoo;
+mod injected_bugs;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -42,7 +42,7 @@ use crate::backend::{Backend, Proposed, Rejected};
 use crate::participant::RANGE;
 use crate::{Error, Key, Limits, Participant, Result, TxnDb};
 
-type Answer = oneshot::Sender<Result<(), Rejected>>;
+type ReplySender = oneshot::Sender<Result<(), Rejected>>;
 
 /// A batch as a follower gets it.
 type Entry = (RangeId, WriteBatch, ApplyState);
@@ -69,7 +69,7 @@ pub(crate) struct TestNode {
     late_ts: Mutex<Option<Ts>>,
     applied: AtomicU64,
     hold: AtomicBool,
-    queue: Mutex<VecDeque<(RangeId, WriteBatch, Answer)>>,
+    queue: Mutex<VecDeque<(RangeId, WriteBatch, ReplySender)>>,
     ranges: Ranges,
     jobs: Mutex<VecDeque<Box<dyn FnOnce() + Send>>>,
     /// Proposals that still get through before the node dies.
@@ -145,9 +145,9 @@ impl TestNode {
 
     /// Applies the oldest held proposal.
     pub(crate) fn apply_next(&self) -> bool {
-        let Some((range, batch, answer)) = self.queue.lock().pop_front() else { return false };
+        let Some((range, batch, result)) = self.queue.lock().pop_front() else { return false };
         self.apply(range, &batch);
-        let _ = answer.send(Ok(()));
+        let _ = result.send(Ok(()));
         true
     }
 
@@ -159,7 +159,7 @@ impl TestNode {
             batch.iter().all(|op| matches!(op, Op::Put { space: Space::Data, key, .. } if key[0] > 2))
         };
         // Ranges do not wait for each other.
-        let free = |(range, batch, _): &(RangeId, WriteBatch, Answer)| {
+        let free = |(range, batch, _): &(RangeId, WriteBatch, ReplySender)| {
             let mut before = queue.iter().take(n).filter(|(other, ..)| other == range);
             before.all(|(_, other, _)| plain(other) && plain(batch))
         };
@@ -167,17 +167,17 @@ impl TestNode {
             drop(queue);
             return self.apply_next();
         }
-        let Some((range, batch, answer)) = queue.remove(n) else { return false };
+        let Some((range, batch, result)) = queue.remove(n) else { return false };
         drop(queue);
         self.apply(range, &batch);
-        let _ = answer.send(Ok(()));
+        let _ = result.send(Ok(()));
         true
     }
 
     /// Rejects the oldest held proposal.
     pub(crate) fn reject_next(&self) -> bool {
-        let Some((.., answer)) = self.queue.lock().pop_front() else { return false };
-        let _ = answer.send(Err(Rejected::Not(Error::DiskFull)));
+        let Some((.., result)) = self.queue.lock().pop_front() else { return false };
+        let _ = result.send(Err(Rejected::Not(Error::DiskFull)));
         true
     }
 
@@ -284,8 +284,8 @@ impl Backend for TestNode {
             self.apply(range, &batch);
             return futures::future::ready(Ok(())).boxed();
         }
-        let (answer, outcome) = oneshot::channel();
-        self.queue.lock().push_back((range, batch, answer));
+        let (result, outcome) = oneshot::channel();
+        self.queue.lock().push_back((range, batch, result));
         outcome.map(|o| o.unwrap_or(Err(Rejected::Unknown(Error::OutcomeUnknown)))).boxed()
     }
 

@@ -1,15 +1,15 @@
 //! The handle that sql holds: reads, buffered writes, savepoints, the end. `locks` takes and gives back those of
-//! rows and tables, `required` keeps what has to hold at the commit, `moving` says what of them a spill takes along; `snapshot`: reading at another one than now;
+//! rows and tables, `required` keeps what has to hold at the commit, `spilled_locks` says what of them a spill takes along; `snapshot`: reading at another one than now;
 //! `tag`: what its versions are marked with.
 
 mod locks;
-mod moving;
+mod spilled_locks;
 mod required;
 mod snapshot;
 mod tag;
 
 pub use locks::Locked;
-pub(crate) use moving::Hold;
+pub(crate) use spilled_locks::Hold;
 pub(crate) use required::{MayChange, Require, RequiredSpan};
 
 use crate::reserved::Footprint;
@@ -92,7 +92,7 @@ pub struct Transaction {
     pub(crate) decided: bool,
     /// Keeps what has happened since the first required read: a key that was deleted and collected would
     /// pass for one that never changed.
-    anchor: Option<Pin>,
+    gc_pin: Option<Pin>,
     memory: Share,
     /// From many locks on: most transactions have few.
     memory_of_locks: Option<Share>,
@@ -113,7 +113,7 @@ impl Transaction {
     pub(crate) fn new(db: Arc<TxnDb>, id: TxnId, options: TxnOptions) -> Transaction {
         let memory = db.participant.memory.share();
         Transaction {
-            anchor: None,
+            gc_pin: None,
             memory,
             memory_of_locks: None,
             keeps_locks: false,
@@ -443,15 +443,15 @@ impl Transaction {
         self.memory_of_locks.get_or_insert_with(|| memory.share()).set(self.locks.len() * LOCK_BYTES)
     }
 
-    fn anchor(&mut self) {
-        if self.anchor.is_none() {
-            self.anchor_at(self.statement_ts());
+    fn gc_pin(&mut self) {
+        if self.gc_pin.is_none() {
+            self.gc_pin_at(self.statement_ts());
         }
     }
 
     /// From now on nothing goes that happened after `ts`.
-    pub(crate) fn anchor_at(&mut self, ts: Ts) {
-        self.anchor = Some(self.db.pins.pin(ts));
+    pub(crate) fn gc_pin_at(&mut self, ts: Ts) {
+        self.gc_pin = Some(self.db.pins.pin(ts));
     }
 
     fn injected(&self, bug: Bug) -> bool {
@@ -485,12 +485,12 @@ impl Transaction {
     }
 
     /// The spill area of a commit that has failed means nothing.
-    pub(crate) fn forget_area(&mut self) {
-        self.give_up_area();
+    pub(crate) fn forget_spill_area(&mut self) {
+        self.give_up_spill_area();
         (self.large, self.decided) = (Arc::default(), false);
     }
 
-    fn give_up_area(&self) {
+    fn give_up_spill_area(&self) {
         if let Some(large) = self.large.get().filter(|_| !self.decided) {
             resolve::give_up(&self.db, large);
             resolve::finish_later(&self.db, large);
@@ -499,7 +499,7 @@ impl Transaction {
 
     pub(crate) fn restore_write(&mut self, key: Key, write: Write) {
         self.has_writes = true;
-        self.buffer.write().restore(key, write.row, write.expect, write.departures);
+        self.buffer.write().restore(key, write.row, write.expect, write.key_changes);
     }
 }
 
@@ -511,7 +511,7 @@ impl Drop for Transaction {
         if let Some(footprint) = &self.footprint {
             self.db.reserved.release(footprint);
         }
-        self.give_up_area();
+        self.give_up_spill_area();
         self.release_locks(0);
     }
 }

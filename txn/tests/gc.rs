@@ -35,7 +35,7 @@ fn disk_bytes(dir: &Path) -> u64 {
 }
 
 /// Writes every row in each round; returns the size of the data directory.
-async fn changed_again_and_again(collect: bool) -> u64 {
+async fn changed_repeatedly(collect: bool) -> u64 {
     let dir = tempfile::tempdir().unwrap();
     let limits = Limits { gc_ttl: Duration::ZERO, gc_bytes: 1 << 20, ..Limits::default() };
     let (node, db) = start(dir.path(), &limits);
@@ -63,7 +63,7 @@ async fn changed_again_and_again(collect: bool) -> u64 {
 #[tokio::test]
 async fn the_disk_holds_what_is_there_and_not_what_was() {
     let live = u64::from(ROWS) * ROW_BYTES as u64;
-    let (kept, collected) = (changed_again_and_again(false).await, changed_again_and_again(true).await);
+    let (kept, collected) = (changed_repeatedly(false).await, changed_repeatedly(true).await);
     eprintln!("{live} bytes live; {kept} on the disk without collection, {collected} with it");
     assert!(kept > ROUNDS * live * 8 / 10, "nothing goes by itself");
     assert!(collected < 30 * live, "{collected} bytes for {live}");

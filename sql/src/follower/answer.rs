@@ -16,7 +16,7 @@ use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tokio::sync::mpsc;
-use txn::{Access, Fence, Isolation, TxnOptions};
+use txn::{Access, ClosedTimestamp, Isolation, TxnOptions};
 
 /// Bytes of rows in one message, but for its last row.
 const MESSAGE_BYTES: usize = 64 << 10;
@@ -47,7 +47,7 @@ pub(super) struct Answer {
     pub(super) shared: Arc<Shared>,
     pub(super) node: Arc<SqlNode>,
     pub(super) request: Request,
-    pub(super) fence: Fence,
+    pub(super) closed_ts: ClosedTimestamp,
     /// What the replica said before the closed timestamp was waited for.
     pub(super) replacements: u64,
     pub(super) cancel: CancelToken,
@@ -64,8 +64,8 @@ pub(super) struct Ended {
 impl Answer {
     /// An error is this node's, not the statement's.
     pub(super) async fn give(self, params: Vec<Datum>, remembered: Option<Remembered>) -> Result<Ended> {
-        let Answer { shared, node, request, fence, .. } = &self;
-        let catalog = shared.definitions.of(node, request, fence, || self.check_sound()).await?;
+        let Answer { shared, node, request, closed_ts, .. } = &self;
+        let catalog = shared.definitions.of(node, request, closed_ts, || self.check_sound()).await?;
         let mut remembered = match remembered.filter(|known| known.context == request.context) {
             Some(known) => known,
             None => {
@@ -91,7 +91,7 @@ impl Answer {
     async fn run(&self, plan: &Arc<Plan>, params: Vec<Datum>, info: &Arc<SessionInfo>) -> Result<Vec<u8>> {
         let options = TxnOptions { isolation: Isolation::RepeatableRead, access: Access::ReadOnly };
         let mut txn = TxnHandle::new(options, plan.catalog.clone(), info.locks.clone());
-        txn.read_at(&self.node, self.fence.ts)?;
+        txn.read_at(&self.node, self.closed_ts.ts)?;
         let mut execution = dispatch::start(plan, params);
         loop {
             let (mut rows, mut notices) = (Rows::default(), vec![]);

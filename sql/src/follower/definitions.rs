@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use storage::Ts;
 use tokio::sync::Mutex;
-use txn::Fence;
+use txn::ClosedTimestamp;
 
 /// Versions of the catalog that are cached: transactions that began before a change go on with theirs.
 const MAX_VERSIONS: usize = 3;
@@ -33,7 +33,7 @@ impl Definitions {
         &self,
         node: &SqlNode,
         request: &Request,
-        fence: &Fence,
+        closed_ts: &ClosedTimestamp,
         is_sound: impl Fn() -> Result<()>,
     ) -> Result<Arc<CatalogSnapshot>> {
         let (version, mut loaded) = (request.context.catalog, self.0.lock().await);
@@ -49,7 +49,7 @@ impl Definitions {
         let statistics = Some((version, request.snapshot.statistics));
         if loaded.statistics < statistics {
             // The newest there are: no result depends on them.
-            node.statistics.reload(&node.db.view(fence.horizon)).await?;
+            node.statistics.reload(&node.db.view(closed_ts.horizon)).await?;
             loaded.statistics = statistics;
         }
         let found = loaded.catalogs.iter().find(|(known, _)| *known == version);

@@ -30,7 +30,7 @@ const ALIVE_EVERY: Duration = Duration::from_millis(200);
 const IDLE: Duration = Duration::from_secs(60);
 
 /// How far the log of each range has to be applied.
-pub type Marks = Vec<(RangeId, ApplyState)>;
+pub type AppliedIndexes = Vec<(RangeId, ApplyState)>;
 
 /// Runs the leader's queries on this node. It writes nothing.
 pub struct Reader {
@@ -90,7 +90,7 @@ impl Reader {
     ///
     /// `reach` ends with `true` when this node has applied that far and `Replica::applied` has heard of it. It is dropped
     /// if it takes long.
-    pub async fn serve(&self, mut stream: impl Stream, reach: impl Fn(Marks) -> BoxFuture<'static, bool>) {
+    pub async fn serve(&self, mut stream: impl Stream, reach: impl Fn(AppliedIndexes) -> BoxFuture<'static, bool>) {
         let (mut inbox, mut remembered) = (Inbox::default(), None);
         while let Ok((wire::QUERY, body)) = inbox.next(&mut stream, IDLE).await {
             let answered = match self.begin(body, &reach, remembered.take()).await {
@@ -115,19 +115,19 @@ impl Reader {
     async fn begin(
         &self,
         body: Bytes,
-        reach: impl Fn(Marks) -> BoxFuture<'static, bool>,
+        reach: impl Fn(AppliedIndexes) -> BoxFuture<'static, bool>,
         remembered: Option<Remembered>,
     ) -> Result<Running> {
         let (request, params) = Request::read(body)?;
-        let (replica, fence) = (&self.shared.replica, request.snapshot.fence());
+        let (replica, closed_ts) = (&self.shared.replica, request.snapshot.close_timestamp());
         let replacements = replica.replacements();
-        if timeout(CATCH_UP, reach(fence.marks.clone())).await != Ok(true) {
+        if timeout(CATCH_UP, reach(closed_ts.applied_indexes.clone())).await != Ok(true) {
             return Err(broken("the follower is behind"));
         }
-        replica.admit(&fence).map_err(txn_error)?;
+        replica.admit(&closed_ts).map_err(txn_error)?;
         let (node, cancel, (out, messages)) = (self.node()?, CancelToken::default(), mpsc::channel(1));
         let (shared, stop) = (self.shared.clone(), cancel.clone());
-        let answer = Answer { shared, node: node.clone(), request, fence, replacements, cancel: stop, out };
+        let answer = Answer { shared, node: node.clone(), request, closed_ts, replacements, cancel: stop, out };
         Ok(Running { task: node.engine.spawn(answer.give(params, remembered))?, messages, cancel })
     }
 

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 use storage::Ts;
 use storage::engine::{ApplyState, RangeId};
-use txn::Fence;
+use txn::ClosedTimestamp;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -61,7 +61,7 @@ pub(super) struct Transaction {
 pub(super) struct Snapshot {
     ts: u64,
     /// Range, index, term.
-    marks: Vec<(u64, u64, u64)>,
+    #[serde(rename = "marks")] applied_indexes: Vec<(u64, u64, u64)>,
     horizon: u64,
     /// At this timestamp the rows of the catalog entries are those of `Context::catalog`.
     pub(super) catalog_at: u64,
@@ -159,13 +159,13 @@ impl Transaction {
 }
 
 impl Snapshot {
-    pub(super) fn of(fence: &Fence, catalog_at: Ts, statistics: u64) -> Snapshot {
-        let marks = fence.marks.iter().map(|(range, state)| (range.0, state.applied, state.term)).collect();
-        Snapshot { ts: fence.ts.0, marks, horizon: fence.horizon.0, catalog_at: catalog_at.0, statistics }
+    pub(super) fn of(closed_ts: &ClosedTimestamp, catalog_at: Ts, statistics: u64) -> Snapshot {
+        let applied_indexes = closed_ts.applied_indexes.iter().map(|(range, state)| (range.0, state.applied, state.term)).collect();
+        Snapshot { ts: closed_ts.ts.0, applied_indexes, horizon: closed_ts.horizon.0, catalog_at: catalog_at.0, statistics }
     }
 
-    pub(super) fn fence(&self) -> Fence {
+    pub(super) fn close_timestamp(&self) -> ClosedTimestamp {
         let mark = |&(range, applied, term)| (RangeId(range), ApplyState { applied, term });
-        Fence { ts: Ts(self.ts), marks: self.marks.iter().map(mark).collect(), horizon: Ts(self.horizon) }
+        ClosedTimestamp { ts: Ts(self.ts), applied_indexes: self.applied_indexes.iter().map(mark).collect(), horizon: Ts(self.horizon) }
     }
 }

@@ -65,7 +65,7 @@ enum InHand {
 /// Sends a query to a follower and waits for the beginning of its response. `None`: no follower can, and nothing has happened.
 pub(crate) async fn ship(shipment: Shipment<'_>, cx: &mut ExecContext<'_>) -> Result<Option<Shipped>> {
     let method = method_of(shipment.plan);
-    let Some((snapshot, fenced)) = fence(&shipment, method, cx).await? else { return Ok(None) };
+    let Some((snapshot, fenced)) = close_timestamp(&shipment, method, cx).await? else { return Ok(None) };
     let (node, offset) = (cx.node, shipment.statement.range.start);
     let (params, request) = (shipment.params, request(shipment, &fenced, cx));
     let Ok(message) = request.message(params) else { return Ok(None) };
@@ -108,7 +108,7 @@ fn safe_point(node: &SqlNode, method: TableMethod) -> Ts {
 }
 
 /// The snapshot to read at, pinned, and its closed timestamp.
-async fn fence(
+async fn close_timestamp(
     shipment: &Shipment<'_>,
     method: TableMethod,
     cx: &mut ExecContext<'_>,
@@ -116,13 +116,13 @@ async fn fence(
     let node = cx.node;
     let recent = shipment.staleness.and_then(|age| node.followers.fence_within(age));
     let oldest = shipment.plan.catalog.version.max(safe_point(node, method));
-    if let Some(recent) = recent.filter(|recent| recent.fence.ts >= oldest) {
-        return Ok(Some((node.db.view(recent.fence.ts).pinned(), recent)));
+    if let Some(recent) = recent.filter(|recent| recent.closed_ts.ts >= oldest) {
+        return Ok(Some((node.db.view(recent.closed_ts.ts).pinned(), recent)));
     }
     let (made, statistics) = (Instant::now(), node.statistics.version());
     let snapshot = node.db.view(cx.txn.view(node).ts()).pinned();
-    let Some(fence) = node.db.fence(snapshot.ts()).await.map_err(txn_error)? else { return Ok(None) };
-    let fenced = Arc::new(Fenced { fence, statistics, made });
+    let Some(closed_ts) = node.db.close_timestamp(snapshot.ts()).await.map_err(txn_error)? else { return Ok(None) };
+    let fenced = Arc::new(Fenced { closed_ts, statistics, made });
     if shipment.staleness.is_some() {
         node.followers.keep(fenced.clone());
     }
@@ -133,7 +133,7 @@ fn request(shipment: Shipment<'_>, fenced: &Fenced, cx: &ExecContext<'_>) -> Req
     let Shipment { plan, statement, settings, modes, .. } = shipment;
     // Catalog entries that have not changed for long cannot be read at their own timestamp any more.
     let version = plan.catalog.version;
-    let catalog_at = if cx.node.catalog.is_unchanged_since(version) { fenced.fence.ts } else { version };
+    let catalog_at = if cx.node.catalog.is_unchanged_since(version) { fenced.closed_ts.ts } else { version };
     Request {
         version: cluster::version::full().to_owned(),
         context: Context::of(cx.info, &plan.catalog, settings),
@@ -141,7 +141,7 @@ fn request(shipment: Shipment<'_>, fenced: &Fenced, cx: &ExecContext<'_>) -> Req
         params: plan.params.clone(),
         columns: plan.columns.iter().flatten().map(|column| column.ty.oid).collect(),
         transaction: Transaction::of(cx.info, modes),
-        snapshot: Snapshot::of(&fenced.fence, catalog_at, fenced.statistics),
+        snapshot: Snapshot::of(&fenced.closed_ts, catalog_at, fenced.statistics),
     }
 }
 

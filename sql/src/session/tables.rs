@@ -115,7 +115,7 @@ impl Session {
         let passes = || {
             self.txn.phase == Phase::Implicit
                 && locks.reads_only()
-                && (!self.locks().must_ask() || was_first())
+                && (!self.locks().must_lock_tables() || was_first())
         };
         !locks.tables.is_empty() && !passes()
     }

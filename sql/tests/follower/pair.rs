@@ -5,7 +5,7 @@ use cluster::RangeHandler;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use sql::follower::{Marks, Reader};
+use sql::follower::{AppliedIndexes, Reader};
 use sql::node::SqlNode;
 use sql::shared::{Alone, Cluster, NodeRow, RangeRow, Sessions, Stream};
 use std::sync::Arc;
@@ -50,13 +50,13 @@ impl RangeHandler for Follower {
 }
 
 impl Follower {
-    fn reach(&self, marks: Marks) -> BoxFuture<'static, bool> {
+    fn reach(&self, applied_indexes: AppliedIndexes) -> BoxFuture<'static, bool> {
         self.asked.fetch_add(1, SeqCst);
         if *self.health.lock() == Health::Behind {
             return std::future::pending().boxed();
         }
         let mut log = self.log.lock();
-        for (range, mark) in marks {
+        for (range, mark) in applied_indexes {
             for (_, _, batch) in log.extract_if(.., |(of, index, _)| *of == range && *index <= mark.applied) {
                 self.engine.apply(&[(range, &batch, mark)]).unwrap();
                 self.replica.applied(range, &batch);
@@ -99,7 +99,7 @@ impl Cluster for Link {
             if *follower.health.lock() == Health::Silent {
                 std::future::pending::<()>().await;
             }
-            follower.reader.serve(far, |marks| follower.reach(marks)).await;
+            follower.reader.serve(far, |applied_indexes| follower.reach(applied_indexes)).await;
         }));
         std::future::ready(Some((2, Box::new(near) as Box<dyn Stream>))).boxed()
     }

@@ -38,7 +38,7 @@ const AHEAD: u64 = 2;
 
 /// How the two sides go.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum Variant {
     AsWritten,
     /// A reader looks for commits first and raises the mark then.
     LooksFirst,
@@ -47,7 +47,7 @@ pub enum Way {
 }
 
 struct Range {
-    way: Way,
+    variant: Variant,
     key: Key,
     clock: AtomicU64,
     highwater: HighWater,
@@ -70,8 +70,8 @@ impl Range {
             }
         }
         let (hash, index) = (key::hash(&self.key), key::hash(key::index_prefix(&self.key)));
-        let served = || match self.way {
-            Way::IgnoresReads => Ts::ZERO,
+        let served = || match self.variant {
+            Variant::IgnoresReads => Ts::ZERO,
             _ => self.highwater.of(hash, index),
         };
         let Ok(ts) = slot.stamp_above(served, || Ok::<_, Infallible>(self.now()));
@@ -82,7 +82,7 @@ impl Range {
     /// A read at a timestamp, and the newest version that it sees.
     fn read(&self) -> (Ts, Ts) {
         let (at, hash) = (Ts(self.now().0 + AHEAD), key::hash(&self.key));
-        let looks_first = self.way == Way::LooksFirst;
+        let looks_first = self.variant == Variant::LooksFirst;
         if !looks_first {
             self.highwater.raise_key(hash, at);
         }
@@ -104,9 +104,9 @@ impl Range {
 }
 
 /// Runs some commits and reads beside each other, then looks at every read again. Panics if one has missed a commit.
-pub fn run(way: Way) {
+pub fn run(variant: Variant) {
     let range = Arc::new(Range {
-        way,
+        variant,
         key: Key::copy_from_slice(b"key"),
         clock: AtomicU64::new(FIRST),
         highwater: HighWater::new(),

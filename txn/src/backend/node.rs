@@ -74,10 +74,10 @@ impl Backend for Leader {
 /// Nobody waits for a loop that hangs on its disk, once another node may have taken over.
 fn within_lease(leader: &Leader, proposal: Proposal) -> Proposed {
     if !leader.has_network() {
-        return answer(proposal);
+        return result(proposal);
     }
     let lease = leader.lease().clone();
-    answer(async move {
+    result(async move {
         match select(proposal, std::pin::pin!(lease.ended())).await {
             Either::Left((outcome, _)) => outcome,
             Either::Right(_) => Err(ProposeError::Unknown),
@@ -86,7 +86,7 @@ fn within_lease(leader: &Leader, proposal: Proposal) -> Proposed {
 }
 
 /// How a proposal ends, as this crate sees it.
-pub(crate) fn answer(
+pub(crate) fn result(
     proposal: impl Future<Output = Result<Applied, ProposeError>> + Send + 'static,
 ) -> Proposed {
     proposal.map(|outcome| outcome.map(drop).map_err(rejected)).boxed()

@@ -131,9 +131,9 @@ impl TxnDb {
     /// As `forget_before`, and in its order.
     async fn forget_btree_before(self: &Arc<Self>, safe: Ts) -> Result<()> {
         let safe = Ts(self.btree_gc.floor.fetch_max(safe.0, SeqCst)).max(safe);
-        let marks =
+        let applied_indexes =
             self.backend.engine().ranges()?.into_iter().flat_map(|(range, state)| [range.0, state.applied]);
-        let row: Vec<u8> = std::iter::once(safe.0).chain(marks).flat_map(u64::to_be_bytes).collect();
+        let row: Vec<u8> = std::iter::once(safe.0).chain(applied_indexes).flat_map(u64::to_be_bytes).collect();
         let mut pipeline = Pipeline::new(self.clone());
         pipeline.send(record(SAFE_POINT, &row)).await?;
         pipeline.drain().await?;
@@ -143,9 +143,9 @@ impl TxnDb {
 
     pub(super) fn restore_btree_safe_point(&self) -> Result<()> {
         let snapshot = self.backend.snapshot();
-        let (safe, marks) = stored(&snapshot, SAFE_POINT)?;
+        let (safe, applied_indexes) = stored(&snapshot, SAFE_POINT)?;
         self.btree_gc.floor.fetch_max(safe.0, SeqCst);
-        for [range, applied] in marks.as_chunks::<2>().0 {
+        for [range, applied] in applied_indexes.as_chunks::<2>().0 {
             if snapshot.state(RangeId(*range))?.is_none_or(|state| state.applied < *applied) {
                 return Ok(());
             }

@@ -18,24 +18,24 @@ use storage::Ts;
 use storage::engine::{Direction, Span, WriteBatch};
 
 use super::record::Record;
-use super::{Large, area, record, resolve, spill};
+use super::{Large, spill_area, record, resolve, spill};
 use crate::buffer::{Expect, Write};
-use crate::commit::{check_required, check_write, fence_span, validate_reads};
+use crate::commit::{check_required, check_write, close_ts_for_span, validate_reads};
 use crate::db::off_thread;
 use crate::gc::CoveredKeys;
 use crate::key;
-use crate::large::area::{AreaCursor, Spilled};
+use crate::large::spill_area::{SpillAreaCursor, Spilled};
 use crate::large::spill::Pipeline;
 use crate::ordered::OrderedReads;
 use crate::participant::RANGE;
 use crate::injected::Bug;
 use crate::transaction::Require;
-use crate::{Isolation, Key, Result, Transaction, TxnDb, departures};
+use crate::{Isolation, Key, Result, Transaction, TxnDb, key_changes};
 
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     spill::spill(txn).await?;
     let db = txn.db.clone();
-    let large = spill::area_of(txn)?;
+    let large = spill::spill_area_of(txn)?;
     let _one_at_a_time = db.participant.large_commit.lock().await;
     if !db.participant.injected.has(Bug::LargeUnfenced) {
         fence(&db, &large).await;
@@ -48,7 +48,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     let required = txn.take_required();
     let spans = std::mem::take(&mut txn.required_spans);
     let is_own =
-        |key: &Key| -> Result<bool> { Ok(area::holds(&db.backend.snapshot(), RANGE, large.id, key)?) };
+        |key: &Key| -> Result<bool> { Ok(spill_area::holds(&db.backend.snapshot(), RANGE, large.id, key)?) };
     if txn.options.isolation == Isolation::Serializable {
         db.reserved.admit(|| large.spans())?;
     }
@@ -105,15 +105,15 @@ fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredK
         if large.only_loads(&span) && committed.is_empty() && !unresolved.iter().any(|l| l.touches(&span)) {
             continue;
         }
-        let mut area = AreaCursor::open(&snapshot, RANGE, large.id, &span, Direction::Forward, None)?;
-        while let Some((key, writes)) = area.current() {
+        let mut spill_area = SpillAreaCursor::open(&snapshot, RANGE, large.id, &span, Direction::Forward, None)?;
+        while let Some((key, writes)) = spill_area.current() {
             if let Some((write, require)) = net_write(large, writes) {
                 let newest = committed.newest(key)?;
                 let newest = super::newest(&unresolved, &snapshot, key, Ts::MAX, newest)?;
                 check_write(&Key::copy_from_slice(key), &newest, &write, require, isolation)?;
                 covered.note(key, &newest, write.row.is_none());
             }
-            area.advance()?;
+            spill_area.advance()?;
         }
     }
     Ok(covered)
@@ -122,10 +122,10 @@ fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredK
 /// Step 4 for what the spill area holds of keys that are not written: nobody may commit into the indexes below `ts` any more,
 /// then one walk over the keys and the data compares.
 async fn validate_spilled_reads(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
-    let reads = large.read_spans().into_iter().map(|span| (area::READS, span));
-    let locks = large.lock_spans().into_iter().map(|span| (area::LOCKS, span));
+    let reads = large.read_spans().into_iter().map(|span| (spill_area::READS, span));
+    let locks = large.lock_spans().into_iter().map(|span| (spill_area::LOCKS, span));
     for (under, span) in reads.chain(locks) {
-        fence_span(db, &large.slot, &span, ts).await;
+        close_ts_for_span(db, &large.slot, &span, ts).await;
         let (db, large) = (db.clone(), large.clone());
         off_thread(move || check_spilled_reads(&db, &large, under, &span, ts)).await?;
     }
@@ -137,18 +137,18 @@ fn check_spilled_reads(db: &TxnDb, large: &Large, under: u8, span: &Span, ts: Ts
     let snapshot = db.backend.snapshot();
     let beside = |bound: &[u8]| [&[under], bound].concat();
     let all = Span { lo: beside(&span.lo), hi: beside(&span.hi) };
-    let mut area = AreaCursor::open(&snapshot, RANGE, large.id, &all, Direction::Forward, None)?;
+    let mut spill_area = SpillAreaCursor::open(&snapshot, RANGE, large.id, &all, Direction::Forward, None)?;
     let mut committed = OrderedReads::open(&snapshot, span, ts)?;
     // The client has seen what was read, also before a rollback to a savepoint. Locks go with it.
-    let counts = |spilled: &&Spilled| under == area::READS || large.keeps(spilled.write.at);
-    while let Some((key, spilled)) = area.current() {
+    let counts = |spilled: &&Spilled| under == spill_area::READS || large.keeps(spilled.write.at);
+    while let Some((key, spilled)) = spill_area.current() {
         let key = &key[1..];
         let newest = super::newest(&unresolved, &snapshot, key, ts, committed.newest(key)?)?;
         let required = spilled.iter().filter(counts).filter_map(|spilled| spilled.require);
         if let Some(require) = required.reduce(Require::and) {
             check_required(&Key::copy_from_slice(key), &newest, require)?;
         }
-        area.advance()?;
+        spill_area.advance()?;
     }
     Ok(())
 }
@@ -176,7 +176,7 @@ pub(crate) fn net_write(large: &Large, writes: &[Spilled]) -> Option<(Write, Opt
             _ => {}
         }
     }
-    write.departures = departures::of(oldest_first.iter().map(|spilled| &spilled.write));
+    write.key_changes = key_changes::of(oldest_first.iter().map(|spilled| &spilled.write));
     let require = kept().filter_map(|spilled| spilled.require).reduce(Require::and);
     Some((write, require))
 }
@@ -194,7 +194,7 @@ pub(crate) fn fenced(db: &TxnDb, keys: &[Key]) -> Result<Option<Arc<Large>>> {
         }
         let snapshot = db.backend.snapshot();
         for key in covered {
-            if area::holds(&snapshot, RANGE, large.id, key)? {
+            if spill_area::holds(&snapshot, RANGE, large.id, key)? {
                 return Ok(Some(large));
             }
         }

@@ -65,9 +65,9 @@ fn parse(bytes: &[u8]) -> Option<Record> {
         rest = tail;
         Some(u64::from_le_bytes(*head))
     };
-    let (ts, tag, stretches) = (number()?, number()?, number()?);
+    let (ts, tag, intervals) = (number()?, number()?, number()?);
     let mut extent = Extent::default();
-    for _ in 0..stretches {
+    for _ in 0..intervals {
         extent.roll_back(number()?, number()?);
     }
     while !rest.is_empty() {

@@ -11,11 +11,11 @@ use storage::engine::{
 };
 use storage::mvcc;
 
-use super::area::AreaCursor;
+use super::spill_area::SpillAreaCursor;
 use super::commit::net_write;
 use super::files::Files;
 use super::spill::Pipeline;
-use super::{Large, area, record};
+use super::{Large, spill_area, record};
 use crate::participant::RANGE;
 use crate::injected::Bug;
 use crate::{Error, Result, TxnDb, key};
@@ -41,13 +41,13 @@ pub(crate) fn finish_later(db: &Arc<TxnDb>, large: &Arc<Large>) {
 fn finish(db: &Arc<TxnDb>, large: &Arc<Large>) -> Result<()> {
     // A barrier: proposals are applied in order, so behind this one the record is there, or never.
     let mut barrier = WriteBatch::new();
-    barrier.delete(Space::Intent, &area::span(RANGE, large.id).lo);
+    barrier.delete(Space::Intent, &spill_area::span(RANGE, large.id).lo);
     send(db, &barrier)?;
     match large.committed() {
         Some(ts) => resolve(db, large, ts),
         None => {
             give_up(db, large);
-            remove_area(db, large.id)
+            remove_spill_area(db, large.id)
         }
     }
 }
@@ -64,7 +64,7 @@ fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
     for span in large.spans() {
         let mut rest = Some(span);
         while let Some(span) = rest {
-            rest = patiently(db, || move_some(db, large, span.clone(), ts))?;
+            rest = with_retries(db, || move_some(db, large, span.clone(), ts))?;
         }
     }
     let mut batch = removal(large.id);
@@ -75,14 +75,14 @@ fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
 }
 
 /// Removes a spill area that means nothing.
-fn remove_area(db: &Arc<TxnDb>, id: u64) -> Result<()> {
+fn remove_spill_area(db: &Arc<TxnDb>, id: u64) -> Result<()> {
     send(db, &removal(id))?;
     reclaim(db, id)
 }
 
 /// Gives the disk space of a removed spill area back.
 fn reclaim(db: &TxnDb, id: u64) -> Result<()> {
-    Ok(db.backend.engine().reclaim(Space::Intent, &area::span(RANGE, id))?)
+    Ok(db.backend.engine().reclaim(Space::Intent, &spill_area::span(RANGE, id))?)
 }
 
 /// Moves the first writes of a span to the range that holds them, as one file; returns what is left. It reads from a snapshot
@@ -103,11 +103,11 @@ fn move_some(db: &Arc<TxnDb>, large: &Large, span: Span, ts: Ts) -> Result<Optio
 /// Writes a file of the first versions of a span; returns the key to go on at, if there is one.
 fn fill(files: &mut Files, db: &TxnDb, large: &Large, span: &Span, ts: Ts) -> Result<Option<Vec<u8>>> {
     let snapshot = db.backend.snapshot();
-    let mut area = AreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
+    let mut spill_area = SpillAreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
     let (mut version_key, mut value, mut bytes) = (Vec::new(), Vec::new(), 0);
     files.write(&mut |file| {
         while bytes < db.limits.file_bytes
-            && let Some((key, writes)) = area.current()
+            && let Some((key, writes)) = spill_area.current()
         {
             let net = net_write(large, writes).map(|(write, _)| write);
             if let Some(write) = net.filter(|write| !write.is_nothing()) {
@@ -119,22 +119,22 @@ fn fill(files: &mut Files, db: &TxnDb, large: &Large, span: &Span, ts: Ts) -> Re
                 file.add(&version_key, &value)?;
                 bytes += version_key.len() + value.len();
             }
-            area.advance()?;
+            spill_area.advance()?;
         }
         Ok(())
     })?;
-    Ok(area.current().map(|(key, _)| key.to_vec()))
+    Ok(spill_area.current().map(|(key, _)| key.to_vec()))
 }
 
 fn removal(id: u64) -> WriteBatch {
-    let span = area::span(RANGE, id);
+    let span = spill_area::span(RANGE, id);
     let mut batch = WriteBatch::new();
     batch.delete_range(Space::Intent, &span.lo, &span.hi);
     batch
 }
 
 fn send(db: &Arc<TxnDb>, batch: &WriteBatch) -> Result<()> {
-    patiently(db, || {
+    with_retries(db, || {
         let mut pipeline = Pipeline::new(db.clone());
         block_on(pipeline.send(batch.clone()))?;
         block_on(pipeline.drain())
@@ -142,7 +142,7 @@ fn send(db: &Arc<TxnDb>, batch: &WriteBatch) -> Result<()> {
 }
 
 /// Waits for room on the disk: garbage collection and backups cannot pass a transaction that is not resolved.
-fn patiently<T>(db: &TxnDb, step: impl Fn() -> Result<T>) -> Result<T> {
+fn with_retries<T>(db: &TxnDb, step: impl Fn() -> Result<T>) -> Result<T> {
     loop {
         match step() {
             Err(Error::DiskFull) if !db.backend.is_over() => block_on(db.backend.pause(FULL_PAUSE)),
@@ -172,21 +172,21 @@ pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
 /// one has no record either.
 fn remove_lost(db: &Arc<TxnDb>, snapshot: &AnySnapshot) -> Result<()> {
     let committed: Vec<u64> = record::all(snapshot, RANGE)?.into_iter().map(|(id, _)| id).collect();
-    let span = area::all(RANGE);
+    let span = spill_area::all(RANGE);
     let mut iter = snapshot.iter(Space::Intent, &span, ReadMode::Block)?;
     let mut valid = iter.seek_ge(&span.lo)?;
     while valid {
-        let Some(id) = area::owner(RANGE, iter.key()) else { break };
+        let Some(id) = spill_area::owner(RANGE, iter.key()) else { break };
         if !committed.contains(&id) {
             let db = db.clone();
             let backend = db.backend.clone();
             backend.spawn(Box::new(move || {
-                if let Err(error) = remove_area(&db, id) {
-                    tracing::warn!(%error, id, "the area of a lost transaction stays until the next start");
+                if let Err(error) = remove_spill_area(&db, id) {
+                    tracing::warn!(%error, id, "the spilled intents of a lost transaction stay until the next start");
                 }
             }));
         }
-        valid = iter.seek_ge(&area::span(RANGE, id).hi)?;
+        valid = iter.seek_ge(&spill_area::span(RANGE, id).hi)?;
     }
     Ok(())
 }

@@ -10,9 +10,9 @@ use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
 use storage::engine::{Space, WriteBatch};
 
-use super::area::AreaKeys;
+use super::spill_area::SpillAreaKeys;
 use super::files::Files;
-use super::{Large, area};
+use super::{Large, spill_area};
 use crate::backend::{QUEUE_PAUSE, Rejected};
 use crate::buffer::{Buffer, Expect, Position, Write};
 use crate::db::off_thread;
@@ -27,34 +27,34 @@ const PIPELINE: usize = 4;
 /// meanwhile miss nothing.
 pub(crate) async fn spill(txn: &mut Transaction) -> Result<()> {
     let db = txn.db.clone();
-    let large = area_of(txn)?;
-    let moving = Arc::new(txn.moving());
+    let large = spill_area_of(txn)?;
+    let spilled_locks = Arc::new(txn.spilled_locks());
     let at = {
         let buffer = txn.buffer.read();
         db.participant.metrics.spilled_bytes.add(buffer.bytes() as u64);
         large.include(buffer.iter().map(|(key, _)| key));
         large.include_changes(buffer.iter().map(|(key, _)| key));
-        large.include_reads(moving.reads.iter().map(|(key, _)| key));
-        large.include_locks(moving.locks.iter().map(|(key, _)| key));
+        large.include_reads(spilled_locks.reads.iter().map(|(key, _)| key));
+        large.include_locks(spilled_locks.locks.iter().map(|(key, _)| key));
         buffer.position()
     };
     large.reaches(Position(at.0 + 1));
-    let (buffer, moved, own) = (txn.buffer.clone(), moving.clone(), large.clone());
+    let (buffer, moved, own) = (txn.buffer.clone(), spilled_locks.clone(), large.clone());
     let mut files = Files::new(&db, Space::Intent);
     let files = off_thread(move || {
-        write_beside(&mut files, &own, at, area::READS, &moved.reads)?;
-        write_beside(&mut files, &own, at, area::LOCKS, &moved.locks)?;
+        write_beside(&mut files, &own, at, spill_area::READS, &moved.reads)?;
+        write_beside(&mut files, &own, at, spill_area::LOCKS, &moved.locks)?;
         write_buffer(&mut files, &own, &buffer.read(), &moved.of_writes)?;
         Ok(files)
     });
     files.await?.load(RANGE.into(), Some(&large)).await?;
     large.spilled_up_to(txn.buffer.write().spilled());
-    txn.have_moved(&moving);
+    txn.have_moved(&spilled_locks);
     Ok(())
 }
 
 /// The transaction's spill area, made when it is requested first.
-pub(crate) fn area_of(txn: &Transaction) -> Result<Arc<Large>> {
+pub(crate) fn spill_area_of(txn: &Transaction) -> Result<Arc<Large>> {
     if let Some(large) = txn.large.get() {
         return Ok(large.clone());
     }
@@ -70,7 +70,7 @@ fn write_buffer(
     held: &FxHashMap<Key, Hold>,
 ) -> Result<()> {
     let mut keys = buffer.iter().peekable();
-    let mut area_keys = AreaKeys::new(RANGE, large.id);
+    let mut spill_area_keys = SpillAreaKeys::new(RANGE, large.id);
     let mut value = Vec::new();
     while let Some((first, _)) = keys.peek() {
         let index = key::index_prefix(first).to_vec();
@@ -79,8 +79,8 @@ fn write_buffer(
                 // Newest first: so the spill area's keys ascend.
                 for write in writes.iter().rev() {
                     value.clear();
-                    area::push_value(&mut value, write, held.get(key).copied());
-                    file.add(area_keys.key(key, write.at), &value)?;
+                    spill_area::push_value(&mut value, write, held.get(key).copied());
+                    file.add(spill_area_keys.key(key, write.at), &value)?;
                 }
             }
             Ok(())
@@ -98,12 +98,12 @@ fn write_beside(
     held: &[(Key, Hold)],
 ) -> Result<()> {
     let mut value = Vec::new();
-    let nothing = Write { at, row: None, expect: Expect::Own, departures: None };
+    let nothing = Write { at, row: None, expect: Expect::Own, key_changes: None };
     files.write(&mut |file| {
         held.iter().try_for_each(|(key, hold)| {
             value.clear();
-            area::push_value(&mut value, &nothing, Some(*hold));
-            file.add(&area::key(RANGE, large.id, &[&[under], &key[..]].concat(), at), &value)
+            spill_area::push_value(&mut value, &nothing, Some(*hold));
+            file.add(&spill_area::key(RANGE, large.id, &[&[under], &key[..]].concat(), at), &value)
         })
     })
 }

@@ -230,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn a_holder_that_asks_for_more_goes_first() {
+    fn a_holder_that_upgrades_goes_first() {
         let mut lock = KeyLock::default();
         lock.try_acquire(TxnId(1), KeyShare.into()).unwrap();
         lock.try_acquire(TxnId(2), KeyShare.into()).unwrap();

@@ -193,7 +193,7 @@ impl LockTable {
     pub(crate) fn release(&self, txn: TxnId, key: &Key, to: Modes) {
         self.change(key, |lock| lock.release(txn, to));
         if self.watching.load(SeqCst) > 0 {
-            self.tell_watchers(txn, key, to);
+            self.notify_watchers(txn, key, to);
         }
     }
 
@@ -212,8 +212,8 @@ impl LockTable {
         self.watching.fetch_add(1, SeqCst);
         let mut watches = self.watches.lock();
         let holders: Vec<TxnId> = self.shard(key).lock().get(key).map_or(vec![], |lock| {
-            let in_the_way = lock.holders().filter(|(holder, held)| *holder != but && held.conflicts(modes));
-            in_the_way.map(|(holder, _)| holder).collect()
+            let blocking = lock.holders().filter(|(holder, held)| *holder != but && held.conflicts(modes));
+            blocking.map(|(holder, _)| holder).collect()
         });
         let watch = |holder: TxnId| {
             let (ended, end) = oneshot::channel();
@@ -244,7 +244,7 @@ impl LockTable {
     }
 
     /// What `txn` holds of a key has become less.
-    fn tell_watchers(&self, txn: TxnId, key: &Key, left: Modes) {
+    fn notify_watchers(&self, txn: TxnId, key: &Key, left: Modes) {
         let has_ended =
             |watch: &mut Watch| watch.holder == txn && watch.key == *key && !left.conflicts(watch.modes);
         for watch in self.watches.lock().extract_if(.., has_ended) {
@@ -281,11 +281,11 @@ impl LockTable {
     fn change<T>(&self, key: &Key, change: impl FnOnce(&mut KeyLock) -> T) -> Option<T> {
         let mut shard = self.shard(key).lock();
         let lock = shard.get_mut(key)?;
-        let answer = change(lock);
+        let result = change(lock);
         if lock.is_free() {
             shard.remove(key);
         }
-        Some(answer)
+        Some(result)
     }
 
     fn shard(&self, key: &[u8]) -> &Shard {
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn a_watch_ends_with_the_holds_of_its_moment() {
+    fn a_watch_ends_with_the_locks_held_at_its_start() {
         let table = LockTable::new();
         let (k, modes) = (key("table"), |mode: TableMode| Modes::from(mode));
         let take = |txn, mode| assert!(table.try_acquire(TxnId(txn), &k, modes(mode)).is_some());

@@ -31,7 +31,7 @@ impl Request<'_> {
 
     async fn queue_up_for(&self, limit: Duration) -> Result<Modes> {
         match tokio::time::timeout(limit, self.queue_up()).await {
-            Ok(answer) => answer,
+            Ok(result) => result,
             Err(_) => Err(Error::LockTimeout { key: self.key.clone() }),
         }
     }
@@ -48,7 +48,7 @@ impl Request<'_> {
                     return Err(error);
                 }
             };
-            let mut place = Place { request: self, before, granted: false };
+            let mut place = QueueGuard { request: self, before, granted: false };
             place.granted = granted.await.is_ok();
             if place.granted {
                 return Ok(before);
@@ -59,13 +59,13 @@ impl Request<'_> {
 }
 
 /// A place in a lock's queue; left when dropped before the grant.
-struct Place<'a> {
+struct QueueGuard<'a> {
     request: &'a Request<'a>,
     before: Modes,
     granted: bool,
 }
 
-impl Drop for Place<'_> {
+impl Drop for QueueGuard<'_> {
     fn drop(&mut self) {
         let Request { table, txn, key, .. } = self.request;
         if self.granted {

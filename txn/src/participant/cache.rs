@@ -86,9 +86,9 @@ impl RowCache {
             return Some(look(found));
         }
         let (key, found) = shard.old.remove_entry(key)?;
-        let answer = look(&found);
+        let result = look(&found);
         self.insert(&mut shard, key, found);
-        Some(answer)
+        Some(result)
     }
 
     /// About what all entries take: an old generation counts as if nothing had left it.
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_budget_nothing_is_kept() {
+    fn without_a_budget_nothing_is_cached() {
         let cache = RowCache::new(0);
         cache.publish(&key(1), || version(1), true);
         assert_eq!(cache.get(key::hash(&key(1)), &key(1)), None);

@@ -18,15 +18,15 @@ use crate::key::{self, Coverage, Padded};
 const INDEXES: usize = 1024;
 
 #[derive(Default)]
-struct Mark {
+struct ChangeCounter {
     count: AtomicU64,
     newest: AtomicU64,
 }
 
 pub(crate) struct Changes {
-    indexes: Box<[Padded<Mark>]>,
+    indexes: Box<[Padded<ChangeCounter>]>,
     /// Changes that may touch any index.
-    all: Padded<Mark>,
+    all: Padded<ChangeCounter>,
 }
 
 /// Names the contents of a span.
@@ -58,7 +58,7 @@ impl Changes {
     }
 }
 
-impl Mark {
+impl ChangeCounter {
     fn note(&self, ts: Ts) {
         self.newest.fetch_max(ts.0, SeqCst);
         self.count.fetch_add(1, SeqCst);

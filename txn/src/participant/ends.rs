@@ -30,7 +30,7 @@ struct Known {
 
 /// The generation before the engine was read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Moment(u64);
+pub(crate) struct Generation(u64);
 
 impl Ends {
     /// Whether a key lies behind the end of its index; `None`: the end is not known.
@@ -38,12 +38,12 @@ impl Ends {
         self.0.lock().ends.get(key::index_prefix(key)).map(|end| key > &end[..])
     }
 
-    pub(crate) fn now(&self) -> Moment {
-        Moment(self.0.lock().noted)
+    pub(crate) fn now(&self) -> Generation {
+        Generation(self.0.lock().noted)
     }
 
     /// The engine was read after `since`: the last key of the index was `end`.
-    pub(crate) fn learn(&self, since: Moment, index: &[u8], end: &[u8]) {
+    pub(crate) fn learn(&self, since: Generation, index: &[u8], end: &[u8]) {
         let mut known = self.0.lock();
         if known.noted == since.0 {
             known.ends.insert(index.to_vec(), end.to_vec());

@@ -38,7 +38,7 @@ fn rows(view: &ReadView, sid: u64) -> Result<usize, Error> {
     Ok(rows)
 }
 
-fn turns(db: &Arc<TxnDb>, seconds: std::ops::Range<u64>) {
+fn iterations(db: &Arc<TxnDb>, seconds: std::ops::Range<u64>) {
     for now in seconds.map(Duration::from_secs) {
         block_on(db.advance_gc(now)).unwrap();
         block_on(db.collect_btree_garbage(now)).unwrap();
@@ -51,10 +51,10 @@ fn dead_rows_may_leave_when_they_are_old_and_no_view_needs_them() {
     write(&db, Some("job"));
     let (old, open) = (db.snapshot_ts(), db.view(db.snapshot_ts()));
     write(&db, None);
-    turns(&db, 0..30);
+    iterations(&db, 0..30);
     assert_eq!(rows(&open, IN_BTREE).unwrap(), ROWS, "a view holds them, though it is not pinned");
     drop(open);
-    turns(&db, 30..31);
+    iterations(&db, 30..31);
     assert!(db.gc_safe_point() <= old && old < db.btree_safe_point());
 
     let (_node, restarted) = TestNode::restart(node.engine.clone(), &Limits::default(), node.last_ts());
@@ -74,11 +74,11 @@ fn the_past_can_be_read_for_as_long_as_was_promised() {
     let (_node, db) = TestNode::start(&Limits::default());
     write(&db, Some("job"));
     let old = db.snapshot_ts();
-    turns(&db, 0..100);
+    iterations(&db, 0..100);
     write(&db, None);
-    turns(&db, 100..110);
+    iterations(&db, 100..110);
     assert_eq!(rows(&db.view(old), IN_BTREE).unwrap(), ROWS);
-    turns(&db, 110..112);
+    iterations(&db, 110..112);
     assert!(old < db.btree_safe_point());
 }
 
@@ -89,6 +89,6 @@ fn what_was_deleted_before_a_start_leaves_after_it() {
     let old = db.snapshot_ts();
     write(&db, None);
     let (_node, restarted) = TestNode::restart(node.engine.clone(), &Limits::default(), node.last_ts());
-    turns(&restarted, 0..12);
+    iterations(&restarted, 0..12);
     assert!(old < restarted.btree_safe_point());
 }

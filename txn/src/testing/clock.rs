@@ -7,7 +7,7 @@ use futures::FutureExt;
 use futures::executor::block_on;
 use storage::Ts;
 
-use super::machine::{Ground, Machine};
+use super::machine::{DurableState, Machine};
 use super::{TestNode, key, table};
 use crate::{Limits, TxnDb, TxnOptions};
 
@@ -15,13 +15,13 @@ const MINUTE: u64 = 60_000_000;
 
 fn drive<T>(machine: &Machine, work: impl Future<Output = T>) -> T {
     let mut work = pin!(work);
-    let turn = |_| {
+    let iteration = |_| {
         (&mut work).now_or_never().or_else(|| {
             machine.advance(u32::MAX);
             None
         })
     };
-    (0..1000).find_map(turn).expect("it waits for nothing but the node")
+    (0..1000).find_map(iteration).expect("it waits for nothing but the node")
 }
 
 fn write(machine: &Machine, db: &Arc<TxnDb>, row: &'static str) -> Ts {
@@ -30,41 +30,41 @@ fn write(machine: &Machine, db: &Arc<TxnDb>, row: &'static str) -> Ts {
     drive(machine, txn.commit()).unwrap().ts.unwrap()
 }
 
-fn read(machine: &Machine, db: &Arc<TxnDb>, moment: Ts) -> String {
-    drive(machine, db.seal(moment)).unwrap();
-    String::from_utf8(block_on(db.view(moment).get(&key(1))).unwrap().unwrap().to_vec()).unwrap()
+fn read(machine: &Machine, db: &Arc<TxnDb>, timestamp: Ts) -> String {
+    drive(machine, db.seal(timestamp)).unwrap();
+    String::from_utf8(block_on(db.view(timestamp).get(&key(1))).unwrap().unwrap().to_vec()).unwrap()
 }
 
 #[test]
 fn a_commit_after_a_pause_has_the_time_at_which_it_happened() {
     for buffer_bytes in [1 << 20, 1] {
-        let ground = Ground::new(1, Limits { buffer_bytes, ..Limits::default() });
-        let (machine, db) = Machine::start(&ground, None).unwrap();
+        let durable_state = DurableState::new(1, Limits { buffer_bytes, ..Limits::default() });
+        let (machine, db) = Machine::start(&durable_state, None).unwrap();
         write(&machine, &db, "old");
-        ground.clock.pass(MINUTE);
+        durable_state.clock.pass(MINUTE);
         let within = db.clock();
-        ground.clock.pass(MINUTE);
+        durable_state.clock.pass(MINUTE);
         assert_eq!(write(&machine, &db, "new").millis(), db.clock().millis());
         assert_eq!(read(&machine, &db, within), "old");
     }
 }
 
 #[test]
-fn a_moment_that_was_read_stays_as_it_was_under_a_leader_whose_clock_is_behind() {
-    let mut ground = Ground::new(1, Limits::default());
-    let (machine, db) = Machine::start(&ground, None).unwrap();
+fn a_timestamp_that_was_read_stays_as_it_was_under_a_leader_whose_clock_is_behind() {
+    let mut durable_state = DurableState::new(1, Limits::default());
+    let (machine, db) = Machine::start(&durable_state, None).unwrap();
     write(&machine, &db, "old");
-    ground.clock.pass(60 * MINUTE);
-    let moment = db.clock();
-    assert_eq!(read(&machine, &db, moment), "old");
+    durable_state.clock.pass(60 * MINUTE);
+    let timestamp = db.clock();
+    assert_eq!(read(&machine, &db, timestamp), "old");
     machine.kill();
-    ground.cut_power();
+    durable_state.cut_power();
 
-    ground.clock = Arc::default();
-    ground.clock.pass(MINUTE);
-    let (machine, db) = Machine::start(&ground, None).unwrap();
-    assert!(db.clock() < moment && write(&machine, &db, "new") > moment);
-    assert_eq!([read(&machine, &db, db.clock()), read(&machine, &db, moment)], ["old", "old"]);
+    durable_state.clock = Arc::default();
+    durable_state.clock.pass(MINUTE);
+    let (machine, db) = Machine::start(&durable_state, None).unwrap();
+    assert!(db.clock() < timestamp && write(&machine, &db, "new") > timestamp);
+    assert_eq!([read(&machine, &db, db.clock()), read(&machine, &db, timestamp)], ["old", "old"]);
 }
 
 #[test]

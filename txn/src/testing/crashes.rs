@@ -17,8 +17,8 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use storage::engine::RangeId;
 
-use super::machine::{Crash, Ground, Machine};
-use crate::across::steps::{Step, left_behind};
+use super::machine::{Crash, DurableState, Machine};
+use crate::parallel_commit::steps::{Step, left_behind};
 use crate::injected::Bug;
 use crate::{Key, Limits, TxnDb, TxnOptions};
 
@@ -34,40 +34,40 @@ const SPLITS: [&str; 3] = ["b", "n", "u"];
 
 /// Where the process ends.
 #[derive(Clone, Copy)]
-enum Place {
+enum CrashPoint {
     /// The client has its result, and nothing has happened since.
-    Answered,
+    Acknowledged,
     /// At the batch with this number, from 0, of a step of the commit and what follows it.
     Commit(Step, usize),
     /// The same in a later process that takes up what the first one has left.
     Recovery(Step, usize),
 }
 
-const PLACES: [Place; 19] = [
-    Place::Commit(Step::Stage, 0),
-    Place::Commit(Step::Prewrite, 0),
-    Place::Commit(Step::Prewrite, 1),
-    Place::Answered,
-    Place::Commit(Step::Decide, 0),
-    Place::Commit(Step::Unlock, 0),
-    Place::Commit(Step::Unlock, 1),
-    Place::Commit(Step::Forget, 0),
-    Place::Commit(Step::TakePartBack, 0),
-    Place::Commit(Step::TakePartBack, 1),
-    Place::Commit(Step::TakePartBack, 2),
-    Place::Commit(Step::TakeRecordBack, 0),
-    Place::Recovery(Step::Decide, 0),
-    Place::Recovery(Step::Unlock, 0),
-    Place::Recovery(Step::Unlock, 1),
-    Place::Recovery(Step::Forget, 0),
-    Place::Recovery(Step::TakePartBack, 0),
-    Place::Recovery(Step::TakePartBack, 1),
-    Place::Recovery(Step::TakeRecordBack, 0),
+const CRASH_POINTS: [CrashPoint; 19] = [
+    CrashPoint::Commit(Step::Stage, 0),
+    CrashPoint::Commit(Step::Prewrite, 0),
+    CrashPoint::Commit(Step::Prewrite, 1),
+    CrashPoint::Acknowledged,
+    CrashPoint::Commit(Step::Decide, 0),
+    CrashPoint::Commit(Step::Unlock, 0),
+    CrashPoint::Commit(Step::Unlock, 1),
+    CrashPoint::Commit(Step::Forget, 0),
+    CrashPoint::Commit(Step::TakePartBack, 0),
+    CrashPoint::Commit(Step::TakePartBack, 1),
+    CrashPoint::Commit(Step::TakePartBack, 2),
+    CrashPoint::Commit(Step::TakeRecordBack, 0),
+    CrashPoint::Recovery(Step::Decide, 0),
+    CrashPoint::Recovery(Step::Unlock, 0),
+    CrashPoint::Recovery(Step::Unlock, 1),
+    CrashPoint::Recovery(Step::Forget, 0),
+    CrashPoint::Recovery(Step::TakePartBack, 0),
+    CrashPoint::Recovery(Step::TakePartBack, 1),
+    CrashPoint::Recovery(Step::TakeRecordBack, 0),
 ];
 
 #[test]
 fn a_commit_is_whole_or_nothing_wherever_the_process_ends() {
-    for place in PLACES {
+    for place in CRASH_POINTS {
         let runs = crash_at(place).unwrap_or_else(|violation| panic!("{place}, {violation}"));
         eprintln!("{place}: {CRASHES} crashes in {runs} runs");
     }
@@ -76,14 +76,14 @@ fn a_commit_is_whole_or_nothing_wherever_the_process_ends() {
 #[test]
 fn crashes_show_what_the_order_of_the_steps_is_for() {
     let fails = |place, bug| (0..MISSES).any(|seed| Case::run(seed, place, Some(bug)).is_err());
-    let shows = |bug| PLACES.iter().any(|place| fails(*place, bug));
+    let shows = |bug| CRASH_POINTS.iter().any(|place| fails(*place, bug));
     assert!(shows(Bug::LocksGoFirst), "a staged record without its locks");
-    assert!(shows(Bug::WitnessesUncounted), "a staged record whose parts are missing");
+    assert!(shows(Bug::IntentsUncounted), "a staged record whose parts are missing");
     assert!(shows(Bug::RecordGoesFirst), "rows without the record that names them");
 }
 
 /// Runs seeds until the process has ended so often at a place; returns how many it took.
-fn crash_at(place: Place) -> Result<u64, String> {
+fn crash_at(place: CrashPoint) -> Result<u64, String> {
     let (mut hits, mut seed) = (0, 0);
     while hits < CRASHES {
         if seed == MISSES * CRASHES as u64 {
@@ -98,21 +98,21 @@ fn crash_at(place: Place) -> Result<u64, String> {
 /// One run.
 struct Case {
     rng: StdRng,
-    ground: Ground,
+    durable_state: DurableState,
     /// What has become of the commit, as soon as somebody has seen it.
     happened: Option<bool>,
 }
 
 impl Case {
     /// Whether the process has ended at the place.
-    fn run(seed: u64, place: Place, bug: Option<Bug>) -> Result<bool, String> {
+    fn run(seed: u64, place: CrashPoint, bug: Option<Bug>) -> Result<bool, String> {
         let mut rng = StdRng::seed_from_u64(seed);
-        let mut ground = Ground::new(seed, Limits::default());
-        (ground.bug, ground.one_by_one) = (bug, rng.random_bool(0.5));
-        let mut case = Case { rng, ground, happened: None };
+        let mut durable_state = DurableState::new(seed, Limits::default());
+        (durable_state.bug, durable_state.one_by_one) = (bug, rng.random_bool(0.5));
+        let mut case = Case { rng, durable_state, happened: None };
         let hit = match place {
-            Place::Answered | Place::Commit(..) => case.commit(place)?,
-            Place::Recovery(step, nth) => {
+            CrashPoint::Acknowledged | CrashPoint::Commit(..) => case.commit(place)?,
+            CrashPoint::Recovery(step, nth) => {
                 let first = case.any_of_the_commit();
                 case.commit(first)?;
                 let crash = case.crash(step, nth);
@@ -124,8 +124,8 @@ impl Case {
     }
 
     /// Writes new rows over old ones, and ends at the place, or when all is done.
-    fn commit(&mut self, place: Place) -> Result<bool, String> {
-        let (machine, db) = Machine::start(&self.ground, None).map_err(|error| error.to_string())?;
+    fn commit(&mut self, place: CrashPoint) -> Result<bool, String> {
+        let (machine, db) = Machine::start(&self.durable_state, None).map_err(|error| error.to_string())?;
         machine.split(b"m", RangeId(3));
         machine.run_jobs();
         machine.split(b"t", RangeId(4));
@@ -135,7 +135,7 @@ impl Case {
         if self.rng.random_bool(0.5) {
             machine.checkpoint();
         }
-        if let Place::Commit(step, nth) = place {
+        if let CrashPoint::Commit(step, nth) = place {
             machine.plan(self.crash(step, nth));
             if matches!(step, Step::TakePartBack | Step::TakeRecordBack) {
                 machine.split(SPLITS[self.rng.random_range(0..3)].as_bytes(), RangeId(5));
@@ -144,10 +144,10 @@ impl Case {
         if write(&machine, &db, "new").is_some() {
             self.happened = Some(true);
         }
-        if !matches!(place, Place::Answered) {
+        if !matches!(place, CrashPoint::Acknowledged) {
             machine.run_jobs();
         }
-        let hit = matches!(place, Place::Answered) || machine.is_dead();
+        let hit = matches!(place, CrashPoint::Acknowledged) || machine.is_dead();
         self.end(&machine);
         Ok(hit)
     }
@@ -155,7 +155,7 @@ impl Case {
     /// Starts again, and looks before and after the records and intents of the commit are gone. Returns whether the process has
     /// ended as planned.
     fn recover(&mut self, crash: Option<Crash>) -> Result<bool, String> {
-        let (machine, db) = match Machine::start(&self.ground, crash) {
+        let (machine, db) = match Machine::start(&self.durable_state, crash) {
             Ok(started) => started,
             Err(_) if crash.is_some() => {
                 self.lose_power();
@@ -196,20 +196,20 @@ impl Case {
     }
 
     fn lose_power(&mut self) {
-        self.ground.clock.pass(1_000_000);
+        self.durable_state.clock.pass(1_000_000);
         match self.rng.random_bool(0.8) {
-            true => self.ground.cut_power(),
-            false => self.ground.end_process(),
+            true => self.durable_state.cut_power(),
+            false => self.durable_state.end_process(),
         }
     }
 
     fn crash(&mut self, step: Step, spared: usize) -> Crash {
-        Crash { step, spared, turns: self.rng.random_range(0..4) }
+        Crash { step, spared, iterations: self.rng.random_range(0..4) }
     }
 
-    fn any_of_the_commit(&mut self) -> Place {
-        let of_the_commit = PLACES.iter().take_while(|place| !matches!(place, Place::Recovery(..)));
-        PLACES[self.rng.random_range(0..of_the_commit.count())]
+    fn any_of_the_commit(&mut self) -> CrashPoint {
+        let of_the_commit = CRASH_POINTS.iter().take_while(|place| !matches!(place, CrashPoint::Recovery(..)));
+        CRASH_POINTS[self.rng.random_range(0..of_the_commit.count())]
     }
 }
 
@@ -227,12 +227,12 @@ fn write(machine: &Machine, db: &Arc<TxnDb>, row: &'static str) -> Option<()> {
     None
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for CrashPoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Place::Answered => write!(f, "commit, answered"),
-            Place::Commit(step, nth) => write!(f, "commit, {step:?} {}", nth + 1),
-            Place::Recovery(step, nth) => write!(f, "recovery, {step:?} {}", nth + 1),
+            CrashPoint::Acknowledged => write!(f, "commit, answered"),
+            CrashPoint::Commit(step, nth) => write!(f, "commit, {step:?} {}", nth + 1),
+            CrashPoint::Recovery(step, nth) => write!(f, "recovery, {step:?} {}", nth + 1),
         }
     }
 }

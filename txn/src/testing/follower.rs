@@ -16,7 +16,7 @@ use storage::engine::{Engine as _, RangeId};
 
 use super::{Entry, TestNode, key, pause, table};
 use crate::injected::Bug;
-use crate::{Direction, Fence, Key, KvBlock, Limits, ReadView, Replica, Stamp, TxnDb, TxnOptions};
+use crate::{Direction, ClosedTimestamp, Key, KvBlock, Limits, ReadView, Replica, Stamp, TxnDb, TxnOptions};
 
 const SEEDS: u64 = 100;
 const KEYS: u32 = 12;
@@ -29,7 +29,7 @@ type Rows = Vec<(Key, Bytes)>;
 #[derive(Debug, Default)]
 struct Seen {
     reads: usize,
-    kept_rows: usize,
+    cached_rows: usize,
     starts: usize,
     large_commits: u64,
 }
@@ -42,19 +42,19 @@ fn a_follower_reads_what_the_leader_reads() {
     }
     eprintln!("{seen:?}");
     let min = SEEDS as usize;
-    assert!(seen.reads > 10 * min && seen.kept_rows > min && seen.starts > min, "{seen:?}");
+    assert!(seen.reads > 10 * min && seen.cached_rows > min && seen.starts > min, "{seen:?}");
     assert!(seen.large_commits > SEEDS, "{seen:?}");
 }
 
 #[test]
-fn a_replica_that_answers_from_stale_memory_is_caught() {
-    let ways =
+fn a_replica_that_reads_stale_memory_is_caught() {
+    let variants =
         [(Bug::ReplicaUntold, "by key"), (Bug::ReplicaUntold, "kept"), (Bug::ReplicaStartsInformed, "kept")];
-    for (bug, way) in ways {
+    for (bug, variant) in variants {
         let shows =
-            |seed: &u64| run(*seed, Some(bug), &mut Seen::default()).is_err_and(|why| why.starts_with(way));
-        let seed = (0..SEEDS).find(shows).unwrap_or_else(|| panic!("no seed shows {bug:?} {way}"));
-        eprintln!("{bug:?} {way}: seed {seed}");
+            |seed: &u64| run(*seed, Some(bug), &mut Seen::default()).is_err_and(|why| why.starts_with(variant));
+        let seed = (0..SEEDS).find(shows).unwrap_or_else(|| panic!("no seed shows {bug:?} {variant}"));
+        eprintln!("{bug:?} {variant}: seed {seed}");
     }
 }
 
@@ -74,7 +74,7 @@ fn run(seed: u64, bug: Option<Bug>, seen: &mut Seen) -> Result<(), String> {
     let mut writers: Vec<BoxFuture<'static, ()>> =
         (0..WRITERS).map(|_| writer(db.clone(), StdRng::seed_from_u64(rng.random())).boxed()).collect();
     // Statements in transit to the follower.
-    let mut fences: Vec<Fence> = vec![];
+    let mut closed_timestamps: Vec<ClosedTimestamp> = vec![];
     while !writers.is_empty() {
         follower.receive(&node);
         match rng.random_range(0..200) {
@@ -86,15 +86,15 @@ fn run(seed: u64, bug: Option<Bug>, seen: &mut Seen) -> Result<(), String> {
             }
             60..100 => drop(node.apply_nth(rng.random_range(0..3))),
             100..150 => follower.apply_some(&mut rng),
-            150..170 => fences.extend(db.fence(db.snapshot_ts()).now_or_never().and_then(Result::unwrap)),
+            150..170 => closed_timestamps.extend(db.close_timestamp(db.snapshot_ts()).now_or_never().and_then(Result::unwrap)),
             170..190 => {
-                if let Some(at) = fences.iter().position(|fence| follower.has_reached(fence)) {
-                    follower.compare(&fences.remove(at), &db, seen)?;
+                if let Some(at) = closed_timestamps.iter().position(|closed_ts| follower.has_reached(closed_ts)) {
+                    follower.compare(&closed_timestamps.remove(at), &db, seen)?;
                 }
             }
             190 => node.split(&key(rng.random_range(0..KEYS))),
             191..194 => {
-                follower.start_anew();
+                follower.restart();
                 seen.starts += 1;
             }
             _ => {
@@ -128,7 +128,7 @@ struct Follower {
     engine: MemEngine,
     logs: BTreeMap<RangeId, VecDeque<Entry>>,
     replica: Arc<Replica>,
-    kept: Option<(Stamp, Rows)>,
+    cached: Option<(Stamp, Rows)>,
     limits: Limits,
     bug: Option<Bug>,
 }
@@ -137,11 +137,11 @@ impl Follower {
     fn new(limits: Limits, bug: Option<Bug>) -> Follower {
         let engine = MemEngine::new();
         let replica = replica(&engine, &limits, bug);
-        Follower { engine, logs: BTreeMap::new(), replica, kept: None, limits, bug }
+        Follower { engine, logs: BTreeMap::new(), replica, cached: None, limits, bug }
     }
 
-    fn start_anew(&mut self) {
-        (self.replica, self.kept) = (replica(&self.engine, &self.limits, self.bug), None);
+    fn restart(&mut self) {
+        (self.replica, self.cached) = (replica(&self.engine, &self.limits, self.bug), None);
     }
 
     fn receive(&mut self, leader: &TestNode) {
@@ -161,34 +161,34 @@ impl Follower {
         }
     }
 
-    fn has_reached(&self, fence: &Fence) -> bool {
+    fn has_reached(&self, closed_ts: &ClosedTimestamp) -> bool {
         let states: BTreeMap<_, _> =
             self.engine.ranges().expect("memory does not fail").into_iter().collect();
-        fence
-            .marks
+        closed_ts
+            .applied_indexes
             .iter()
             .all(|(range, mark)| states.get(range).is_some_and(|own| own.applied >= mark.applied))
     }
 
-    fn compare(&mut self, fence: &Fence, leader: &Arc<TxnDb>, seen: &mut Seen) -> Result<(), String> {
-        self.replica.admit(fence).map_err(|error| error.to_string())?;
-        let (view, should) = (self.replica.db().view(fence.ts), scan(&leader.view(fence.ts)));
-        let same = |way: &str, rows: &Rows| match *rows == should {
+    fn compare(&mut self, closed_ts: &ClosedTimestamp, leader: &Arc<TxnDb>, seen: &mut Seen) -> Result<(), String> {
+        self.replica.admit(closed_ts).map_err(|error| error.to_string())?;
+        let (view, should) = (self.replica.db().view(closed_ts.ts), scan(&leader.view(closed_ts.ts)));
+        let same = |variant: &str, rows: &Rows| match *rows == should {
             true => Ok(()),
-            false => Err(format!("{way} at {}: {rows:?} instead of {should:?}", fence.ts.0)),
+            false => Err(format!("{variant} at {}: {rows:?} instead of {should:?}", closed_ts.ts.0)),
         };
         seen.reads += 1;
         let get = |key: Key| block_on(view.get(&key)).expect("memory does not fail").map(|row| (key, row));
         same("by key", &(0..KEYS).map(key).filter_map(get).collect())?;
         let stamp = block_on(view.stamp(&table()));
-        if let Some((_, rows)) = self.kept.as_ref().filter(|(kept, _)| Some(*kept) == stamp) {
-            seen.kept_rows += 1;
+        if let Some((_, rows)) = self.cached.as_ref().filter(|(cached, _)| Some(*cached) == stamp) {
+            seen.cached_rows += 1;
             return same("kept", rows);
         }
         let rows = scan(&view);
         same("by scan", &rows)?;
         if let Some(stamp) = stamp {
-            self.kept = Some((stamp, rows));
+            self.cached = Some((stamp, rows));
         }
         Ok(())
     }

@@ -53,7 +53,7 @@ fn rows(view: &ReadView) -> Result<Vec<String>, Error> {
     Ok(rows)
 }
 
-fn turn(db: &Arc<TxnDb>, ttls: u32) {
+fn iteration(db: &Arc<TxnDb>, ttls: u32) {
     // What is not durable is not collected.
     db.backend.engine().checkpoint().unwrap();
     block_on(db.advance_gc(TTL * ttls)).unwrap();
@@ -65,13 +65,13 @@ fn old_versions_go_after_their_time_and_reading_them_is_an_error() {
     let (node, db) = TestNode::start(&limits());
     write(&db, Some("one"));
     let old = db.view(db.snapshot_ts());
-    turn(&db, 0);
+    iteration(&db, 0);
     write(&db, Some("two"));
     write(&db, Some("three"));
-    turn(&db, 1);
+    iteration(&db, 1);
     assert_eq!(versions(&node.engine), 3 * ROWS as usize, "the newest snapshot of ttl ago needs them");
     assert_eq!(rows(&old).unwrap(), ["one"; ROWS as usize]);
-    turn(&db, 2);
+    iteration(&db, 2);
     assert_eq!(versions(&node.engine), ROWS as usize);
     assert_eq!(db.gauges().collected.versions, 2 * u64::from(ROWS));
     assert!(matches!(rows(&old), Err(Error::SnapshotTooOld)));
@@ -87,20 +87,20 @@ fn a_transaction_keeps_what_it_sees_for_as_long_as_it_is_open() {
     reader.start_statement();
     for n in 1..200 {
         write(&db, Some("later"));
-        turn(&db, n);
+        iteration(&db, n);
     }
     assert_eq!(rows(&reader.view()).unwrap(), ["one"; ROWS as usize]);
     let query = db.view(db.snapshot_ts()).pinned();
     drop(reader);
     write(&db, Some("last"));
-    turn(&db, 200);
-    turn(&db, 201);
+    iteration(&db, 200);
+    iteration(&db, 201);
     assert_eq!(rows(&query).unwrap(), ["later"; ROWS as usize]);
     assert_eq!(versions(&node.engine), 2 * ROWS as usize);
     drop(query);
     write(&db, Some("last"));
-    turn(&db, 202);
-    turn(&db, 203);
+    iteration(&db, 202);
+    iteration(&db, 203);
     assert_eq!(versions(&node.engine), ROWS as usize);
 }
 
@@ -117,12 +117,12 @@ fn a_required_read_notices_a_deletion_however_old() {
     write(&db, None);
     for n in 0..4 {
         txn.start_statement();
-        turn(&db, n);
+        iteration(&db, n);
     }
     txn.put(key(1), "back from the dead".into());
     assert!(matches!(block_on(txn.commit()), Err(Error::WriteConflict { .. })));
-    turn(&db, 5);
-    turn(&db, 6);
+    iteration(&db, 5);
+    iteration(&db, 6);
     assert_eq!(versions(&node.engine), 0);
 }
 
@@ -131,9 +131,9 @@ fn deleted_rows_leave_nothing_behind() {
     let (node, db) = TestNode::start(&limits());
     write(&db, Some("row"));
     write(&db, None);
-    turn(&db, 0);
+    iteration(&db, 0);
     assert_eq!(versions(&node.engine), 2 * ROWS as usize);
-    turn(&db, 1);
+    iteration(&db, 1);
     assert_eq!(versions(&node.engine), 0);
     assert_eq!(rows(&db.view(db.snapshot_ts())).unwrap(), Vec::<String>::new());
     write(&db, Some("again"));
@@ -146,8 +146,8 @@ fn a_restart_finds_the_safe_point() {
     write(&db, Some("one"));
     let old = db.snapshot_ts();
     write(&db, Some("two"));
-    turn(&db, 0);
-    turn(&db, 1);
+    iteration(&db, 0);
+    iteration(&db, 1);
     let safe = db.gc_safe_point();
     assert!(safe > old);
     let (_, db) = TestNode::restart(node.engine.clone(), &limits(), node.last_ts());
@@ -168,12 +168,12 @@ fn a_large_commit_that_is_being_moved_holds_the_safe_point() {
         block_on(small.commit()).unwrap();
     }
     for n in 0..4 {
-        turn(&db, n);
+        iteration(&db, n);
     }
     node.run_jobs();
     assert_eq!(db.gauges().large_txns, 0);
     for n in 4..8 {
-        turn(&db, n);
+        iteration(&db, n);
     }
     assert_eq!(rows(&db.view(db.snapshot_ts())).unwrap(), ["large"; 10]);
     assert_eq!(versions(&node.engine), 10);

@@ -47,7 +47,7 @@ fn spill(txn: &mut Transaction) {
 }
 
 #[test]
-fn a_lock_keeps_its_strength_in_the_area() {
+fn a_lock_keeps_its_strength_in_the_spill_area() {
     let (node, db) = TestNode::start(&limits());
     write(&db, 0..4);
     node.run_jobs();
@@ -57,7 +57,7 @@ fn a_lock_keeps_its_strength_in_the_area() {
     }
     txn.put(key(2), "new".into());
     spill(&mut txn);
-    assert_eq!(db.gauges().locked_keys, 0, "the area stands for the locks");
+    assert_eq!(db.gauges().locked_keys, 0, "the spilled intents act as the locks");
     assert!(is_free(&db, 0, LockMode::NoKeyUpdate) && !is_free(&db, 0, LockMode::Update));
     for n in [1, 2] {
         assert!(is_free(&db, n, LockMode::KeyShare) && !is_free(&db, n, LockMode::Share), "{n}");
@@ -143,7 +143,7 @@ fn a_failed_commit_of_a_detached_transaction_changes_nothing() {
         txn.put(key(0), "prepared".into());
         block_on(txn.verify()).unwrap();
         txn.detach();
-        let image = txn.image();
+        let serialized = txn.serialize();
         let mut other = begin(&db);
         let wanted = key(0);
         let mut waiting = Box::pin(other.lock_row(&wanted, LockMode::Update, WAIT));
@@ -151,7 +151,7 @@ fn a_failed_commit_of_a_detached_transaction_changes_nothing() {
         for _ in 0..3 {
             txn.put(key(1), "beside".into());
             node.hold(true);
-            let mut commit = Box::pin(txn.commit_detached(&image));
+            let mut commit = Box::pin(txn.commit_detached(&serialized));
             let outcome = loop {
                 match (&mut commit).now_or_never() {
                     Some(outcome) => break outcome,
@@ -162,10 +162,10 @@ fn a_failed_commit_of_a_detached_transaction_changes_nothing() {
             drop(commit);
             node.hold(false);
             node.run_jobs();
-            assert_eq!(txn.image(), image);
+            assert_eq!(txn.serialize(), serialized);
             assert!((&mut waiting).now_or_never().is_none(), "the lock was never free");
         }
-        block_on(txn.commit_detached(&image)).unwrap();
+        block_on(txn.commit_detached(&serialized)).unwrap();
         drop(txn);
         let seen = (&mut waiting).now_or_never().unwrap().unwrap();
         assert_eq!(seen.newest.as_deref(), Some(&b"prepared"[..]));
@@ -202,7 +202,7 @@ async fn load(txn: &mut Transaction, runs: &[std::ops::Range<u32>]) -> Result<()
         }
         let last = at + 1 == runs.len();
         load.sort().await?;
-        load.claim(txn, last, None).await?;
+        load.bulk_lock(txn, last, None).await?;
         if !last {
             load.write(txn).await?;
         }

@@ -68,8 +68,8 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
         let steps = rng.random_range(0..STEPS);
         term(&db, &prepared, &mut rng, steps);
         (node, db) = lead(node.engine.clone(), node.last_ts());
-        for (txn, image) in prepared.lock().iter_mut() {
-            *txn = db.restore(image).expect("its image is whole");
+        for (txn, serialized) in prepared.lock().iter_mut() {
+            *txn = db.restore(serialized).expect("its image is whole");
         }
     }
     assert!(term(&db, &prepared, &mut rng, 100_000), "seed {seed}: nobody gets on");
@@ -86,8 +86,8 @@ fn term(db: &Arc<TxnDb>, prepared: &Prepared, rng: &mut StdRng, steps: u32) -> b
         if tasks.is_empty() || rng.random_bool(0.03) {
             let oldest = Some(prepared.lock()).filter(|all| !all.is_empty()).map(|mut all| all.remove(0));
             match oldest {
-                Some((mut txn, image)) => {
-                    block_on(txn.commit_detached(&image)).expect("it has its locks");
+                Some((mut txn, serialized)) => {
+                    block_on(txn.commit_detached(&serialized)).expect("it has its locks");
                 }
                 None if tasks.is_empty() => return true,
                 None => {}
@@ -124,8 +124,8 @@ async fn writer(db: Arc<TxnDb>, mut rng: StdRng, prepared: Prepared) -> Result<(
         if rng.random_bool(0.3) {
             txn.verify().await?;
             txn.detach();
-            let image = txn.image();
-            prepared.lock().push((txn, image));
+            let serialized = txn.serialize();
+            prepared.lock().push((txn, serialized));
         } else {
             txn.commit().await?;
         }

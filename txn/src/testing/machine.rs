@@ -20,12 +20,12 @@ use storage::vfs::SimVfs;
 use tokio::sync::oneshot;
 
 use super::pause;
-use crate::across::steps::Step;
-use crate::backend::{Backend, Proposed, Rejected, answer};
+use crate::parallel_commit::steps::Step;
+use crate::backend::{Backend, Proposed, Rejected, result};
 use crate::injected::Bug;
 use crate::{Error, Limits, Participant, Result, TxnDb};
 
-type Answer = oneshot::Sender<std::result::Result<Applied, ProposeError>>;
+type ReplySender = oneshot::Sender<std::result::Result<Applied, ProposeError>>;
 
 /// Virtual time, in microseconds.
 #[derive(Default)]
@@ -52,7 +52,7 @@ impl Env for Clock {
 }
 
 /// What outlives a process.
-pub(super) struct Ground {
+pub(super) struct DurableState {
     pub(super) vfs: SimVfs,
     pub(super) engine: MemEngine,
     pub(super) clock: Arc<Clock>,
@@ -62,10 +62,10 @@ pub(super) struct Ground {
     pub(super) one_by_one: bool,
 }
 
-impl Ground {
-    pub(super) fn new(seed: u64, limits: Limits) -> Ground {
+impl DurableState {
+    pub(super) fn new(seed: u64, limits: Limits) -> DurableState {
         let (vfs, engine, clock) = (SimVfs::new(seed), MemEngine::new(), Arc::default());
-        Ground { vfs, engine, clock, limits, bug: None, one_by_one: false }
+        DurableState { vfs, engine, clock, limits, bug: None, one_by_one: false }
     }
 
     /// The process has ended; what it had written is still there.
@@ -88,14 +88,14 @@ pub(super) struct Crash {
     pub(super) spared: usize,
     /// Iterations that the node takes when it has got the batch: the first writes it, the second makes it durable, the third
     /// applies it.
-    pub(super) turns: u32,
+    pub(super) iterations: u32,
 }
 
 /// How far a process is from its planned end.
 #[derive(Default)]
 struct Fate {
     crash: Option<Crash>,
-    turns_left: Option<u32>,
+    iterations_left: Option<u32>,
     /// The newest step of a parallel commit that the node is busy with.
     busy_with: Option<Step>,
 }
@@ -106,29 +106,29 @@ impl Fate {
         self.busy_with = Some(step);
         match &mut self.crash {
             Some(crash) if crash.step == step && crash.spared > 0 => crash.spared -= 1,
-            Some(crash) if crash.step == step => drop(self.turns_left.get_or_insert(crash.turns)),
+            Some(crash) if crash.step == step => drop(self.iterations_left.get_or_insert(crash.iterations)),
             _ => {}
         }
     }
 
     /// Whether the next iteration does not come any more.
     fn is_over(&mut self) -> bool {
-        let over = self.turns_left == Some(0);
-        self.turns_left = self.turns_left.map(|turns| turns.saturating_sub(1));
+        let over = self.iterations_left == Some(0);
+        self.iterations_left = self.iterations_left.map(|iterations| iterations.saturating_sub(1));
         over
     }
 }
 
-type Proposal = (Route, WriteBatch, Answer);
+type Proposal = (Route, WriteBatch, ReplySender);
 
 pub(super) struct Machine {
     /// `None`: the process has ended.
-    driver: Mutex<Option<Driver<Answer>>>,
+    driver: Mutex<Option<Driver<ReplySender>>>,
     shared: Arc<Shared>,
     term: Term,
     tso: Arc<Tso>,
     engine: Arc<AnyEngine>,
-    asked: Arc<AtomicBool>,
+    requested: Arc<AtomicBool>,
     /// A proposal is applied before `propose` returns: whoever waits for it holds the only thread.
     eager: AtomicBool,
     jobs: Mutex<VecDeque<Box<dyn FnOnce() + Send>>>,
@@ -139,22 +139,22 @@ pub(super) struct Machine {
 
 impl Machine {
     /// Starts a process over what disk and engine hold; an error if it broke on the way, perhaps as planned.
-    pub(super) fn start(ground: &Ground, crash: Option<Crash>) -> Result<(Arc<Machine>, Arc<TxnDb>)> {
+    pub(super) fn start(durable_state: &DurableState, crash: Option<Crash>) -> Result<(Arc<Machine>, Arc<TxnDb>)> {
         let fail = |error: cluster::Error| Error::Cluster(Box::new(error));
         let options = LogOptions { segment_bytes: 64 << 10, cache_bytes: 16 << 10, max_bytes: 256 << 10 };
-        let log = RaftLog::open(Arc::new(ground.vfs.clone()), Path::new("/log"), options)?;
-        let asked = Arc::new(AtomicBool::new(false));
-        let bell = asked.clone();
-        let tso = Arc::new(Tso::new(ground.clock.clone(), Box::new(move || bell.store(true, SeqCst))));
-        let engine = Arc::new(AnyEngine::from(ground.engine.clone()));
-        let participant = Participant::new(&ground.limits);
-        participant.injected.plant(ground.bug);
+        let log = RaftLog::open(Arc::new(durable_state.vfs.clone()), Path::new("/log"), options)?;
+        let requested = Arc::new(AtomicBool::new(false));
+        let bell = requested.clone();
+        let tso = Arc::new(Tso::new(durable_state.clock.clone(), Box::new(move || bell.store(true, SeqCst))));
+        let engine = Arc::new(AnyEngine::from(durable_state.engine.clone()));
+        let participant = Participant::new(&durable_state.limits);
+        participant.injected.plant(durable_state.bug);
         let mut driver = Driver::open(Parts {
             node: NodeId(1),
             engine: engine.clone(),
             log,
             handler: participant.clone(),
-            env: ground.clock.clone(),
+            env: durable_state.clock.clone(),
             tso: tso.clone(),
             network: None,
             reserve: None,
@@ -171,13 +171,13 @@ impl Machine {
             driver: Mutex::new(Some(driver)),
             tso,
             engine,
-            asked,
+            requested,
             eager: AtomicBool::new(true),
             jobs: Mutex::default(),
-            late: ground.one_by_one.then(Mutex::default),
+            late: durable_state.one_by_one.then(Mutex::default),
             fate: Mutex::new(Fate { crash, ..Fate::default() }),
         });
-        let db = TxnDb::with_backend(machine.clone(), participant, ground.limits.clone())?;
+        let db = TxnDb::with_backend(machine.clone(), participant, durable_state.limits.clone())?;
         machine.eager.store(false, SeqCst);
         Ok((machine, db))
     }
@@ -192,7 +192,7 @@ impl Machine {
     }
 
     /// No proposal gets a reply any more, not even those that the node has not taken yet.
-    fn end(&self, driver: &mut Option<Driver<Answer>>) {
+    fn end(&self, driver: &mut Option<Driver<ReplySender>>) {
         *driver = None;
         self.late.iter().for_each(|late| late.lock().clear());
     }
@@ -207,15 +207,15 @@ impl Machine {
         self.fate.lock().busy_with
     }
 
-    /// Takes up to `turns` iterations; an error ends the process.
-    pub(super) fn advance(&self, turns: u32) {
+    /// Takes up to `iterations` iterations; an error ends the process.
+    pub(super) fn advance(&self, iterations: u32) {
         let mut held = self.driver.lock();
-        for _ in 0..turns {
+        for _ in 0..iterations {
             let Some(driver) = held.as_mut() else { return };
             if self.fate.lock().is_over() {
                 return self.end(&mut held);
             }
-            if self.asked.swap(false, SeqCst) {
+            if self.requested.swap(false, SeqCst) {
                 driver.step(Event::RaiseTsoLimit);
             }
             let done = driver.advance();
@@ -237,7 +237,7 @@ impl Machine {
     }
 
     /// The node gets a proposal.
-    fn hand_over(&self, driver: &mut Driver<Answer>, (route, batch, waiter): Proposal) {
+    fn hand_over(&self, driver: &mut Driver<ReplySender>, (route, batch, waiter): Proposal) {
         if let Some(step) = Step::of(&batch, &self.engine) {
             self.fate.lock().notice(step);
         }
@@ -312,7 +312,7 @@ impl Backend for Machine {
         if self.eager.load(SeqCst) {
             self.advance(u32::MAX);
         }
-        answer(async { outcome.await.unwrap_or(Err(ProposeError::Unknown)) })
+        result(async { outcome.await.unwrap_or(Err(ProposeError::Unknown)) })
     }
 
     fn spawn(&self, job: Box<dyn FnOnce() + Send>) {

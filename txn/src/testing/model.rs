@@ -2,7 +2,7 @@
 //!
 //! Clients are futures, polled one at a time in an order that a seed chooses; proposals are applied, row locks lost, large
 //! transactions resolved and garbage collected between the steps. Afterwards every read that completed is compared with the
-//! commits replayed in timestamp order, and every commit with what it relied on. `zoo` injects bugs that this has to find.
+//! commits replayed in timestamp order, and every commit with what it relied on. `injected_bugs` injects bugs that this has to find.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -91,7 +91,7 @@ pub(super) struct History {
 
 impl History {
     /// One whose transactions mark their commits.
-    pub(super) fn of_lives() -> History {
+    pub(super) fn of_restarts() -> History {
         History { marks: true, ..History::default() }
     }
 
@@ -266,9 +266,9 @@ async fn scan(view: &crate::ReadView, direction: Direction) -> Vec<(Key, Bytes)>
 
 /// Collects whatever nobody sees, all the time.
 pub(super) async fn collector(db: Arc<TxnDb>) {
-    for turn in 0..COLLECTIONS {
+    for iteration in 0..COLLECTIONS {
         pause().await;
-        db.advance_gc(Duration::from_secs(turn)).await.expect("memory does not fail");
+        db.advance_gc(Duration::from_secs(iteration)).await.expect("memory does not fail");
         db.collect_garbage().await.expect("memory does not fail");
     }
 }

@@ -88,7 +88,7 @@ fn is_atomic(bug: Option<Bug>) -> bool {
 fn a_crash_at_every_point_leaves_all_parts_or_none() {
     assert!(is_atomic(None));
     assert!(!is_atomic(Some(Bug::LocksGoFirst)), "a staged record without its locks");
-    assert!(!is_atomic(Some(Bug::WitnessesUncounted)), "a staged record whose parts are missing");
+    assert!(!is_atomic(Some(Bug::IntentsUncounted)), "a staged record whose parts are missing");
 }
 
 #[test]

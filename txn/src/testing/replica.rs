@@ -13,7 +13,7 @@ use storage::mvcc::{TxnTag, Version, push_suffix, push_version};
 
 use super::{TestNode, key, table};
 use crate::participant::RANGE;
-use crate::{Error, Fence, Limits, Replica, Stamp, Transaction, TxnDb, TxnOptions};
+use crate::{Error, ClosedTimestamp, Limits, Replica, Stamp, Transaction, TxnDb, TxnOptions};
 
 fn writing(db: &Arc<TxnDb>, keys: impl IntoIterator<Item = u32>, row: &'static str) -> Transaction {
     let mut txn = db.begin(TxnOptions::default());
@@ -28,17 +28,17 @@ fn write(db: &Arc<TxnDb>, n: u32, row: &'static str) -> Ts {
     block_on(writing(db, [n], row).commit()).unwrap().ts.unwrap()
 }
 
-fn fence(db: &TxnDb, ts: Ts) -> Fence {
-    block_on(db.fence(ts)).unwrap().unwrap()
+fn close_timestamp(db: &TxnDb, ts: Ts) -> ClosedTimestamp {
+    block_on(db.close_timestamp(ts)).unwrap().unwrap()
 }
 
 fn replica(node: &TestNode) -> Arc<Replica> {
     Replica::new(Arc::new(node.engine.clone().into()), Limits::default())
 }
 
-fn stamp(replica: &Replica, fence: &Fence) -> Option<Stamp> {
-    replica.admit(fence).unwrap();
-    block_on(replica.db().view(fence.ts).stamp(&table()))
+fn stamp(replica: &Replica, closed_ts: &ClosedTimestamp) -> Option<Stamp> {
+    replica.admit(closed_ts).unwrap();
+    block_on(replica.db().view(closed_ts.ts).stamp(&table()))
 }
 
 fn row(replica: &Replica, n: u32, ts: Ts) -> String {
@@ -46,28 +46,28 @@ fn row(replica: &Replica, n: u32, ts: Ts) -> String {
 }
 
 #[test]
-fn a_fence_waits_for_what_commits_below_it_and_keeps_later_commits_above() {
+fn a_closed_ts_waits_for_what_commits_below_it_and_keeps_later_commits_above() {
     let (node, db) = TestNode::start(&Limits::default());
     node.hold(true);
     let [mut early, mut late] = [1, 2].map(|n| writing(&db, [n], "a").commit().boxed());
     assert!((&mut early).now_or_never().is_none() && (&mut late).now_or_never().is_none());
     assert!(node.apply_nth(1));
     let ts = db.snapshot_ts();
-    let mut fencing = db.fence(ts).boxed();
+    let mut fencing = db.close_timestamp(ts).boxed();
     assert!((&mut fencing).now_or_never().is_none(), "the earlier commit is not applied");
     node.hold(false);
-    assert_eq!(block_on(fencing).unwrap().unwrap().marks, node.engine.ranges().unwrap());
+    assert_eq!(block_on(fencing).unwrap().unwrap().applied_indexes, node.engine.ranges().unwrap());
 
     let taken_before = Ts(node.last_ts().0 + 1);
     node.last_ts.store(taken_before.0, SeqCst);
     let ts = write(&db, 3, "a");
-    fence(&db, ts);
+    close_timestamp(&db, ts);
     node.deliver_late(taken_before);
     assert!(taken_before < ts && write(&db, 4, "a") > ts);
 }
 
 #[test]
-fn no_fence_lies_above_a_large_transaction_that_is_being_moved_and_a_replica_leaves_it_alone() {
+fn no_closed_ts_lies_above_a_large_transaction_that_is_being_moved_and_a_replica_leaves_it_alone() {
     let (node, db) = TestNode::start(&Limits { buffer_bytes: 4 << 10, ..Limits::default() });
     let before = write(&db, 0, "small");
     let large = writing(&db, 0..500, "large");
@@ -75,10 +75,10 @@ fn no_fence_lies_above_a_large_transaction_that_is_being_moved_and_a_replica_lea
     replica.tidy().unwrap();
     assert!(spilled > 0 && node.intents() == spilled);
     let ts = block_on(large.commit()).unwrap().ts.unwrap();
-    assert_eq!(block_on(db.fence(ts)).unwrap(), None);
-    fence(&db, before);
+    assert_eq!(block_on(db.close_timestamp(ts)).unwrap(), None);
+    close_timestamp(&db, before);
     node.run_jobs();
-    replica.admit(&fence(&db, ts)).unwrap();
+    replica.admit(&close_timestamp(&db, ts)).unwrap();
     assert_eq!([row(&replica, 0, before), row(&replica, 0, ts)], ["small", "large"]);
     let states = node.engine.ranges().unwrap();
     assert!(block_on(writing(replica.db(), [0], "own").commit()).is_err());
@@ -88,18 +88,18 @@ fn no_fence_lies_above_a_large_transaction_that_is_being_moved_and_a_replica_lea
 #[test]
 fn snapshots_that_differ_by_a_version_from_before_the_replica_have_different_stamps() {
     let (node, db) = TestNode::start(&Limits::default());
-    let first = fence(&db, write(&db, 1, "a"));
-    let second = fence(&db, write(&db, 2, "a"));
-    let beyond = fence(&db, write(&db, 3, "a"));
-    let last = fence(&db, write(&db, 4, "a"));
+    let first = close_timestamp(&db, write(&db, 1, "a"));
+    let second = close_timestamp(&db, write(&db, 2, "a"));
+    let beyond = close_timestamp(&db, write(&db, 3, "a"));
+    let last = close_timestamp(&db, write(&db, 4, "a"));
     let replica = replica(&node);
-    let stamps = [&first, &second, &beyond, &last].map(|fence| stamp(&replica, fence).unwrap());
+    let stamps = [&first, &second, &beyond, &last].map(|closed_ts| stamp(&replica, closed_ts).unwrap());
     assert!(stamps.windows(2).all(|pair| pair[0] != pair[1]));
     assert_eq!(stamp(&replica, &first), None);
     assert_eq!(stamp(&replica, &last), Some(stamps[3]), "an idle table keeps its stamp");
 
     // Commits elsewhere have taken the snapshots above all that was there.
-    let later = |by| Fence { ts: Ts(last.horizon.0 + by), ..last.clone() };
+    let later = |by| ClosedTimestamp { ts: Ts(last.horizon.0 + by), ..last.clone() };
     let settled = stamp(&replica, &later(1));
     assert!(settled.is_some() && stamp(&replica, &later(2)) == settled);
     replica.replaced();
@@ -111,24 +111,24 @@ fn snapshots_that_differ_by_a_version_from_before_the_replica_have_different_sta
 fn a_version_that_comes_late_with_an_old_timestamp_ends_what_was_remembered() {
     let (node, db) = TestNode::start(&Limits::default());
     let (before, replica) = (write(&db, 1, "old"), replica(&node));
-    let fence = Fence { ts: Ts(before.0 + 10), ..fence(&db, before) };
-    let first = stamp(&replica, &fence);
-    assert_eq!(row(&replica, 1, fence.ts), "old");
+    let closed_ts = ClosedTimestamp { ts: Ts(before.0 + 10), ..close_timestamp(&db, before) };
+    let first = stamp(&replica, &closed_ts);
+    assert_eq!(row(&replica, 1, closed_ts.ts), "old");
     let (mut batch, mut key, mut value) = (WriteBatch::new(), key(1).to_vec(), vec![]);
     push_suffix(&mut key, Ts(before.0 + 5));
     push_version(&mut value, Version { tag: TxnTag(0), row: Some(b"moved") });
     batch.put(Space::Data, &key, &value);
     node.apply(RANGE, &batch);
     replica.applied(RANGE, &batch);
-    assert_eq!(row(&replica, 1, fence.ts), "moved");
-    assert_ne!(stamp(&replica, &fence), first);
+    assert_eq!(row(&replica, 1, closed_ts.ts), "moved");
+    assert_ne!(stamp(&replica, &closed_ts), first);
 }
 
 #[test]
 fn a_replica_takes_up_the_safe_point() {
     let (node, db) = TestNode::start(&Limits { gc_ttl: Duration::ZERO, ..Limits::default() });
-    let (old, replica) = (fence(&db, write(&db, 1, "a")), replica(&node));
-    let new = fence(&db, write(&db, 1, "b"));
+    let (old, replica) = (close_timestamp(&db, write(&db, 1, "a")), replica(&node));
+    let new = close_timestamp(&db, write(&db, 1, "b"));
     assert_eq!(block_on(db.advance_gc(Duration::ZERO)).unwrap(), new.ts);
     replica.tidy().unwrap();
     assert!(matches!(replica.admit(&old), Err(Error::SnapshotTooOld)));

@@ -52,7 +52,7 @@ fn a_large_transaction_is_seen_whole_before_and_after_its_resolution() {
     let (node, db) = TestNode::start(&limits());
     let first = write_all(&db, "one");
     assert_eq!(rows(&db), Vec::<String>::new());
-    assert!(db.gauges().locked_keys < 100, "the area stands for the locks");
+    assert!(db.gauges().locked_keys < 100, "the spilled intents act as the locks");
     block_on(first.commit()).unwrap();
     assert_eq!(rows(&db), all("one"));
     let second = write_all(&db, "two");

@@ -49,7 +49,7 @@ pub(super) fn path(name: &str) -> std::path::PathBuf {
 }
 
 #[test]
-fn the_scripts_answer_as_written() {
+fn the_scripts_match_their_goldens() {
     let mut seen = 0;
     for file in std::fs::read_dir(path("")).unwrap() {
         let path = file.unwrap().path();
@@ -135,13 +135,13 @@ impl Session {
     /// Polls the running command; writes its result if it has one.
     fn poll(&mut self, name: &str, own_line: bool, out: &mut String) -> bool {
         let Some(running) = &mut self.running else { return true };
-        let Some((txn, answer)) = running.now_or_never() else { return false };
+        let Some((txn, result)) = running.now_or_never() else { return false };
         self.txn = txn;
         self.running = None;
         if own_line {
-            writeln!(out, "=> {answer}").unwrap();
+            writeln!(out, "=> {result}").unwrap();
         } else {
-            writeln!(out, "   => {name} {answer}").unwrap();
+            writeln!(out, "   => {name} {result}").unwrap();
         }
         true
     }
@@ -192,13 +192,13 @@ async fn await_writers(txn: Option<Transaction>, locks: LockSession) -> (Option<
 
 async fn run(mut txn: Transaction, command: Vec<String>) -> (Option<Transaction>, String) {
     let words: Vec<&str> = command.iter().map(String::as_str).collect();
-    let answer = match words[..] {
+    let result = match words[..] {
         ["commit"] => {
-            let answer = match txn.commit().await {
+            let result = match txn.commit().await {
                 Ok(_) => "committed".into(),
                 Err(error) => describe(&error),
             };
-            return (None, answer);
+            return (None, result);
         }
         ["rollback"] => {
             txn.rollback();
@@ -247,7 +247,7 @@ async fn run(mut txn: Transaction, command: Vec<String>) -> (Option<Transaction>
         }
         _ => panic!("no such command: {words:?}"),
     };
-    (Some(txn), answer)
+    (Some(txn), result)
 }
 
 async fn lock(txn: &mut Transaction, key: &str, mode: &str, wait: WaitPolicy) -> String {

@@ -48,11 +48,11 @@ impl Transaction {
     /// far stay until the savepoint or transaction ends.
     pub async fn lock(&mut self, keys: &[Key], mode: LockMode, wait: WaitPolicy) -> Result<Vec<Locked>> {
         self.spill_if_needed().await?;
-        let mut answers = Vec::with_capacity(keys.len());
+        let mut results = Vec::with_capacity(keys.len());
         for key in keys {
-            answers.push(self.lock_one(key, mode, wait).await?);
+            results.push(self.lock_one(key, mode, wait).await?);
         }
-        Ok(answers)
+        Ok(results)
     }
 
     /// As `lock`, for one row.
@@ -130,7 +130,7 @@ impl Transaction {
     /// The spill areas of open large transactions are locks too. A lock that conflicts with one is released before the wait:
     /// the other one may want to have it.
     pub(crate) async fn hold(&mut self, key: &Key, mode: LockMode, wait: WaitPolicy) -> Result<bool> {
-        self.anchor();
+        self.gc_pin();
         loop {
             let Some(before) = self.request(key, mode.into()).acquire(wait).await? else { return Ok(false) };
             let holder = match self.large_holder(key, mode.into()) {
@@ -195,9 +195,9 @@ impl Transaction {
         let still_holds = large.still_holds();
         let _waiting =
             Waiting::begin(&self.db.participant.locks, self.id, large.owner, Box::new(still_holds.clone()))?;
-        let in_the_way =
+        let blocking =
             || -> Result<bool> { Ok(still_holds() && large.held(&self.db, key)?.conflicts(modes)) };
-        within(timeout, key, large.let_go(in_the_way)).await?
+        within(timeout, key, large.let_go(blocking)).await?
     }
 
     fn large_holder(&self, key: &Key, modes: Modes) -> Result<Option<Arc<Large>>> {

@@ -65,27 +65,27 @@ pub(super) fn each_key_once<T: Copy>(mut all: Vec<(Key, T)>, and: impl Fn(T, T) 
 impl Transaction {
     /// At commit the key must have no version newer than `observed`.
     pub fn require(&mut self, key: Key, observed: Ts) {
-        self.anchor();
+        self.gc_pin();
         self.required.push((key, Require::Unchanged(observed)));
     }
 
     /// At commit the key must have a live row, whatever its columns are by then: as a KEY SHARE lock, but
     /// nobody waits.
     pub fn require_alive(&mut self, key: Key) {
-        self.anchor();
+        self.gc_pin();
         self.required.push((key, Require::Alive));
     }
 
     /// At commit no key of the span may have a version newer than `observed`.
     pub fn require_span(&mut self, span: Span, observed: Ts) {
-        self.anchor();
+        self.gc_pin();
         self.required_spans.push(RequiredSpan { span, since: observed, may_change: MayChange::Nothing });
     }
 
     /// At commit no row of the span may be newer than `observed`, but the transaction's own: as a lock that keeps new
     /// rows out, but nobody waits. Rows that were there may have gone.
     pub fn require_no_new(&mut self, span: Span, observed: Ts) {
-        self.anchor();
+        self.gc_pin();
         self.required_spans.push(RequiredSpan {
             span,
             since: observed,

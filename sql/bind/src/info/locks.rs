@@ -76,8 +76,8 @@ impl SessionLocks {
     }
 
     /// Whether readers must lock their tables.
-    pub fn must_ask(&self) -> bool {
-        self.session.as_ref().is_some_and(LockSession::must_ask)
+    pub fn must_lock_tables(&self) -> bool {
+        self.session.as_ref().is_some_and(LockSession::must_lock_tables)
     }
 
     /// Takes a lock now, or leaves it for `settle` to wait for.

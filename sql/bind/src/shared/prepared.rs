@@ -109,7 +109,7 @@ impl PreparedTransactions {
         let stored = async {
             txn.verify().await.map_err(txn_error)?;
             txn.detach();
-            store(db, &info, &txn.image()).await
+            store(db, &info, &txn.serialize()).await
         };
         let stored = stored.await;
         let mut all = self.all.lock();
@@ -243,14 +243,14 @@ fn rows(gid: &str, image: &[u8]) -> impl Iterator<Item = txn::Key> {
 async fn commit(txn: &mut Transaction, gid: &str) -> txn::Result<()> {
     // A prepared transaction must be able to commit, and its table locks have blocked all DDL that affects it.
     txn.require_only_alive(&catalog_span());
-    let image = txn.image();
+    let image = txn.serialize();
     rows(gid, &image).for_each(|key| txn.delete(key));
     txn.commit_detached(&image).await.map(drop)
 }
 
 async fn forget(db: &Arc<TxnDb>, txn: &Transaction, gid: &str) -> txn::Result<()> {
     let mut forget = db.begin(TxnOptions::default());
-    rows(gid, &txn.image()).for_each(|key| forget.delete(key));
+    rows(gid, &txn.serialize()).for_each(|key| forget.delete(key));
     forget.commit().await.map(drop)
 }
 

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::Mutex as AsyncMutex;
-use txn::{LockMode, ReadView, ToTheEnd, TxnDb, TxnOptions, WaitPolicy};
+use txn::{LockMode, ReadView, Uncancellable, TxnDb, TxnOptions, WaitPolicy};
 
 /// Values a node reserves at once, as PostgreSQL logs 32 ahead.
 const AHEAD: i64 = 32;
@@ -120,7 +120,7 @@ impl Sequences {
             *cached = Cached::default();
             Ok(())
         };
-        ToTheEnd::new(set).await
+        Uncancellable::new(set).await
     }
 
     /// The position of a sequence. What was reserved and not given before a restart counts as given.

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use txn::{LockMode, ToTheEnd, TxnDb, TxnOptions, WaitPolicy};
+use txn::{LockMode, Uncancellable, TxnDb, TxnOptions, WaitPolicy};
 
 const ROW: &str = "settings";
 /// Bytes of the row. Every session that moves to another leader takes that much along.
@@ -102,9 +102,9 @@ impl SystemSettings {
         db: Arc<TxnDb>,
         requirements: Arc<dyn Requirements>,
         alteration: Alteration,
-    ) -> ToTheEnd<Result<()>> {
+    ) -> Uncancellable<Result<()>> {
         let settings = self.clone();
-        ToTheEnd::new(async move {
+        Uncancellable::new(async move {
             let _alone = settings.writing.lock().await;
             let mut stored = settings.stored();
             match alteration {

@@ -37,7 +37,7 @@ use storage::key::{
     ColumnOrder, KeyReader, KeyWriter, UNLOGGED_SIDS, prefix_span, split_table_prefix, table_prefix,
 };
 use tokio::sync::{Mutex, Notify};
-use txn::{Key, KvBlock, ReadView, ToTheEnd, Transaction, TxnDb};
+use txn::{Key, KvBlock, ReadView, Uncancellable, Transaction, TxnDb};
 
 const DESCRIPTORS: u64 = 1;
 const COUNTERS: u64 = 2;
@@ -186,9 +186,9 @@ impl CatalogStore {
         txn: Transaction,
         changes: Vec<Change>,
         safe_point: Ts,
-    ) -> ToTheEnd<txn::Result<()>> {
+    ) -> Uncancellable<txn::Result<()>> {
         let store = self.clone();
-        ToTheEnd::new(async move {
+        Uncancellable::new(async move {
             txn.check_prefix_free()?;
             let _in_order = store.committing.lock().await;
             let next = store.with(&changes);

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use storage::engine::{Direction, Span};
 use storage::key::{ColumnOrder, KeyReader, KeyWriter, prefix_span, table_prefix};
-use txn::{Key, KvBlock, ReadView, ToTheEnd, TxnDb, TxnOptions};
+use txn::{Key, KvBlock, ReadView, Uncancellable, TxnDb, TxnOptions};
 
 const STATISTICS: u64 = 5;
 const FORMAT: u8 = 1;
@@ -104,7 +104,7 @@ impl StatisticsStore {
             store.change(|tables| drop(tables.insert(table, Arc::new(statistics))));
             Ok(())
         };
-        ToTheEnd::new(put).await
+        Uncancellable::new(put).await
     }
 
     /// Forgets the statistics of tables that are gone.
@@ -122,7 +122,7 @@ impl StatisticsStore {
             store.change(|tables| gone.iter().for_each(|table| drop(tables.remove(table))));
             Ok(())
         };
-        ToTheEnd::new(remove).await
+        Uncancellable::new(remove).await
     }
 
     /// For who holds `writing`.

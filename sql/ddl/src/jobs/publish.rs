@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::engine::Span;
 use storage::key::{prefix_span, table_prefix};
-use txn::{Key, LatestSource, LockObject, LockSession, TableMode, ToTheEnd, Transaction, WaitPolicy};
+use txn::{Key, LatestSource, LockObject, LockSession, TableMode, Uncancellable, Transaction, WaitPolicy};
 
 /// Lets readers in.
 pub(super) async fn publish(
@@ -195,7 +195,7 @@ impl<'a> End<'a> {
         let _held_off = cancel.hold_off();
         let End { node, txn, changes, .. } = self;
         let committing = node.catalog.commit(txn, changes, node.db.gc_safe_point());
-        unless_conflict(ToTheEnd::new(async move { committing.await.map(|()| then()) }).await)
+        unless_conflict(Uncancellable::new(async move { committing.await.map(|()| then()) }).await)
     }
 }
 

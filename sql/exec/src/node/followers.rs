@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
-use txn::Fence;
+use txn::ClosedTimestamp;
 
 /// Streams that are open at once. Each is a file descriptor on both nodes, and a session can keep any number of portals open.
 const MAX_STREAMS: usize = 64;
@@ -26,7 +26,7 @@ pub struct Line {
 
 /// A closed timestamp, with what was true when it was made.
 pub struct Fenced {
-    pub fence: Fence,
+    pub closed_ts: ClosedTimestamp,
     /// The version of the statistics.
     pub statistics: u64,
     pub made: Instant,

@@ -9,7 +9,7 @@ use crate::session::run;
 use crate::shared::{Finisher, Phase, PreparedInfo};
 use crate::words::Ending;
 use crate::{Result, SqlError, SqlState};
-use txn::{Isolation, ToTheEnd};
+use txn::{Isolation, Uncancellable};
 
 impl Session {
     /// Takes the block's transaction away from the session. A failed block ends as with ROLLBACK.
@@ -55,7 +55,7 @@ impl Session {
             });
             prepared
         };
-        let outcome = ToTheEnd::new(prepare).await;
+        let outcome = Uncancellable::new(prepare).await;
         match outcome {
             Ok(()) => self.leave_transaction(),
             Err(_) => self.rollback(),
@@ -106,7 +106,7 @@ impl Session {
         let info = self.info()?;
         let may = Finisher { role: info.role, superuser: info.superuser, database: info.database };
         let (node, gid) = (self.node.clone(), gid.to_owned());
-        ToTheEnd::new(async move { node.prepared.finish(&node.db, &gid, ending, may).await }).await?;
+        Uncancellable::new(async move { node.prepared.finish(&node.db, &gid, ending, may).await }).await?;
         done(command)
     }
 }

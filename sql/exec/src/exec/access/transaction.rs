@@ -17,7 +17,7 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 use std::sync::Arc;
 use storage::Ts;
-use txn::{Access, Lookup, ReadView, SavepointId, TableMode, ToTheEnd, Transaction, TxnOptions};
+use txn::{Access, Lookup, ReadView, SavepointId, TableMode, Uncancellable, Transaction, TxnOptions};
 
 /// Bytes of writes that commit quickly.
 const FEW_WRITES: usize = 256 << 10;
@@ -472,7 +472,7 @@ impl TxnHandle {
             drop(self);
             Ok(then())
         };
-        ToTheEnd::new(commit).await
+        Uncancellable::new(commit).await
     }
 
     /// Whether the transaction can be prepared: 0A000 for what cannot be persisted yet.

@@ -1,7 +1,7 @@
 //! Many new rows of one statement, written in bulk: gathered in runs, compared with what is there in key
 //! order, and written past the transaction's buffer.
 //!
-//! Unique keys are locked in bulk (`txn::Load::claim`): the statement waits for any transaction that is writing one. What the
+//! Unique keys are locked in bulk (`txn::Load::bulk_lock`): the statement waits for any transaction that is writing one. What the
 //! rows refer to is looked up at the end (`references`), as PostgreSQL does.
 
 use super::{Hold, References, exclusion};
@@ -146,7 +146,7 @@ impl BulkRows {
         last: bool,
     ) -> Result<Option<Taken>> {
         self.load.sort().await.map_err(txn_error)?;
-        self.load.claim(cx.txn.open(cx.node), last, cx.info.lock_timeout()).await.map_err(txn_error)?;
+        self.load.bulk_lock(cx.txn.open(cx.node), last, cx.info.lock_timeout()).await.map_err(txn_error)?;
         let view = cx.txn.open(cx.node).fresh_view();
         let taken = first_taken(&view, self.load.run(), self.load.run().indexes().end, upto).await?;
         Ok(taken.map(|write| {

@@ -104,7 +104,7 @@ pub(super) fn shares(db: &Arc<TxnDb>, stretches: Vec<Stretch>, threads: usize) -
             all.push(stretch);
             continue;
         }
-        let pieces = view.pieces(&stretch.span, threads).map_err(txn_error)?;
+        let pieces = view.split_span(&stretch.span, threads).map_err(txn_error)?;
         all.extend(pieces.into_iter().map(|span| Stretch { span, old: vec![] }));
     }
     let mut shares: Vec<Vec<Stretch>> = (0..threads.min(all.len())).map(|_| vec![]).collect();

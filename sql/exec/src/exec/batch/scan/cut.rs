@@ -98,7 +98,7 @@ impl Cut {
     }
 
     fn spans(&self, span: &Span, pieces: f64) -> Result<Vec<Span>> {
-        self.view.pieces(span, pieces.clamp(1.0, MAX_PIECES) as usize + 1).map_err(txn_error)
+        self.view.split_span(span, pieces.clamp(1.0, MAX_PIECES) as usize + 1).map_err(txn_error)
     }
 
     /// The morsels of an earlier scan, if the table's rows are the same.

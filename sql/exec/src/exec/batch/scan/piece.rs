@@ -128,7 +128,7 @@ struct Rows {
 impl Rows {
     async fn open(codec: &TableCodec, env: &QueryEnv, span: &Span, positions: &[usize]) -> Rows {
         let mut scan = env.view.scan(span.clone(), Direction::Forward);
-        scan.fence().await;
+        scan.close_timestamp().await;
         let decoder = RowDecoder::new(codec, positions, BATCH_ROWS);
         Rows { scan, decoder, block: KvBlock::default(), at: 0, ended: false }
     }

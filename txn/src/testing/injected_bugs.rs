@@ -12,7 +12,7 @@ fn caught(bug: Bug) -> Option<u64> {
     (0..SEEDS).find(|seed| !matches!(catch_unwind(|| run(*seed, Some(bug))), Ok(Ok(_))))
 }
 
-macro_rules! zoo {
+macro_rules! injected_bugs {
     ($($name:ident: $bug:ident),* $(,)?) => {
         $(#[test]
         fn $name() {
@@ -23,7 +23,7 @@ macro_rules! zoo {
     };
 }
 
-zoo! {
+injected_bugs! {
     own_writes_unseen: OwnWritesUnseen,
     snapshot_moves: SnapshotMoves,
     reads_pass_commits: ReadsPassCommits,

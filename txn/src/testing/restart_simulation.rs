@@ -22,10 +22,10 @@ use rand::{Rng, SeedableRng};
 use storage::engine::{Iter, RangeId, ReadMode, Snapshot, Space, Span};
 use storage::vfs::Faults;
 
-use super::machine::{Ground, Machine};
+use super::machine::{DurableState, Machine};
 use super::model::{History, check, client, collector};
 use super::report::Report;
-use crate::across::steps::left_behind;
+use crate::parallel_commit::steps::left_behind;
 use crate::injected::Bug;
 use crate::{Limits, TxnDb};
 
@@ -51,7 +51,7 @@ const BROKEN_STARTS: u32 = 3;
 
 struct World {
     rng: StdRng,
-    ground: Ground,
+    durable_state: DurableState,
     next_range: u64,
     report: Report,
 }
@@ -129,10 +129,10 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
         ..Limits::default()
     };
     let mut world =
-        World { rng, ground: Ground::new(seed, limits), next_range: FIRST_CHILD, report: Report::default() };
-    world.ground.bug = bug;
-    let history = Arc::new(Mutex::new(History::of_lives()));
-    while world.ground.clock.now() < TIME {
+        World { rng, durable_state: DurableState::new(seed, limits), next_range: FIRST_CHILD, report: Report::default() };
+    world.durable_state.bug = bug;
+    let history = Arc::new(Mutex::new(History::of_restarts()));
+    while world.durable_state.clock.now() < TIME {
         let (machine, db) = world.start()?;
         world.report.add("unanswered commits", history.lock().settle(&db) as u64);
         check(&history.lock(), &db)?;
@@ -146,11 +146,11 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
     let (history, mut report) = (history.lock(), world.report);
     let rejected = history.conflicts + history.deadlocks + history.duplicates;
     report.add("seeds", 1);
-    report.add("virtual seconds", world.ground.clock.now().as_secs());
+    report.add("virtual seconds", world.durable_state.clock.now().as_secs());
     report.add("commits", history.committed.len() as u64);
     report
         .add("commits tried", report.get("unanswered commits") + (history.committed.len() + rejected) as u64);
-    report.trace(&[history.trace, world.ground.vfs.ops()]);
+    report.trace(&[history.trace, world.durable_state.vfs.ops()]);
     Ok(report)
 }
 
@@ -169,12 +169,12 @@ fn intents(db: &TxnDb) -> usize {
 impl World {
     /// Starts the node. Some starts fail.
     fn start(&mut self) -> Result<(Arc<Machine>, Arc<TxnDb>), String> {
-        self.ground.one_by_one = self.rng.random_bool(0.3);
+        self.durable_state.one_by_one = self.rng.random_bool(0.3);
         for broken in 0.. {
             if broken == BROKEN_STARTS {
-                self.ground.vfs.set_faults(Faults::default());
+                self.durable_state.vfs.set_faults(Faults::default());
             }
-            match Machine::start(&self.ground, None) {
+            match Machine::start(&self.durable_state, None) {
                 Ok(started) => return Ok(started),
                 Err(error) if broken > BROKEN_STARTS => return Err(format!("does not start: {error}")),
                 Err(_) => {
@@ -188,8 +188,8 @@ impl World {
 
     fn live(&mut self, machine: &Arc<Machine>, db: &Arc<TxnDb>, history: &Arc<Mutex<History>>) {
         if self.rng.random_bool(0.6) {
-            let at = self.ground.vfs.ops() + self.rng.random_range(0..400);
-            self.ground.vfs.set_faults(Faults { crash_at: Some(at), ..Faults::default() });
+            let at = self.durable_state.vfs.ops() + self.rng.random_range(0..400);
+            self.durable_state.vfs.set_faults(Faults { crash_at: Some(at), ..Faults::default() });
         }
         let mut clients: Vec<BoxFuture<'static, ()>> = (0..CLIENTS)
             .map(|_| {
@@ -201,7 +201,7 @@ impl World {
             if machine.is_dead() || clients.is_empty() {
                 break;
             }
-            self.ground.clock.pass(self.rng.random_range(100..2_500));
+            self.durable_state.clock.pass(self.rng.random_range(100..2_500));
             match self.rng.random_range(0..1000) {
                 0..600 => {
                     let at = self.rng.random_range(0..clients.len());
@@ -239,24 +239,24 @@ impl World {
 
     /// The process ends, and mostly the power with it.
     fn end(&mut self) {
-        if self.ground.vfs.crashed() || self.rng.random_bool(0.7) {
+        if self.durable_state.vfs.crashed() || self.rng.random_bool(0.7) {
             self.cut_power();
         } else {
-            self.ground.end_process();
+            self.durable_state.end_process();
         }
     }
 
     fn cut_power(&mut self) {
-        self.ground.cut_power();
+        self.durable_state.cut_power();
         self.report.add("power cuts", 1);
-        let soon = self.ground.vfs.ops() + self.rng.random_range(0..30);
+        let soon = self.durable_state.vfs.ops() + self.rng.random_range(0..30);
         let crash_at = self.rng.random_bool(0.2).then_some(soon);
-        self.ground.vfs.set_faults(Faults { crash_at, ..Faults::default() });
+        self.durable_state.vfs.set_faults(Faults { crash_at, ..Faults::default() });
     }
 
     /// A last run, in which nobody does anything new.
     fn rest(&mut self, history: &Mutex<History>) -> Result<(), String> {
-        self.ground.vfs.set_faults(Faults::default());
+        self.durable_state.vfs.set_faults(Faults::default());
         let (machine, db) = self.start()?;
         self.report.add("unanswered commits", history.lock().settle(&db) as u64);
         check(&history.lock(), &db)?;

@@ -11,7 +11,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::{Large, area};
+use super::{Large, spill_area};
 use crate::bulk::Run;
 use crate::db::off_thread;
 use crate::lock::wait::await_end;
@@ -20,19 +20,19 @@ use crate::participant::RANGE;
 use crate::{Key, Result, Transaction, TxnDb, key};
 
 /// A published run; taken back when dropped.
-pub(crate) struct Claim {
+pub(crate) struct BulkLock {
     large: Arc<Large>,
     number: u64,
     run: Arc<Run>,
 }
 
-impl Claim {
-    pub(crate) fn publish(db: &TxnDb, large: &Arc<Large>, run: Arc<Run>) -> Claim {
+impl BulkLock {
+    pub(crate) fn publish(db: &TxnDb, large: &Arc<Large>, run: Arc<Run>) -> BulkLock {
         // Under the lock: whoever gets a higher number sees this one.
         let mut claimed = db.participant.large.claimed.lock();
         *claimed += 1;
-        large.claims.write().push((*claimed, run.clone()));
-        Claim { large: large.clone(), number: *claimed, run }
+        large.bulk_locks.write().push((*claimed, run.clone()));
+        BulkLock { large: large.clone(), number: *claimed, run }
     }
 
     pub(crate) fn run(&self) -> &Run {
@@ -68,18 +68,18 @@ impl Claim {
         if other.slot.is_done() {
             return Ok(None);
         }
-        let claims: Vec<Arc<Run>> = {
-            let claims = other.claims.read();
-            claims.iter().filter(|(number, _)| *number < self.number).map(|(_, run)| run.clone()).collect()
+        let bulk_locks: Vec<Arc<Run>> = {
+            let bulk_locks = other.bulk_locks.read();
+            bulk_locks.iter().filter(|(number, _)| *number < self.number).map(|(_, run)| run.clone()).collect()
         };
         let (db, other, run) = (db.clone(), other.clone(), self.run.clone());
         off_thread(move || {
             for index in run.indexes() {
-                let claimed = |key: &&[u8]| claims.iter().any(|claim| claim.makes(key));
+                let claimed = |key: &&[u8]| bulk_locks.iter().any(|bulk_lock| bulk_lock.makes(key));
                 if let Some(key) = run.new_keys(index).find(claimed) {
                     return Ok(Some(Key::copy_from_slice(key)));
                 }
-                if let Some(key) = first_in_area(&db, &other, &run, index)? {
+                if let Some(key) = first_in_spill_area(&db, &other, &run, index)? {
                     return Ok(Some(key));
                 }
             }
@@ -89,21 +89,21 @@ impl Claim {
     }
 }
 
-impl Drop for Claim {
+impl Drop for BulkLock {
     fn drop(&mut self) {
-        self.large.claims.write().retain(|(number, _)| *number != self.number);
+        self.large.bulk_locks.write().retain(|(number, _)| *number != self.number);
         self.large.note_release();
     }
 }
 
 /// The first new key of an index that another transaction has written.
-fn first_in_area(db: &TxnDb, other: &Large, run: &Run, index: usize) -> Result<Option<Key>> {
+fn first_in_spill_area(db: &TxnDb, other: &Large, run: &Run, index: usize) -> Result<Option<Key>> {
     let Some(first) = run.new_keys(index).next() else { return Ok(None) };
     let spans = other.spans();
     let Some(span) = spans.iter().find(|span| key::index_prefix(&span.lo) == key::index_prefix(first)) else {
         return Ok(None);
     };
-    let mut entries = area::Search::open(&db.backend.snapshot(), RANGE, other.id)?;
+    let mut entries = spill_area::Search::open(&db.backend.snapshot(), RANGE, other.id)?;
     for key in run.new_keys(index).filter(|key| span.contains(key)) {
         if entries.has(key)? && !other.held(db, key)?.is_none() {
             return Ok(Some(Key::copy_from_slice(key)));
@@ -114,7 +114,7 @@ fn first_in_area(db: &TxnDb, other: &Large, run: &Run, index: usize) -> Result<O
 
 impl Large {
     /// Whether a run in transit to the spill area makes the key.
-    pub(super) fn claims(&self, key: &[u8]) -> bool {
-        self.claims.read().iter().any(|(_, run)| run.makes(key))
+    pub(super) fn bulk_locks(&self, key: &[u8]) -> bool {
+        self.bulk_locks.read().iter().any(|(_, run)| run.makes(key))
     }
 }

@@ -34,10 +34,10 @@ pub(crate) fn of<'w>(writes: impl Iterator<Item = &'w Write>) -> Option<Box<Key>
     let (mut deleted, mut replaced, mut has_row) = (None, None, false);
     for write in writes {
         has_row = write.row.is_some();
-        match &write.departures {
-            Some(moves) => {
+        match &write.key_changes {
+            Some(follow_row) => {
                 replaced.take().into_iter().for_each(|at| push(&mut list, at, &[]));
-                list.extend_from_slice(moves);
+                list.extend_from_slice(follow_row);
                 deleted = None;
             }
             None if has_row => replaced = deleted.take().or(replaced),

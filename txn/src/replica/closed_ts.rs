@@ -8,18 +8,18 @@ use crate::{Result, TxnDb};
 
 /// A snapshot that is complete on every node that has applied its logs up to the applied indexes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fence {
+pub struct ClosedTimestamp {
     pub ts: Ts,
-    pub marks: Vec<(RangeId, ApplyState)>,
+    pub applied_indexes: Vec<(RangeId, ApplyState)>,
     /// Above every version within the applied indexes, also those that the snapshot does not see.
     pub horizon: Ts,
 }
 
-impl Fence {
+impl ClosedTimestamp {
     /// Whether all that these states hold lies within the applied indexes.
     pub(super) fn covers(&self, states: &[(RangeId, ApplyState)]) -> bool {
         states.iter().all(|(range, state)| {
-            self.marks.iter().any(|(marked, mark)| marked == range && mark.applied >= state.applied)
+            self.applied_indexes.iter().any(|(marked, mark)| marked == range && mark.applied >= state.applied)
         })
     }
 }
@@ -29,10 +29,10 @@ impl TxnDb {
     ///
     /// `None`: a large transaction at or below it is still being moved. Its versions and the removal of its spill area are in
     /// the logs of different ranges, which a follower applies in any order.
-    pub async fn fence(&self, ts: Ts) -> Result<Option<Fence>> {
+    pub async fn close_timestamp(&self, ts: Ts) -> Result<Option<ClosedTimestamp>> {
         let everything = Span { lo: vec![], hi: vec![] };
         loop {
-            let commits = self.participant.fence_span(&everything, Coverage::All, ts);
+            let commits = self.participant.close_ts_for_span(&everything, Coverage::All, ts);
             if commits.is_empty() {
                 break;
             }
@@ -44,7 +44,7 @@ impl TxnDb {
         if !self.participant.large.unresolved(ts).is_empty() {
             return Ok(None);
         }
-        let marks = self.backend.engine().ranges()?;
-        Ok(Some(Fence { ts, marks, horizon: self.backend.next_ts()? }))
+        let applied_indexes = self.backend.engine().ranges()?;
+        Ok(Some(ClosedTimestamp { ts, applied_indexes, horizon: self.backend.next_ts()? }))
     }
 }

@@ -8,7 +8,7 @@ use storage::engine::{Direction, Iter as _, RangeId, ReadMode, Snapshot as _, Sp
 use storage::{Ts, mvcc};
 
 use super::record::{self, Lock, Record};
-use super::{Traces, take_back};
+use super::{CommitMetadata, take_back};
 use crate::cursor::Cursor;
 use crate::key::LOCAL_BYTE;
 use crate::injected::Bug;
@@ -27,15 +27,15 @@ pub(super) struct Found {
 /// Removes the versions of commits that have not happened, then returns: reads are right from here on. Those
 /// that have happened are resolved in the background.
 pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
-    for ((anchor, ts), found) in find(db)? {
-        let happened = found.has_happened() || db.participant.injected.has(Bug::WitnessesUncounted);
-        let witnesses = found.locks.keys().cloned().collect();
-        let traces = Traces { anchor, ts, witnesses };
+    for ((primary, ts), found) in find(db)? {
+        let happened = found.has_happened() || db.participant.injected.has(Bug::IntentsUncounted);
+        let intents = found.locks.keys().cloned().collect();
+        let metadata = CommitMetadata { primary, ts, intents };
         if happened {
-            db.resolver.add(db, traces);
+            db.resolver.add(db, metadata);
         } else {
-            tracing::info!(ts = ts.0, "a commit across ranges had not happened");
-            block_on(take_back(db, &traces, &found.keys()))?;
+            tracing::info!(ts = ts.0, "an incomplete parallel commit is rolled back");
+            block_on(take_back(db, &metadata, &found.keys()))?;
         }
     }
     Ok(())
@@ -46,8 +46,8 @@ impl Found {
         match &self.record {
             None => false,
             Some(Record::Committed) => true,
-            Some(Record::Staged { witnesses, .. }) => {
-                witnesses.iter().all(|key| self.locks.contains_key(key))
+            Some(Record::Staged { intents, .. }) => {
+                intents.iter().all(|key| self.locks.contains_key(key))
             }
         }
     }
@@ -78,9 +78,9 @@ pub(super) fn find(db: &TxnDb) -> Result<BTreeMap<Name, Found>> {
     let mut locks = snapshot.iter(Space::Intent, &tables, ReadMode::Block)?;
     let mut valid = locks.seek_ge(&tables.lo)?;
     while valid {
-        let (witness, ts) = mvcc::split(locks.key())?;
+        let (intent, ts) = mvcc::split(locks.key())?;
         let lock = record::read_lock(locks.value())?;
-        found.entry((lock.anchor, ts)).or_default().locks.insert(Key::copy_from_slice(witness), lock);
+        found.entry((lock.primary, ts)).or_default().locks.insert(Key::copy_from_slice(intent), lock);
         valid = locks.next()?;
     }
     Ok(found)

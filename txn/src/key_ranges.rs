@@ -9,24 +9,24 @@ impl ReadView {
     /// Half-open key ranges that together are `span`, at most `max` of them. Their bounds are keys that exist, spread over the
     /// distance between the first and the last one: key ranges of evenly spread keys are alike, others need not be. Costs a
     /// seek per key range, and may wait for the disk.
-    pub fn pieces(&self, span: &Span, max: usize) -> Result<Vec<Span>> {
+    pub fn split_span(&self, span: &Span, max: usize) -> Result<Vec<Span>> {
         let snapshot = self.db().backend.snapshot();
         let mut iter = snapshot.iter(Space::Data, span, ReadMode::Block)?;
         let (Some(first), Some(last)) = (key_from(&mut iter, &span.lo)?, last_key(&mut iter, span)?) else {
             return Ok(vec![span.clone()]);
         };
-        let mut pieces = vec![];
+        let mut key_ranges = vec![];
         let mut lo = span.lo.clone();
         for at in between(&first, &last, max) {
             if let Some(key) = key_from(&mut iter, &at)?
                 && key > lo
             {
-                pieces.push(Span { lo, hi: key.clone() });
+                key_ranges.push(Span { lo, hi: key.clone() });
                 lo = key;
             }
         }
-        pieces.push(Span { lo, hi: span.hi.clone() });
-        Ok(pieces)
+        key_ranges.push(Span { lo, hi: span.hi.clone() });
+        Ok(key_ranges)
     }
 
     /// Estimated bytes that a span takes in the engine, old versions included.
@@ -53,7 +53,7 @@ fn last_key(iter: &mut AnyIter, span: &Span) -> Result<Option<Vec<u8>>> {
 }
 
 /// `pieces - 1` byte strings at equal distances between two keys.
-fn between(first: &[u8], last: &[u8], pieces: usize) -> Vec<Vec<u8>> {
+fn between(first: &[u8], last: &[u8], key_ranges: usize) -> Vec<Vec<u8>> {
     let same = first.iter().zip(last).take_while(|(a, b)| a == b).count();
     let number = |key: &[u8]| {
         let mut bytes = [0; 8];
@@ -62,8 +62,8 @@ fn between(first: &[u8], last: &[u8], pieces: usize) -> Vec<Vec<u8>> {
         u64::from_be_bytes(bytes)
     };
     let (lo, hi) = (number(first), number(last));
-    let at = |piece: usize| lo + (u128::from(hi.saturating_sub(lo)) * piece as u128 / pieces as u128) as u64;
-    (1..pieces).map(|piece| [&first[..same], &at(piece).to_be_bytes()].concat()).collect()
+    let at = |key_range: usize| lo + (u128::from(hi.saturating_sub(lo)) * key_range as u128 / key_ranges as u128) as u64;
+    (1..key_ranges).map(|key_range| [&first[..same], &at(key_range).to_be_bytes()].concat()).collect()
 }
 
 #[cfg(test)]

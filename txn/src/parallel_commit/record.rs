@@ -12,7 +12,7 @@ use storage::engine::{RangeId, Space, WriteBatch};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version};
 use storage::{Error, Result, Ts};
 
-use super::Traces;
+use super::CommitMetadata;
 use crate::Key;
 
 const RECORDS: u8 = cluster::keys::UPPER_TAGS + 3;
@@ -22,58 +22,58 @@ const COMMITTED: u8 = 2;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Record {
-    Staged { keys: Vec<Key>, witnesses: Vec<Key> },
+    Staged { keys: Vec<Key>, intents: Vec<Key> },
     Committed,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Lock {
-    pub(super) anchor: RangeId,
+    pub(super) primary: RangeId,
     pub(super) keys: Vec<Key>,
 }
 
 /// The user key of a record.
-fn key(anchor: RangeId, ts: Ts) -> Vec<u8> {
-    let mut key = cluster::keys::range_local(anchor, RECORDS);
+fn key(primary: RangeId, ts: Ts) -> Vec<u8> {
+    let mut key = cluster::keys::range_local(primary, RECORDS);
     key.extend_from_slice(&ts.0.to_be_bytes());
     key
 }
 
 /// The commit whose record a range-local user key names.
 pub(super) fn owner(user_key: &[u8]) -> Option<(RangeId, Ts)> {
-    let anchor = cluster::keys::owner(user_key)?;
-    let rest = user_key.strip_prefix(&cluster::keys::range_local(anchor, RECORDS)[..])?;
-    Some((anchor, Ts(u64::from_be_bytes(rest.try_into().ok()?))))
+    let primary = cluster::keys::owner(user_key)?;
+    let rest = user_key.strip_prefix(&cluster::keys::range_local(primary, RECORDS)[..])?;
+    Some((primary, Ts(u64::from_be_bytes(rest.try_into().ok()?))))
 }
 
-fn put(batch: &mut WriteBatch, anchor: RangeId, ts: Ts, record: &[u8]) {
-    let (mut key, mut value) = (key(anchor, ts), Vec::new());
+fn put(batch: &mut WriteBatch, primary: RangeId, ts: Ts, record: &[u8]) {
+    let (mut key, mut value) = (key(primary, ts), Vec::new());
     push_suffix(&mut key, Ts::ZERO);
     push_version(&mut value, Version { tag: TxnTag(0), row: Some(record) });
     batch.put(Space::Data, &key, &value);
 }
 
-pub(super) fn put_staged(batch: &mut WriteBatch, traces: &Traces, keys: &[Key]) {
+pub(super) fn put_staged(batch: &mut WriteBatch, metadata: &CommitMetadata, keys: &[Key]) {
     let mut record = vec![STAGED];
     put_keys(&mut record, keys);
-    put_keys(&mut record, &traces.witnesses);
-    put(batch, traces.anchor, traces.ts, &record);
+    put_keys(&mut record, &metadata.intents);
+    put(batch, metadata.primary, metadata.ts, &record);
 }
 
-pub(super) fn put_committed(batch: &mut WriteBatch, anchor: RangeId, ts: Ts) {
-    put(batch, anchor, ts, &[COMMITTED]);
+pub(super) fn put_committed(batch: &mut WriteBatch, primary: RangeId, ts: Ts) {
+    put(batch, primary, ts, &[COMMITTED]);
 }
 
 /// The lock of a part that wrote `keys`, under the first of them.
-pub(super) fn put_lock(batch: &mut WriteBatch, traces: &Traces, keys: &[Key]) {
+pub(super) fn put_lock(batch: &mut WriteBatch, metadata: &CommitMetadata, keys: &[Key]) {
     let mut lock = vec![];
-    put_varint(&mut lock, traces.anchor.0);
+    put_varint(&mut lock, metadata.primary.0);
     put_keys(&mut lock, keys);
-    batch.put(Space::Intent, &at(&keys[0], traces.ts), &lock);
+    batch.put(Space::Intent, &at(&keys[0], metadata.ts), &lock);
 }
 
-pub(super) fn delete_lock(batch: &mut WriteBatch, witness: &[u8], ts: Ts) {
-    batch.delete(Space::Intent, &at(witness, ts));
+pub(super) fn delete_lock(batch: &mut WriteBatch, intent: &[u8], ts: Ts) {
+    batch.delete(Space::Intent, &at(intent, ts));
 }
 
 pub(super) fn put_version(batch: &mut WriteBatch, user_key: &[u8], ts: Ts, tag: TxnTag, row: &[u8]) {
@@ -87,9 +87,9 @@ pub(super) fn delete_version(batch: &mut WriteBatch, user_key: &[u8], ts: Ts) {
 }
 
 /// Removes the records of commits that have the same primary.
-pub(super) fn removal(commits: &[Ts], anchor: RangeId) -> WriteBatch {
+pub(super) fn removal(commits: &[Ts], primary: RangeId) -> WriteBatch {
     let mut batch = WriteBatch::new();
-    commits.iter().for_each(|ts| batch.delete(Space::Data, &at(&key(anchor, *ts), Ts::ZERO)));
+    commits.iter().for_each(|ts| batch.delete(Space::Data, &at(&key(primary, *ts), Ts::ZERO)));
     batch
 }
 
@@ -105,17 +105,17 @@ pub(super) fn read(bytes: &[u8]) -> Result<Record> {
         Some((&STAGED, mut rest)) => get_keys(&mut rest)
             .zip(get_keys(&mut rest))
             .filter(|_| rest.is_empty())
-            .map(|(keys, witnesses)| Record::Staged { keys, witnesses }),
+            .map(|(keys, intents)| Record::Staged { keys, intents }),
         _ => None,
     };
-    record.ok_or(Error::Malformed { what: "record of a commit across ranges" })
+    record.ok_or(Error::Malformed { what: "record of a parallel commit" })
 }
 
 pub(super) fn read_lock(mut bytes: &[u8]) -> Result<Lock> {
-    let anchor = get_varint(&mut bytes).map(RangeId);
-    let lock = anchor.zip(get_keys(&mut bytes)).filter(|_| bytes.is_empty());
-    let lock = lock.map(|(anchor, keys)| Lock { anchor, keys });
-    lock.ok_or(Error::Malformed { what: "lock of a commit across ranges" })
+    let primary = get_varint(&mut bytes).map(RangeId);
+    let lock = primary.zip(get_keys(&mut bytes)).filter(|_| bytes.is_empty());
+    let lock = lock.map(|(primary, keys)| Lock { primary, keys });
+    lock.ok_or(Error::Malformed { what: "intent of a parallel commit" })
 }
 
 fn put_keys(out: &mut Vec<u8>, keys: &[Key]) {
@@ -147,22 +147,22 @@ mod tests {
     #[test]
     fn records_and_locks_are_as_documented_and_cut_bytes_are_rejected() {
         let key = |text: &str| Key::copy_from_slice(text.as_bytes());
-        let traces = Traces { anchor: RangeId(300), ts: Ts(7), witnesses: vec![key("m")] };
+        let metadata = CommitMetadata { primary: RangeId(300), ts: Ts(7), intents: vec![key("m")] };
         let mut batch = WriteBatch::new();
-        put_staged(&mut batch, &traces, &[key("a"), key("bc")]);
-        put_lock(&mut batch, &traces, &[key("m"), key("n")]);
+        put_staged(&mut batch, &metadata, &[key("a"), key("bc")]);
+        put_lock(&mut batch, &metadata, &[key("m"), key("n")]);
         put_committed(&mut batch, RangeId(300), Ts(7));
         let ops: Vec<Op<'_>> = batch.iter().collect();
         let Op::Put { key: at_record, value, .. } = ops[0] else { panic!() };
         assert_eq!(owner(mvcc::split(at_record).unwrap().0), Some((RangeId(300), Ts(7))));
         let staged = mvcc::read_version(value).unwrap().row.unwrap();
         assert_eq!(staged, b"\x01\x02\x01a\x02bc\x01\x01m");
-        let record = Record::Staged { keys: vec![key("a"), key("bc")], witnesses: vec![key("m")] };
+        let record = Record::Staged { keys: vec![key("a"), key("bc")], intents: vec![key("m")] };
         assert_eq!(read(staged).unwrap(), record);
         let Op::Put { space: Space::Intent, key: at_lock, value: lock } = ops[1] else { panic!() };
         assert_eq!(mvcc::split(at_lock).unwrap(), (&b"m"[..], Ts(7)));
         assert_eq!(lock, b"\xac\x02\x02\x01m\x01n");
-        assert_eq!(read_lock(lock).unwrap(), Lock { anchor: RangeId(300), keys: vec![key("m"), key("n")] });
+        assert_eq!(read_lock(lock).unwrap(), Lock { primary: RangeId(300), keys: vec![key("m"), key("n")] });
         let Op::Put { value, .. } = ops[2] else { panic!() };
         assert_eq!(read(mvcc::read_version(value).unwrap().row.unwrap()).unwrap(), Record::Committed);
         for cut in 0..staged.len() {

@@ -31,7 +31,7 @@ impl Hold {
 
 /// See the module.
 #[derive(Default)]
-pub(crate) struct Moving {
+pub(crate) struct SpilledLocks {
     /// What goes with the writes of its key.
     pub(crate) of_writes: FxHashMap<Key, Hold>,
     /// Locks of other rows, in key order.
@@ -43,8 +43,8 @@ pub(crate) struct Moving {
 }
 
 impl Transaction {
-    pub(crate) fn moving(&self) -> Moving {
-        let mut moving = Moving { goes: vec![false; self.locks.len()], ..Moving::default() };
+    pub(crate) fn spilled_locks(&self) -> SpilledLocks {
+        let mut spilled_locks = SpilledLocks { goes: vec![false; self.locks.len()], ..SpilledLocks::default() };
         let buffer = self.buffer.read();
         let few = self.locks.len() <= self.db.limits.few_locks;
         let mut stays = FxHashSet::default();
@@ -61,46 +61,46 @@ impl Transaction {
                 stays.insert(&held.key);
                 continue;
             }
-            moving.goes[at] = true;
+            spilled_locks.goes[at] = true;
             let modes = self.db.participant.locks.held(self.id, &held.key);
             let hold = Hold { require: held.require, modes };
             match with_write {
-                true => moving.with_write(&held.key, hold),
-                false => moving.locks.push((held.key.clone(), hold)),
+                true => spilled_locks.with_write(&held.key, hold),
+                false => spilled_locks.locks.push((held.key.clone(), hold)),
             }
         }
         for (key, require) in &self.required {
             let hold = Hold { require: Some(*require), modes: Modes::NONE };
             // What was read counts whatever is rolled back.
             match self.savepoints.is_empty() && buffer.newest(key).is_some() {
-                true => moving.with_write(key, hold),
-                false => moving.reads.push((key.clone(), hold)),
+                true => spilled_locks.with_write(key, hold),
+                false => spilled_locks.reads.push((key.clone(), hold)),
             }
         }
-        moving.locks = each_key_once(moving.locks, Hold::and);
-        moving.reads = each_key_once(moving.reads, Hold::and);
-        moving
+        spilled_locks.locks = each_key_once(spilled_locks.locks, Hold::and);
+        spilled_locks.reads = each_key_once(spilled_locks.reads, Hold::and);
+        spilled_locks
     }
 
     /// The spill area holds all that: memory can forget it.
-    pub(crate) fn have_moved(&mut self, moving: &Moving) {
+    pub(crate) fn have_moved(&mut self, spilled_locks: &SpilledLocks) {
         self.required = Vec::new();
         if self.keeps_locks {
             return;
         }
         for savepoint in &mut self.savepoints {
-            savepoint.locks -= moving.goes[..savepoint.locks].iter().filter(|goes| **goes).count();
+            savepoint.locks -= spilled_locks.goes[..savepoint.locks].iter().filter(|goes| **goes).count();
         }
         let locks = &self.db.participant.locks;
-        for (held, _) in self.locks.iter().zip(&moving.goes).rev().filter(|(_, goes)| **goes) {
+        for (held, _) in self.locks.iter().zip(&spilled_locks.goes).rev().filter(|(_, goes)| **goes) {
             locks.release(self.id, &held.key, held.before);
         }
-        let mut goes = moving.goes.iter();
+        let mut goes = spilled_locks.goes.iter();
         self.locks.retain(|_| goes.next() != Some(&true));
     }
 }
 
-impl Moving {
+impl SpilledLocks {
     fn with_write(&mut self, key: &Key, hold: Hold) {
         let known = self.of_writes.entry(key.clone()).or_insert(hold);
         *known = known.and(hold);

@@ -28,7 +28,7 @@ pub(crate) const READS: u8 = 0x01;
 /// The same before the keys of rows that are locked and not written.
 pub(crate) const LOCKS: u8 = 0x02;
 
-const AREAS: u8 = cluster::keys::UPPER_TAGS + 1;
+const SPILL_AREAS: u8 = cluster::keys::UPPER_TAGS + 1;
 const HEADER: usize = 14;
 const NO_REQUIRE: u64 = u64::MAX;
 const ALIVE: u64 = u64::MAX - 1;
@@ -39,7 +39,7 @@ const MODES_AT: u32 = 4;
 
 /// The span of all spill areas of a range.
 pub(crate) fn all(range: RangeId) -> Span {
-    let lo = cluster::keys::range_local(range, AREAS);
+    let lo = cluster::keys::range_local(range, SPILL_AREAS);
     Span { hi: prefix_end(&lo), lo }
 }
 
@@ -50,7 +50,7 @@ pub(crate) fn span(range: RangeId, id: u64) -> Span {
 }
 
 fn prefix(range: RangeId, id: u64) -> Vec<u8> {
-    let mut key = cluster::keys::range_local(range, AREAS);
+    let mut key = cluster::keys::range_local(range, SPILL_AREAS);
     key.extend_from_slice(&id.to_be_bytes());
     key
 }
@@ -74,15 +74,15 @@ fn push_rest(key: &mut Vec<u8>, user_key: &[u8], at: Position) {
 }
 
 /// Makes the keys of many writes, one after the other in the same memory.
-pub(crate) struct AreaKeys {
+pub(crate) struct SpillAreaKeys {
     key: Vec<u8>,
     prefix: usize,
 }
 
-impl AreaKeys {
-    pub(crate) fn new(range: RangeId, id: u64) -> AreaKeys {
+impl SpillAreaKeys {
+    pub(crate) fn new(range: RangeId, id: u64) -> SpillAreaKeys {
         let key = prefix(range, id);
-        AreaKeys { prefix: key.len(), key }
+        SpillAreaKeys { prefix: key.len(), key }
     }
 
     pub(crate) fn key(&mut self, user_key: &[u8], at: Position) -> &[u8] {
@@ -102,7 +102,7 @@ pub(crate) fn push_value(out: &mut Vec<u8>, write: &Write, hold: Option<Hold>) {
     });
     let start = out.len();
     push_header(out, write.row.is_some(), write.expect, hold);
-    if let Some(to) = &write.departures {
+    if let Some(to) = &write.key_changes {
         out[start] |= MOVED;
         out.extend_from_slice(&(to.len() as u32).to_le_bytes());
         out.extend_from_slice(to);
@@ -163,16 +163,16 @@ fn read(at: Position, value: &[u8]) -> Result<Spilled> {
         ts => Some(Require::Unchanged(Ts(ts))),
     };
     let mut rest = &value[HEADER..];
-    let mut departures = None;
+    let mut key_changes = None;
     if value[0] & MOVED != 0 {
         let (len, behind) = rest.split_first_chunk::<4>().ok_or_else(malformed)?;
         let (to, behind) =
             behind.split_at_checked(u32::from_le_bytes(*len) as usize).ok_or_else(malformed)?;
-        (departures, rest) = (Some(Box::new(Key::copy_from_slice(to))), behind);
+        (key_changes, rest) = (Some(Box::new(Key::copy_from_slice(to))), behind);
     }
     let row = (value[0] & PUTS != 0).then(|| Bytes::copy_from_slice(rest));
     let modes = Modes::from_bits(u16::from(value[0] >> MODES_AT));
-    Ok(Spilled { write: Write { at, row, expect, departures }, require, modes })
+    Ok(Spilled { write: Write { at, row, expect, key_changes }, require, modes })
 }
 
 /// The newest write of a key below `limit` that `keeps` accepts.
@@ -285,7 +285,7 @@ fn split(key: &[u8], skip: usize) -> Result<(&[u8], Position)> {
 }
 
 /// Walks the keys of a spill area, each with all of its writes.
-pub(crate) struct AreaCursor {
+pub(crate) struct SpillAreaCursor {
     iter: AnyIter,
     span: Span,
     direction: Direction,
@@ -296,7 +296,7 @@ pub(crate) struct AreaCursor {
     writes: Vec<Spilled>,
 }
 
-impl AreaCursor {
+impl SpillAreaCursor {
     /// Positions at the first key of `span` (of user keys) in `direction`, or behind `after`.
     pub(crate) fn open(
         snapshot: &AnySnapshot,
@@ -305,7 +305,7 @@ impl AreaCursor {
         span: &Span,
         direction: Direction,
         after: Option<&[u8]>,
-    ) -> Result<AreaCursor> {
+    ) -> Result<SpillAreaCursor> {
         let prefix = prefix(range, id);
         let under = |bound: &[u8]| [&prefix[..], bound].concat();
         // A key that is the bound less its zero byte has its writes above the bound: see `cursor`.
@@ -331,7 +331,7 @@ impl AreaCursor {
         };
         let skip = prefix.len();
         let (key, writes) = (vec![], vec![]);
-        let mut cursor = AreaCursor { iter, span: span.clone(), direction, valid, skip, key, writes };
+        let mut cursor = SpillAreaCursor { iter, span: span.clone(), direction, valid, skip, key, writes };
         cursor.advance()?;
         Ok(cursor)
     }

@@ -1,6 +1,6 @@
 //! Follows the key-change chain from the key under which a snapshot saw a row to its current key.
 //!
-//! Rows whose key changes, and those that make place for another one, leave word in the version that ends them (`departures`).
+//! Rows whose key changes, and those that make place for another one, leave word in the version that ends them (`key_changes`).
 //! So a statement that has waited for a row finds it under its new key, and does not take another row for it. It follows the
 //! key-change chain only if the row has changed since its snapshot, and something of the kind has happened in the index
 //! (`Participant::breaks`).
@@ -14,15 +14,15 @@ use storage::mvcc;
 use crate::db::off_thread;
 use crate::key::{self, Coverage};
 use crate::large::Large;
-use crate::large::area::AreaCursor;
+use crate::large::spill_area::SpillAreaCursor;
 use crate::large::commit::net_write;
 use crate::participant::RANGE;
-use crate::{Direction, Key, Result, Transaction, TxnDb, departures};
+use crate::{Direction, Key, Result, Transaction, TxnDb, key_changes};
 
 /// What a version says of the row before it, and whether it has one itself.
 struct Step {
     ts: Ts,
-    departures: Option<Key>,
+    key_changes: Option<Key>,
     has_row: bool,
 }
 
@@ -52,8 +52,8 @@ fn follow(db: &TxnDb, mut key: Key, mut since: Ts) -> Result<Option<Key>> {
         // The row that was there leaves first; one that has arrived is the next to leave after that.
         let (mut step, mut arrived) = (next, None);
         loop {
-            let list = step.departures.take().unwrap_or_default();
-            let Some((at, to)) = departures::read(&list).find(|(at, _)| Some(*at) > arrived) else { break };
+            let list = step.key_changes.take().unwrap_or_default();
+            let Some((at, to)) = key_changes::read(&list).find(|(at, _)| Some(*at) > arrived) else { break };
             if to.is_empty() {
                 return Ok(None);
             }
@@ -79,8 +79,8 @@ fn steps_after(unresolved: &[Arc<Large>], snapshot: &AnySnapshot, key: &Key, sin
     let mut valid = iter.seek_ge(&lo)?;
     while valid {
         let ((_, ts), value) = (mvcc::split(iter.key())?, iter.value());
-        let departures = mvcc::departures(value)?.map(Key::copy_from_slice);
-        steps.push(Step { ts, departures, has_row: mvcc::read_version(value)?.row.is_some() });
+        let key_changes = mvcc::key_changes(value)?.map(Key::copy_from_slice);
+        steps.push(Step { ts, key_changes, has_row: mvcc::read_version(value)?.row.is_some() });
         valid = iter.next()?;
     }
     let only = Span { lo: key.to_vec(), hi: [&key[..], &[0]].concat() };
@@ -89,10 +89,10 @@ fn steps_after(unresolved: &[Arc<Large>], snapshot: &AnySnapshot, key: &Key, sin
         if !large.covers(key) || steps.iter().any(|step| step.ts == ts) {
             continue;
         }
-        let area = AreaCursor::open(snapshot, RANGE, large.id, &only, Direction::Forward, None)?;
-        if let Some((write, _)) = area.current().and_then(|(_, writes)| net_write(large, writes)) {
-            let departures = write.departures.as_deref().cloned();
-            steps.push(Step { ts, departures, has_row: write.row.is_some() });
+        let spill_area = SpillAreaCursor::open(snapshot, RANGE, large.id, &only, Direction::Forward, None)?;
+        if let Some((write, _)) = spill_area.current().and_then(|(_, writes)| net_write(large, writes)) {
+            let key_changes = write.key_changes.as_deref().cloned();
+            steps.push(Step { ts, key_changes, has_row: write.row.is_some() });
         }
     }
     Ok(steps)

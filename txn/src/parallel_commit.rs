@@ -6,7 +6,7 @@
 //!
 //! | entry | space | key | value |
 //! |---|---|---|---|
-//! | record | `Data`, at `Ts::ZERO` | `0x02 · anchor range · 0x83 · commit timestamp u64 BE` | see `record` |
+//! | record | `Data`, at `Ts::ZERO` | `0x02 · primary range · 0x83 · commit timestamp u64 BE` | see `record` |
 //! | lock | `Intent` | `first user key of the part · !commit timestamp u64 BE` | see `record` |
 //!
 //! **The one rule:** a commit has happened if and only if its record says "committed", or says "staged" and every intent that
@@ -42,7 +42,7 @@ use crate::backend::{QUEUE_PAUSE, Rejected};
 use crate::buffer::Write;
 use crate::commit::Stamped;
 use crate::db::off_thread;
-use crate::detach::ToTheEnd;
+use crate::detach::Uncancellable;
 use crate::large;
 use crate::participant::cache::Newest;
 use crate::participant::decode;
@@ -59,17 +59,17 @@ type Parts = Vec<(Route, Range<usize>)>;
 
 /// A parallel commit as its record and intents on the disk name it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Traces {
-    anchor: RangeId,
+struct CommitMetadata {
+    primary: RangeId,
     ts: Ts,
     /// The keys of its locks, ascending.
-    witnesses: Vec<Key>,
+    intents: Vec<Key>,
 }
 
 /// Commits what is valid and has its timestamp. Dropping the future gives nothing up.
 pub(crate) async fn commit(commit: Stamped, parts: Parts) -> Result<()> {
     commit.db.participant.metrics.range_spanning_commits.add(1);
-    ToTheEnd::new(run(commit, parts)).await
+    Uncancellable::new(run(commit, parts)).await
 }
 
 async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
@@ -78,21 +78,21 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
     if !db.participant.injected.has(Bug::PartsShowEarly) {
         commit.slot.divide();
     }
-    let traces = loop {
-        let traces = traces(&commit, &parts);
-        match prewrite(&commit, &parts, &traces).await {
-            Ok(()) => break traces,
+    let metadata = loop {
+        let metadata = metadata(&commit, &parts);
+        match prewrite(&commit, &parts, &metadata).await {
+            Ok(()) => break metadata,
             Err(Rejected::Busy | Rejected::Moved) => {
                 // A range has split: its keys want another part, which the record does not name.
-                if let Err(error) = take_back(&db, &traces, &commit.work.keys).await {
-                    take_back_later(commit, traces, pin);
+                if let Err(error) = take_back(&db, &metadata, &commit.work.keys).await {
+                    take_back_later(commit, metadata, pin);
                     return Err(error);
                 }
                 db.backend.pause(QUEUE_PAUSE).await;
                 parts = spread(&commit)?;
             }
             Err(Rejected::Not(error)) => {
-                take_back_later(commit, traces, pin);
+                take_back_later(commit, metadata, pin);
                 return Err(error);
             }
             // The next one to serve the ranges goes by what it finds.
@@ -106,7 +106,7 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
         true => db.backend.spawn(Box::new(move || publish(&commit))),
         false => publish(&commit),
     }
-    db.resolver.add(&db, traces);
+    db.resolver.add(&db, metadata);
     Ok(())
 }
 
@@ -118,9 +118,9 @@ fn abandon(commit: &Stamped) {
 }
 
 /// What the commit will leave behind if its keys lie so. The primary has no lock: its record is there.
-fn traces(commit: &Stamped, parts: &Parts) -> Traces {
-    let witnesses = parts[1..].iter().map(|(_, part)| commit.work.keys[part.start].clone());
-    Traces { anchor: parts[0].0.range, ts: commit.ts, witnesses: witnesses.collect() }
+fn metadata(commit: &Stamped, parts: &Parts) -> CommitMetadata {
+    let intents = parts[1..].iter().map(|(_, part)| commit.work.keys[part.start].clone());
+    CommitMetadata { primary: parts[0].0.range, ts: commit.ts, intents: intents.collect() }
 }
 
 fn spread(commit: &Stamped) -> Result<Parts> {
@@ -131,36 +131,36 @@ fn spread(commit: &Stamped) -> Result<Parts> {
 }
 
 /// Step 1: every part in flight at once. All outcomes are known when it returns.
-async fn prewrite(commit: &Stamped, parts: &Parts, traces: &Traces) -> Result<(), Rejected> {
+async fn prewrite(commit: &Stamped, parts: &Parts, metadata: &CommitMetadata) -> Result<(), Rejected> {
     let backend = &commit.db.backend;
     let batch = |at: usize| -> (Route, WriteBatch) {
         let (route, part) = &parts[at];
         let mut batch = commit.batch(part.clone());
         let keys = &commit.work.keys[part.clone()];
         match at {
-            0 => record::put_staged(&mut batch, traces, keys),
-            _ => record::put_lock(&mut batch, traces, keys),
+            0 => record::put_staged(&mut batch, metadata, keys),
+            _ => record::put_lock(&mut batch, metadata, keys),
         }
         (*route, batch)
     };
     let proposed = backend.propose_together((0..parts.len()).map(&batch).collect());
     let mut outcome = Ok(());
     for (at, mut proposed) in proposed.into_iter().enumerate() {
-        let answer = loop {
+        let result = loop {
             match proposed.await {
                 Err(Rejected::Busy) => backend.pause(QUEUE_PAUSE).await,
-                answer => break answer,
+                result => break result,
             }
             let (route, batch) = batch(at);
             proposed = backend.propose(route, batch);
         };
-        outcome = match (outcome, answer) {
+        outcome = match (outcome, result) {
             // That the node stops weighs most, then that a part was rejected for good.
             (Err(Rejected::Unknown(error)), _) | (_, Err(Rejected::Unknown(error))) => {
                 Err(Rejected::Unknown(error))
             }
             (Err(Rejected::Not(error)), _) | (_, Err(Rejected::Not(error))) => Err(Rejected::Not(error)),
-            (Ok(()), answer) => answer,
+            (Ok(()), result) => result,
             (moved, _) => moved,
         };
     }
@@ -177,11 +177,11 @@ fn publish(commit: &Stamped) {
 }
 
 /// Undoes what a commit that has not happened has written. Doing it twice changes nothing.
-async fn take_back(db: &Arc<TxnDb>, traces: &Traces, keys: &[Key]) -> Result<()> {
+async fn take_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, keys: &[Key]) -> Result<()> {
     if db.participant.injected.has(Bug::RecordGoesFirst) {
-        remove_record(db, traces).await?;
+        remove_record(db, metadata).await?;
     }
-    let (at, looked_at, ts) = (db.clone(), keys.to_vec(), traces.ts);
+    let (at, looked_at, ts) = (db.clone(), keys.to_vec(), metadata.ts);
     let undone =
         off_thread(move || looked_at.into_iter().map(|key| Undone::read(&at, key, ts)).collect()).await;
     let undone: Vec<Undone> = undone?;
@@ -189,13 +189,13 @@ async fn take_back(db: &Arc<TxnDb>, traces: &Traces, keys: &[Key]) -> Result<()>
         .replicate_by_key(&undone, |undone| {
             let mut batch = WriteBatch::new();
             undone.iter().for_each(|write| write.put(&mut batch, ts));
-            let is_here = |witness: &&Key| undone.binary_search_by(|write| write.key.cmp(witness)).is_ok();
-            let gone = traces.witnesses.iter().filter(is_here);
-            gone.for_each(|witness| record::delete_lock(&mut batch, witness, ts));
+            let is_here = |intent: &&Key| undone.binary_search_by(|write| write.key.cmp(intent)).is_ok();
+            let gone = metadata.intents.iter().filter(is_here);
+            gone.for_each(|intent| record::delete_lock(&mut batch, intent, ts));
             batch
         })
         .await?;
-    remove_record(db, traces).await
+    remove_record(db, metadata).await
 }
 
 /// A write that is taken back, and what was there before it; nothing, if the write has not arrived.
@@ -237,18 +237,18 @@ impl AsRef<[u8]> for Undone {
     }
 }
 
-async fn remove_record(db: &TxnDb, traces: &Traces) -> Result<()> {
-    let removal = || record::removal(&[traces.ts], traces.anchor);
-    db.backend.replicate(traces.anchor.into(), removal).await.map(drop)
+async fn remove_record(db: &TxnDb, metadata: &CommitMetadata) -> Result<()> {
+    let removal = || record::removal(&[metadata.ts], metadata.primary);
+    db.backend.replicate(metadata.primary.into(), removal).await.map(drop)
 }
 
 /// The client need not wait for it; whoever wants the same keys has to.
-fn take_back_later(commit: Stamped, traces: Traces, pin: crate::pins::Pin) {
+fn take_back_later(commit: Stamped, metadata: CommitMetadata, pin: crate::pins::Pin) {
     let backend = commit.db.backend.clone();
     backend.spawn(Box::new(move || {
         let _pin = pin;
         loop {
-            match block_on(take_back(&commit.db, &traces, &commit.work.keys)) {
+            match block_on(take_back(&commit.db, &metadata, &commit.work.keys)) {
                 Ok(()) => break,
                 // What has not happened must not be read.
                 Err(Error::DiskFull) => block_on(commit.db.backend.pause(TAKE_BACK_PAUSE)),

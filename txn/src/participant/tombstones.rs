@@ -48,13 +48,13 @@ struct Shard {
 #[derive(Default)]
 struct Index {
     /// By their first key; they do not overlap.
-    spans: BTreeMap<Vec<u8>, Dead>,
+    spans: BTreeMap<Vec<u8>, TombstoneSpan>,
     watched: Vec<Watched>,
     next_watch: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Dead {
+struct TombstoneSpan {
     hi: Vec<u8>,
     since: Ts,
     /// About how many keys readers had to step over.
@@ -68,13 +68,13 @@ struct Watched {
     span: Span,
 }
 
-pub(crate) struct DeadSpans {
+pub(crate) struct TombstoneSpans {
     shards: Box<[Padded<Shard>]>,
 }
 
-impl DeadSpans {
-    pub(crate) fn new() -> DeadSpans {
-        DeadSpans { shards: key::shards(SHARDS) }
+impl TombstoneSpans {
+    pub(crate) fn new() -> TombstoneSpans {
+        TombstoneSpans { shards: key::shards(SHARDS) }
     }
 
     /// Where a reader at `ts` has to look that comes to `from`: in ascending direction the first bound at or behind it,
@@ -92,10 +92,10 @@ impl DeadSpans {
                 Direction::Forward => last_up_to(spans, Bound::Included(at)),
                 Direction::Reverse => last_up_to(spans, Bound::Excluded(at)),
             };
-            let Some((lo, dead)) = next.filter(|(_, dead)| dead.since <= ts) else { break };
+            let Some((lo, tombstones)) = next.filter(|(_, tombstones)| tombstones.since <= ts) else { break };
             at = match direction {
-                Direction::Forward if at < &dead.hi[..] => &dead.hi,
-                Direction::Reverse if at <= &dead.hi[..] => lo,
+                Direction::Forward if at < &tombstones.hi[..] => &tombstones.hi,
+                Direction::Reverse if at <= &tombstones.hi[..] => lo,
                 _ => break,
             };
         }
@@ -110,7 +110,7 @@ impl DeadSpans {
         }
         let mut map = shard.map.lock();
         let Some(index) = map.get_mut(prefix) else { return };
-        let hit = last_up_to(&index.spans, Bound::Included(key)).is_some_and(|(_, dead)| key < &dead.hi[..]);
+        let hit = last_up_to(&index.spans, Bound::Included(key)).is_some_and(|(_, tombstones)| key < &tombstones.hi[..]);
         if hit || !index.watched.is_empty() {
             index.cut(&Span { lo: key.to_vec(), hi: behind(key) });
         }
@@ -160,21 +160,21 @@ impl Index {
     /// Takes a span out of those that are known; what is left of one on either side counts as a part of its keys.
     fn cut_known(&mut self, span: &Span, part: u64) {
         let before = last_up_to(&self.spans, Bound::Excluded(&span.lo));
-        let first = before.filter(|(_, dead)| dead.hi > span.lo).map_or(&span.lo, |(lo, _)| lo).clone();
+        let first = before.filter(|(_, tombstones)| tombstones.hi > span.lo).map_or(&span.lo, |(lo, _)| lo).clone();
         let inside = |lo: &Vec<u8>| span.hi.is_empty() || *lo < span.hi;
         let hit: Vec<Vec<u8>> =
             self.spans.range(first..).map(|(lo, _)| lo).take_while(|lo| inside(lo)).cloned().collect();
         for lo in hit {
-            let Some(dead) = self.spans.remove(&lo) else { continue };
-            let keys = dead.keys / part;
+            let Some(tombstones) = self.spans.remove(&lo) else { continue };
+            let keys = tombstones.keys / part;
             if keys < WORTH {
                 continue;
             }
             if lo < span.lo {
-                self.spans.insert(lo, Dead { hi: span.lo.clone(), since: dead.since, keys });
+                self.spans.insert(lo, TombstoneSpan { hi: span.lo.clone(), since: tombstones.since, keys });
             }
-            if !span.hi.is_empty() && span.hi < dead.hi {
-                self.spans.insert(span.hi.clone(), Dead { keys, ..dead });
+            if !span.hi.is_empty() && span.hi < tombstones.hi {
+                self.spans.insert(span.hi.clone(), TombstoneSpan { keys, ..tombstones });
             }
         }
     }
@@ -182,30 +182,30 @@ impl Index {
     fn add(&mut self, span: Span, since: Ts, keys: u64) {
         self.cut_known(&span, 1);
         let mut lo = span.lo;
-        let mut dead = Dead { hi: span.hi, since, keys };
+        let mut tombstones = TombstoneSpan { hi: span.hi, since, keys };
         loop {
             let left = last_up_to(&self.spans, Bound::Excluded(&lo));
-            if let Some((first, left)) = left.filter(|(_, left)| left.hi == lo && left.keys <= 2 * dead.keys)
+            if let Some((first, left)) = left.filter(|(_, left)| left.hi == lo && left.keys <= 2 * tombstones.keys)
             {
-                dead = Dead { hi: dead.hi, since: dead.since.max(left.since), keys: dead.keys + left.keys };
+                tombstones = TombstoneSpan { hi: tombstones.hi, since: tombstones.since.max(left.since), keys: tombstones.keys + left.keys };
                 lo = first.clone();
                 self.spans.remove(&lo);
                 continue;
             }
-            let Some(right) = self.spans.get(&dead.hi).filter(|right| right.keys <= 2 * dead.keys) else {
+            let Some(right) = self.spans.get(&tombstones.hi).filter(|right| right.keys <= 2 * tombstones.keys) else {
                 break;
             };
-            let joined = Dead {
+            let joined = TombstoneSpan {
                 hi: right.hi.clone(),
-                since: dead.since.max(right.since),
-                keys: dead.keys + right.keys,
+                since: tombstones.since.max(right.since),
+                keys: tombstones.keys + right.keys,
             };
-            self.spans.remove(&dead.hi);
-            dead = joined;
+            self.spans.remove(&tombstones.hi);
+            tombstones = joined;
         }
-        self.spans.insert(lo, dead);
+        self.spans.insert(lo, tombstones);
         if self.spans.len() > MAX
-            && let Some(min) = self.spans.iter().min_by_key(|(_, dead)| dead.keys).map(|(lo, _)| lo.clone())
+            && let Some(min) = self.spans.iter().min_by_key(|(_, tombstones)| tombstones.keys).map(|(lo, _)| lo.clone())
         {
             self.spans.remove(&min);
         }
@@ -227,7 +227,7 @@ impl Watched {
 }
 
 /// The last span that begins at or before a bound.
-fn last_up_to<'s>(spans: &'s BTreeMap<Vec<u8>, Dead>, to: Bound<&[u8]>) -> Option<(&'s Vec<u8>, &'s Dead)> {
+fn last_up_to<'s>(spans: &'s BTreeMap<Vec<u8>, TombstoneSpan>, to: Bound<&[u8]>) -> Option<(&'s Vec<u8>, &'s TombstoneSpan)> {
     spans.range::<[u8], _>((Bound::Unbounded, to)).next_back()
 }
 
@@ -252,7 +252,7 @@ impl Watch {
         span: Span,
         direction: Direction,
     ) -> Watch {
-        let shard = participant.dead.shard(prefix);
+        let shard = participant.tombstones.shard(prefix);
         let id = {
             let mut map = shard.map.lock();
             let index = map.entry(prefix.to_vec()).or_default();
@@ -269,7 +269,7 @@ impl Watch {
 
     /// The reader has crossed `span` and stepped over so many keys: no row at `since`, no version above it.
     pub(crate) fn found(self, span: Span, since: Ts, keys: u64) {
-        let shard = self.participant.dead.shard(&self.prefix);
+        let shard = self.participant.tombstones.shard(&self.prefix);
         let mut map = shard.map.lock();
         let Some(index) = map.get_mut(&self.prefix) else { return };
         let Some(watched) = index.watched.iter().find(|watched| watched.id == self.id) else { return };
@@ -283,7 +283,7 @@ impl Watch {
 
 impl Drop for Watch {
     fn drop(&mut self) {
-        let shard = self.participant.dead.shard(&self.prefix);
+        let shard = self.participant.tombstones.shard(&self.prefix);
         let mut map = shard.map.lock();
         if let Some(index) = map.get_mut(&self.prefix) {
             index.watched.retain(|watched| watched.id != self.id);

@@ -12,21 +12,21 @@ use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::{RangeId, WriteBatch};
 
-use super::{Traces, record};
+use super::{CommitMetadata, record};
 use crate::injected::Bug;
 use crate::{Key, Result, TxnDb};
 
 /// The commits whose records and intents can go.
 #[derive(Default)]
 pub(crate) struct Resolver {
-    waiting: Mutex<Vec<Traces>>,
+    waiting: Mutex<Vec<CommitMetadata>>,
     running: AtomicBool,
 }
 
 impl Resolver {
     /// Takes over a commit that has happened.
-    pub(super) fn add(&self, db: &Arc<TxnDb>, traces: Traces) {
-        self.waiting.lock().push(traces);
+    pub(super) fn add(&self, db: &Arc<TxnDb>, metadata: CommitMetadata) {
+        self.waiting.lock().push(metadata);
         if !self.running.swap(true, SeqCst) {
             let db = db.clone();
             let backend = db.backend.clone();
@@ -35,7 +35,7 @@ impl Resolver {
     }
 
     /// What waits now. Nothing: the work ends, and the next commit begins it again.
-    fn take(&self) -> Vec<Traces> {
+    fn take(&self) -> Vec<CommitMetadata> {
         let mut waiting = self.waiting.lock();
         if waiting.is_empty() {
             self.running.store(false, SeqCst);
@@ -53,48 +53,48 @@ fn run(db: &Arc<TxnDb>) {
             return;
         }
         if let Err(error) = block_on(resolve(db, &commits)) {
-            tracing::debug!(%error, "traces of commits across ranges stay until the next start");
+            tracing::debug!(%error, "records and intents of parallel commits stay until the next start");
         }
     }
 }
 
-async fn resolve(db: &Arc<TxnDb>, commits: &[Traces]) -> Result<()> {
-    let mut by_anchor: BTreeMap<RangeId, Vec<Ts>> = BTreeMap::new();
-    commits.iter().for_each(|commit| by_anchor.entry(commit.anchor).or_default().push(commit.ts));
+async fn resolve(db: &Arc<TxnDb>, commits: &[CommitMetadata]) -> Result<()> {
+    let mut by_primary: BTreeMap<RangeId, Vec<Ts>> = BTreeMap::new();
+    commits.iter().for_each(|commit| by_primary.entry(commit.primary).or_default().push(commit.ts));
     if !db.participant.injected.has(Bug::LocksGoFirst) {
-        for (anchor, all) in &by_anchor {
-            db.backend.replicate((*anchor).into(), || committed(*anchor, all)).await?;
+        for (primary, all) in &by_primary {
+            db.backend.replicate((*primary).into(), || committed(*primary, all)).await?;
         }
     }
-    let mut locks: Vec<Witness<'_>> =
-        commits.iter().flat_map(|c| c.witnesses.iter().map(|key| Witness { key, ts: c.ts })).collect();
-    locks.sort_by_key(|witness| witness.key);
+    let mut locks: Vec<Intent<'_>> =
+        commits.iter().flat_map(|c| c.intents.iter().map(|key| Intent { key, ts: c.ts })).collect();
+    locks.sort_by_key(|intent| intent.key);
     db.backend
         .replicate_by_key(&locks, |locks| {
             let mut batch = WriteBatch::new();
-            locks.iter().for_each(|witness| record::delete_lock(&mut batch, witness.key, witness.ts));
+            locks.iter().for_each(|intent| record::delete_lock(&mut batch, intent.key, intent.ts));
             batch
         })
         .await?;
-    for (anchor, all) in &by_anchor {
-        db.backend.replicate((*anchor).into(), || record::removal(all, *anchor)).await?;
+    for (primary, all) in &by_primary {
+        db.backend.replicate((*primary).into(), || record::removal(all, *primary)).await?;
     }
     Ok(())
 }
 
-fn committed(anchor: RangeId, commits: &[Ts]) -> WriteBatch {
+fn committed(primary: RangeId, commits: &[Ts]) -> WriteBatch {
     let mut batch = WriteBatch::new();
-    commits.iter().for_each(|ts| record::put_committed(&mut batch, anchor, *ts));
+    commits.iter().for_each(|ts| record::put_committed(&mut batch, primary, *ts));
     batch
 }
 
 /// A lock, ordered by its key.
-struct Witness<'c> {
+struct Intent<'c> {
     key: &'c Key,
     ts: Ts,
 }
 
-impl AsRef<[u8]> for Witness<'_> {
+impl AsRef<[u8]> for Intent<'_> {
     fn as_ref(&self) -> &[u8] {
         self.key
     }

@@ -49,7 +49,7 @@ fn look_up(view: &ReadView, from: u32, to: u32, direction: Direction, max: usize
 
 /// What readers have stepped over since `before`.
 fn stepped(db: &TxnDb, before: u64) -> u64 {
-    db.metrics().dead_keys - before
+    db.metrics().tombstones_skipped - before
 }
 
 #[test]
