@@ -16,7 +16,7 @@ pub(crate) mod read;
 use storage::Ts;
 use txn::{Feed, Window};
 
-use crate::take::parts::{Draft, FILE_BYTES};
+use crate::take::parts::{FileBuilder, FILE_BYTES};
 use crate::{Repository, Result, Work};
 
 pub(crate) const ARCHIVE: &str = "archive";
@@ -24,7 +24,7 @@ const LAST: &str = "-last";
 
 /// See the module.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Stint {
+pub(crate) struct ArchiveEpoch {
     /// It is above all that its ancestors have written, and names the epoch.
     pub(crate) start: Ts,
     pub(crate) parent: Option<Ts>,
@@ -36,14 +36,14 @@ pub(crate) struct Stint {
 /// One file of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct SegmentFile {
-    pub(crate) stint: Stint,
+    pub(crate) epoch: ArchiveEpoch,
     pub(crate) to: Ts,
     pub(crate) from: Ts,
     pub(crate) number: u64,
     pub(crate) is_last: bool,
 }
 
-impl Stint {
+impl ArchiveEpoch {
     fn directory(&self) -> String {
         let parts = [self.start, self.parent.unwrap_or_default(), self.from, self.base.unwrap_or_default()];
         format!("{ARCHIVE}/{}", parts.map(|ts| format!("{:016x}", ts.0)).join("-"))
@@ -53,12 +53,12 @@ impl Stint {
 impl SegmentFile {
     pub(crate) fn name(&self) -> String {
         let last = if self.is_last { LAST } else { "" };
-        format!("{}/{:016x}-{:016x}-{:x}{last}", self.stint.directory(), self.to.0, self.from.0, self.number)
+        format!("{}/{:016x}-{:016x}-{:x}{last}", self.epoch.directory(), self.to.0, self.from.0, self.number)
     }
 
     /// Whether its segment has all versions of the other's.
     pub(crate) fn covers(&self, other: &SegmentFile) -> bool {
-        self.stint == other.stint && self.from <= other.from && other.to <= self.to
+        self.epoch == other.epoch && self.from <= other.from && other.to <= self.to
     }
 
     pub(crate) fn parse(name: &str) -> Option<SegmentFile> {
@@ -68,8 +68,8 @@ impl SegmentFile {
             numbers.map(|digits| u64::from_str_radix(digits, 16).ok().map(Ts)).collect::<Option<_>>()?;
         let [start, parent, begin, base, to, from, Ts(number)] = numbers[..] else { return None };
         let given = |ts: Ts| Some(ts).filter(|ts| *ts != Ts::ZERO);
-        let stint = Stint { start, parent: given(parent), from: begin, base: given(base) };
-        Some(SegmentFile { stint, to, from, number, is_last: rest.ends_with(LAST) })
+        let epoch = ArchiveEpoch { start, parent: given(parent), from: begin, base: given(base) };
+        Some(SegmentFile { epoch, to, from, number, is_last: rest.ends_with(LAST) })
             .filter(|file| file.name() == name)
     }
 }
@@ -78,11 +78,11 @@ impl SegmentFile {
 pub(crate) fn write(
     work: &Work,
     repository: &Repository,
-    stint: Stint,
+    epoch: ArchiveEpoch,
     feed: &Feed,
     window: &Window,
 ) -> Result<()> {
-    let mut segment = SegmentWriter::new(work, repository, stint, (feed.from(), window.to()));
+    let mut segment = SegmentWriter::new(work, repository, epoch, (feed.from(), window.to()));
     feed.versions(window, |key, value| segment.add(key, value))?;
     segment.finish()
 }
@@ -92,7 +92,7 @@ struct SegmentWriter<'w> {
     work: &'w Work,
     repository: &'w Repository,
     file: SegmentFile,
-    draft: Draft,
+    builder: FileBuilder,
     last_key: Vec<u8>,
 }
 
@@ -100,25 +100,25 @@ impl<'w> SegmentWriter<'w> {
     fn new(
         work: &'w Work,
         repository: &'w Repository,
-        stint: Stint,
+        epoch: ArchiveEpoch,
         (from, to): (Ts, Ts),
     ) -> SegmentWriter<'w> {
-        let file = SegmentFile { stint, to, from, number: 0, is_last: false };
-        SegmentWriter { work, repository, file, draft: Draft::new(), last_key: vec![] }
+        let file = SegmentFile { epoch, to, from, number: 0, is_last: false };
+        SegmentWriter { work, repository, file, builder: FileBuilder::new(), last_key: vec![] }
     }
 
     fn add(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
-        if key <= &self.last_key[..] || self.draft.writer.bytes() >= FILE_BYTES {
-            self.draft.put(self.work, self.repository, &self.file.name())?;
+        if key <= &self.last_key[..] || self.builder.writer.bytes() >= FILE_BYTES {
+            self.builder.put(self.work, self.repository, &self.file.name())?;
             self.file.number += 1;
         }
         key.clone_into(&mut self.last_key);
-        Ok(self.draft.writer.add(key, value)?)
+        Ok(self.builder.writer.add(key, value)?)
     }
 
     fn finish(mut self) -> Result<()> {
         let name = SegmentFile { is_last: true, ..self.file }.name();
-        self.draft.put(self.work, self.repository, &name).map(drop)
+        self.builder.put(self.work, self.repository, &name).map(drop)
     }
 }
 
@@ -128,8 +128,8 @@ mod tests {
 
     #[test]
     fn a_name_is_the_documented_picture_and_others_are_not_taken_for_one() {
-        let stint = Stint { start: Ts(0x30), parent: None, from: Ts(0x20), base: Some(Ts(0x10)) };
-        let file = SegmentFile { stint, to: Ts(0x50), from: Ts(0x40), number: 11, is_last: true };
+        let epoch = ArchiveEpoch { start: Ts(0x30), parent: None, from: Ts(0x20), base: Some(Ts(0x10)) };
+        let file = SegmentFile { epoch, to: Ts(0x50), from: Ts(0x40), number: 11, is_last: true };
         assert_eq!(file.name().replace("00000000000000", ""), "archive/30-00-20-10/50-40-b-last");
         assert_eq!(SegmentFile::parse(&file.name()), Some(file));
         assert_eq!(SegmentFile::parse(&(file.name() + ".0a1b2c3d.tmp")), None);

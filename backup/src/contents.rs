@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use storage::Ts;
 
-use crate::archive::{ARCHIVE, SegmentFile, Stint};
+use crate::archive::{ARCHIVE, SegmentFile, ArchiveEpoch};
 use crate::manifest::MANIFESTS;
 use crate::owner::Owner;
 use crate::store::Listed;
@@ -25,14 +25,14 @@ pub struct Contents {
     /// `None`: there is no such file.
     pub(crate) owner: Option<Result<Owner>>,
     /// By start. Each has a segment.
-    pub(crate) stints: BTreeMap<Ts, Written>,
+    pub(crate) epochs: BTreeMap<Ts, Written>,
     /// All files of the archive, whether they count or not.
     pub(crate) archive: Vec<Listed>,
 }
 
 /// An epoch with its complete segments.
 pub(crate) struct Written {
-    pub(crate) stint: Stint,
+    pub(crate) epoch: ArchiveEpoch,
     /// By their last files, ascending; without those that another one covers.
     pub(crate) segments: Vec<(SegmentFile, u64)>,
     /// The spans of timestamps `(from, to]` that they cover, ascending, with gaps between.
@@ -79,10 +79,10 @@ impl Contents {
     pub(crate) fn add_archive(&mut self, archive: Vec<Listed>) {
         let parsed = archive.iter().filter_map(|file| Some((SegmentFile::parse(&file.name)?, file.bytes)));
         let mut segments: Vec<_> = parsed.filter(|(file, _)| file.is_last).collect();
-        segments.sort_unstable_by_key(|(file, _)| (file.stint, file.to, Reverse(file.from), file.number));
+        segments.sort_unstable_by_key(|(file, _)| (file.epoch, file.to, Reverse(file.from), file.number));
         for (file, bytes) in segments {
-            let empty = || Written { stint: file.stint, segments: vec![], runs: vec![] };
-            let written = self.stints.entry(file.stint.start).or_insert_with(empty);
+            let empty = || Written { epoch: file.epoch, segments: vec![], runs: vec![] };
+            let written = self.epochs.entry(file.epoch.start).or_insert_with(empty);
             while written.segments.pop_if(|(before, _)| file.covers(before)).is_some() {}
             written.segments.push((file, bytes));
             let mut from = file.from;
@@ -153,7 +153,7 @@ impl Contents {
 
 impl Written {
     pub(crate) fn end(&self) -> Ts {
-        self.runs.last().map_or(self.stint.from, |(_, to)| *to)
+        self.runs.last().map_or(self.epoch.from, |(_, to)| *to)
     }
 }
 

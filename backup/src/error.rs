@@ -24,7 +24,7 @@ pub enum Error {
     Newer { file: String, what: String },
     /// Nobody waits for the work any more.
     #[error("the backup was given up")]
-    GivenUp,
+    Cancelled,
     #[error(transparent)]
     Txn(#[from] txn::Error),
     #[error(transparent)]

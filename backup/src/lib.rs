@@ -10,7 +10,7 @@
 //!
 //! Restore, on any machine:
 //! 1. `contents` lists what a repository has, and `plan` chooses the files for one point in time.
-//! 2. An `image` merges them into the rows of that point in time.
+//! 2. A `snapshot` merges them into the rows of that point in time.
 //! 3. A `restore` does both, and again with an older backup if one turns out to be damaged.
 //!
 //! `verify` reads and merges everything; `prune` removes what no point in time of the last days needs.
@@ -21,7 +21,7 @@ mod archive;
 mod contents;
 mod envelope;
 mod error;
-mod image;
+mod snapshot;
 mod manifest;
 mod owner;
 mod plan;
@@ -38,14 +38,14 @@ mod work;
 pub use archive::compact::compact;
 pub use contents::Contents;
 pub use error::{Error, Result};
-pub use image::{GivenUp, Image, Rows};
+pub use snapshot::{DroppedSpans, RestoreSnapshot, Rows};
 pub use manifest::{BackupId, Manifest, time};
-pub use owner::{Claim, ClusterId};
-pub use plan::{Moment, Plan};
+pub use owner::{OwnershipPolicy, ClusterId};
+pub use plan::{RestoreTarget, Plan};
 pub use prune::{Pruned, prune};
-pub use repository::{Features, Place, Repository};
+pub use repository::{Features, RepositoryConfig, Repository};
 pub use restore::Restore;
-pub use service::{Database, Order, Running, ScheduleStatus, Service};
+pub use service::{Database, TakeRequest, Running, ScheduleStatus, Service};
 pub use state::Schedule;
 pub use verify::{Verified, verify};
 pub use work::Work;

@@ -27,7 +27,7 @@ pub struct Manifest {
     /// The name of the one database that it holds; `None`: all.
     pub database: Option<String>,
     /// The start of the epoch of the archive in which it was taken.
-    pub(crate) stint: Option<u64>,
+    #[serde(rename = "stint")] pub(crate) epoch: Option<u64>,
     /// Of the program that wrote it.
     pub version: String,
     /// Keys ascending.
@@ -49,7 +49,7 @@ pub(crate) struct Hex(pub(crate) Vec<u8>);
 
 impl BackupId {
     pub(crate) fn new(ts: Ts) -> BackupId {
-        BackupId(format!("{}-{:08x}", moment(ts).strftime("%Y%m%d-%H%M%S"), rand::random::<u32>()))
+        BackupId(format!("{}-{:08x}", date_time(ts).strftime("%Y%m%d-%H%M%S"), rand::random::<u32>()))
     }
 
     /// Whether a name could be one that `new` has made: other files are not ours.
@@ -116,13 +116,13 @@ impl TryFrom<String> for Hex {
     }
 }
 
-fn moment(ts: Ts) -> jiff::Timestamp {
+fn date_time(ts: Ts) -> jiff::Timestamp {
     jiff::Timestamp::from_millisecond(ts.millis() as i64).unwrap_or(jiff::Timestamp::MAX)
 }
 
 /// A timestamp as people read it, and may give it back.
 pub fn time(ts: Ts) -> String {
-    moment(ts).strftime("%Y-%m-%d %H:%M:%S%.3f+00").to_string()
+    date_time(ts).strftime("%Y-%m-%d %H:%M:%S%.3f+00").to_string()
 }
 
 pub(crate) mod number {

@@ -1,7 +1,7 @@
 //! One cluster writes to a repository. The file `OWNER`, JSON of `Owner`, names it.
 //!
 //! A writer reads the file before each backup, manifest, segment, compaction and prune. Another cluster becomes the owner
-//! when the operator says so (`Claim::TakeOver`), or when it was restored from here and the owner's archive has stopped.
+//! when the operator says so (`OwnershipPolicy::TakeOver`), or when it was restored from here and the owner's archive has stopped.
 
 use std::fmt;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use storage::Ts;
 
 use crate::contents::Written;
 use crate::manifest::{Hex, number};
-use crate::state::State;
+use crate::state::BackupState;
 use crate::{Contents, Error, Repository, Result, Work};
 
 pub(crate) const OWNER: &str = "OWNER";
@@ -26,7 +26,7 @@ pub struct ClusterId(pub(crate) u64);
 
 /// What a statement does about a location that belongs to another cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Claim {
+pub enum OwnershipPolicy {
     IfFree,
     TakeOver,
 }
@@ -53,7 +53,7 @@ pub(crate) struct Origin {
 pub(crate) struct Writer {
     pub(crate) cluster: ClusterId,
     pub(crate) origin: Option<Origin>,
-    pub(crate) state: State,
+    pub(crate) state: BackupState,
     pub(crate) now: Ts,
 }
 
@@ -86,19 +86,19 @@ impl Owner {
 impl Origin {
     /// `None`: the newest backup has no archive, so nothing here shows whether its cluster still runs.
     pub(crate) fn of(repository: &Repository, contents: &Contents) -> Option<Origin> {
-        contents.backups.iter().rfind(|backup| backup.database.is_none())?.stint?;
+        contents.backups.iter().rfind(|backup| backup.database.is_none())?.epoch?;
         let backups = contents.backups.iter().map(|backup| backup.ts);
-        let last_write = contents.stints.values().map(Written::end).chain(backups).max()?;
+        let last_write = contents.epochs.values().map(Written::end).chain(backups).max()?;
         Some(Origin { repository: repository.id.clone(), owner: contents.owner(), last_write })
     }
 }
 
 impl Writer {
     /// Makes this cluster the owner, or fails with `Error::NotOwner`. For the owner it costs one read.
-    pub(crate) fn claim(&self, work: &Work, repository: &Repository, claim: Claim) -> Result<()> {
+    pub(crate) fn claim(&self, work: &Work, repository: &Repository, claim: OwnershipPolicy) -> Result<()> {
         let owner = match Owner::read(work, repository) {
             Ok(Some(owner)) if owner.cluster == self.cluster => return Ok(()),
-            Err(Error::Damaged { .. }) if claim == Claim::TakeOver => None,
+            Err(Error::Damaged { .. }) if claim == OwnershipPolicy::TakeOver => None,
             owner => owner?,
         };
         let (mut previous, is_free): (Vec<_>, _) = match owner {
@@ -109,10 +109,10 @@ impl Writer {
             }
         };
         let mode = match claim {
-            Claim::TakeOver => PutMode::Overwrite,
-            Claim::IfFree if is_free => PutMode::Create,
-            Claim::IfFree if self.is_successor(work, repository)? => PutMode::Overwrite,
-            Claim::IfFree => return Err(not_owner(repository, previous.pop())),
+            OwnershipPolicy::TakeOver => PutMode::Overwrite,
+            OwnershipPolicy::IfFree if is_free => PutMode::Create,
+            OwnershipPolicy::IfFree if self.is_successor(work, repository)? => PutMode::Overwrite,
+            OwnershipPolicy::IfFree => return Err(not_owner(repository, previous.pop())),
         };
         previous.dedup();
         let owner = Owner { repository: repository.id.clone(), cluster: self.cluster, previous };

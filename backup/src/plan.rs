@@ -11,11 +11,11 @@ use crate::error::wrong;
 use crate::{BackupId, ClusterId, Contents, Error, Manifest, Result, time};
 
 /// Spans of time that a message lists.
-const MAX_TOLD: usize = 5;
+const MAX_REPORTED: usize = 5;
 
 /// Without `at` and `backup`: the newest state that there is.
 #[derive(Clone, Debug, Default)]
-pub struct Moment {
+pub struct RestoreTarget {
     pub at: Option<Ts>,
     /// The backup to begin with; one that is later than `at` only selects the history. Without `at`: that one alone.
     pub backup: Option<BackupId>,
@@ -47,7 +47,7 @@ struct History<'c>(Vec<&'c Written>);
 
 impl<'c> History<'c> {
     fn last(&self) -> &'c Written {
-        self.0.last().expect("a history has a stint")
+        self.0.last().expect("a history has an epoch")
     }
 
     /// Each epoch with the next one.
@@ -58,31 +58,31 @@ impl<'c> History<'c> {
     fn has(&self, backup: &Manifest) -> bool {
         backup.database.is_none()
             && self.steps().any(|(own, next)| {
-                let is_remembered = next.is_none_or(|next| Some(backup.ts) <= next.stint.base);
-                own.stint.base == Some(backup.ts)
-                    || (backup.stint == Some(own.stint.start.0) && is_remembered)
+                let is_remembered = next.is_none_or(|next| Some(backup.ts) <= next.epoch.base);
+                own.epoch.base == Some(backup.ts)
+                    || (backup.epoch == Some(own.epoch.start.0) && is_remembered)
             })
     }
 
     /// The epochs that lead on from `ts` without a gap, each with the span `(from, to]` that counts.
     fn from(&self, mut ts: Ts) -> Vec<(&'c Written, Ts, Ts)> {
-        let mut way = vec![];
+        let mut route = vec![];
         for (own, next) in self.steps() {
-            let end = next.map_or(Ts::MAX, |next| next.stint.from);
+            let end = next.map_or(Ts::MAX, |next| next.epoch.from);
             if let Some((_, to)) = own.runs.iter().find(|(from, to)| *from <= ts && ts < end.min(*to)) {
-                way.push((own, ts, end.min(*to)));
+                route.push((own, ts, end.min(*to)));
                 ts = end.min(*to);
             }
             if ts < end {
                 break;
             }
         }
-        way
+        route
     }
 
     /// Whether the two are of different clusters at `ts`.
     fn rivals(&self, other: &History<'c>, ts: Ts) -> bool {
-        let shared = self.0.iter().zip(&other.0).take_while(|(one, other)| one.stint == other.stint).count();
+        let shared = self.0.iter().zip(&other.0).take_while(|(one, other)| one.epoch == other.epoch).count();
         let apart = |history: &History<'c>| history.0[shared.min(history.0.len() - 1)..].to_vec();
         let (own, theirs) = (apart(self), apart(other));
         own.iter()
@@ -106,22 +106,22 @@ impl<'c> History<'c> {
 
 /// In one cluster no epoch writes after a later one has started.
 fn are_rivals(earlier: &Written, later: &Written, ts: Ts) -> bool {
-    let start = later.stint.start;
-    earlier.stint.start < start && start < earlier.end() && start <= ts
+    let start = later.epoch.start;
+    earlier.epoch.start < start && start < earlier.end() && start <= ts
 }
 
 impl Contents {
-    pub fn plan(&self, moment: &Moment) -> Result<Plan> {
-        let serves = |backup: &&Manifest| backup.database.is_none() || backup.database == moment.database;
-        let named = moment.backup.as_ref().map(|id| self.named(id, serves)).transpose()?;
+    pub fn plan(&self, restore_target: &RestoreTarget) -> Result<Plan> {
+        let serves = |backup: &&Manifest| backup.database.is_none() || backup.database == restore_target.database;
+        let named = restore_target.backup.as_ref().map(|id| self.named(id, serves)).transpose()?;
         let backups: Vec<&Manifest> = match named {
-            Some(named) if moment.at.is_none_or(|at| named.ts.millis() <= at.millis()) => vec![named],
+            Some(named) if restore_target.at.is_none_or(|at| named.ts.millis() <= at.millis()) => vec![named],
             _ => self.backups.iter().filter(serves).collect(),
         };
         let Some(newest) = backups.last() else {
             return Err(self.nothing("there is no backup to begin with"));
         };
-        match (moment.at, named) {
+        match (restore_target.at, named) {
             (_, None) if self.is_ambiguous() => wrong(
                 "two clusters have written here, and the file OWNER is lost: name a backup of the one you want",
             ),
@@ -173,7 +173,7 @@ impl Contents {
         let continues = |history: &History<'_>| {
             history.has(backup) && (history.reach(backup) > backup.ts || history.last().end() <= backup.ts)
         };
-        backup.stint.is_some() && !self.histories().iter().any(continues)
+        backup.epoch.is_some() && !self.histories().iter().any(continues)
     }
 
     /// The spans of time, both ends included, that a whole cluster can be restored to; ascending.
@@ -199,30 +199,30 @@ impl Contents {
         if let Some(error) = self.unreadable.iter().find(|error| matches!(error, Error::Newer { .. })) {
             return wrong(format!("the newest state is not known: {error}"));
         }
-        let stints = self.stints.values();
-        if stints.clone().zip(stints.clone().skip(1)).any(|(one, next)| are_rivals(one, next, Ts::MAX)) {
+        let epochs = self.epochs.values();
+        if epochs.clone().zip(epochs.clone().skip(1)).any(|(one, next)| are_rivals(one, next, Ts::MAX)) {
             return Err(
                 self.nothing("two clusters have written here: give a time, and a backup of the one you want")
             );
         }
-        Ok(stints.map(Written::end).max().unwrap_or_default())
+        Ok(epochs.map(Written::end).max().unwrap_or_default())
     }
 
     /// The newest backup from which the archive leads to `ts`, in a history that has the `named` one.
     fn rolled(&self, backups: &[&Manifest], named: Option<&Manifest>, ts: Ts) -> Result<Option<Plan>> {
         let histories = self.histories();
         let wanted = histories.iter().filter(|history| named.is_none_or(|named| history.has(named)));
-        let ways = wanted.filter_map(|history| {
+        let routes = wanted.filter_map(|history| {
             let leads =
                 |backup: &&&Manifest| backup.ts <= ts && history.has(backup) && history.reach(backup) >= ts;
             let sound = backups.iter().rev().filter(leads).find(|backup| self.chain(backup).is_ok());
             Some((history, *sound.or_else(|| backups.iter().rfind(leads))?))
         });
-        let ways: Vec<_> = ways.collect();
+        let routes: Vec<_> = routes.collect();
         // The epoch that ran then has commits that a later one has lost, if its directory was set back.
-        let ran_then = ways.iter().rfind(|(history, _)| history.last().stint.start <= ts);
-        let Some((history, backup)) = ran_then.or(ways.first()) else { return Ok(None) };
-        if ways.iter().any(|(other, _)| history.rivals(other, ts)) {
+        let ran_then = routes.iter().rfind(|(history, _)| history.last().epoch.start <= ts);
+        let Some((history, backup)) = ran_then.or(routes.first()) else { return Ok(None) };
+        if routes.iter().any(|(other, _)| history.rivals(other, ts)) {
             return wrong(format!(
                 "two clusters have written here about {}: name a backup that the one you want has taken since they parted",
                 time(ts)
@@ -234,14 +234,14 @@ impl Contents {
     /// One for each epoch, by start.
     fn histories(&self) -> Vec<History<'_>> {
         let parent = |child: &&Written| {
-            self.stints.get(&child.stint.parent.filter(|start| *start < child.stint.start)?)
+            self.epochs.get(&child.epoch.parent.filter(|start| *start < child.epoch.start)?)
         };
         let history = |last| {
-            let mut stints: Vec<&Written> = std::iter::successors(Some(last), parent).collect();
-            stints.reverse();
-            History(stints)
+            let mut epochs: Vec<&Written> = std::iter::successors(Some(last), parent).collect();
+            epochs.reverse();
+            History(epochs)
         };
-        self.stints.values().map(history).collect()
+        self.epochs.values().map(history).collect()
     }
 
     fn named(&self, id: &BackupId, serves: impl Fn(&&Manifest) -> bool) -> Result<&Manifest> {
@@ -262,12 +262,12 @@ impl Contents {
     /// With what there is instead.
     fn nothing(&self, what: &str) -> Error {
         let spans = self.restorable();
-        let told = spans.iter().rev().take(MAX_TOLD).map(|(from, to)| match from == to {
+        let described = spans.iter().rev().take(MAX_REPORTED).map(|(from, to)| match from == to {
             true => format!("; there is {}", time(*from)),
             false => format!("; there is {} to {}", time(*from), time(*to)),
         });
         let unreadable = self.unreadable.first().map(|error| format!("; {error}"));
-        Error::Wrong(what.to_owned() + &told.chain(unreadable).collect::<String>())
+        Error::Wrong(what.to_owned() + &described.chain(unreadable).collect::<String>())
     }
 }
 

@@ -14,7 +14,7 @@ use crate::manifest::BACKUPS;
 use crate::store::Listed;
 use crate::take::check_files;
 use crate::verify::read_part;
-use crate::{BackupId, Contents, Error, Manifest, Moment, Repository, Result, Work};
+use crate::{BackupId, Contents, Error, Manifest, RestoreTarget, Repository, Result, Work};
 
 /// Parts without a manifest are a backup that was broken off, when none has been added for this long.
 const LEFT_OVER: Duration = Duration::from_secs(3600);
@@ -82,16 +82,16 @@ fn check_replacements(work: &Work, repository: &Repository, contents: &Contents,
 /// The files of the archive up to a timestamp, each with its end. The epoch of a later backup keeps its last segment, by which
 /// `verify` distinguishes an archive that has ended from one that is lost.
 fn expired_segments(contents: &Contents, until: Ts) -> Vec<(&Listed, Ts)> {
-    let stints =
-        contents.backups.iter().filter(|backup| backup.ts >= until).filter_map(|backup| backup.stint);
+    let epochs =
+        contents.backups.iter().filter(|backup| backup.ts >= until).filter_map(|backup| backup.epoch);
     let ends: BTreeSet<_> =
-        stints.filter_map(|start| contents.stints.get(&Ts(start))).map(|it| (it.stint, it.end())).collect();
+        epochs.filter_map(|start| contents.epochs.get(&Ts(start))).map(|it| (it.epoch, it.end())).collect();
     let expired = contents.archive.iter().filter_map(|file| {
         // Also what a crash has left of one.
         let temporary = file.name.split_once('.').filter(|_| file.name.ends_with(".tmp"));
-        let SegmentFile { stint, to, .. } =
+        let SegmentFile { epoch, to, .. } =
             SegmentFile::parse(temporary.map_or(&*file.name, |(name, _)| name))?;
-        (to <= until && !ends.contains(&(stint, to))).then_some((file, to))
+        (to <= until && !ends.contains(&(epoch, to))).then_some((file, to))
     });
     expired.collect()
 }
@@ -110,7 +110,7 @@ fn needed(contents: &Contents, horizon: Ts) -> (BTreeSet<BackupId>, Ts) {
         last_whole.get(&backup.database).is_none_or(|last| backup.ts > last.ts || backup.id == last.id)
     });
     // After a directory was set back, these may begin with an older one.
-    let plans = [Some(horizon), None].map(|at| contents.plan(&Moment { at, ..Moment::default() }).ok());
+    let plans = [Some(horizon), None].map(|at| contents.plan(&RestoreTarget { at, ..RestoreTarget::default() }).ok());
     let planned = plans.iter().flatten().filter_map(|plan| plan.backups.last());
     let wanted: Vec<&Manifest> = unreplaced.chain(planned).collect();
     let of_cluster = wanted.iter().filter(|backup| backup.database.is_none());

@@ -38,7 +38,7 @@ const BYTES_AT_ONCE: u64 = 32 << 20;
 
 /// A location, and where its passphrase is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Place {
+pub struct RepositoryConfig {
     pub location: String,
     pub passphrase_file: Option<String>,
 }
@@ -74,7 +74,7 @@ pub struct Repository {
 }
 
 impl Repository {
-    pub fn open(work: &Work, place: &Place, features: Arc<dyn Features>) -> Result<Repository> {
+    pub fn open(work: &Work, place: &RepositoryConfig, features: Arc<dyn Features>) -> Result<Repository> {
         let store = Store::open(&Location::parse(&place.location)?)?;
         let marker = marker(work, &store)?.ok_or_else(|| no_backups(&store))?;
         let key = match (&marker.encryption, &place.passphrase_file) {
@@ -98,7 +98,7 @@ impl Repository {
     }
 
     /// Begins one, unless the location has one.
-    pub(crate) fn create(work: &Work, place: &Place) -> Result<()> {
+    pub(crate) fn create(work: &Work, place: &RepositoryConfig) -> Result<()> {
         let store = Store::open(&Location::parse(&place.location)?)?;
         if marker(work, &store)?.is_some() {
             return Ok(());

@@ -6,20 +6,20 @@ use std::sync::Arc;
 use txn::TxnDb;
 
 use crate::owner::Origin;
-use crate::{Contents, Error, GivenUp, Image, Moment, Plan, Repository, Result, Work, state, time};
+use crate::{Contents, Error, DroppedSpans, RestoreSnapshot, RestoreTarget, Plan, Repository, Result, Work, state, time};
 
 /// See the module.
 pub struct Restore {
     repository: Arc<Repository>,
     contents: Contents,
-    moment: Moment,
+    restore_target: RestoreTarget,
     plan: Plan,
 }
 
 impl Restore {
-    pub fn new(work: &Work, repository: Repository, moment: Moment) -> Result<Restore> {
+    pub fn new(work: &Work, repository: Repository, restore_target: RestoreTarget) -> Result<Restore> {
         let contents = Contents::read(work, &repository)?;
-        Ok(Restore { plan: contents.plan(&moment)?, repository: Arc::new(repository), contents, moment })
+        Ok(Restore { plan: contents.plan(&restore_target)?, repository: Arc::new(repository), contents, restore_target })
     }
 
     pub fn plan(&self) -> &Plan {
@@ -27,10 +27,10 @@ impl Restore {
     }
 
     /// The snapshot of the plan, or of the first fallback that opens. Damage may still show when its rows are read.
-    pub fn open(&mut self, work: &Work, given_up: &GivenUp, scratch: &Path) -> Result<Image> {
+    pub fn open(&mut self, work: &Work, dropped_spans: &DroppedSpans, scratch: &Path) -> Result<RestoreSnapshot> {
         loop {
-            match Image::open(work, self.repository.clone(), &self.plan, given_up, scratch) {
-                Ok(image) => return Ok(image),
+            match RestoreSnapshot::open(work, self.repository.clone(), &self.plan, dropped_spans, scratch) {
+                Ok(snapshot) => return Ok(snapshot),
                 Err(error) => self.fall_back(error)?,
             }
         }
@@ -40,37 +40,37 @@ impl Restore {
     /// backup serves.
     pub fn fall_back(&mut self, error: Error) -> Result<()> {
         self.contents.mark_damaged(&self.repository, error)?;
-        self.plan = self.contents.plan(&self.moment)?;
+        self.plan = self.contents.plan(&self.restore_target)?;
         Ok(())
     }
 
     /// Whether `fall_back` could find another backup.
     pub fn has_fallback(&self) -> bool {
-        self.contents.backups.len() > 1 && (self.moment.backup.is_none() || self.moment.at.is_some())
+        self.contents.backups.len() > 1 && (self.restore_target.backup.is_none() || self.restore_target.at.is_some())
     }
 
     /// Warnings for the user: the backups that the plan skips, and whether that loses commits.
     pub fn warnings(&self) -> Vec<String> {
-        let (Restore { contents, moment, plan, .. }, mut warnings) = (self, vec![]);
-        if moment.backup.is_some() && moment.at.is_none() {
+        let (Restore { contents, restore_target, plan, .. }, mut warnings) = (self, vec![]);
+        if restore_target.backup.is_some() && restore_target.at.is_none() {
             return warnings;
         }
         let base = plan.backups.last().map_or(plan.ts, |backup| backup.ts);
         let newer = contents
             .backups
             .iter()
-            .filter(|backup| backup.ts >= base && moment.at.is_none_or(|at| backup.ts <= at));
+            .filter(|backup| backup.ts >= base && restore_target.at.is_none_or(|at| backup.ts <= at));
         let mut may_be_older = !contents.unreadable.is_empty();
         warnings.extend(contents.unreadable.iter().map(|error| format!("a backup is skipped: {error}")));
-        for backup in newer.filter(|backup| backup.database.is_none() || backup.database == moment.database) {
+        for backup in newer.filter(|backup| backup.database.is_none() || backup.database == restore_target.database) {
             if let Err(error) = contents.chain(backup) {
                 warnings.push(format!("backup {} is skipped: {error}", backup.id));
                 may_be_older |= backup.ts > plan.ts;
             }
         }
         may_be_older |=
-            !warnings.is_empty() && contents.stints.values().any(|written| written.end() > plan.ts);
-        if may_be_older && moment.at.is_none() {
+            !warnings.is_empty() && contents.epochs.values().any(|written| written.end() > plan.ts);
+        if may_be_older && restore_target.at.is_none() {
             warnings.push(format!("commits after {} are not restored", time(plan.ts)));
         }
         warnings

@@ -1,10 +1,10 @@
-//! The backups of one lease: those that are requested (`order`), and those of each `schedule`, with its `archiver`.
+//! The backups of one lease: those that are requested (`request`), and those of each `schedule`, with its `archiver`.
 
 mod archiver;
-mod order;
+mod request;
 mod schedule;
 
-pub use order::{Database, Order, Running};
+pub use request::{Database, TakeRequest, Running};
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -18,7 +18,7 @@ use txn::{ReadView, Uncancellable, TxnDb};
 use crate::error::wrong;
 use crate::state::{Remembered, Scheduled, Target};
 use crate::store::Location;
-use crate::{Claim, ClusterId, Error, Features, Place, Repository, Result, Schedule, Work};
+use crate::{OwnershipPolicy, ClusterId, Error, Features, RepositoryConfig, Repository, Result, Schedule, Work};
 
 /// Each archive copies all commits.
 const MAX_SCHEDULES: usize = 8;
@@ -31,8 +31,8 @@ pub struct Service {
     /// By the schedule's id.
     runs: Mutex<HashMap<u32, Arc<Run>>>,
     /// One backup of a target runs at a time.
-    turns: Mutex<HashMap<Target, Weak<tokio::sync::Mutex<()>>>>,
-    running: Mutex<Vec<Weak<order::Watched>>>,
+    target_locks: Mutex<HashMap<Target, Weak<tokio::sync::Mutex<()>>>>,
+    running: Mutex<Vec<Weak<request::Watched>>>,
     stopping: CancellationToken,
 }
 
@@ -49,7 +49,7 @@ struct Run {
 #[derive(Default)]
 struct Now {
     /// The start of this lease's epoch, and where its history has begun.
-    stint: Option<(Ts, Ts)>,
+    epoch: Option<(Ts, Ts)>,
     archived_until: Option<Ts>,
     /// Somebody waits for the archive to come this far.
     wanted: Ts,
@@ -73,8 +73,8 @@ impl Service {
     /// To be called before garbage collection first runs: from here on it waits for the archives.
     pub async fn open(db: Arc<TxnDb>, features: Arc<dyn Features>) -> Result<Arc<Service>> {
         let state = Remembered::load(&db).await?;
-        let (runs, turns, running, stopping) = Default::default();
-        let service = Service { db, features, state, runs, turns, running, stopping };
+        let (runs, target_locks, running, stopping) = Default::default();
+        let service = Service { db, features, state, runs, target_locks, running, stopping };
         service.state.get().schedules.into_iter().for_each(|scheduled| drop(service.enter(scheduled)));
         Ok(Arc::new(service))
     }
@@ -94,7 +94,7 @@ impl Service {
     }
 
     /// Before a restore from a place: if this cluster archives to it, the archive comes to `at`, or to the present.
-    pub async fn catch_up(&self, place: &Place, at: Option<Ts>) -> Result<()> {
+    pub async fn catch_up(&self, place: &RepositoryConfig, at: Option<Ts>) -> Result<()> {
         let target = Target { location: Location::parse(&place.location)?.identity(), database: None };
         if let Some(run) = self.archiving_to(&target) {
             run.catch_up(self.db.now().await?.min(at.unwrap_or(Ts::MAX))).await;
@@ -108,7 +108,7 @@ impl Service {
     }
 
     /// Opens a repository for writing.
-    async fn claim(&self, place: &Place, claim: Claim) -> Result<(Repository, ClusterId)> {
+    async fn claim(&self, place: &RepositoryConfig, claim: OwnershipPolicy) -> Result<(Repository, ClusterId)> {
         let (writer, place, features) = (self.state.writer().await?, place.clone(), self.features.clone());
         Work::run(move |work| {
             let repository = Repository::open(work, &place, features)?;
@@ -122,7 +122,7 @@ impl Service {
     }
 
     /// Begins a repository at the schedule's place, if there is none.
-    pub async fn add_schedule(self: &Arc<Self>, schedule: Schedule, claim: Claim) -> Result<()> {
+    pub async fn add_schedule(self: &Arc<Self>, schedule: Schedule, claim: OwnershipPolicy) -> Result<()> {
         let target =
             Target { location: Location::parse(&schedule.place.location)?.identity(), database: None };
         let mut scheduled =
@@ -212,7 +212,7 @@ impl Run {
     }
 }
 
-async fn create(place: Place) -> Result<()> {
+async fn create(place: RepositoryConfig) -> Result<()> {
     Work::run(move |work| Repository::create(work, &place)).await
 }
 

@@ -2,7 +2,7 @@
 //!
 //! | byte | row |
 //! |---|---|
-//! | 0 | `State`. Version 0.1 rewrites it without the fields that it does not know |
+//! | 0 | `BackupState`. Version 0.1 rewrites it without the fields that it does not know |
 //! | 1 | `ClusterId`, from the first backup on |
 //! | 2 | `Origin`, in a cluster that was restored |
 //!
@@ -23,7 +23,7 @@ use txn::{Key, Uncancellable, TxnDb, TxnOptions};
 
 use crate::manifest::{Hex, number};
 use crate::owner::{Origin, Writer};
-use crate::{BackupId, ClusterId, Place, Result};
+use crate::{BackupId, ClusterId, RepositoryConfig, Result};
 
 const SID: u64 = 7;
 /// Locations whose last backup is remembered, besides those of schedules. The next one to a forgotten location is full.
@@ -31,13 +31,13 @@ const MAX_REMEMBERED: usize = 64;
 
 #[derive(Clone, Copy)]
 enum Row {
-    State = 0,
+    BackupState = 0,
     Cluster = 1,
     Origin = 2,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct State {
+pub(crate) struct BackupState {
     pub(crate) schedules: Vec<Scheduled>,
     /// Oldest first.
     last: Vec<Last>,
@@ -48,7 +48,7 @@ pub(crate) struct State {
 pub struct Schedule {
     pub id: u32,
     pub name: String,
-    pub place: Place,
+    pub place: RepositoryConfig,
     pub every: Duration,
     pub full_every: Duration,
     pub keep: Duration,
@@ -69,7 +69,7 @@ pub(crate) struct Scheduled {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Archived {
     #[serde(with = "number")]
-    pub(crate) stint: Ts,
+    #[serde(rename = "stint")] pub(crate) epoch: Ts,
     #[serde(with = "number")]
     pub(crate) until: Ts,
     /// Where it has begun, without a parent: it is of no use before a backup that is newer.
@@ -96,7 +96,7 @@ pub(crate) struct Last {
     pub(crate) full: Ts,
 }
 
-impl State {
+impl BackupState {
     pub(crate) fn last(&self, target: &Target) -> Option<&Last> {
         self.last.iter().find(|last| last.target == *target)
     }
@@ -125,7 +125,7 @@ impl State {
 /// The rows, and their copy in memory.
 pub(crate) struct Remembered {
     db: Arc<TxnDb>,
-    state: Mutex<State>,
+    state: Mutex<BackupState>,
     cluster: tokio::sync::OnceCell<ClusterId>,
     origin: Option<Origin>,
     writing: tokio::sync::Mutex<()>,
@@ -135,14 +135,14 @@ impl Remembered {
     pub(crate) async fn load(db: &Arc<TxnDb>) -> Result<Arc<Remembered>> {
         Ok(Arc::new(Remembered {
             db: db.clone(),
-            state: Mutex::new(read(db, Row::State).await?.unwrap_or_default()),
+            state: Mutex::new(read(db, Row::BackupState).await?.unwrap_or_default()),
             cluster: tokio::sync::OnceCell::new_with(read(db, Row::Cluster).await?),
             origin: read(db, Row::Origin).await?,
             writing: tokio::sync::Mutex::new(()),
         }))
     }
 
-    pub(crate) fn get(&self) -> State {
+    pub(crate) fn get(&self) -> BackupState {
         self.state.lock().clone()
     }
 
@@ -165,16 +165,16 @@ impl Remembered {
     /// Commits a change, whoever has stopped waiting.
     pub(crate) fn change<T: Send + 'static>(
         self: &Arc<Self>,
-        change: impl FnOnce(&mut State) -> Result<T> + Send + 'static,
+        change: impl FnOnce(&mut BackupState) -> Result<T> + Send + 'static,
     ) -> Uncancellable<Result<T>> {
         let own = self.clone();
         Uncancellable::new(async move {
             let _in_order = own.writing.lock().await;
             let mut state = own.get();
-            let answer = change(&mut state)?;
-            write(&own.db, Row::State, &state).await?;
+            let result = change(&mut state)?;
+            write(&own.db, Row::BackupState, &state).await?;
             *own.state.lock() = state;
-            Ok(answer)
+            Ok(result)
         })
     }
 }

@@ -24,10 +24,10 @@ const CONFLICT_BACKOFF: Duration = Duration::from_millis(50);
 /// See the module.
 pub(crate) struct Store {
     name: String,
-    kind: Kind,
+    kind: StoreKind,
 }
 
-enum Kind {
+enum StoreKind {
     Directory(PathBuf),
     Bucket(Arc<dyn ObjectStore>),
 }
@@ -43,10 +43,10 @@ pub(crate) struct Listed {
 impl Store {
     pub(crate) fn open(location: &Location) -> Result<Store> {
         let kind = match location {
-            Location::Directory(path) => Kind::Directory(path.clone()),
+            Location::Directory(path) => StoreKind::Directory(path.clone()),
             Location::Bucket(bucket) => {
                 let prefix = Path::parse(&bucket.prefix).map_err(|error| Error::Wrong(error.to_string()))?;
-                Kind::Bucket(Arc::new(PrefixStore::new(bucket.connect()?, prefix)))
+                StoreKind::Bucket(Arc::new(PrefixStore::new(bucket.connect()?, prefix)))
             }
         };
         Ok(Store { name: location.name(), kind })
@@ -65,8 +65,8 @@ impl Store {
     pub(crate) fn put(&self, work: &Work, file: &str, bytes: Vec<u8>, mode: PutMode) -> Result<()> {
         work.check()?;
         match &self.kind {
-            Kind::Directory(root) => directory::put(&root.join(file), &bytes, mode == PutMode::Create),
-            Kind::Bucket(bucket) => work.wait(async {
+            StoreKind::Directory(root) => directory::put(&root.join(file), &bytes, mode == PutMode::Create),
+            StoreKind::Bucket(bucket) => work.wait(async {
                 let written = put_object(bucket, &Path::from(file), bytes.into(), mode).await;
                 written.map_err(|error| self.failed("write", file, error))
             }),
@@ -77,8 +77,8 @@ impl Store {
     pub(crate) fn get(&self, work: &Work, files: &[&str]) -> Result<Vec<Option<Vec<u8>>>> {
         work.check()?;
         let bucket = match &self.kind {
-            Kind::Directory(root) => return files.iter().map(|file| directory::get(&root.join(file))).collect(),
-            Kind::Bucket(bucket) => bucket,
+            StoreKind::Directory(root) => return files.iter().map(|file| directory::get(&root.join(file))).collect(),
+            StoreKind::Bucket(bucket) => bucket,
         };
         let get = async |file: &&str| {
             let read = async { bucket.get(&Path::from(*file)).await?.bytes().await };
@@ -95,11 +95,11 @@ impl Store {
     pub(crate) fn list(&self, work: &Work, directory: &str) -> Result<Vec<Listed>> {
         work.check()?;
         match &self.kind {
-            Kind::Directory(root) => {
+            StoreKind::Directory(root) => {
                 let mut found = vec![];
                 directory::list(root, directory, &mut found).map(|()| found)
             }
-            Kind::Bucket(bucket) => {
+            StoreKind::Bucket(bucket) => {
                 let listed = bucket.list(Some(&Path::from(directory))).map_ok(|object| Listed {
                     name: object.location.to_string(),
                     bytes: object.size,
@@ -113,12 +113,12 @@ impl Store {
     /// One that is gone already is no error.
     pub(crate) fn remove(&self, work: &Work, files: &[&str]) -> Result<()> {
         let bucket = match &self.kind {
-            Kind::Directory(root) => {
+            StoreKind::Directory(root) => {
                 return files
                     .iter()
                     .try_for_each(|file| work.check().and_then(|()| directory::remove(&root.join(file))));
             }
-            Kind::Bucket(bucket) => bucket,
+            StoreKind::Bucket(bucket) => bucket,
         };
         let paths: Vec<_> = files.iter().map(|file| Ok(Path::from(*file))).collect();
         let removed = bucket.delete_stream(stream::iter(paths).boxed()).map(|removed| match removed {
@@ -144,7 +144,7 @@ async fn put_object(
     loop {
         let source = match bucket.put_opts(path, payload.clone(), mode.clone().into()).await {
             Err(object_store::Error::AlreadyExists { source, .. }) => source,
-            answer => return answer.map(drop),
+            result => return result.map(drop),
         };
         if mode == PutMode::Create {
             match bucket.get(path).await {

@@ -41,7 +41,7 @@ pub(crate) struct Progress {
 }
 
 /// What goes into one backup.
-pub(crate) struct Source<'b> {
+pub(crate) struct BackupSource<'b> {
     pub(crate) export: &'b Export,
     /// Ascending, apart from each other.
     pub(crate) spans: &'b [Span],
@@ -52,7 +52,7 @@ pub(crate) struct Source<'b> {
 pub(crate) fn take(
     work: &Work,
     repository: &Repository,
-    source: &Source<'_>,
+    source: &BackupSource<'_>,
     mut manifest: Manifest,
     progress: &Mutex<Progress>,
 ) -> Result<Manifest> {
@@ -133,7 +133,7 @@ impl<'b> Comparison<'b> {
         let (since, undecided) =
             (parent.backup.map_or(Ts::ZERO, |backup| backup.ts), parent.next_if(|_| true)?);
         if undecided.is_none() {
-            parts.turn(&[], true)?;
+            parts.switch_chunk(&[], true)?;
         }
         let (all_keys, old_keys) = Default::default();
         Ok(Comparison { parent, since, parts, undecided, rows: KvBlock::new(), all_keys, old_keys })
@@ -174,7 +174,7 @@ impl<'b> Comparison<'b> {
 
     fn decide(&mut self, is_whole: impl FnOnce(&Chunk) -> bool) -> Result<()> {
         let Some(chunk) = self.undecided.take() else { return Ok(()) };
-        self.parts.turn(&chunk.first, is_whole(&chunk))?;
+        self.parts.switch_chunk(&chunk.first, is_whole(&chunk))?;
         for (key, value) in self.rows.iter() {
             let (user, ts) = mvcc::split(key)?;
             self.parts.add(user, (key, value), ts > self.since)?;

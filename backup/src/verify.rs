@@ -9,7 +9,7 @@ use storage::kvf::KvfReader;
 use crate::archive::read::{Changes, read};
 use crate::owner::OWNER;
 use crate::take::chunk::Chunk;
-use crate::{Contents, Error, GivenUp, Image, Manifest, Moment, Repository, Result, Work, time};
+use crate::{Contents, Error, DroppedSpans, RestoreSnapshot, Manifest, RestoreTarget, Repository, Result, Work, time};
 
 /// What was read, and what is wrong.
 #[derive(Debug, Default)]
@@ -21,7 +21,7 @@ pub struct Verified {
 }
 
 /// Reads every file. If all are whole, it merges them as a restore does, and sorts the archive in `scratch` for that.
-pub fn verify(work: &Work, repository: Repository, given_up: &GivenUp, scratch: &Path) -> Result<Verified> {
+pub fn verify(work: &Work, repository: Repository, dropped_spans: &DroppedSpans, scratch: &Path) -> Result<Verified> {
     let mut contents = Contents::read(work, &repository)?;
     let faults = std::mem::take(&mut contents.unreadable);
     let mut found = Verified { backups: contents.backups.len(), faults, ..Verified::default() };
@@ -32,13 +32,13 @@ pub fn verify(work: &Work, repository: Repository, given_up: &GivenUp, scratch: 
             found.note(read_part(work, &repository, backup, part))?;
         }
     }
-    for written in contents.stints.values() {
+    for written in contents.epochs.values() {
         let files = Changes::all(&written.segments);
         read(work, &repository, &files, |_, file| found.note(file.and_then(|file| count(&file))))?;
     }
     found.faults.extend(gaps(&contents));
     if found.faults.is_empty() {
-        found.faults = merge_faults(work, &Arc::new(repository), &contents, given_up, scratch)?;
+        found.faults = merge_faults(work, &Arc::new(repository), &contents, dropped_spans, scratch)?;
     }
     Ok(found)
 }
@@ -66,19 +66,19 @@ fn merge_faults(
     work: &Work,
     repository: &Arc<Repository>,
     contents: &Contents,
-    given_up: &GivenUp,
+    dropped_spans: &DroppedSpans,
     scratch: &Path,
 ) -> Result<Vec<Error>> {
     let mut faults = vec![];
     for backup in chain_ends(contents) {
         let next = contents.backups.iter().find(|next| next.ts > backup.ts && next.database.is_none());
         let plan = contents.rolled_from(backup, next.map_or(Ts::MAX, |next| next.ts))?;
-        match Image::open(work, repository.clone(), &plan, given_up, scratch)
-            .and_then(|image| image.dry_run(work))
+        match RestoreSnapshot::open(work, repository.clone(), &plan, dropped_spans, scratch)
+            .and_then(|snapshot| snapshot.dry_run(work))
         {
             Ok(()) => {}
             Err(
-                error @ (Error::Store { .. } | Error::Storage(storage::Error::Io { .. }) | Error::GivenUp),
+                error @ (Error::Store { .. } | Error::Storage(storage::Error::Io { .. }) | Error::Cancelled),
             ) => {
                 return Err(error);
             }
@@ -96,7 +96,7 @@ impl Verified {
         self.files += 1;
         match entries {
             Ok(entries) => self.entries += entries,
-            Err(error @ (Error::Store { .. } | Error::GivenUp)) => return Err(error),
+            Err(error @ (Error::Store { .. } | Error::Cancelled)) => return Err(error),
             Err(error) => self.faults.push(error),
         }
         Ok(())
@@ -126,9 +126,9 @@ fn count(file: &KvfReader) -> Result<u64> {
 /// Segments that are missing between others or behind a backup, or the lack of a backup to begin with.
 fn gaps(contents: &Contents) -> Vec<Error> {
     let mut gaps = vec![];
-    for written in contents.stints.values() {
-        let parent = written.stint.parent.and_then(|start| contents.stints.get(&start));
-        let mut end = parent.map(|parent| parent.end().min(written.stint.from));
+    for written in contents.epochs.values() {
+        let parent = written.epoch.parent.and_then(|start| contents.epochs.get(&start));
+        let mut end = parent.map(|parent| parent.end().min(written.epoch.from));
         for (from, to) in &written.runs {
             if let Some(end) = end.replace(*to).filter(|end| end < from) {
                 gaps.push(Error::Wrong(format!(
@@ -143,8 +143,8 @@ fn gaps(contents: &Contents) -> Vec<Error> {
     for backup in chain_ends(contents).filter(|backup| contents.lacks_archive(backup)) {
         gaps.push(Error::Wrong(format!("the archive lacks the commits after backup {}", backup.id)));
     }
-    if gaps.is_empty() && (contents.backups.is_empty() || !contents.stints.is_empty()) {
-        gaps.extend(contents.plan(&Moment::default()).err());
+    if gaps.is_empty() && (contents.backups.is_empty() || !contents.epochs.is_empty()) {
+        gaps.extend(contents.plan(&RestoreTarget::default()).err());
     }
     gaps
 }

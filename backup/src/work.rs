@@ -8,25 +8,25 @@ use crate::{Error, Result};
 /// See the module.
 pub struct Work {
     runtime: Handle,
-    given_up: CancellationToken,
+    cancelled: CancellationToken,
 }
 
 impl Work {
     /// Runs `work` on a thread that may block.
     pub async fn run<T: Send + 'static>(work: impl FnOnce(&Work) -> Result<T> + Send + 'static) -> Result<T> {
-        let given_up = CancellationToken::new();
-        let _when_dropped = given_up.clone().drop_guard();
-        let own = Work { runtime: Handle::current(), given_up };
+        let cancelled = CancellationToken::new();
+        let _when_dropped = cancelled.clone().drop_guard();
+        let own = Work { runtime: Handle::current(), cancelled };
         match tokio::task::spawn_blocking(move || work(&own)).await {
-            Ok(answer) => answer,
+            Ok(result) => result,
             Err(ended) if ended.is_panic() => Err(txn::Error::Cluster(Box::new(ended)).into()),
-            Err(_) => Err(Error::GivenUp),
+            Err(_) => Err(Error::Cancelled),
         }
     }
 
     /// Fails when the work is given up.
     pub(crate) fn check(&self) -> Result<()> {
-        if self.given_up.is_cancelled() { Err(Error::GivenUp) } else { Ok(()) }
+        if self.cancelled.is_cancelled() { Err(Error::Cancelled) } else { Ok(()) }
     }
 
     /// Waits for `future` for as long as the work is wanted.
@@ -34,8 +34,8 @@ impl Work {
         self.runtime.block_on(async {
             tokio::select! {
                 biased;
-                () = self.given_up.cancelled() => Err(Error::GivenUp),
-                answer = future => answer,
+                () = self.cancelled.cancelled() => Err(Error::Cancelled),
+                result = future => result,
             }
         })
     }

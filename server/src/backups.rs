@@ -1,13 +1,13 @@
-//! Backups as SQL requests them, done by the crate `backup`; RESTORE reads an `image`. The command line: `commands` looks after
+//! Backups as SQL requests them, done by the crate `backup`; RESTORE reads a `snapshot`. The command line: `commands` looks after
 //! a location, `client` asks a server for a backup, `restore` makes a data directory.
 
 mod client;
 pub mod commands;
-mod image;
+mod snapshot;
 pub mod restore;
 
 use crate::store::{self, Store};
-use backup::{BackupId, Claim, Features, GivenUp, Order, Repository, Restore, Service, Work};
+use backup::{BackupId, OwnershipPolicy, Features, DroppedSpans, TakeRequest, Repository, Restore, Service, Work};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::store::{abandoned_records, read_abandoned};
@@ -53,7 +53,7 @@ impl LeaderBackups {
         Ok(Arc::new(LeaderBackups { service, features, data_dir }))
     }
 
-    fn require_elsewhere(&self, place: &backup::Place) -> Result<()> {
+    fn require_elsewhere(&self, place: &backup::RepositoryConfig) -> Result<()> {
         if Path::new(&place.location).starts_with(&self.data_dir) {
             let message = "the location lies in the data directory, and would be lost with it";
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
@@ -72,7 +72,7 @@ impl Backups for LeaderBackups {
             view,
         });
         let (place, claim) = (place_of(place), claim_of(take_over));
-        let order = Order { place, claim, incremental, database, pid: Some(pid), schedule: None };
+        let order = TakeRequest { place, claim, incremental, database, pid: Some(pid), schedule: None };
         async move {
             self.require_elsewhere(&order.place)?;
             let backup = self.service.take(order).await.map_err(sql_error)?;
@@ -83,7 +83,7 @@ impl Backups for LeaderBackups {
     }
 
     fn open(&self, place: Place, moment: Moment) -> BoxFuture<'_, Result<Box<dyn BackupImage>>> {
-        let moment = backup::Moment {
+        let moment = backup::RestoreTarget {
             at: moment.at,
             backup: moment.backup.map(BackupId),
             database: Some(moment.database),
@@ -96,7 +96,7 @@ impl Backups for LeaderBackups {
             let cluster = self.service.cluster();
             let opened = Work::run(move |work| {
                 let restore = Restore::new(work, Repository::open(work, &place, features)?, moment)?;
-                image::Opened::new(work, restore, scratch, cluster)
+                snapshot::Opened::new(work, restore, scratch, cluster)
             });
             Ok(Box::new(opened.await.map_err(sql_error)?) as _)
         }
@@ -158,16 +158,16 @@ impl Backups for LeaderBackups {
     }
 }
 
-fn claim_of(take_over: bool) -> Claim {
-    if take_over { Claim::TakeOver } else { Claim::IfFree }
+fn claim_of(take_over: bool) -> OwnershipPolicy {
+    if take_over { OwnershipPolicy::TakeOver } else { OwnershipPolicy::IfFree }
 }
 
-fn given_up() -> GivenUp {
-    GivenUp { records: abandoned_records(), read: read_abandoned }
+fn dropped_spans() -> DroppedSpans {
+    DroppedSpans { records: abandoned_records(), read: read_abandoned }
 }
 
-fn place_of(place: Place) -> backup::Place {
-    backup::Place { location: place.location, passphrase_file: place.passphrase_file }
+fn place_of(place: Place) -> backup::RepositoryConfig {
+    backup::RepositoryConfig { location: place.location, passphrase_file: place.passphrase_file }
 }
 
 fn sql_error(error: backup::Error) -> SqlError {
@@ -184,7 +184,7 @@ fn sql_error(error: backup::Error) -> SqlError {
         Error::Storage(error) => return error.into(),
         Error::Missing { .. } | Error::Damaged { .. } => SqlState::DATA_CORRUPTED,
         Error::Newer { .. } => SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE,
-        Error::GivenUp => SqlState::QUERY_CANCELED,
+        Error::Cancelled => SqlState::QUERY_CANCELED,
     };
     SqlError::new(code, error.to_string())
 }

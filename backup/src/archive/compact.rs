@@ -28,9 +28,9 @@ pub fn compact(work: &Work, repository: &Repository, now: Ts) -> Result<()> {
     let mut files: Vec<_> =
         contents.archive.iter().filter_map(|file| SegmentFile::parse(&file.name)).collect();
     files.sort_unstable();
-    let stints = contents.stints.values().map(|written| &written.segments);
-    let removals = stints.clone().flatten().map(|segment| remove_inputs(work, repository, *segment, &files));
-    let groups = stints.flat_map(|segments| groups(segments, now)).take(MAX_MERGES);
+    let epochs = contents.epochs.values().map(|written| &written.segments);
+    let removals = epochs.clone().flatten().map(|segment| remove_inputs(work, repository, *segment, &files));
+    let groups = epochs.flat_map(|segments| groups(segments, now)).take(MAX_MERGES);
     let mut outcome = Ok(());
     for step in removals.chain(groups.map(|group| merge(work, repository, group))) {
         match step {
@@ -59,7 +59,7 @@ fn groups(segments: &[Segment], now: Ts) -> impl Iterator<Item = &[Segment]> {
 
 fn merge(work: &Work, repository: &Repository, group: &[Segment]) -> Result<()> {
     let [(first, _), .., (last, _)] = group else { return Ok(()) };
-    let mut merged = SegmentWriter::new(work, repository, first.stint, (first.from, last.to));
+    let mut merged = SegmentWriter::new(work, repository, first.epoch, (first.from, last.to));
     let mut versions = KvBlock::new();
     read_exact(work, repository, &Changes::all(group), |_, file| {
         let file = file?;
@@ -90,7 +90,7 @@ fn remove_inputs(
     files: &[SegmentFile],
 ) -> Result<()> {
     let (merged, _) = segment;
-    let behind = |ts| files.partition_point(|file| (file.stint, file.to) <= (merged.stint, ts));
+    let behind = |ts| files.partition_point(|file| (file.epoch, file.to) <= (merged.epoch, ts));
     let within = files.get(behind(merged.from)..behind(merged.to)).unwrap_or_default();
     let inputs = within.iter().filter(|file| merged.covers(file) && !file.covers(&merged));
     let names: Vec<_> = inputs.map(SegmentFile::name).collect();
@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn a_group_ends_with_its_period_at_a_gap_and_when_it_is_full() {
         let ends: Vec<u64> = (1..=3750).map(|second| second * 1000).collect();
-        let mut segments = contents(&[], &[([1, 0, 1, 0], &ends)]).stints.pop_first().unwrap().1.segments;
+        let mut segments = contents(&[], &[([1, 0, 1, 0], &ends)]).epochs.pop_first().unwrap().1.segments;
         let sizes =
             |segments: &[Segment]| groups(segments, at(3_750_000)).map(<[_]>::len).collect::<Vec<_>>();
         assert_eq!(sizes(&segments), [3599, 60, 60]);

@@ -77,7 +77,7 @@ fn replacement(
     gone: &SegmentFile,
 ) -> Result<Option<(SegmentFile, u64)>> {
     let mut contents = Contents::default();
-    contents.add_archive(repository.store.list(work, &gone.stint.directory())?);
-    let mut segments = contents.stints.into_values().flat_map(|written| written.segments);
+    contents.add_archive(repository.store.list(work, &gone.epoch.directory())?);
+    let mut segments = contents.epochs.into_values().flat_map(|written| written.segments);
     Ok(segments.find(|(last, _)| last.covers(gone) && !gone.covers(last)))
 }

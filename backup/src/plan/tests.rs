@@ -1,7 +1,7 @@
 //! Repositories of names alone. Times are small numbers, and a backup's id is its time.
 
 use super::*;
-use crate::archive::{SegmentFile, Stint};
+use crate::archive::{SegmentFile, ArchiveEpoch};
 use crate::store::Listed;
 
 pub(crate) fn at(millis: u64) -> Ts {
@@ -9,28 +9,28 @@ pub(crate) fn at(millis: u64) -> Ts {
 }
 
 /// Backups: time, parent, epoch. Epochs: start, parent, from, base, and the ends of the segments that follow each other.
-pub(crate) fn contents(backups: &[[u64; 3]], stints: &[([u64; 4], &[u64])]) -> Contents {
+pub(crate) fn contents(backups: &[[u64; 3]], epochs: &[([u64; 4], &[u64])]) -> Contents {
     let given = |millis: u64| Some(millis).filter(|millis| *millis != 0);
-    let backup = |[ts, parent, stint]: &[u64; 3]| Manifest {
+    let backup = |[ts, parent, epoch]: &[u64; 3]| Manifest {
         id: BackupId(ts.to_string()),
         cluster: None,
         ts: at(*ts),
         parent: given(*parent).map(|parent| BackupId(parent.to_string())),
         database: None,
-        stint: given(*stint).map(|stint| at(stint).0),
+        epoch: given(*epoch).map(|epoch| at(epoch).0),
         version: String::new(),
         parts: vec![],
     };
     let mut archive = vec![];
-    for ([start, parent, from, base], ends) in stints {
-        let stint = Stint {
+    for ([start, parent, from, base], ends) in epochs {
+        let epoch = ArchiveEpoch {
             start: at(*start),
             parent: given(*parent).map(at),
             from: at(*from),
             base: given(*base).map(at),
         };
         for (from, to) in [from].into_iter().chain(*ends).zip(*ends) {
-            let name = SegmentFile { stint, to: at(*to), from: at(*from), number: 0, is_last: true }.name();
+            let name = SegmentFile { epoch, to: at(*to), from: at(*from), number: 0, is_last: true }.name();
             archive.push(Listed { name, bytes: 1, written: at(*to) });
         }
     }
@@ -46,13 +46,13 @@ fn without_segment(old: Contents, to: u64) -> Contents {
 }
 
 /// The backups, then each segment as epoch and end, with the end of what counts.
-fn told(contents: &Contents, to: Option<u64>, backup: Option<&str>) -> String {
-    let moment = Moment { at: to.map(at), backup: backup.map(|id| BackupId(id.to_owned())), database: None };
+fn described(contents: &Contents, to: Option<u64>, backup: Option<&str>) -> String {
+    let restore_target = RestoreTarget { at: to.map(at), backup: backup.map(|id| BackupId(id.to_owned())), database: None };
     let segment = |changes: &Changes| {
         let file = changes.file;
-        format!("{}/{}<={}", file.stint.start.millis(), file.to.millis(), changes.to.millis())
+        format!("{}/{}<={}", file.epoch.start.millis(), file.to.millis(), changes.to.millis())
     };
-    match contents.plan(&moment) {
+    match contents.plan(&restore_target) {
         Ok(plan) => {
             let backups = plan.backups.iter().map(|backup| backup.id.0.clone());
             backups.chain(plan.changes.iter().map(segment)).collect::<Vec<_>>().join(" ")
@@ -62,20 +62,20 @@ fn told(contents: &Contents, to: Option<u64>, backup: Option<&str>) -> String {
 }
 
 #[test]
-fn a_moment_is_the_newest_backup_before_it_and_the_segments_behind_that() {
+fn a_timestamp_is_the_newest_backup_before_it_and_the_segments_behind_that() {
     let all = contents(&[[12, 0, 10], [35, 12, 10]], &[([10, 0, 10, 0], &[20, 30, 40, 50])]);
-    assert_eq!(told(&all, Some(25), None), "12 10/20<=25 10/30<=25");
-    assert_eq!(told(&all, None, None), "12 35 10/40<=50 10/50<=50");
-    assert_eq!(told(&all, None, Some("12")), "12");
-    assert_eq!(told(&all, Some(11), None), "no backup and archive lead to 011; there is 012 to 050");
-    assert_eq!(told(&all, Some(51), None), "no backup and archive lead to 051; there is 012 to 050");
+    assert_eq!(described(&all, Some(25), None), "12 10/20<=25 10/30<=25");
+    assert_eq!(described(&all, None, None), "12 35 10/40<=50 10/50<=50");
+    assert_eq!(described(&all, None, Some("12")), "12");
+    assert_eq!(described(&all, Some(11), None), "no backup and archive lead to 011; there is 012 to 050");
+    assert_eq!(described(&all, Some(51), None), "no backup and archive lead to 051; there is 012 to 050");
 }
 
 #[test]
 fn a_gap_is_never_crossed_and_never_taken_for_the_end() {
     let all = without_segment(contents(&[[12, 0, 10]], &[([10, 0, 10, 0], &[20, 30, 40])]), 30);
-    assert_eq!(told(&all, None, None), "no backup and archive lead to 040; there is 012 to 020");
-    assert_eq!(told(&all, Some(20), None), "12 10/20<=20");
+    assert_eq!(described(&all, None, None), "no backup and archive lead to 040; there is 012 to 020");
+    assert_eq!(described(&all, Some(20), None), "12 10/20<=20");
 }
 
 #[test]
@@ -85,16 +85,16 @@ fn a_directory_that_was_set_back_takes_nothing_from_the_history_it_has_left() {
         &[[12, 0, 10], [35, 12, 10]],
         &[([10, 0, 10, 0], &[20, 30, 40]), ([50, 10, 20, 12], &[55, 60])],
     );
-    assert_eq!(told(&all, None, None), "12 10/20<=20 50/55<=60 50/60<=60");
-    assert_eq!(told(&all, Some(52), None), "12 10/20<=20 50/55<=52");
+    assert_eq!(described(&all, None, None), "12 10/20<=20 50/55<=60 50/60<=60");
+    assert_eq!(described(&all, Some(52), None), "12 10/20<=20 50/55<=52");
     // What it has lost is still what there was then.
-    assert_eq!(told(&all, Some(38), None), "12 35 10/40<=38");
+    assert_eq!(described(&all, Some(38), None), "12 35 10/40<=38");
 }
 
 #[test]
 fn a_backup_that_the_next_leader_remembers_serves_although_the_archive_was_behind() {
     let all = contents(&[[25, 0, 10]], &[([10, 0, 10, 0], &[20]), ([50, 10, 10, 25], &[55])]);
-    assert_eq!(told(&all, None, None), "25 50/55<=55");
+    assert_eq!(described(&all, None, None), "25 50/55<=55");
 }
 
 #[test]
@@ -103,19 +103,19 @@ fn two_clusters_that_write_at_once_are_told_apart_by_a_backup() {
         &[[12, 0, 10], [42, 12, 10], [44, 12, 30]],
         &[([10, 0, 10, 0], &[20, 40, 60]), ([30, 10, 20, 12], &[35, 55])],
     );
-    assert!(told(&all, Some(50), None).starts_with("two clusters have written here"));
-    assert_eq!(told(&all, Some(50), Some("42")), "12 42 10/60<=50");
-    assert_eq!(told(&all, Some(50), Some("44")), "12 44 30/55<=50");
-    assert_eq!(told(&all, Some(25), None), "12 10/20<=25 10/40<=25");
-    assert_eq!(told(&all, Some(33), Some("44")), "12 10/20<=20 30/35<=33");
-    assert!(told(&all, None, None).starts_with("two clusters have written here"));
+    assert!(described(&all, Some(50), None).starts_with("two clusters have written here"));
+    assert_eq!(described(&all, Some(50), Some("42")), "12 42 10/60<=50");
+    assert_eq!(described(&all, Some(50), Some("44")), "12 44 30/55<=50");
+    assert_eq!(described(&all, Some(25), None), "12 10/20<=25 10/40<=25");
+    assert_eq!(described(&all, Some(33), Some("44")), "12 10/20<=20 30/35<=33");
+    assert!(described(&all, None, None).starts_with("two clusters have written here"));
 }
 
 #[test]
 fn an_incremental_backup_without_its_parent_is_passed_over_or_named() {
     let all = contents(&[[12, 0, 10], [35, 22, 10]], &[([10, 0, 10, 0], &[30, 40])]);
-    assert_eq!(told(&all, None, None), "12 10/30<=40 10/40<=40");
-    assert!(told(&all, None, Some("35")).contains("manifests/22"));
+    assert_eq!(described(&all, None, None), "12 10/30<=40 10/40<=40");
+    assert!(described(&all, None, Some("35")).contains("manifests/22"));
 }
 
 #[test]
@@ -126,10 +126,10 @@ fn a_damaged_backup_gives_way_to_an_older_one_unless_it_was_asked_for() {
     };
     let backups = [[12, 0, 10], [35, 0, 10], [38, 35, 10]];
     let archived = damaged(contents(&backups, &[([10, 0, 10, 0], &[30, 40])]));
-    assert_eq!(told(&archived, None, None), "12 10/30<=40 10/40<=40");
-    assert_eq!(told(&archived, Some(35), None), "12 10/30<=35 10/40<=35");
-    assert_eq!(told(&archived, None, Some("38")), "backup file \"rows\" is missing");
+    assert_eq!(described(&archived, None, None), "12 10/30<=40 10/40<=40");
+    assert_eq!(described(&archived, Some(35), None), "12 10/30<=35 10/40<=35");
+    assert_eq!(described(&archived, None, Some("38")), "backup file \"rows\" is missing");
     let alone = damaged(contents(&backups, &[]));
-    assert_eq!(told(&alone, None, None), "12");
-    assert_eq!(told(&alone, Some(35), None), "backup file \"rows\" is missing");
+    assert_eq!(described(&alone, None, None), "12");
+    assert_eq!(described(&alone, Some(35), None), "backup file \"rows\" is missing");
 }

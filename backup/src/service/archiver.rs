@@ -11,17 +11,17 @@ use tokio::time::{Instant, sleep, timeout};
 use txn::{Feed, Window};
 
 use super::{Run, Service};
-use crate::archive::{self, Stint};
+use crate::archive::{self, ArchiveEpoch};
 use crate::error::wrong;
 use crate::state::Archived;
-use crate::{Claim, Error, Repository, Result, Work};
+use crate::{OwnershipPolicy, Error, Repository, Result, Work};
 
-const TURN: Duration = Duration::from_secs(1);
+const ARCHIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// An empty segment says that nothing was committed.
-const QUIET_TURN: Duration = Duration::from_secs(10);
+const IDLE_ARCHIVE_INTERVAL: Duration = Duration::from_secs(10);
 const REMEMBER_EVERY: Duration = Duration::from_secs(5);
 /// Time for the last segment when the node stops, or the schedule is removed.
-const LAST_TURN: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// An archive that is this far behind and fails restarts, with a gap: its old versions would fill the disk. It has to have
 /// failed for a while, too: the node may have been off.
 const TIMEOUT: Duration = Duration::from_secs(24 * 3600);
@@ -35,7 +35,7 @@ const POLL: Duration = Duration::from_millis(10);
 struct Archiver {
     service: Arc<Service>,
     run: Arc<Run>,
-    stint: Stint,
+    epoch: ArchiveEpoch,
     begun: Ts,
     /// Away while a segment is written.
     feed: Option<Feed>,
@@ -47,11 +47,11 @@ struct Archiver {
 
 impl Run {
     /// The start of the epoch, and where its history has begun. `None`: the run has ended.
-    pub(super) async fn await_stint(&self) -> Option<(Ts, Ts)> {
-        while self.now.lock().stint.is_none() && !self.ending.is_cancelled() {
+    pub(super) async fn await_epoch(&self) -> Option<(Ts, Ts)> {
+        while self.now.lock().epoch.is_none() && !self.ending.is_cancelled() {
             sleep(POLL).await;
         }
-        self.now.lock().stint
+        self.now.lock().epoch
     }
 
     /// Has the archive go on to a timestamp, also if nothing was committed. Waits for that, but not for long.
@@ -68,18 +68,18 @@ impl Run {
         now.wanted = ts.max(now.wanted);
     }
 
-    async fn watch(&self, turn: impl Future<Output = Result<()>>) -> Result<()> {
-        let mut turn = std::pin::pin!(turn);
-        if let Ok(ended) = timeout(OVERDUE, &mut turn).await {
+    async fn watch(&self, round: impl Future<Output = Result<()>>) -> Result<()> {
+        let mut round = std::pin::pin!(round);
+        if let Ok(ended) = timeout(OVERDUE, &mut round).await {
             return ended;
         }
-        self.tell(&wrong(format!("a segment is not written after {} seconds", OVERDUE.as_secs())));
-        turn.await
+        self.report(&wrong(format!("a segment is not written after {} seconds", OVERDUE.as_secs())));
+        round.await
     }
 
     /// Logs when failures begin and end.
-    fn tell(&self, turn: &Result<()>) {
-        let error = turn.as_ref().err().map(ToString::to_string);
+    fn report(&self, round: &Result<()>) {
+        let error = round.as_ref().err().map(ToString::to_string);
         let (before, schedule) =
             (std::mem::replace(&mut self.now.lock().archive_error, error.clone()), &self.schedule.name);
         match (before, error) {
@@ -95,22 +95,22 @@ impl Run {
 pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
     let late = async {
         run.ending.cancelled().await;
-        sleep(LAST_TURN).await;
+        sleep(SHUTDOWN_TIMEOUT).await;
     };
     tokio::select! {
         () = late => {}
-        () = stints(&service, &run) => {}
+        () = epochs(&service, &run) => {}
     }
 }
 
-async fn stints(service: &Arc<Service>, run: &Arc<Run>) {
+async fn epochs(service: &Arc<Service>, run: &Arc<Run>) {
     let mut goes_on = true;
     while !run.ending.is_cancelled() {
         match Archiver::begin(service, run, goes_on).await {
-            Ok(archiver) => goes_on = archiver.turns().await,
+            Ok(archiver) => goes_on = archiver.run_rounds().await,
             Err(error) => {
-                run.tell(&Err(error));
-                let _ = timeout(TURN, run.ending.cancelled()).await;
+                run.report(&Err(error));
+                let _ = timeout(ARCHIVE_INTERVAL, run.ending.cancelled()).await;
             }
         }
     }
@@ -125,22 +125,22 @@ impl Archiver {
         if known.is_some() && parent.is_none() {
             tracing::error!(
                 schedule = run.schedule.name,
-                "the archive has a gap, and begins anew with the next backup"
+                "the archive has a gap, and restarts with the next backup"
             );
         }
         let feed = db.feed(crate::state::everything_else(), parent.map(|parent| parent.until)).await?;
-        let stint = Stint {
+        let epoch = ArchiveEpoch {
             start: db.now().await?,
-            parent: parent.map(|parent| parent.stint),
+            parent: parent.map(|parent| parent.epoch),
             from: feed.from(),
             base: parent.and_then(|_| state.last(&run.target)).map(|last| last.ts),
         };
         let (service, run, begun) =
-            (service.clone(), run.clone(), parent.map_or(stint.start, |parent| parent.begun));
+            (service.clone(), run.clone(), parent.map_or(epoch.start, |parent| parent.begun));
         let archiver = Archiver {
             service,
             run,
-            stint,
+            epoch,
             begun,
             feed: Some(feed),
             window: None,
@@ -148,34 +148,34 @@ impl Archiver {
             remembered: None,
         };
         if parent.is_none() {
-            archiver.remember(stint.from).await?;
+            archiver.remember(epoch.from).await?;
         }
-        archiver.run.now.lock().stint = Some((stint.start, begun));
+        archiver.run.now.lock().epoch = Some((epoch.start, begun));
         Ok(archiver)
     }
 
     /// Until the run ends, or the epoch cannot go on. `false`: neither can its history.
-    async fn turns(mut self) -> bool {
+    async fn run_rounds(mut self) -> bool {
         let mut succeeded = Instant::now();
         while self.feed.is_some() {
             let (began, is_last) = (Instant::now(), self.run.ending.is_cancelled());
-            let turn = self.run.clone().watch(self.turn()).await;
+            let round = self.run.clone().watch(self.round()).await;
             if is_last {
                 break;
             }
-            self.run.tell(&turn);
-            match turn {
+            self.run.report(&round);
+            match round {
                 Ok(()) => succeeded = began,
                 // The new owner's history follows here. Should the location come back, a new one follows that.
                 Err(Error::NotOwner { .. }) => {
-                    self.run.now.lock().stint = None;
-                    let _ = timeout(QUIET_TURN, self.run.ending.cancelled()).await;
+                    self.run.now.lock().epoch = None;
+                    let _ = timeout(IDLE_ARCHIVE_INTERVAL, self.run.ending.cancelled()).await;
                     return false;
                 }
                 Err(_) if succeeded.elapsed() > A_WHILE && self.lag() > TIMEOUT => return false,
                 Err(_) => {}
             }
-            let _ = tokio::time::timeout_at(began + TURN, self.run.ending.cancelled()).await;
+            let _ = tokio::time::timeout_at(began + ARCHIVE_INTERVAL, self.run.ending.cancelled()).await;
         }
         true
     }
@@ -185,8 +185,8 @@ impl Archiver {
         Duration::from_millis(self.service.db.clock().millis().saturating_sub(until.millis()))
     }
 
-    async fn turn(&mut self) -> Result<()> {
-        let is_fresh = self.window.is_none() && self.remembered.is_some() && self.lag() < QUIET_TURN;
+    async fn round(&mut self) -> Result<()> {
+        let is_fresh = self.window.is_none() && self.remembered.is_some() && self.lag() < IDLE_ARCHIVE_INTERVAL;
         let Some(feed) = &mut self.feed else { return Ok(()) };
         if is_fresh && feed.is_quiet() && feed.from() >= self.run.now.lock().wanted {
             return Ok(());
@@ -210,8 +210,8 @@ impl Archiver {
         let (Some(mut feed), mut repository) = (self.feed.take(), self.repository.take()) else {
             return Ok(());
         };
-        let (stint, place, features) =
-            (self.stint, self.run.schedule.place.clone(), self.service.features.clone());
+        let (epoch, place, features) =
+            (self.epoch, self.run.schedule.place.clone(), self.service.features.clone());
         let written;
         (written, self.feed, self.window, self.repository) = Work::run(move |work| {
             let mut write = || {
@@ -220,8 +220,8 @@ impl Archiver {
                     _ => Repository::open(work, &place, features.clone())?,
                 };
                 let open = repository.insert(open);
-                writer.claim(work, open, Claim::IfFree)?;
-                archive::write(work, open, stint, &feed, &window)
+                writer.claim(work, open, OwnershipPolicy::IfFree)?;
+                archive::write(work, open, epoch, &feed, &window)
             };
             let (written, mut failed) = (write(), None);
             match written {
@@ -236,7 +236,7 @@ impl Archiver {
 
     async fn remember(&self, until: Ts) -> Result<()> {
         let (id, archived) =
-            (self.run.schedule.id, Archived { stint: self.stint.start, until, begun: self.begun });
+            (self.run.schedule.id, Archived { epoch: self.epoch.start, until, begun: self.begun });
         let held = self.service.db.view(until).pinned();
         let note = self
             .service

@@ -6,11 +6,11 @@ use std::time::Duration;
 use storage::Ts;
 use tokio::time::Instant;
 
-use super::order::usable;
-use super::{Order, Run, Service};
-use crate::{Claim, Error, Repository, Result, Work, compact, prune};
+use super::request::usable;
+use super::{TakeRequest, Run, Service};
+use crate::{OwnershipPolicy, Error, Repository, Result, Work, compact, prune};
 
-const LOOK_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How often it looks whether the files of its last backup are still there.
 const CHECK_EVERY: Duration = Duration::from_secs(300);
 const COMPACTION_INTERVAL: Duration = Duration::from_secs(60);
@@ -38,7 +38,7 @@ pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
             due = is_lost(&service, &run).await.then_some(Due::Full);
         }
         let Some(due) = due else {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             continue;
         };
         let failure = back_up(&service, &run, due).await.err().map(|error| error.to_string());
@@ -60,7 +60,7 @@ pub(super) async fn run(service: Arc<Service>, run: Arc<Run>) {
 }
 
 async fn due(service: &Service, run: &Run) -> Option<Due> {
-    let begun = if run.schedule.archive { run.await_stint().await?.1 } else { Ts::ZERO };
+    let begun = if run.schedule.archive { run.await_epoch().await?.1 } else { Ts::ZERO };
     let mut state = service.state.get();
     state.scheduled(run.schedule.id).filter(|scheduled| !scheduled.is_paused)?;
     let Some(last) = state.last(&run.target) else { return Some(Due::Full) };
@@ -83,14 +83,14 @@ async fn is_lost(service: &Service, run: &Run) -> bool {
 
 async fn back_up(service: &Arc<Service>, run: &Run, due: Due) -> Result<()> {
     let (place, incremental) = (run.schedule.place.clone(), matches!(due, Due::Incremental));
-    let (schedule, claim) = (Some(run.schedule.id), Claim::IfFree);
-    let taken = service.take(Order { place, claim, incremental, database: None, pid: None, schedule }).await;
+    let (schedule, claim) = (Some(run.schedule.id), OwnershipPolicy::IfFree);
+    let taken = service.take(TakeRequest { place, claim, incremental, database: None, pid: None, schedule }).await;
     // Also after a failure: the location may be full.
     taken.and(prune_expired(service, run).await)
 }
 
 async fn prune_expired(service: &Service, run: &Run) -> Result<()> {
-    let (repository, _) = service.claim(&run.schedule.place, Claim::IfFree).await?;
+    let (repository, _) = service.claim(&run.schedule.place, OwnershipPolicy::IfFree).await?;
     let (now, keep) = (service.db.clock(), run.schedule.keep);
     let mut pruned = Work::run(move |work| prune(work, &repository, now, keep)).await?;
     pruned.faults.pop().map_or(Ok(()), Err)
@@ -98,6 +98,6 @@ async fn prune_expired(service: &Service, run: &Run) -> Result<()> {
 
 async fn compact_archive(service: &Service, run: &Run) -> Result<()> {
     let ((repository, _), now) =
-        (service.claim(&run.schedule.place, Claim::IfFree).await?, service.db.clock());
+        (service.claim(&run.schedule.place, OwnershipPolicy::IfFree).await?, service.db.clock());
     Work::run(move |work| compact(work, &repository, now)).await
 }

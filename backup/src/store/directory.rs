@@ -68,9 +68,9 @@ pub(super) fn remove(path: &Path) -> Result<()> {
     Ok(())
 }
 
-fn unless_gone<T>(answer: io::Result<T>, op: &'static str, path: &Path) -> Result<Option<T>> {
-    match answer {
-        Ok(answer) => Ok(Some(answer)),
+fn unless_gone<T>(result: io::Result<T>, op: &'static str, path: &Path) -> Result<Option<T>> {
+    match result {
+        Ok(result) => Ok(Some(result)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         Err(source) => Err(storage::Error::Io { op, path: path.to_owned(), source }.into()),
     }

@@ -36,7 +36,7 @@ pub(crate) struct Bucket {
     endpoint: Option<String>,
     region: Option<String>,
     /// Whether missing keys may be requested from the cloud's instance metadata.
-    asks_machine: bool,
+    uses_instance_metadata: bool,
 }
 
 impl Location {
@@ -93,7 +93,7 @@ impl Bucket {
             match (&*option, &*value) {
                 ("endpoint", endpoint) => bucket.endpoint = Some(checked_endpoint(endpoint)?),
                 ("region", region) if bucket.scheme == "s3" => bucket.region = Some(region.to_owned()),
-                ("credentials", "machine") => bucket.asks_machine = true,
+                ("credentials", "machine") => bucket.uses_instance_metadata = true,
                 _ => {
                     return wrong(
                         "a location's options are endpoint, region (s3) and credentials=machine; keys come from the environment",
@@ -154,7 +154,7 @@ impl Bucket {
 
     /// Without keys the crate would ask the machine's metadata service, and wait for it where there is none.
     fn require(&self, has_keys: bool, variables: &str) -> Result<()> {
-        if has_keys || self.asks_machine {
+        if has_keys || self.uses_instance_metadata {
             return Ok(());
         }
         wrong(format!(

@@ -28,7 +28,7 @@ async fn put(mode: PutMode, statuses: &'static [u16]) -> (bool, String) {
         }
     });
     let store =
-        Store { name: "s3://bucket".to_owned(), kind: Kind::Bucket(Arc::new(bucket.build().unwrap())) };
+        Store { name: "s3://bucket".to_owned(), kind: StoreKind::Bucket(Arc::new(bucket.build().unwrap())) };
     let written = Work::run(move |work| store.put(work, "file", vec![], mode)).await;
     (written.is_ok(), methods.try_iter().collect::<Vec<_>>().join(" "))
 }

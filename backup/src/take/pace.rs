@@ -28,12 +28,12 @@ struct Clocks {
 impl Clocks {
     fn read() -> Clocks {
         let (own, all) =
-            (processor(libc::CLOCK_THREAD_CPUTIME_ID), processor(libc::CLOCK_PROCESS_CPUTIME_ID));
+            (cpu(libc::CLOCK_THREAD_CPUTIME_ID), cpu(libc::CLOCK_PROCESS_CPUTIME_ID));
         Clocks { wall: Instant::now(), own, others: all.saturating_sub(own) }
     }
 }
 
-fn processor(clock: libc::clockid_t) -> Duration {
+fn cpu(clock: libc::clockid_t) -> Duration {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: it writes to `time` and nowhere else.
     unsafe { libc::clock_gettime(clock, &raw mut time) };

@@ -18,20 +18,20 @@ pub(crate) const FILE_BYTES: u64 = 8 << 20;
 const MAX_CHUNKS: usize = 32 << 10;
 
 /// A sorted export file in memory.
-pub(crate) struct Draft {
+pub(crate) struct FileBuilder {
     file: Arc<MemoryFile>,
     pub(crate) writer: KvfWriter,
 }
 
-impl Draft {
-    pub(crate) fn new() -> Draft {
+impl FileBuilder {
+    pub(crate) fn new() -> FileBuilder {
         let file = Arc::<MemoryFile>::default();
-        Draft { writer: KvfWriter::over(file.clone(), Path::new("")), file }
+        FileBuilder { writer: KvfWriter::over(file.clone(), Path::new("")), file }
     }
 
     /// Writes it, and is empty again. Returns its entries and bytes.
     pub(crate) fn put(&mut self, work: &Work, repository: &Repository, name: &str) -> Result<(u64, u64)> {
-        let Draft { file, writer } = std::mem::replace(self, Draft::new());
+        let FileBuilder { file, writer } = std::mem::replace(self, FileBuilder::new());
         Ok((writer.finish()?.entries, repository.put(work, name, &file.take())?))
     }
 }
@@ -41,7 +41,7 @@ pub(super) struct Parts<'b> {
     repository: &'b Repository,
     id: &'b BackupId,
     pub(super) written: Vec<Part>,
-    rows: Draft,
+    rows: FileBuilder,
     /// Those of the part in work.
     chunks: Vec<Chunk>,
     /// Bytes of the rows of the last one, written or not.
@@ -50,11 +50,11 @@ pub(super) struct Parts<'b> {
 
 impl<'b> Parts<'b> {
     pub(super) fn new(work: &'b Work, repository: &'b Repository, id: &'b BackupId) -> Parts<'b> {
-        Parts { work, repository, id, written: vec![], rows: Draft::new(), chunks: vec![], chunk_bytes: 0 }
+        Parts { work, repository, id, written: vec![], rows: FileBuilder::new(), chunks: vec![], chunk_bytes: 0 }
     }
 
     /// From `first` on all rows are written, or only the new ones. Chunks that have shrunk are joined.
-    pub(super) fn turn(&mut self, first: &[u8], is_whole: bool) -> Result<()> {
+    pub(super) fn switch_chunk(&mut self, first: &[u8], is_whole: bool) -> Result<()> {
         match self.chunks.last() {
             Some(last) if last.is_whole == is_whole && self.chunk_bytes < CHUNK_BYTES / 2 => Ok(()),
             _ => self.begin_chunk(first, is_whole),
@@ -80,7 +80,7 @@ impl<'b> Parts<'b> {
     }
 
     fn chunk(&mut self) -> &mut Chunk {
-        self.chunks.last_mut().expect("a turn comes before the first row")
+        self.chunks.last_mut().expect("a chunk begins before the first row")
     }
 
     fn begin_chunk(&mut self, first: &[u8], is_whole: bool) -> Result<()> {
@@ -93,11 +93,11 @@ impl<'b> Parts<'b> {
     }
 
     fn write_part(&mut self) -> Result<()> {
-        let (chunks, number, mut draft) =
-            (std::mem::take(&mut self.chunks), self.written.len(), Draft::new());
-        chunks.iter().try_for_each(|chunk| draft.writer.add(&chunk.first, &chunk.value()))?;
+        let (chunks, number, mut builder) =
+            (std::mem::take(&mut self.chunks), self.written.len(), FileBuilder::new());
+        chunks.iter().try_for_each(|chunk| builder.writer.add(&chunk.first, &chunk.value()))?;
         let (entries, of_rows) = self.rows.put(self.work, self.repository, &self.id.rows_file(number))?;
-        let (_, of_chunks) = draft.put(self.work, self.repository, &self.id.chunks_file(number))?;
+        let (_, of_chunks) = builder.put(self.work, self.repository, &self.id.chunks_file(number))?;
         let first = Hex(chunks.into_iter().next().unwrap_or_default().first);
         self.written.push(Part { first, entries, bytes: of_rows + of_chunks });
         Ok(())

@@ -1,6 +1,6 @@
 //! Backups of a running node, compared with what it has held at each commit. Garbage is collected as soon as it may be.
 
-mod upkeep;
+mod maintenance;
 mod world;
 
 use std::fs;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use backup::Work;
 use bytes::Bytes;
 use txn::{Direction, KvBlock, Span};
-use world::{GIVEN_UP, Rows, TABLES, World, key, table, until};
+use world::{DROPPED_SPANS, Rows, TABLES, World, key, table, until};
 
 async fn filled(seed: u64, rows: u32, bytes: usize) -> World {
     let mut world = World::new(seed).await;
@@ -25,7 +25,7 @@ fn files(dir: &Path) -> Vec<PathBuf> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_backup_of_a_chain_gives_the_rows_of_its_moment() {
+async fn each_backup_of_a_chain_gives_the_rows_of_its_timestamp() {
     for seed in 0..3 {
         let mut world = filled(seed, 3000, 200).await;
         let mut taken = vec![];
@@ -87,7 +87,7 @@ async fn the_archive_leads_to_every_commit_across_splits_restarts_and_a_store_th
         }
     }
     world.archived().await;
-    world.check_past(1).await;
+    world.check_history(1).await;
     assert_eq!(world.faults().await, [""; 0]);
 }
 
@@ -106,15 +106,15 @@ async fn commits_that_outgrow_the_feed_while_the_store_is_gone_come_from_the_eng
     world.collect_garbage().await;
     fs::rename(&away, world.directory()).unwrap();
     world.archived().await;
-    world.past = world.past.iter().skip(1).step_by(100).cloned().collect();
-    world.check_past(0).await;
+    world.history = world.history.iter().skip(1).step_by(100).cloned().collect();
+    world.check_history(0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_span_that_was_given_up_and_erased_does_not_come_back() {
     let mut world = filled(3, 100, 10).await;
     world.schedule().await;
-    let record = key(GIVEN_UP, TABLES[0] as u32);
+    let record = key(DROPPED_SPANS, TABLES[0] as u32);
     world.commit([(record.clone(), Some(Bytes::new()))]).await;
     let between = world.back_up(true).await;
     world.db.erase(vec![table(TABLES[0])]).await.unwrap();
@@ -136,7 +136,7 @@ async fn no_file_is_flipped_or_lost_unnoticed_and_none_gives_wrong_rows() {
         world.archived().await;
     }
     world.service.stop().await;
-    let (at, rows) = world.past.last().cloned().unwrap();
+    let (at, rows) = world.history.last().cloned().unwrap();
     let is_sound = async || world.faults().await.is_empty();
     let mut rejected = 0;
     for file in files(&world.directory()) {
@@ -178,8 +178,8 @@ async fn after_a_prune_the_newest_state_is_there_and_older_ones_are_rejected() {
         .await
         .unwrap();
     assert_eq!((pruned.backups, files(&world.directory().join("backups")).len()), (2, 4));
-    assert!(foreign.exists() && world.image(Some(world.past[1].0)).await.is_err());
-    world.check_past(world.past.len() - 1).await;
+    assert!(foreign.exists() && world.snapshot(Some(world.history[1].0)).await.is_err());
+    world.check_history(world.history.len() - 1).await;
     assert_eq!(world.faults().await, [""; 0]);
 }
 
@@ -187,9 +187,9 @@ async fn after_a_prune_the_newest_state_is_there_and_older_ones_are_rejected() {
 async fn a_store_that_is_loaded_has_the_rows_no_past_and_no_schedule() {
     let world = filled(6, 500, 100).await;
     world.schedule().await;
-    let (image, mut new) = (world.image(None).await.unwrap(), World::new(0).await);
-    let (db, ts) = (new.db.clone(), image.ts());
-    assert_eq!(Work::run(move |work| image.load(work, &db)).await.unwrap(), 500);
+    let (snapshot, mut new) = (world.snapshot(None).await.unwrap(), World::new(0).await);
+    let (db, ts) = (new.db.clone(), snapshot.ts());
+    assert_eq!(Work::run(move |work| snapshot.load(work, &db)).await.unwrap(), 500);
     new.restart().await;
     let (mut scan, mut block) =
         (new.db.view(new.db.snapshot_ts()).scan(txn::lasting(), Direction::Forward), KvBlock::new());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use backup::{
-    Claim, Features, GivenUp, Image, Manifest, Moment, Order, Place, Repository, Restore, Schedule, Service,
+    OwnershipPolicy, Features, DroppedSpans, RestoreSnapshot, Manifest, RestoreTarget, TakeRequest, RepositoryConfig, Repository, Restore, Schedule, Service,
     Work,
 };
 use bytes::Bytes;
@@ -24,7 +24,7 @@ use txn::{Limits, Span, TxnDb, TxnOptions};
 pub(crate) type Rows = BTreeMap<Vec<u8>, Bytes>;
 
 /// The table whose rows give spans up: the key's number is a table, the row empty.
-pub(crate) const GIVEN_UP: u64 = 4;
+pub(crate) const DROPPED_SPANS: u64 = 4;
 pub(crate) const TABLES: [u64; 3] = [100, 101, 102];
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -34,16 +34,16 @@ pub(crate) struct World {
     pub(crate) db: Arc<TxnDb>,
     pub(crate) service: Arc<Service>,
     pub(crate) dir: tempfile::TempDir,
-    pub(crate) place: Place,
+    pub(crate) place: RepositoryConfig,
     pub(crate) rows: Rows,
-    pub(crate) past: Vec<(Ts, Rows)>,
+    pub(crate) history: Vec<(Ts, Rows)>,
     pub(crate) random: StdRng,
     clock: Duration,
 }
 
-fn given_up() -> GivenUp {
+fn dropped_spans() -> DroppedSpans {
     let read = |key: &[u8], _: &[u8]| Ok(table(u32::from_be_bytes(*key.last_chunk().unwrap()).into()));
-    GivenUp { records: table(GIVEN_UP), read }
+    DroppedSpans { records: table(DROPPED_SPANS), read }
 }
 
 struct NoFeatures;
@@ -83,9 +83,9 @@ impl World {
         let (disk, dir) = ((SimVfs::new(seed), MemEngine::new()), tempfile::tempdir().unwrap());
         let (node, db, service) = start(&disk).await;
         let place =
-            Place { location: dir.path().join("backups").display().to_string(), passphrase_file: None };
+            RepositoryConfig { location: dir.path().join("backups").display().to_string(), passphrase_file: None };
         let (random, clock) = (StdRng::seed_from_u64(seed), Duration::ZERO);
-        World { disk, node, db, service, dir, place, rows: Rows::new(), past: vec![], random, clock }
+        World { disk, node, db, service, dir, place, rows: Rows::new(), history: vec![], random, clock }
     }
 
     pub(crate) fn directory(&self) -> PathBuf {
@@ -116,7 +116,7 @@ impl World {
             txn.spill_if_needed().await.unwrap();
         }
         let ts = txn.commit().await.unwrap().ts;
-        self.past.extend(ts.map(|ts| (ts, self.rows.clone())));
+        self.history.extend(ts.map(|ts| (ts, self.rows.clone())));
     }
 
     pub(crate) fn row(&mut self, bytes: usize) -> Option<Bytes> {
@@ -148,15 +148,15 @@ impl World {
     }
 
     pub(crate) async fn back_up(&self, incremental: bool) -> Manifest {
-        let order = Order {
+        let request = TakeRequest {
             place: self.place.clone(),
-            claim: Claim::IfFree,
+            claim: OwnershipPolicy::IfFree,
             incremental,
             database: None,
             pid: None,
             schedule: None,
         };
-        self.service.take(order).await.unwrap()
+        self.service.take(request).await.unwrap()
     }
 
     /// Returns when its first backup is there.
@@ -164,12 +164,12 @@ impl World {
         let (name, place) = ("hourly".to_owned(), self.place.clone());
         let schedule =
             Schedule { id: 1, name, place, every: HOUR, full_every: HOUR, keep: HOUR, archive: true };
-        self.service.add_schedule(schedule, Claim::IfFree).await.unwrap();
+        self.service.add_schedule(schedule, OwnershipPolicy::IfFree).await.unwrap();
         until(|| self.service.schedules()[0].last_backup.is_some()).await;
     }
 
     pub(crate) async fn archived(&self) {
-        let last = self.past.last().map(|(ts, _)| *ts);
+        let last = self.history.last().map(|(ts, _)| *ts);
         until(|| self.service.schedules()[0].archived_until >= last).await;
     }
 
@@ -184,7 +184,7 @@ impl World {
     /// What `verify` finds.
     pub(crate) async fn faults(&self) -> Vec<String> {
         let scratch = self.dir.path().to_owned();
-        match self.with(move |work, repository| backup::verify(work, repository, &given_up(), &scratch)).await
+        match self.with(move |work, repository| backup::verify(work, repository, &dropped_spans(), &scratch)).await
         {
             Ok(found) => found.faults.iter().map(ToString::to_string).collect(),
             Err(error) => vec![error.to_string()],
@@ -192,16 +192,16 @@ impl World {
     }
 
     pub(crate) async fn plan(&self, at: Option<Ts>) -> backup::Result<Restore> {
-        self.with(move |work, repository| Restore::new(work, repository, Moment { at, ..Moment::default() }))
+        self.with(move |work, repository| Restore::new(work, repository, RestoreTarget { at, ..RestoreTarget::default() }))
             .await
     }
 
-    async fn open(&self, mut restore: Restore) -> backup::Result<Image> {
+    async fn open(&self, mut restore: Restore) -> backup::Result<RestoreSnapshot> {
         let scratch = self.dir.path().to_owned();
-        Work::run(move |work| restore.open(work, &given_up(), &scratch)).await
+        Work::run(move |work| restore.open(work, &dropped_spans(), &scratch)).await
     }
 
-    pub(crate) async fn image(&self, at: Option<Ts>) -> backup::Result<Image> {
+    pub(crate) async fn snapshot(&self, at: Option<Ts>) -> backup::Result<RestoreSnapshot> {
         self.open(self.plan(at).await?).await
     }
 
@@ -224,8 +224,8 @@ impl World {
     }
 
     /// The state after each commit from this one on is what the files give for its timestamp.
-    pub(crate) async fn check_past(&self, first: usize) {
-        for (number, (ts, rows)) in self.past.iter().enumerate().skip(first) {
+    pub(crate) async fn check_history(&self, first: usize) {
+        for (number, (ts, rows)) in self.history.iter().enumerate().skip(first) {
             assert!(
                 self.restored(Some(*ts), txn::lasting()).await.unwrap() == *rows,
                 "after commit {number}"

@@ -1,10 +1,10 @@
 //! `phantomdb backup`. All but `create` work on the location itself, and need no server.
 
-use super::{StoredFeatures, client, given_up};
+use super::{StoredFeatures, client, dropped_spans};
 use crate::cli::{BackupCommand, BackupPlace};
 use crate::operate::{columns, json};
 use crate::start::{StartError, failed, print};
-use backup::{Contents, Manifest, Place, Repository, Work, time};
+use backup::{Contents, Manifest, RepositoryConfig, Repository, Work, time};
 use cluster::{Env, SystemEnv};
 use std::sync::Arc;
 use storage::Ts;
@@ -19,7 +19,7 @@ pub async fn run(command: BackupCommand) -> Result<(), StartError> {
         }
         BackupCommand::Verify { place, json: as_json } => {
             let verify = |work: &Work, repository| {
-                backup::verify(work, repository, &given_up(), &std::env::temp_dir())
+                backup::verify(work, repository, &dropped_spans(), &std::env::temp_dir())
             };
             let backup::Verified { backups, files, entries, faults } = with(place, verify).await?;
             let told: Vec<String> = faults.iter().map(ToString::to_string).collect();
@@ -58,18 +58,18 @@ async fn with<T: Send + 'static>(
     Work::run(move |work| then(work, open(work, &place)?)).await.map_err(failed)
 }
 
-pub(super) fn open(work: &Work, place: &Place) -> backup::Result<Repository> {
+pub(super) fn open(work: &Work, place: &RepositoryConfig) -> backup::Result<Repository> {
     Repository::open(work, place, Arc::new(StoredFeatures(None)))
 }
 
 /// A directory may be named from the current one.
-pub(super) fn here(location: String, passphrase_file: Option<String>) -> Result<Place, StartError> {
+pub(super) fn here(location: String, passphrase_file: Option<String>) -> Result<RepositoryConfig, StartError> {
     if location.contains("://") {
-        return Ok(Place { location, passphrase_file });
+        return Ok(RepositoryConfig { location, passphrase_file });
     }
     let path = std::fs::canonicalize(&location)
         .map_err(|error| failed(format!("{}: {error}", location.escape_debug())))?;
-    Ok(Place { location: path.display().to_string(), passphrase_file })
+    Ok(RepositoryConfig { location: path.display().to_string(), passphrase_file })
 }
 
 fn all_of(faults: &[backup::Error]) -> Result<(), StartError> {

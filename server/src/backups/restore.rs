@@ -4,13 +4,13 @@
 //! and another restore starts over.
 
 use super::commands::{here, open, size};
-use super::given_up;
+use super::dropped_spans;
 use crate::cli::Restore;
 use crate::node::open_storage;
 use crate::private::make_private;
 use crate::start::{StartError, failed, print};
 use crate::store::{RESTORING, Store};
-use backup::{BackupId, Image, Moment, Plan, Work, time};
+use backup::{BackupId, RestoreSnapshot, RestoreTarget, Plan, Work, time};
 use cluster::{Env, NodeOptions, SystemEnv};
 use jiff::civil::DateTime;
 use jiff::{Timestamp, tz::TimeZone};
@@ -44,18 +44,18 @@ impl Env for After {
 }
 
 pub async fn run(options: Restore) -> Result<(), StartError> {
-    let (at, dir) = (options.to.as_deref().map(moment).transpose()?, options.data_dir);
-    let moment = Moment { at, backup: options.backup.map(BackupId), database: None };
+    let (at, dir) = (options.to.as_deref().map(parse_timestamp).transpose()?, options.data_dir);
+    let restore_target = RestoreTarget { at, backup: options.backup.map(BackupId), database: None };
     let place = here(options.from, options.passphrase_file)?;
     check_empty(&dir).map_err(failed)?;
     Work::run(move |work| {
-        let mut restore = backup::Restore::new(work, open(work, &place)?, moment)?;
+        let mut restore = backup::Restore::new(work, open(work, &place)?, restore_target)?;
         let _lock = begin(&dir)?;
         let entries = loop {
             clear(&dir)?;
-            let image = restore.open(work, &given_up(), &dir)?;
+            let snapshot = restore.open(work, &dropped_spans(), &dir)?;
             print(&format!("Restoring {}\n", told(restore.plan())));
-            match load(work, &restore, &image, &dir) {
+            match load(work, &restore, &snapshot, &dir) {
                 Ok(entries) => break entries,
                 Err(error) => restore.fall_back(error)?,
             }
@@ -72,7 +72,7 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
     .map_err(failed)
 }
 
-fn moment(text: &str) -> Result<Ts, StartError> {
+fn parse_timestamp(text: &str) -> Result<Ts, StartError> {
     let in_utc = |_| TimeZone::UTC.to_timestamp(text.parse::<DateTime>()?);
     // A zone that is only named would be dropped without a word.
     let read = text.parse::<Timestamp>().or_else(in_utc).ok().filter(|_| !text.contains('['));
@@ -130,16 +130,16 @@ fn clear(dir: &Path) -> storage::Result<()> {
 }
 
 /// Through a node of its own, which nobody can reach. Durable on return.
-fn load(work: &Work, restore: &backup::Restore, image: &Image, dir: &Path) -> backup::Result<u64> {
+fn load(work: &Work, restore: &backup::Restore, snapshot: &RestoreSnapshot, dir: &Path) -> backup::Result<u64> {
     let of_node = |error: cluster::Error| txn::Error::Cluster(Box::new(error));
     let (engine, log) =
         open_storage(dir, &HybridOptions::within(ENGINE_BYTES)).map_err(backup::Error::Wrong)?;
-    let env = Arc::new(After(SystemEnv::default(), image.ts()));
+    let env = Arc::new(After(SystemEnv::default(), snapshot.ts()));
     let node = cluster::Node::start(NodeOptions::default(), engine, log, env).map_err(of_node)?;
     let leader = node.leader().ok_or_else(|| of_node(cluster::Error::NotAlone))?;
     let loaded = {
         let db = TxnDb::new(leader, Limits::default())?;
-        image.load(work, &db).and_then(|entries| restore.record_origin(&db).map(|()| entries))
+        snapshot.load(work, &db).and_then(|entries| restore.record_origin(&db).map(|()| entries))
     };
     let closed = node.shutdown().map_err(of_node);
     loaded.and_then(|entries| Ok(closed.map(|()| entries)?))
@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn a_time_is_in_utc_unless_it_has_an_offset() {
         for text in ["2026-12-23 10:15:07", "2026-12-23T10:15:07Z", "2026-12-23 11:15:07.000+01"] {
-            assert_eq!(time(moment(text).unwrap()), "2026-12-23 10:15:07.000+00");
+            assert_eq!(time(parse_timestamp(text).unwrap()), "2026-12-23 10:15:07.000+00");
         }
         for text in [
             "yesterday",
@@ -160,7 +160,7 @@ mod tests {
             "2026-12-23 10:15:07[Europe/Berlin]",
             "2026-12-23 10:15:07 CET",
         ] {
-            assert!(moment(text).is_err(), "{text}");
+            assert!(parse_timestamp(text).is_err(), "{text}");
         }
     }
 }

@@ -8,7 +8,7 @@ mod schema;
 
 use super::{Desk, archived, now, schedule};
 use crate::process::harness::{Server, connect, run, value};
-use backup::{Features, GivenUp, Moment, Place, Repository, Restore, Work};
+use backup::{Features, DroppedSpans, RestoreTarget, RepositoryConfig, Repository, Restore, Work};
 use jiff::Timestamp;
 use rand::prelude::*;
 use schema::DatabaseState;
@@ -125,13 +125,13 @@ pub(super) async fn session(server: &Server, database: &str) -> Client {
 /// No key of the newest state is a prefix of another, whoever has made it.
 pub(super) async fn assert_prefix_free(location: String) {
     with_repository(location, |work, repository| {
-        let given_up = GivenUp { records: abandoned_records(), read: read_abandoned };
-        let image = Restore::new(work, repository, Moment::default())?.open(
+        let dropped_spans = DroppedSpans { records: abandoned_records(), read: read_abandoned };
+        let snapshot = Restore::new(work, repository, RestoreTarget::default())?.open(
             work,
-            &given_up,
+            &dropped_spans,
             &std::env::temp_dir(),
         )?;
-        let (mut rows, mut keys) = (image.rows(txn::lasting()), vec![]);
+        let (mut rows, mut keys) = (snapshot.rows(txn::lasting()), vec![]);
         while rows.advance(work)? {
             keys.push(rows.current()?.0.to_vec());
         }
@@ -146,6 +146,6 @@ async fn with_repository<T: Send + 'static>(
     location: String,
     then: impl FnOnce(&Work, Repository) -> backup::Result<T> + Send + 'static,
 ) -> T {
-    let place = Place { location, passphrase_file: None };
+    let place = RepositoryConfig { location, passphrase_file: None };
     Work::run(move |work| then(work, Repository::open(work, &place, Arc::new(AllFeatures))?)).await.unwrap()
 }

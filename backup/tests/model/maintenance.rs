@@ -34,21 +34,21 @@ async fn prune(world: &World) -> Pruned {
 async fn a_compaction_keeps_every_commit_also_for_a_restore_that_is_under_way() {
     let world = archived(1).await;
     let archive = world.directory().join("archive");
-    let (under_way, inputs) = (world.plan(None).await.unwrap(), files(&archive));
+    let (in_progress, inputs) = (world.plan(None).await.unwrap(), files(&archive));
     compact(&world).await.unwrap();
-    world.check_past(1).await;
+    world.check_history(1).await;
 
     let merged = files(&archive).into_iter().find(|file| !inputs.contains(file)).unwrap();
     fs::write(&merged, "damaged").unwrap();
     assert!(compact(&world).await.is_err());
     fs::remove_file(merged).unwrap();
-    world.check_past(1).await;
+    world.check_history(1).await;
 
     compact(&world).await.unwrap();
     compact(&world).await.unwrap();
     assert!(files(&archive).len() < inputs.len());
-    world.check_past(1).await;
-    assert!(world.rows_of(under_way, txn::lasting()).await.unwrap() == world.rows);
+    world.check_history(1).await;
+    assert!(world.rows_of(in_progress, txn::lasting()).await.unwrap() == world.rows);
     assert_eq!(world.faults().await, [""; 0]);
 }
 
@@ -63,7 +63,7 @@ async fn a_prune_keeps_the_last_whole_backup_and_its_archive() {
     for pruned in [with_damage, prune(&world).await] {
         assert_eq!((pruned.backups, pruned.faults.len()), (0, 1));
     }
-    world.check_past(1).await;
+    world.check_history(1).await;
     fs::write(&file, whole).unwrap();
     assert_eq!(prune(&world).await.backups, 1);
     assert_eq!(world.faults().await, [""; 0]);

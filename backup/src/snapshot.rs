@@ -23,19 +23,19 @@ const LOAD_BYTES: usize = 128 << 20;
 
 /// The records by which the layer above gives a span of keys up. The span is erased later, which leaves no version in the
 /// archive: what it held then is no part of a snapshot.
-pub struct GivenUp {
+pub struct DroppedSpans {
     pub records: Span,
     /// The span that a key and its row name.
     pub read: fn(&[u8], &[u8]) -> storage::Result<Span>,
 }
 
 /// See the module.
-pub struct Image {
+pub struct RestoreSnapshot {
     ts: Ts,
     backups: Vec<Arc<Stored>>,
     runs: Runs,
     /// With the timestamp of its record; the last keys first.
-    given_up: Vec<(Span, Ts)>,
+    dropped_spans: Vec<(Span, Ts)>,
 }
 
 /// The keys of a span that have a row, ascending.
@@ -47,34 +47,34 @@ pub struct Rows {
     around: Vec<(Span, Ts)>,
 }
 
-impl Image {
+impl RestoreSnapshot {
     /// Fetches the segments, and sorts them in `scratch`.
     pub fn open(
         work: &Work,
         repository: Arc<Repository>,
         plan: &Plan,
-        given_up: &GivenUp,
+        dropped_spans: &DroppedSpans,
         scratch: &Path,
-    ) -> Result<Image> {
+    ) -> Result<RestoreSnapshot> {
         plan.backups.iter().try_for_each(|backup| take::check_files(work, &repository, backup))?;
         let backups =
             plan.backups.iter().cloned().map(|backup| Stored::new(repository.clone(), backup)).collect();
-        let base = Image { ts: plan.ts, backups, runs: Runs::default(), given_up: vec![] };
+        let base = RestoreSnapshot { ts: plan.ts, backups, runs: Runs::default(), dropped_spans: vec![] };
         let mut spans = vec![];
         let mut note = |key: &[u8], value: &[u8]| {
             let (user, ts) = mvcc::split(key)?;
-            if let Some(row) = mvcc::read_version(value)?.row.filter(|_| contains(&given_up.records, user)) {
-                spans.push(((given_up.read)(user, row)?, ts));
+            if let Some(row) = mvcc::read_version(value)?.row.filter(|_| contains(&dropped_spans.records, user)) {
+                spans.push(((dropped_spans.read)(user, row)?, ts));
             }
             Ok(())
         };
-        let mut records = base.rows(given_up.records.clone());
+        let mut records = base.rows(dropped_spans.records.clone());
         while records.advance(work)? {
             note(records.versions.key(), records.versions.value())?;
         }
         let runs = Runs::gather(work, &repository, &plan.changes, scratch, note)?;
         spans.sort_by_key(|(span, _)| Reverse(span.lo.clone()));
-        Ok(Image { runs, given_up: spans, ..base })
+        Ok(RestoreSnapshot { runs, dropped_spans: spans, ..base })
     }
 
     pub fn ts(&self) -> Ts {
@@ -86,7 +86,7 @@ impl Image {
         let versions = layers.reduce(Overlay::of).expect("a plan has a backup");
         let touches = |(gone, _): &&(Span, Ts)| contains(gone, &span.lo) || contains(&span, &gone.lo);
         Rows {
-            ahead: self.given_up.iter().filter(touches).cloned().collect(),
+            ahead: self.dropped_spans.iter().filter(touches).cloned().collect(),
             around: vec![],
             versions,
             span,

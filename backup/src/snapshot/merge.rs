@@ -27,12 +27,12 @@ pub(super) fn user(key: &[u8]) -> &[u8] {
 pub(super) struct Overlay {
     /// The lower one first.
     layers: [Box<dyn Layer>; 2],
-    states: [State; 2],
+    states: [LayerState; 2],
     shown: usize,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum State {
+enum LayerState {
     Used,
     Ready,
     Ended,
@@ -40,7 +40,7 @@ enum State {
 
 impl Overlay {
     pub(super) fn of(lower: Box<dyn Layer>, upper: Box<dyn Layer>) -> Box<dyn Layer> {
-        Box::new(Overlay { layers: [lower, upper], states: [State::Used; 2], shown: 0 })
+        Box::new(Overlay { layers: [lower, upper], states: [LayerState::Used; 2], shown: 0 })
     }
 
     /// Layers that void nothing, as a tree: each version passes few of them.
@@ -57,15 +57,15 @@ impl Layer for Overlay {
     fn advance(&mut self, work: &Work) -> Result<bool> {
         loop {
             for (layer, state) in self.layers.iter_mut().zip(&mut self.states) {
-                if *state == State::Used {
-                    *state = if layer.advance(work)? { State::Ready } else { State::Ended };
+                if *state == LayerState::Used {
+                    *state = if layer.advance(work)? { LayerState::Ready } else { LayerState::Ended };
                 }
             }
             let [lower, upper] = &mut self.layers;
             let order = match self.states {
-                [State::Ended, State::Ended] => return Ok(false),
-                [_, State::Ended] => Ordering::Less,
-                [State::Ended, _] => Ordering::Greater,
+                [LayerState::Ended, LayerState::Ended] => return Ok(false),
+                [_, LayerState::Ended] => Ordering::Less,
+                [LayerState::Ended, _] => Ordering::Greater,
                 _ if user(lower.key()) == user(upper.key()) => Ordering::Equal,
                 // The order of the files. That of user keys differs where one is a prefix of another, as version 0.1 has them.
                 _ => lower.key().cmp(upper.key()),
@@ -74,12 +74,12 @@ impl Layer for Overlay {
                 Ordering::Less => 0,
                 Ordering::Greater => 1,
                 Ordering::Equal => {
-                    self.states = [State::Used; 2];
+                    self.states = [LayerState::Used; 2];
                     // The newer version sorts first.
                     usize::from(upper.key() <= lower.key())
                 }
             };
-            self.states[self.shown] = State::Used;
+            self.states[self.shown] = LayerState::Used;
             if order != Ordering::Less || !upper.voids(work, user(lower.key()))? {
                 return Ok(true);
             }

@@ -1,7 +1,7 @@
 //! The backups of one point in time, as RESTORE reads them.
 
 use super::restore::told;
-use super::{given_up, sql_error};
+use super::{dropped_spans, sql_error};
 use backup::{ClusterId, Restore, Work};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -23,7 +23,7 @@ pub(super) struct Opened(Arc<Mutex<OpenedState>>);
 
 struct OpenedState {
     restore: Restore,
-    image: backup::Image,
+    snapshot: backup::RestoreSnapshot,
     scratch: PathBuf,
     this_cluster: Option<ClusterId>,
 }
@@ -38,8 +38,8 @@ impl Opened {
         scratch: PathBuf,
         this_cluster: Option<ClusterId>,
     ) -> backup::Result<Opened> {
-        let image = restore.open(work, &given_up(), &scratch)?;
-        Ok(Opened(Arc::new(Mutex::new(OpenedState { restore, image, scratch, this_cluster }))))
+        let snapshot = restore.open(work, &dropped_spans(), &scratch)?;
+        Ok(Opened(Arc::new(Mutex::new(OpenedState { restore, snapshot, scratch, this_cluster }))))
     }
 }
 
@@ -47,10 +47,10 @@ impl OpenedState {
     fn check(&mut self, work: &Work, spans: &[Span]) -> backup::Result<bool> {
         // Without a fallback, damage is the same error when the rows are read.
         if self.restore.has_fallback()
-            && let Err(error) = self.image.check(work, spans)
+            && let Err(error) = self.snapshot.check(work, spans)
         {
             self.restore.fall_back(error)?;
-            self.image = self.restore.open(work, &given_up(), &self.scratch)?;
+            self.snapshot = self.restore.open(work, &dropped_spans(), &self.scratch)?;
             return Ok(false);
         }
         Ok(true)
@@ -59,11 +59,11 @@ impl OpenedState {
 
 impl Image for Opened {
     fn ts(&self) -> Ts {
-        self.0.lock().image.ts()
+        self.0.lock().snapshot.ts()
     }
 
     fn scan(&self, span: Span) -> Box<dyn ImageScan> {
-        Box::new(Scan(Some(self.0.lock().image.rows(span))))
+        Box::new(Scan(Some(self.0.lock().snapshot.rows(span))))
     }
 }
 

@@ -19,7 +19,7 @@ pub(super) struct Stored {
     chunks: Mutex<Option<(usize, Arc<Vec<Chunk>>)>>,
 }
 
-struct Reader {
+struct BackupReader {
     backup: Arc<Stored>,
     span: Span,
     next_part: usize,
@@ -36,7 +36,7 @@ impl Stored {
     /// From about the beginning of a span to about its end.
     pub(super) fn read(self: &Arc<Self>, span: &Span) -> Box<dyn Layer> {
         let next_part = self.manifest.part_of(&span.lo);
-        Box::new(Reader { backup: self.clone(), span: span.clone(), next_part, cursor: None, chunk: None })
+        Box::new(BackupReader { backup: self.clone(), span: span.clone(), next_part, cursor: None, chunk: None })
     }
 
     /// Reads the parts that hold some of these spans, to find damage.
@@ -56,14 +56,14 @@ impl Stored {
 
     fn rows(&self, work: &Work, part: usize) -> Result<Arc<KvfReader>> {
         let name = self.manifest.id.rows_file(part);
-        kept(&self.rows, part, || self.repository.sorted(&name, self.repository.get(work, &name)?))
+        cached(&self.rows, part, || self.repository.sorted(&name, self.repository.get(work, &name)?))
     }
 
     /// Whether the chunk of a key is whole, and where it ends.
     fn chunk(&self, work: &Work, key: &[u8]) -> Result<(bool, Vec<u8>)> {
         let part = self.manifest.part_of(key);
         let chunks =
-            kept(&self.chunks, part, || Chunk::of_part(work, &self.repository, &self.manifest, part))?;
+            cached(&self.chunks, part, || Chunk::of_part(work, &self.repository, &self.manifest, part))?;
         let (before, behind) = chunks.split_at(chunks.partition_point(|chunk| &chunk.first[..] <= key));
         let next_part = self.manifest.parts.get(part + 1).map(|part| &part.first.0);
         let end = behind.first().map(|chunk| &chunk.first).or(next_part).cloned().unwrap_or_default();
@@ -71,7 +71,7 @@ impl Stored {
     }
 }
 
-fn kept<T>(
+fn cached<T>(
     last: &Mutex<Option<(usize, Arc<T>)>>,
     part: usize,
     fetch: impl FnOnce() -> Result<T>,
@@ -83,7 +83,7 @@ fn kept<T>(
     }
 }
 
-impl Reader {
+impl BackupReader {
     fn cursor(&self) -> &KvfCursor<Arc<KvfReader>> {
         self.cursor.as_ref().expect("it stands on a version")
     }
@@ -93,7 +93,7 @@ impl Reader {
     }
 }
 
-impl Layer for Reader {
+impl Layer for BackupReader {
     fn advance(&mut self, work: &Work) -> Result<bool> {
         let mut found = self.cursor.as_mut().map_or(Ok(false), KvfCursor::advance)?;
         while !found {

@@ -25,7 +25,7 @@ pub(super) struct Runs {
     levels: Vec<Vec<Arc<KvfReader>>>,
 }
 
-struct Reader {
+struct RunReader {
     cursor: KvfCursor<Arc<KvfReader>>,
     /// Until it has been sought.
     first: Option<Vec<u8>>,
@@ -94,7 +94,7 @@ impl Runs {
 }
 
 fn merged(runs: impl Iterator<Item = Arc<KvfReader>>, first: &[u8]) -> Option<Box<dyn Layer>> {
-    let reader = |run| Box::new(Reader { cursor: KvfCursor::new(run), first: Some(first.to_vec()) }) as _;
+    let reader = |run| Box::new(RunReader { cursor: KvfCursor::new(run), first: Some(first.to_vec()) }) as _;
     Overlay::of_all(runs.map(reader).collect())
 }
 
@@ -108,7 +108,7 @@ fn write(scratch: &Path, fill: impl FnOnce(&mut KvfWriter) -> Result<()>) -> Res
     Ok(Arc::new(KvfReader::over(file, &path)?))
 }
 
-impl Layer for Reader {
+impl Layer for RunReader {
     fn advance(&mut self, _: &Work) -> Result<bool> {
         match self.first.take() {
             Some(first) => Ok(self.cursor.seek_ge(&first)?),

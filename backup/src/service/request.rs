@@ -11,15 +11,15 @@ use txn::{Export, ReadView};
 use super::Service;
 use crate::state::{Last, Target, everything_else};
 use crate::store::Location;
-use crate::take::{Progress, Source, check_files, take};
-use crate::{BackupId, Claim, ClusterId, Error, Manifest, Place, Repository, Result, Work, contents, time};
+use crate::take::{Progress, BackupSource, check_files, take};
+use crate::{BackupId, OwnershipPolicy, ClusterId, Error, Manifest, RepositoryConfig, Repository, Result, Work, contents, time};
 
 /// Backups in a chain, the full one included: a restore reads all of them at once.
 const MAX_CHAIN_LENGTH: usize = 32;
 
-pub struct Order {
-    pub place: Place,
-    pub claim: Claim,
+pub struct TakeRequest {
+    pub place: RepositoryConfig,
+    pub claim: OwnershipPolicy,
     /// If the target's last backup is at the place, and its chain has room.
     pub incremental: bool,
     /// `None`: everything, as it is when the backup begins.
@@ -52,7 +52,7 @@ pub struct Running {
 }
 
 pub(super) struct Watched {
-    order: Order,
+    request: TakeRequest,
     cluster: ClusterId,
     export: Export,
     spans: Vec<Span>,
@@ -62,30 +62,30 @@ pub(super) struct Watched {
 
 impl Service {
     /// Dropping the future gives the backup up.
-    pub async fn take(self: &Arc<Self>, order: Order) -> Result<Manifest> {
-        let location = Location::parse(&order.place.location)?;
+    pub async fn take(self: &Arc<Self>, request: TakeRequest) -> Result<Manifest> {
+        let location = Location::parse(&request.place.location)?;
         let target =
-            Target { location: location.identity(), database: order.database.as_ref().map(|only| only.oid) };
-        let _turn = self.turn(&target).lock_owned().await;
-        if order.schedule.is_none() {
-            super::create(order.place.clone()).await?;
+            Target { location: location.identity(), database: request.database.as_ref().map(|only| only.oid) };
+        let _guard = self.target_lock(&target).lock_owned().await;
+        if request.schedule.is_none() {
+            super::create(request.place.clone()).await?;
         }
-        let (repository, cluster) = self.claim(&order.place, order.claim).await?;
-        let stint = self.stint_of(&target).await;
-        let (ts, spans) = match &order.database {
+        let (repository, cluster) = self.claim(&request.place, request.claim).await?;
+        let epoch = self.epoch_of(&target).await;
+        let (ts, spans) = match &request.database {
             Some(only) => (only.view.ts(), in_order(only.spans.clone())),
             None => (self.db.now().await?, everything_else()),
         };
-        let last = self.state.get().last(&target).filter(|last| order.incremental && last.ts <= ts).cloned();
+        let last = self.state.get().last(&target).filter(|last| request.incremental && last.ts <= ts).cloned();
         let (export, is_incremental) = (self.db.export(ts).await?, AtomicBool::new(last.is_some()));
         let watched =
-            Arc::new(Watched { order, cluster, export, spans, is_incremental, progress: Mutex::default() });
+            Arc::new(Watched { request, cluster, export, spans, is_incremental, progress: Mutex::default() });
         self.watch(&watched);
         let (location, snapshot) = (location.name(), time(ts));
         tracing::info!(location, snapshot, "a backup begins; garbage collection waits at its snapshot");
 
         let parent = last.as_ref().map(|last| last.id.clone());
-        let backup = Work::run(move |work| watched.write(work, &repository, parent, stint)).await?;
+        let backup = Work::run(move |work| watched.write(work, &repository, parent, epoch)).await?;
 
         let full = last.filter(|_| backup.parent.is_some()).map_or(ts, |last| last.full);
         let last = Last { target, id: backup.id.clone(), ts, full };
@@ -104,7 +104,7 @@ impl Service {
         let all: Vec<_> = self.running.lock().iter().filter_map(std::sync::Weak::upgrade).collect();
         let row = |watched: Arc<Watched>| {
             let Progress { entries_read, bytes_written, key } = watched.progress.lock().clone();
-            let Order { pid, schedule, place, database, .. } = &watched.order;
+            let TakeRequest { pid, schedule, place, database, .. } = &watched.request;
             Running {
                 pid: *pid,
                 schedule: *schedule,
@@ -128,12 +128,12 @@ impl Service {
         (done as f64 / spans.iter().cloned().map(bytes).sum::<u64>().max(1) as f64).min(1.0)
     }
 
-    fn turn(&self, target: &Target) -> Arc<tokio::sync::Mutex<()>> {
-        let mut turns = self.turns.lock();
-        turns.retain(|_, turn| turn.strong_count() > 0);
-        let turn = turns.get(target).and_then(std::sync::Weak::upgrade).unwrap_or_default();
-        turns.insert(target.clone(), Arc::downgrade(&turn));
-        turn
+    fn target_lock(&self, target: &Target) -> Arc<tokio::sync::Mutex<()>> {
+        let mut target_locks = self.target_locks.lock();
+        target_locks.retain(|_, target_lock| target_lock.strong_count() > 0);
+        let target_lock = target_locks.get(target).and_then(std::sync::Weak::upgrade).unwrap_or_default();
+        target_locks.insert(target.clone(), Arc::downgrade(&target_lock));
+        target_lock
     }
 
     fn watch(&self, watched: &Arc<Watched>) {
@@ -143,9 +143,9 @@ impl Service {
     }
 
     /// The epoch of the target's archive, if it has one; waits for its first segment, which `verify` looks for.
-    async fn stint_of(&self, target: &Target) -> Option<Ts> {
+    async fn epoch_of(&self, target: &Target) -> Option<Ts> {
         let run = self.archiving_to(target)?;
-        let (start, _) = run.await_stint().await?;
+        let (start, _) = run.await_epoch().await?;
         run.catch_up(start).await;
         Some(start)
     }
@@ -157,7 +157,7 @@ impl Watched {
         work: &Work,
         repository: &Repository,
         parent: Option<BackupId>,
-        stint: Option<Ts>,
+        epoch: Option<Ts>,
     ) -> Result<Manifest> {
         let parent = match parent.map(|id| usable(work, repository, id)).transpose() {
             Err(error @ (Error::Missing { .. } | Error::Damaged { .. })) => {
@@ -173,15 +173,15 @@ impl Watched {
             cluster: Some(self.cluster),
             ts: self.export.ts(),
             parent: parent.as_ref().map(|parent| parent.id.clone()),
-            database: self.order.database.as_ref().map(|only| only.name.clone()),
-            stint: stint.map(|start| start.0),
+            database: self.request.database.as_ref().map(|only| only.name.clone()),
+            epoch: epoch.map(|start| start.0),
             version: env!("CARGO_PKG_VERSION").to_owned(),
             parts: vec![],
         };
-        let source = Source { export: &self.export, spans: &self.spans, parent: parent.as_ref() };
+        let source = BackupSource { export: &self.export, spans: &self.spans, parent: parent.as_ref() };
         take(work, repository, &source, manifest, &self.progress).inspect_err(|error| {
             // A full store needs the room. The manifest may have arrived although its response has not, so it goes first.
-            if !matches!(error, Error::GivenUp | Error::Store { .. }) {
+            if !matches!(error, Error::Cancelled | Error::Store { .. }) {
                 let _ = remove(work, repository, &id);
             }
         })
