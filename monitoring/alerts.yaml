@@ -8,7 +8,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.instance }} does not answer."
+          summary: "{{ $labels.instance }} does not respond."
           action: "Read the end of its log and start it again. It catches up by itself."
       - alert: PhantomDBNoLeader
         expr: "max by (job) (phantomdb_leader) == 0"
@@ -64,7 +64,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "The log of {{ $labels.instance }} keeps refusing writes."
+          summary: "The log of {{ $labels.instance }} keeps rejecting writes."
           action: "Its disk is full, or too slow for the load: make room, or write less."
       - alert: PhantomDBSlowDisk
         expr: "histogram_quantile(0.99, rate(phantomdb_log_sync_duration_seconds_bucket[5m])) > 0.1"

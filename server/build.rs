@@ -28,7 +28,7 @@ fn main() {
 /// Links as cargo will link the binary.
 fn works(argument: &str, directory: &Path) -> bool {
     let (source, program) = (directory.join("probe.rs"), directory.join("probe"));
-    std::fs::write(&source, "fn main() {}").expect("the folder is this script's");
+    std::fs::write(&source, "fn main() {}").expect("the directory is this script's");
     let mut rustc = Command::new(env::var_os("RUSTC").expect("cargo sets it"));
     let flags = env::var("CARGO_ENCODED_RUSTFLAGS").unwrap_or_default();
     rustc.args(flags.split('\x1f').filter(|flag| !flag.is_empty()));

@@ -63,7 +63,7 @@ sql "DROP BACKUP SCHEDULE nightly"
 echo "ok    restored, and backed up to the same folder"
 
 systemctl reload phantomdb
-comes has_logged "reading the configuration again"
+comes has_logged "reloading the configuration"
 ! has_logged "$password" || fail "the journal has the password"
 systemctl kill --signal=KILL phantomdb
 comes sql "SELECT"

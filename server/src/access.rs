@@ -14,5 +14,5 @@ mod pause;
 mod rule;
 
 pub(crate) use file::{load, rows};
-pub(crate) use pause::{Crowded, Pauses, Source};
-pub(crate) use rule::{Asker, ClientCert, Method, Rule, Way, candidates};
+pub(crate) use pause::{TooManyWaiters, Pauses, LoginSource};
+pub(crate) use rule::{ClientIdentity, ClientCert, Method, Rule, Transport, candidates};

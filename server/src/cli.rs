@@ -55,7 +55,7 @@ pub struct Demo {
 pub enum NodeCommand {
     /// List the nodes
     Status(Show),
-    /// Move the lead away from a node and keep new clients off it, until it starts again
+    /// Move leadership away from a node and keep new clients off it, until it starts again
     Drain(OneNode),
     /// Take a node out of the cluster for good
     Decommission(OneNode),
@@ -65,7 +65,7 @@ pub enum NodeCommand {
 
 #[derive(Subcommand)]
 pub enum ClusterCommand {
-    /// Tell the leader, the voters and how many failures they survive; fails without a leader
+    /// Show the leader, the voters and how many failures they survive; fails without a leader
     Status(Show),
 }
 
@@ -136,7 +136,7 @@ pub enum BackupCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Remove what only older moments need; the newest whole backup stays
+    /// Remove what only older points in time need; the newest full backup stays
     Prune {
         #[command(flatten)]
         place: BackupPlace,
@@ -148,7 +148,7 @@ pub enum BackupCommand {
 
 #[derive(clap::Args)]
 pub struct BackupPlace {
-    /// A folder, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix
+    /// A directory, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix
     pub location: String,
     /// A file with the passphrase that encrypts the backups
     #[arg(long, value_name = "FILE")]
@@ -175,10 +175,10 @@ pub struct CreateBackup {
 
 #[derive(clap::Args)]
 pub struct Restore {
-    /// Where the backups are: a folder, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix
+    /// Where the backups are: a directory, s3://bucket/prefix, gs://bucket/prefix or az://container/prefix
     #[arg(long, value_name = "LOCATION")]
     pub from: String,
-    /// The moment, like '2026-12-23 10:15:07', in UTC unless it has an offset [default: the newest there is]
+    /// The point in time, like '2026-12-23 10:15:07', in UTC unless it has an offset [default: the newest there is]
     #[arg(long, value_name = "TIME")]
     pub to: Option<String>,
     /// Begin with this backup, or follow its cluster; without --to, restore just that

@@ -125,7 +125,7 @@ pub struct Options {
     /// PEM file of the authorities that sign clients' certificates, for rules that ask for one
     #[arg(long, env = "PHANTOMDB_TLS_CLIENT_CA", value_name = "FILE")]
     pub tls_client_ca: Option<PathBuf>,
-    /// File of rules for who may connect, in the form of pg_hba.conf [default: everybody with a password, from other machines by TLS]
+    /// File of rules for who may connect, in the format of pg_hba.conf [default: everybody with a password, from other machines by TLS]
     #[arg(long, env = "PHANTOMDB_HBA_FILE", value_name = "FILE")]
     pub hba_file: Option<PathBuf>,
     /// Format of the log: human or json [default: human]

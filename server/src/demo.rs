@@ -6,7 +6,7 @@
 pub mod nodes;
 mod shopper;
 
-use crate::inside::Inside;
+use crate::internal_sql::InternalSession;
 use crate::start::{Server, StartError};
 use sql::SqlError;
 use std::fmt::Write;
@@ -78,9 +78,9 @@ pub async fn load(server: &Server) -> Result<String, StartError> {
     ]);
     let leading =
         server.shared.role.leading().ok_or_else(|| StartError("the sample data: no leader".to_owned()))?;
-    let mut inside = Inside::open(&leading.sql, &leading.sessions).map_err(|error| failed(&error))?;
+    let mut internal_sql = InternalSession::open(&leading.sql, &leading.sessions).map_err(|error| failed(&error))?;
     for statement in statements {
-        inside.execute(&statement).await.map_err(|error| failed(&error))?;
+        internal_sql.execute(&statement).await.map_err(|error| failed(&error))?;
     }
     Ok(format!(
         "customers {CUSTOMERS}, products {}, orders {ORDERS}, order_items {}",

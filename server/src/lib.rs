@@ -2,15 +2,15 @@
 //!
 //! - `access`: the rules of who may come in.
 //! - `backups`: what SQL and the command line ask of the crate `backup`.
-//! - `caller`: what steps of sagas say to other systems.
+//! - `http_client`: what steps of sagas say to other systems.
 //! - `cli`: the command line, `manual`: its completions and man pages.
 //! - `program`: runs a command; `main` calls it.
 //! - `config`: flags over environment over a TOML file over defaults, as one checked value.
-//! - `demo`: the sample data of `phantomdb demo`. `inside`: statements that the server runs for itself.
+//! - `demo`: the sample data of `phantomdb demo`. `internal_sql`: statements that the server runs for itself.
 //! - `machine`: what the operating system gives to the process, `descriptors`: how its open files are shared.
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
 //!   as it leads. `password`: the one of `postgres` on the first start.
-//! - `operate`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
+//! - `admin`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
 //! - `store`: which builds may open a data directory.
 //! - `pgwire`: a task a connection: startup, authentication, the session loop, rows to bytes.
 //! - `proxy`: forwards clients to the leader and migrates their sessions.
@@ -19,18 +19,18 @@
 
 mod access;
 pub mod backups;
-mod caller;
+mod http_client;
 pub mod cli;
 pub mod config;
 pub mod demo;
 mod descriptors;
 mod http;
-mod inside;
+mod internal_sql;
 pub mod machine;
 pub mod manual;
 mod metrics;
 mod node;
-pub mod operate;
+pub mod admin;
 mod password;
 pub mod pgwire;
 mod private;

@@ -46,9 +46,9 @@ fn cgroup_memory(groups: &str, mounts: &str, root: &Path) -> Option<u64> {
         };
         let top = root.join(mount.place.trim_start_matches('/'));
         // From inside a container the way to the group may not be seen: then the mount shows the group itself.
-        let way =
+        let group_path =
             Path::new(group).strip_prefix(mount.shows).map_or_else(|_| PathBuf::new(), Path::to_path_buf);
-        let own = top.join(way);
+        let own = top.join(group_path);
         let around = own.ancestors().take_while(|group| group.starts_with(&top));
         // `max`, no limit, is no number.
         around.filter_map(|group| fs::read_to_string(group.join(file)).ok()?.trim().parse().ok()).min()

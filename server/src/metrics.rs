@@ -40,7 +40,7 @@ fn connections(page: &mut Page, role: &Role, leading: &Leading) {
         "Clients that have a session, at any node",
         leading.sessions.clients() as f64,
     );
-    let help = "The most clients that may have a session: `max_connections`";
+    let help = "Maximum number of clients that may have a session: `max_connections`";
     page.gauge("phantomdb_connections_limit", help, role.config.max_connections as f64);
 }
 
@@ -60,7 +60,7 @@ fn process(page: &mut Page, role: &Role) {
     let open = machine::open_files().ok().map(|open| open as f64);
     page.known_gauge("phantomdb_open_files", "File descriptors that the process has open", open);
     let limit = machine::file_limit().ok().map(|limit| limit as f64);
-    page.known_gauge("phantomdb_open_files_limit", "The most file descriptors that it may have open", limit);
+    page.known_gauge("phantomdb_open_files_limit", "Maximum number of file descriptors that it may have open", limit);
     let resident = machine::resident_memory().map(|bytes| bytes as f64);
     let help = "Bytes of memory that the process holds, its program's included";
     page.known_gauge("phantomdb_memory_resident_bytes", help, resident);
@@ -91,7 +91,7 @@ fn sessions_and_transactions(page: &mut Page, leading: &Leading) {
     page.counter("phantomdb_txn_aborts", "Transactions with changes that were rolled back", total.aborts);
     page.counter(
         "phantomdb_txn_conflicts",
-        "Commits refused with 40001: what they had read or wanted to change had changed",
+        "Commits rejected with 40001: what they had read or wanted to change had changed",
         total.conflicts,
     );
     let help = "Conflicts under READ COMMITTED: a lock was lost, or a checked table had changed";
@@ -141,7 +141,7 @@ fn log_and_engine(page: &mut Page, node: &cluster::Node) {
     page.counter("phantomdb_engine_checkpoints", "Checkpoints of the storage engine", total.checkpoints);
     page.counter(
         "phantomdb_proposals_refused",
-        "Proposals refused because of overload or a full disk",
+        "Proposals rejected because of overload or a full disk",
         total.rejected,
     );
     let ranges = node.ranges().all().len();
@@ -204,7 +204,7 @@ fn columnar_work(page: &mut Page, leading: &Leading) {
         ),
         (
             "phantomdb_columnar_segments_damaged",
-            "Segments whose file was damaged or missing; they are made again",
+            "Segments whose file was damaged or missing; they are rebuilt",
             &work.segments_damaged,
         ),
     ] {
@@ -237,7 +237,7 @@ fn lease(page: &mut Page, shared: &Shared) {
     );
     let remaining = leading.and_then(|leading| leading.lease.remaining()).unwrap_or_default();
     let help =
-        "How long this node's lease is valid without new promises, 0 if it has none or is the only voter";
+        "How long this node's lease is valid without new acknowledgements, 0 if it has none or is the only voter";
     page.gauge("phantomdb_lease_remaining_seconds", help, remaining.as_secs_f64());
     page.counter("phantomdb_leases", "Leases that this node has begun", node.metrics().leases);
     page.counter(
@@ -286,7 +286,7 @@ fn network(page: &mut Page, shared: &Shared) {
     );
     page.counter(
         "phantomdb_rpc_sent_bytes",
-        "Bytes of log, snapshots and promises sent to other nodes",
+        "Bytes of log, snapshots and heartbeats sent to other nodes",
         net.sent_bytes,
     );
     let help = "Frames between nodes dropped because a node was away or a queue was full";

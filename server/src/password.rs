@@ -1,7 +1,7 @@
 //! The password of `postgres`, given to or made by the first start that asks clients for one.
 
 use crate::config::Config;
-use crate::inside::Inside;
+use crate::internal_sql::InternalSession;
 use crate::tls::write_private;
 use sql::node::SqlNode;
 use sql::shared::Sessions;
@@ -24,9 +24,9 @@ pub(crate) async fn ensure(
     config: &Config,
 ) -> Result<Option<String>, String> {
     let failed = |error| format!("the password of the first superuser: {error}");
-    let mut inside = Inside::open(node, sessions).map_err(failed)?;
+    let mut internal_sql = InternalSession::open(node, sessions).map_err(failed)?;
     let known = "SELECT FROM pg_authid WHERE rolsuper AND rolcanlogin AND rolpassword IS NOT NULL LIMIT 1";
-    if inside.execute(known).await.map_err(failed)? > 0 {
+    if internal_sql.execute(known).await.map_err(failed)? > 0 {
         if config.first_password.is_some() {
             tracing::info!("the given password is not used: a superuser has one already");
         }
@@ -45,7 +45,7 @@ pub(crate) async fn ensure(
     };
     // A verifier needs no escapes, and keeps the password out of whatever shows statements.
     let verifier = postgres_protocol::password::scram_sha_256(password.as_bytes());
-    inside.execute(&format!("ALTER ROLE CURRENT_USER PASSWORD '{verifier}'")).await.map_err(failed)?;
+    internal_sql.execute(&format!("ALTER ROLE CURRENT_USER PASSWORD '{verifier}'")).await.map_err(failed)?;
     Ok(config.first_password.is_none().then_some(password))
 }
 

@@ -7,8 +7,8 @@
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal for
 //! `sql::session::retry`, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
 //! of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
-//! 64 KiB; `row` is the sink of result rows, `socket` and `line` the connection itself, `local` the Unix socket.
-//! `journal` and `statements` write to the log.
+//! 64 KiB; `row` is the sink of result rows, `socket` and `keepalive` the connection itself, `local` the Unix socket.
+//! `connection_log` and `statements` write to the log.
 //!
 //! In a cluster, `crate::proxy` forwards clients to the leader, and `cancel` finds the statement that a cancel request names.
 //!
@@ -29,8 +29,8 @@ mod decode;
 pub(crate) mod encode;
 mod extended;
 pub(crate) mod input;
-pub(crate) mod journal;
-pub(crate) mod line;
+pub(crate) mod connection_log;
+pub(crate) mod keepalive;
 mod listener;
 mod local;
 pub(crate) mod login;

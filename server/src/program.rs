@@ -3,7 +3,7 @@
 use crate::cli::{Cli, Command, Demo};
 use crate::config::Options;
 use crate::start::{self, StartError};
-use crate::{backups, machine, manual, operate, recover};
+use crate::{backups, machine, manual, admin, recover};
 use clap::Parser;
 use std::io::Write;
 use std::time::Duration;
@@ -19,8 +19,8 @@ pub fn run() -> ! {
     let result = match Cli::parse().command {
         Command::Start(options) => start(*options),
         Command::Demo(options) => demo(*options),
-        Command::Node(command) => block_on(operate::node(command)),
-        Command::Cluster(command) => block_on(operate::cluster(command)),
+        Command::Node(command) => block_on(admin::node(command)),
+        Command::Cluster(command) => block_on(admin::cluster(command)),
         Command::Backup(command) => block_on(backups::commands::run(command)),
         Command::Restore(options) => block_on(backups::restore::run(options)),
         Command::Recover(options) => block_on(async { recover::run(&options) }),

@@ -1,14 +1,14 @@
 //! Sessions run on the leader. The proxy forwards the clients of other nodes to it, and migrates sessions to a new leader.
 //!
-//! - `visit` routes a client to the current leader, which may be this node.
+//! - `client_connection` routes a client to the current leader, which may be this node.
 //! - `relay` copies the client's bytes to a remote leader and back.
-//! - `tunnel` defines the handshake and the control messages; `sieve` separates them from the client's messages.
-//! - `trunk` multiplexes many clients over one connection between nodes.
-//! - `moving` is the leader's side: it checks the lease before each response and hands idle sessions over.
+//! - `tunnel` defines the handshake and the control messages; `demultiplexer` separates them from the client's messages.
+//! - `multiplexer` multiplexes many clients over one connection between nodes.
+//! - `session_migration` is the leader's side: it checks the lease before each response and hands idle sessions over.
 
-pub(crate) mod moving;
+pub(crate) mod session_migration;
 mod relay;
-mod sieve;
-pub(crate) mod trunk;
+mod demultiplexer;
+pub(crate) mod multiplexer;
 pub(crate) mod tunnel;
-pub(crate) mod visit;
+pub(crate) mod client_connection;

@@ -4,7 +4,7 @@
 //! everything else needs a new start. A configuration with a fault changes nothing. What ALTER SYSTEM has stored is in
 //! no file, and takes effect all the same.
 
-use crate::caller::SagaTargets;
+use crate::http_client::SagaTargets;
 use crate::config::{Authentication, Config, ConfigError, Options};
 use crate::pgwire::Welcome;
 use crate::start::Server;
@@ -21,7 +21,7 @@ impl Server {
 
     /// Errors go to the log: nobody waits for a response.
     pub(crate) fn reload(&mut self, options: Options) {
-        tracing::info!("reading the configuration again");
+        tracing::info!("reloading the configuration");
         if let Err(error) = self.try_reload(options) {
             tracing::error!(%error, "the configuration has a fault: nothing was changed");
         }

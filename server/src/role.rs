@@ -11,7 +11,7 @@ mod leading;
 mod resumption;
 mod view;
 
-use crate::caller::{HttpCaller, SagaTargets};
+use crate::http_client::{HttpCaller, SagaTargets};
 use crate::config::Config;
 use crate::node::Node;
 use cluster::members::MemberState;
@@ -27,7 +27,7 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 
 /// How often a leader checks whether it has been instructed to step down.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Above what the hand-over of a lease takes.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -232,7 +232,7 @@ impl Role {
     async fn wait_for_reason_to_go(&self, leading: &Leading, leader: &Leader) {
         let drains = async {
             while !(self.is_draining() && has_successor(leader)) {
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(CHECK_INTERVAL).await;
             }
         };
         let reloads = async {

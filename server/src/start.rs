@@ -1,13 +1,13 @@
 //! `phantomdb start`: the node, its ports, the status block, word to the service manager, and the drain at the end.
 
 use crate::access::Pauses;
-use crate::caller::SagaTargets;
+use crate::http_client::SagaTargets;
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
 use crate::http::{self, Status};
 use crate::node::{Node, Ports};
 use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, SocketFile};
-use crate::proxy::trunk::Trunks;
+use crate::proxy::multiplexer::Multiplexers;
 use crate::role::{DRAIN, Role, Serving, until};
 use crate::{demo, machine, reload, telemetry};
 use cluster::net::ConnectionLimit;
@@ -87,14 +87,14 @@ impl Server {
             pauses: Pauses::default(),
             connection_limit: ConnectionLimit::new(config.max_connections + descriptors::LOGINS),
             relayed: AtomicUsize::new(0),
-            trunks: Trunks::default(),
+            multiplexers: Multiplexers::default(),
             cancels: Cancels::default(),
         });
         let running = Some(run_role(&shared.role).await?);
         let listener = Arc::new(Listener { shared: shared.clone(), threads, elsewhere: Handle::current() });
         let node = &shared.role.node;
         if let Some((net, rpc)) = node.net.as_ref().zip(rpc) {
-            net.serve(&node.cluster, rpc, Box::new(Guests(Arc::downgrade(&listener))));
+            net.serve(&node.cluster, rpc, Box::new(RpcHost(Arc::downgrade(&listener))));
         }
         let accepting =
             AbortOnDropHandle::new(listener.threads.door().spawn(Listener::clone(&listener).run(sql, unix)));
@@ -174,7 +174,7 @@ impl Server {
         match (config.authentication, &self.password) {
             (Authentication::Trust, _) => text.push_str("  security    none: no passwords, no TLS\n"),
             (_, Some(_)) => text
-                .push_str("  password    shown this once; kept in postgres-password in the data directory\n"),
+                .push_str("  password    shown this once; stored in postgres-password in the data directory\n"),
             (_, None) => {}
         }
         text
@@ -201,9 +201,9 @@ async fn run_role(role: &Arc<Role>) -> Result<JoinHandle<Result<(), String>>, St
 }
 
 /// Takes what other nodes bring to the rpc port for the layers above the cluster.
-struct Guests(Weak<Listener>);
+struct RpcHost(Weak<Listener>);
 
-impl Host for Guests {
+impl Host for RpcHost {
     fn client(&self, link: Link) {
         if let Some(listener) = self.0.upgrade() {
             listener.take(link);

@@ -39,11 +39,11 @@ enum Format {
 #[derive(Debug)]
 pub(crate) struct Store {
     dir: PathBuf,
-    state: Mutex<State>,
+    state: Mutex<StoreState>,
 }
 
 #[derive(Debug)]
-struct State {
+struct StoreState {
     /// There is no `STORE` yet.
     is_new: bool,
     /// By name: the version that named it.
@@ -72,7 +72,7 @@ impl Store {
             }
             features.insert(name.to_owned(), version.to_owned());
         }
-        let state = State { is_new: format.is_none(), features };
+        let state = StoreState { is_new: format.is_none(), features };
         let store = Store { dir: dir.to_owned(), state: Mutex::new(state) };
         if format == Some(Format::One) {
             write_format(dir).map_err(|error| error.to_string())?;

@@ -1,7 +1,7 @@
 //! Logs: one subscriber for the process, as lines for people or as JSON. The filter can change while it runs.
 //!
 //! Lines reach standard error through a `queue`, so that nobody waits for it. `errors` counts the errors sent to clients. The
-//! lines about sessions are made in `pgwire::journal`, `pgwire::statements` and `sql::log`.
+//! lines about sessions are made in `pgwire::connection_log`, `pgwire::statements` and `sql::log`.
 
 pub(crate) mod errors;
 mod queue;

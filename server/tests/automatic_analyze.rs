@@ -1,6 +1,6 @@
 //! Statistics that come by themselves, and how near the estimates from them are.
 
-use crate::support::{self, ask, one};
+use crate::support::{self, query_rows, one};
 use std::time::{Duration, Instant};
 use tokio_postgres::Client;
 
@@ -21,12 +21,12 @@ async fn analyzed(client: &Client, table: &str, times: u32) {
 }
 
 /// By how many times the estimate of the rows that pass a predicate is off, in either direction.
-async fn q_error(client: &Client, table: &str, condition: &str) -> f64 {
-    let shown = ask(client, &format!("explain select * from {table} where {condition}")).await.unwrap();
+async fn q_error(client: &Client, table: &str, predicate: &str) -> f64 {
+    let shown = query_rows(client, &format!("explain select * from {table} where {predicate}")).await.unwrap();
     let scan = shown.iter().find(|line| line.contains("Scan")).unwrap();
     let estimate: f64 = scan.split("rows=").nth(1).unwrap().split(' ').next().unwrap().parse().unwrap();
     let real: f64 =
-        one(client, &format!("select count(*) from {table} where {condition}")).await.parse().unwrap();
+        one(client, &format!("select count(*) from {table} where {predicate}")).await.parse().unwrap();
     (estimate.max(1.0) / real.max(1.0)).max(real.max(1.0) / estimate.max(1.0))
 }
 
@@ -46,7 +46,7 @@ async fn a_loaded_table_gets_estimates_that_are_near() {
     analyzed(&client, "sale", 1).await;
     let counters = "select n_live_tup, n_mod_since_analyze, last_autoanalyze <= now(), analyze_count from pg_stat_user_tables";
     assert_eq!(one(&client, counters).await, "12000|0|t|0");
-    for condition in [
+    for predicate in [
         "id between 5000 and 5020",
         "id > 11950",
         "city = 7",
@@ -66,11 +66,11 @@ async fn a_loaded_table_gets_estimates_that_are_near() {
         "rare is not null",
         "rare is null and not land = 3",
     ] {
-        let off = q_error(&client, "sale", condition).await;
-        assert!(off <= 2.0, "{condition}: {off}");
+        let off = q_error(&client, "sale", predicate).await;
+        assert!(off <= 2.0, "{predicate}: {off}");
     }
     // Without the dependency the two predicates count as independent.
-    ask(&client, "drop statistics place").await.unwrap();
+    query_rows(&client, "drop statistics place").await.unwrap();
     assert!(q_error(&client, "sale", "city = 77 and land = 7").await > 10.0);
     drop(client);
     server.shutdown().await.unwrap();
@@ -101,7 +101,7 @@ async fn settings_and_options_say_which_tables_are_due() {
     analyzed(&client, "eager", 2).await;
     let all = "select relname, reltuples from pg_class where relkind = 'r' and oid >= 16384 order by 1";
     let expected = ["eager|401", "few|-1", "never|-1", "own|-1", "patient|-1", "usual|400"];
-    assert_eq!(ask(&client, all).await.unwrap(), expected);
+    assert_eq!(query_rows(&client, all).await.unwrap(), expected);
 
     // It waits for no lock.
     let other = support::connect(&server).await;
@@ -123,7 +123,7 @@ async fn settings_and_options_say_which_tables_are_due() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stretches_of_a_large_table_tell_of_all_its_rows() {
+async fn sampled_key_ranges_of_a_large_table_represent_all_its_rows() {
     let dir = tempfile::tempdir().unwrap();
     let server = support::start(support::options(dir.path())).await;
     let client = support::connect(&server).await;
@@ -156,9 +156,9 @@ async fn stretches_of_a_large_table_tell_of_all_its_rows() {
         let distinct = if told < 0.0 { -told * rows } else { told };
         assert!((real / 2.0..real * 2.0).contains(&distinct), "{column}: {distinct}");
     }
-    for condition in ["tenant = 500", "tenant < 200", "ord > 20000", "item = 5"] {
-        let off = q_error(&client, "line", condition).await;
-        assert!(off <= 2.0, "{condition}: {off}");
+    for predicate in ["tenant = 500", "tenant < 200", "ord > 20000", "item = 5"] {
+        let off = q_error(&client, "line", predicate).await;
+        assert!(off <= 2.0, "{predicate}: {off}");
     }
     drop(client);
     server.shutdown().await.unwrap();

@@ -1,6 +1,6 @@
 //! Tables in the B+tree (`docs/engines.md`).
 
-use crate::support::{ask, connect, connect_to, one, options, start};
+use crate::support::{query_rows, connect, connect_to, one, options, start};
 use server::config::Options;
 use std::time::Duration;
 use tokio_postgres::Client;
@@ -10,7 +10,7 @@ const METHODS: &str = "select string_agg(relname || ':' || amname, ' ' order by 
     join pg_am a on a.oid = relam where relkind in ('r', 'm') and relnamespace = 'public'::regnamespace";
 
 async fn run(client: &Client, sql: &str) {
-    ask(client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
+    query_rows(client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -37,7 +37,7 @@ async fn a_table_keeps_its_method_and_its_rows() {
     .await;
     run(&client, "alter table jobs add primary key (id), alter note type varchar(9) using upper(note)").await;
     run(&client, "alter table low set access method heap; alter table high set access method btree").await;
-    let rejected = ask(&client, "alter table own set access method btree").await.unwrap_err();
+    let rejected = query_rows(&client, "alter table own set access method btree").await.unwrap_err();
     assert_eq!(rejected, "0A000 temporary tables cannot use access method \"btree\"");
     run(&client, "begin; alter table jobs set access method heap; delete from plain where id = 0; rollback")
         .await;
@@ -84,11 +84,11 @@ async fn jobs_that_are_done_leave_once_nobody_sees_them() {
     while one(&client, "select pg_total_relation_size('jobs')::text").await != "0" {
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
-    let past = async |table: &str| {
-        ask(&client, &format!("select count(*) from {table} as of system time '{then}'")).await
+    let as_of = async |table: &str| {
+        query_rows(&client, &format!("select count(*) from {table} as of system time '{then}'")).await
     };
-    assert_eq!(past("kept").await.unwrap(), ["1000"]);
-    assert_eq!(past("jobs").await.unwrap_err(), "72000 snapshot too old");
+    assert_eq!(as_of("kept").await.unwrap(), ["1000"]);
+    assert_eq!(as_of("jobs").await.unwrap_err(), "72000 snapshot too old");
     drop((client, reader));
     server.shutdown().await.unwrap();
 }

@@ -1,6 +1,6 @@
 //! Columnar copies: the same results as the rows give, and that they are really read.
 
-use crate::support::{self, ask, one};
+use crate::support::{self, query_rows, one};
 use server::config::Options;
 use server::start::Server;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ const TABLE: &str = "
         (array['low', 'high'])[i % 2 + 1]::mood
     from generate_series(1, 1000) i;";
 
-const QUESTIONS: [&str; 8] = [
+const QUERIES: [&str; 8] = [
     "select * from t order by id",
     "select count(*), sum(price), min(s), count(n) from t",
     "select id, s from t where day between '2025-01-20' and '2025-01-22' order by id",
@@ -50,11 +50,11 @@ async fn with_table(dir: &Path) -> (Server, Client) {
 }
 
 async fn run(client: &Client, sql: &str) {
-    ask(client, sql).await.unwrap();
+    query_rows(client, sql).await.unwrap();
 }
 
 async fn analyzed(client: &Client, sql: &str) -> String {
-    ask(client, &format!("explain (analyze, costs off, timing off) {sql}")).await.unwrap().join("\n")
+    query_rows(client, &format!("explain (analyze, costs off, timing off) {sql}")).await.unwrap().join("\n")
 }
 
 /// How many segments a scan of all columns reads.
@@ -70,13 +70,13 @@ async fn until_read(client: &Client, is_right: impl Fn(usize) -> bool) {
 }
 
 /// Twice from the copy: the second time from what the first one has kept.
-async fn both_ways_agree(client: &Client) {
-    for question in QUESTIONS {
+async fn rows_and_columns_agree(client: &Client) {
+    for question in QUERIES {
         run(client, "set phantom.columnar = off").await;
-        let of_rows = ask(client, question).await.unwrap();
+        let of_rows = query_rows(client, question).await.unwrap();
         run(client, "set phantom.columnar = on").await;
         for _ in 0..2 {
-            assert_eq!(ask(client, question).await.unwrap(), of_rows, "{question}");
+            assert_eq!(query_rows(client, question).await.unwrap(), of_rows, "{question}");
         }
     }
 }
@@ -101,13 +101,13 @@ async fn a_copy_is_named_pruned_and_there_after_a_restart() {
         "update t set price = 1, day = '2025-01-21' where id in (5, 505); delete from t where id = 700",
     )
     .await;
-    both_ways_agree(&client).await;
+    rows_and_columns_agree(&client).await;
     let before = files(dir.path());
     drop(client);
     server.shutdown().await.unwrap();
     let (server, client) = start(dir.path()).await;
     assert_eq!((segments_read(&client).await, files(dir.path())), (10, before));
-    both_ways_agree(&client).await;
+    rows_and_columns_agree(&client).await;
     run(&client, "set phantom.columnar = off").await;
     assert!(analyzed(&client, "select * from t").await.contains("Seq Scan on t"));
     drop(client);
@@ -129,8 +129,8 @@ async fn every_snapshot_sees_its_own_rows() {
     run(&client, "analyze t").await;
     run(&old, "update t set s = 'own' where id = 500").await;
     assert!((1..=8).contains(&segments_read(&old).await), "not the new segments, nor that with its own row");
-    both_ways_agree(&old).await;
-    both_ways_agree(&client).await;
+    rows_and_columns_agree(&old).await;
+    rows_and_columns_agree(&client).await;
     assert_eq!(one(&old, count).await, "1000|500500");
     drop((client, old));
     server.shutdown().await.unwrap();
@@ -147,13 +147,13 @@ async fn serializable_transactions_depend_on_segments_that_they_skip() {
         run(client, &format!("update t set day = '2031-01-01' where id = {id}")).await;
     }
     run(&a, "commit").await;
-    assert!(ask(&b, "commit").await.unwrap_err().starts_with("40001"));
+    assert!(query_rows(&b, "commit").await.unwrap_err().starts_with("40001"));
     drop((a, b));
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn copies_follow_changes_of_the_definition_by_themselves() {
+async fn copies_follow_schema_changes_automatically() {
     let dir = tempfile::tempdir().unwrap();
     let (server, client) = with_table(dir.path()).await;
     for change in [
@@ -163,16 +163,16 @@ async fn copies_follow_changes_of_the_definition_by_themselves() {
         "alter table t alter column price type numeric(9, 3)",
         "update t set s = s || '!'",
     ] {
-        both_ways_agree(&client).await;
+        rows_and_columns_agree(&client).await;
         run(&client, change).await;
-        both_ways_agree(&client).await;
+        rows_and_columns_agree(&client).await;
         until_read(&client, |segments| segments >= 7).await;
     }
     run(&client, "alter table t set (columnar = off)").await;
     assert_eq!(segments_read(&client).await, 0);
     for rejected in ["columnar = sometimes", "segment_rows = 3"] {
         assert!(
-            ask(&client, &format!("alter table t set ({rejected})")).await.unwrap_err().starts_with("22023")
+            query_rows(&client, &format!("alter table t set ({rejected})")).await.unwrap_err().starts_with("22023")
         );
     }
     drop(client);
@@ -189,7 +189,7 @@ async fn damaged_segments_are_read_from_the_rows_and_made_again() {
     bytes[late] ^= 1;
     std::fs::write(&before[2], bytes).unwrap();
     std::fs::remove_file(&before[5]).unwrap();
-    both_ways_agree(&client).await;
+    rows_and_columns_agree(&client).await;
     assert!(support::metrics(&server).await.contains("phantomdb_columnar_segments_damaged_total 2\n"));
     until_read(&client, |segments| segments == 10).await;
     drop(client);
@@ -239,7 +239,7 @@ async fn the_ends_of_an_order_are_found_in_few_segments_also_when_they_change() 
     ] {
         run(&client, change).await;
         assert_eq!(one(&client, ends).await, of_ends, "{change}");
-        assert_eq!(ask(&client, last).await.unwrap(), of_last, "{change}");
+        assert_eq!(query_rows(&client, last).await.unwrap(), of_last, "{change}");
         for question in [ends, last] {
             assert!(
                 (1..=few).contains(&counted(&client, question, "Segments Read").await),
@@ -254,7 +254,7 @@ async fn the_ends_of_an_order_are_found_in_few_segments_also_when_they_change() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn skipped_segments_tell_nothing_of_hidden_rows() {
+async fn skipped_segments_reveal_nothing_of_hidden_rows() {
     let dir = tempfile::tempdir().unwrap();
     let server = support::start(support::options(dir.path())).await;
     let client = support::connect(&server).await;
@@ -264,13 +264,13 @@ async fn skipped_segments_tell_nothing_of_hidden_rows() {
         "create policy own on pay using (who = current_user)",
         "analyze pay",
     ] {
-        ask(&client, statement).await.unwrap();
+        query_rows(&client, statement).await.unwrap();
     }
     let plan = "explain analyze select count(*) from pay where day < current_date and amount > 60000";
-    let own = ask(&client, plan).await.unwrap().join("\n");
+    let own = query_rows(&client, plan).await.unwrap().join("\n");
     assert!(own.contains("Segments Skipped") && !own.contains("Segments Read"), "{own}");
-    ask(&client, "set role eve").await.unwrap();
-    let hers = ask(&client, plan).await.unwrap().join("\n");
+    query_rows(&client, "set role eve").await.unwrap();
+    let hers = query_rows(&client, plan).await.unwrap().join("\n");
     assert!(hers.contains("Columnar Scan") && !hers.contains("Segments"), "{hers}");
     drop(client);
     server.shutdown().await.unwrap();

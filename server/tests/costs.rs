@@ -1,7 +1,7 @@
 //! Access paths and executors that are chosen by cost, for the values of each execution. The counters of the indexes and
 //! EXPLAIN show which were taken.
 
-use crate::support::{self, ask, one};
+use crate::support::{self, query_rows, one};
 use server::start::Server;
 use tokio_postgres::Client;
 
@@ -23,29 +23,29 @@ async fn start(dir: &std::path::Path) -> (Server, Client) {
 }
 
 async fn plan(client: &Client, sql: &str) -> String {
-    ask(client, &format!("explain (costs off) {sql}")).await.unwrap().join("\n")
+    query_rows(client, &format!("explain (costs off) {sql}")).await.unwrap().join("\n")
 }
 
 /// The result, and the indexes that gave rows for it with their numbers.
 async fn through(client: &Client, sql: &str) -> (Vec<String>, String) {
-    ask(client, "select pg_stat_reset()").await.unwrap();
-    let answer = ask(client, sql).await.unwrap();
+    query_rows(client, "select pg_stat_reset()").await.unwrap();
+    let answer = query_rows(client, sql).await.unwrap();
     let used =
         "select indexrelname, idx_tup_read from pg_stat_user_indexes where idx_tup_read > 0 order by 1";
-    (answer, ask(client, used).await.unwrap().join(" "))
+    (answer, query_rows(client, used).await.unwrap().join(" "))
 }
 
 async fn one_plan_takes_the_index_that_its_values_make_narrow(client: &Client) {
-    let condition = "kind = $1 and day between $2 and $3";
+    let predicate = "kind = $1 and day between $2 and $3";
     for (at, statement) in [
-        format!("select id from t where {condition}"),
-        format!("select id from t where {condition} order by -id"),
-        format!("update t set plain = plain where {condition} returning id"),
+        format!("select id from t where {predicate}"),
+        format!("select id from t where {predicate} order by -id"),
+        format!("update t set plain = plain where {predicate} returning id"),
     ]
     .iter()
     .enumerate()
     {
-        ask(client, &format!("prepare p{at} (int, date, date) as {statement}")).await.unwrap();
+        query_rows(client, &format!("prepare p{at} (int, date, date) as {statement}")).await.unwrap();
         let (mut rows, used) =
             through(client, &format!("execute p{at} (0, '2020-01-11', '2020-01-11')")).await;
         rows.sort();
@@ -85,11 +85,11 @@ async fn many_rows_go_to_the_batch_executor_at_once(client: &Client) {
         let mut shown = vec![];
         let mut answers = vec![];
         for executor in ["relational", "auto"] {
-            ask(client, &format!("set phantom.executor = {executor}")).await.unwrap();
+            query_rows(client, &format!("set phantom.executor = {executor}")).await.unwrap();
             let lines =
-                ask(client, &format!("explain (analyze, costs off, timing off, summary off) {query}")).await;
+                query_rows(client, &format!("explain (analyze, costs off, timing off, summary off) {query}")).await;
             shown.push(lines.unwrap().join("\n").contains("Rows Removed by Filter"));
-            let mut rows = ask(client, query).await.unwrap();
+            let mut rows = query_rows(client, query).await.unwrap();
             rows.sort();
             answers.push(rows);
         }
@@ -108,8 +108,8 @@ async fn many_rows_go_to_the_batch_executor_at_once(client: &Client) {
     // A cursor finds its rows again.
     let cursor = "begin; declare c cursor for select id from t where plain = 5; move all in c";
     client.batch_execute(cursor).await.unwrap();
-    assert_eq!(ask(client, "fetch backward 2 from c").await.unwrap(), ["59715", "58715"]);
-    ask(client, "commit").await.unwrap();
+    assert_eq!(query_rows(client, "fetch backward 2 from c").await.unwrap(), ["59715", "58715"]);
+    query_rows(client, "commit").await.unwrap();
 }
 
 async fn queries_in_from_have_their_sizes_in_the_order_of_joins(client: &Client) {
@@ -128,7 +128,7 @@ async fn queries_in_from_have_their_sizes_in_the_order_of_joins(client: &Client)
 
 /// One table serves all: it takes longer to fill than they take.
 #[tokio::test(flavor = "multi_thread")]
-async fn ways_and_executors_are_chosen_by_cost() {
+async fn access_paths_and_executors_are_chosen_by_cost() {
     let dir = tempfile::tempdir().unwrap();
     let (server, client) = start(dir.path()).await;
     one_plan_takes_the_index_that_its_values_make_narrow(&client).await;

@@ -1,6 +1,6 @@
 //! What one session, role or database leaves behind does no harm to the others.
 
-use crate::support::{ask, connect, connect_to, one, options, start};
+use crate::support::{query_rows, connect, connect_to, one, options, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_temporary_table_that_cannot_be_read_keeps_no_node_from_starting() {
@@ -9,7 +9,7 @@ async fn a_temporary_table_that_cannot_be_read_keeps_no_node_from_starting() {
     let broken = "create function inner_one(int) returns int immutable language sql as 'select 1';
                   create function outer_one(int) returns int immutable language sql as 'select inner_one(1)';
                   create temp table left_over (a int); create index on left_over (outer_one(a)); drop function inner_one";
-    ask(&connect(&server).await, broken).await.unwrap();
+    query_rows(&connect(&server).await, broken).await.unwrap();
     server.shutdown().await.unwrap();
     let server = start(options(dir.path())).await;
     assert_eq!(
@@ -20,7 +20,7 @@ async fn a_temporary_table_that_cannot_be_read_keeps_no_node_from_starting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn definitions_that_would_break_or_change_others_are_rejected() {
+async fn objects_that_would_break_or_change_others_are_rejected() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
@@ -29,7 +29,7 @@ async fn definitions_that_would_break_or_change_others_are_rejected() {
                  create function spoken(mood) returns text language sql as 'select current_user::text';
                  create collation caseless (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
                  create role installer; grant create on database postgres to installer; grant create on schema public to installer";
-    ask(&client, first).await.unwrap();
+    query_rows(&client, first).await.unwrap();
     for (statement, code) in [
         ("create table lasting (a fleeting)", "0A000"),
         ("create cast (mood as text) with function spoken", "0A000"),
@@ -40,7 +40,7 @@ async fn definitions_that_would_break_or_change_others_are_rejected() {
             "42501 must be owner",
         ),
     ] {
-        let rejected = ask(&client, statement).await.unwrap_err();
+        let rejected = query_rows(&client, statement).await.unwrap_err();
         assert!(rejected.starts_with(code), "{statement}: {rejected}");
     }
     drop(client);
@@ -52,12 +52,12 @@ async fn a_copy_keeps_its_statistics_and_its_prepared_transactions() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
-    ask(&client, "create table notes (line text)").await.unwrap();
-    ask(&client, "create database copy template postgres").await.unwrap();
+    query_rows(&client, "create table notes (line text)").await.unwrap();
+    query_rows(&client, "create database copy template postgres").await.unwrap();
     let copy = connect_to(&server, "copy").await;
-    ask(&copy, "insert into notes values ('secret'), ('secret')").await.unwrap();
-    ask(&copy, "analyze notes").await.unwrap();
-    ask(&copy, "begin; delete from notes; prepare transaction 'open'").await.unwrap();
+    query_rows(&copy, "insert into notes values ('secret'), ('secret')").await.unwrap();
+    query_rows(&copy, "analyze notes").await.unwrap();
+    query_rows(&copy, "begin; delete from notes; prepare transaction 'open'").await.unwrap();
     drop((client, copy));
     server.shutdown().await.unwrap();
 
@@ -65,27 +65,27 @@ async fn a_copy_keeps_its_statistics_and_its_prepared_transactions() {
     let (client, common) =
         (connect(&server).await, "select most_common_vals from pg_stats where tablename = 'notes'");
     assert_eq!(one(&connect_to(&server, "copy").await, common).await, "{secret}");
-    assert_eq!(ask(&client, common).await, Ok(vec![]));
-    assert!(ask(&client, "drop database copy with (force)").await.unwrap_err().starts_with("55006"));
+    assert_eq!(query_rows(&client, common).await, Ok(vec![]));
+    assert!(query_rows(&client, "drop database copy with (force)").await.unwrap_err().starts_with("55006"));
     drop(client);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_that_is_copied_in_bulk_keeps_all_rows_and_index_entries() {
-    let (dir, shelf) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (dir, backup_dir) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let server = start(options(dir.path())).await;
-    let (client, shelf) = (connect(&server).await, shelf.path().display());
+    let (client, backup_dir) = (connect(&server).await, backup_dir.path().display());
     for statement in [
         "create table big (id int primary key, a int unique, b int unique, pad text)",
         "insert into big select g, g, g, repeat('x', 400) from generate_series(1, 30000) g",
-        &format!("backup cluster to '{shelf}'"),
+        &format!("backup cluster to '{backup_dir}'"),
         "create database copied template postgres",
-        &format!("restore database postgres as restored from '{shelf}'"),
+        &format!("restore database postgres as restored from '{backup_dir}'"),
         "drop table big",
-        &format!("restore table big from '{shelf}'"),
+        &format!("restore table big from '{backup_dir}'"),
     ] {
-        ask(&client, statement).await.unwrap();
+        query_rows(&client, statement).await.unwrap();
     }
     for database in ["copied", "restored", "postgres"] {
         let client = connect_to(&server, database).await;

@@ -65,13 +65,13 @@ impl World {
     }
 
     async fn who(&self, role: &str, database: &str, options: &str) -> Result<String, String> {
-        Ok(self.guest(role, database, options).await?.ask(WHO).await)
+        Ok(self.guest(role, database, options).await?.query_rows(WHO).await)
     }
 }
 
 impl Guest {
     /// The first row, columns with bars in between, or the error.
-    async fn ask(&self, sql: &str) -> String {
+    async fn query_rows(&self, sql: &str) -> String {
         let messages = match self.client.simple_query(sql).await {
             Ok(messages) => messages,
             Err(error) => return shown(&error),
@@ -127,7 +127,7 @@ async fn start_up_options_get_the_checks_of_set() {
         ("reset role", "grp|app|grp|off"),
         ("discard all", "grp|app|grp|off"),
     ] {
-        assert_eq!((guest.ask(statement).await, guest.ask(WHO).await), (String::new(), then.to_owned()));
+        assert_eq!((guest.query_rows(statement).await, guest.query_rows(WHO).await), (String::new(), then.to_owned()));
     }
 }
 
@@ -138,22 +138,22 @@ async fn what_a_role_says_of_its_later_sessions_makes_it_nobody_else() {
     )
     .await;
     let app = world.guest("app", "postgres", "").await.unwrap();
-    app.ask("alter role app set role = 'postgres'").await;
+    app.query_rows("alter role app set role = 'postgres'").await;
     assert_eq!(app.told(), ["NOTICE 42501 permission will be denied to set role \"postgres\""]);
     let later = world.guest("app", "postgres", "").await.unwrap();
-    assert_eq!(later.ask(WHO).await, "app|app|none|off");
+    assert_eq!(later.query_rows(WHO).await, "app|app|none|off");
     assert_eq!(later.told(), ["WARNING 42501 permission denied to set role \"postgres\""]);
 
-    app.ask("alter role app reset role").await;
-    app.ask("alter role app set session_authorization = 'postgres'").await;
+    app.query_rows("alter role app reset role").await;
+    app.query_rows("alter role app set session_authorization = 'postgres'").await;
     let later = world.guest("app", "postgres", "").await.unwrap();
-    assert_eq!(later.ask(WHO).await, "app|app|none|off");
+    assert_eq!(later.query_rows(WHO).await, "app|app|none|off");
     assert_eq!(later.told(), ["WARNING 42501 permission denied to set session authorization \"postgres\""]);
 
     let own = world.guest("own", "mine", "").await.unwrap();
-    own.ask("alter database mine set role = 'postgres'").await;
+    own.query_rows("alter database mine set role = 'postgres'").await;
     assert_eq!(world.who("own", "mine", "").await.unwrap(), "own|own|none|off");
-    own.ask("alter database mine set role = 'app'").await;
+    own.query_rows("alter database mine set role = 'app'").await;
     assert_eq!(world.who("own", "mine", "").await.unwrap(), "app|own|app|off");
     assert_eq!(world.who("own", "mine", "-c role=none").await.unwrap(), "own|own|none|off");
 }
@@ -166,20 +166,20 @@ async fn what_a_superuser_says_of_a_role_does_not_lock_it_out() {
     )
     .await;
     let app = world.guest("app", "postgres", "-c role=none").await.unwrap();
-    assert_eq!(app.ask("show log_statement").await, "all");
+    assert_eq!(app.query_rows("show log_statement").await, "all");
     let denied = "ERROR 42501 permission denied to set parameter \"log_statement\"";
-    assert_eq!(app.ask("set log_statement = 'none'").await, denied);
-    assert_eq!(app.ask("alter role app reset log_statement").await, denied);
+    assert_eq!(app.query_rows("set log_statement = 'none'").await, denied);
+    assert_eq!(app.query_rows("alter role app reset log_statement").await, denied);
     // It takes back what it could have said itself.
-    assert_eq!(app.ask("alter role app reset all").await, "");
+    assert_eq!(app.query_rows("alter role app reset all").await, "");
     let kept = "select setconfig from pg_db_role_setting";
-    assert_eq!(app.ask(kept).await, "{log_statement=all}");
+    assert_eq!(app.query_rows(kept).await, "{log_statement=all}");
 
     let postgres = world.guest("postgres", "postgres", "").await.unwrap();
-    postgres.ask("alter role app set role = 'grp'").await;
-    postgres.ask("drop role grp").await;
+    postgres.query_rows("alter role app set role = 'grp'").await;
+    postgres.query_rows("drop role grp").await;
     let app = world.guest("app", "postgres", "").await.unwrap();
-    assert_eq!(app.ask(WHO).await, "app|app|none|off");
+    assert_eq!(app.query_rows(WHO).await, "app|app|none|off");
     assert_eq!(app.told(), ["WARNING 22023 role \"grp\" does not exist"]);
 }
 
@@ -187,13 +187,13 @@ async fn what_a_superuser_says_of_a_role_does_not_lock_it_out() {
 async fn a_name_that_goes_to_another_role_takes_nobody_along() {
     let world = World::new("create role app login; create role grp; grant grp to app").await;
     let app = world.guest("app", "postgres", "").await.unwrap();
-    app.ask("set role grp").await;
+    app.query_rows("set role grp").await;
     let postgres = world.guest("postgres", "postgres", "").await.unwrap();
-    postgres.ask("alter role app rename to old").await;
-    postgres.ask("create role app superuser").await;
-    assert_eq!(app.ask("set role none").await, "");
+    postgres.query_rows("alter role app rename to old").await;
+    postgres.query_rows("create role app superuser").await;
+    assert_eq!(app.query_rows("set role none").await, "");
     assert_eq!(
-        app.ask("select current_user, rolsuper from pg_roles where rolname = current_user").await,
+        app.query_rows("select current_user, rolsuper from pg_roles where rolname = current_user").await,
         "old|f"
     );
 }
@@ -206,15 +206,15 @@ async fn a_saga_runs_as_who_started_it() {
     )
     .await;
     let app = world.guest("app", "postgres", "-c role=none").await.unwrap();
-    app.ask("create saga tell() as (step who do $$ insert into said values (current_user) $$)").await;
-    app.ask("select saga_start('tell', row())").await;
+    app.query_rows("create saga tell() as (step who do $$ insert into said values (current_user) $$)").await;
+    app.query_rows("select saga_start('tell', row())").await;
     let postgres = world.guest("postgres", "postgres", "").await.unwrap();
     let end = Instant::now() + TIMEOUT;
-    while postgres.ask("select who from said").await.is_empty() {
-        assert!(Instant::now() < end, "{}", postgres.ask("select state, error from pg_sagas").await);
+    while postgres.query_rows("select who from said").await.is_empty() {
+        assert!(Instant::now() < end, "{}", postgres.query_rows("select state, error from pg_sagas").await);
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
-    assert_eq!(postgres.ask("select who from said").await, "app");
+    assert_eq!(postgres.query_rows("select who from said").await, "app");
 }
 
 #[tokio::test(flavor = "multi_thread")]

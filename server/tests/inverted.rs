@@ -2,7 +2,7 @@
 
 mod made_up;
 
-use crate::support::{ask, connect, one, options, start};
+use crate::support::{query_rows, connect, one, options, start};
 use futures::SinkExt;
 use made_up::{COLUMNS, INDEXES, MadeUp};
 use server::start::Server;
@@ -23,7 +23,7 @@ async fn started() -> (TempDir, Server, Client) {
 }
 
 async fn run(client: &Client, sql: &str) -> String {
-    ask(client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}")).join(" ")
+    query_rows(client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}")).join(" ")
 }
 
 /// The rows that an index has named since the counters were reset.
@@ -36,12 +36,12 @@ async fn named_by(client: &Client, index: &str) -> usize {
 /// Queries each index with some predicates. No index serves `IS TRUE`.
 async fn compare(client: &Client, made_up: &mut MadeUp, each: usize) {
     for index in 0..INDEXES.len() {
-        for turn in 0..each {
-            let condition = made_up.condition(index);
+        for round in 0..each {
+            let predicate = made_up.predicate(index);
             let scanned =
-                run(client, &format!("select id from doc where ({condition}) is true order by id")).await;
-            let executor = if turn % 4 == 3 { "relational" } else { "auto" };
-            let query = format!("select id from doc where {condition} order by id");
+                run(client, &format!("select id from doc where ({predicate}) is true order by id")).await;
+            let executor = if round % 4 == 3 { "relational" } else { "auto" };
+            let query = format!("select id from doc where {predicate} order by id");
             let found = format!("set phantom.executor = {executor}; {query}; reset phantom.executor");
             assert_eq!(run(client, &found).await, scanned, "{executor}: {query}");
         }
@@ -72,7 +72,7 @@ fn change(made_up: &mut MadeUp) -> String {
     let (id, other, values) = (made_up.below(KEYS), made_up.below(KEYS), made_up.values());
     let insert = format!("insert into doc (id, {NAMES}) values ({id}, {values})");
     let index = made_up.below(INDEXES.len());
-    let some = format!("id % 16 = {} and {}", id % 16, made_up.condition(index));
+    let some = format!("id % 16 = {} and {}", id % 16, made_up.predicate(index));
     match made_up.below(9) {
         0 | 1 => format!("{insert} on conflict do nothing"),
         2 => format!("{insert} on conflict (id) do update set ({NAMES}) = ({values})"),
@@ -108,9 +108,9 @@ async fn create_indexes(client: &Client, how: &str) {
 async fn change_and_compare(client: &Client, made_up: &mut MadeUp) {
     for end in ["commit", "rollback to half; commit", "rollback", "commit"] {
         run(client, "begin").await;
-        for turn in 0..40 {
+        for round in 0..40 {
             run(client, &change(made_up)).await;
-            if turn == 20 {
+            if round == 20 {
                 run(client, "savepoint half").await;
             }
         }
@@ -121,20 +121,20 @@ async fn change_and_compare(client: &Client, made_up: &mut MadeUp) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn answers_are_those_of_a_scan_after_every_kind_of_change() {
+async fn results_match_a_scan_after_every_kind_of_change() {
     let ((_dir, server, client), made_up) = (started().await, &mut MadeUp::new(1));
     create_tables(&client, "").await;
     copy(&client, made_up, 0..80).await;
     create_indexes(&client, "").await;
     copy(&client, made_up, 80..160).await;
     change_and_compare(&client, made_up).await;
-    let shelf = tempfile::tempdir().unwrap();
-    let shelf = shelf.path().display();
-    run(&client, &format!("backup cluster to '{shelf}'")).await;
+    let backup_dir = tempfile::tempdir().unwrap();
+    let backup_dir = backup_dir.path().display();
+    run(&client, &format!("backup cluster to '{backup_dir}'")).await;
     for statements in [
         "reindex table doc".to_owned(),
         "alter table doc alter id type int8, alter kind type int2".to_owned(),
-        format!("drop table doc; restore table doc from '{shelf}'"),
+        format!("drop table doc; restore table doc from '{backup_dir}'"),
     ] {
         for statement in statements.split(';') {
             run(&client, statement).await;
@@ -209,7 +209,7 @@ async fn only_rows_with_all_terms_are_fetched() {
     let few = r#"body @> '{"common": true, "rare": true}'"#;
     for executor in ["auto", "relational"] {
         run(&client, &format!("set phantom.executor = {executor}")).await;
-        for (condition, rows) in [
+        for (predicate, rows) in [
             (few, 6),
             (r#"body @> '{"odd": 1}' and words @@ 'w299:*'"#, 6),
             (r#"body @> '{"odd": 1}' and words @@ 'wide0'"#, 0),
@@ -217,13 +217,13 @@ async fn only_rows_with_all_terms_are_fetched() {
         ] {
             run(&client, "select pg_stat_reset()").await;
             assert_eq!(
-                run(&client, &format!("select id from wide where {condition}"))
+                run(&client, &format!("select id from wide where {predicate}"))
                     .await
                     .split_whitespace()
                     .count(),
                 rows
             );
-            assert_eq!(named_by(&client, "wide_terms").await, rows, "{executor}: {condition}");
+            assert_eq!(named_by(&client, "wide_terms").await, rows, "{executor}: {predicate}");
         }
         let plan = run(&client, &format!("explain select id from wide where {few}")).await;
         assert!(plan.contains("Index Scan using wide_terms on wide"), "{plan}");
@@ -296,7 +296,7 @@ async fn a_serializable_search_conflicts_with_new_matches() {
     ] {
         run(&client, &format!("begin isolation level serializable; {search}")).await;
         run(&other, change).await;
-        let ended = ask(&client, "insert into noted values (1); commit").await;
+        let ended = query_rows(&client, "insert into noted values (1); commit").await;
         assert_eq!(
             ended.err().map(|error| error[..5].to_owned()),
             conflicts.then(|| "40001".into()),

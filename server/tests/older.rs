@@ -17,7 +17,7 @@ use std::process::Command;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
 /// A query and its result as `psql -Ate` writes them.
-async fn ask(client: &Client, question: &str) -> String {
+async fn query_rows(client: &Client, question: &str) -> String {
     let mut text = format!("{question}\n");
     match client.simple_query(question).await {
         Ok(messages) => {
@@ -54,16 +54,16 @@ fn names(ending: &str) -> Vec<String> {
 }
 
 /// A kept file has the questions, one a line.
-async fn answers_to(questions: &str, client: &Client) -> String {
+async fn results_of(questions: &str, client: &Client) -> String {
     let mut answers = String::new();
     for question in fs::read_to_string(kept().join(questions)).unwrap().lines() {
-        answers += &ask(client, question).await;
+        answers += &query_rows(client, question).await;
     }
     answers
 }
 
-async fn answers_as(name: &str, client: &Client) {
-    let answers = answers_to("questions.sql", client).await;
+async fn assert_results(name: &str, client: &Client) {
+    let answers = results_of("questions.sql", client).await;
     let expected = fs::read_to_string(kept().join(format!("{name}.answers"))).unwrap();
     let differs = answers.lines().zip(expected.lines()).find(|(now, then)| now != then);
     assert_eq!(differs, None, "{name}: now and then");
@@ -86,19 +86,19 @@ async fn backups_of_earlier_builds_are_restored() {
         };
         server::backups::restore::run(restore).await.unwrap();
         let server = Server::start(&options(data.as_ref()).load().unwrap()).await.unwrap();
-        answers_as("d27c04f", &connect(&server).await).await;
+        assert_results("d27c04f", &connect(&server).await).await;
         server.shutdown().await.unwrap();
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn directories_of_earlier_builds_answer_as_they_did() {
+async fn directories_of_earlier_builds_return_the_same_results() {
     for name in names(".answers") {
         let dir = tempfile::tempdir().unwrap();
         unpack(&name, dir.path());
         let server = Server::start(&options(dir.path()).load().unwrap()).await.unwrap();
         let client = connect(&server).await;
-        answers_as(&name, &client).await;
+        assert_results(&name, &client).await;
         // What the catalog has had at the start is named now, and builds of that time stay out.
         let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
         assert_eq!(file("STORE"), "phantomdb-store 2\n");
@@ -150,7 +150,7 @@ async fn stored_bodies_with_harmless_flaws_go_on_working() {
         let create = format!("create function f{head} language plpgsql as $${body}$$");
         assert!(client.batch_execute(&create).await.is_err(), "{body}");
         client.batch_execute(&format!("set check_function_bodies = off; {create}; reset all")).await.unwrap();
-        assert_eq!(ask(&client, "select f()").await, format!("select f()\n{answer}\n"));
+        assert_eq!(query_rows(&client, "select f()").await, format!("select f()\n{answer}\n"));
         client.batch_execute("drop function f").await.unwrap();
     }
     drop(client);

@@ -1,10 +1,10 @@
 //! Queries over tables that are large enough for several threads, where DataFusion takes short cuts of its own.
 
-use crate::support::{self, ask, one};
+use crate::support::{self, query_rows, one};
 use server::config::Options;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn short_cuts_of_large_queries_change_no_answer() {
+async fn shortcuts_of_large_queries_change_no_result() {
     let dir = tempfile::tempdir().unwrap();
     let options = Options { memory: Some("256MiB".to_owned()), ..support::options(dir.path()) };
     let server = support::start(options).await;
@@ -17,7 +17,7 @@ async fn short_cuts_of_large_queries_change_no_answer() {
          select i as id, repeat(md5(i::text), 64) as pad from generate_series(1, 50000) i",
         "analyze",
     ] {
-        ask(&client, statement).await.unwrap();
+        query_rows(&client, statement).await.unwrap();
     }
 
     assert_eq!(one(&client, "select min(id), max(late) from big").await, "1|200000");
@@ -29,10 +29,10 @@ async fn short_cuts_of_large_queries_change_no_answer() {
 
     let guarded = "select id from big where not exists (select from zero where zero.x = big.x)
         order by 100 / x, id desc limit 2";
-    assert_eq!(ask(&client, guarded).await.unwrap(), ["199999", "199998"]);
+    assert_eq!(query_rows(&client, guarded).await.unwrap(), ["199999", "199998"]);
 
     let unfit = "select max(length(a.pad || b.pad)) from wide a left join wide b on a.id < b.id";
-    assert!(ask(&client, unfit).await.unwrap_err().starts_with("53200"));
+    assert!(query_rows(&client, unfit).await.unwrap_err().starts_with("53200"));
     drop(client);
     server.shutdown().await.unwrap();
 }
@@ -46,8 +46,8 @@ async fn joins_that_do_not_fit_go_on_with_files() {
     let table =
         "create table wide as select i as id, nullif(i + 100, 200) as next, repeat(md5(i::text), 64) as pad
         from generate_series(1, 60000) i";
-    ask(&client, table).await.unwrap();
-    ask(&client, "analyze").await.unwrap();
+    query_rows(&client, table).await.unwrap();
+    query_rows(&client, "analyze").await.unwrap();
     let joined = |kind: &str| {
         format!(
             "select count(*), count(a.id), count(b.id), count(*) filter (where a.pad = b.pad)
@@ -66,10 +66,10 @@ async fn joins_that_do_not_fit_go_on_with_files() {
     }
     let sorted =
         "select a.id from wide a join wide b on a.next = b.id and a.pad <> b.pad order by b.next desc";
-    let rows = ask(&client, sorted).await.unwrap();
+    let rows = query_rows(&client, sorted).await.unwrap();
     let ids = rows.iter().map(|row| row.parse::<i32>().unwrap());
     assert!(ids.eq((1..=59900).rev().filter(|id| *id != 100)));
-    let plan = ask(&client, &format!("explain analyze {}", joined("inner"))).await.unwrap().join("\n");
+    let plan = query_rows(&client, &format!("explain analyze {}", joined("inner"))).await.unwrap().join("\n");
     assert!(plan.contains("Disk Usage") && plan.contains("rows=59899 loops"), "{plan}");
     drop(client);
     server.shutdown().await.unwrap();

@@ -1,6 +1,6 @@
 //! The access paths that queries take, as EXPLAIN shows them: by work, not by time.
 
-use crate::support::{self, ask};
+use crate::support::{self, query_rows};
 use server::config::Options;
 use server::start::Server;
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ async fn start(dir: &std::path::Path) -> (Server, Client) {
 }
 
 async fn lines(client: &Client, sql: &str) -> String {
-    ask(client, sql).await.unwrap().join(
+    query_rows(client, sql).await.unwrap().join(
         "
 ",
     )
@@ -36,7 +36,7 @@ async fn lists_of_keys_are_looked_up() {
                   insert into pair select g / 100, g % 100, g from generate_series(1, 5000) g";
     client.batch_execute(tables).await.unwrap();
     client.batch_execute("analyze pair").await.unwrap();
-    for (condition, index) in [
+    for (predicate, index) in [
         ("(a, b) in ((1, 2), (3, 4))", "pair_pkey"),
         ("(a = 1 and b = 2) or (b = 4 and a = 3)", "pair_pkey"),
         ("a in (1, 2, 3)", "pair_pkey"),
@@ -46,12 +46,12 @@ async fn lists_of_keys_are_looked_up() {
         ("(c, b) >= (4990, 3)", "pair_c"),
     ] {
         for statement in ["select * from pair", "delete from pair", "update pair set c = 0"] {
-            let plan = plan(&client, &format!("{statement} where {condition}")).await;
+            let plan = plan(&client, &format!("{statement} where {predicate}")).await;
             assert!(
                 plan.contains(&format!("Index Scan using {index} on pair")),
-                "{statement} {condition}: {plan}"
+                "{statement} {predicate}: {plan}"
             );
-            assert!(!plan.contains("Filter"), "{statement} {condition}: {plan}");
+            assert!(!plan.contains("Filter"), "{statement} {predicate}: {plan}");
         }
     }
     drop(client);
@@ -59,7 +59,7 @@ async fn lists_of_keys_are_looked_up() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn aggregates_of_large_tables_read_kept_columns_on_all_threads() {
+async fn aggregates_of_large_tables_read_cached_columns_on_all_threads() {
     let dir = tempfile::tempdir().unwrap();
     let (server, client) = start(dir.path()).await;
     let table = "create table m (id int primary key, g int, f real, d double precision, ok bool);
@@ -103,7 +103,7 @@ async fn system_catalogs_are_joined_by_the_values_of_their_columns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_ends_of_an_index_tell_min_and_max() {
+async fn the_ends_of_an_index_give_min_and_max() {
     let dir = tempfile::tempdir().unwrap();
     let (server, client) = start(dir.path()).await;
     let table =

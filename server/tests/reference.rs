@@ -25,8 +25,8 @@ A test makes this page from the program's help texts (`server/tests/reference.rs
 const METRICS: &str = "\
 # Metrics
 
-`GET /metrics` on the HTTP port answers in Prometheus' text format. Counters start at 0 when the server starts. Metrics of sessions,
-transactions, garbage, sagas, backups and members are on the leader only, and start anew with each lease. Histograms have buckets from
+`GET /metrics` on the HTTP port responds in Prometheus' text format. Counters start at 0 when the server starts. Metrics of sessions,
+transactions, garbage, sagas, backups and members are on the leader only, and restart with each lease. Histograms have buckets from
 0.1 ms to 10 s. [monitoring](../monitoring/README.md) has alert rules and a dashboard.
 
 A test makes this page from the server's answer (`server/tests/reference.rs`).

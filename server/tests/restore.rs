@@ -1,12 +1,12 @@
 //! BACKUP, RESTORE and schedules in SQL (`docs/restore.md`).
 
 mod database;
-mod families;
+mod partition_trees;
 mod schedules;
 mod statements;
 mod table;
 
-use crate::support::{ask, options, start};
+use crate::support::{query_rows, options, start};
 use parking_lot::Mutex;
 use server::start::Server;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ struct Site {
 }
 
 /// A directory for backups.
-struct Shelf(TempDir);
+struct BackupDir(TempDir);
 
 /// A client that keeps its notices.
 struct Session {
@@ -59,14 +59,14 @@ impl Site {
     }
 }
 
-impl Shelf {
-    fn new() -> Shelf {
-        Shelf(tempfile::tempdir().unwrap())
+impl BackupDir {
+    fn new() -> BackupDir {
+        BackupDir(tempfile::tempdir().unwrap())
     }
 }
 
 /// As a literal.
-impl std::fmt::Display for Shelf {
+impl std::fmt::Display for BackupDir {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "'{}'", self.0.path().display())
     }
@@ -75,7 +75,7 @@ impl std::fmt::Display for Shelf {
 impl Session {
     /// The rows, with blanks between them.
     async fn rows(&self, sql: &str) -> String {
-        ask(&self.client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}")).join(" ")
+        query_rows(&self.client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}")).join(" ")
     }
 
     /// Runs statements; their notices, without the one that names the source of every restore.
@@ -92,16 +92,16 @@ impl Session {
 
     /// `error` is how SQLSTATE and message begin.
     async fn rejects(&self, sql: &str, error: &str) {
-        let answer = ask(&self.client, sql).await;
+        let answer = query_rows(&self.client, sql).await;
         assert!(answer.as_ref().is_err_and(|found| found.starts_with(error)), "{sql}: {answer:?}");
     }
 
-    async fn until(&self, condition: &str) {
+    async fn until(&self, predicate: &str) {
         let holds = async {
-            while self.rows(condition).await != "t" {
+            while self.rows(predicate).await != "t" {
                 tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        tokio::time::timeout(Duration::from_secs(120), holds).await.expect(condition);
+        tokio::time::timeout(Duration::from_secs(120), holds).await.expect(predicate);
     }
 }

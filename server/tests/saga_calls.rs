@@ -1,7 +1,7 @@
 //! The HTTP client of sagas against a local HTTPS service: certificates, headers, redirects and limits.
 
 use crate::sagas::becomes;
-use crate::support::{self, ask, one};
+use crate::support::{self, query_rows, one};
 use parking_lot::Mutex;
 use server::config::Options;
 use server::start::Server;
@@ -77,7 +77,7 @@ async fn call(client: &Client, target: &str, path: &str) -> String {
     let saga = format!(
         "CREATE OR REPLACE SAGA one(path text) AS (STEP s DO CALL http_post('{target}', $path) RETRY (max 1))"
     );
-    ask(client, &saga).await.unwrap();
+    query_rows(client, &saga).await.unwrap();
     let id = one(client, &format!("SELECT saga_start('one', row('{path}'))")).await;
     becomes(client, &format!("SELECT ended IS NOT NULL FROM pg_sagas WHERE id = {id}"), "t").await;
     one(client, &format!("SELECT max(error) FROM pg_saga_steps WHERE saga = {id}")).await

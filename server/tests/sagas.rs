@@ -2,7 +2,7 @@
 
 mod privileges;
 
-use crate::support::{self, ask, one};
+use crate::support::{self, query_rows, one};
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
@@ -101,7 +101,7 @@ pub(crate) async fn becomes(client: &Client, sql: &str, wanted: &str) {
         }
         let steps =
             "select name, compensates, state, attempts, error from pg_saga_steps order by saga, began";
-        assert!(Instant::now() < end, "{sql}: {found}\n{:#?}", ask(client, steps).await);
+        assert!(Instant::now() < end, "{sql}: {found}\n{:#?}", query_rows(client, steps).await);
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
@@ -130,7 +130,7 @@ async fn a_call_stays_below_the_configured_url() {
     let dir = tempfile::tempdir().unwrap();
     let (far, url) = FarSide::start().await;
     let (server, client) = start(dir.path(), format!("{url}/shop")).await;
-    ask(&client, "CREATE SAGA visit(path text) AS (STEP s DO CALL http_post('far', $path))").await.unwrap();
+    query_rows(&client, "CREATE SAGA visit(path text) AS (STEP s DO CALL http_post('far', $path))").await.unwrap();
     let leaving = ["..", "/a/../../b", "..?a", "..#a", "%2e%2E/b", ".%252e/b", "..%2fb", "..%5cb", "..;a/b"];
     let staying = ["a..b", "/a/./b", "a?back=/../b", "a%2Fb"];
     for (paths, state) in [(&leaving[..], "compensated"), (&staying[..], "completed")] {
@@ -204,7 +204,7 @@ async fn a_person_helps_a_saga_that_is_stuck() {
     client.batch_execute(&format!("select saga_retry({}, 'mail works again')", sagas[2])).await.unwrap();
     ends(&client, &sagas[2], "completed").await;
     assert_eq!(
-        ask(&client, "select what from done order by 1").await.unwrap(),
+        query_rows(&client, "select what from done order by 1").await.unwrap(),
         ["first 1", "first 3", "last 1", "last 3"]
     );
     let audit = "select string_agg(action || ' ' || reason, ', ' order by at) from pg_saga.audit";
@@ -212,14 +212,14 @@ async fn a_person_helps_a_saga_that_is_stuck() {
         one(&client, audit).await,
         "skip told them myself, abort nobody is there, retry mail works again"
     );
-    let late = ask(&client, &format!("select saga_retry({}, 'again')", sagas[2])).await.unwrap_err();
+    let late = query_rows(&client, &format!("select saga_retry({}, 'again')", sagas[2])).await.unwrap_err();
     assert_eq!(late, format!("55000 saga {} has ended", sagas[2]));
     drop(client);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_call_that_is_on_its_way_when_the_saga_is_aborted_is_undone() {
+async fn a_call_that_is_in_flight_when_the_saga_is_aborted_is_undone() {
     let dir = tempfile::tempdir().unwrap();
     let (far, url) = FarSide::start().await;
     let (server, client) = start(dir.path(), url).await;
@@ -261,7 +261,7 @@ async fn who_has_lost_a_saga_writes_nothing_more() {
     let quick = one(&client, "select saga_start('quick')").await;
     ends(&client, &quick, "completed").await;
     let state = format!("select state from pg_saga_steps where saga = {saga}");
-    assert_eq!(ask(&client, &state).await.unwrap(), ["calling"]);
+    assert_eq!(query_rows(&client, &state).await.unwrap(), ["calling"]);
     drop(client);
     server.shutdown().await.unwrap();
     // The next start frees what belonged to others.
@@ -340,13 +340,13 @@ async fn sagas_outlive_kill_9() {
         (process, client) = start_process(dir.path(), port, &url).await;
     }
     becomes(&client, "select count(*) from pg_sagas where state in ('running', 'compensating')", "0").await;
-    let states = ask(&client, "select state, count(*) from pg_sagas group by 1 order by 1").await.unwrap();
+    let states = query_rows(&client, "select state, count(*) from pg_sagas group by 1 order by 1").await.unwrap();
     assert_eq!(states, [format!("compensated|{}", SAGAS / 3), format!("completed|{}", SAGAS - SAGAS / 3)]);
     let entries = "select what, count(*), count(distinct saga) from entry group by 1 order by 1";
     let (all, third) = (SAGAS, SAGAS / 3);
     let rest = all - third;
     assert_eq!(
-        ask(&client, entries).await.unwrap(),
+        query_rows(&client, entries).await.unwrap(),
         [format!("give|{rest}|{rest}"), format!("take|{all}|{all}"), format!("untake|{third}|{third}")]
     );
     // Whatever was said twice had the same key.

@@ -202,7 +202,7 @@ async fn nothing_else_changes_a_table_whose_column_does() {
 
 /// A row's referencing rows are looked for in the table as long as the index for that has not all of them.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_index_that_is_being_built_answers_no_foreign_key() {
+async fn an_index_that_is_being_built_serves_no_foreign_key() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;

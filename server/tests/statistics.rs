@@ -1,7 +1,7 @@
 //! The counters of statements and databases, where a test needs a server to itself or the protocol's own messages. Behaviour
 //! shared with PostgreSQL is in the suites `extensions/pg_stat_statements.slt` and `catalog/counters.slt`.
 
-use crate::support::{self, ask, one};
+use crate::support::{self, query_rows, one};
 use bytes::Bytes;
 use futures::{SinkExt, TryStreamExt};
 use server::config::Options;
@@ -25,7 +25,7 @@ async fn start() -> (Server, Client, TempDir) {
 async fn counted(client: &Client, columns: &str, pattern: &str) -> Vec<String> {
     let query =
         format!("select {columns} from pg_stat_statements where query like '{pattern}' order by query");
-    ask(client, &query).await.unwrap()
+    query_rows(client, &query).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -38,7 +38,7 @@ async fn no_call_of_many_sessions_and_protocols_is_lost() {
             let prepared = session.prepare("select v from t where id = $1").await.unwrap();
             for id in 1..=200 {
                 session.query(&prepared, &[&id]).await.unwrap();
-                ask(&session, &format!("select v from t where id = {id}")).await.unwrap();
+                query_rows(&session, &format!("select v from t where id = {id}")).await.unwrap();
             }
         }));
     }
@@ -80,7 +80,7 @@ async fn copy_counts_for_its_statement_and_its_table() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_table_that_is_read_in_pieces_is_scanned_once() {
+async fn a_table_that_is_read_in_morsels_is_scanned_once() {
     let (server, client, _dir) = start().await;
     client.batch_execute("insert into t select g, g from generate_series(101, 70000) g").await.unwrap();
     client.batch_execute("analyze t; set phantom.executor = relational").await.unwrap();
@@ -97,9 +97,9 @@ async fn seldom_statements_make_room_and_texts_are_bounded() {
     client.batch_execute("set pg_stat_statements.max = 100").await.unwrap();
     client.batch_execute(&"select 1 as often;".repeat(5)).await.unwrap();
     for number in 0..300 {
-        ask(&client, &format!("select 1 as seldom_{number}")).await.unwrap();
+        query_rows(&client, &format!("select 1 as seldom_{number}")).await.unwrap();
     }
-    ask(&client, &format!("select {}1", "1, ".repeat(1000))).await.unwrap();
+    query_rows(&client, &format!("select {}1", "1, ".repeat(1000))).await.unwrap();
     let all = "select count(*) between 95 and 100, max(length(query)), max(dealloc) > 0
                from pg_stat_statements, pg_stat_statements_info";
     assert_eq!(one(&client, all).await, "t|4096|t");
@@ -137,7 +137,7 @@ async fn a_database_counts_transactions_sessions_and_rows() {
         .unwrap();
     ann.batch_execute("begin; update t set v = 0 where id = 1").await.unwrap();
     bob.batch_execute("begin; update t set v = 0 where id = 2").await.unwrap();
-    let both = tokio::join!(ask(&ann, "delete from t where id = 2"), ask(&bob, "delete from t where id = 1"));
+    let both = tokio::join!(query_rows(&ann, "delete from t where id = 2"), query_rows(&bob, "delete from t where id = 1"));
     assert!(both.0.is_err() != both.1.is_err(), "{both:?}");
     for session in [&ann, &bob] {
         session.batch_execute("commit").await.unwrap();

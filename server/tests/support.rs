@@ -36,7 +36,7 @@ pub(crate) async fn connect_to(server: &Server, database: &str) -> Client {
 }
 
 /// The rows of the result, columns with bars in between; an error as `CODE message`.
-pub(crate) async fn ask(client: &Client, sql: &str) -> Result<Vec<String>, String> {
+pub(crate) async fn query_rows(client: &Client, sql: &str) -> Result<Vec<String>, String> {
     let messages = client.simple_query(sql).await.map_err(|error| {
         let error = error.as_db_error().expect("the server answers");
         format!("{} {}", error.code().code(), error.message())
@@ -53,7 +53,7 @@ pub(crate) async fn ask(client: &Client, sql: &str) -> Result<Vec<String>, Strin
 
 /// The last row of the result.
 pub(crate) async fn one(client: &Client, sql: &str) -> String {
-    ask(client, sql).await.unwrap().pop().unwrap()
+    query_rows(client, sql).await.unwrap().pop().unwrap()
 }
 
 /// The response to `GET /metrics`.

@@ -1,6 +1,6 @@
 //! The file of `--hba-file`: as the rules in effect, which are all of its lines or none, and as `pg_hba_file_rules`.
 
-use super::rule::{ClientCert, Kind, Name, Rule};
+use super::rule::{ClientCert, ConnectionType, Name, Rule};
 use super::{fields, parse};
 use sql::shared::{RuleFields, RuleRow};
 use sql::{SqlError, SqlState};
@@ -59,7 +59,7 @@ fn lines(text: &str, client_ca: Option<&Path>) -> Vec<Line> {
 
 fn shown(rule: Rule) -> RuleFields {
     let texts = |names: Vec<Name>| names.into_iter().map(|name| name.text).collect();
-    let all = (rule.kind != Kind::Local).then(|| "all".to_owned());
+    let all = (rule.kind != ConnectionType::Local).then(|| "all".to_owned());
     RuleFields {
         kind: rule.kind.name(),
         databases: texts(rule.databases),
@@ -74,15 +74,15 @@ fn shown(rule: Rule) -> RuleFields {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::access::{Asker, Way, candidates};
+    use crate::access::{ClientIdentity, Transport, candidates};
     use std::net::IpAddr;
 
     /// The line that decides, for a member of `staff`.
-    fn decides(text: &str, way: Way, database: &str, role: &str) -> Option<i32> {
+    fn decides(text: &str, transport: Transport, database: &str, role: &str) -> Option<i32> {
         let rules: Vec<_> = lines(text, None).into_iter().map(|(_, rule)| rule.unwrap()).collect();
-        let asker = Asker { way, database, role };
-        let fits = |rule: &Rule| rule.fits(asker, |group| group == "staff");
-        candidates(&rules, asker).into_iter().find(fits).map(|rule| rule.line)
+        let identity = ClientIdentity { transport, database, role };
+        let fits = |rule: &Rule| rule.fits(identity, |group| group == "staff");
+        candidates(&rules, identity).into_iter().find(fits).map(|rule| rule.line)
     }
 
     #[test]
@@ -99,7 +99,7 @@ mod tests {
             ("::ffff:10.0.0.0/104", "10.9.9.9", "11.0.0.0"),
         ] {
             let text = format!("host all all {network} trust");
-            let from = |address: &str| decides(&text, Way::Plain(address.parse().unwrap()), "a", "b");
+            let from = |address: &str| decides(&text, Transport::Plain(address.parse().unwrap()), "a", "b");
             assert_eq!((from(inside), from(outside)), (Some(1), None), "{network}");
         }
     }
@@ -111,7 +111,7 @@ mod tests {
             local sameuser all trust\nlocal samerole all trust\nlocal shop, bank +staff trust";
         let ip = IpAddr::from([192, 0, 2, 1]);
         assert_eq!(
-            [Way::Tls(ip), Way::Plain(ip)].map(|way| decides(text, way, "a", "b")),
+            [Transport::Tls(ip), Transport::Plain(ip)].map(|transport| decides(text, transport, "a", "b")),
             [Some(1), Some(2)]
         );
         for (database, role, line) in [
@@ -125,7 +125,7 @@ mod tests {
             ("bank", "ann", Some(9)),
             ("Bank", "ann", None),
         ] {
-            assert_eq!(decides(text, Way::Local, database, role), line, "{role} to {database}");
+            assert_eq!(decides(text, Transport::Local, database, role), line, "{role} to {database}");
         }
     }
 

@@ -1,7 +1,7 @@
 //! The fields of a line as a rule. Errors are worded as PostgreSQL 15's; what it knows and this server does not is one too.
 
 use super::fields::{Field, Word};
-use super::rule::{ClientCert, Kind, Meaning, Method, Name, Network, Rule};
+use super::rule::{ClientCert, ConnectionType, Meaning, Method, Name, Network, Rule};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::vec::IntoIter;
 
@@ -15,7 +15,7 @@ pub(super) fn rule(line: i32, fields: Vec<Field>) -> Result<Rule, String> {
     let kind = kind(&single(next(&mut fields, "connection type")?, "connection type")?)?;
     let databases = names(next(&mut fields, "database specification")?, database)?;
     let roles = names(next(&mut fields, "role specification")?, role)?;
-    let network = if kind == Kind::Local { None } else { network(&mut fields)? };
+    let network = if kind == ConnectionType::Local { None } else { network(&mut fields)? };
     let method = method(&single(next(&mut fields, "authentication method")?, "authentication type")?, kind)?;
     let mut client_cert = (method == Method::Cert).then_some(ClientCert::VerifyFull);
     for word in fields.flatten() {
@@ -33,8 +33,8 @@ fn single(field: Field, what: &str) -> Result<String, String> {
     Ok(word.text)
 }
 
-fn kind(text: &str) -> Result<Kind, String> {
-    Kind::ALL.into_iter().find(|kind| kind.name() == text).ok_or_else(|| match text {
+fn kind(text: &str) -> Result<ConnectionType, String> {
+    ConnectionType::ALL.into_iter().find(|kind| kind.name() == text).ok_or_else(|| match text {
         "hostgssenc" | "hostnogssenc" => format!("connection type \"{text}\" is not supported"),
         _ => format!("invalid connection type \"{text}\""),
     })
@@ -105,16 +105,16 @@ fn mask_of(address: IpAddr, bits: &str) -> Option<IpAddr> {
     })
 }
 
-fn method(text: &str, kind: Kind) -> Result<Method, String> {
+fn method(text: &str, kind: ConnectionType) -> Result<Method, String> {
     match Method::ALL.into_iter().find(|method| method.name() == text) {
-        Some(Method::Peer) if kind != Kind::Local => {
+        Some(Method::Peer) if kind != ConnectionType::Local => {
             Err("peer authentication is only supported on local sockets".to_owned())
         }
-        Some(Method::Cert) if kind != Kind::HostSsl => {
+        Some(Method::Cert) if kind != ConnectionType::HostSsl => {
             Err("cert authentication is only supported on hostssl connections".to_owned())
         }
         Some(method) => Ok(method),
-        None if text == "ident" && kind == Kind::Local => Ok(Method::Peer),
+        None if text == "ident" && kind == ConnectionType::Local => Ok(Method::Peer),
         None if OTHER_METHODS.contains(&text) => {
             Err(format!("invalid authentication method \"{text}\": not supported by this build"))
         }
@@ -122,10 +122,10 @@ fn method(text: &str, kind: Kind) -> Result<Method, String> {
     }
 }
 
-fn option(text: &str, kind: Kind, method: Method) -> Result<ClientCert, String> {
+fn option(text: &str, kind: ConnectionType, method: Method) -> Result<ClientCert, String> {
     match text.split_once('=') {
         None => Err(format!("authentication option not in name=value format: {text}")),
-        Some(("clientcert", _)) if kind != Kind::HostSsl => {
+        Some(("clientcert", _)) if kind != ConnectionType::HostSsl => {
             Err("clientcert can only be configured for \"hostssl\" rows".to_owned())
         }
         Some(("clientcert", "verify-full")) => Ok(ClientCert::VerifyFull),

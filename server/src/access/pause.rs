@@ -28,16 +28,16 @@ const MAX_WAITING_OF_ONE: usize = MAX_WAITING / 4;
 
 /// Where passwords come from.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) enum Source {
+pub(crate) enum LoginSource {
     Network(IpAddr),
     /// The Unix socket, by the id of the system's user.
     Local(Option<u32>),
 }
 
-impl Source {
+impl LoginSource {
     /// Whoever has one address of IPv6 has all of its /64.
-    pub(crate) fn of(address: IpAddr) -> Source {
-        Source::Network(match address.to_canonical() {
+    pub(crate) fn of(address: IpAddr) -> LoginSource {
+        LoginSource::Network(match address.to_canonical() {
             IpAddr::V6(address) => Ipv6Addr::from_bits(address.to_bits() >> 64 << 64).into(),
             address => address,
         })
@@ -45,19 +45,19 @@ impl Source {
 }
 
 /// Too many wait already: the password was not looked at.
-pub(crate) struct Crowded;
+pub(crate) struct TooManyWaiters;
 
 #[derive(Default)]
 pub(crate) struct Pauses {
-    state: Mutex<State>,
+    state: Mutex<ThrottleState>,
     /// Names are kept as hashes: a client chooses how long they are.
     names: RandomState,
 }
 
 #[derive(Default)]
-struct State {
-    failures: HashMap<Source, Vec<Failures>>,
-    waiting: Vec<Source>,
+struct ThrottleState {
+    failures: HashMap<LoginSource, Vec<Failures>>,
+    waiting: Vec<LoginSource>,
 }
 
 struct Failures {
@@ -68,22 +68,22 @@ struct Failures {
 }
 
 /// A client's place among those that wait, until dropped.
-struct Waiting<'p>(&'p Pauses, &'p Source);
+struct Waiting<'p>(&'p Pauses, &'p LoginSource);
 
 impl Pauses {
     /// Runs `check` when it is the client's turn, and counts what `is_wrong`. It runs under a lock: no other check comes between.
     pub(crate) async fn in_turn<T>(
         &self,
-        source: &Source,
+        source: &LoginSource,
         role: &str,
         check: impl FnOnce() -> T,
         is_wrong: impl FnOnce(&T) -> bool,
-    ) -> Result<T, Crowded> {
+    ) -> Result<T, TooManyWaiters> {
         let (role, mut place) = (self.names.hash_one(role), None);
         loop {
-            let turn = {
+            let slot = {
                 let (mut state, now) = (self.state.lock(), Instant::now());
-                let Some(turn) = state.turn(source, role).filter(|turn| now < *turn) else {
+                let Some(slot) = state.slot(source, role).filter(|slot| now < *slot) else {
                     let outcome = check();
                     if is_wrong(&outcome) {
                         state.count(source, role, now);
@@ -93,17 +93,17 @@ impl Pauses {
                 if place.is_none() {
                     state.wait(source)?;
                 }
-                turn
+                slot
             };
             place.get_or_insert_with(|| Waiting(self, source));
-            tokio::time::sleep_until(turn.into()).await;
+            tokio::time::sleep_until(slot.into()).await;
         }
     }
 }
 
-impl State {
+impl ThrottleState {
     /// When the next password may be looked at, if there were wrong ones.
-    fn turn(&self, source: &Source, role: u64) -> Option<Instant> {
+    fn slot(&self, source: &LoginSource, role: u64) -> Option<Instant> {
         let all = self.failures.get(source)?;
         let of = |role| all.iter().find(|failures| failures.role == role);
         let failures = of(Some(role)).or_else(|| of(None))?;
@@ -111,7 +111,7 @@ impl State {
         Some(failures.last + FIRST.saturating_mul(2_u32.saturating_pow(doublings)).min(MAX_PAUSE))
     }
 
-    fn count(&mut self, source: &Source, role: u64, now: Instant) {
+    fn count(&mut self, source: &LoginSource, role: u64, now: Instant) {
         if self.failures.len() >= MAX_SOURCES && !self.failures.contains_key(source) {
             let oldest = self.failures.iter().min_by_key(|(_, all)| all.iter().map(|it| it.last).max());
             if let Some(oldest) = oldest.map(|(source, _)| source.clone()) {
@@ -128,10 +128,10 @@ impl State {
         }
     }
 
-    fn wait(&mut self, source: &Source) -> Result<(), Crowded> {
+    fn wait(&mut self, source: &LoginSource) -> Result<(), TooManyWaiters> {
         let own = self.waiting.iter().filter(|other| *other == source).count();
         if self.waiting.len() >= MAX_WAITING || own >= MAX_WAITING_OF_ONE {
-            return Err(Crowded);
+            return Err(TooManyWaiters);
         }
         self.waiting.push(source.clone());
         Ok(())
@@ -152,25 +152,25 @@ mod tests {
     use super::*;
     use futures::FutureExt;
 
-    fn source(number: usize) -> Source {
-        Source::of(std::net::Ipv4Addr::from_bits(number as u32).into())
+    fn source(number: usize) -> LoginSource {
+        LoginSource::of(std::net::Ipv4Addr::from_bits(number as u32).into())
     }
 
     #[test]
     fn the_pause_grows_for_one_source_and_role_and_is_forgotten() {
-        let (mut state, now) = (State::default(), Instant::now());
+        let (mut state, now) = (ThrottleState::default(), Instant::now());
         let mut fail = || {
             state.count(&source(1), 7, now);
-            state.turn(&source(1), 7).map_or(0, |turn| (turn - now).as_millis())
+            state.slot(&source(1), 7).map_or(0, |slot| (slot - now).as_millis())
         };
         let pauses: Vec<_> = (0..100).map(|_| fail()).collect();
         assert_eq!(pauses[..12], [0, 0, 0, 0, 250, 500, 1000, 2000, 4000, 8000, 16000, 16000]);
         assert_eq!(pauses[99], 16000);
-        assert_eq!([state.turn(&source(2), 7), state.turn(&source(1), 8)], [None, None]);
+        assert_eq!([state.slot(&source(2), 7), state.slot(&source(1), 8)], [None, None]);
         state.count(&source(1), 7, now + FORGOTTEN);
-        assert_eq!(state.turn(&source(1), 7), None);
+        assert_eq!(state.slot(&source(1), 7), None);
 
-        let of = |address: &str| Source::of(address.parse().unwrap());
+        let of = |address: &str| LoginSource::of(address.parse().unwrap());
         assert_eq!(of("2001:db8::1"), of("2001:db8::ffff:2"));
         assert_ne!(of("2001:db8::1"), of("2001:db8:0:1::1"));
         assert_eq!(of("::ffff:192.0.2.1"), of("192.0.2.1"));
@@ -178,12 +178,12 @@ mod tests {
 
     #[test]
     fn many_names_and_sources_take_bounded_room_and_names_push_nothing_out() {
-        let (mut state, now) = (State::default(), Instant::now());
+        let (mut state, now) = (ThrottleState::default(), Instant::now());
         (0..=FREE).for_each(|_| state.count(&source(0), 0, now));
         (1..1000).for_each(|role| state.count(&source(0), role, now));
         assert_eq!(state.failures[&source(0)].len(), MAX_ROLES + 1);
-        assert_eq!(state.turn(&source(0), 0), Some(now + FIRST));
-        assert_eq!(state.turn(&source(0), 5000), Some(now + MAX_PAUSE));
+        assert_eq!(state.slot(&source(0), 0), Some(now + FIRST));
+        assert_eq!(state.slot(&source(0), 5000), Some(now + MAX_PAUSE));
         (1..=MAX_SOURCES).for_each(|number| state.count(&source(number), 0, now + FIRST));
         assert_eq!(state.failures.len(), MAX_SOURCES);
         assert!(!state.failures.contains_key(&source(0)));

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 pub(crate) struct Rule {
     /// Where it begins in its file.
     pub(crate) line: i32,
-    pub(super) kind: Kind,
+    pub(super) kind: ConnectionType,
     pub(super) databases: Vec<Name>,
     pub(super) roles: Vec<Name>,
     /// `None`: all addresses, or the Unix socket.
@@ -17,7 +17,7 @@ pub(crate) struct Rule {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Kind {
+pub(super) enum ConnectionType {
     Local,
     Host,
     HostSsl,
@@ -72,7 +72,7 @@ pub(crate) enum ClientCert {
 
 /// How a client has come.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Way {
+pub(crate) enum Transport {
     Local,
     Plain(IpAddr),
     Tls(IpAddr),
@@ -80,18 +80,18 @@ pub(crate) enum Way {
 
 /// A client, by the names that it gives.
 #[derive(Clone, Copy)]
-pub(crate) struct Asker<'a> {
-    pub(crate) way: Way,
+pub(crate) struct ClientIdentity<'a> {
+    pub(crate) transport: Transport,
     pub(crate) database: &'a str,
     pub(crate) role: &'a str,
 }
 
 /// The rules of which the first that fits is the client's, whichever roles it turns out to be a member of.
-pub(crate) fn candidates(rules: &[Rule], asker: Asker<'_>) -> Vec<Rule> {
+pub(crate) fn candidates(rules: &[Rule], identity: ClientIdentity<'_>) -> Vec<Rule> {
     let mut found = Vec::new();
-    for rule in rules.iter().filter(|rule| rule.fits(asker, |_| true)) {
+    for rule in rules.iter().filter(|rule| rule.fits(identity, |_| true)) {
         found.push(rule.clone());
-        if rule.fits(asker, |_| false) {
+        if rule.fits(identity, |_| false) {
             break;
         }
     }
@@ -99,25 +99,25 @@ pub(crate) fn candidates(rules: &[Rule], asker: Asker<'_>) -> Vec<Rule> {
 }
 
 impl Rule {
-    pub(crate) fn fits(&self, asker: Asker<'_>, is_member_of: impl Fn(&str) -> bool) -> bool {
+    pub(crate) fn fits(&self, identity: ClientIdentity<'_>, is_member_of: impl Fn(&str) -> bool) -> bool {
         let has = |names: &[Name], given: &str| {
             names.iter().any(|name| match name.means {
                 Meaning::Itself => name.text == given,
                 Meaning::All => true,
-                Meaning::SameUser => asker.database == asker.role,
-                Meaning::SameRole => is_member_of(asker.database),
+                Meaning::SameUser => identity.database == identity.role,
+                Meaning::SameRole => is_member_of(identity.database),
                 Meaning::Members => name.text.strip_prefix('+').is_some_and(&is_member_of),
                 Meaning::Replication => false,
             })
         };
-        self.is_for(asker.way) && has(&self.databases, asker.database) && has(&self.roles, asker.role)
+        self.is_for(identity.transport) && has(&self.databases, identity.database) && has(&self.roles, identity.role)
     }
 
-    fn is_for(&self, way: Way) -> bool {
-        match (self.kind, way) {
-            (Kind::Local, Way::Local) => true,
-            (Kind::Host | Kind::HostNoSsl, Way::Plain(address))
-            | (Kind::Host | Kind::HostSsl, Way::Tls(address)) => {
+    fn is_for(&self, transport: Transport) -> bool {
+        match (self.kind, transport) {
+            (ConnectionType::Local, Transport::Local) => true,
+            (ConnectionType::Host | ConnectionType::HostNoSsl, Transport::Plain(address))
+            | (ConnectionType::Host | ConnectionType::HostSsl, Transport::Tls(address)) => {
                 self.network.is_none_or(|network| network.contains(address))
             }
             _ => false,
@@ -141,15 +141,15 @@ impl Network {
     }
 }
 
-impl Kind {
-    pub(super) const ALL: [Kind; 4] = [Kind::Local, Kind::Host, Kind::HostSsl, Kind::HostNoSsl];
+impl ConnectionType {
+    pub(super) const ALL: [ConnectionType; 4] = [ConnectionType::Local, ConnectionType::Host, ConnectionType::HostSsl, ConnectionType::HostNoSsl];
 
     pub(super) fn name(self) -> &'static str {
         match self {
-            Kind::Local => "local",
-            Kind::Host => "host",
-            Kind::HostSsl => "hostssl",
-            Kind::HostNoSsl => "hostnossl",
+            ConnectionType::Local => "local",
+            ConnectionType::Host => "host",
+            ConnectionType::HostSsl => "hostssl",
+            ConnectionType::HostNoSsl => "hostnossl",
         }
     }
 }

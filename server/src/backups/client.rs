@@ -16,18 +16,18 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 pub(super) async fn create(create: CreateBackup) -> Result<(), StartError> {
-    let mut login: Config = create.url.parse().map_err(|error| failed(format!("--url: {}", told(&error))))?;
+    let mut login: Config = create.url.parse().map_err(|error| failed(format!("--url: {}", describe(&error))))?;
     if let Some(password) = std::env::var_os("PGPASSWORD").filter(|_| login.get_password().is_none()) {
         login.password(password.as_encoded_bytes());
     }
     let client = connect(login, create.server_cert.as_deref()).await;
-    let client = client.map_err(|error| failed(format!("cannot connect: {}", told(&*error))))?;
+    let client = client.map_err(|error| failed(format!("cannot connect: {}", describe(&*error))))?;
     // When the process ends the connection does, and the server gives the backup up.
     client
         .batch_execute("SET client_connection_check_interval = '1s'")
         .await
-        .map_err(|error| failed(told(&error)))?;
-    for message in client.simple_query(&statement(&create)).await.map_err(|error| failed(told(&error)))? {
+        .map_err(|error| failed(describe(&error)))?;
+    for message in client.simple_query(&statement(&create)).await.map_err(|error| failed(describe(&error)))? {
         if let SimpleQueryMessage::Row(row) = message {
             let field = |name| row.try_get(name).ok().flatten().unwrap_or_default();
             let bytes = size(field("bytes").parse().map_err(failed)?);
@@ -87,6 +87,6 @@ async fn encrypted(
 }
 
 /// The driver's own words say little without their cause.
-fn told(error: &(dyn Error + 'static)) -> String {
+fn describe(error: &(dyn Error + 'static)) -> String {
     error.source().map_or_else(|| error.to_string(), ToString::to_string)
 }

@@ -2,7 +2,7 @@
 
 use super::{StoredFeatures, client, dropped_spans};
 use crate::cli::{BackupCommand, BackupPlace};
-use crate::operate::{columns, json};
+use crate::admin::{columns, json};
 use crate::start::{StartError, failed, print};
 use backup::{Contents, Manifest, RepositoryConfig, Repository, Work, time};
 use cluster::{Env, SystemEnv};
@@ -22,14 +22,14 @@ pub async fn run(command: BackupCommand) -> Result<(), StartError> {
                 backup::verify(work, repository, &dropped_spans(), &std::env::temp_dir())
             };
             let backup::Verified { backups, files, entries, faults } = with(place, verify).await?;
-            let told: Vec<String> = faults.iter().map(ToString::to_string).collect();
+            let descriptions: Vec<String> = faults.iter().map(ToString::to_string).collect();
             print(&match as_json {
                 true => json(
-                    &serde_json::json!({ "backups": backups, "files": files, "entries": entries, "faults": told }),
+                    &serde_json::json!({ "backups": backups, "files": files, "entries": entries, "faults": descriptions }),
                 )?,
                 false => format!(
                     "backups {backups}, files {files}, rows and index entries {entries}, faults {}\n",
-                    told.len()
+                    descriptions.len()
                 ),
             });
             all_of(&faults)

@@ -54,7 +54,7 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
         let entries = loop {
             clear(&dir)?;
             let snapshot = restore.open(work, &dropped_spans(), &dir)?;
-            print(&format!("Restoring {}\n", told(restore.plan())));
+            print(&format!("Restoring {}\n", describe(restore.plan())));
             match load(work, &restore, &snapshot, &dir) {
                 Ok(entries) => break entries,
                 Err(error) => restore.fall_back(error)?,
@@ -87,7 +87,7 @@ fn parse_timestamp(text: &str) -> Result<Ts, StartError> {
 }
 
 /// The point in time, the backups and their cluster.
-pub(super) fn told(plan: &Plan) -> String {
+pub(super) fn describe(plan: &Plan) -> String {
     let backups: Vec<_> =
         plan.backups.iter().map(|backup| format!("{} ({})", backup.id, size(backup.bytes()))).collect();
     let cluster = plan.cluster().map(|id| format!(" of cluster {id}")).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! The backups of one point in time, as RESTORE reads them.
 
-use super::restore::told;
+use super::restore::describe;
 use super::{dropped_spans, sql_error};
 use backup::{ClusterId, Restore, Work};
 use futures::FutureExt;
@@ -78,7 +78,7 @@ impl BackupImage for Opened {
     fn notices(&self) -> Vec<Notice> {
         let OpenedState { restore, this_cluster, .. } = &*self.0.lock();
         let mut source =
-            SqlError::new(SqlState::SUCCESSFUL_COMPLETION, format!("restoring {}", told(restore.plan())));
+            SqlError::new(SqlState::SUCCESSFUL_COMPLETION, format!("restoring {}", describe(restore.plan())));
         if restore.plan().cluster().is_some_and(|cluster| Some(cluster) != *this_cluster) {
             source = source.with_detail("Another cluster took this backup.");
         }

@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn what_cannot_work_is_rejected_by_name() {
-        for (file, told) in [
+        for (file, reported) in [
             ("locality = 'zone=a'", "locality is for a node of a cluster"),
             ("rpc-addr = '0.0.0.0:7432'", "advertise-addr has to say"),
             ("join = 'a:b'", "join: \"a:b\" is not an address"),
@@ -159,7 +159,7 @@ mod tests {
             ("rpc-addr = '0.0.0.0:1'\nadvertise-addr = 'a'\ninsecure = true", "but rpc-addr is 0.0.0.0:1"),
         ] {
             let error = of(file).unwrap_err();
-            assert!(error.contains(told), "{error}");
+            assert!(error.contains(reported), "{error}");
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::shopper;
 use crate::config::{Authentication, Config, Options};
-use crate::operate::table;
+use crate::admin::table;
 use crate::start::{Server, StartError, failed, print, reachable};
 use cluster::net::Operator;
 use std::net::{SocketAddr, TcpListener};
@@ -15,7 +15,7 @@ use tokio::sync::mpsc;
 
 /// Until all nodes have joined and caught up.
 const FORMING: Duration = Duration::from_secs(60);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const RPC_PORT: u16 = 7432;
 
 /// One node of the demo.
@@ -138,7 +138,7 @@ impl Demo {
                         log.lines().last().unwrap_or_default()
                     )));
                 }
-                tokio::time::sleep(LOOK_EVERY).await;
+                tokio::time::sleep(CHECK_INTERVAL).await;
             }
         }
         Ok(())
@@ -200,7 +200,7 @@ impl Demo {
     }
 
     async fn nodes(&self) -> String {
-        self.status().await.map_or_else(|| "no node answers\n".to_owned(), |nodes| table(&nodes))
+        self.status().await.map_or_else(|| "no node responds\n".to_owned(), |nodes| table(&nodes))
     }
 
     fn status_block(&self, password: Option<&str>, data: &str) -> String {

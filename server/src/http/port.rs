@@ -27,13 +27,13 @@ impl Port {
 }
 
 impl axum::serve::Listener for Port {
-    type Io = Guest;
+    type Io = HttpConnection;
     type Addr = SocketAddr;
 
-    async fn accept(&mut self) -> (Guest, SocketAddr) {
+    async fn accept(&mut self) -> (HttpConnection, SocketAddr) {
         loop {
             match self.listener.accept().await {
-                Ok((socket, peer)) => return (Guest { socket, pass: self.connection_limit.enter() }, peer),
+                Ok((socket, peer)) => return (HttpConnection { socket, pass: self.connection_limit.enter() }, peer),
                 Err(error) => {
                     tracing::warn!(%error, "accept failed");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -48,12 +48,12 @@ impl axum::serve::Listener for Port {
 }
 
 /// A connection; it reads as closed when its place is needed.
-pub(crate) struct Guest {
+pub(crate) struct HttpConnection {
     socket: TcpStream,
     pass: ConnectionPermit,
 }
 
-impl AsyncRead for Guest {
+impl AsyncRead for HttpConnection {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -66,7 +66,7 @@ impl AsyncRead for Guest {
     }
 }
 
-impl AsyncWrite for Guest {
+impl AsyncWrite for HttpConnection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.socket).poll_write(cx, buf)
     }

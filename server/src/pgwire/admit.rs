@@ -3,10 +3,10 @@
 use super::auth::{self, Rejection};
 use super::listener::Shared;
 use super::startup::Startup;
-use crate::access::{ClientCert, Method, Way};
+use crate::access::{ClientCert, Method, Transport};
 use crate::config::Authentication;
 use crate::proxy::tunnel::Origin;
-use crate::proxy::visit::Visitor;
+use crate::proxy::client_connection::ClientConnection;
 use crate::role::Leading;
 use sql::session::run::{self, Login};
 use sql::{SqlError, SqlState};
@@ -14,7 +14,7 @@ use std::io;
 
 /// What a client has to show.
 #[derive(Clone, Copy)]
-struct Demand {
+struct AuthRequirement {
     method: Method,
     client_cert: Option<ClientCert>,
     /// Of the rule, if there is one.
@@ -23,18 +23,18 @@ struct Demand {
 
 /// The role and database of a client and how it has proved to be that role, or why it may not come in.
 pub(super) async fn admit(
-    visitor: &mut Visitor,
+    client_conn: &mut ClientConnection,
     shared: &Shared,
     leading: &Leading,
     startup: &Startup,
 ) -> io::Result<Result<(Login, Method), Rejection>> {
     let found = run::login(&leading.sql, &startup.database, &startup.user)
-        .and_then(|login| Ok((demand(&visitor.arrival.origin, shared, startup, &login)?, login)));
+        .and_then(|login| Ok((demand(&client_conn.handshake.origin, shared, startup, &login)?, login)));
     let (demand, login) = match found {
         Ok(found) => found,
         Err(error) => return Ok(Err(error.into())),
     };
-    if let Err(rejection) = prove(visitor, shared, leading, startup, &login, demand).await? {
+    if let Err(rejection) = prove(client_conn, shared, leading, startup, &login, demand).await? {
         return Ok(Err(Rejection { rule: demand.line, ..rejection }));
     }
     Ok(login
@@ -43,28 +43,28 @@ pub(super) async fn admit(
         .map_err(Rejection::from))
 }
 
-fn demand(origin: &Origin, shared: &Shared, startup: &Startup, login: &Login) -> Result<Demand, SqlError> {
+fn demand(origin: &Origin, shared: &Shared, startup: &Startup, login: &Login) -> Result<AuthRequirement, SqlError> {
     let Some(rules) = &origin.rules else {
-        return without_rules(origin.way(), shared).map(|method| Demand {
+        return without_rules(origin.transport(), shared).map(|method| AuthRequirement {
             method,
             client_cert: None,
             line: None,
         });
     };
     let is_member_of = |role: &str| login.groups.iter().any(|group| group == role);
-    match rules.iter().find(|rule| rule.fits(origin.asker(startup), is_member_of)) {
+    match rules.iter().find(|rule| rule.fits(origin.identity(startup), is_member_of)) {
         Some(rule) => {
-            Ok(Demand { method: rule.method, client_cert: rule.client_cert, line: Some(rule.line) })
+            Ok(AuthRequirement { method: rule.method, client_cert: rule.client_cert, line: Some(rule.line) })
         }
         None => Err(not_authorized(format!("no pg_hba.conf entry for {}", described(origin, startup)))),
     }
 }
 
 /// Passwords and data leave the machine only encrypted.
-fn without_rules(way: Way, shared: &Shared) -> Result<Method, SqlError> {
-    match (shared.role.config.authentication, way) {
+fn without_rules(transport: Transport, shared: &Shared) -> Result<Method, SqlError> {
+    match (shared.role.config.authentication, transport) {
         (Authentication::Trust, _) => Ok(Method::Trust),
-        (Authentication::Password, Way::Plain(address)) if !address.is_loopback() => {
+        (Authentication::Password, Transport::Plain(address)) if !address.is_loopback() => {
             Err(not_authorized(format!("connections from {address} must use TLS"))
                 .with_hint("Connect with sslmode=require or stronger."))
         }
@@ -73,14 +73,14 @@ fn without_rules(way: Way, shared: &Shared) -> Result<Method, SqlError> {
 }
 
 async fn prove(
-    visitor: &mut Visitor,
+    client_conn: &mut ClientConnection,
     shared: &Shared,
     leading: &Leading,
     startup: &Startup,
     login: &Login,
-    Demand { method, client_cert, .. }: Demand,
+    AuthRequirement { method, client_cert, .. }: AuthRequirement,
 ) -> io::Result<Result<(), Rejection>> {
-    let (origin, user) = (&visitor.arrival.origin, &startup.user);
+    let (origin, user) = (&client_conn.handshake.origin, &startup.user);
     if client_cert.is_some() && origin.client_name.is_none() {
         return Ok(Err(not_authorized("connection requires a valid client certificate".to_owned()).into()));
     }
@@ -88,14 +88,14 @@ async fn prove(
     let proved = match method {
         Method::Trust | Method::Cert => Ok(()),
         Method::Reject => Err(failed(method, origin, startup).into()),
-        Method::Scram | Method::Md5 => auth::password(visitor, shared, startup, login, leading).await?,
+        Method::Scram | Method::Md5 => auth::password(client_conn, shared, startup, login, leading).await?,
         Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(()),
         Method::Peer => {
             Err(Rejection::because(failed(method, origin, startup), "the system's user has another name"))
         }
     };
     if proved.is_ok() && is_another {
-        let error = failed(method, &visitor.arrival.origin, startup);
+        let error = failed(method, &client_conn.handshake.origin, startup);
         return Ok(Err(Rejection::because(error, "the certificate has another common name")));
     }
     Ok(proved)
@@ -113,9 +113,9 @@ fn failed(method: Method, origin: &Origin, startup: &Startup) -> SqlError {
 }
 
 fn described(origin: &Origin, Startup { user, database, .. }: &Startup) -> String {
-    let host = match origin.way() {
-        Way::Local => "[local]".to_owned(),
-        Way::Plain(address) | Way::Tls(address) => address.to_canonical().to_string(),
+    let host = match origin.transport() {
+        Transport::Local => "[local]".to_owned(),
+        Transport::Plain(address) | Transport::Tls(address) => address.to_canonical().to_string(),
     };
     let encryption = if origin.is_tls { "SSL encryption" } else { "no encryption" };
     format!("host \"{host}\", user \"{user}\", database \"{database}\", {encryption}")

@@ -2,13 +2,13 @@
 
 use super::encode;
 use super::input::Input;
-use super::journal::Trace;
+use super::connection_log::Trace;
 use super::listener::Shared;
 use super::scram::{Binding, Exchange, Failure, Verifier};
 use super::socket::Socket;
 use super::startup::Startup;
-use crate::access::Crowded;
-use crate::proxy::visit::Visitor;
+use crate::access::TooManyWaiters;
+use crate::proxy::client_connection::ClientConnection;
 use crate::role::Leading;
 use pgwire::messages::startup::Authentication as Request;
 use sql::session::run::Login;
@@ -43,14 +43,14 @@ impl From<SqlError> for Rejection {
 
 /// Asks the client for the password of its role.
 pub(super) async fn password(
-    visitor: &mut Visitor,
+    client_conn: &mut ClientConnection,
     shared: &Shared,
     startup: &Startup,
     login: &Login,
     leading: &Leading,
 ) -> io::Result<Result<(), Rejection>> {
     let verifier = super::mock::verifier(leading, &startup.user, login);
-    Ok(scram(visitor, shared, startup, verifier).await?.map_err(|error| {
+    Ok(scram(client_conn, shared, startup, verifier).await?.map_err(|error| {
         let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login));
         Rejection { error, reason, rule: None }
     }))
@@ -74,12 +74,12 @@ fn malformed(message: &str) -> SqlError {
 
 /// The exchange of RFC 5802 in the messages of the wire protocol.
 async fn scram(
-    Visitor { socket, input, out, arrival, .. }: &mut Visitor,
+    ClientConnection { socket, input, out, handshake, .. }: &mut ClientConnection,
     shared: &Shared,
     startup: &Startup,
     verifier: Verifier,
 ) -> io::Result<Result<(), SqlError>> {
-    let binding = arrival.origin.certificate_hash.clone().map_or(Binding::None, Binding::Certificate);
+    let binding = handshake.origin.certificate_hash.clone().map_or(Binding::None, Binding::Certificate);
     let plus = (binding != Binding::None).then_some(PLUS);
     let mechanisms = plus.into_iter().chain([PLAIN]).map(str::to_owned).collect();
     encode::authentication(out, &Request::SASL(mechanisms));
@@ -105,14 +105,14 @@ async fn scram(
         return Ok(Err(malformed("malformed SCRAM message")));
     };
     let is_wrong = |outcome: &Result<String, Failure>| *outcome == Err(Failure::WrongPassword);
-    let (source, check) = (arrival.origin.source(), || exchange.finish(client_final));
+    let (source, check) = (handshake.origin.source(), || exchange.finish(client_final));
     Ok(match shared.pauses.in_turn(&source, &startup.user, check, is_wrong).await {
         Ok(Ok(signature)) => {
             encode::authentication(out, &Request::SASLFinal(signature.into()));
             Ok(())
         }
         Ok(Err(failure)) => Err(error(failure, &startup.user)),
-        Err(Crowded) => Err(crowded()),
+        Err(TooManyWaiters) => Err(crowded()),
     })
 }
 

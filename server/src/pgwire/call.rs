@@ -4,7 +4,7 @@ use super::connection::{Connection, Sql};
 use super::decode;
 use super::extended::parameter;
 use super::input::Frame;
-use super::run::answer;
+use super::run::function_result;
 use sql::session::Portal;
 use std::io;
 
@@ -20,7 +20,7 @@ impl Connection {
 
     async fn call(&mut self, frame: &Frame) -> Sql<()> {
         let mut portal = self.called(frame)?;
-        answer(self, &mut portal).await?;
+        function_result(self, &mut portal).await?;
         self.session.finish(true).await
     }
 

@@ -9,7 +9,7 @@ use sql::shared::SessionHandle;
 use tokio::sync::broadcast::{Receiver, Sender, error::TryRecvError};
 
 /// Requests that are kept for a session that waits; older ones are lost.
-const MAX_KEPT: usize = 64;
+const MAX_QUEUED: usize = 64;
 
 /// What a cancel request names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,12 +29,12 @@ pub(crate) struct Cancels(Sender<CancelKey>);
 
 impl Default for Cancels {
     fn default() -> Cancels {
-        Cancels(Sender::new(MAX_KEPT))
+        Cancels(Sender::new(MAX_QUEUED))
     }
 }
 
 impl Cancels {
-    pub(super) fn tell(&self, key: CancelKey) {
+    pub(super) fn notify(&self, key: CancelKey) {
         // An error says that no session waits.
         drop(self.0.send(key));
     }
@@ -56,6 +56,6 @@ impl Heard {
                 Err(TryRecvError::Empty | TryRecvError::Closed) => break,
             }
         }
-        keys.drain(..keys.len().saturating_sub(MAX_KEPT));
+        keys.drain(..keys.len().saturating_sub(MAX_QUEUED));
     }
 }

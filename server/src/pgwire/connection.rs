@@ -11,14 +11,14 @@
 use super::decode;
 use super::encode;
 use super::input::{Frame, Input};
-use super::journal;
-use super::line::Line;
+use super::connection_log;
+use super::keepalive::TcpKeepalive;
 use super::row::FLUSH_BYTES;
 use super::socket::Socket;
 use super::statements::Timed;
-use crate::proxy::moving::{Rest, send};
-use crate::proxy::tunnel::{self, Arrival, Origin, Want};
-use crate::proxy::visit::{Visitor, terminated};
+use crate::proxy::session_migration::{IdleState, send};
+use crate::proxy::tunnel::{self, Handshake, Origin, ClientRequest};
+use crate::proxy::client_connection::{ClientConnection, terminated};
 use crate::role::Leading;
 use sql::resources::BlockingTask;
 use sql::session::retry::{self, PendingCommit};
@@ -58,10 +58,10 @@ pub(crate) struct Connection {
     /// The message that runs, if the log may want its duration.
     pub(super) timed: Option<Timed>,
     /// Where the connection is now.
-    pub(super) place: Place,
+    pub(super) place: ThreadKind,
     origin: Origin,
     pub(crate) leading: Arc<Leading>,
-    pub(crate) rest: Rest,
+    pub(crate) rest: IdleState,
 }
 
 /// Why the thread of the network has done with a connection.
@@ -69,13 +69,13 @@ enum Next {
     /// A message may take long.
     Apart(Frame, Left),
     /// The session goes on at the next leader.
-    Moves(Want),
+    Moves(ClientRequest),
     Ends,
 }
 
 /// Which thread a connection has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum ThreadKind {
     /// One of the network's, with others.
     Network,
     /// One for work that may take long.
@@ -104,9 +104,9 @@ pub(super) enum Left {
 /// Lets the thread's other connections that have work go first: responses then leave in a row, and a client with several
 /// connections wakes once for all of them.
 async fn behind_others() {
-    let mut asked = false;
+    let mut requested = false;
     poll_fn(|cx| {
-        if std::mem::replace(&mut asked, true) {
+        if std::mem::replace(&mut requested, true) {
             return Poll::Ready(());
         }
         cx.waker().wake_by_ref();
@@ -116,9 +116,9 @@ async fn behind_others() {
 }
 
 impl Connection {
-    pub(super) fn new(visitor: Visitor, session: Session, leading: Arc<Leading>) -> Connection {
-        let Visitor { mut socket, input, out, arrival, .. } = visitor;
-        let rest = Rest::after(&arrival.cancels, session.handle());
+    pub(super) fn new(client_conn: ClientConnection, session: Session, leading: Arc<Leading>) -> Connection {
+        let ClientConnection { mut socket, input, out, handshake, .. } = client_conn;
+        let rest = IdleState::after(&handshake.cancels, session.handle());
         socket.lease = Some(leading.lease.clone());
         Connection {
             socket,
@@ -132,15 +132,15 @@ impl Connection {
             pending_commit: None,
             deadline: None,
             timed: None,
-            place: Place::Network,
-            origin: arrival.origin,
+            place: ThreadKind::Network,
+            origin: handshake.origin,
             leading,
             rest,
         }
     }
 
     /// Serves until the client leaves, or the session is ended or has to move. What takes long runs `elsewhere`.
-    pub(crate) async fn serve(mut self, elsewhere: Handle) -> io::Result<Option<Visitor>> {
+    pub(crate) async fn serve(mut self, elsewhere: Handle) -> io::Result<Option<ClientConnection>> {
         self.socket.move_here()?;
         let outcome = loop {
             match self.serve_here().await {
@@ -158,7 +158,7 @@ impl Connection {
             }
         };
         self.revoke_if_ended_here();
-        journal::left(&self.session, self.has_to_go());
+        connection_log::left(&self.session, self.has_to_go());
         let Connection { mut socket, input, out, mut session, origin, .. } = self;
         let is_short = session.ends_soon();
         let close = async move { session.close().await };
@@ -168,7 +168,7 @@ impl Connection {
             tracing::error!(%error, "a session was not closed");
         }
         socket.lease = None;
-        Ok(outcome?.map(|want| Visitor::new(socket, input, out, Arrival::new(origin, want))))
+        Ok(outcome?.map(|want| ClientConnection::new(socket, input, out, Handshake::new(origin, want))))
     }
 
     /// Handles messages up to one that may take long.
@@ -276,7 +276,7 @@ impl Connection {
             self.fatal(&terminated());
         } else if self.session.txn().phase() == Phase::Idle && handle.has_mail() {
             self.push_notifications();
-            if self.rest.is_resting {
+            if self.rest.is_idle {
                 self.rest();
             }
             self.send().await?;
@@ -320,7 +320,7 @@ impl Connection {
         let timed_out =
             SqlError::new(SqlState::TRANSACTION_TIMEOUT, "terminating connection due to transaction timeout");
         let error = if self.session.handle().has_timed_out() { &timed_out } else { error };
-        let trace = journal::failed(&self.session, ErrorLevel::Fatal, error, statement);
+        let trace = connection_log::failed(&self.session, ErrorLevel::Fatal, error, statement);
         encode::error(&mut self.out, ErrorLevel::Fatal, error, None, trace);
         self.ending = true;
     }
@@ -343,7 +343,7 @@ impl Connection {
         if ends && self.session.handle().is_terminated() {
             self.fatal_in(error, statement);
         } else {
-            let trace = journal::failed(&self.session, ErrorLevel::Error, error, statement);
+            let trace = connection_log::failed(&self.session, ErrorLevel::Error, error, statement);
             encode::error(&mut self.out, ErrorLevel::Error, error, text, trace);
         }
         // Only now: the settings of the transaction have said what to log.
@@ -450,9 +450,9 @@ impl Connection {
 
     /// `message`, with the connection moved to another thread.
     async fn message_apart(mut self, frame: Frame, left: Left) -> (Connection, io::Result<()>) {
-        self.place = Place::Apart;
+        self.place = ThreadKind::Apart;
         let outcome = self.message(&frame, left).await;
-        self.place = Place::Network;
+        self.place = ThreadKind::Network;
         (self, outcome)
     }
 
@@ -535,15 +535,15 @@ impl Connection {
 
     /// The client's socket gets the session's settings, on the node that has it.
     fn follow_keepalive(&mut self) {
-        let (had, asked) =
+        let (had, requested) =
             (tunnel::keepalive(self.origin.keepalive), self.session.settings().live().keepalive);
         match self.socket.tcp() {
-            _ if had == asked => return,
-            Some(tcp) => Line::of(had).follow(tcp, asked),
-            None if self.socket.is_relayed() => tunnel::Aside::Keepalive(asked).put(&mut self.out),
+            _ if had == requested => return,
+            Some(tcp) => TcpKeepalive::of(had).follow(tcp, requested),
+            None if self.socket.is_relayed() => tunnel::ControlMessage::Keepalive(requested).put(&mut self.out),
             None => {}
         }
-        self.origin.keepalive = tunnel::numbers(asked);
+        self.origin.keepalive = tunnel::numbers(requested);
     }
 
     fn push_notifications(&mut self) {

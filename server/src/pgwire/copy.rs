@@ -5,7 +5,7 @@ use super::encode::message;
 use super::input::Input;
 use super::row::FLUSH_BYTES;
 use super::socket::Socket;
-use crate::proxy::moving::send;
+use crate::proxy::session_migration::send;
 use sql::copy::{CopyDirection, CopyOut, CopyPlan, CopyRows, CopyStep};
 use sql::session::{Session, Step};
 use sql::{SqlError, SqlState};

@@ -4,7 +4,7 @@
 //! `pgwire` crate. What every statement sends is written here without a detour: the crate's messages own
 //! strings and lists of their own.
 
-use super::journal::Trace;
+use super::connection_log::Trace;
 use bytes::BytesMut;
 use pgwire::messages::Message;
 use pgwire::messages::response::{ErrorResponse, NoticeResponse, NotificationResponse};

@@ -4,16 +4,16 @@
 use super::cancel::Cancels;
 use super::connection::Connection;
 use super::input::Input;
-use super::line::Line;
+use super::keepalive::TcpKeepalive;
 use super::socket::Socket;
 use super::startup::{self, Opened, Startup};
-use super::threads::{NetworkThreads, Seat};
+use super::threads::{NetworkThreads, ThreadHandle};
 use super::{local, login};
 use crate::access::{self, Method, Pauses, Rule};
-use crate::proxy::moving::leave;
-use crate::proxy::trunk::{End, Stream, Trunk, Trunks};
-use crate::proxy::tunnel::{Arrival, Origin, Want, numbers};
-use crate::proxy::visit::Visitor;
+use crate::proxy::session_migration::leave;
+use crate::proxy::multiplexer::{End, Stream, Multiplexer, Multiplexers};
+use crate::proxy::tunnel::{Handshake, Origin, ClientRequest, numbers};
+use crate::proxy::client_connection::ClientConnection;
 use crate::role::{Role, Serving};
 use crate::tls::Tls;
 use cluster::net::Link;
@@ -43,7 +43,7 @@ pub(crate) struct Shared {
     pub(crate) welcome: RwLock<Arc<Welcome>>,
     /// Clients of this node whose sessions run on another one.
     pub(crate) relayed: AtomicUsize,
-    pub(crate) trunks: Trunks,
+    pub(crate) multiplexers: Multiplexers,
     pub(crate) cancels: Cancels,
 }
 
@@ -93,7 +93,7 @@ impl Accepted {
         match self {
             Accepted::Tcp(socket, peer) => {
                 socket.set_nodelay(true)?;
-                let (own, keepalive) = (socket.local_addr().ok(), numbers(Line::open(&socket)?.keepalive()));
+                let (own, keepalive) = (socket.local_addr().ok(), numbers(TcpKeepalive::open(&socket)?.keepalive()));
                 Ok((Socket::plain(socket), Origin { own, keepalive, ..Origin::new(Peer::Tcp(peer)) }))
             }
             Accepted::Local(socket) => {
@@ -107,7 +107,7 @@ impl Accepted {
 /// How far the door has brought a client.
 enum Received {
     Session(Connection),
-    Visitor(Visitor),
+    ClientConnection(ClientConnection),
 }
 
 impl Listener {
@@ -126,7 +126,7 @@ impl Listener {
                     tokio::spawn(async move {
                         let received =
                             listener.shared.while_unknown(&pass, listener.receive(accepted, &pass)).await;
-                        listener.seat(&listener.threads.freest(), received, pass);
+                        listener.assign(&listener.threads.freest(), received, pass);
                     });
                 }
                 Err(error) => {
@@ -140,26 +140,26 @@ impl Listener {
     /// Takes a link over which another node hands clients on. Their sessions run on its thread.
     pub(crate) fn take(self: &Arc<Listener>, mut link: Link) {
         // The thread must not keep itself alive.
-        let (listener, seat) = (Arc::downgrade(self), self.threads.freest());
-        seat.clone().spawn_trunk(async move {
+        let (listener, thread_handle) = (Arc::downgrade(self), self.threads.freest());
+        thread_handle.clone().spawn_multiplexer(async move {
             let arrive = |stream| {
                 if let Some(listener) = listener.upgrade() {
-                    Listener::clone(&listener).take_relayed(stream, seat.clone());
+                    Listener::clone(&listener).take_relayed(stream, thread_handle.clone());
                 }
             };
             let ended = match link.move_here() {
-                Ok(()) => Trunk::default().carry(End::Leader, link, arrive).await,
+                Ok(()) => Multiplexer::default().carry(End::Leader, link, arrive).await,
                 failed => failed,
             };
             tracing::debug!(?ended, "a link of a relaying node has ended");
         });
     }
 
-    fn take_relayed(self, stream: Stream, seat: Seat) {
+    fn take_relayed(self, stream: Stream, thread_handle: ThreadHandle) {
         let (door, pass) = (self.threads.door().clone(), self.shared.connection_limit.enter());
         door.spawn(async move {
             let received = self.shared.while_unknown(&pass, self.receive_relayed(stream, &pass)).await;
-            self.seat(&seat, received, pass);
+            self.assign(&thread_handle, received, pass);
         });
     }
 
@@ -170,7 +170,7 @@ impl Listener {
         let (peer, mut input) = (origin.peer, Input::default());
         let tls = welcome.tls.as_ref().filter(|_| peer != Peer::Local);
         let opened = startup::open(socket, &mut input, tls.map(|tls| &tls.acceptor)).await;
-        let (socket, opened) = opened.inspect_err(|error| super::journal::not_opened(peer, error))?;
+        let (socket, opened) = opened.inspect_err(|error| super::connection_log::not_opened(peer, error))?;
         if let Some(tls) = tls.filter(|_| socket.is_tls()) {
             origin.is_tls = true;
             origin.certificate_hash.clone_from(&tls.certificate_hash);
@@ -180,39 +180,39 @@ impl Listener {
             Opened::Closed => return Ok(None),
             Opened::Rejected(error) => Err(error),
             Opened::Cancel(key) => {
-                self.shared.cancels.tell(key);
+                self.shared.cancels.notify(key);
                 if role.cancel(key.pid, &key.secret) {
                     return Ok(None);
                 }
-                Ok(Want::Cancel(key))
+                Ok(ClientRequest::Cancel(key))
             }
             Opened::Session(_) if role.is_draining() => Err(drains()),
             Opened::Session(startup) => {
                 self.add_rules(&mut origin, &startup).await?;
-                Ok(Want::Start(startup))
+                Ok(ClientRequest::Start(startup))
             }
         };
         let (mut socket, mut out) = (socket, Vec::with_capacity(1024));
-        let visitor = match want {
-            Ok(want) => Visitor::new(socket, input, out, Arrival::new(origin, want)),
+        let client_conn = match want {
+            Ok(want) => ClientConnection::new(socket, input, out, Handshake::new(origin, want)),
             Err(error) => {
                 let who = sql::log::Who { client: Some(peer), ..Default::default() };
-                let trace = super::journal::rejected(&who, &error.clone().into());
+                let trace = super::connection_log::rejected(&who, &error.clone().into());
                 return super::auth::reject(&mut socket, &mut out, &error, trace).await.map(|()| None);
             }
         };
         match role.leading().filter(|leading| !leading.is_leaving()) {
             Some(leading) => {
-                Ok(login::in_time(visitor, &self.shared, &leading, pass).await?.map(Received::Session))
+                Ok(login::in_time(client_conn, &self.shared, &leading, pass).await?.map(Received::Session))
             }
-            None => Ok(Some(Received::Visitor(visitor))),
+            None => Ok(Some(Received::ClientConnection(client_conn))),
         }
     }
 
     /// The newest: a connection that was opened before a reload must not keep the rules of that time.
     async fn add_rules(&self, origin: &mut Origin, startup: &Startup) -> io::Result<()> {
-        let (welcome, asker) = (self.shared.welcome.read().clone(), origin.asker(startup));
-        origin.rules = welcome.rules.as_ref().map(|rules| access::candidates(rules, asker));
+        let (welcome, identity) = (self.shared.welcome.read().clone(), origin.identity(startup));
+        origin.rules = welcome.rules.as_ref().map(|rules| access::candidates(rules, identity));
         let needs_name = origin.rules.iter().flatten().any(|rule| rule.method == Method::Peer);
         if let Some(uid) = origin.uid.filter(|_| needs_name) {
             origin.system_user = tokio::task::spawn_blocking(move || local::user_name(uid)).await?;
@@ -221,8 +221,8 @@ impl Listener {
     }
 
     async fn receive_relayed(&self, mut stream: Stream, pass: &ConnectionPermit) -> io::Result<Option<Received>> {
-        let arrival = Arrival::read(&mut stream).await?;
-        if let Want::Cancel(key) = arrival.want
+        let handshake = Handshake::read(&mut stream).await?;
+        if let ClientRequest::Cancel(key) = handshake.want
             && self.shared.role.cancel(key.pid, &key.secret)
         {
             return Ok(None);
@@ -238,24 +238,24 @@ impl Listener {
         );
         let mut socket = Socket::relayed(stream);
         // A node that was elected again would otherwise resume the session twice, and reject the stream that counts.
-        let is_meant = |term: cluster::Term| arrival.term.is_none_or(|meant| meant >= term.0);
+        let is_meant = |term: cluster::Term| handshake.term.is_none_or(|meant| meant >= term.0);
         let leading = self.shared.role.leading();
         let Some(leading) = leading.filter(|it| !it.is_leaving() && is_meant(it.lease.term())) else {
             return leave(&mut socket).await.map(|()| None);
         };
-        let visitor = Visitor::new(socket, Input::default(), Vec::with_capacity(1024), arrival);
-        Ok(login::in_time(visitor, &self.shared, &leading, pass).await?.map(Received::Session))
+        let client_conn = ClientConnection::new(socket, Input::default(), Vec::with_capacity(1024), handshake);
+        Ok(login::in_time(client_conn, &self.shared, &leading, pass).await?.map(Received::Session))
     }
 
     /// Gives a client to a thread of the network.
-    fn seat(&self, seat: &Seat, received: io::Result<Option<Received>>, pass: ConnectionPermit) {
+    fn assign(&self, thread_handle: &ThreadHandle, received: io::Result<Option<Received>>, pass: ConnectionPermit) {
         let received = match received {
             Ok(Some(received)) => received,
             Ok(None) => return,
             Err(error) => return tracing::debug!(%error, "no login"),
         };
         let (shared, elsewhere) = (self.shared.clone(), self.elsewhere.clone());
-        seat.spawn(async move {
+        thread_handle.spawn(async move {
             if let Err(error) = serve(received, &shared, &pass, elsewhere).await {
                 tracing::debug!(%error, "connection lost");
             }
@@ -264,13 +264,13 @@ impl Listener {
 }
 
 async fn serve(received: Received, shared: &Shared, pass: &ConnectionPermit, elsewhere: Handle) -> io::Result<()> {
-    let visitor = match received {
+    let client_conn = match received {
         Received::Session(connection) => connection.serve(elsewhere.clone()).await?,
-        Received::Visitor(mut visitor) => visitor.socket.move_here().map(|()| Some(visitor))?,
+        Received::ClientConnection(mut client_conn) => client_conn.socket.move_here().map(|()| Some(client_conn))?,
     };
-    match visitor {
+    match client_conn {
         // Most sessions never move: their tasks need no room for it.
-        Some(visitor) => Box::pin(visitor.stay(shared, pass, &elsewhere)).await,
+        Some(client_conn) => Box::pin(client_conn.stay(shared, pass, &elsewhere)).await,
         None => Ok(()),
     }
 }

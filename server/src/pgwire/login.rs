@@ -2,13 +2,13 @@
 
 use super::auth::Rejection;
 use super::connection::Connection;
-use super::line::Line;
+use super::keepalive::TcpKeepalive;
 use super::listener::Shared;
 use super::startup::Startup;
-use super::{admit, auth, encode, journal};
+use super::{admit, auth, encode, connection_log};
 use crate::access::Method;
-use crate::proxy::tunnel::{Origin, Want, keepalive, parse_image};
-use crate::proxy::visit::{LAST_WORD, Visitor, terminated};
+use crate::proxy::tunnel::{Origin, ClientRequest, keepalive, parse_session_state};
+use crate::proxy::client_connection::{LAST_WORD, ClientConnection, terminated};
 use crate::role::Leading;
 use cluster::net::ConnectionPermit;
 use pgwire::messages::startup::Authentication;
@@ -22,52 +22,52 @@ use std::sync::Arc;
 
 /// Runs up to the first ReadyForQuery, within the login timeout. `None`: no session starts.
 pub(crate) async fn in_time(
-    visitor: Visitor,
+    client_conn: ClientConnection,
     shared: &Shared,
     leading: &Arc<Leading>,
     pass: &ConnectionPermit,
 ) -> io::Result<Option<Connection>> {
-    let connection = shared.while_unknown(pass, begin(visitor, shared, leading)).await?;
+    let connection = shared.while_unknown(pass, begin(client_conn, shared, leading)).await?;
     pass.is_known();
     Ok(connection)
 }
 
 async fn begin(
-    mut visitor: Visitor,
+    mut client_conn: ClientConnection,
     shared: &Shared,
     leading: &Arc<Leading>,
 ) -> io::Result<Option<Connection>> {
-    let (origin, want) = (visitor.arrival.origin.clone(), visitor.arrival.want.clone());
+    let (origin, want) = (client_conn.handshake.origin.clone(), client_conn.handshake.want.clone());
     let session = match &want {
-        Want::Cancel(key) => {
+        ClientRequest::Cancel(key) => {
             leading.sessions.cancel(key.pid, &key.secret);
             return Ok(None);
         }
-        Want::Resume(image) => {
+        ClientRequest::Resume(image) => {
             resume(leading, &origin, image).map(|session| (session, None)).map_err(Rejection::from)
         }
-        Want::Start(startup) => {
-            let login = log_in(&mut visitor, shared, leading, startup).await?;
+        ClientRequest::Start(startup) => {
+            let login = log_in(&mut client_conn, shared, leading, startup).await?;
             login.and_then(|(login, method)| Ok((start(leading, &origin, startup, &login)?, Some(method))))
         }
     };
     let (session, method) = match session {
         Ok(begun) => begun,
         Err(rejection) => {
-            let trace = journal::rejected(&journal::stranger(&visitor.arrival), &rejection);
-            let told = auth::reject(&mut visitor.socket, &mut visitor.out, &rejection.error, trace);
-            return tokio::time::timeout(LAST_WORD, told).await?.map(|()| None);
+            let trace = connection_log::rejected(&connection_log::stranger(&client_conn.handshake), &rejection);
+            let reported = auth::reject(&mut client_conn.socket, &mut client_conn.out, &rejection.error, trace);
+            return tokio::time::timeout(LAST_WORD, reported).await?.map(|()| None);
         }
     };
     session.handle().set_server(origin.own);
     if origin.is_tls {
         session.handle().set_encrypted();
     }
-    let mut connection = Connection::new(visitor, session, leading.clone());
+    let mut connection = Connection::new(client_conn, session, leading.clone());
     if let Some(method) = method {
         encode::authentication(&mut connection.out, &Authentication::Ok);
         connection.greet().await?;
-        journal::logged_in(&connection.session, method.name(), origin.is_tls);
+        connection_log::logged_in(&connection.session, method.name(), origin.is_tls);
     } else {
         connection.go_on().await?;
     }
@@ -75,15 +75,15 @@ async fn begin(
 }
 
 async fn log_in(
-    visitor: &mut Visitor,
+    client_conn: &mut ClientConnection,
     shared: &Shared,
     leading: &Leading,
     startup: &Startup,
 ) -> io::Result<Result<(Login, Method), Rejection>> {
     if let Some(unknown) = &startup.unknown_options {
-        encode::negotiate_version(&mut visitor.out, unknown);
+        encode::negotiate_version(&mut client_conn.out, unknown);
     }
-    admit::admit(visitor, shared, leading, startup).await
+    admit::admit(client_conn, shared, leading, startup).await
 }
 
 fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -> Result<Session, SqlError> {
@@ -98,7 +98,7 @@ fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -
         role_name: Arc::from(startup.user.as_str()),
         superuser: login.superuser,
     });
-    for (name, value) in Line::of(keepalive(origin.keepalive)).settings() {
+    for (name, value) in TcpKeepalive::of(keepalive(origin.keepalive)).settings() {
         if !session.settings().has_default(name) {
             session.settings_mut().set_base(name, &value.to_string(), Source::Server)?;
         }
@@ -114,7 +114,7 @@ fn resume(leading: &Leading, origin: &Origin, image: &str) -> Result<Session, Sq
             .with_detail(format!("The session cannot go on there: {error}."))
     };
     let (image, lease) =
-        parse_image(image).map_err(|_| lost(SqlError::internal("its image is of another version")))?;
+        parse_session_state(image).map_err(|_| lost(SqlError::internal("its serialized state is of another version")))?;
     let session =
         Session::resume(leading.sql.clone(), &leading.sessions, origin.peer, &image).map_err(lost)?;
     // In this order: a session is revoked before its process id becomes free.

@@ -22,14 +22,14 @@ pub(super) struct Rows<'a> {
 }
 
 /// Writes the only value of a function call as FunctionCallResponse.
-pub(super) struct Answer<'a> {
+pub(super) struct FunctionResult<'a> {
     pub out: &'a mut Vec<u8>,
     pub column: &'a OutputColumn,
     pub format: Format,
     pub info: &'a SessionInfo,
 }
 
-impl RowSink for Answer<'_> {
+impl RowSink for FunctionResult<'_> {
     fn row(&mut self, row: &[Datum]) -> sql::Result<()> {
         let value = row.first().unwrap_or(&Datum::Null);
         message(self.out, b'V', |out| put_value(out, value, self.column, self.format, self.info));

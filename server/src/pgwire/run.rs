@@ -1,10 +1,10 @@
 //! From a portal to DataRow messages.
 
-use super::connection::{Connection, Place, Sql};
+use super::connection::{Connection, ThreadKind, Sql};
 use super::copy::copy;
-use super::line::Watch;
-use super::row::{Answer, Rows};
-use crate::proxy::moving::send;
+use super::keepalive::Watch;
+use super::row::{FunctionResult, Rows};
+use crate::proxy::session_migration::send;
 use sql::SqlError;
 use sql::cancel::CancelReason;
 use sql::session::retry::{Frontend, OutputPosition};
@@ -60,7 +60,7 @@ pub(super) fn run_now(
 struct Limit {
     deadline: Instant,
     session: Arc<SessionHandle>,
-    place: Place,
+    place: ThreadKind,
 }
 
 impl Limit {
@@ -86,7 +86,7 @@ impl Drop for Alarm {
 /// Interrupts the session when its time is over, and waits for what it makes of that.
 async fn within<F: Future>(limit: Option<Limit>, mut running: Pin<&mut F>) -> F::Output {
     let Some(limit) = limit else { return running.await };
-    if limit.place == Place::Apart {
+    if limit.place == ThreadKind::Apart {
         // It may compute without a pause: nobody would look at a timer beside it.
         let _alarm = limit.alarm();
         return running.await;
@@ -102,12 +102,12 @@ async fn within<F: Future>(limit: Option<Limit>, mut running: Pin<&mut F>) -> F:
 }
 
 /// Runs the query of a function call.
-pub(super) async fn answer(connection: &mut Connection, portal: &mut Portal) -> Sql<Step> {
+pub(super) async fn function_result(connection: &mut Connection, portal: &mut Portal) -> Sql<Step> {
     let Connection { session, out, deadline, place, .. } = connection;
     let info = session.info()?;
     let columns = portal.columns.clone().unwrap_or_default();
-    let column = columns.first().ok_or_else(|| SqlError::internal("a function without an answer"))?;
-    let mut sink = Answer { out, column, format: portal.formats.of(0), info: &info };
+    let column = columns.first().ok_or_else(|| SqlError::internal("a function without a result"))?;
+    let mut sink = FunctionResult { out, column, format: portal.formats.of(0), info: &info };
     let limit = deadline.map(|deadline| Limit { deadline, session: session.handle().clone(), place: *place });
     within(limit, pin!(session.run(portal, None, &mut sink))).await
 }

@@ -22,17 +22,17 @@ pub struct NetworkThreads {
 }
 
 struct Thread {
-    seat: Seat,
+    thread_handle: ThreadHandle,
     /// The thread ends when this goes.
     _stop: oneshot::Sender<()>,
 }
 
 /// Where connections are run: one of the threads.
 #[derive(Clone)]
-pub(super) struct Seat {
+pub(super) struct ThreadHandle {
     runtime: Handle,
     connections: Arc<AtomicUsize>,
-    trunks: Arc<AtomicUsize>,
+    multiplexers: Arc<AtomicUsize>,
 }
 
 impl NetworkThreads {
@@ -54,30 +54,30 @@ impl NetworkThreads {
 
     /// How many connections the threads have.
     pub(crate) fn connections(&self) -> usize {
-        self.connections.iter().map(|thread| thread.seat.connections.load(Relaxed)).sum()
+        self.connections.iter().map(|thread| thread.thread_handle.connections.load(Relaxed)).sum()
     }
 
     /// The thread that has the least to do.
-    pub(super) fn freest(&self) -> Seat {
-        let seats = self.connections.iter().map(|thread| &thread.seat);
-        let min = seats.min_by_key(|seat| seat.connections.load(Relaxed) + seat.trunks.load(Relaxed));
+    pub(super) fn freest(&self) -> ThreadHandle {
+        let handles = self.connections.iter().map(|thread| &thread.thread_handle);
+        let min = handles.min_by_key(|thread_handle| thread_handle.connections.load(Relaxed) + thread_handle.multiplexers.load(Relaxed));
         min.expect("there is a thread for each core").clone()
     }
 }
 
-impl Seat {
+impl ThreadHandle {
     pub(super) fn spawn(&self, connection: impl Future<Output = ()> + Send + 'static) {
         self.spawn_counted(&self.connections, connection);
     }
 
     /// A multiplexer is no connection that a node waits for when it ends.
-    pub(super) fn spawn_trunk(&self, trunk: impl Future<Output = ()> + Send + 'static) {
-        self.spawn_counted(&self.trunks, trunk);
+    pub(super) fn spawn_multiplexer(&self, multiplexer: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_counted(&self.multiplexers, multiplexer);
     }
 
     fn spawn_counted(&self, count: &Arc<AtomicUsize>, task: impl Future<Output = ()> + Send + 'static) {
         count.fetch_add(1, Relaxed);
-        let place = Place(count.clone());
+        let place = LoadGuard(count.clone());
         self.runtime.spawn(async move {
             task.await;
             drop(place);
@@ -105,15 +105,15 @@ impl Thread {
                 let _ = runtime.block_on(stopped);
             },
         )?;
-        let seat = Seat { runtime: handle, connections: Arc::default(), trunks: Arc::default() };
-        Ok(Thread { seat, _stop: stop })
+        let thread_handle = ThreadHandle { runtime: handle, connections: Arc::default(), multiplexers: Arc::default() };
+        Ok(Thread { thread_handle, _stop: stop })
     }
 }
 
 /// A connection or a multiplexer, as its thread counts them.
-struct Place(Arc<AtomicUsize>);
+struct LoadGuard(Arc<AtomicUsize>);
 
-impl Drop for Place {
+impl Drop for LoadGuard {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Relaxed);
     }

@@ -4,12 +4,12 @@
 //! idle, or says that it goes, the client gets nothing to see: the session goes on at the next leader, with the bytes that the
 //! last one did not touch. Otherwise nobody knows what has become of them, and the connection ends.
 
-use super::sieve::{Sieve, Sifted};
-use super::trunk::Stream;
-use super::tunnel::{Arrival, Aside, Want, keepalive, numbers};
-use super::visit::Visitor;
+use super::demultiplexer::{Demultiplexer, Demultiplexed};
+use super::multiplexer::Stream;
+use super::tunnel::{Handshake, ControlMessage, ClientRequest, keepalive, numbers};
+use super::client_connection::ClientConnection;
 use crate::pgwire::input::Input;
-use crate::pgwire::line::Line;
+use crate::pgwire::keepalive::TcpKeepalive;
 use cluster::net::ConnectionPermit;
 use std::io;
 use std::pin::Pin;
@@ -19,7 +19,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 /// Bytes that are read at once.
 const READ_BYTES: usize = 32 << 10;
 /// Bytes that are kept after they were sent, at least: more than a client sends while a leader says that it goes.
-const KEPT_BYTES: usize = 256 << 10;
+const REPLAY_BUFFER_BYTES: usize = 256 << 10;
 /// The message with which a client leaves.
 const TERMINATE: &[u8] = b"X\0\0\0\x04";
 
@@ -30,11 +30,11 @@ pub(super) enum Stop {
     /// It has closed the connection, or cannot be heard.
     LeaderGone,
     /// The session is idle, and this node is to end.
-    Rests,
+    Idle,
 }
 
 /// What is to become of the client.
-pub(super) enum Parting {
+pub(super) enum RelayOutcome {
     /// Its session goes on at the next leader.
     GoesOn,
     /// The client must be notified that its session is lost.
@@ -45,15 +45,15 @@ pub(super) enum Parting {
 
 /// See the module.
 pub(super) struct Relay<'v> {
-    visitor: &'v mut Visitor,
+    client_conn: &'v mut ClientConnection,
     stream: Stream,
     pass: &'v ConnectionPermit,
     buffer: Box<[u8]>,
     up: Up,
-    sieve: Sieve,
-    /// For the client, of which it has got `told` bytes.
+    demultiplexer: Demultiplexer,
+    /// For the client, of which it has got `delivered` bytes.
     down: Vec<u8>,
-    told: usize,
+    delivered: usize,
     session: Known,
 }
 
@@ -71,7 +71,7 @@ struct Up {
 struct Known {
     has_spoken: bool,
     /// Client bytes that had been processed when the session became idle; `None` after any later message.
-    rest: Option<u64>,
+    idle_at: Option<u64>,
     cannot_move: bool,
     leaves: bool,
     /// The client has been notified that its session is over.
@@ -80,26 +80,26 @@ struct Known {
 
 impl<'v> Relay<'v> {
     /// The stream has taken the handshake.
-    pub(super) fn new(visitor: &'v mut Visitor, stream: Stream, pass: &'v ConnectionPermit) -> Relay<'v> {
-        let up = Up { bytes: visitor.input.take_unread(), first: 0, sent: 0, client_has_closed: false };
-        let (buffer, session) = (vec![0; READ_BYTES].into(), Known { rest: Some(0), ..Known::default() });
-        Relay { visitor, stream, pass, buffer, up, sieve: Sieve::default(), down: vec![], told: 0, session }
+    pub(super) fn new(client_conn: &'v mut ClientConnection, stream: Stream, pass: &'v ConnectionPermit) -> Relay<'v> {
+        let up = Up { bytes: client_conn.input.take_unread(), first: 0, sent: 0, client_has_closed: false };
+        let (buffer, session) = (vec![0; READ_BYTES].into(), Known { idle_at: Some(0), ..Known::default() });
+        Relay { client_conn, stream, pass, buffer, up, demultiplexer: Demultiplexer::default(), down: vec![], delivered: 0, session }
     }
 
     /// Whether the client waits for nothing.
-    pub(super) fn rests(&self) -> bool {
-        let has_logged_in = matches!(self.visitor.arrival.want, Want::Resume(_)) || self.session.cannot_move;
+    pub(super) fn is_idle(&self) -> bool {
+        let has_logged_in = matches!(self.client_conn.handshake.want, ClientRequest::Resume(_)) || self.session.cannot_move;
         has_logged_in
             && self.down.is_empty()
-            && self.session.rest == Some(self.up.first + self.up.bytes.len() as u64)
+            && self.session.idle_at == Some(self.up.first + self.up.bytes.len() as u64)
     }
 
-    /// Carries bytes both ways; neither waits for the other. With `until_rest` it stops between two transactions.
-    pub(super) fn poll(&mut self, cx: &mut Context<'_>, until_rest: bool) -> Poll<Stop> {
+    /// Carries bytes both ways; neither waits for the other. With `until_idle` it stops between two transactions.
+    pub(super) fn poll(&mut self, cx: &mut Context<'_>, until_idle: bool) -> Poll<Stop> {
         loop {
             let down = self.poll_down(cx);
-            if until_rest && self.rests() {
-                return Poll::Ready(Stop::Rests);
+            if until_idle && self.is_idle() {
+                return Poll::Ready(Stop::Idle);
             }
             match (down, self.poll_up(cx)) {
                 (Poll::Ready(Err(stop)), _) | (_, Poll::Ready(Err(stop))) => return Poll::Ready(stop),
@@ -111,7 +111,7 @@ impl<'v> Relay<'v> {
 
     /// One read from the leader, after the client has taken the one before.
     fn poll_down(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Stop>> {
-        ready!(self.poll_tell(cx))?;
+        ready!(self.poll_send_to_client(cx))?;
         if self.session.leaves {
             return Poll::Ready(Err(Stop::LeaderGone));
         }
@@ -120,18 +120,18 @@ impl<'v> Relay<'v> {
         if read.filled().is_empty() {
             return Poll::Ready(Err(Stop::LeaderGone));
         }
-        let Relay { visitor, session, pass, .. } = self;
-        let hear = |sifted| session.hear(sifted, visitor, pass);
-        self.sieve.sift(read.filled(), &mut self.down, hear).map_err(|_| Stop::LeaderGone)?;
-        self.poll_tell(cx)
+        let Relay { client_conn, session, pass, .. } = self;
+        let hear = |demultiplexed| session.hear(demultiplexed, client_conn, pass);
+        self.demultiplexer.demultiplex(read.filled(), &mut self.down, hear).map_err(|_| Stop::LeaderGone)?;
+        self.poll_send_to_client(cx)
     }
 
-    fn poll_tell(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Stop>> {
+    fn poll_send_to_client(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), Stop>> {
         if !self.down.is_empty() {
-            let written = poll_write_all(&mut self.visitor.socket, cx, &self.down, &mut self.told);
+            let written = poll_write_all(&mut self.client_conn.socket, cx, &self.down, &mut self.delivered);
             ready!(written).map_err(|_| Stop::ClientGone)?;
             self.down.clear();
-            self.told = 0;
+            self.delivered = 0;
         }
         Poll::Ready(Ok(()))
     }
@@ -149,9 +149,9 @@ impl<'v> Relay<'v> {
         if up.client_has_closed {
             return Poll::Pending;
         }
-        up.forget(self.session.rest);
+        up.forget(self.session.idle_at);
         let mut read = ReadBuf::new(&mut self.buffer);
-        ready!(Pin::new(&mut self.visitor.socket).poll_read(cx, &mut read)).map_err(|_| Stop::ClientGone)?;
+        ready!(Pin::new(&mut self.client_conn.socket).poll_read(cx, &mut read)).map_err(|_| Stop::ClientGone)?;
         up.bytes.extend_from_slice(read.filled());
         if read.filled().is_empty() {
             // It may still wait for responses.
@@ -162,30 +162,30 @@ impl<'v> Relay<'v> {
     }
 
     /// The leader is gone. What it has said and the client has not got yet stays in the client connection's output.
-    pub(super) fn part(self) -> Parting {
-        let Relay { visitor, up, session, down, told, sieve, .. } = self;
-        visitor.out = down[told..].to_vec();
-        let rest = session.rest.and_then(|rest| usize::try_from(rest.checked_sub(up.first)?).ok());
+    pub(super) fn part(self) -> RelayOutcome {
+        let Relay { client_conn, up, session, down, delivered, demultiplexer, .. } = self;
+        client_conn.out = down[delivered..].to_vec();
+        let idle_at = session.idle_at.and_then(|idle_at| usize::try_from(idle_at.checked_sub(up.first)?).ok());
         let untouched =
-            rest.filter(|rest| session.leaves || *rest == up.sent).and_then(|rest| up.bytes.get(rest..));
+            idle_at.filter(|idle_at| session.leaves || *idle_at == up.sent).and_then(|idle_at| up.bytes.get(idle_at..));
         match untouched {
-            _ if up.client_has_closed || session.has_failed || !sieve.is_between_messages() => Parting::Over,
+            _ if up.client_has_closed || session.has_failed || !demultiplexer.is_between_messages() => RelayOutcome::Over,
             Some(bytes) if !session.cannot_move => {
-                visitor.input = Input::of(bytes);
-                Parting::GoesOn
+                client_conn.input = Input::of(bytes);
+                RelayOutcome::GoesOn
             }
             // The leader has closed because it was asked to, and may be quicker at that than the client.
-            _ if up.bytes.ends_with(TERMINATE) => Parting::Over,
-            _ => Parting::Lost,
+            _ if up.bytes.ends_with(TERMINATE) => RelayOutcome::Over,
+            _ => RelayOutcome::Lost,
         }
     }
 }
 
 impl Up {
     /// Drops the bytes that have been processed, and old bytes when there are many. All have been sent.
-    fn forget(&mut self, rest: Option<u64>) {
-        let answered = rest.map_or(0, |rest| usize::try_from(rest.saturating_sub(self.first)).unwrap_or(0));
-        let old = if self.bytes.len() > 2 * KEPT_BYTES { self.bytes.len() - KEPT_BYTES } else { 0 };
+    fn forget(&mut self, idle_at: Option<u64>) {
+        let answered = idle_at.map_or(0, |idle_at| usize::try_from(idle_at.saturating_sub(self.first)).unwrap_or(0));
+        let old = if self.bytes.len() > 2 * REPLAY_BUFFER_BYTES { self.bytes.len() - REPLAY_BUFFER_BYTES } else { 0 };
         let gone = answered.max(old).min(self.sent);
         self.bytes.drain(..gone);
         self.first += gone as u64;
@@ -194,25 +194,25 @@ impl Up {
 }
 
 impl Known {
-    fn hear(&mut self, sifted: Sifted, visitor: &mut Visitor, pass: &ConnectionPermit) {
+    fn hear(&mut self, demultiplexed: Demultiplexed, client_conn: &mut ClientConnection, pass: &ConnectionPermit) {
         self.has_spoken = true;
-        let Arrival { origin, want, cancels, .. } = &mut visitor.arrival;
-        match sifted {
-            Sifted::Message => self.rest = None,
-            Sifted::Fatal => (self.rest, self.has_failed) = (None, true),
-            Sifted::Aside(Aside::Image(image)) => {
+        let Handshake { origin, want, cancels, .. } = &mut client_conn.handshake;
+        match demultiplexed {
+            Demultiplexed::Message => self.idle_at = None,
+            Demultiplexed::Fatal => (self.idle_at, self.has_failed) = (None, true),
+            Demultiplexed::ControlMessage(ControlMessage::SessionState(image)) => {
                 pass.is_known();
-                (*cancels, visitor.heard) = (vec![], None);
+                (*cancels, client_conn.heard) = (vec![], None);
                 self.cannot_move = image.is_none();
-                image.into_iter().for_each(|image| *want = Want::Resume(image));
+                image.into_iter().for_each(|image| *want = ClientRequest::Resume(image));
             }
-            Sifted::Aside(Aside::Rest(answered)) => self.rest = Some(answered),
-            Sifted::Aside(Aside::Leave) => self.leaves = true,
-            Sifted::Aside(Aside::Keepalive(asked)) => {
-                if let Some(tcp) = visitor.socket.tcp() {
-                    Line::of(keepalive(origin.keepalive)).follow(tcp, asked);
+            Demultiplexed::ControlMessage(ControlMessage::IdleState(answered)) => self.idle_at = Some(answered),
+            Demultiplexed::ControlMessage(ControlMessage::Leave) => self.leaves = true,
+            Demultiplexed::ControlMessage(ControlMessage::Keepalive(requested)) => {
+                if let Some(tcp) = client_conn.socket.tcp() {
+                    TcpKeepalive::of(keepalive(origin.keepalive)).follow(tcp, requested);
                 }
-                origin.keepalive = numbers(asked);
+                origin.keepalive = numbers(requested);
             }
         }
     }

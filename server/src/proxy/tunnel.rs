@@ -1,6 +1,6 @@
 //! A client's connection between the node that took it (`relay`) and the leader.
 //!
-//! The relay sends an [`Arrival`] (length u32 BE, JSON), and when the leader has said anything, the client's bytes as they
+//! The relay sends an [`Handshake`] (length u32 BE, JSON), and when the leader has said anything, the client's bytes as they
 //! come. The leader sends what it would send to the client, and in between messages of types that PostgreSQL does not have:
 //!
 //! | type | body | meaning |
@@ -10,7 +10,7 @@
 //! | 3 | | this leader goes, and has touched nothing since the session was last idle, or since the handshake |
 //! | 4 | four i32 BE | the session's settings for TCP's probes |
 
-use crate::access::{Asker, Rule, Source, Way};
+use crate::access::{ClientIdentity, Rule, LoginSource, Transport};
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::encode::message;
 use crate::pgwire::startup::Startup;
@@ -23,8 +23,8 @@ use std::io;
 use std::net::SocketAddr;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-const IMAGE: u8 = 1;
-const REST: u8 = 2;
+const SESSION_STATE: u8 = 1;
+const IDLE: u8 = 2;
 const LEAVE: u8 = 3;
 const KEEPALIVE: u8 = 4;
 /// Of a handshake and of the leader's own messages: above the largest serialized state in JSON.
@@ -66,26 +66,26 @@ impl Origin {
         }
     }
 
-    pub(crate) fn way(&self) -> Way {
+    pub(crate) fn transport(&self) -> Transport {
         match self.peer {
-            Peer::Tcp(address) if self.is_tls => Way::Tls(address.ip()),
-            Peer::Tcp(address) => Way::Plain(address.ip()),
-            Peer::Local => Way::Local,
+            Peer::Tcp(address) if self.is_tls => Transport::Tls(address.ip()),
+            Peer::Tcp(address) => Transport::Plain(address.ip()),
+            Peer::Local => Transport::Local,
         }
     }
 
-    pub(crate) fn source(&self) -> Source {
-        self.peer.address().map_or(Source::Local(self.uid), |address| Source::of(address.ip()))
+    pub(crate) fn source(&self) -> LoginSource {
+        self.peer.address().map_or(LoginSource::Local(self.uid), |address| LoginSource::of(address.ip()))
     }
 
-    pub(crate) fn asker<'s>(&self, startup: &'s Startup) -> Asker<'s> {
-        Asker { way: self.way(), database: &startup.database, role: &startup.user }
+    pub(crate) fn identity<'s>(&self, startup: &'s Startup) -> ClientIdentity<'s> {
+        ClientIdentity { transport: self.transport(), database: &startup.database, role: &startup.user }
     }
 }
 
 /// What a client comes for.
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) enum Want {
+pub(crate) enum ClientRequest {
     Start(Startup),
     /// The JSON of a `SessionImage`: a relay keeps it without reading it.
     Resume(String),
@@ -93,9 +93,9 @@ pub(crate) enum Want {
 }
 
 #[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct Arrival {
+pub(crate) struct Handshake {
     pub(crate) origin: Origin,
-    pub(crate) want: Want,
+    pub(crate) want: ClientRequest,
     /// Requests that have come while the client's statement waited for a leader: one may mean it (`cancel`).
     pub(crate) cancels: Vec<CancelKey>,
     /// The term whose leader the relay means; older versions do not name it. The relay drops the stream when it hears of a
@@ -104,9 +104,9 @@ pub(crate) struct Arrival {
     pub(crate) term: Option<u64>,
 }
 
-impl Arrival {
-    pub(crate) fn new(origin: Origin, want: Want) -> Arrival {
-        Arrival { origin, want, cancels: vec![], term: None }
+impl Handshake {
+    pub(crate) fn new(origin: Origin, want: ClientRequest) -> Handshake {
+        Handshake { origin, want, cancels: vec![], term: None }
     }
 
     pub(crate) async fn write(&self, to: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
@@ -116,7 +116,7 @@ impl Arrival {
         to.flush().await
     }
 
-    pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Arrival> {
+    pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Handshake> {
         let length = from.read_u32().await? as usize;
         let mut json = vec![0; length.min(2 * MAX_LENGTH)];
         from.read_exact(&mut json).await?;
@@ -126,42 +126,42 @@ impl Arrival {
 
 /// What the leader says to the relay.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Aside {
-    Image(Option<String>),
-    Rest(u64),
+pub(crate) enum ControlMessage {
+    SessionState(Option<String>),
+    IdleState(u64),
     Leave,
     Keepalive(Keepalive),
 }
 
-impl Aside {
+impl ControlMessage {
     pub(crate) fn is_kind(kind: u8) -> bool {
-        (IMAGE..=KEEPALIVE).contains(&kind)
+        (SESSION_STATE..=KEEPALIVE).contains(&kind)
     }
 
     pub(crate) fn put(&self, out: &mut Vec<u8>) {
         match self {
-            Aside::Image(json) => {
-                message(out, IMAGE, |out| out.extend(json.iter().flat_map(|json| json.bytes())))
+            ControlMessage::SessionState(json) => {
+                message(out, SESSION_STATE, |out| out.extend(json.iter().flat_map(|json| json.bytes())))
             }
-            Aside::Rest(answered) => message(out, REST, |out| out.extend_from_slice(&answered.to_be_bytes())),
-            Aside::Leave => message(out, LEAVE, |_| {}),
-            Aside::Keepalive(asked) => {
+            ControlMessage::IdleState(answered) => message(out, IDLE, |out| out.extend_from_slice(&answered.to_be_bytes())),
+            ControlMessage::Leave => message(out, LEAVE, |_| {}),
+            ControlMessage::Keepalive(requested) => {
                 message(out, KEEPALIVE, |out| {
-                    out.extend(numbers(*asked).iter().flat_map(|n| n.to_be_bytes()))
+                    out.extend(numbers(*requested).iter().flat_map(|n| n.to_be_bytes()))
                 });
             }
         }
     }
 
-    pub(crate) fn read(kind: u8, body: &[u8]) -> Option<Aside> {
+    pub(crate) fn read(kind: u8, body: &[u8]) -> Option<ControlMessage> {
         match kind {
-            IMAGE if body.is_empty() => Some(Aside::Image(None)),
-            IMAGE => Some(Aside::Image(Some(std::str::from_utf8(body).ok()?.to_owned()))),
-            REST => Some(Aside::Rest(u64::from_be_bytes(body.try_into().ok()?))),
-            LEAVE => Some(Aside::Leave),
+            SESSION_STATE if body.is_empty() => Some(ControlMessage::SessionState(None)),
+            SESSION_STATE => Some(ControlMessage::SessionState(Some(std::str::from_utf8(body).ok()?.to_owned()))),
+            IDLE => Some(ControlMessage::IdleState(u64::from_be_bytes(body.try_into().ok()?))),
+            LEAVE => Some(ControlMessage::Leave),
             _ => {
                 let numbers: &[[u8; 4]; 4] = body.as_chunks().0.try_into().ok()?;
-                Some(Aside::Keepalive(keepalive(numbers.map(i32::from_be_bytes))))
+                Some(ControlMessage::Keepalive(keepalive(numbers.map(i32::from_be_bytes))))
             }
         }
     }
@@ -173,7 +173,7 @@ struct Stamp {
     lease_start: Option<LeaseStart>,
 }
 
-pub(crate) fn image_json(image: &SessionImage, lease: LeaseStart) -> Option<String> {
+pub(crate) fn session_state_json(image: &SessionImage, lease: LeaseStart) -> Option<String> {
     #[derive(Serialize)]
     struct Stamped<'i> {
         #[serde(flatten)]
@@ -186,7 +186,7 @@ pub(crate) fn image_json(image: &SessionImage, lease: LeaseStart) -> Option<Stri
 }
 
 /// The serialized state, and the lease that made it.
-pub(crate) fn parse_image(json: &str) -> serde_json::Result<(SessionImage, Option<LeaseStart>)> {
+pub(crate) fn parse_session_state(json: &str) -> serde_json::Result<(SessionImage, Option<LeaseStart>)> {
     Ok((serde_json::from_str(json)?, serde_json::from_str::<Stamp>(json)?.lease_start))
 }
 

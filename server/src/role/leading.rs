@@ -49,7 +49,7 @@ impl Leading {
         let backups = backups.map_err(|e| format!("backups: {e}"))?;
         let options = SqlOptions { backups: Some(backups.clone()), ..sql_options(&role.node) };
         let mock_secret =
-            sql::shared::mock_secret(&db).await.map_err(|e| format!("the secret of log-ins: {e}"))?;
+            sql::shared::mock_secret(&db).await.map_err(|e| format!("the login secret: {e}"))?;
         let resumption =
             Resumption::load(&db).await.map_err(|e| format!("the record of ended sessions: {e}"))?;
         let sql = sql::start(db.clone(), options).await.map_err(|e| format!("the catalog: {e}"))?;

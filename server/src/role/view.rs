@@ -97,19 +97,19 @@ impl Cluster for View {
 }
 
 fn node_row(status: NodeStatus) -> NodeRow {
-    let told = |text: String| Some(text).filter(|text| !text.is_empty());
+    let reported = |text: String| Some(text).filter(|text| !text.is_empty());
     let roles = [NodeRole::Leader, NodeRole::Voter, NodeRole::Learner, NodeRole::Changing];
     NodeRow {
         id: status.id.0,
-        address: told(status.address),
-        sql_address: told(status.sql_address),
+        address: reported(status.address),
+        sql_address: reported(status.sql_address),
         locality: status.locality.to_string(),
         state: status.state.name().to_owned(),
         role: roles.into_iter().find(|role| role.name() == status.role).unwrap_or(NodeRole::None),
         live: status.live.unwrap_or(false),
         lag: status.lag,
         is_caught_up: status.caught_up == Some(true),
-        version: told(status.version).or_else(|| Some(cluster::version::full().to_owned())),
+        version: reported(status.version).or_else(|| Some(cluster::version::full().to_owned())),
         clock_offset_ms: status.clock_offset_ms,
     }
 }

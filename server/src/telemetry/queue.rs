@@ -19,13 +19,13 @@ const ROOM: usize = 8 << 20;
 const ROOM_OF_CLIENTS: usize = 2 << 20;
 
 pub(super) struct Queue {
-    state: Mutex<State>,
+    state: Mutex<QueueState>,
     filled: Condvar,
     emptied: Condvar,
     dropped: AtomicU64,
 }
 
-struct State {
+struct QueueState {
     /// Whole lines.
     waiting: Vec<u8>,
     is_writing: bool,
@@ -34,7 +34,7 @@ struct State {
 impl Queue {
     pub(super) const fn new() -> Queue {
         Queue {
-            state: Mutex::new(State { waiting: Vec::new(), is_writing: false }),
+            state: Mutex::new(QueueState { waiting: Vec::new(), is_writing: false }),
             filled: Condvar::new(),
             emptied: Condvar::new(),
             dropped: AtomicU64::new(0),
@@ -52,7 +52,7 @@ impl Queue {
     }
 
     pub(super) fn flush(&self, timeout: Duration) {
-        let is_busy = |state: &mut State| state.is_writing || !state.waiting.is_empty();
+        let is_busy = |state: &mut QueueState| state.is_writing || !state.waiting.is_empty();
         self.emptied.wait_while_for(&mut self.state.lock(), is_busy, timeout);
     }
 
@@ -78,11 +78,11 @@ impl Queue {
     }
 
     fn write_to(&self, file: File) {
-        let (mut output, mut told) = (Output { to: file, is_torn: false }, 0);
+        let (mut output, mut reported) = (Output { to: file, is_torn: false }, 0);
         loop {
             let lost = output.write(&self.take());
             let dropped = self.dropped.fetch_add(lost, Relaxed) + lost;
-            if lost == 0 && std::mem::replace(&mut told, dropped) != dropped {
+            if lost == 0 && std::mem::replace(&mut reported, dropped) != dropped {
                 tracing::error!(
                     total = dropped,
                     "lines of the log were dropped: standard error did not take them"

@@ -118,7 +118,7 @@ impl MadeUp {
     }
 
     /// A predicate for one of `INDEXES`.
-    pub(super) fn condition(&mut self, index: usize) -> String {
+    pub(super) fn predicate(&mut self, index: usize) -> String {
         match (index, self.below(4)) {
             (0, 0) => format!("body ? '{}'", self.one_of(&KEYS)),
             (0, 1) => {

@@ -1,6 +1,6 @@
 //! Stored expressions of version 0.1 have no bindings (`bindings/make.sh`).
 
-use crate::support::{ask, connect, one, options, start};
+use crate::support::{query_rows, connect, one, options, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expressions_get_their_bindings_at_a_rename() {
@@ -12,13 +12,13 @@ async fn expressions_get_their_bindings_at_a_rename() {
     let client = connect(&server).await;
     let insert = "insert into sale default values returning code || word";
     assert_eq!(one(&client, insert).await, "A1soft");
-    assert!(ask(&client, "alter table known drop code").await.is_err());
-    ask(&client, "create table fresh (word text default 'soft'::tone)").await.unwrap();
+    assert!(query_rows(&client, "alter table known drop code").await.is_err());
+    query_rows(&client, "create table fresh (word text default 'soft'::tone)").await.unwrap();
     assert!(!has_feature());
 
     let renames = "alter sequence ticket rename to token; alter type tone rename to volume;
                    alter type span rename attribute low to first; alter collation plain rename to bytewise";
-    ask(&client, renames).await.unwrap();
+    query_rows(&client, renames).await.unwrap();
     assert!(has_feature());
     assert_eq!(one(&client, insert).await, "A2soft");
     assert_eq!(one(&client, "select distinct lows::text from lows").await, "(1,token)");

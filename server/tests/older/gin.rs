@@ -1,6 +1,6 @@
 //! GIN indexes of version 0.1 have no entries (`gin/make.sh`).
 
-use crate::support::{ask, connect, one, options, start};
+use crate::support::{query_rows, connect, one, options, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_index_without_entries_is_not_read_until_it_is_built() {
@@ -8,25 +8,25 @@ async fn an_index_without_entries_is_not_read_until_it_is_built() {
     super::unpack("gin/kept", dir.path());
     let server = start(options(&dir.path().join("data"))).await;
     let client = connect(&server).await;
-    let rows = async |sql: &str| ask(&client, sql).await.unwrap().join(" ");
+    let rows = async |sql: &str| query_rows(&client, sql).await.unwrap().join(" ");
     let is_named = || {
         let features = std::fs::read_to_string(dir.path().join("data/FEATURES"));
         features.is_ok_and(|features| features.contains("inverted-indexes"))
     };
     rows(r#"insert into doc values (400, '{"n": 7}', '{7}'); delete from doc where id = 107"#).await;
-    let shelf = dir.path().join("backups").display().to_string();
+    let backup_dir = dir.path().join("backups").display().to_string();
     for statement in [
-        format!("backup cluster to '{shelf}'"),
+        format!("backup cluster to '{backup_dir}'"),
         "drop table doc".into(),
-        format!("restore table doc from '{shelf}'"),
+        format!("restore table doc from '{backup_dir}'"),
     ] {
         rows(&statement).await;
     }
     assert!(!is_named());
-    for (index, condition, how) in
+    for (index, predicate, how) in
         [("doc_body", r#"body @> '{"n": 7}'"#, "concurrently"), ("doc_tags", "tags && '{7}'", "")]
     {
-        let query = format!("select id from doc where {condition} order by id");
+        let query = format!("select id from doc where {predicate} order by id");
         let scans = format!("select idx_scan from pg_stat_user_indexes where indexrelname = '{index}'");
         assert_eq!((rows(&query).await, one(&client, &scans).await), ("7 207 400".into(), "0".into()));
         rows(&format!("reindex index {how} {index}")).await;

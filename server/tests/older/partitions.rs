@@ -1,7 +1,7 @@
 //! Partitioned tables of version 0.1 are migrated: in its directory, and out of its backups (`partitions/make.sh`).
 
-use super::{answers_to, kept};
-use crate::support::{ask, connect, connect_to, one, options, start};
+use super::{results_of, kept};
+use crate::support::{query_rows, connect, connect_to, one, options, start};
 use server::cli::Restore;
 use server::start::Server;
 use std::fs;
@@ -18,7 +18,7 @@ pub(crate) fn unpacked() -> TempDir {
 
 /// The database `postgres`, or a copy of it, has all that it had, and each row once. Changes it.
 pub(crate) async fn is_migrated(client: &Client) {
-    let rows = async |sql: &str| ask(client, sql).await.unwrap().join(" ");
+    let rows = async |sql: &str| query_rows(client, sql).await.unwrap().join(" ");
     assert_eq!(
         rows("select tableoid::regclass::text, count(*) from reading group by 1 order by 1").await,
         "attic.reading_old|69 reading_24|123 reading_25|108"
@@ -36,7 +36,7 @@ pub(crate) async fn is_migrated(client: &Client) {
     assert_eq!(rows(local).await, "0");
 
     let expected = fs::read_to_string(kept().join("partitions/answers")).unwrap();
-    assert_eq!(answers_to("partitions/questions.sql", client).await, expected);
+    assert_eq!(results_of("partitions/questions.sql", client).await, expected);
     assert_eq!(rows("select what from heard").await, "ROW remark_rest");
 
     rows("alter table reading detach partition reading_30; drop table wide_a; truncate reading_30").await;
@@ -55,22 +55,22 @@ async fn waits_for_the_prepared_transaction(server: &Server, ending: &str, ledge
         "create table ledger_rest partition of ledger default",
         "delete from payer",
     ] {
-        let rejected = ask(&other, sql).await.expect_err(sql);
+        let rejected = query_rows(&other, sql).await.expect_err(sql);
         assert!(rejected.starts_with("55000 partitioned table"), "{sql}: {rejected}");
     }
-    let copied = ask(&connect(server).await, "create database third template other").await;
+    let copied = query_rows(&connect(server).await, "create database third template other").await;
     assert!(copied.is_err_and(|error| error.starts_with("55")));
 
     other.batch_execute(&format!("{ending} prepared 'undecided'")).await.unwrap();
     let opens = async {
-        while ask(&other, "select from ledger, bill").await.is_err() {
+        while query_rows(&other, "select from ledger, bill").await.is_err() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
     tokio::time::timeout(Duration::from_secs(120), opens).await.expect("the tables are migrated");
-    let rows = ask(&other, "select tableoid::regclass, * from ledger order by id").await;
+    let rows = query_rows(&other, "select tableoid::regclass, * from ledger order by id").await;
     assert_eq!(rows.unwrap().join(" "), ledger);
-    assert!(ask(&other, "delete from payer").await.is_err_and(|error| error.starts_with("23503")));
+    assert!(query_rows(&other, "delete from payer").await.is_err_and(|error| error.starts_with("23503")));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -110,7 +110,7 @@ async fn and_what_is_restored_from_one() {
     let client = connect(&server).await;
     let restore = async |what: &str| {
         let sql = format!("restore {what} from '{}'", dir.path().join("backups").display());
-        ask(&client, &sql).await.expect(what);
+        query_rows(&client, &sql).await.expect(what);
     };
     client.batch_execute("create role guest").await.unwrap();
     restore("database postgres as past").await;
@@ -118,13 +118,13 @@ async fn and_what_is_restored_from_one() {
 
     restore("table wide").await;
     let counts =
-        ask(&client, "select tableoid::regclass::text, count(*) from wide group by 1 order by 1").await;
+        query_rows(&client, "select tableoid::regclass::text, count(*) from wide group by 1 order by 1").await;
     assert_eq!(counts.unwrap(), ["wide_a|999", "wide_b|2001"]);
     restore("table wide_a as alone").await;
     client.batch_execute("insert into alone values (5000)").await.unwrap();
     assert_eq!(one(&client, "select count(*), (select count(*) from wide) from alone").await, "1000|3000");
     assert!(
-        ask(&client, "insert into alone values (1)").await.is_err_and(|error| error.starts_with("23505"))
+        query_rows(&client, "insert into alone values (1)").await.is_err_and(|error| error.starts_with("23505"))
     );
     drop(client);
     server.shutdown().await.unwrap();

@@ -1,19 +1,19 @@
 //! Sagas without schemas, in tables that default privileges have reached (`sagas/objects.sql`).
 
 use crate::sagas::becomes;
-use crate::support::{ask, connect, connect_to, one, options, start};
+use crate::support::{query_rows, connect, connect_to, one, options, start};
 use tokio_postgres::Client;
 
 const UNFINISHED: &str = "select count(*) from pg_sagas where ended is null";
 
 /// The rows of a statement that a role runs, or its SQLSTATE.
 async fn as_role(client: &Client, role: &str, sql: &str) -> String {
-    let answer = ask(client, &format!("set local role {role}; set local search_path = ''; {sql}")).await;
+    let answer = query_rows(client, &format!("set local role {role}; set local search_path = ''; {sql}")).await;
     answer.map_or_else(|error| error[..5].to_owned(), |rows| rows.join(" "))
 }
 
 async fn assert_upgraded(client: &Client) {
-    let rows = async |sql: &str| ask(client, sql).await.unwrap().join(" ");
+    let rows = async |sql: &str| query_rows(client, sql).await.unwrap().join(" ");
     assert_eq!(
         rows("select schemaname, name, owner, acl from pg_saga_definitions order by name").await,
         "pg_saga|Odd.name|postgres|null pg_saga|fails|postgres|null pg_saga|waits|app|null"
@@ -58,7 +58,7 @@ async fn a_directory_and_a_restored_database_lose_the_grants_and_keep_the_sagas(
 
     let restore =
         format!("restore database postgres as copy from '{}'", dir.path().join("backups").display());
-    ask(&client, &restore).await.unwrap();
+    query_rows(&client, &restore).await.unwrap();
     let copy = connect_to(&server, "copy").await;
     becomes(&copy, "select count(*) from pg_saga_definitions", "3").await;
     assert_upgraded(&copy).await;
@@ -80,7 +80,7 @@ async fn sagas_run_and_their_tables_reject_writes_while_the_upgrade_waits() {
     assert_eq!(as_role(&client, "loader", keyed).await, "23505");
     becomes(&client, UNFINISHED, "0").await;
 
-    ask(&client, "commit prepared 'undecided'").await.unwrap();
+    query_rows(&client, "commit prepared 'undecided'").await.unwrap();
     becomes(&client, defined, "1").await;
     assert_eq!(one(&client, "select saga_start('plain', row(), 'prepared')").await, "1");
     assert_eq!(as_role(&client, "app", keyed).await, first);

@@ -1,6 +1,6 @@
 //! Format version 2 has computed some index entries by other rules (`stale_indexes/make.sh`).
 
-use crate::support::{ask, connect, one, options, start};
+use crate::support::{query_rows, connect, one, options, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stale_index_is_rebuilt_or_not_read() {
@@ -9,7 +9,7 @@ async fn a_stale_index_is_rebuilt_or_not_read() {
     let server = start(options(&dir.path().join("data"))).await;
     let client = connect(&server).await;
     let rows_and_scans = async |index: &str, predicate: &str| {
-        let rows = ask(&client, &format!("select id from town where {predicate}")).await.unwrap();
+        let rows = query_rows(&client, &format!("select id from town where {predicate}")).await.unwrap();
         let scans = format!("select idx_scan from pg_stat_user_indexes where indexrelname = '{index}'");
         (rows.len(), one(&client, &scans).await)
     };
@@ -18,8 +18,8 @@ async fn a_stale_index_is_rebuilt_or_not_read() {
 
     // Two rows have one key now, so this rebuild has failed.
     assert_eq!(rows_and_scans("by_shout", "shout(name) = 'UMEÅ'").await, (2, "0".into()));
-    ask(&client, "delete from town where id = 2").await.unwrap();
-    ask(&client, "reindex index concurrently by_shout").await.unwrap();
+    query_rows(&client, "delete from town where id = 2").await.unwrap();
+    query_rows(&client, "reindex index concurrently by_shout").await.unwrap();
     assert_eq!(rows_and_scans("by_shout", "shout(name) = 'UMEÅ'").await, (1, "1".into()));
 
     // These arrays are stored with the OID of their domain.
@@ -35,9 +35,9 @@ async fn a_label_whose_text_is_stored_keeps_its_name() {
     let server = start(options(&dir.path().join("data"))).await;
     let client = connect(&server).await;
     let rename = "alter type mood rename value 'low' to 'down'";
-    assert!(ask(&client, rename).await.unwrap_err().starts_with("0A000"));
-    ask(&client, "drop index by_label").await.unwrap();
-    ask(&client, rename).await.unwrap();
+    assert!(query_rows(&client, rename).await.unwrap_err().starts_with("0A000"));
+    query_rows(&client, "drop index by_label").await.unwrap();
+    query_rows(&client, rename).await.unwrap();
     drop(client);
     server.shutdown().await.unwrap();
 }

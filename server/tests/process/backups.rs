@@ -10,11 +10,11 @@ use std::path::Path;
 use tempfile::TempDir;
 use tokio_postgres::Client;
 
-struct Desk(TempDir);
+struct Workspace(TempDir);
 
-impl Desk {
-    fn new() -> Desk {
-        Desk(tempfile::tempdir().unwrap())
+impl Workspace {
+    fn new() -> Workspace {
+        Workspace(tempfile::tempdir().unwrap())
     }
 
     fn path(&self, name: &str) -> String {
@@ -65,12 +65,12 @@ pub(super) async fn archived(client: &Client) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn tables_of_both_stores_come_back() {
-    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
+    let ((server, _dir), workspace) = (Server::insecure(), Workspace::new());
     let client = server.client().await;
     let tables =
         "CREATE TABLE jobs USING btree AS SELECT generate_series(1, 100) n; CREATE TABLE done (n int)";
     client.batch_execute(tables).await.unwrap();
-    schedule(&client, &desk.path("backups")).await;
+    schedule(&client, &workspace.path("backups")).await;
     let work =
         "WITH taken AS (DELETE FROM jobs WHERE n <= 10 RETURNING n) INSERT INTO done SELECT n FROM taken";
     client.batch_execute(work).await.unwrap();
@@ -78,72 +78,72 @@ async fn tables_of_both_stores_come_back() {
     server.kill();
     let both = "SELECT concat_ws(' ', (SELECT sum(n) FROM jobs), (SELECT sum(n) FROM done), amname)
                 FROM pg_class c JOIN pg_am a ON a.oid = relam WHERE relname = 'jobs'";
-    assert_eq!(desk.restored("newest", &[], both).await, "4995 55 btree");
+    assert_eq!(workspace.restored("newest", &[], both).await, "4995 55 btree");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_lost_machine_comes_back_as_of_a_time_or_with_all_that_was_archived() {
-    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
+    let ((server, _dir), workspace) = (Server::insecure(), Workspace::new());
     let client = server.client().await;
     client
         .batch_execute("CREATE TABLE t (id serial PRIMARY KEY, n int UNIQUE); INSERT INTO t (n) VALUES (1)")
         .await
         .unwrap();
-    schedule(&client, &desk.path("backups")).await;
+    schedule(&client, &workspace.path("backups")).await;
     client.batch_execute("INSERT INTO t (n) VALUES (20)").await.unwrap();
     let before = now(&client).await;
     client.batch_execute("SELECT pg_sleep(0.02); TRUNCATE t; INSERT INTO t (n) VALUES (300)").await.unwrap();
     archived(&client).await;
     server.kill();
 
-    assert_eq!(desk.restored("then", &["--to", &before], "SELECT sum(n) FROM t").await, "21");
+    assert_eq!(workspace.restored("then", &["--to", &before], "SELECT sum(n) FROM t").await, "21");
     let goes_on = "INSERT INTO t (n) VALUES (4000); SELECT sum(n) || ' ' || (SELECT count(*) FROM pg_backup_schedules) FROM t";
-    assert_eq!(desk.restored("newest", &[], goes_on).await, "4300 0");
+    assert_eq!(workspace.restored("newest", &[], goes_on).await, "4300 0");
     for time in ["2020-01-01 00:00:00", "2999-01-01 00:00:00"] {
-        let rejected = desk.restore("never", &["--to", time]).unwrap_err();
+        let rejected = workspace.restore("never", &["--to", time]).unwrap_err();
         assert!(
             rejected.contains(&format!("lead to {time}")) && rejected.contains("; there is 2"),
             "{rejected}"
         );
     }
-    assert!(!Path::new(&desk.path("never")).exists());
-    assert!(desk.restore("then", &[]).unwrap_err().contains("is not empty"));
-    assert!(run(&["backup", "list", &desk.path("backups")]).unwrap().contains("any second  from "));
+    assert!(!Path::new(&workspace.path("never")).exists());
+    assert!(workspace.restore("then", &[]).unwrap_err().contains("is not empty"));
+    assert!(run(&["backup", "list", &workspace.path("backups")]).unwrap().contains("any second  from "));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_that_meets_a_flipped_file_leaves_nothing_that_starts_and_can_be_run_again() {
-    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
+    let ((server, _dir), workspace) = (Server::insecure(), Workspace::new());
     let client = server.client().await;
     let fill = "CREATE TABLE t AS SELECT n, gen_random_uuid() a, gen_random_uuid() b FROM generate_series(1, 1000) n";
     client.batch_execute(fill).await.unwrap();
-    let id = value(&client, &format!("BACKUP CLUSTER TO '{}'", desk.path("backups"))).await;
-    let file = desk.path(&format!("backups/backups/{id}/rows-000000"));
+    let id = value(&client, &format!("BACKUP CLUSTER TO '{}'", workspace.path("backups"))).await;
+    let file = workspace.path(&format!("backups/backups/{id}/rows-000000"));
     let whole = fs::read(&file).unwrap();
     fs::write(&file, [&whole[..100], &[!whole[100]], &whole[101..]].concat()).unwrap();
 
     let told = format!("\"{file}\" is damaged");
-    assert!(run(&["backup", "verify", &desk.path("backups")]).unwrap_err().contains(&told));
-    assert!(desk.restore("data", &[]).unwrap_err().contains(&told));
+    assert!(run(&["backup", "verify", &workspace.path("backups")]).unwrap_err().contains(&told));
+    assert!(workspace.restore("data", &[]).unwrap_err().contains(&told));
     let rejected =
-        run(&[&super::harness::start_words(&[])[..], &["--insecure", "--data-dir", &desk.path("data")]]
+        run(&[&super::harness::start_words(&[])[..], &["--insecure", "--data-dir", &workspace.path("data")]]
             .concat());
     assert!(rejected.unwrap_err().contains("has not ended"));
     fs::write(&file, whole).unwrap();
-    assert_eq!(desk.restored("data", &[], "SELECT count(*) FROM t").await, "1000");
+    assert_eq!(workspace.restored("data", &[], "SELECT count(*) FROM t").await, "1000");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_command_takes_an_encrypted_backup_over_tls_that_only_its_passphrase_opens() {
-    let desk = Desk::new();
+    let workspace = Workspace::new();
     let [password, right, other] = ["password", "right", "other"].map(|name| {
-        fs::write(desk.path(name), format!("{name}\n")).unwrap();
-        desk.path(name)
+        fs::write(workspace.path(name), format!("{name}\n")).unwrap();
+        workspace.path(name)
     });
-    let server = Server::start(Path::new(&desk.path("data")), &["--password-file", &password]);
+    let server = Server::start(Path::new(&workspace.path("data")), &["--password-file", &password]);
     let (url, certificate) =
-        (format!("postgres://postgres:password@{}", server.sql), desk.path("data/certs/server.crt"));
-    let location = desk.path("backups");
+        (format!("postgres://postgres:password@{}", server.sql), workspace.path("data/certs/server.crt"));
+    let location = workspace.path("backups");
     let create = |file: &str| {
         let words =
             ["--url", &url, "--server-cert", &certificate, "--incremental", "--passphrase-file", file];
@@ -152,26 +152,26 @@ async fn the_command_takes_an_encrypted_backup_over_tls_that_only_its_passphrase
     assert!(create(&right).unwrap().contains(": full, "));
     assert!(create(&right).unwrap().contains(": incremental, "));
     assert!(create(&other).unwrap_err().contains("the passphrase is not that of"));
-    assert!(desk.restore("copy", &[]).unwrap_err().contains("are encrypted"));
+    assert!(workspace.restore("copy", &[]).unwrap_err().contains("are encrypted"));
     assert!(
-        desk.restore("copy", &["--passphrase-file", &other])
+        workspace.restore("copy", &["--passphrase-file", &other])
             .unwrap_err()
             .contains("the passphrase is not that of")
     );
     assert_eq!(
-        desk.restored("copy", &["--passphrase-file", &right], "SELECT current_user").await,
+        workspace.restored("copy", &["--passphrase-file", &right], "SELECT current_user").await,
         "postgres"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_location_that_rejects_is_an_error_and_leaves_no_schedule() {
-    let ((server, dir), desk) = (Server::insecure(), Desk::new());
+    let ((server, dir), workspace) = (Server::insecure(), Workspace::new());
     let client = server.client().await;
-    fs::write(desk.path("file"), "").unwrap();
+    fs::write(workspace.path("file"), "").unwrap();
     let inside = dir.path().join("lsm").display().to_string();
     for (location, state) in
-        [(inside, "22023"), (desk.path("file/below"), "58030"), ("relative".to_owned(), "22023")]
+        [(inside, "22023"), (workspace.path("file/below"), "58030"), ("relative".to_owned(), "22023")]
     {
         for statement in ["BACKUP CLUSTER", "CREATE BACKUP SCHEDULE s"] {
             let rejected = client.batch_execute(&format!("{statement} TO '{location}'")).await.unwrap_err();
@@ -183,8 +183,8 @@ async fn a_location_that_rejects_is_an_error_and_leaves_no_schedule() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_location_has_one_schedule_under_all_its_names_and_gets_its_last_commits() {
-    let ((server, _dir), desk) = (Server::insecure(), Desk::new());
-    let (client, [location, link]) = (server.client().await, ["backups", "link"].map(|name| desk.path(name)));
+    let ((server, _dir), workspace) = (Server::insecure(), Workspace::new());
+    let (client, [location, link]) = (server.client().await, ["backups", "link"].map(|name| workspace.path(name)));
     schedule(&client, &location).await;
     std::os::unix::fs::symlink(&location, &link).unwrap();
     let rejected =

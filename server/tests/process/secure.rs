@@ -87,7 +87,7 @@ async fn log_in(
 }
 
 /// What the directory has as the password of `postgres`, and whether it lets one in.
-async fn kept_password(server: &Server, dir: &Path) -> String {
+async fn stored_password(server: &Server, dir: &Path) -> String {
     let password = fs::read_to_string(dir.join("postgres-password")).unwrap().trim().to_owned();
     let certificate = dir.join("certs/server.crt");
     let client = log_in(server, &password, &certificate, &ring::digest::SHA256).await;
@@ -99,13 +99,13 @@ async fn kept_password(server: &Server, dir: &Path) -> String {
 async fn a_start_that_was_interrupted_leaves_a_password_that_works() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path(), &[]);
-    let password = kept_password(&server, dir.path()).await;
+    let password = stored_password(&server, dir.path()).await;
     assert!(server.told.contains(&password));
     server.kill();
     // So the first start leaves the directory when it ends before it is done.
     fs::remove_file(dir.path().join("STORE")).unwrap();
     let server = Server::start(dir.path(), &[]);
-    let password = kept_password(&server, dir.path()).await;
+    let password = stored_password(&server, dir.path()).await;
     let printed = server.told.contains("postgresql://postgres:");
     assert!(!printed || server.told.contains(&password), "{}", server.told);
     server.stop();
@@ -116,11 +116,11 @@ async fn a_password_is_made_when_the_first_one_is_asked_for() {
     let dir = tempfile::tempdir().unwrap();
     Server::start(dir.path(), &["--insecure"]).stop();
     let server = Server::start(dir.path(), &[]);
-    let password = kept_password(&server, dir.path()).await;
+    let password = stored_password(&server, dir.path()).await;
     assert!(server.told.contains(&password));
     server.stop();
     let server = Server::start(dir.path(), &[]);
-    assert_eq!(kept_password(&server, dir.path()).await, password);
+    assert_eq!(stored_password(&server, dir.path()).await, password);
     assert!(!server.told.contains(&password), "shown once");
     server.stop();
 }

@@ -30,7 +30,7 @@ const ALERTS: &[Alert] = &[
         severity: CRITICAL,
         when: "up == 0 and on (job, instance) last_over_time(phantomdb_node_id[1d])",
         lasts: "2m",
-        summary: "{{ $labels.instance }} does not answer.",
+        summary: "{{ $labels.instance }} does not respond.",
         action: "Read the end of its log and start it again. It catches up by itself.",
     },
     Alert {
@@ -86,7 +86,7 @@ const ALERTS: &[Alert] = &[
         severity: CRITICAL,
         when: "rate(phantomdb_proposals_refused_total[2m]) > 0",
         lasts: "5m",
-        summary: "The log of {{ $labels.instance }} keeps refusing writes.",
+        summary: "The log of {{ $labels.instance }} keeps rejecting writes.",
         action: "Its disk is full, or too slow for the load: make room, or write less.",
     },
     Alert {

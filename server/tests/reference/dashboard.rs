@@ -81,7 +81,7 @@ const ROWS: &[(&str, &[Panel])] = &[
                     ("gc_bytes_removed_total", "garbage removed"),
                 ],
             ),
-            Panel("Refused writes", "ops", &[("proposals_refused_total", "{{instance}}")]),
+            Panel("Rejected writes", "ops", &[("proposals_refused_total", "{{instance}}")]),
         ],
     ),
     (

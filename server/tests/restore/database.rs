@@ -1,6 +1,6 @@
 //! RESTORE DATABASE.
 
-use super::{Session, Shelf, Site};
+use super::{Session, BackupDir, Site};
 
 const SHOP: &str = "
     create schema sales; create extension hstore; create collation plain (locale = 'C');
@@ -26,12 +26,12 @@ const SHOP: &str = "
     grant select on sales.item to ann;
     alter database shop set work_mem = '7MB'; revoke connect on database shop from public";
 
-async fn shop(site: &Site, db: &Session, shelf: &Shelf) -> Session {
+async fn shop(site: &Site, db: &Session, backup_dir: &BackupDir) -> Session {
     db.run("create role ann; create role bob").await;
     db.run("create database shop owner ann").await;
     let shop = site.session("shop").await;
     shop.run(SHOP).await;
-    db.run(&format!("backup database shop to {shelf}")).await;
+    db.run(&format!("backup database shop to {backup_dir}")).await;
     shop
 }
 
@@ -58,30 +58,30 @@ async fn assert_works(shop: &Session) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_comes_back_beside_the_living_one() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
-    let living = shop(&site, &db, &shelf).await;
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
+    let living = shop(&site, &db, &backup_dir).await;
     living.run("truncate sales.item restart identity cascade").await;
-    assert_eq!(db.run(&format!("restore database shop as before from {shelf}")).await, [""; 0]);
+    assert_eq!(db.run(&format!("restore database shop as before from {backup_dir}")).await, [""; 0]);
     let before = site.session("before").await;
     assert_works(&before).await;
     let same = "select 'sales.item'::regclass::oid, whose()";
     assert_eq!(before.rows(same).await, living.rows(same).await);
     assert_eq!(living.rows("select nextval('sales.item_id_seq'), count(*) from heap").await, "1|0");
 
-    db.run(&format!("restore table shop.public.heap from {shelf}")).await;
+    db.run(&format!("restore table shop.public.heap from {backup_dir}")).await;
     assert_eq!(db.rows("select count(*) from heap").await, "100");
     site.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn in_another_cluster_roles_have_the_oids_of_its_objects() {
-    let ((there, old), (here, db), shelf) = (Site::start().await, Site::start().await, Shelf::new());
-    let last = shop(&there, &old, &shelf).await.rows("select 'kept'::regclass::oid").await;
+    let ((there, old), (here, db), backup_dir) = (Site::start().await, Site::start().await, BackupDir::new());
+    let last = shop(&there, &old, &backup_dir).await.rows("select 'kept'::regclass::oid").await;
     there.stop().await;
     let roles = last.parse::<u32>().unwrap() - 16383;
     db.run(&(0..roles).map(|n| format!("create role r{n};")).collect::<String>()).await;
     db.run("alter role r5 rename to bob").await;
-    let restore = format!("restore database shop from {shelf}");
+    let restore = format!("restore database shop from {backup_dir}");
     db.rejects(&restore, "42704 role \"ann\" does not exist, and owns").await;
     db.run("alter role r6 rename to ann").await;
     assert_eq!(db.run(&restore).await, [""; 0]);
@@ -97,14 +97,14 @@ async fn in_another_cluster_roles_have_the_oids_of_its_objects() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sagas_come_back_only_where_their_roles_are_the_same() {
-    let ((there, old), (here, db), shelf) = (Site::start().await, Site::start().await, Shelf::new());
+    let ((there, old), (here, db), backup_dir) = (Site::start().await, Site::start().await, BackupDir::new());
     old.run("create role ann; create table t (a int); create saga s(n int) as (step one do $$ insert into t values ($n) $$)").await;
-    old.run(&format!("backup cluster to {shelf}")).await;
+    old.run(&format!("backup cluster to {backup_dir}")).await;
     db.run("create role bob").await;
     for (site, session, fate, count) in
         [(&there, &old, "go on where the backup has them", "1"), (&here, &db, "are left out", "0")]
     {
-        let notices = session.run(&format!("restore database postgres as copy from {shelf}")).await;
+        let notices = session.run(&format!("restore database postgres as copy from {backup_dir}")).await;
         assert_eq!(notices, [format!("the sagas of database \"copy\" {fate}")]);
         assert_eq!(site.session("copy").await.rows("select count(*) from pg_saga.definition").await, count);
     }

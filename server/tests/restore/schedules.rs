@@ -1,10 +1,10 @@
 //! Schedules as jobs, and a restore to a second between backups.
 
-use super::{Shelf, Site};
+use super::{BackupDir, Site};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_schedule_is_a_job_that_superusers_steer() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+async fn a_schedule_is_a_job_that_superusers_control() {
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     for (options, error) in [
         ("every = '10 ms'", "22023 \"every\""),
         ("every = '-1 hour'", "22023 \"every\""),
@@ -12,15 +12,15 @@ async fn a_schedule_is_a_job_that_superusers_steer() {
         ("keep = '0'", "22023 \"keep\""),
         ("keep = 'long'", "22007"),
     ] {
-        db.rejects(&format!("create backup schedule s to {shelf} with ({options})"), error).await;
+        db.rejects(&format!("create backup schedule s to {backup_dir} with ({options})"), error).await;
     }
-    let other = Shelf::new();
+    let other = BackupDir::new();
     let warnings =
         db.run(&format!("create backup schedule s to {other} with (every = '1 hour', keep = 7)")).await;
     assert_eq!(warnings, ["\"keep\" has no unit, and means 7 seconds"]);
     db.run("drop backup schedule s").await;
-    db.run(&format!("create backup schedule nightly to {shelf}")).await;
-    db.rejects(&format!("create backup schedule nightly to {}", Shelf::new()), "42710").await;
+    db.run(&format!("create backup schedule nightly to {backup_dir}")).await;
+    db.rejects(&format!("create backup schedule nightly to {}", BackupDir::new()), "42710").await;
     let terms = "select name, every, full_every, keep, archive, encrypted, paused from pg_backup_schedules";
     assert_eq!(db.rows(terms).await, "nightly|01:00:00|1 day|7 days|t|f|f");
     db.until("select last_backup = last_full_backup from pg_backup_schedules").await;
@@ -29,7 +29,7 @@ async fn a_schedule_is_a_job_that_superusers_steer() {
     db.run("create role ann; create role watcher in role pg_monitor; set role ann").await;
     assert_eq!(db.rows(location).await, "'<insufficient privilege>'");
     db.run("set role watcher").await;
-    assert_eq!(db.rows(location).await, shelf.to_string());
+    assert_eq!(db.rows(location).await, backup_dir.to_string());
     db.rejects("select pg_cancel_job(jobid) from pg_jobs", "42501").await;
     db.run("reset role").await;
 
@@ -50,8 +50,8 @@ async fn a_schedule_is_a_job_that_superusers_steer() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dropped_table_comes_back_from_the_archive() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
-    db.run(&format!("create backup schedule s to {shelf}")).await;
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
+    db.run(&format!("create backup schedule s to {backup_dir}")).await;
     db.until("select last_backup is not null from pg_backup_schedules").await;
     db.run("create table t (id serial primary key, a text); insert into t (a) values ('x'), ('y')").await;
     // Timestamps are of milliseconds.
@@ -61,8 +61,8 @@ async fn a_dropped_table_comes_back_from_the_archive() {
     db.run("drop table t").await;
     let dropped = db.rows("select clock_timestamp()").await;
     db.until(&format!("select archived_until > '{dropped}' from pg_backup_schedules")).await;
-    db.rejects(&format!("restore table t from {shelf}"), "42P01").await;
-    db.run(&format!("restore table t from {shelf} with (at = '{then}')")).await;
+    db.rejects(&format!("restore table t from {backup_dir}"), "42P01").await;
+    db.run(&format!("restore table t from {backup_dir} with (at = '{then}')")).await;
     db.run("insert into t (a) values ('z')").await;
     assert_eq!(db.rows("select a from t order by id").await, "x y z");
     db.run("drop backup schedule s").await;

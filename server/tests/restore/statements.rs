@@ -1,27 +1,27 @@
 //! BACKUP, and what all the statements reject.
 
-use super::{Shelf, Site};
+use super::{BackupDir, Site};
 use crate::support::{options, start};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_answers_one_row_by_both_protocols() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+async fn a_backup_returns_one_row_by_both_protocols() {
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     db.run("create table t (a int primary key); insert into t select generate_series(1, 500)").await;
-    let full = db.rows(&format!("backup database postgres to {shelf}")).await;
+    let full = db.rows(&format!("backup database postgres to {backup_dir}")).await;
     let full: Vec<&str> = full.split('|').collect();
     assert_eq!((full.len(), full[1]), (5, "full"));
     assert!(full[3].parse::<i64>().unwrap() > 500);
 
     db.run("insert into t select generate_series(501, 510)").await;
-    let again = format!("backup database postgres to {shelf} with (incremental)");
+    let again = format!("backup database postgres to {backup_dir} with (incremental)");
     let row = db.client.query_one(&again, &[]).await.unwrap();
     let names: Vec<&str> = row.columns().iter().map(|column| column.name()).collect();
     assert_eq!(names, ["backup", "kind", "taken_at", "entries", "bytes"]);
     assert_eq!(row.get::<_, &str>("kind"), "incremental");
     assert!(row.get::<_, i64>("entries") < 100);
 
-    db.client.execute(&format!("restore table t as newest from {shelf}"), &[]).await.unwrap();
-    db.run(&format!("restore table t as oldest from {shelf} with (backup = '{}')", full[0])).await;
+    db.client.execute(&format!("restore table t as newest from {backup_dir}"), &[]).await.unwrap();
+    db.run(&format!("restore table t as oldest from {backup_dir} with (backup = '{}')", full[0])).await;
     assert_eq!(
         db.rows("select (select count(*) from oldest), (select count(*) from newest)").await,
         "500|510"
@@ -32,9 +32,9 @@ async fn a_backup_answers_one_row_by_both_protocols() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_statements_are_rejected() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     db.run("create table t (a int); create view v as table t; create database other").await;
-    db.run(&format!("backup database postgres to {shelf}")).await;
+    db.run(&format!("backup database postgres to {backup_dir}")).await;
     for (statement, error) in [
         ("backup to $", "42601"),
         ("backup cluster to $ with ()", "42601"),
@@ -63,7 +63,7 @@ async fn bad_statements_are_rejected() {
         ("begin read only; restore table t as u from $", "25006"),
         ("do 'begin execute ''backup cluster to ''''/nowhere''''''; end'", "25001"),
     ] {
-        db.rejects(&statement.replace('$', &shelf.to_string()), error).await;
+        db.rejects(&statement.replace('$', &backup_dir.to_string()), error).await;
         db.run("rollback").await;
     }
     db.run("create role ann createdb; grant all on schema public to ann; set role ann").await;
@@ -75,32 +75,32 @@ async fn bad_statements_are_rejected() {
         "create backup schedule s to $",
         "drop backup schedule if exists s",
     ] {
-        db.rejects(&statement.replace('$', &shelf.to_string()), "42501 must be superuser").await;
+        db.rejects(&statement.replace('$', &backup_dir.to_string()), "42501 must be superuser").await;
     }
     site.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_names_its_backup_and_warns_when_that_is_not_the_newest() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     let back_up =
-        async || db.rows(&format!("backup cluster to {shelf}")).await.split('|').next().unwrap().to_owned();
+        async || db.rows(&format!("backup cluster to {backup_dir}")).await.split('|').next().unwrap().to_owned();
     db.run("create extension pgcrypto; create table t as select gen_random_bytes(1000)").await;
     let older = back_up().await;
     // The second part of the backup is one that only the rows need.
     db.run("insert into t select gen_random_bytes(1000) from generate_series(1, 9000)").await;
     let newest = back_up().await;
-    std::fs::write(shelf.0.path().join(format!("backups/{newest}/rows-000001")), "damaged").unwrap();
+    std::fs::write(backup_dir.0.path().join(format!("backups/{newest}/rows-000001")), "damaged").unwrap();
     for what in ["table t as back", "database postgres as back"] {
-        db.rejects(&format!("restore {what} from {shelf} with (backup = '{newest}')"), "XX001").await;
-        let warnings = db.run(&format!("restore {what} from {shelf}")).await;
+        db.rejects(&format!("restore {what} from {backup_dir} with (backup = '{newest}')"), "XX001").await;
+        let warnings = db.run(&format!("restore {what} from {backup_dir}")).await;
         assert!(warnings[0].starts_with(&format!("backup {newest} is skipped")), "{warnings:?}");
         assert!(warnings[1].starts_with("commits after") && db.notices.lock()[2].contains(&older));
     }
     assert_eq!(db.rows("select count(*) from back").await, "1");
 
     let data = tempfile::tempdir().unwrap();
-    let (from, data_dir) = (shelf.0.path().display().to_string(), data.path().to_owned());
+    let (from, data_dir) = (backup_dir.0.path().display().to_string(), data.path().to_owned());
     let restore = server::cli::Restore { from, to: None, backup: None, passphrase_file: None, data_dir };
     server::backups::restore::run(restore).await.unwrap();
     let restored = Site { server: start(options(data.path())).await, _dir: data };
@@ -111,11 +111,11 @@ async fn a_restore_names_its_backup_and_warns_when_that_is_not_the_newest() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn overloaded_functions_and_a_bulk_load_fit_in_one_transaction() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     let rows = "select n, lpad('', 1000) from generate_series(1, 6000) n";
     db.run(&format!("create extension pgcrypto; create table t as {rows}")).await;
-    db.run(&format!("backup database postgres to {shelf}")).await;
-    db.run(&format!("restore database postgres as back from {shelf}")).await;
+    db.run(&format!("backup database postgres to {backup_dir}")).await;
+    db.run(&format!("restore database postgres as back from {backup_dir}")).await;
     db.run("create database copy template back").await;
     assert_eq!(site.session("copy").await.rows("select count(gen_salt('bf', 4)) from t").await, "6000");
     site.stop().await;

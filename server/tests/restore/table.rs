@@ -1,6 +1,6 @@
 //! RESTORE TABLE.
 
-use super::{Session, Shelf, Site};
+use super::{Session, BackupDir, Site};
 
 /// All that is defined about a table, without OIDs.
 async fn definition(db: &Session, table: &str) -> Vec<String> {
@@ -38,14 +38,14 @@ const ORDERS: &str = "
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dropped_table_comes_back_whole() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     db.run(ORDERS).await;
     db.run("create view big as select id from orders").await;
     let sum = "select md5(string_agg(o::text, '' order by id)) from orders o";
     let before = (definition(&db, "orders").await, db.rows(sum).await);
-    db.run(&format!("backup cluster to {shelf}")).await;
+    db.run(&format!("backup cluster to {backup_dir}")).await;
     db.run("drop table orders cascade").await;
-    let notices = db.run(&format!("restore table orders from {shelf}")).await;
+    let notices = db.run(&format!("restore table orders from {backup_dir}")).await;
     assert_eq!(notices, ["objects that depended on the table are not restored"]);
     assert_eq!((definition(&db, "orders").await, db.rows(sum).await), before);
 
@@ -63,11 +63,11 @@ async fn a_dropped_table_comes_back_whole() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_table_beside_the_living_one_shares_nothing_with_it() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     db.run(ORDERS).await;
-    db.run(&format!("backup database postgres to {shelf}")).await;
+    db.run(&format!("backup database postgres to {backup_dir}")).await;
     db.run("truncate orders restart identity; delete from customer where id = 2").await;
-    let notices = db.run(&format!("restore table public.orders as old from {shelf}")).await;
+    let notices = db.run(&format!("restore table public.orders as old from {backup_dir}")).await;
     assert_eq!(notices, ["foreign key \"orders_customer_fkey\" comes back as NOT VALID"]);
     let names = "select relname from pg_class where relname like 'old%' order by 1";
     assert_eq!(db.rows(names).await, "old old_id_seq old_note_idx old_number_key old_number_seq old_pkey");
@@ -76,7 +76,7 @@ async fn a_table_beside_the_living_one_shares_nothing_with_it() {
     db.run("drop table orders; insert into old (parent) values (3000); drop table customer cascade").await;
     assert_eq!(db.rows("select count(*) from old").await, "3002");
 
-    let notices = db.run(&format!("begin; restore table orders from {shelf}; rollback")).await;
+    let notices = db.run(&format!("begin; restore table orders from {backup_dir}; rollback")).await;
     assert_eq!(
         notices,
         ["foreign key \"orders_customer_fkey\" is left out: table \"public.customer\" does not exist"]
@@ -87,13 +87,13 @@ async fn a_table_beside_the_living_one_shares_nothing_with_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_that_is_cancelled_leaves_nothing() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     db.run(ORDERS).await;
-    db.run(&format!("backup cluster to {shelf}")).await;
+    db.run(&format!("backup cluster to {backup_dir}")).await;
     let (writer, restoring) = (site.session("postgres").await, site.session("postgres").await);
     // The foreign key waits for it, after the rows have been copied.
     writer.run("begin; insert into customer values (3)").await;
-    let restore = format!("restore table orders as old from {shelf}");
+    let restore = format!("restore table orders as old from {backup_dir}");
     tokio::join!(
         restoring.rejects(&restore, "57014"),
         db.until("select pg_cancel_backend(pid) from pg_locks where not granted")
@@ -107,7 +107,7 @@ async fn a_restore_that_is_cancelled_leaves_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn partitions_come_along_and_an_unfinished_index_does_not() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     db.run(
         "create table log (day int, line text) partition by range (day);
          create table log_early partition of log for values from (0) to (10); create table log_rest partition of log default;
@@ -118,17 +118,17 @@ async fn partitions_come_along_and_an_unfinished_index_does_not() {
     writer.run("begin; insert into t values (2)").await;
     tokio::join!(builder.run("create index concurrently half on t (a)"), async {
         db.until("select count(*) = 1 from pg_jobs").await;
-        db.run(&format!("backup cluster to {shelf}")).await;
+        db.run(&format!("backup cluster to {backup_dir}")).await;
         writer.run("commit").await;
     });
-    let notices = db.run(&format!("restore table t as other.t from {shelf}")).await;
+    let notices = db.run(&format!("restore table t as other.t from {backup_dir}")).await;
     assert_eq!(notices, ["index \"half\" is left out: it was still being built"]);
     assert_eq!(
         db.rows("select a, (select count(*) from pg_indexes where schemaname = 'other') from other.t").await,
         "1|0"
     );
 
-    db.run(&format!("restore table log as past from {shelf}")).await;
+    db.run(&format!("restore table log as past from {backup_dir}")).await;
     db.run("drop table log; insert into past values (2, 'c')").await;
     assert_eq!(db.rows("select line from past_early order by 1").await, "a c");
     assert_eq!(db.rows("select line from past_rest").await, "b");
@@ -137,7 +137,7 @@ async fn partitions_come_along_and_an_unfinished_index_does_not() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn in_another_cluster_everything_is_found_by_name() {
-    let ((there, old), (here, db), shelf) = (Site::start().await, Site::start().await, Shelf::new());
+    let ((there, old), (here, db), backup_dir) = (Site::start().await, Site::start().await, BackupDir::new());
     old.run(
         "create role ann; create role bob; create role cyd; create extension citext;
          create type mood as enum ('sad', 'glad'); create type pair as (m mood, n int); create domain small as int;
@@ -151,10 +151,10 @@ async fn in_another_cluster_everything_is_found_by_name() {
          create table heap (a int); insert into heap select generate_series(1, 200)",
     )
     .await;
-    old.run(&format!("backup cluster to {shelf}")).await;
+    old.run(&format!("backup cluster to {backup_dir}")).await;
     there.stop().await;
 
-    let restore = format!("restore table diary from {shelf}");
+    let restore = format!("restore table diary from {backup_dir}");
     for (error, remedy) in [
         (
             "42704 the table needs extension \"citext\"",
@@ -202,8 +202,8 @@ async fn in_another_cluster_everything_is_found_by_name() {
             "policy \"of_cyd\" of table \"diary\" is left out: none of its roles exists",
         ]
     );
-    let rights = "select relowner::regrole, relacl from pg_class where relname = 'diary'";
-    assert_eq!(db.rows(rights).await, "ann|{ann=arwdDxt/ann,bob=r/ann}");
+    let privileges = "select relowner::regrole, relacl from pg_class where relname = 'diary'";
+    assert_eq!(db.rows(privileges).await, "ann|{ann=arwdDxt/ann,bob=r/ann}");
     db.run("alter type mood rename value 'glad' to 'merry'").await;
     assert_eq!(
         db.rows("select * from diary order by m").await,
@@ -217,7 +217,7 @@ async fn in_another_cluster_everything_is_found_by_name() {
     assert_eq!(db.rows("set role bob; select n from diary; reset role").await, "20");
 
     // This cluster would have given the same row ids again.
-    db.run(&format!("restore table heap from {shelf}")).await;
+    db.run(&format!("restore table heap from {backup_dir}")).await;
     db.run("insert into heap select generate_series(201, 400)").await;
     assert_eq!(db.rows("select count(distinct a) from heap").await, "400");
     here.stop().await;
@@ -225,40 +225,40 @@ async fn in_another_cluster_everything_is_found_by_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_policy_that_would_lose_its_meaning_rejects_the_new_name() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     db.run("create table t (a int); create policy own on t using (t.a > 0); create schema other").await;
-    db.run(&format!("backup cluster to {shelf}")).await;
-    db.rejects(&format!("restore table t as u from {shelf}"), "42P01 cannot restore policy \"own\"").await;
-    db.run(&format!("restore table t as other.t from {shelf}")).await;
+    db.run(&format!("backup cluster to {backup_dir}")).await;
+    db.rejects(&format!("restore table t as u from {backup_dir}"), "42P01 cannot restore policy \"own\"").await;
+    db.run(&format!("restore table t as other.t from {backup_dir}")).await;
     site.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_index_over_an_enum_that_no_column_has_follows_its_labels() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     let key = "(case when s = 'a' then 'a'::e else 'b'::e end)";
     db.run(&format!("create type e as enum ('a', 'b'); create table t (s text); create index on t ({key})"))
         .await;
     db.run("insert into t values ('a'), ('b')").await;
-    db.run(&format!("backup cluster to {shelf}")).await;
+    db.run(&format!("backup cluster to {backup_dir}")).await;
     db.run("drop table t; drop type e; create type e as enum ('new', 'a', 'b')").await;
-    db.run(&format!("restore table t from {shelf}")).await;
+    db.run(&format!("restore table t from {backup_dir}")).await;
     assert_eq!(db.rows(&format!("set enable_seqscan = off; select s from t where {key} = 'a'")).await, "a");
     site.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expressions_are_bound_to_the_objects_of_today() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     db.run(
         "create type span as (gone int, low int, high int); alter type span drop attribute gone; create sequence s;
          create table t (v span, low int generated always as ((v).low) stored, code text default 'A' || nextval('s'))",
     )
     .await;
-    db.run(&format!("backup cluster to {shelf}")).await;
+    db.run(&format!("backup cluster to {backup_dir}")).await;
     db.run("drop table t; drop type span; drop sequence s").await;
     db.run("create type span as (low int, high int); create sequence s start 7").await;
-    db.run(&format!("restore table t from {shelf}")).await;
+    db.run(&format!("restore table t from {backup_dir}")).await;
     assert_eq!(db.rows("insert into t values ('(1,2)') returning low, code").await, "1|A7");
     site.stop().await;
 }

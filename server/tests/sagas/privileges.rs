@@ -1,7 +1,7 @@
 //! Sagas among several roles and schemas.
 
 use super::becomes;
-use crate::support::{ask, connect, connect_to, one, options, start};
+use crate::support::{query_rows, connect, connect_to, one, options, start};
 use tokio_postgres::Client;
 
 /// Runs a script of lines `role: statement`. A line may end in ` -> ` and its rows or its SQLSTATE.
@@ -10,7 +10,7 @@ async fn play(client: &Client, script: &str) {
         let (role, rest) = line.split_once(": ").unwrap();
         let (sql, expected) = rest.split_once(" -> ").unwrap_or((rest, ""));
         client.batch_execute(&format!("set role {role}")).await.unwrap();
-        match ask(client, sql).await {
+        match query_rows(client, sql).await {
             Ok(rows) => assert_eq!(rows.join(" "), expected, "{line}"),
             Err(error) => assert_eq!(&error[..5], expected, "{line}: {error}"),
         }
@@ -37,8 +37,8 @@ async fn the_view_finds_a_saga_by_its_key() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
-    ask(&client, "create saga s as (step one do 'select 1')").await.unwrap();
-    let plan = ask(&client, "explain select state from pg_sagas where id = 7").await.unwrap().join("\n");
+    query_rows(&client, "create saga s as (step one do 'select 1')").await.unwrap();
+    let plan = query_rows(&client, "explain select state from pg_sagas where id = 7").await.unwrap().join("\n");
     assert!(plan.contains("saga_pkey") && !plan.contains("on step"), "{plan}");
     drop(client);
     server.shutdown().await.unwrap();
@@ -168,13 +168,13 @@ async fn an_export_creates_the_same_sagas_in_another_database() {
     play(&source, sagas).await;
     let target = connect_to(&server, "other").await;
     play(&target, tables).await;
-    ask(&target, &one(&source, "select saga_export()").await).await.unwrap();
+    query_rows(&target, &one(&source, "select saga_export()").await).await.unwrap();
     for query in [
         "select saga_export()",
         "table pg_saga_definitions order by name",
         r#"explain saga "a.B"."it's ""odd""""#,
     ] {
-        assert_eq!(ask(&target, query).await.unwrap(), ask(&source, query).await.unwrap());
+        assert_eq!(query_rows(&target, query).await.unwrap(), query_rows(&source, query).await.unwrap());
     }
     one(&target, r#"select saga_start('"a.B"."it''s ""odd"""', row(7))"#).await;
     becomes(&target, r#"select max(n) from "a.B".t"#, "7").await;

@@ -6,7 +6,7 @@
 mod damage;
 mod schema;
 
-use super::{Desk, archived, now, schedule};
+use super::{Workspace, archived, now, schedule};
 use crate::process::harness::{Server, connect, run, value};
 use backup::{Features, DroppedSpans, RestoreTarget, RepositoryConfig, Repository, Restore, Work};
 use jiff::Timestamp;
@@ -44,20 +44,20 @@ async fn random_restores_equal_the_source() {
     let setting = |name| std::env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
     for seed in setting("SEED")..setting("SEED") + setting("RESTORES").div_ceil(RESTORES_PER_SEED) {
         eprintln!("SEED={seed}");
-        let (desk, mut random) = (Desk::new(), StdRng::seed_from_u64(seed));
-        let source = desk.start("source");
-        let history = write_history(&source.client().await, &desk.path("backups"), &mut random).await;
-        assert_prefix_free(desk.path("backups")).await;
-        damage::check(&desk, &history, &mut StdRng::from_rng(&mut random)).await;
+        let (workspace, mut random) = (Workspace::new(), StdRng::seed_from_u64(seed));
+        let source = workspace.start("source");
+        let history = write_history(&source.client().await, &workspace.path("backups"), &mut random).await;
+        assert_prefix_free(workspace.path("backups")).await;
+        damage::check(&workspace, &history, &mut StdRng::from_rng(&mut random)).await;
         for number in 0..RESTORES_PER_SEED {
             // A third each: before the merge, with the result beside its inputs, and without them.
             if number > 0 && number % (RESTORES_PER_SEED / 3) == 0 {
-                with_repository(desk.path("backups"), |work, it| backup::compact(work, &it, Ts::MAX)).await;
+                with_repository(workspace.path("backups"), |work, it| backup::compact(work, &it, Ts::MAX)).await;
             }
             let Checkpoint { time, state } = history.choose(&mut random).unwrap();
-            let from = format!("FROM '{}' WITH (at = '{time}')", desk.path("backups"));
+            let from = format!("FROM '{}' WITH (at = '{time}')", workspace.path("backups"));
             match (number % 3, state.tables.iter().choose(&mut random)) {
-                (0, _) => assert_eq!(restore_cluster(&desk, Some(*time)).await.unwrap().state, *state),
+                (0, _) => assert_eq!(restore_cluster(&workspace, Some(*time)).await.unwrap().state, *state),
                 (1, Some((name, table))) => {
                     let client = source.client().await;
                     value(&client, &format!("RESTORE TABLE {name} AS back{number} {from}")).await;
@@ -76,7 +76,7 @@ async fn random_restores_equal_the_source() {
                 }
             }
         }
-        run(&["backup", "verify", &desk.path("backups")]).unwrap();
+        run(&["backup", "verify", &workspace.path("backups")]).unwrap();
     }
 }
 
@@ -107,14 +107,14 @@ async fn write_history(client: &Client, location: &str, random: &mut StdRng) -> 
 }
 
 /// The point in time that the restore names, and what it has brought back.
-async fn restore_cluster(desk: &Desk, to: Option<Timestamp>) -> Result<Checkpoint, String> {
+async fn restore_cluster(workspace: &Workspace, to: Option<Timestamp>) -> Result<Checkpoint, String> {
     let to = to.map(|time| format!("--to={time}"));
-    let printed = desk.restore("restored", to.as_deref().as_slice())?;
+    let printed = workspace.restore("restored", to.as_deref().as_slice())?;
     let (time, _) = printed.rsplit_once("the state of ").unwrap().1.split_once(" from ").unwrap();
-    let server = desk.start("restored");
+    let server = workspace.start("restored");
     let state = schema::state(&server.client().await).await;
     server.kill();
-    std::fs::remove_dir_all(desk.path("restored")).unwrap();
+    std::fs::remove_dir_all(workspace.path("restored")).unwrap();
     Ok(Checkpoint { time: time.parse().unwrap(), state })
 }
 

@@ -6,9 +6,9 @@ use crate::process::harness::{Server, run, value};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_next_leader_goes_on_with_the_archive_without_a_gap() {
-    let (mut nodes, desk) = (Nodes::three(&["--insecure"]).await, tempfile::tempdir().unwrap());
+    let (mut nodes, workspace) = (Nodes::three(&["--insecure"]).await, tempfile::tempdir().unwrap());
     let [leader, follower, _] = nodes.parts().await;
-    let [location, data] = ["backups", "data"].map(|name| desk.path().join(name).display().to_string());
+    let [location, data] = ["backups", "data"].map(|name| workspace.path().join(name).display().to_string());
     let client = nodes.client(follower).await;
     schedule(&client, &location).await;
     client.batch_execute("CREATE TABLE t (n int); INSERT INTO t VALUES (1)").await.unwrap();

@@ -74,7 +74,7 @@ async fn followers_read_the_last_commit_and_a_new_index_has_the_rows_of_all_node
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn followers_reach_the_leaders_position_and_a_moment_outlasts_a_failover() {
+async fn followers_reach_the_leaders_position_and_a_timestamp_outlasts_a_failover() {
     let mut nodes = Nodes::three(INSECURE).await;
     let [leader, other, _] = nodes.parts().await;
     let before = nodes.value(leader, "SELECT pg_current_wal_lsn()").await;

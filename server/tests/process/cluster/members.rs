@@ -13,11 +13,11 @@ async fn a_lone_database_grows_into_a_cluster_and_leaves_its_first_node() {
     (1..=3).for_each(|id| nodes.start(id));
     nodes.have_voters(&[1, 2, 3]).await;
     assert!(
-        nodes.operate(2, &["decommission", "1"]).unwrap_err().contains("fewer than 3 nodes would be left")
+        nodes.admin(2, &["decommission", "1"]).unwrap_err().contains("fewer than 3 nodes would be left")
     );
-    assert!(nodes.operate(2, &["drain", "9"]).unwrap_err().contains("node 9 is not a member"));
+    assert!(nodes.admin(2, &["drain", "9"]).unwrap_err().contains("node 9 is not a member"));
     nodes.start(4);
-    assert_eq!(nodes.operate(1, &["decommission", "1"]).unwrap(), "node 1 is removed\n");
+    assert_eq!(nodes.admin(1, &["decommission", "1"]).unwrap(), "node 1 is removed\n");
     let mut removed = nodes.running.remove(&1).unwrap();
     assert!(!removed.ends().success());
     assert!(removed.log().contains("node 1 has been removed from its cluster"), "{}", removed.log());
@@ -90,7 +90,7 @@ async fn the_spare_that_a_leaving_voter_waits_for_stays() {
     waits.kill().unwrap();
     waits.wait().unwrap();
     assert!(
-        nodes.operate(1, &["decommission", "4"]).unwrap_err().contains("fewer than 3 nodes would be left")
+        nodes.admin(1, &["decommission", "4"]).unwrap_err().contains("fewer than 3 nodes would be left")
     );
 }
 

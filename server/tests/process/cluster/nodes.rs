@@ -84,14 +84,14 @@ impl Nodes {
     }
 
     /// `phantomdb node …` at a node.
-    pub(super) fn operate(&self, at: u64, words: &[&str]) -> Result<String, String> {
+    pub(super) fn admin(&self, at: u64, words: &[&str]) -> Result<String, String> {
         run(&[&["node"], words, &["--data-dir", self.dir(at).to_str().unwrap()]].concat())
     }
 
     /// Waits until these vote, and every node that runs has caught up.
     pub(super) async fn have_voters(&self, wanted: &[u64]) {
         let has = async || {
-            let status = self.operate(self.leader().await, &["status", "--json"]).ok()?;
+            let status = self.admin(self.leader().await, &["status", "--json"]).ok()?;
             let all: Vec<serde_json::Value> = serde_json::from_str(&status).unwrap();
             let voters = all.iter().filter(|node| node["role"] != "learner" && node["role"] != "none");
             let is_there = |id: &u64| {

@@ -22,16 +22,16 @@ fn read_up_to(socket: &mut TcpStream, end: &[u8]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_that_rests_survives_its_leader_and_others_are_told() {
+async fn an_idle_session_survives_its_leader_and_others_get_an_error() {
     let mut nodes = Nodes::three(INSECURE).await;
     let [leader, a, b] = nodes.parts().await;
     nodes.value(a, "CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t VALUES (1)").await;
     // One of the two ends up on the next leader itself.
-    let mut resting = vec![];
+    let mut idle_clients = vec![];
     for node in [a, b] {
         let client = nodes.client(node).await;
         let pid = value(&client, "SET work_mem = '7MB'; SELECT pg_backend_pid()").await;
-        resting.push((client.prepare("SELECT count(*) FROM t WHERE k >= $1").await.unwrap(), client, pid));
+        idle_clients.push((client.prepare("SELECT count(*) FROM t WHERE k >= $1").await.unwrap(), client, pid));
     }
     let mut holding = vec![];
     for holds in [
@@ -49,7 +49,7 @@ async fn a_session_that_rests_survives_its_leader_and_others_are_told() {
     for (_client, ended) in holding {
         assert_eq!(code(&ended.await.unwrap().unwrap_err()), "57P01");
     }
-    for (prepared, client, pid) in resting {
+    for (prepared, client, pid) in idle_clients {
         assert_eq!(client.query_one(&prepared, &[&0]).await.unwrap().get::<_, i64>(0), 1);
         assert_eq!(
             value(&client, "SELECT current_setting('work_mem') || pg_backend_pid()").await,
@@ -79,11 +79,11 @@ async fn a_drain_fails_no_statement_and_repeats_none() {
     }
     for _ in 0..3 {
         let leader = nodes.leader().await;
-        nodes.operate(leader, &["drain", &leader.to_string()]).unwrap();
+        nodes.admin(leader, &["drain", &leader.to_string()]).unwrap();
         assert_ne!(nodes.leader().await, leader);
         assert_eq!(code(&connect(&nodes.running[&leader].login()).await.unwrap_err()), "57P03");
         assert!(nodes.running[&leader].page("/ready").starts_with("HTTP/1.1 503"));
-        nodes.operate(leader, &["recommission", &leader.to_string()]).unwrap();
+        nodes.admin(leader, &["recommission", &leader.to_string()]).unwrap();
     }
     stop.send_replace(true);
     let rows: u64 = futures::future::try_join_all(writers).await.unwrap().into_iter().sum();
@@ -231,7 +231,7 @@ async fn a_session_that_has_missed_a_leader_does_not_resume() {
     nodes.running[&follower].signal(libc::SIGCONT);
     comes("the end of its connection", async || late.is_closed().then_some(())).await;
     let leader = nodes.leader().await;
-    nodes.operate(leader, &["drain", &leader.to_string()]).unwrap();
+    nodes.admin(leader, &["drain", &leader.to_string()]).unwrap();
     assert_eq!(value(&punctual, "SELECT 1").await, "1");
 }
 

@@ -101,7 +101,7 @@ async fn an_old_copy_and_another_database_stay_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_founder_that_has_lost_its_disk_begins_no_second_cluster() {
+async fn a_first_node_that_has_lost_its_disk_begins_no_second_cluster() {
     let mut nodes = Nodes::three(INSECURE).await;
     let address = rpc(&nodes.running[&1]);
     nodes.kill(1);

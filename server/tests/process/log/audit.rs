@@ -4,7 +4,7 @@ use super::{all_lines, line_with, of_target, shown, start};
 use crate::process::harness::{connect, value};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_definition_has_one_line_with_its_fate() {
+async fn every_ddl_statement_has_one_line_with_its_outcome() {
     let (server, _dir) = start(&["--insecure"]);
     let client = server.client().await;
     for statement in [
@@ -43,7 +43,7 @@ async fn every_definition_has_one_line_with_its_fate() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_line_names_who_logged_in_and_whose_rights_were_used() {
+async fn a_line_names_who_logged_in_and_whose_privileges_were_used() {
     let (server, _dir) = start(&["--insecure"]);
     let made = "CREATE ROLE ann LOGIN; CREATE FUNCTION promote() RETURNS void LANGUAGE sql SECURITY DEFINER
                 AS 'ALTER ROLE ann PASSWORD ''x'' SUPERUSER'";
@@ -76,7 +76,7 @@ async fn alter_system_has_its_line() {
 #[tokio::test(flavor = "multi_thread")]
 async fn backups_and_restores_have_their_lines() {
     let (server, _dir) = start(&["--insecure"]);
-    let (client, shelf) = (server.client().await, tempfile::tempdir().unwrap());
+    let (client, backup_dir) = (server.client().await, tempfile::tempdir().unwrap());
     for statement in [
         "CREATE TABLE a ()",
         "BACKUP CLUSTER TO '$'",
@@ -84,7 +84,7 @@ async fn backups_and_restores_have_their_lines() {
         "BEGIN; RESTORE TABLE a AS b FROM '$'; ROLLBACK",
         "DROP BACKUP SCHEDULE IF EXISTS s; SELECT 1 / 0",
     ] {
-        drop(client.batch_execute(&statement.replace('$', shelf.path().to_str().unwrap())).await);
+        drop(client.batch_execute(&statement.replace('$', backup_dir.path().to_str().unwrap())).await);
     }
     assert_eq!(
         of_target(&all_lines(&server, &client).await, "audit", &["command", "outcome", "sqlstate"])[1..],

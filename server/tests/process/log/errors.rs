@@ -5,7 +5,7 @@ use crate::process::harness::{Server, connect, value};
 use tokio_postgres::NoTls;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn log_ins_and_rejections_say_who_from_where_and_why() {
+async fn logins_and_rejections_say_who_from_where_and_why() {
     let (server, dir) = start(&["--set", "log_connections=on;log_disconnections=on"]);
     let password = std::fs::read_to_string(dir.path().join("postgres-password")).unwrap();
     let password = password.trim();

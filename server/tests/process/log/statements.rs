@@ -74,7 +74,7 @@ async fn durations_come_with_the_statement_unless_that_is_there() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_long_wait_for_a_lock_is_told_while_it_lasts() {
+async fn a_long_lock_wait_is_logged_while_it_lasts() {
     for (takes, lock) in [
         ("UPDATE t SET v = 1 WHERE k = 1", "a row"),
         ("LOCK TABLE t", "AccessExclusiveLock on relation"),

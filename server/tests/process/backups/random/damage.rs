@@ -1,7 +1,7 @@
 //! Copies of a location with a damaged, missing or foreign file.
 
 use super::{Checkpoint, restore_cluster, with_repository};
-use crate::process::backups::{Desk, schedule};
+use crate::process::backups::{Workspace, schedule};
 use crate::process::harness::run;
 use backup::Contents;
 use rand::prelude::*;
@@ -20,21 +20,21 @@ enum Damage {
     Stray,
 }
 
-pub(super) async fn check(whole: &Desk, history: &[Checkpoint], random: &mut StdRng) {
+pub(super) async fn check(whole: &Workspace, history: &[Checkpoint], random: &mut StdRng) {
     use Damage::*;
     let other = whole.start("other");
     schedule(&other.client().await, &whole.path("foreign")).await;
     other.stop();
     for damage in [Flipped, Truncated, Replaced, Missing, Missing, ForeignFile, ForeignBackup, Stray] {
-        let desk = Desk::new();
-        let location = desk.path("backups");
+        let workspace = Workspace::new();
+        let location = workspace.path("backups");
         shell(&whole.path(""), &["cp", "-r", "backups", &location]);
         let file = apply(damage, &location, &whole.path("foreign"), random);
         let verified = run(&["backup", "verify", &location]);
         let case = format!("{damage:?} {file}: {verified:?}");
         assert!(matches!(damage, Missing | ForeignFile) || verified.is_ok() == (damage == Stray), "{case}");
 
-        match restore_cluster(&desk, None).await {
+        match restore_cluster(&workspace, None).await {
             Ok(newest) => {
                 let next = history.partition_point(|checkpoint| checkpoint.time <= newest.time);
                 let mut around = history.iter().take(next + 1).skip(next.saturating_sub(1));
@@ -43,7 +43,7 @@ pub(super) async fn check(whole: &Desk, history: &[Checkpoint], random: &mut Std
             Err(error) => assert!(verified.is_err() && damage != ForeignBackup, "{case}: {error}"),
         }
         let wanted = history.choose(random).unwrap();
-        match restore_cluster(&desk, Some(wanted.time)).await {
+        match restore_cluster(&workspace, Some(wanted.time)).await {
             Ok(restored) => assert_eq!(restored.state, wanted.state, "{case}"),
             // A file that is missing at either end leaves no trace but a shorter span in `backup list`.
             Err(error) => assert!(

@@ -1,6 +1,6 @@
 //! Random changes to a database, and a description of its state.
 
-use crate::support::ask;
+use crate::support::query_rows;
 use rand::prelude::*;
 use std::collections::BTreeMap;
 use tokio_postgres::Client;
@@ -63,7 +63,7 @@ pub(super) struct DatabaseState {
 pub(super) async fn create(client: &Client, random: &mut StdRng) {
     let types = "CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE TYPE pair AS (a int, b text);
                  CREATE TYPE span AS RANGE (subtype = int)";
-    ask(client, types).await.unwrap();
+    query_rows(client, types).await.unwrap();
     for _ in 0..25 {
         change(client, random).await;
     }
@@ -73,7 +73,7 @@ pub(super) async fn create(client: &Client, random: &mut StdRng) {
 pub(super) async fn change(client: &Client, random: &mut StdRng) {
     loop {
         let statement = statement(random);
-        let Err(error) = ask(client, &statement).await else { return };
+        let Err(error) = query_rows(client, &statement).await else { return };
         assert!(NOT_APPLICABLE.contains(&&error[..5]), "{statement}: {error}");
     }
 }
@@ -104,10 +104,10 @@ pub(super) async fn state(client: &Client) -> DatabaseState {
         SELECT relname, pg_get_expr(relpartbound, oid), relam FROM pg_class WHERE relname ~ '^t[0-9]' ORDER BY 1;
         SELECT oid, md5(lo_get(oid)) FROM pg_largeobject_metadata ORDER BY 1";
     let mut tables = BTreeMap::new();
-    for name in ask(client, "SELECT relname FROM pg_class WHERE relname ~ '^t[0-9]$'").await.unwrap() {
+    for name in query_rows(client, "SELECT relname FROM pg_class WHERE relname ~ '^t[0-9]$'").await.unwrap() {
         tables.insert(name.clone(), table_state(client, &name).await);
     }
-    DatabaseState { objects: ask(client, objects).await.unwrap(), tables }
+    DatabaseState { objects: query_rows(client, objects).await.unwrap(), tables }
 }
 
 /// Rows, engine and indexes; nothing that depends on the table's name.
@@ -119,5 +119,5 @@ pub(super) async fn table_state(client: &Client, name: &str) -> Vec<String> {
          SELECT split_part(pg_get_indexdef(indexrelid), 'USING', 2) FROM pg_index
          WHERE indrelid = '{name}'::regclass ORDER BY 1"
     );
-    ask(client, &queries).await.unwrap()
+    query_rows(client, &queries).await.unwrap()
 }

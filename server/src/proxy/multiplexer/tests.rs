@@ -1,6 +1,6 @@
 use super::frame::{Frame, MAX_LENGTH};
 use super::state::{MAX_STREAMS, StreamId, WINDOW};
-use super::{End, Stream, Trunk};
+use super::{End, Stream, Multiplexer};
 use futures::FutureExt;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -10,7 +10,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 use tokio::task::JoinHandle;
 
 struct Ends {
-    near: Trunk,
+    near: Multiplexer,
     arrived: UnboundedReceiver<Stream>,
     far_carrier: JoinHandle<std::io::Result<()>>,
 }
@@ -18,10 +18,10 @@ struct Ends {
 impl Ends {
     /// The link holds so many bytes at once.
     fn over(room: usize) -> Ends {
-        let ((one, other), near, (tell, arrived)) = (duplex(room), Trunk::default(), unbounded_channel());
+        let ((one, other), near, (notify, arrived)) = (duplex(room), Multiplexer::default(), unbounded_channel());
         tokio::spawn(near.clone().carry(End::Relay, one, drop));
         let far_carrier =
-            tokio::spawn(Trunk::default().carry(End::Leader, other, move |stream| drop(tell.send(stream))));
+            tokio::spawn(Multiplexer::default().carry(End::Leader, other, move |stream| drop(notify.send(stream))));
         Ends { near, arrived, far_carrier }
     }
 
@@ -121,13 +121,13 @@ async fn streams_end_with_their_link_and_keep_what_has_come() {
 }
 
 #[tokio::test]
-async fn a_full_trunk_opens_again_when_a_stream_has_gone() {
-    let trunk = Trunk::default();
-    let mut streams: Vec<_> = std::iter::from_fn(|| trunk.open()).collect();
+async fn a_full_multiplexer_opens_again_when_a_stream_has_gone() {
+    let multiplexer = Multiplexer::default();
+    let mut streams: Vec<_> = std::iter::from_fn(|| multiplexer.open()).collect();
     assert_eq!(streams.len(), MAX_STREAMS);
-    assert!(!trunk.0.lock().close_if_unused());
+    assert!(!multiplexer.0.lock().close_if_unused());
     streams.pop();
-    assert!(trunk.open().is_some());
+    assert!(multiplexer.open().is_some());
 }
 
 #[tokio::test]
@@ -136,6 +136,6 @@ async fn more_than_a_window_ends_the_link() {
     Frame::Open.put(StreamId(1), &mut frames);
     (0..=WINDOW / MAX_LENGTH).for_each(|_| Frame::Data(&[0; MAX_LENGTH]).put(StreamId(1), &mut frames));
     link.write_all(&frames).await.unwrap();
-    let ended = Trunk::default().carry(End::Leader, other, |stream| kept.push(stream)).await;
+    let ended = Multiplexer::default().carry(End::Leader, other, |stream| kept.push(stream)).await;
     assert_eq!(ended.unwrap_err().kind(), ErrorKind::InvalidData);
 }

@@ -22,7 +22,7 @@ pub(super) enum Frame<'b> {
     Read(usize),
     End,
     Gone,
-    Beat,
+    Heartbeat,
 }
 
 pub(super) fn malformed() -> io::Error {
@@ -37,7 +37,7 @@ impl<'b> Frame<'b> {
             Frame::Read(bytes) => (2, bytes, &[][..]),
             Frame::End => (3, 0, &[][..]),
             Frame::Gone => (4, 0, &[][..]),
-            Frame::Beat => (5, 0, &[][..]),
+            Frame::Heartbeat => (5, 0, &[][..]),
         };
         out.extend_from_slice(&id.0.to_be_bytes());
         out.push(kind);
@@ -59,7 +59,7 @@ impl<'b> Frame<'b> {
             (2, bytes) => Frame::Read(bytes),
             (3, 0) => Frame::End,
             (4, 0) => Frame::Gone,
-            (5, 0) => Frame::Beat,
+            (5, 0) => Frame::Heartbeat,
             _ => return Err(malformed()),
         };
         *bytes = rest;

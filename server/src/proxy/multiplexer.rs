@@ -3,7 +3,7 @@
 //!
 //! Each client has a `stream`, which reads and writes like a socket, and a window of its own, so that one that reads nothing
 //! holds up nobody else. `state` is what the streams of a multiplexer share, `frame` the bytes on the link, and `pool` finds a
-//! multiplexer for a new client. One task per multiplexer carries the bytes ([`Trunk::carry`]). It is woken behind the streams
+//! multiplexer for a new client. One task per multiplexer carries the bytes ([`Multiplexer::carry`]). It is woken behind the streams
 //! that have work, and runs on their thread.
 
 mod frame;
@@ -16,8 +16,8 @@ mod tests;
 use bytes::{Buf, BytesMut};
 use frame::Frame;
 use parking_lot::Mutex;
-pub(crate) use pool::Trunks;
-use state::{State, StreamId};
+pub(crate) use pool::Multiplexers;
+use state::{MultiplexerState, StreamId};
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
@@ -31,7 +31,7 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// After so many heartbeats of silence the leader ends the link, and with it transactions that hold locks. TCP would wait for a
 /// dead machine for a quarter of an hour, and for a stopped process for ever. Counted, not timed: its own thread may have stood
 /// still.
-const MAX_SILENT_BEATS: u32 = 8;
+const MAX_SILENT_HEARTBEATS: u32 = 8;
 
 /// Which node has an end.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -43,9 +43,9 @@ pub(crate) enum End {
 
 /// One end of a link.
 #[derive(Clone, Default)]
-pub(crate) struct Trunk(Arc<Mutex<State>>);
+pub(crate) struct Multiplexer(Arc<Mutex<MultiplexerState>>);
 
-impl Trunk {
+impl Multiplexer {
     /// A new stream, unless the multiplexer is full or closed. Only the end that has dialed opens them.
     fn open(&self) -> Option<Stream> {
         let id = self.0.lock().open()?;
@@ -71,12 +71,12 @@ impl Trunk {
             biased;
             ended = send => ended,
             ended = self.receive(from, arrive) => ended,
-            () = self.beat(end) => Err(io::Error::new(io::ErrorKind::TimedOut, "the other node is silent")),
+            () = self.heartbeat(end) => Err(io::Error::new(io::ErrorKind::TimedOut, "the other node is silent")),
         }
     }
 
-    async fn beat(&self, end: End) {
-        while self.0.lock().beat() <= MAX_SILENT_BEATS || end == End::Relay {
+    async fn heartbeat(&self, end: End) {
+        while self.0.lock().heartbeat() <= MAX_SILENT_HEARTBEATS || end == End::Relay {
             tokio::time::sleep(HEARTBEAT_INTERVAL).await;
         }
     }
@@ -117,7 +117,7 @@ impl Trunk {
     }
 }
 
-struct Closes<'t>(&'t Trunk);
+struct Closes<'t>(&'t Multiplexer);
 
 impl Drop for Closes<'_> {
     fn drop(&mut self) {

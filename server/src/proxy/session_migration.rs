@@ -3,8 +3,8 @@
 //! A session is *idle* from a ReadyForQuery outside a transaction to the client's next message. A relay is notified each time,
 //! and gets the session's serialized state whenever that has changed, so that it can do without a leader that dies.
 
-use super::tunnel::{Aside, Want, image_json};
-use super::visit::{LAST_WORD, leadership_lost};
+use super::tunnel::{ControlMessage, ClientRequest, session_state_json};
+use super::client_connection::{LAST_WORD, leadership_lost};
 use crate::pgwire::auth::{flush, reject};
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::connection::Connection;
@@ -17,25 +17,25 @@ use tokio::io::AsyncWriteExt;
 
 /// What a connection knows of that.
 #[derive(Default)]
-pub(crate) struct Rest {
-    pub(crate) is_resting: bool,
+pub(crate) struct IdleState {
+    pub(crate) is_idle: bool,
     /// The client has prepared the unnamed statement and has not run it yet: no serialized state holds that.
     awaits_execute: bool,
     /// The version of the serialized state that the relay has.
-    told: Option<u64>,
+    reported: Option<u64>,
     /// The statement that has come with the session was cancelled on the way.
     is_cancelled: bool,
 }
 
-impl Rest {
+impl IdleState {
     /// Of a session that has arrived with these requests.
-    pub(crate) fn after(cancels: &[CancelKey], session: &SessionHandle) -> Rest {
-        Rest { is_cancelled: cancels.iter().any(|key| key.is_of(session)), ..Rest::default() }
+    pub(crate) fn after(cancels: &[CancelKey], session: &SessionHandle) -> IdleState {
+        IdleState { is_cancelled: cancels.iter().any(|key| key.is_of(session)), ..IdleState::default() }
     }
 
     /// The client has sent a message.
     pub(crate) fn wake(&mut self, kind: u8, body: &[u8], session: &SessionHandle) {
-        self.is_resting = false;
+        self.is_idle = false;
         if matches!(kind, b'E' | b'Q' | b'S') && std::mem::take(&mut self.is_cancelled) {
             session.cancel.cancel(CancelReason::UserRequest);
         }
@@ -50,36 +50,36 @@ impl Rest {
 impl Connection {
     /// ReadyForQuery is in the output, or has been sent by another node.
     pub(crate) fn rest(&mut self) {
-        self.rest.is_resting = self.session.txn().phase() == Phase::Idle && !self.rest.awaits_execute;
-        if !self.socket.is_relayed() || !self.rest.is_resting {
+        self.rest.is_idle = self.session.txn().phase() == Phase::Idle && !self.rest.awaits_execute;
+        if !self.socket.is_relayed() || !self.rest.is_idle {
             return;
         }
         let version = self.session.image_version();
-        if self.rest.told.replace(version) != Some(version) {
-            Aside::Image(self.image()).put(&mut self.out);
+        if self.rest.reported.replace(version) != Some(version) {
+            ControlMessage::SessionState(self.image()).put(&mut self.out);
         }
-        Aside::Rest(self.input.taken()).put(&mut self.out);
+        ControlMessage::IdleState(self.input.taken()).put(&mut self.out);
     }
 
     fn image(&mut self) -> Option<String> {
-        image_json(&self.session.image()?, self.leading.resumption.start)
+        session_state_json(&self.session.image()?, self.leading.resumption.start)
     }
 
     /// The session is over. Its relay may not hear of that, and would then try to resume it if it was idle.
     pub(crate) fn revoke_if_ended_here(&self) {
         let handle = self.session.handle();
         let is_cut_off = !self.has_to_go() && (handle.is_terminated() || self.socket.has_lost_relay());
-        if self.socket.is_relayed() && self.rest.is_resting && (self.ending || is_cut_off) {
+        if self.socket.is_relayed() && self.rest.is_idle && (self.ending || is_cut_off) {
             self.leading.resumption.revoke(handle.pid);
         }
     }
 
     pub(crate) fn has_to_go(&self) -> bool {
-        self.rest.is_resting && self.leading.is_leaving()
+        self.rest.is_idle && self.leading.is_leaving()
     }
 
     /// The session has to go. What its client wants of the next leader, if this node has to see to that.
-    pub(crate) async fn go(&mut self) -> io::Result<Option<Want>> {
+    pub(crate) async fn go(&mut self) -> io::Result<Option<ClientRequest>> {
         if !self.out.is_empty() {
             self.send().await?;
         }
@@ -88,7 +88,7 @@ impl Connection {
         };
         match self.socket.is_relayed() {
             true => leave(&mut self.socket).await.map(|()| None),
-            false => Ok(Some(Want::Resume(image))),
+            false => Ok(Some(ClientRequest::Resume(image))),
         }
     }
 }
@@ -96,7 +96,7 @@ impl Connection {
 /// Tells a relay to look for the next leader, and waits until it has heard that: this node may be about to end.
 pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
     let mut out = vec![];
-    Aside::Leave.put(&mut out);
+    ControlMessage::Leave.put(&mut out);
     let said = async {
         flush(socket, &mut out).await?;
         tokio::io::copy(socket, &mut tokio::io::sink()).await
@@ -106,7 +106,7 @@ pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
 
 async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
     out.clear();
-    let trace = crate::pgwire::journal::rejected(&sql::log::Who::of(session), &leadership_lost().into());
+    let trace = crate::pgwire::connection_log::rejected(&sql::log::Who::of(session), &leadership_lost().into());
     tokio::time::timeout(LAST_WORD, reject(socket, out, &leadership_lost(), trace)).await??;
     socket.shutdown().await
 }

@@ -1,6 +1,6 @@
 //! One client's stream through a multiplexer. It can be used on any thread.
 
-use super::Trunk;
+use super::Multiplexer;
 use super::frame::Frame;
 use super::state::StreamId;
 use std::io;
@@ -10,46 +10,46 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// As with a socket, what was written before the drop still arrives.
 pub(crate) struct Stream {
-    trunk: Trunk,
+    multiplexer: Multiplexer,
     id: StreamId,
 }
 
 impl Stream {
-    pub(super) fn new(trunk: Trunk, id: StreamId) -> Stream {
-        Stream { trunk, id }
+    pub(super) fn new(multiplexer: Multiplexer, id: StreamId) -> Stream {
+        Stream { multiplexer, id }
     }
 
     /// Reports on each call whether the other end has stopped writing.
     pub(crate) fn has_ended(&self) -> impl Fn() -> bool + Send + use<> {
-        let (trunk, id) = (self.trunk.clone(), self.id);
-        move || trunk.0.lock().has_ended(id)
+        let (multiplexer, id) = (self.multiplexer.clone(), self.id);
+        move || multiplexer.0.lock().has_ended(id)
     }
 
     pub(crate) fn is_link_closed(&self) -> bool {
-        self.trunk.0.lock().is_closed()
+        self.multiplexer.0.lock().is_closed()
     }
 
     /// The other end reads to the end of the stream, and may go on writing.
     pub(crate) fn end(&mut self) {
-        self.trunk.0.lock().say(self.id, Frame::End);
+        self.multiplexer.0.lock().say(self.id, Frame::End);
     }
 }
 
 impl Drop for Stream {
     fn drop(&mut self) {
-        self.trunk.0.lock().forget(self.id);
+        self.multiplexer.0.lock().forget(self.id);
     }
 }
 
 impl AsyncRead for Stream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        self.trunk.0.lock().poll_read(cx, self.id, buf).map(Ok)
+        self.multiplexer.0.lock().poll_read(cx, self.id, buf).map(Ok)
     }
 }
 
 impl AsyncWrite for Stream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        self.trunk.0.lock().poll_write(cx, self.id, buf)
+        self.multiplexer.0.lock().poll_write(cx, self.id, buf)
     }
 
     /// What is written goes out unasked.

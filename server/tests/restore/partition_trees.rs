@@ -1,8 +1,8 @@
 //! Partitions and tables that inherit, restored and copied.
 
-use super::{Session, Shelf, Site};
+use super::{Session, BackupDir, Site};
 
-const FAMILIES: &str = "
+const PARTITION_TREES: &str = "
     create type hue as enum ('red', 'blue');
     create function decade(n int) returns int language sql immutable as 'select n / 10';
     create function shout() returns trigger language plpgsql as 'begin new.note := upper(new.note); return new; end';
@@ -41,33 +41,33 @@ async fn works_as_pot(db: &Session, pot: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_table_brings_its_partitions_and_a_member_stands_alone() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
-    db.run(FAMILIES).await;
-    db.run(&format!("backup cluster to {shelf}")).await;
-    db.run(&format!("restore table pot as jar from {shelf}")).await;
+async fn a_table_brings_its_partitions_and_a_partition_is_restored_detached() {
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
+    db.run(PARTITION_TREES).await;
+    db.run(&format!("backup cluster to {backup_dir}")).await;
+    db.run(&format!("restore table pot as jar from {backup_dir}")).await;
     works_as_pot(&db, "jar").await;
     assert_eq!(db.rows("select count(*) from pot").await, "3");
 
-    db.run(&format!("restore table pot_1 as lone from {shelf}")).await;
+    db.run(&format!("restore table pot_1 as lone from {backup_dir}")).await;
     db.run("insert into lone (n, note) values (99, 'f'); alter table lone drop column hue").await;
     assert_eq!(db.rows("select n, note from lone order by n").await, "11|C 99|F");
     db.rejects("insert into lone (n, maker) values (1, 9)", "23503").await;
     db.run("drop index lone_note_idx; alter table lone drop constraint pot_maker_fkey").await;
-    db.run(&format!("restore table pot_0 as low from {shelf}")).await;
+    db.run(&format!("restore table pot_0 as low from {backup_dir}")).await;
     assert_eq!(db.rows("select n, pg_partition_root(tableoid) from low order by n").await, "1|low 2|low");
 
     db.run("delete from pot where maker = 2; drop table jar, lone; delete from maker where id = 2").await;
-    let notices = db.run(&format!("restore table pot as urn from {shelf}")).await;
+    let notices = db.run(&format!("restore table pot as urn from {backup_dir}")).await;
     assert_eq!(notices, ["foreign key \"pot_maker_fkey\" comes back as NOT VALID"]);
     db.rejects("alter table urn validate constraint pot_maker_fkey", "23503").await;
     db.rejects("insert into urn (n, maker) values (5, 2)", "23503").await;
     db.run("delete from urn where maker = 2; alter table urn validate constraint pot_maker_fkey").await;
     assert_eq!(db.rows("select count(*) from pg_constraint where not convalidated").await, "0");
 
-    db.run(&format!("restore table saw as old_saw from {shelf}")).await;
+    db.run(&format!("restore table saw as old_saw from {backup_dir}")).await;
     db.run("alter table old_saw drop constraint tool_name_check").await;
-    let notices = db.run(&format!("restore table tool as old_tool from {shelf}")).await;
+    let notices = db.run(&format!("restore table tool as old_tool from {backup_dir}")).await;
     assert_eq!(notices, ["objects that depended on the table are not restored"]);
     assert_eq!(db.rows("select * from old_saw").await, "jig|9");
     assert_eq!(db.rows("select * from old_tool").await, "axe");
@@ -76,17 +76,17 @@ async fn a_table_brings_its_partitions_and_a_member_stands_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn copies_of_a_database_have_its_families() {
-    let ((site, db), shelf) = (Site::start().await, Shelf::new());
-    db.run(FAMILIES).await;
+async fn copies_of_a_database_have_its_partition_trees() {
+    let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
+    db.run(PARTITION_TREES).await;
     db.run("create database copied template postgres").await;
-    db.run(&format!("backup database postgres to {shelf}")).await;
+    db.run(&format!("backup database postgres to {backup_dir}")).await;
     // In another cluster roles have the OIDs of some of the objects.
     let (elsewhere, there) = Site::start().await;
     for n in 0..60 {
         there.run(&format!("create role taken_{n}")).await;
     }
-    there.run(&format!("restore database postgres as restored from {shelf}")).await;
+    there.run(&format!("restore database postgres as restored from {backup_dir}")).await;
     for copy in [site.session("copied").await, elsewhere.session("restored").await] {
         works_as_pot(&copy, "pot").await;
         copy.run("create index rest on cup_1 (n); alter index half attach partition rest").await;

@@ -1,13 +1,13 @@
 //! A client from leader to leader: its session runs here (`login`, `connection`) or elsewhere (`relay`), and moves when the
 //! lease does, if it is idle then. In between the client waits.
 
-use super::relay::{Parting, Relay, Stop};
-use super::tunnel::{Arrival, Want};
+use super::relay::{RelayOutcome, Relay, Stop};
+use super::tunnel::{Handshake, ClientRequest};
 use crate::pgwire::Shared;
 use crate::pgwire::cancel::Heard;
 use crate::pgwire::input::Input;
 use crate::pgwire::socket::Socket;
-use crate::pgwire::{auth, journal, login};
+use crate::pgwire::{auth, connection_log, login};
 use crate::role::Serving;
 use cluster::net::ConnectionPermit;
 use cluster::{NodeId, Term};
@@ -28,18 +28,18 @@ const WITHOUT_LEADER: Duration = Duration::from_secs(3);
 /// How long it waits for one that can be heard and takes no sessions: far above a handover and the start of a lease.
 const UNSERVED: Duration = Duration::from_secs(15);
 /// Pause before the same leader is retried.
-const TRY_AGAIN: Duration = Duration::from_millis(200);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Time for a last message to a client that may read nothing.
 pub(crate) const LAST_WORD: Duration = Duration::from_secs(1);
 
 /// A connection that has no session on this node.
-pub(crate) struct Visitor {
+pub(crate) struct ClientConnection {
     pub(crate) socket: Socket,
     /// What the client has sent and nobody has touched.
     pub(crate) input: Input,
     /// What it has yet to get.
     pub(crate) out: Vec<u8>,
-    pub(crate) arrival: Arrival,
+    pub(crate) handshake: Handshake,
     /// While no leader has the session.
     pub(crate) heard: Option<Heard>,
 }
@@ -47,7 +47,7 @@ pub(crate) struct Visitor {
 pub(crate) fn leadership_lost() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
         .with_detail(
-            "An open transaction is rolled back. A commit that was not answered may have happened or not.",
+            "An open transaction is rolled back. A commit that was not acknowledged may have happened or not.",
         )
         .with_hint("Connect again, to any node.")
 }
@@ -56,9 +56,9 @@ pub(crate) fn terminated() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }
 
-impl Visitor {
-    pub(crate) fn new(socket: Socket, input: Input, out: Vec<u8>, arrival: Arrival) -> Visitor {
-        Visitor { socket, input, out, arrival, heard: None }
+impl ClientConnection {
+    pub(crate) fn new(socket: Socket, input: Input, out: Vec<u8>, handshake: Handshake) -> ClientConnection {
+        ClientConnection { socket, input, out, handshake, heard: None }
     }
 
     /// Serves the client until it leaves or is sent away, on a thread of the network.
@@ -82,20 +82,20 @@ impl Visitor {
                     continue;
                 }
                 Serving::At(leader, term) => match self.relay(shared, (*leader, *term), pass).await {
-                    Some(Parting::Over) => return self.send_away_silently().await,
-                    Some(Parting::Lost) => return self.send_away(&leadership_lost()).await,
-                    Some(Parting::GoesOn) if began.elapsed() > TRY_AGAIN => leader_wait = LeaderWait::default(),
-                    Some(Parting::GoesOn) | None => {}
+                    Some(RelayOutcome::Over) => return self.send_away_silently().await,
+                    Some(RelayOutcome::Lost) => return self.send_away(&leadership_lost()).await,
+                    Some(RelayOutcome::GoesOn) if began.elapsed() > RETRY_INTERVAL => leader_wait = LeaderWait::default(),
+                    Some(RelayOutcome::GoesOn) | None => {}
                 },
                 Serving::Here(_) | Serving::Soon | Serving::Nobody => {}
             }
-            let waits = !self.input.is_empty() || !matches!(self.arrival.want, Want::Resume(_));
+            let waits = !self.input.is_empty() || !matches!(self.handshake.want, ClientRequest::Resume(_));
             let deadline = waits.then(|| leader_wait.deadline(matches!(place, Serving::Nobody)));
             drop(place);
             self.heard.get_or_insert_with(|| shared.cancels.listen());
             tokio::select! {
                 _ = serving.changed() => {}
-                () = sleep(TRY_AGAIN) => {}
+                () = sleep(RETRY_INTERVAL) => {}
                 () = sleep_until(deadline.unwrap_or(began)), if waits => return self.give_up().await,
                 read = self.input.read(&mut self.socket), if !waits => if read? == 0 { return Ok(()) },
             }
@@ -105,13 +105,13 @@ impl Visitor {
     /// They can mean only a statement that the client has sent already.
     fn take_cancels_along(&mut self) {
         let Some(heard) = &mut self.heard else { return };
-        heard.add_to(&mut self.arrival.cancels);
-        if !self.arrival.cancels.is_empty() && self.input.is_empty() {
+        heard.add_to(&mut self.handshake.cancels);
+        if !self.handshake.cancels.is_empty() && self.input.is_empty() {
             // If the client is gone, the next read reports that again.
             drop(self.input.read(&mut self.socket).now_or_never());
         }
         if self.input.is_empty() {
-            self.arrival.cancels.clear();
+            self.handshake.cancels.clear();
         }
     }
 
@@ -121,21 +121,21 @@ impl Visitor {
         shared: &Shared,
         (leader, term): (NodeId, Term),
         pass: &ConnectionPermit,
-    ) -> Option<Parting> {
+    ) -> Option<RelayOutcome> {
         let mut replaced = pin!(replaced(shared, term));
         let mut stream = tokio::select! {
-            stream = shared.trunks.open(shared.role.node.net.as_ref()?, leader, term) => stream?,
+            stream = shared.multiplexers.open(shared.role.node.net.as_ref()?, leader, term) => stream?,
             () = &mut replaced => return None,
         };
-        self.arrival.term = Some(term.0);
+        self.handshake.term = Some(term.0);
         tokio::select! {
-            written = self.arrival.write(&mut stream) => written.ok()?,
+            written = self.handshake.write(&mut stream) => written.ok()?,
             () = &mut replaced => return None,
         }
-        if matches!(self.arrival.want, Want::Cancel(_)) {
+        if matches!(self.handshake.want, ClientRequest::Cancel(_)) {
             // The client takes the end of its connection for the response.
             drop(tokio::time::timeout(LAST_WORD, stream.read_u8()).await);
-            return Some(Parting::Over);
+            return Some(RelayOutcome::Over);
         }
         let _counted = Counted::new(shared);
         let (mut relay, mut closes, mut is_closing) =
@@ -149,21 +149,21 @@ impl Visitor {
             }
         });
         Some(match stop.await {
-            Stop::ClientGone => Parting::Over,
+            Stop::ClientGone => RelayOutcome::Over,
             Stop::LeaderGone => relay.part(),
-            Stop::Rests => Parting::GoesOn,
+            Stop::Idle => RelayOutcome::GoesOn,
         })
     }
 
     async fn give_up(self) -> io::Result<()> {
-        let error = match self.arrival.want {
-            Want::Start(_) => {
+        let error = match self.handshake.want {
+            ClientRequest::Start(_) => {
                 SqlError::new(SqlState::CANNOT_CONNECT_NOW, "this node knows no leader of the cluster")
             }
-            Want::Resume(_) => {
+            ClientRequest::Resume(_) => {
                 SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection: this node knows no leader")
             }
-            Want::Cancel(_) => return Ok(()),
+            ClientRequest::Cancel(_) => return Ok(()),
         };
         self.send_away(
             &error.with_hint("A majority of the voters has to run and reach each other. Try another node."),
@@ -172,7 +172,7 @@ impl Visitor {
     }
 
     pub(crate) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
-        let trace = journal::rejected(&journal::stranger(&self.arrival), &error.clone().into());
+        let trace = connection_log::rejected(&connection_log::stranger(&self.handshake), &error.clone().into());
         tokio::time::timeout(LAST_WORD, auth::reject(&mut self.socket, &mut self.out, error, trace)).await?
     }
 

@@ -13,11 +13,11 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const ASK_EVERY: Duration = Duration::from_millis(100);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a request waits for a leader, and for a node that responds.
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// When a command says what it is waiting for.
-const TELL_AFTER: Duration = Duration::from_secs(10);
+const REPORT_AFTER: Duration = Duration::from_secs(10);
 
 pub async fn node(command: NodeCommand) -> Result<(), StartError> {
     match command {
@@ -26,16 +26,16 @@ pub async fn node(command: NodeCommand) -> Result<(), StartError> {
             print(&if show.json { json(&status.nodes)? } else { table(&status.nodes) });
             Ok(())
         }
-        NodeCommand::Drain(node) => order(&node, MemberState::Draining, "is drained").await,
-        NodeCommand::Decommission(node) => order(&node, MemberState::Decommissioning, "is removed").await,
-        NodeCommand::Recommission(node) => order(&node, MemberState::Active, "is active").await,
+        NodeCommand::Drain(node) => request_state(&node, MemberState::Draining, "is drained").await,
+        NodeCommand::Decommission(node) => request_state(&node, MemberState::Decommissioning, "is removed").await,
+        NodeCommand::Recommission(node) => request_state(&node, MemberState::Active, "is active").await,
     }
 }
 
 pub async fn cluster(ClusterCommand::Status(show): ClusterCommand) -> Result<(), StartError> {
     let status = send_request(&show).await?;
     print(&if show.json { json(&status)? } else { summary(&status) });
-    status.leader.map(drop).ok_or_else(|| failed("the node that was asked knows no leader"))
+    status.leader.map(drop).ok_or_else(|| failed("the contacted node knows no leader"))
 }
 
 fn operator(target: &Target) -> Result<Operator, StartError> {
@@ -61,27 +61,27 @@ fn rejected(operator: &Operator, error: &NetError) -> StartError {
 
 async fn send_request(show: &Show) -> Result<Status, StartError> {
     let operator = operator(&show.target)?;
-    patiently(&operator, async || operator.status().await).await
+    with_retries(&operator, async || operator.status().await).await
 }
 
 /// Retries while the response is "later", as it is during a failover.
-async fn patiently<T>(
+async fn with_retries<T>(
     operator: &Operator,
     send_request: impl AsyncFn() -> Result<T, NetError>,
 ) -> Result<T, StartError> {
     let began = Instant::now();
     loop {
         match send_request().await {
-            Err(NetError::Rejected(Rejection::Later(_))) if began.elapsed() < TIMEOUT => sleep(ASK_EVERY).await,
-            answer => return answer.map_err(|error| rejected(operator, &error)),
+            Err(NetError::Rejected(Rejection::Later(_))) if began.elapsed() < TIMEOUT => sleep(POLL_INTERVAL).await,
+            response => return response.map_err(|error| rejected(operator, &error)),
         }
     }
 }
 
-async fn order(node: &OneNode, state: MemberState, done: &str) -> Result<(), StartError> {
+async fn request_state(node: &OneNode, state: MemberState, done: &str) -> Result<(), StartError> {
     let (mut operator, id, began) = (operator(&node.target)?, NodeId(node.id), Instant::now());
-    patiently(&operator, async || operator.set_state(id, state).await).await?;
-    let (mut heard_at, mut is_told, mut others) = (Instant::now(), false, vec![]);
+    with_retries(&operator, async || operator.set_state(id, state).await).await?;
+    let (mut heard_at, mut is_reported, mut others) = (Instant::now(), false, vec![]);
     loop {
         match operator.status().await {
             Ok(status) if has_followed(&status, id, state)? => break,
@@ -94,13 +94,13 @@ async fn order(node: &OneNode, state: MemberState, done: &str) -> Result<(), Sta
         }
         if heard_at.elapsed() > TIMEOUT {
             return Err(failed(
-                "no leader answers; the order stands, and the same command waits for it again",
+                "no leader responds; the request remains in effect, and the same command waits for it again",
             ));
         }
-        if began.elapsed() > TELL_AFTER && !std::mem::replace(&mut is_told, true) {
+        if began.elapsed() > REPORT_AFTER && !std::mem::replace(&mut is_reported, true) {
             print("waiting for another node that is live and caught up: see phantomdb node status\n");
         }
-        sleep(ASK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
     print(&format!("node {} {done}\n", node.id));
     Ok(())

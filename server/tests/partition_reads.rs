@@ -1,6 +1,6 @@
 //! What a query reads of a partitioned table, by the counters of its partitions and by EXPLAIN; and AS OF reads of one.
 
-use crate::support::{ask, connect, one, options, start};
+use crate::support::{query_rows, connect, one, options, start};
 use tokio_postgres::Client;
 
 /// Ten partitions of ten rows.
@@ -19,9 +19,9 @@ async fn fill(client: &Client) {
 /// The result of a query, and the digits of the partitions that it has read.
 async fn read(client: &Client, query: &str) -> (String, String) {
     client.batch_execute("select pg_stat_reset()").await.unwrap();
-    let answer = ask(client, query).await.unwrap().join(" ");
+    let answer = query_rows(client, query).await.unwrap().join(" ");
     let used = "select right(relname, 1) from pg_stat_user_tables where seq_scan + idx_scan > 0 order by 1";
-    (answer, ask(client, used).await.unwrap().concat())
+    (answer, query_rows(client, used).await.unwrap().concat())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -53,7 +53,7 @@ async fn a_query_reads_no_partition_that_it_does_not_need() {
         assert_eq!(read(&client, query).await, (answer.to_string(), partitions.to_string()), "{query}");
     }
     let plan =
-        ask(&client, "explain select v from day where k = length(current_user) * 0").await.unwrap().concat();
+        query_rows(&client, "explain select v from day where k = length(current_user) * 0").await.unwrap().concat();
     assert!(plan.contains("Subplans Removed: 9") && plan.contains("on day_0 day_1"), "{plan}");
 
     client.batch_execute("set phantom.executor = relational").await.unwrap();
@@ -71,15 +71,15 @@ async fn a_query_reads_no_partition_that_it_does_not_need() {
     let outer = "select b.v from (values (15)) a (v) left join day b on b.v = a.v and b.k < 20";
     assert_eq!(read(&client, outer).await, ("15".into(), "01".into()));
     let join = "explain select count(*) from day a join day b using (k)";
-    assert!(!ask(&client, join).await.unwrap().concat().contains("Partitionwise"));
+    assert!(!query_rows(&client, join).await.unwrap().concat().contains("Partitionwise"));
     client.batch_execute("set enable_partitionwise_join = on").await.unwrap();
-    assert!(ask(&client, join).await.unwrap().concat().contains("Partitionwise"));
+    assert!(query_rows(&client, join).await.unwrap().concat().contains("Partitionwise"));
     drop(client);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_past_has_the_partitions_of_then() {
+async fn as_of_reads_see_historical_partitions() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
@@ -92,7 +92,7 @@ async fn the_past_has_the_partitions_of_then() {
     assert_eq!(one(&client, "select count(*) from day").await, "70");
     client.batch_execute(&format!("begin read only as of system time '{then}'")).await.unwrap();
     assert_eq!(one(&client, "select count(*) from day").await, "100");
-    assert_eq!(ask(&client, "select v from day where k in (15, 25, 35)").await.unwrap(), ["15", "25", "35"]);
+    assert_eq!(query_rows(&client, "select v from day where k in (15, 25, 35)").await.unwrap(), ["15", "25", "35"]);
     drop(client);
     server.shutdown().await.unwrap();
 }
@@ -111,7 +111,7 @@ async fn a_serializable_reader_notices_rows_that_come_with_a_partition() {
         .batch_execute("alter table day attach partition late for values from (100) to (110)")
         .await
         .unwrap();
-    let rejected = ask(&reader, "commit").await.unwrap_err();
+    let rejected = query_rows(&reader, "commit").await.unwrap_err();
     assert!(rejected.starts_with("40001"), "{rejected}");
     drop((reader, other));
     server.shutdown().await.unwrap();

@@ -1,6 +1,6 @@
 //! The multiplexers of a relaying node. Each thread of the network has its own, so that a client's bytes wake no other thread.
 
-use super::{End, Stream, Trunk};
+use super::{End, Stream, Multiplexer};
 use cluster::net::{Link, Net};
 use cluster::{NodeId, Term};
 use parking_lot::Mutex;
@@ -15,42 +15,42 @@ const UNUSED: Duration = Duration::from_secs(10);
 const OPEN_LIMIT: Duration = Duration::from_secs(7);
 
 /// Locked while one more is dialed: the sessions that move in a failover all come at once.
-type OfThread = tokio::sync::Mutex<Vec<(Term, Trunk)>>;
+type OfThread = tokio::sync::Mutex<Vec<(Term, Multiplexer)>>;
 
 #[derive(Default)]
-pub(crate) struct Trunks(Mutex<FxHashMap<ThreadId, Arc<OfThread>>>);
+pub(crate) struct Multiplexers(Mutex<FxHashMap<ThreadId, Arc<OfThread>>>);
 
-impl Trunks {
+impl Multiplexers {
     /// A stream to the leader, on a thread of the network. `None`: it was not reached.
     pub(crate) async fn open(&self, net: &Net, leader: NodeId, term: Term) -> Option<Stream> {
         let own = self.0.lock().entry(thread::current().id()).or_default().clone();
         let open = async {
-            let mut trunks = own.lock().await;
-            trunks.retain(|(of, trunk)| *of == term && !trunk.0.lock().is_closed());
-            if let Some(stream) = trunks.iter().find_map(|(_, trunk)| trunk.open()) {
+            let mut multiplexers = own.lock().await;
+            multiplexers.retain(|(of, multiplexer)| *of == term && !multiplexer.0.lock().is_closed());
+            if let Some(stream) = multiplexers.iter().find_map(|(_, multiplexer)| multiplexer.open()) {
                 return Some(stream);
             }
-            let (link, trunk) = (net.client_link(leader).await.ok()?, Trunk::default());
-            tokio::spawn(carry_while_used(trunk.clone(), link));
-            trunks.push((term, trunk.clone()));
-            trunk.open()
+            let (link, multiplexer) = (net.client_link(leader).await.ok()?, Multiplexer::default());
+            tokio::spawn(carry_while_used(multiplexer.clone(), link));
+            multiplexers.push((term, multiplexer.clone()));
+            multiplexer.open()
         };
         tokio::time::timeout(OPEN_LIMIT, open).await.ok()?
     }
 }
 
-async fn carry_while_used(trunk: Trunk, link: Link) {
+async fn carry_while_used(multiplexer: Multiplexer, link: Link) {
     let unused = async {
         loop {
             tokio::time::sleep(UNUSED).await;
-            if trunk.0.lock().close_if_unused() {
+            if multiplexer.0.lock().close_if_unused() {
                 break;
             }
         }
     };
     tokio::select! {
         biased;
-        ended = trunk.clone().carry(End::Relay, link, drop) => tracing::debug!(?ended, "a link to the leader has ended"),
+        ended = multiplexer.clone().carry(End::Relay, link, drop) => tracing::debug!(?ended, "a link to the leader has ended"),
         () = unused => {}
     }
 }

@@ -14,13 +14,13 @@ use tokio::net::TcpStream;
 use tokio::task::AbortHandle;
 
 /// The keepalive of a connection, as the socket has it.
-pub(crate) struct Line(Keepalive);
+pub(crate) struct TcpKeepalive(Keepalive);
 
-impl Line {
+impl TcpKeepalive {
     /// Switches probes on. Everything else is as the operating system has it.
-    pub(super) fn open(socket: &TcpStream) -> io::Result<Line> {
+    pub(super) fn open(socket: &TcpStream) -> io::Result<TcpKeepalive> {
         set(socket, SOL_SOCKET, SO_KEEPALIVE, 1)?;
-        Ok(Line(Keepalive {
+        Ok(TcpKeepalive(Keepalive {
             idle: get(socket, TCP_KEEPIDLE)?,
             interval: get(socket, TCP_KEEPINTVL)?,
             count: get(socket, TCP_KEEPCNT)?,
@@ -28,8 +28,8 @@ impl Line {
         }))
     }
 
-    pub(crate) fn of(keepalive: Keepalive) -> Line {
-        Line(keepalive)
+    pub(crate) fn of(keepalive: Keepalive) -> TcpKeepalive {
+        TcpKeepalive(keepalive)
     }
 
     pub(crate) fn keepalive(&self) -> Keepalive {
@@ -47,22 +47,22 @@ impl Line {
     }
 
     /// Brings the socket in line with the session's settings.
-    pub(crate) fn follow(&mut self, socket: &TcpStream, asked: Keepalive) {
-        if asked == self.0 {
+    pub(crate) fn follow(&mut self, socket: &TcpStream, requested: Keepalive) {
+        if requested == self.0 {
             return;
         }
         let options = [
-            (TCP_KEEPIDLE, asked.idle),
-            (TCP_KEEPINTVL, asked.interval),
-            (TCP_KEEPCNT, asked.count),
-            (TCP_USER_TIMEOUT, asked.user_timeout),
+            (TCP_KEEPIDLE, requested.idle),
+            (TCP_KEEPINTVL, requested.interval),
+            (TCP_KEEPCNT, requested.count),
+            (TCP_USER_TIMEOUT, requested.user_timeout),
         ];
         for (option, value) in options {
             if let Err(error) = set(socket, IPPROTO_TCP, option, value) {
-                tracing::warn!(%error, value, "a setting of TCP was refused by the operating system");
+                tracing::warn!(%error, value, "a TCP setting was rejected by the operating system");
             }
         }
-        self.0 = asked;
+        self.0 = requested;
     }
 }
 
@@ -109,8 +109,8 @@ impl Drop for Watch {
 pub(super) fn has_ended(socket: BorrowedFd<'_>) -> io::Result<impl Fn() -> bool + use<>> {
     let socket = socket.try_clone_to_owned()?;
     Ok(move || {
-        let mut asked = libc::pollfd { fd: socket.as_raw_fd(), events: libc::POLLRDHUP, revents: 0 };
+        let mut requested = libc::pollfd { fd: socket.as_raw_fd(), events: libc::POLLRDHUP, revents: 0 };
         // SAFETY: one `pollfd`, and no waiting.
-        unsafe { libc::poll(&raw mut asked, 1, 0) == 1 }
+        unsafe { libc::poll(&raw mut requested, 1, 0) == 1 }
     })
 }

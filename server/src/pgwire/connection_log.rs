@@ -1,7 +1,7 @@
 //! The connection log: connections, disconnections, and every error sent to a client.
 
 use super::auth::Rejection;
-use crate::proxy::tunnel::{Arrival, Want};
+use crate::proxy::tunnel::{Handshake, ClientRequest};
 use crate::telemetry::errors;
 use sql::log::{CONNECTION, STATEMENT, Who, bounded, bounded_name, millis};
 use sql::syntax::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
@@ -31,9 +31,9 @@ impl fmt::Display for Trace {
 }
 
 /// A client without a session, by the names that it gives.
-pub(crate) fn stranger(arrival: &Arrival) -> Who {
-    let who = Who { client: Some(arrival.origin.peer), ..Who::default() };
-    let Want::Start(startup) = &arrival.want else { return who };
+pub(crate) fn stranger(handshake: &Handshake) -> Who {
+    let who = Who { client: Some(handshake.origin.peer), ..Who::default() };
+    let ClientRequest::Start(startup) = &handshake.want else { return who };
     let application = startup.settings.iter().rfind(|(name, _)| name == "application_name");
     Who {
         user: Some(bounded_name(&startup.user)),
@@ -69,10 +69,10 @@ pub(super) fn logged_in(session: &Session, method: &str, tls: bool) {
     }
 }
 
-/// `is_moving`: the lease goes, and the session with it if it can.
-pub(super) fn left(session: &Session, is_moving: bool) {
+/// `is_migrating`: the lease goes, and the session with it if it can.
+pub(super) fn left(session: &Session, is_migrating: bool) {
     if session.settings().live().log.disconnections {
-        let what = if is_moving { "session leaves this node" } else { "disconnection" };
+        let what = if is_migrating { "session leaves this node" } else { "disconnection" };
         let session_ms = millis(session.handle().age());
         session_line!(CONNECTION, INFO, &Who::of(session.handle()), session_ms, "{what}");
     }
@@ -81,7 +81,7 @@ pub(super) fn left(session: &Session, is_moving: bool) {
 /// A session's error, and the query string that it came from.
 pub(super) fn failed(session: &Session, level: ErrorLevel, error: &SqlError, text: Option<&str>) -> Trace {
     let (trace, who, code) = (Trace::of(error), Who::of(session.handle()), error.code());
-    let said = Said::of(error, text);
+    let said = RedactedError::of(error, text);
     let statement = said.statement.filter(|_| level >= session.settings().live().log.statement_from);
     let texts =
         [Some(&*said.message), said.detail, said.context, statement.as_deref()].map(|it| it.map(bounded));
@@ -101,18 +101,18 @@ fn is_of_class(code: SqlState, others: &[SqlState]) -> bool {
 }
 
 /// What the log may repeat of an error: no secrets, and no values of parameters.
-struct Said<'e> {
+struct RedactedError<'e> {
     message: Cow<'e, str>,
     detail: Option<&'e str>,
     context: Option<&'e str>,
     statement: Option<Cow<'e, str>>,
 }
 
-impl<'e> Said<'e> {
-    fn of(error: &'e SqlError, text: Option<&'e str>) -> Said<'e> {
+impl<'e> RedactedError<'e> {
+    fn of(error: &'e SqlError, text: Option<&'e str>) -> RedactedError<'e> {
         let (fields, code) = (error.fields(), error.code());
         let (detail, context) = (fields.detail.as_deref(), fields.context.as_deref());
-        let min = |statement| Said {
+        let min = |statement| RedactedError {
             message: without_quoted(error.message()),
             detail: None,
             context: None,
@@ -134,6 +134,6 @@ impl<'e> Said<'e> {
         let shows_row =
             is_of_class(code, &[SqlState::UNIQUE_VIOLATION, SqlState::WITH_CHECK_OPTION_VIOLATION]);
         let detail = detail.filter(|_| !(has_parameters && shows_row));
-        Said { message: error.message().into(), detail, context, statement }
+        RedactedError { message: error.message().into(), detail, context, statement }
     }
 }

@@ -19,8 +19,8 @@ const KEEP_ROOM: usize = 2 * MAX_LENGTH;
 pub(super) struct StreamId(pub(super) u64);
 
 #[derive(Default)]
-pub(super) struct State {
-    lanes: FxHashMap<StreamId, Lane>,
+pub(super) struct MultiplexerState {
+    streams: FxHashMap<StreamId, StreamState>,
     last: StreamId,
     /// For the link.
     frames: Vec<u8>,
@@ -32,12 +32,12 @@ pub(super) struct State {
 
 /// One stream.
 #[derive(Default)]
-struct Lane {
+struct StreamState {
     unread: VecDeque<u8>,
     /// Bytes that were read and not yet acknowledged to the other end.
-    untold: usize,
+    unacknowledged: usize,
     /// Bytes that were written, of which it has not said that they are read.
-    under_way: usize,
+    in_flight: usize,
     other: Other,
     reader: Option<Waker>,
     writer: Option<Waker>,
@@ -65,13 +65,13 @@ fn wait<T>(waiting: &mut Option<Waker>, cx: &Context<'_>) -> Poll<T> {
     Poll::Pending
 }
 
-impl State {
+impl MultiplexerState {
     pub(super) fn open(&mut self) -> Option<StreamId> {
-        if self.is_closed || self.lanes.len() >= MAX_STREAMS {
+        if self.is_closed || self.streams.len() >= MAX_STREAMS {
             return None;
         }
         self.last.0 += 1;
-        self.lanes.insert(self.last, Lane::default());
+        self.streams.insert(self.last, StreamState::default());
         self.say(self.last, Frame::Open);
         Some(self.last)
     }
@@ -84,8 +84,8 @@ impl State {
     }
 
     /// Returns for how many heartbeats the other end has been silent.
-    pub(super) fn beat(&mut self) -> u32 {
-        self.say(StreamId::default(), Frame::Beat);
+    pub(super) fn heartbeat(&mut self) -> u32 {
+        self.say(StreamId::default(), Frame::Heartbeat);
         self.unanswered = self.unanswered.saturating_add(1);
         self.unanswered
     }
@@ -104,9 +104,9 @@ impl State {
 
     pub(super) fn hear(&mut self, id: StreamId, frame: Frame<'_>) -> io::Result<()> {
         self.unanswered = 0;
-        match (self.lanes.get_mut(&id), frame) {
+        match (self.streams.get_mut(&id), frame) {
             (Some(lane), _) => return lane.hear(frame),
-            (None, Frame::Open) => drop(self.lanes.insert(id, Lane::default())),
+            (None, Frame::Open) => drop(self.streams.insert(id, StreamState::default())),
             // A heartbeat; or this end has dropped the stream, and the other one did not know yet.
             (None, _) => {}
         }
@@ -124,10 +124,10 @@ impl State {
         let read = first.len().min(into.remaining());
         into.put_slice(&first[..read]);
         lane.unread.drain(..read);
-        lane.untold += read;
-        if lane.untold >= WINDOW / 4 {
-            let untold = std::mem::take(&mut lane.untold);
-            self.say(id, Frame::Read(untold));
+        lane.unacknowledged += read;
+        if lane.unacknowledged >= WINDOW / 4 {
+            let unacknowledged = std::mem::take(&mut lane.unacknowledged);
+            self.say(id, Frame::Read(unacknowledged));
         }
         Poll::Ready(())
     }
@@ -142,22 +142,22 @@ impl State {
         if lane.other == Other::Nothing {
             return Poll::Ready(Err(io::ErrorKind::BrokenPipe.into()));
         }
-        if lane.under_way == WINDOW {
+        if lane.in_flight == WINDOW {
             return wait(&mut lane.writer, cx);
         }
-        let written = bytes.len().min(WINDOW - lane.under_way).min(MAX_LENGTH);
-        lane.under_way += written;
+        let written = bytes.len().min(WINDOW - lane.in_flight).min(MAX_LENGTH);
+        lane.in_flight += written;
         self.say(id, Frame::Data(&bytes[..written]));
         Poll::Ready(Ok(written))
     }
 
     /// Whether the other end writes no more. What it wrote before may still be there to be read.
     pub(super) fn has_ended(&self, id: StreamId) -> bool {
-        self.lanes.get(&id).is_none_or(|lane| lane.other != Other::ReadsAndWrites)
+        self.streams.get(&id).is_none_or(|lane| lane.other != Other::ReadsAndWrites)
     }
 
     pub(super) fn forget(&mut self, id: StreamId) {
-        if self.lanes.remove(&id).is_some_and(|lane| lane.other != Other::Nothing) {
+        if self.streams.remove(&id).is_some_and(|lane| lane.other != Other::Nothing) {
             self.say(id, Frame::Gone);
         }
     }
@@ -168,7 +168,7 @@ impl State {
 
     /// Returns whether it is closed now.
     pub(super) fn close_if_unused(&mut self) -> bool {
-        if self.lanes.is_empty() {
+        if self.streams.is_empty() {
             self.close();
         }
         self.is_closed
@@ -177,28 +177,28 @@ impl State {
     pub(super) fn close(&mut self) {
         self.is_closed = true;
         self.frames = vec![];
-        self.lanes.values_mut().for_each(|lane| lane.end(Other::Nothing));
+        self.streams.values_mut().for_each(|lane| lane.end(Other::Nothing));
     }
 
-    fn lane(&mut self, id: StreamId) -> &mut Lane {
-        self.lanes.get_mut(&id).expect("a stream has its lane until it is dropped")
+    fn lane(&mut self, id: StreamId) -> &mut StreamState {
+        self.streams.get_mut(&id).expect("a stream has its lane until it is dropped")
     }
 }
 
-impl Lane {
+impl StreamState {
     fn hear(&mut self, frame: Frame<'_>) -> io::Result<()> {
         match frame {
-            Frame::Data(data) if self.unread.len() + self.untold + data.len() <= WINDOW => {
+            Frame::Data(data) if self.unread.len() + self.unacknowledged + data.len() <= WINDOW => {
                 self.unread.extend(data);
                 wake(&mut self.reader);
             }
-            Frame::Read(bytes) if bytes <= self.under_way => {
-                self.under_way -= bytes;
+            Frame::Read(bytes) if bytes <= self.in_flight => {
+                self.in_flight -= bytes;
                 wake(&mut self.writer);
             }
             Frame::End => self.end(Other::Reads),
             Frame::Gone => self.end(Other::Nothing),
-            Frame::Open | Frame::Beat | Frame::Data(_) | Frame::Read(_) => return Err(malformed()),
+            Frame::Open | Frame::Heartbeat | Frame::Data(_) | Frame::Read(_) => return Err(malformed()),
         }
         Ok(())
     }

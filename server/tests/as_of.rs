@@ -1,6 +1,6 @@
 //! Historical snapshots: exported ones, and AS OF SYSTEM TIME.
 
-use crate::support::{ask, connect, one, options, start};
+use crate::support::{query_rows, connect, one, options, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_exported_snapshot_is_read_by_others_until_its_transaction_ends() {
@@ -20,7 +20,7 @@ async fn an_exported_snapshot_is_read_by_others_until_its_transaction_ends() {
     second.batch_execute(&import).await.unwrap();
     assert_eq!(one(&second, "select string_agg(t::text, ' ' order by id) from t").await, "(1) (2)");
     assert_eq!(
-        ask(&second, "select * from later").await.unwrap_err(),
+        query_rows(&second, "select * from later").await.unwrap_err(),
         "42P01 relation \"later\" does not exist"
     );
     second.batch_execute("rollback").await.unwrap();
@@ -28,19 +28,19 @@ async fn an_exported_snapshot_is_read_by_others_until_its_transaction_ends() {
 
     // READ WRITE as any other transaction, with the conflicts of its snapshot.
     second.batch_execute(&import).await.unwrap();
-    let lost = ask(&second, "update t set id = 10 where id = 1").await.unwrap_err();
+    let lost = query_rows(&second, "update t set id = 10 where id = 1").await.unwrap_err();
     assert_eq!(lost, "40001 could not serialize access due to concurrent delete");
     second.batch_execute("rollback").await.unwrap();
 
     first.batch_execute("commit").await.unwrap();
-    let gone = ask(&second, &import).await.unwrap_err();
+    let gone = query_rows(&second, &import).await.unwrap_err();
     assert_eq!(gone, format!("22023 invalid snapshot identifier: \"{id}\""));
     drop((first, second, writer));
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn as_of_system_time_shows_rows_and_definitions_of_then() {
+async fn as_of_system_time_shows_historical_rows_and_schema() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
@@ -63,20 +63,20 @@ async fn as_of_system_time_shows_rows_and_definitions_of_then() {
     assert_eq!(one(&client, "select t::text from t").await, "(3)");
     client.batch_execute(&format!("begin read only as of system time '{then}'")).await.unwrap();
     assert_eq!(one(&client, "select old from t").await, "a");
-    let rejected = ask(&client, "insert into t values (4)").await.unwrap_err();
+    let rejected = query_rows(&client, "insert into t values (4)").await.unwrap_err();
     assert_eq!(rejected, "25006 cannot execute INSERT in a read-only transaction");
     client.batch_execute("rollback").await.unwrap();
 
-    let before = ask(&client, "select * from t as of system time '-1 year'").await.unwrap_err();
+    let before = query_rows(&client, "select * from t as of system time '-1 year'").await.unwrap_err();
     assert!(before.starts_with("72000 AS OF SYSTEM TIME lies before"), "{before}");
-    let after = ask(&client, "select * from t as of system time '1 hour'::interval").await.unwrap_err();
+    let after = query_rows(&client, "select * from t as of system time '1 hour'::interval").await.unwrap_err();
     assert_eq!(after, "22023 AS OF SYSTEM TIME lies in the future");
     drop(client);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_moment_within_a_pause_reads_the_same_after_later_commits_and_a_restart() {
+async fn a_timestamp_within_a_pause_reads_the_same_after_later_commits_and_a_restart() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
@@ -112,13 +112,13 @@ async fn a_moment_within_a_pause_reads_the_same_after_later_commits_and_a_restar
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
     let unknown = "72000 AS OF SYSTEM TIME lies before the oldest definitions that are known";
-    assert_eq!(ask(&client, &query).await.unwrap_err(), unknown);
+    assert_eq!(query_rows(&client, &query).await.unwrap_err(), unknown);
     drop(client);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_past_gives_no_role_back_what_it_has_lost() {
+async fn as_of_reads_restore_no_revoked_privilege() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let (admin, eve, exporter) = (connect(&server).await, connect(&server).await, connect(&server).await);
@@ -143,29 +143,29 @@ async fn the_past_gives_no_role_back_what_it_has_lost() {
     ] {
         for lost in ["set role adm", "table whole", "table part", "table own", "select lent()"] {
             eve.batch_execute(&begin).await.unwrap();
-            assert!(ask(&eve, lost).await.unwrap_err().starts_with("42501"), "{begin}; {lost}");
+            assert!(query_rows(&eve, lost).await.unwrap_err().starts_with("42501"), "{begin}; {lost}");
             eve.batch_execute("rollback").await.unwrap();
         }
         eve.batch_execute(&begin).await.unwrap();
-        assert_eq!(ask(&eve, "table guarded; table kept; commit").await.unwrap(), ["1", "7"]);
+        assert_eq!(query_rows(&eve, "table guarded; table kept; commit").await.unwrap(), ["1", "7"]);
     }
     drop((admin, eve, exporter));
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_moment_of_one_query_is_not_that_of_the_next() {
+async fn the_timestamp_of_one_query_is_not_that_of_the_next() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
     client.batch_execute("create table t as select 1 as a").await.unwrap();
     let then = one(&client, "select clock_timestamp() from pg_sleep(0.01)").await;
     client.batch_execute("select pg_sleep(0.01); update t set a = 2").await.unwrap();
-    let past = format!("select a from t as of system time '{then}'");
+    let as_of = format!("select a from t as of system time '{then}'");
     for next in ["table t", "select a from t as of system time '-0s'", "begin"] {
-        assert!(ask(&client, &format!("{past}; {next}")).await.unwrap_err().starts_with("25001"), "{next}");
+        assert!(query_rows(&client, &format!("{as_of}; {next}")).await.unwrap_err().starts_with("25001"), "{next}");
     }
-    assert_eq!(ask(&client, &format!("{past}; {past}; commit; table t")).await.unwrap(), ["1", "1", "2"]);
+    assert_eq!(query_rows(&client, &format!("{as_of}; {as_of}; commit; table t")).await.unwrap(), ["1", "1", "2"]);
     drop(client);
     server.shutdown().await.unwrap();
 }
@@ -191,7 +191,7 @@ async fn a_grant_does_not_reach_what_was_removed_before_it() {
             .batch_execute(&format!("begin as of system time '{then}'; set local role {role}"))
             .await
             .unwrap();
-        let rows = ask(&client, query).await;
+        let rows = query_rows(&client, query).await;
         client.batch_execute("rollback").await.unwrap();
         rows
     };

@@ -1,7 +1,7 @@
 //! Takes the leader's own messages (`tunnel`) out of what it sends, however the bytes are cut. Those for the client pass as
 //! they come: a large row is never held whole.
 
-use super::tunnel::{Aside, MAX_LENGTH};
+use super::tunnel::{ControlMessage, MAX_LENGTH};
 use std::io;
 
 const HEADER: usize = 5;
@@ -10,33 +10,33 @@ const FATAL: &[u8] = b"SFATAL";
 
 /// What has gone through.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Sifted {
+pub(super) enum Demultiplexed {
     /// The beginning of a message for the client.
     Message,
     /// The same, of an error that ends the session.
     Fatal,
-    Aside(Aside),
+    ControlMessage(ControlMessage),
 }
 
 #[derive(Default)]
-pub(super) struct Sieve {
+pub(super) struct Demultiplexer {
     /// Part of a header, of an error's first field, or of one of the leader's own messages.
     held: Vec<u8>,
     /// Bytes that are left of a message for the client.
     passing: usize,
 }
 
-impl Sieve {
+impl Demultiplexer {
     /// Whether the client has got whole messages only.
     pub(super) fn is_between_messages(&self) -> bool {
         self.passing == 0
     }
 
-    pub(super) fn sift(
+    pub(super) fn demultiplex(
         &mut self,
         mut bytes: &[u8],
         out: &mut Vec<u8>,
-        mut seen: impl FnMut(Sifted),
+        mut seen: impl FnMut(Demultiplexed),
     ) -> io::Result<()> {
         let malformed =
             || io::Error::new(io::ErrorKind::InvalidData, "the leader has sent a malformed message");
@@ -49,18 +49,18 @@ impl Sieve {
             }
             let [kind, a, b, c, d, ..] = self.held[..] else { return Err(malformed()) };
             let body = (u32::from_be_bytes([a, b, c, d]) as usize).checked_sub(4).ok_or_else(malformed)?;
-            if !Aside::is_kind(kind) {
+            if !ControlMessage::is_kind(kind) {
                 let looked_at = if kind == b'E' { body.min(FATAL.len()) } else { 0 };
                 if !self.hold(&mut bytes, HEADER + looked_at) {
                     return Ok(());
                 }
-                seen(if self.held[HEADER..] == *FATAL { Sifted::Fatal } else { Sifted::Message });
+                seen(if self.held[HEADER..] == *FATAL { Demultiplexed::Fatal } else { Demultiplexed::Message });
                 out.append(&mut self.held);
                 self.passing = body - looked_at;
             } else if body > MAX_LENGTH {
                 return Err(malformed());
             } else if self.hold(&mut bytes, HEADER + body) {
-                seen(Sifted::Aside(Aside::read(kind, &self.held[HEADER..]).ok_or_else(malformed)?));
+                seen(Demultiplexed::ControlMessage(ControlMessage::read(kind, &self.held[HEADER..]).ok_or_else(malformed)?));
                 self.held.clear();
             } else {
                 return Ok(());
@@ -85,23 +85,23 @@ mod tests {
     fn the_client_gets_its_messages_alone_wherever_the_bytes_are_cut() {
         let asides = || {
             [
-                Aside::Image(Some("{}".into())),
-                Aside::Keepalive(keepalive([1, 2, 3, 4])),
-                Aside::Rest(7),
-                Aside::Leave,
+                ControlMessage::SessionState(Some("{}".into())),
+                ControlMessage::Keepalive(keepalive([1, 2, 3, 4])),
+                ControlMessage::IdleState(7),
+                ControlMessage::Leave,
             ]
         };
         // A row that holds what looks like one of the leader's messages.
         let for_client = b"D\0\0\0\x09\x03\0\0\0\x04E\0\0\0\x0cSERROR\0\0E\0\0\0\x0cSFATAL\0\x001\0\0\0\x04";
         let mut bytes = for_client.to_vec();
-        asides().iter().for_each(|aside| aside.put(&mut bytes));
+        asides().iter().for_each(|control| control.put(&mut bytes));
         for size in 1..=bytes.len() {
-            let (mut sieve, mut out, mut seen) = (Sieve::default(), vec![], vec![]);
-            bytes.chunks(size).for_each(|chunk| sieve.sift(chunk, &mut out, |one| seen.push(one)).unwrap());
+            let (mut demultiplexer, mut out, mut seen) = (Demultiplexer::default(), vec![], vec![]);
+            bytes.chunks(size).for_each(|chunk| demultiplexer.demultiplex(chunk, &mut out, |one| seen.push(one)).unwrap());
             assert_eq!(out, for_client);
-            let messages = [Sifted::Message, Sifted::Message, Sifted::Fatal, Sifted::Message].into_iter();
-            assert_eq!(seen, messages.chain(asides().map(Sifted::Aside)).collect::<Vec<_>>());
+            let messages = [Demultiplexed::Message, Demultiplexed::Message, Demultiplexed::Fatal, Demultiplexed::Message].into_iter();
+            assert_eq!(seen, messages.chain(asides().map(Demultiplexed::ControlMessage)).collect::<Vec<_>>());
         }
-        assert!(Sieve::default().sift(b"\x01\x7f\0\0\0", &mut vec![], drop).is_err());
+        assert!(Demultiplexer::default().demultiplex(b"\x01\x7f\0\0\0", &mut vec![], drop).is_err());
     }
 }

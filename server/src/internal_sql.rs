@@ -11,11 +11,11 @@ use std::sync::Arc;
 /// OID of the database `postgres`, whatever it is called now.
 const POSTGRES: Oid = Oid(5);
 
-pub(crate) struct Inside(Session);
+pub(crate) struct InternalSession(Session);
 
-impl Inside {
-    pub(crate) fn open(node: &Arc<SqlNode>, sessions: &Arc<Sessions>) -> Result<Inside, SqlError> {
-        Session::of_role(node, sessions, POSTGRES, Oid::BOOTSTRAP_ROLE).map(Inside)
+impl InternalSession {
+    pub(crate) fn open(node: &Arc<SqlNode>, sessions: &Arc<Sessions>) -> Result<InternalSession, SqlError> {
+        Session::of_role(node, sessions, POSTGRES, Oid::BOOTSTRAP_ROLE).map(InternalSession)
     }
 
     /// Runs statements in one transaction; how many rows they gave.
