@@ -196,7 +196,7 @@ test-clients:
 
 # Without PostgreSQL's server the original is made here; without pg_dump 15 there is nothing to test with.
 PG_BIN   := /usr/lib/postgresql/15/bin
-PARTITION_DUMP = $(WITH) -- python3 -B clients/psql/families.py
+PARTITION_DUMP = $(WITH) -- python3 -B clients/psql/partition_trees.py
 SCHEMA_DUMP = $(BIN)/with-server -- sh -c '$(WITH) -- python3 -B clients/psql/definitions.py \
   --postgres "host=$$PGHOST port=$$PGPORT user=$$PGUSER" "$$@"' sh
 test-dumps:
@@ -330,7 +330,7 @@ btree-cases: setup
 	  $(call RUN_CARGO,test) --test btree --test kill -- --nocapture --skip lsm_
 
 grammar-verdicts: ## what PostgreSQL's own grammar says of the statements in sql/syntax/tests/grammar
-	cd sql/grammar-judge && for f in statements errors; do \
+	cd sql/grammar-reference && for f in statements errors; do \
 	  $(CARGO) run --release --quiet -- ../syntax/tests/grammar/$$f.sql > ../syntax/tests/grammar/$$f.verdicts || exit 1; done
 
 drivers: build

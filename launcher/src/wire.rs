@@ -45,7 +45,7 @@ impl WireError {
 
 /// The result of one statement.
 #[derive(Debug, Default, Clone)]
-pub struct Answer {
+pub struct QueryResult {
     /// Columns, if the statement returns rows.
     pub columns: Option<Vec<Column>>,
     /// Values in text format.
@@ -54,7 +54,7 @@ pub struct Answer {
     pub tag: String,
 }
 
-impl Answer {
+impl QueryResult {
     /// The value of the first column of the first row.
     pub fn single(&self) -> Option<&str> {
         self.rows.first()?.first()?.as_deref()
@@ -153,13 +153,13 @@ impl Wire {
     }
 
     /// Runs a Query message and returns the result of every statement in it, or the first error.
-    pub fn simple(&mut self, sql: &str) -> Result<Vec<Answer>, WireError> {
+    pub fn simple(&mut self, sql: &str) -> Result<Vec<QueryResult>, WireError> {
         self.send(&frontend::query(sql))?;
         self.results()
     }
 
     /// Runs one statement through Parse, Bind, Describe, Execute and Sync, values as text both ways.
-    pub fn extended(&mut self, sql: &str, values: &[Option<&str>]) -> Result<Answer, WireError> {
+    pub fn extended(&mut self, sql: &str, values: &[Option<&str>]) -> Result<QueryResult, WireError> {
         let mut out = frontend::parse("", sql, &[]);
         out.extend(frontend::bind("", "", &[], values, &[]));
         out.extend(frontend::describe(b'P', ""));
@@ -170,9 +170,9 @@ impl Wire {
     }
 
     /// Reads up to ReadyForQuery. After an error it still reads to there, so that the connection stays usable.
-    pub fn results(&mut self) -> Result<Vec<Answer>, WireError> {
+    pub fn results(&mut self) -> Result<Vec<QueryResult>, WireError> {
         let mut done = Vec::new();
-        let mut current = Answer::default();
+        let mut current = QueryResult::default();
         let mut error = None;
         loop {
             let message = self.receive()?;

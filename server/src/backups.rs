@@ -12,7 +12,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::store::{abandoned_records, read_abandoned};
 use sql::shared::backups::{
-    BackupImage, BackupOrder, Backups, Moment, Place, ProgressRow, Schedule, ScheduleRow, Steer, Taken,
+    BackupSnapshot, BackupRequest, Backups, RestoreTarget, Place, ProgressRow, Schedule, ScheduleRow, ScheduleAction, Taken,
 };
 use sql::{Oid, Result, SqlError, SqlState};
 use std::path::{Path, PathBuf};
@@ -63,8 +63,8 @@ impl LeaderBackups {
 }
 
 impl Backups for LeaderBackups {
-    fn take(&self, order: BackupOrder) -> BoxFuture<'_, Result<Taken>> {
-        let BackupOrder { place, take_over, incremental, view, database, pid } = order;
+    fn take(&self, order: BackupRequest) -> BoxFuture<'_, Result<Taken>> {
+        let BackupRequest { place, take_over, incremental, view, database, pid } = order;
         let database = database.map(|only| backup::Database {
             oid: only.oid.0,
             name: only.name,
@@ -82,7 +82,7 @@ impl Backups for LeaderBackups {
         .boxed()
     }
 
-    fn open(&self, place: Place, moment: Moment) -> BoxFuture<'_, Result<Box<dyn BackupImage>>> {
+    fn open(&self, place: Place, moment: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>> {
         let moment = backup::RestoreTarget {
             at: moment.at,
             backup: moment.backup.map(BackupId),
@@ -114,12 +114,12 @@ impl Backups for LeaderBackups {
         .boxed()
     }
 
-    fn steer_schedule(&self, Oid(id): Oid, how: Steer) -> BoxFuture<'_, Result<bool>> {
+    fn control_schedule(&self, Oid(id): Oid, how: ScheduleAction) -> BoxFuture<'_, Result<bool>> {
         async move {
             match how {
-                Steer::Pause => self.service.pause_schedule(id, true).await,
-                Steer::Resume => self.service.pause_schedule(id, false).await,
-                Steer::Remove => self.service.remove_schedule(id).await,
+                ScheduleAction::Pause => self.service.pause_schedule(id, true).await,
+                ScheduleAction::Resume => self.service.pause_schedule(id, false).await,
+                ScheduleAction::Remove => self.service.remove_schedule(id).await,
             }
             .map_err(sql_error)
         }

@@ -75,7 +75,7 @@ fn sessions_and_transactions(page: &mut Page, leading: &Leading) {
     let (now, total) = (leading.sql.db.gauges(), leading.sql.db.metrics());
     page.gauge("phantomdb_sql_sessions", "Open client sessions", leading.sessions.len() as f64);
     let help = "Time of a statement, with its commit if it is a transaction of its own";
-    latencies(page, "phantomdb_sql_statement_duration_seconds", help, leading.sql.usage.latencies.read());
+    latencies(page, "phantomdb_sql_statement_duration_seconds", help, leading.sql.stats.latencies.read());
     page.gauge(
         "phantomdb_txn_held_bytes",
         "Bytes of memory that hold changes of open transactions",

@@ -237,7 +237,7 @@ impl Role {
         };
         let reloads = async {
             loop {
-                leading.sessions.reload_asked().await;
+                leading.sessions.reload_requested().await;
                 self.reload.notify_one();
             }
         };

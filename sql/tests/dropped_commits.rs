@@ -33,7 +33,7 @@ async fn drop_after<F: Future>(wakes: u32, future: F) -> Option<F::Output> {
 }
 
 #[tokio::test]
-async fn definitions_are_published_by_whoever_commits_them() {
+async fn ddl_is_published_by_its_commit() {
     let node = start(SimVfs::new(1)).await;
     for wakes in 1.. {
         let (oid, name) = (Oid(FIRST + wakes), format!("s{wakes}"));
@@ -83,7 +83,7 @@ async fn a_sequence_that_is_set_forgets_the_values_at_hand() {
 }
 
 #[tokio::test]
-async fn statistics_are_known_to_the_planner_as_soon_as_they_are_kept() {
+async fn statistics_reach_the_planner_as_soon_as_they_are_stored() {
     let node = start(SimVfs::new(1)).await;
     for wakes in 1.. {
         let table = &TableDescriptor { oid: Oid(FIRST + wakes), ..Default::default() };

@@ -13,7 +13,7 @@ async fn every_statement_is_in_it_once_and_a_slow_one_among_the_slow() {
     assert_eq!(client.error("insert into t values (1)").await, "23505");
     client.rows("select pg_sleep(0.06)").await;
 
-    let read = node.usage.latencies.read();
+    let read = node.stats.latencies.read();
     assert_eq!(read.counts.iter().sum::<u64>(), 5);
     let slow = &read.counts[cluster::latency::bucket(Duration::from_millis(60))..];
     assert!(slow.iter().sum::<u64>() >= 1, "{read:?}");

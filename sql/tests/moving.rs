@@ -5,7 +5,7 @@ use sql::Result;
 use sql::node::SqlNode;
 use sql::session::{Session, SessionImage};
 use sql::shared::Sessions;
-use sql::shared::hub::Places;
+use sql::shared::session_registry::ConnectionSlots;
 use std::sync::Arc;
 use storage::vfs::SimVfs;
 
@@ -47,7 +47,7 @@ async fn settings_and_roles_go_along_and_reset_gives_the_same() {
 }
 
 #[tokio::test]
-async fn a_superuser_who_acts_as_another_has_no_more_rights_afterwards() {
+async fn a_superuser_acting_as_another_role_gains_no_privileges_by_migration() {
     let (node, mut admin) = world().await;
     admin.rows("SET SESSION AUTHORIZATION ann").await;
     let mut there = moved(&node, &mut admin).unwrap();
@@ -95,7 +95,7 @@ async fn what_is_left_out_is_an_error_afterwards() {
 }
 
 #[tokio::test]
-async fn a_session_that_holds_something_has_no_image_until_it_lets_go() {
+async fn a_session_that_holds_resources_cannot_be_serialized() {
     let (_node, mut admin) = world().await;
     let version = admin.0.image_version();
     for (take, let_go) in [
@@ -118,7 +118,7 @@ async fn a_session_that_holds_something_has_no_image_until_it_lets_go() {
 }
 
 #[tokio::test]
-async fn the_version_changes_with_the_image_and_not_with_daily_work() {
+async fn the_version_changes_only_with_the_serialized_state() {
     let (_node, mut admin) = world().await;
     let mut seen = vec![admin.0.image_version()];
     for change in [
@@ -187,7 +187,7 @@ async fn sessions_that_had_places_come_back_in_any_order_and_leave_the_reserved_
     let here = sessions();
     here.begin_pids_at(admin.0.handle().pid + 1);
     let [first, second] = [(); 2].map(|()| Client::new(&node, &here, "ann").0.image().unwrap());
-    let there = Sessions::new(Places { all: 3, reserved: 2 }, Default::default());
+    let there = Sessions::new(ConnectionSlots { all: 3, reserved: 2 }, Default::default());
     let resume = |image| Session::resume(node.clone(), &there, CLIENT, image);
     let superuser = admin.0.image().unwrap();
     let _back = [resume(&superuser).unwrap(), resume(&first).unwrap()];

@@ -4,8 +4,8 @@ use sql::exec::access::RowSink;
 use sql::info::SessionInfo;
 use sql::node::{SqlNode, SqlOptions};
 use sql::session::{Formats, Portal, Session, SessionStart, Step, run};
-use sql::shared::hub::{self, Places, Rank};
-use sql::shared::{Alone, Cluster, Peer, Sessions};
+use sql::shared::session_registry::{self, ConnectionSlots, Rank};
+use sql::shared::{SingleNode, Cluster, Peer, Sessions};
 use sql::types::Datum;
 use sql::{Oid, Result};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
@@ -23,7 +23,7 @@ pub(crate) const CLIENT: Peer = Peer::Tcp(SocketAddr::V4(SocketAddrV4::new(Ipv4A
 
 pub(crate) async fn start(disk: SimVfs) -> Arc<SqlNode> {
     let db = TxnDb::new(store(disk), Limits::default()).unwrap();
-    sql::start(db, options(Arc::new(Alone))).await.unwrap()
+    sql::start(db, options(Arc::new(SingleNode))).await.unwrap()
 }
 
 pub(crate) fn store(disk: SimVfs) -> cluster::Leader {
@@ -48,7 +48,7 @@ pub(crate) fn options(cluster: Arc<dyn Cluster>) -> SqlOptions {
 }
 
 pub(crate) fn sessions() -> Arc<Sessions> {
-    Sessions::new(Places { all: 100, reserved: 0 }, Default::default())
+    Sessions::new(ConnectionSlots { all: 100, reserved: 0 }, Default::default())
 }
 
 /// Waits for what happens by itself.
@@ -80,7 +80,7 @@ impl Client {
         let login = run::login(node, "postgres", role).unwrap().checked("postgres", role).unwrap();
         let mut session = Session::new(SessionStart {
             node: node.clone(),
-            entry: sessions.enter(Some(hub::Client { address: CLIENT, rank: Rank::Other })).unwrap(),
+            entry: sessions.enter(Some(session_registry::Client { address: CLIENT, rank: Rank::Other })).unwrap(),
             database: login.database,
             database_name: "postgres".into(),
             role: login.role,

@@ -4,7 +4,7 @@ use crate::support::{Client, comes, options, sessions, store, store_with};
 use futures::future::BoxFuture;
 use sql::node::SqlNode;
 use sql::saga::call::{CallError, Caller, Request, Response};
-use sql::shared::{Alone, Sessions};
+use sql::shared::{SingleNode, Sessions};
 use std::sync::Arc;
 use storage::engine::AnyEngine;
 use storage::engine::mem::MemEngine;
@@ -22,7 +22,7 @@ impl Caller for Silent {
 
 async fn begin(store: &cluster::Leader) -> (Arc<SqlNode>, Arc<Sessions>) {
     let db = TxnDb::new(store.clone(), Limits::default()).unwrap();
-    let (node, sessions) = (sql::start(db, options(Arc::new(Alone))).await.unwrap(), sessions());
+    let (node, sessions) = (sql::start(db, options(Arc::new(SingleNode))).await.unwrap(), sessions());
     sql::saga_runner::start(&node, &sessions, Arc::new(Silent));
     (node, sessions)
 }

@@ -1,7 +1,7 @@
 //! An automatic columnar copy is dropped when no query reads it.
 
 use crate::support::{Client, options, sessions, store_with};
-use sql::shared::Alone;
+use sql::shared::SingleNode;
 use std::sync::Arc;
 use storage::engine::AnyEngine;
 use storage::engine::lsm::{LsmEngine, LsmOptions};
@@ -13,7 +13,7 @@ async fn a_copy_outlasts_one_look_without_a_scan_and_not_two() {
     let dir = tempfile::tempdir().unwrap();
     let engine = AnyEngine::from(LsmEngine::open(dir.path(), &LsmOptions::within(64 << 20)).unwrap());
     let db = TxnDb::new(store_with(SimVfs::new(1), Arc::new(engine)), Limits::default()).unwrap();
-    let node = sql::start(db, options(Arc::new(Alone))).await.unwrap();
+    let node = sql::start(db, options(Arc::new(SingleNode))).await.unwrap();
     let mut client = Client::new(&node, &sessions(), "postgres");
     for table in ["read", "unread"] {
         client.rows(&format!("create table {table} as select generate_series(1, 50000) as n")).await;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use launcher::wire::{Answer, Column, Target, Wire, WireError};
+use launcher::wire::{QueryResult, Column, Target, Wire, WireError};
 use sqllogictest::{ColumnType, DB, DBOutput};
 
 /// Timeout for one statement of a suite.
@@ -37,7 +37,7 @@ impl Client {
         Ok(Client { wire, protocol, engine: if ours { "phantomdb" } else { "postgres" } })
     }
 
-    fn answer(&mut self, sql: &str) -> Result<Answer, WireError> {
+    fn answer(&mut self, sql: &str) -> Result<QueryResult, WireError> {
         match self.protocol {
             Protocol::Extended => self.wire.extended(sql, &[]),
             Protocol::Simple => Ok(self.wire.simple(sql)?.pop().unwrap_or_default()),
@@ -52,20 +52,20 @@ pub fn is_phantomdb(target: &Target) -> Result<bool, WireError> {
 
 fn says_phantomdb(wire: &mut Wire) -> Result<bool, WireError> {
     let version = wire.simple("SELECT version()")?;
-    Ok(version.iter().filter_map(Answer::single).any(|version| version.contains(OURS)))
+    Ok(version.iter().filter_map(QueryResult::single).any(|version| version.contains(OURS)))
 }
 
 impl DB for Client {
     type Error = WireError;
-    type ColumnType = Kind;
+    type ColumnType = TypeLetter;
 
-    fn run(&mut self, sql: &str) -> Result<DBOutput<Kind>, WireError> {
+    fn run(&mut self, sql: &str) -> Result<DBOutput<TypeLetter>, WireError> {
         let answer = self.answer(sql)?;
         let Some(columns) = answer.columns else {
             return Ok(DBOutput::StatementComplete(affected(&answer.tag)));
         };
         let rows = answer.rows.into_iter().map(|row| row.into_iter().map(shown).collect()).collect();
-        Ok(DBOutput::Rows { types: columns.iter().map(Kind::of).collect(), rows })
+        Ok(DBOutput::Rows { types: columns.iter().map(TypeLetter::of).collect(), rows })
     }
 
     /// `skipif phantomdb` marks what fails with 0A000 here and is checked on PostgreSQL all the same.
@@ -90,7 +90,7 @@ fn shown(value: Option<String>) -> String {
 
 /// The letter of a column in a suite, from its type OID: a wrong type fails the record even if the text agrees.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Kind(char);
+pub struct TypeLetter(char);
 
 /// Type OID and letter. Small integers and names have letters of their own, so that they are distinguished.
 const KINDS: [(u32, char); 24] = [
@@ -120,15 +120,15 @@ const KINDS: [(u32, char); 24] = [
     (3802, 'J'), // jsonb
 ];
 
-impl Kind {
-    fn of(column: &Column) -> Kind {
-        Kind(KINDS.iter().find(|(oid, _)| *oid == column.type_oid).map_or('?', |(_, letter)| *letter))
+impl TypeLetter {
+    fn of(column: &Column) -> TypeLetter {
+        TypeLetter(KINDS.iter().find(|(oid, _)| *oid == column.type_oid).map_or('?', |(_, letter)| *letter))
     }
 }
 
-impl ColumnType for Kind {
-    fn from_char(letter: char) -> Option<Kind> {
-        (letter == '?' || KINDS.iter().any(|(_, known)| *known == letter)).then_some(Kind(letter))
+impl ColumnType for TypeLetter {
+    fn from_char(letter: char) -> Option<TypeLetter> {
+        (letter == '?' || KINDS.iter().any(|(_, known)| *known == letter)).then_some(TypeLetter(letter))
     }
 
     fn to_char(&self) -> char {
@@ -151,8 +151,8 @@ mod tests {
     fn letters_are_unique() {
         for (at, (_, letter)) in KINDS.iter().enumerate() {
             assert!(KINDS[at + 1..].iter().all(|(_, other)| other != letter), "{letter} twice");
-            assert_eq!(Kind::from_char(*letter).map(|kind| kind.to_char()), Some(*letter));
+            assert_eq!(TypeLetter::from_char(*letter).map(|kind| kind.to_char()), Some(*letter));
         }
-        assert_eq!(Kind::from_char('x'), None);
+        assert_eq!(TypeLetter::from_char('x'), None);
     }
 }

@@ -59,7 +59,7 @@ pub fn run(target: &Target, protocol: Protocol, mode: Mode, path: &Path) -> Resu
             }
             Line::Step(step) => {
                 let scene = scene.as_mut().ok_or("a step before the first scene (##)")?;
-                let got = scene.step(&step.session, &step.sql, step.until_answered)?;
+                let got = scene.step(&step.session, &step.sql, step.until_finished)?;
                 if mode == Mode::Override {
                     step.learn(got, ours);
                 } else if step.expected(ours) != got {

@@ -7,7 +7,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use sql::error::Notice;
-use sql::shared::backups::{BackupImage, Image, ImageScan};
+use sql::shared::backups::{BackupSnapshot, DataSnapshot, SnapshotScan};
 use sql::{Result, SqlError, SqlState};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -57,17 +57,17 @@ impl OpenedState {
     }
 }
 
-impl Image for Opened {
+impl DataSnapshot for Opened {
     fn ts(&self) -> Ts {
         self.0.lock().snapshot.ts()
     }
 
-    fn scan(&self, span: Span) -> Box<dyn ImageScan> {
+    fn scan(&self, span: Span) -> Box<dyn SnapshotScan> {
         Box::new(Scan(Some(self.0.lock().snapshot.rows(span))))
     }
 }
 
-impl BackupImage for Opened {
+impl BackupSnapshot for Opened {
     fn check(&mut self, spans: Vec<Span>) -> BoxFuture<'_, Result<bool>> {
         let state = self.0.clone();
         Work::run(move |work| state.lock().check(work, &spans))
@@ -93,7 +93,7 @@ impl BackupImage for Opened {
     }
 }
 
-impl ImageScan for Scan {
+impl SnapshotScan for Scan {
     fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>> {
         async move {
             out.clear();

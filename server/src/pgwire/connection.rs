@@ -247,7 +247,7 @@ impl Connection {
     async fn wait(&mut self) -> io::Result<bool> {
         let timeout = self.idle_timeout();
         let handle = self.session.handle();
-        handle.cancel.rest();
+        handle.cancel.set_idle();
         let expired = async {
             match &timeout {
                 Some((after, _)) => tokio::time::sleep(*after).await,

@@ -3,7 +3,7 @@
 use super::auth::Rejection;
 use crate::proxy::tunnel::{Handshake, ClientRequest};
 use crate::telemetry::errors;
-use sql::log::{CONNECTION, STATEMENT, Who, bounded, bounded_name, millis};
+use sql::log::{CONNECTION, STATEMENT, LogContext, bounded, bounded_name, millis};
 use sql::syntax::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
 use sql::session::Session;
 use sql::settings::ErrorLevel;
@@ -31,11 +31,11 @@ impl fmt::Display for Trace {
 }
 
 /// A client without a session, by the names that it gives.
-pub(crate) fn stranger(handshake: &Handshake) -> Who {
-    let who = Who { client: Some(handshake.origin.peer), ..Who::default() };
+pub(crate) fn stranger(handshake: &Handshake) -> LogContext {
+    let who = LogContext { client: Some(handshake.origin.peer), ..LogContext::default() };
     let ClientRequest::Start(startup) = &handshake.want else { return who };
     let application = startup.settings.iter().rfind(|(name, _)| name == "application_name");
-    Who {
+    LogContext {
         user: Some(bounded_name(&startup.user)),
         database: Some(bounded_name(&startup.database)),
         application: application.map(|(_, name)| bounded_name(name)),
@@ -44,7 +44,7 @@ pub(crate) fn stranger(handshake: &Handshake) -> Who {
 }
 
 /// A client is not let in, or is sent away because its node or the leader goes.
-pub(crate) fn rejected(who: &Who, Rejection { error, reason, rule }: &Rejection) -> Trace {
+pub(crate) fn rejected(who: &LogContext, Rejection { error, reason, rule }: &Rejection) -> Trace {
     let (trace, sqlstate, error) = (Trace::of(error), error.code().code(), &*bounded(error.message()));
     let what =
         if sqlstate == SqlState::ADMIN_SHUTDOWN.code() { "session ended" } else { "connection refused" };
@@ -59,13 +59,13 @@ pub(super) fn not_opened(peer: Peer, error: &io::Error) {
     {
         let message = format!("could not accept SSL connection: {cause}");
         let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message);
-        rejected(&Who { client: Some(peer), ..Who::default() }, &error.into());
+        rejected(&LogContext { client: Some(peer), ..LogContext::default() }, &error.into());
     }
 }
 
 pub(super) fn logged_in(session: &Session, method: &str, tls: bool) {
     if session.settings().live().log.connections {
-        session_line!(CONNECTION, INFO, &Who::of(session.handle()), method, tls, "connection authorized");
+        session_line!(CONNECTION, INFO, &LogContext::of(session.handle()), method, tls, "connection authorized");
     }
 }
 
@@ -74,13 +74,13 @@ pub(super) fn left(session: &Session, is_migrating: bool) {
     if session.settings().live().log.disconnections {
         let what = if is_migrating { "session leaves this node" } else { "disconnection" };
         let session_ms = millis(session.handle().age());
-        session_line!(CONNECTION, INFO, &Who::of(session.handle()), session_ms, "{what}");
+        session_line!(CONNECTION, INFO, &LogContext::of(session.handle()), session_ms, "{what}");
     }
 }
 
 /// A session's error, and the query string that it came from.
 pub(super) fn failed(session: &Session, level: ErrorLevel, error: &SqlError, text: Option<&str>) -> Trace {
-    let (trace, who, code) = (Trace::of(error), Who::of(session.handle()), error.code());
+    let (trace, who, code) = (Trace::of(error), LogContext::of(session.handle()), error.code());
     let said = RedactedError::of(error, text);
     let statement = said.statement.filter(|_| level >= session.settings().live().log.statement_from);
     let texts =

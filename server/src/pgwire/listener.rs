@@ -196,7 +196,7 @@ impl Listener {
         let client_conn = match want {
             Ok(want) => ClientConnection::new(socket, input, out, Handshake::new(origin, want)),
             Err(error) => {
-                let who = sql::log::Who { client: Some(peer), ..Default::default() };
+                let who = sql::log::LogContext { client: Some(peer), ..Default::default() };
                 let trace = super::connection_log::rejected(&who, &error.clone().into());
                 return super::auth::reject(&mut socket, &mut out, &error, trace).await.map(|()| None);
             }

@@ -15,7 +15,7 @@ use pgwire::messages::startup::Authentication;
 use sql::session::run::Login;
 use sql::session::{Session, SessionStart};
 use sql::settings::Source;
-use sql::shared::hub::{Client, Rank};
+use sql::shared::session_registry::{Client, Rank};
 use sql::{SqlError, SqlState};
 use std::io;
 use std::sync::Arc;

@@ -6,7 +6,7 @@
 use super::connection::Connection;
 use super::decode::{self, Target};
 use super::input::Frame;
-use sql::log::{STATEMENT, Who, bounded, millis};
+use sql::log::{STATEMENT, LogContext, bounded, millis};
 use sql::syntax::Statement;
 use sql::syntax::secrets::shown_text;
 use sql::session_line;
@@ -67,7 +67,7 @@ impl Connection {
 
     #[cold]
     pub(super) fn log_statement(&mut self, frame: &Frame) {
-        let (who, text) = (Who::of(self.session.handle()), self.text_of(frame).unwrap_or_default());
+        let (who, text) = (LogContext::of(self.session.handle()), self.text_of(frame).unwrap_or_default());
         session_line!(
             STATEMENT,
             INFO,
@@ -89,7 +89,7 @@ impl Connection {
         let is_slow = log.slow.is_some_and(|min| took >= min);
         if is_slow || log.durations {
             let statement = text.filter(|_| is_slow).map(|text| bounded(&shown_text(&text)).into_owned());
-            let (who, statement) = (Who::of(self.session.handle()), statement.as_deref());
+            let (who, statement) = (LogContext::of(self.session.handle()), statement.as_deref());
             session_line!(STATEMENT, INFO, &who, step, duration_ms = millis(took), statement, "duration");
         }
     }

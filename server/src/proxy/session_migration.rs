@@ -106,7 +106,7 @@ pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
 
 async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
     out.clear();
-    let trace = crate::pgwire::connection_log::rejected(&sql::log::Who::of(session), &leadership_lost().into());
+    let trace = crate::pgwire::connection_log::rejected(&sql::log::LogContext::of(session), &leadership_lost().into());
     tokio::time::timeout(LAST_WORD, reject(socket, out, &leadership_lost(), trace)).await??;
     socket.shutdown().await
 }

@@ -10,7 +10,7 @@ use crate::password;
 use crate::pgwire::MockVerifiers;
 use cluster::{Leader, Lease, ProposeError};
 use sql::node::{SqlNode, SqlOptions};
-use sql::shared::hub::Places;
+use sql::shared::session_registry::ConnectionSlots;
 use sql::shared::{Configured, Sessions};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -53,7 +53,7 @@ impl Leading {
         let resumption =
             Resumption::load(&db).await.map_err(|e| format!("the record of ended sessions: {e}"))?;
         let sql = sql::start(db.clone(), options).await.map_err(|e| format!("the catalog: {e}"))?;
-        let places = Places { all: config.max_connections, reserved: config.reserved_connections };
+        let places = ConnectionSlots { all: config.max_connections, reserved: config.reserved_connections };
         let sessions = Sessions::new(places, role.configured.read().clone());
         if leader.has_network() {
             let first = (lease.term().0 % (i32::MAX as u64 / PIDS_A_TERM)) * PIDS_A_TERM;

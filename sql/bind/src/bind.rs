@@ -11,13 +11,13 @@
 //!   `language`: the order of texts.
 //! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one predicate implies another.
 //! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
-//!   whole statements; `stored`: those of views, `updatable` and `through`: changes through one; `subfield`: changes of a column's
-//!   fields; `security` and `allowed`: policies.
+//!   whole statements; `stored`: those of views, `updatable` and `view_update`: changes through one; `subfield`: changes of a column's
+//!   fields; `security` and `row_security`: policies.
 //!
 //! One `Binder` serves one statement. Query levels nest on a stack; a column says how many levels up its query appears.
 
 mod aggregate;
-mod allowed;
+mod row_security;
 mod ancestor;
 mod assign;
 mod bindings;
@@ -56,7 +56,7 @@ mod subquery;
 mod suggest;
 mod support;
 mod table_function;
-mod through;
+mod view_update;
 mod traversal;
 mod typename;
 mod updatable;
@@ -73,14 +73,14 @@ pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied};
 pub(crate) use language::without_collation;
 pub use language::{call_collation, call_types, with_language};
-pub use mention::{Mentions, TextKind, kept_mentions, mentions};
+pub use mention::{Mentions, TextKind, stored_mentions, mentions};
 pub use names::Names;
 pub use names::function::shown as function_shown;
 pub use procedure::bind_call;
 pub use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
 pub use security::{bind_policy, bind_policy_shown, names_in_policy, reject_silence};
 pub use stored::bind_unread;
-pub use stored::{bind_stored, bind_stored_again};
+pub use stored::{bind_stored, rebind_stored};
 pub use stored::bind_unread;
 pub(crate) use stored::{bind_view_shown, bind_view_unread};
 pub use support::{SupportFunction, aggregate_steps, support_function};
@@ -276,7 +276,7 @@ pub fn bind_expr_text(
     want: Option<TypeRef>,
 ) -> Result<Expr> {
     syntax::with_expression(text, |tree| {
-        let (binder, expr) = over_table(cx, text, tree, table, Naming::Kept(&[]))?;
+        let (binder, expr) = over_table(cx, text, tree, table, Naming::StoredExpr(&[]))?;
         settled(binder, expr, want)
     })
 }
@@ -370,7 +370,7 @@ fn expr_over<'c>(
 
 /// A predicate stored in the catalog.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kept {
+pub enum PredicateKind {
     /// A CHECK.
     Check,
     /// The WHERE of an index.
@@ -378,18 +378,18 @@ pub enum Kept {
 }
 
 /// Binds a predicate over the columns of a table: 42804 when it is not boolean, 0A000 with a subquery in it.
-pub fn bind_condition(
+pub fn bind_predicate(
     cx: &mut BindContext<'_>,
     text: &str,
     table: &TableDescriptor,
-    kept: Kept,
+    predicate_kind: PredicateKind,
 ) -> Result<Expr> {
-    let (clause, place) = match kept {
-        Kept::Check => ("CHECK", "check constraint"),
-        Kept::Predicate => ("WHERE", "index predicate"),
+    let (clause, place) = match predicate_kind {
+        PredicateKind::Check => ("CHECK", "check constraint"),
+        PredicateKind::Predicate => ("WHERE", "index predicate"),
     };
     syntax::with_expression(text, |tree| {
-        let (mut binder, expr) = over_table(cx, text, tree, Some(table), Naming::Kept(&[]))?;
+        let (mut binder, expr) = over_table(cx, text, tree, Some(table), Naming::StoredExpr(&[]))?;
         let mut has_subquery = false;
         expr.walk(&mut |e| has_subquery |= matches!(e.kind, ExprKind::Subquery(_)));
         if has_subquery {
@@ -421,14 +421,14 @@ pub(crate) fn bind_stored_shown(
     neutrally(catalog, table, |cx| bind_shown(cx, text, table, want))
 }
 
-/// As `bind_condition`, with the same meaning to every session.
-pub fn bind_stored_condition(
+/// As `bind_predicate`, with the same meaning to every session.
+pub fn bind_stored_predicate(
     catalog: &CatalogSnapshot,
     text: &str,
     table: &TableDescriptor,
-    kept: Kept,
+    predicate_kind: PredicateKind,
 ) -> Result<Expr> {
-    neutrally(catalog, Some(table), |cx| bind_condition(cx, text, table, kept))
+    neutrally(catalog, Some(table), |cx| bind_predicate(cx, text, table, predicate_kind))
 }
 
 /// A stored query as it is to every session, without policies.
@@ -483,7 +483,7 @@ pub fn bind_trigger_condition(
     let bind = |tree: &ast::Expr| over_change(catalog, table, text, tree, Oid::NONE, Naming::Shown);
     let query = syntax::with_expression(text, bind)?;
     let only = query.targets.into_iter().next();
-    only.map(|target| target.expr).ok_or_else(|| SqlError::internal("a condition went away"))
+    only.map(|target| target.expr).ok_or_else(|| SqlError::internal("a predicate is missing"))
 }
 
 /// Binds a trigger's WHEN clause as the output of a query over `old` (range 0) and `new` (range 1).
@@ -494,7 +494,7 @@ pub fn trigger_condition(
     tree: &ast::Expr,
     role: Oid,
 ) -> Result<Query> {
-    over_change(catalog, table, text, tree, role, Naming::Kept(&[]))
+    over_change(catalog, table, text, tree, role, Naming::StoredExpr(&[]))
 }
 
 fn over_change(

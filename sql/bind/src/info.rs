@@ -1,24 +1,24 @@
 //! What a running statement may know about its session: an immutable snapshot, taken when the statement starts, so that
 //! kernels, executors and remote fragments need no session lock.
 //!
-//! - `role`: whom it may act as; `behalf`: running as an object's owner.
+//! - `role`: whom it may act as; `security_context`: running as an object's owner.
 //! - `identity`: its transaction. `locks`: its advisory locks. `sequences`: its values of sequences.
-//! - `effects`: changes that functions request. `kept`: its prepared statements and cursors; `opened`: its cursors;
-//!   `usage`: its counters. `outlook`: what texts mean to it.
+//! - `effects`: changes that functions request. `objects`: its prepared statements and cursors; `opened`: its cursors;
+//!   `stats`: its counters. `plan_cache_key`: what texts mean to it.
 
-mod behalf;
+mod security_context;
 pub mod effects;
 pub mod identity;
-pub mod kept;
+pub mod objects;
 pub mod locks;
 pub mod opened;
-mod outlook;
+mod plan_cache_key;
 pub mod role;
 mod sequences;
-mod usage;
+mod stats;
 
-pub use behalf::Behalf;
-pub use outlook::Outlook;
+pub use security_context::SecurityContext;
+pub use plan_cache_key::PlanCacheKey;
 
 use crate::catalog::CatalogSnapshot;
 use crate::functions::random::Random;
@@ -30,7 +30,7 @@ use crate::types::format::OutputFormat;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use effects::{CurrentCache, Effects};
-use kept::Kept;
+use objects::SessionObjects;
 use locks::SessionLocks;
 use sequences::SessionSequences;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ pub struct SessionInfo {
     pub session_role: Oid,
     pub session_role_name: Arc<str>,
     pub superuser: bool,
-    pub behalf: Behalf,
+    pub security_context: SecurityContext,
     /// While a function runs that has changed settings: the version of `effects` that this is, and what it began as.
     pub changed_from: Option<(u64, Arc<SessionInfo>)>,
     pub current_cache: CurrentCache,
@@ -70,12 +70,12 @@ pub struct SessionInfo {
     /// What `currval` and `lastval` return.
     pub sequences: Arc<SessionSequences>,
     /// The sleep that `pg_sleep` requested and the executor has yet to perform.
-    pub nap: Arc<Nap>,
+    pub pending_sleep: Arc<PendingSleep>,
     /// Effects that functions requested and the session has yet to apply.
     pub effects: Arc<Effects>,
     pub random: Arc<Random>,
     /// Prepared statements and cursors.
-    pub kept: Arc<Kept>,
+    pub objects: Arc<SessionObjects>,
     /// `pg_trigger_depth`.
     pub trigger_depth: Arc<TriggerDepth>,
     /// All sessions of the node, this one among them.
@@ -125,7 +125,7 @@ impl SessionInfo {
             session_role: Oid::NONE,
             session_role_name: nobody,
             superuser: false,
-            behalf: Behalf::Session,
+            security_context: SecurityContext::Session,
             changed_from: None,
             current_cache: CurrentCache::default(),
             search_path: Arc::from([Oid::PUBLIC]),
@@ -136,11 +136,11 @@ impl SessionInfo {
             read_from: ReadFrom::Leader,
             tracking: Tracking::default(),
             sequences: Arc::default(),
-            nap: Arc::default(),
+            pending_sleep: Arc::default(),
             locks: Arc::default(),
             effects: Arc::default(),
             random: Arc::default(),
-            kept: Arc::default(),
+            objects: Arc::default(),
             trigger_depth: Arc::default(),
             sessions: Arc::default(),
             node: None,
@@ -197,7 +197,7 @@ impl SessionInfo {
 
     /// Waits for the sleeps and locks that functions have requested so far. Call it before sending a row that they computed.
     pub async fn settle(&self) -> crate::Result<()> {
-        self.nap.wait().await;
+        self.pending_sleep.wait().await;
         self.locks.settle(self.lock_timeout()).await
     }
 }
@@ -235,9 +235,9 @@ pub fn usable_schemas(catalog: &CatalogSnapshot, path: &[String], role: Oid, rol
 /// Time that a statement has still to sleep. Kernels do not wait; they record the request here, and the executor waits before
 /// the rows go out, where a cancel or a timeout reaches it.
 #[derive(Debug, Default)]
-pub struct Nap(std::sync::atomic::AtomicU64);
+pub struct PendingSleep(std::sync::atomic::AtomicU64);
 
-impl Nap {
+impl PendingSleep {
     pub fn ask(&self, time: std::time::Duration) {
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let add = |sum: u64| Some(sum.saturating_add(micros));

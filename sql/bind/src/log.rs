@@ -39,7 +39,7 @@ fn cut(text: &str, max: usize) -> Cow<'_, str> {
 
 /// The session that a log line is about, as far as it is known.
 #[derive(Clone, Debug, Default)]
-pub struct Who {
+pub struct LogContext {
     /// The process id, as in `pg_stat_activity`.
     pub session: Option<i32>,
     /// The role that logged in.
@@ -50,11 +50,11 @@ pub struct Who {
     pub application: Option<String>,
 }
 
-impl Who {
-    pub fn of(session: &SessionHandle) -> Who {
+impl LogContext {
+    pub fn of(session: &SessionHandle) -> LogContext {
         let activity = session.activity.lock();
         let name = |name: &str| (!name.is_empty()).then(|| bounded_name(name));
-        Who {
+        LogContext {
             session: Some(session.pid),
             user: name(&activity.role_name),
             database: name(&activity.database_name),
@@ -64,12 +64,12 @@ impl Who {
     }
 }
 
-/// A line about a [`Who`]: target, level, who, and then what `tracing::event!` takes. A macro, since `tracing` wants the names of
+/// A line about a [`LogContext`]: target, level, who, and then what `tracing::event!` takes. A macro, since `tracing` wants the names of
 /// all fields at the place of the call.
 #[macro_export]
 macro_rules! session_line {
     ($target:expr, $level:ident, $who:expr, $($rest:tt)+) => {{
-        let who: &$crate::log::Who = $who;
+        let who: &$crate::log::LogContext = $who;
         tracing::event!(
             target: $target,
             tracing::Level::$level,

@@ -2,9 +2,9 @@
 //! catalog snapshot of a statement.
 //!
 //! The path of `SELECT … FROM pg_class`: the binder finds the relation with `virtual_table` and binds its OID
-//! (`FromKind::Virtual`); the executors ask the node's `CatalogShelf` for its rows.
+//! (`FromKind::Virtual`); the executors ask the node's `CatalogCache` for its rows.
 //!
-//! - `source`: where each relation of `catalog::builtin` gets its rows; `kept`: cached rows, with indexes.
+//! - `source`: where each relation of `catalog::builtin` gets its rows; `cache`: cached rows, with indexes.
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
@@ -31,7 +31,7 @@ pub mod group_statistics;
 pub mod index;
 pub(crate) mod information_schema;
 mod jobs;
-mod kept;
+mod cache;
 pub(crate) mod key_triggers;
 mod locks;
 pub mod partition;
@@ -58,8 +58,8 @@ pub use attribute::type_storage;
 pub use deparse::index_columns;
 pub use expression::{condition, query_expression};
 pub use index::{class_for, class_name, class_of, class_shown, operator_family};
-pub use kept::CatalogShelf;
-pub use kept::{CatalogRows, KeyValues};
+pub use cache::CatalogCache;
+pub use cache::{CatalogRows, KeyValues};
 pub use views::bound_view;
 pub(crate) use views::{builtin_index_definition, view_definition};
 

@@ -1,9 +1,9 @@
 //! State that the sessions of a node share. Nothing here runs a statement.
 //!
-//! - `hub`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
+//! - `session_registry`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
 //! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
-//! - `usage`: statistics counters.
+//! - `stats`: statistics counters.
 //! - `cluster`: the other nodes. `configured`: this one's configuration.
 //! - `backups`: copies elsewhere, and `backup_words` for them in SQL.
 //! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
@@ -15,21 +15,21 @@ mod cluster;
 mod configured;
 pub mod counter;
 mod exports;
-pub mod hub;
+pub mod session_registry;
 pub mod jobs;
 pub mod notification;
 mod prepared;
 mod secret;
 mod sequence;
 pub mod system;
-pub mod usage;
+pub mod stats;
 mod xids;
 
-pub use self::cluster::{Alone, Cluster, NodeRole, NodeRow, RangeRow, Stream};
+pub use self::cluster::{SingleNode, Cluster, NodeRole, NodeRow, RangeRow, Stream};
 pub use activity::{Peer, Phase};
 pub use configured::{Configured, RuleFields, RuleRow, RulesReader};
 pub use exports::{ExportedSnapshot, ExportedSnapshots, Exports};
-pub use hub::{SessionHandle, Sessions};
+pub use session_registry::{SessionHandle, Sessions};
 pub use jobs::Jobs;
 pub use jobs::record::{JobKind, JobRecord, JobState};
 pub use notification::Notification;
@@ -39,7 +39,7 @@ pub use secret::mock_secret;
 pub(crate) use sequence::check_bounds;
 pub use sequence::{SequenceState, Sequences};
 pub use system::SystemSettings;
-pub use usage::{StatementTimes, Usage};
+pub use stats::{StatementTimes, StatsCounters};
 pub use xids::{RunningXid, XidSnapshot, XidStatus, Xids};
 
 use crate::catalog::CatalogStore;
@@ -52,7 +52,7 @@ pub struct NodeView {
     pub xids: Arc<Xids>,
     pub exported: ExportedSnapshots,
     pub jobs: Arc<Jobs>,
-    pub usage: Arc<Usage>,
+    pub stats: Arc<StatsCounters>,
     pub catalog: Arc<CatalogStore>,
     pub system: Arc<SystemSettings>,
     pub cluster: Arc<dyn Cluster>,

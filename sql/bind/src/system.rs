@@ -9,7 +9,7 @@
 //!   `information_schema`.
 //! - `server`: versions, encodings, comments. `size`: bytes on disk. `backend`: other sessions. `saga`: steps.
 //! - `partition`: what bounds say about values.
-//! - `sets`: those that return rows. `usage`: counters of statements and tables.
+//! - `sets`: those that return rows. `stats`: counters of statements and tables.
 
 mod acl;
 mod backend;
@@ -29,7 +29,7 @@ mod sets;
 mod size;
 mod standard;
 mod transaction;
-mod usage;
+mod stats;
 mod visibility;
 
 pub use context::SystemContext;

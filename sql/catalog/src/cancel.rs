@@ -38,7 +38,7 @@ impl Drop for QueryGuard {
 
 #[derive(Debug, Default)]
 struct Cancel {
-    /// A `CancelReason`, `RUNS` or `RESTS`.
+    /// A `CancelReason`, `RUNNING` or `IDLE`.
     reason: AtomicU8,
     /// Commits that are waited for.
     held: AtomicU32,
@@ -48,18 +48,18 @@ struct Cancel {
 
 /// Defers cancellation while it exists: the client must learn the outcome of a commit in flight. PostgreSQL holds interrupts
 /// off at the same place.
-pub struct HeldOff(CancelToken);
+pub struct CancelHoldoff(CancelToken);
 
-impl Drop for HeldOff {
+impl Drop for CancelHoldoff {
     fn drop(&mut self) {
         self.0.0.held.fetch_sub(1, Ordering::Release);
     }
 }
 
 /// What the token holds beside a `CancelReason`.
-const RUNS: u8 = 0;
+const RUNNING: u8 = 0;
 
-const RESTS: u8 = u8::MAX;
+const IDLE: u8 = u8::MAX;
 
 impl CancelToken {
     /// A token that is cancelled with this one, and for good when the guard is dropped.
@@ -75,28 +75,28 @@ impl CancelToken {
             // The first reason wins.
             _ => {
                 let order = (Ordering::AcqRel, Ordering::Relaxed);
-                let _ = self.0.reason.compare_exchange(RUNS, reason as u8, order.0, order.1);
+                let _ = self.0.reason.compare_exchange(RUNNING, reason as u8, order.0, order.1);
             }
         }
     }
 
     /// Work begins that can be cancelled.
     pub fn begin(&self) {
-        if self.0.reason.load(Ordering::Relaxed) == RESTS {
+        if self.0.reason.load(Ordering::Relaxed) == IDLE {
             // The end of the session may have come in between: it stays.
-            let _ = self.0.reason.compare_exchange(RESTS, RUNS, Ordering::AcqRel, Ordering::Relaxed);
+            let _ = self.0.reason.compare_exchange(IDLE, RUNNING, Ordering::AcqRel, Ordering::Relaxed);
         }
     }
 
     /// The session waits for its client. Forgets a request that came too late for the statement it meant.
-    pub fn rest(&self) {
-        self.0.reason.store(RESTS, Ordering::Release);
+    pub fn set_idle(&self) {
+        self.0.reason.store(IDLE, Ordering::Release);
     }
 
     /// Defers cancellation until the returned guard is dropped.
-    pub fn hold_off(&self) -> HeldOff {
+    pub fn hold_off(&self) -> CancelHoldoff {
         self.0.held.fetch_add(1, Ordering::Release);
-        HeldOff(self.clone())
+        CancelHoldoff(self.clone())
     }
 
     /// The running statement has ended a transaction and goes on in the next one.
@@ -118,7 +118,7 @@ impl CancelToken {
             return Err(SqlError::new(SqlState::QUERY_CANCELED, "the query has ended"));
         }
         match self.0.reason.load(Ordering::Relaxed) {
-            RUNS | RESTS => Ok(()),
+            RUNNING | IDLE => Ok(()),
             _ if self.is_held_off() => Ok(()),
             2 => Err(SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to statement timeout")),
             3 => Err(SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout")),
@@ -144,7 +144,7 @@ mod tests {
         session.cancel(CancelReason::StatementTimeout);
         assert!(query.check().is_err());
         drop(guard);
-        session.rest();
+        session.set_idle();
         session.begin();
         assert!(session.check().is_ok());
         assert!(query.check().is_err());

@@ -6,12 +6,12 @@
 //! - `rows`: types whose values are rows; `family`: partition trees; `inherited`: what children inherit; `collations`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `sequences`, `sagas`.
-//! - `expressions`: where expressions are stored; `bindings` and `kept_text`: how they refer to objects.
+//! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
 //! - `references`: foreign keys and indexes across partitions. `naming`: names that are made up.
 //! - `builtin`: the relations and rows that every database has.
 //! - `feature`: what a build has to know to open a directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
-//!   which are read with current privileges (`rights`).
+//!   which are read with current privileges (`as_of`).
 
 mod bindings;
 pub mod builtin;
@@ -22,12 +22,12 @@ mod family;
 pub mod feature;
 mod history;
 mod inherited;
-pub mod kept_text;
+pub mod stored_text;
 pub mod keys;
 mod naming;
 mod overlay;
 mod references;
-mod rights;
+mod as_of;
 mod rows;
 pub mod sagas;
 pub mod sequences;
@@ -43,7 +43,7 @@ pub use expressions::ExpressionOwner;
 pub use family::ColumnMap;
 pub use feature::{FEATURES, Feature, Requirements};
 pub use feature::{PREPARED_SERIALIZABLE, SYSTEM_SETTINGS};
-pub use kept_text::{functions_kept, kept_function};
+pub use stored_text::{stored_functions, function_oid_name};
 pub use keys::key_kind;
 pub use keys::{has_key, has_nested_key, storage_of};
 pub use naming::{MAX_NAME_LENGTH, made_up_names};
@@ -100,7 +100,7 @@ pub struct CatalogSnapshot {
     /// What was compiled from its objects: shared by its clones and dropped by the first change.
     pub compiled: Arc<Memo<Oid>>,
     /// Set if this is a historical catalog with the current privileges.
-    pub past: Option<Arc<rights::PastCatalog>>,
+    pub as_of: Option<Arc<as_of::AsOfCatalog>>,
 }
 
 impl CatalogSnapshot {

@@ -5,9 +5,9 @@
 //! - `acl`: privilege lists changed by GRANT and REVOKE. `default`: lists that new objects begin with.
 //! - `need`: what a bound statement needs. It is checked once, when the statement is planned; a plan is
 //!   good for one role and one catalog version, so running it checks nothing.
-//! - `past`: columns that only an older snapshot has.
+//! - `as_of`: columns that only an older snapshot has.
 //! - `system`: what older builds let roles attach to the server's own tables.
-//! - `tell`: what errors may show of rows. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.
+//! - `disclosure`: what errors may show of rows. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.
 
 pub mod acl;
 pub mod builtin;
@@ -16,10 +16,10 @@ pub mod item;
 pub mod member;
 pub mod need;
 pub mod object;
-pub mod past;
+pub mod as_of;
 pub mod system;
-pub mod tell;
+pub mod disclosure;
 
 pub use builtin::{builtin_acl, extension_acl};
-pub use object::{Object, Rights};
-pub use tell::is_subject;
+pub use object::{Object, EffectivePrivileges};
+pub use disclosure::is_subject;

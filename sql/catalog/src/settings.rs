@@ -28,7 +28,7 @@ pub use check::normal_time_zone;
 pub use defaults::{Defaults, Origins};
 use definition::OWN_PREFIX;
 pub use definition::{Context, Definition, Kind, REPORTED, SettingId, definitions, find};
-pub use image::{Named, SettingsImage};
+pub use image::{Named, SerializedSettings};
 pub use list::joined;
 pub use live::{Keepalive, Live, NoticeLevel, ReadFrom};
 pub use live::{isolation, notice_level, split_identifiers};
@@ -65,7 +65,7 @@ pub enum Source {
     /// The startup packet, `options`.
     Startup { superuser: bool },
     /// ALTER ROLE … SET and ALTER DATABASE … SET, at login: privileges were checked when that statement ran.
-    Kept,
+    Stored,
     /// SET, `set_config`.
     Session { superuser: bool },
     /// The server itself: everything may change.

@@ -39,7 +39,7 @@ pub fn txn_error(error: txn::Error) -> SqlError {
         .with_hint("The transaction might succeed if retried."),
         Error::OutcomeUnknown => {
             SqlError::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, "the outcome of the commit is unknown")
-                .with_detail("The node stopped or lost the lead while the commit was on its way.")
+                .with_detail("The node stopped or lost leadership while the commit was in flight.")
         }
         Error::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),
         Error::TooOldForBtree => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old")

@@ -29,7 +29,7 @@ pub use publish::give_up;
 
 use crate::cancel::CancelToken;
 use crate::node::SqlNode;
-use crate::shared::jobs::{Job, Order};
+use crate::shared::jobs::{Job, JobRequest};
 use crate::{Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -86,9 +86,9 @@ pub fn stopped() -> SqlError {
 }
 
 /// 57014 for a job that was cancelled.
-fn ended_by(order: Order) -> SqlError {
+fn ended_by(order: JobRequest) -> SqlError {
     match order {
-        Order::Stop => stopped(),
+        JobRequest::Stop => stopped(),
         _ => SqlError::new(SqlState::QUERY_CANCELED, "canceling statement due to user request"),
     }
 }

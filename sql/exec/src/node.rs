@@ -21,13 +21,13 @@ pub(crate) use pending_rows::{PendingRows, Published};
 pub use sagas::{SagaMetrics, Sagas};
 
 use crate::catalog::{CatalogSnapshot, CatalogStore, Requirements};
-use crate::pgcatalog::CatalogShelf;
+use crate::pgcatalog::CatalogCache;
 use crate::plan::Bodies;
 use crate::resources::Engine;
 use crate::shared::backups::MaybeBackups;
 use crate::shared::counter::{self, Counter};
 use crate::shared::{
-    Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, SystemSettings, Usage, Xids,
+    Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, SystemSettings, StatsCounters, Xids,
 };
 use crate::statistics::StatisticsStore;
 use crate::table::duplicate_key;
@@ -60,9 +60,9 @@ pub struct SqlNode {
     pub prepared: Arc<PreparedTransactions>,
     pub options: SqlOptions,
     pub statistics: Arc<StatisticsStore>,
-    pub usage: Arc<Usage>,
+    pub stats: Arc<StatsCounters>,
     /// Rows of the system catalogs that were looked up.
-    pub catalogs: CatalogShelf,
+    pub catalogs: CatalogCache,
     pub columnar: ColumnarWork,
     pub jobs: Arc<Jobs>,
     pub sagas: Arc<Sagas>,
@@ -121,8 +121,8 @@ impl SqlNode {
     fn empty(db: &Arc<TxnDb>, options: SqlOptions, engine: Engine) -> SqlNode {
         SqlNode {
             statistics: Arc::default(),
-            usage: Arc::default(),
-            catalogs: CatalogShelf::default(),
+            stats: Arc::default(),
+            catalogs: CatalogCache::default(),
             db: db.clone(),
             catalog: Arc::new(CatalogStore::new(HashMap::new(), Ts::ZERO, options.requirements.clone())),
             oids: Counter::new("oid", u64::from(Oid::FIRST_USER.0)),
@@ -167,7 +167,7 @@ impl SqlNode {
             xids: self.xids.clone(),
             exported: self.exported.clone(),
             jobs: self.jobs.clone(),
-            usage: self.usage.clone(),
+            stats: self.stats.clone(),
             catalog: self.catalog.clone(),
             system: self.system.clone(),
             cluster: self.options.cluster.clone(),

@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn answers_as_postgres() {
+    fn results_match_postgres() {
         for (name, ty, values, shown) in [
             ("sum", "int4", &["1", "2", "NULL", "4"][..], "7"),
             ("sum", "int8", &["9223372036854775807", "1"], "9223372036854775808"),

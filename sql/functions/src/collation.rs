@@ -180,8 +180,8 @@ mod tests {
     fn different_texts_have_different_keys() {
         // One letter, composed and not: the language holds them for equal.
         let [composed, apart, empty] = &keys("und-x-icu", &["\u{e9}", "e\u{301}", ""])[..] else { panic!() };
-        let by_language = |key: &[u8]| key[..memchr(0, key).unwrap()].to_vec();
-        assert_eq!(by_language(composed), by_language(apart));
+        let by_collation = |key: &[u8]| key[..memchr(0, key).unwrap()].to_vec();
+        assert_eq!(by_collation(composed), by_collation(apart));
         assert!(composed != apart && empty < composed);
     }
 }

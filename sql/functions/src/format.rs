@@ -13,7 +13,7 @@ mod parse;
 mod pattern;
 mod standard;
 
-pub(crate) use standard::{Moment, Template};
+pub(crate) use standard::{DateTimeValue, Template};
 
 use super::Table;
 

@@ -18,12 +18,12 @@ pub(super) struct Language {
 
 impl Language {
     pub(super) fn of(locale: &str) -> Result<Arc<Language>> {
-        static KEPT: LazyLock<RwLock<FxHashMap<String, Arc<Language>>>> = LazyLock::new(RwLock::default);
-        if let Some(known) = KEPT.read().get(locale) {
+        static CACHE: LazyLock<RwLock<FxHashMap<String, Arc<Language>>>> = LazyLock::new(RwLock::default);
+        if let Some(known) = CACHE.read().get(locale) {
             return Ok(known.clone());
         }
         let made = load(locale).ok_or_else(|| SqlError::not_built(format!("ICU locale \"{locale}\"")))?;
-        let mut kept = KEPT.write();
+        let mut kept = CACHE.write();
         if kept.len() >= MAX_KEPT {
             kept.clear();
         }

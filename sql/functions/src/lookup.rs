@@ -12,7 +12,7 @@ use sql_types::Oid;
 use sql_types::registry::{ProcRow, Registry};
 use std::sync::LazyLock;
 
-const FAMILIES: &[&[Table]] = &[
+const FUNCTION_GROUPS: &[&[Table]] = &[
     &[compare::TABLE, distance::TABLE, cast::TABLE, hash::TABLE],
     &[integer::TABLE, float::TABLE, trigonometry::TABLE, numeric::TABLE, money::TABLE, size::TABLE],
     text::TABLES,
@@ -41,7 +41,7 @@ const FAMILIES: &[&[Table]] = &[
 /// Every line of the tables, with those that appear in groups of a macro.
 pub(super) fn lines() -> impl Iterator<Item = (&'static str, ScalarFn)> {
     let groups = hash::PAIRS.iter().chain(&ltree::TESTS).flatten().chain(network::ORDERS.iter().flatten());
-    FAMILIES.iter().flat_map(|family| family.iter()).flat_map(|table| table.iter()).chain(groups).copied()
+    FUNCTION_GROUPS.iter().flat_map(|family| family.iter()).flat_map(|table| table.iter()).chain(groups).copied()
 }
 
 /// Functions that PostgreSQL defines in SQL, and internal names that mean different things by
@@ -86,7 +86,7 @@ pub(super) const BY_OID: &[(u32, ScalarFn)] = &[
     (2550, datetime::integer_pl_date),
 ];
 
-pub(super) const SET_FAMILIES: &[SetTable] = &[
+pub(super) const SET_FUNCTION_GROUPS: &[SetTable] = &[
     set::SETS,
     crypto::SETS,
     regexp::SETS,
@@ -112,7 +112,7 @@ pub fn scalar(function: Oid) -> Option<ScalarFn> {
 /// As `scalar`, for a function that returns a set or a row of several columns.
 pub fn set_returning(function: Oid) -> Option<SetFn> {
     static KERNELS: LazyLock<FxHashMap<Oid, SetFn>> = LazyLock::new(|| {
-        let lines = SET_FAMILIES.iter().copied().flatten().copied();
+        let lines = SET_FUNCTION_GROUPS.iter().copied().flatten().copied();
         by_oid(lines).chain([(set::EXPAND_ARRAY, set::expand_array as SetFn)]).collect()
     });
     KERNELS.get(&function).copied()

@@ -1,6 +1,6 @@
 //! Calls functions without a session and compares the results with `cases.txt`.
 
-use super::lookup::{BY_OID, SET_FAMILIES, is_kernel, lines};
+use super::lookup::{BY_OID, SET_FUNCTION_GROUPS, is_kernel, lines};
 use super::random::Random;
 use super::{Caller, KernelContext, scalar};
 use sql_types::registry::Registry;
@@ -11,14 +11,14 @@ use std::sync::LazyLock;
 
 /// A caller without settings and without a catalog.
 #[derive(Default)]
-struct Nobody {
+struct NoSession {
     format: OutputFormat,
     random: Random,
 }
 
-impl TypeLookup for Nobody {}
+impl TypeLookup for NoSession {}
 
-impl Caller for Nobody {
+impl Caller for NoSession {
     fn transaction_start(&self) -> i64 {
         0
     }
@@ -49,7 +49,7 @@ impl Caller for Nobody {
 }
 
 pub(crate) fn context(args: &[Oid], result: Oid) -> KernelContext<'_> {
-    static NOBODY: LazyLock<Nobody> = LazyLock::new(Nobody::default);
+    static NOBODY: LazyLock<NoSession> = LazyLock::new(NoSession::default);
     KernelContext { caller: &*NOBODY, fmt: &NOBODY.format, args, result, columns: &[], collation: None }
 }
 
@@ -100,7 +100,7 @@ fn every_table_line_names_a_function() {
         assert!(sources.contains(name), "{name} is no internal function of PostgreSQL 15");
         assert!(seen.insert(name), "{name} is in two tables");
     }
-    for (name, _) in SET_FAMILIES.iter().copied().flatten() {
+    for (name, _) in SET_FUNCTION_GROUPS.iter().copied().flatten() {
         assert!(sources.contains(name), "{name} is no internal function of PostgreSQL 15");
     }
     for (oid, _) in BY_OID {
@@ -110,7 +110,7 @@ fn every_table_line_names_a_function() {
 
 /// Each line of `cases.txt`: a call, `=>`, and PostgreSQL 15's result.
 #[test]
-fn answers_as_postgres() {
+fn results_match_postgres() {
     let mut wrong = Vec::new();
     for line in include_str!("cases.txt").lines().filter(|line| !line.is_empty()) {
         let (call_text, answer) = line.split_once(" => ").unwrap();

@@ -13,7 +13,7 @@ pub type Trigram = [u8; 3];
 
 /// Which parts of the other text count as an extent.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Stretch {
+enum Extent {
     /// Any trigrams that follow each other.
     Any,
     /// Whole words.
@@ -106,7 +106,7 @@ struct Window {
 /// How alike a word and the extent of a text are that is most like it.
 ///
 /// From each place where an extent may end, its beginning moves to where the extent is best; later extents begin no earlier.
-fn word_similarity(word: &str, text: &str, stretch: Stretch) -> Result<f32> {
+fn word_similarity(word: &str, text: &str, extent: Extent) -> Result<f32> {
     let (word, text) = (different(word), in_order(text));
     let mut kinds: Vec<Trigram> = text.iter().map(|(trigram, ..)| *trigram).collect();
     kinds.sort_unstable();
@@ -116,7 +116,7 @@ fn word_similarity(word: &str, text: &str, stretch: Stretch) -> Result<f32> {
     let places: Vec<usize> = text.iter().map(kind_of).collect();
     // Where the extent has each kind for the last time.
     let mut last: Vec<Option<usize>> = vec![None; kinds.len()];
-    let mut window = (stretch == Stretch::Words).then_some(Window { from: 0, different: 0, shared: 0 });
+    let mut window = (extent == Extent::Words).then_some(Window { from: 0, different: 0, shared: 0 });
     let (mut best, mut steps) = (0.0f32, 0);
     for (at, kind) in places.iter().copied().enumerate() {
         if window.is_some() || is_shared[kind] {
@@ -128,7 +128,7 @@ fn word_similarity(word: &str, text: &str, stretch: Stretch) -> Result<f32> {
             }
             last[kind] = Some(at);
         }
-        let may_end = if stretch == Stretch::Words { text[at].2 } else { is_shared[kind] };
+        let may_end = if extent == Extent::Words { text[at].2 } else { is_shared[kind] };
         if !may_end {
             continue;
         }
@@ -141,7 +141,7 @@ fn word_similarity(word: &str, text: &str, stretch: Stretch) -> Result<f32> {
         let mut likeness = share(now.shared, word.len(), now.different);
         let (began, mut shorter) = (now.from, *now);
         while shorter.from <= at {
-            if stretch == Stretch::Any || text[shorter.from].1 {
+            if extent == Extent::Any || text[shorter.from].1 {
                 let its = share(shorter.shared, word.len(), shorter.different);
                 if its > likeness {
                     likeness = its;
@@ -201,21 +201,21 @@ fn show_trigrams(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 /// How alike the arguments are: the first is the word unless `swapped`.
-fn of_word(args: &[Datum], stretch: Stretch, swapped: bool) -> Result<f32> {
+fn of_word(args: &[Datum], extent: Extent, swapped: bool) -> Result<f32> {
     let (one, other) = (text(&args[0])?, text(&args[1])?);
-    if swapped { word_similarity(other, one, stretch) } else { word_similarity(one, other, stretch) }
+    if swapped { word_similarity(other, one, extent) } else { word_similarity(one, other, extent) }
 }
 
 /// An operator that compares with a threshold.
 macro_rules! reaches {
-    ($name:literal, $stretch:expr, $swapped:expr, $setting:expr) => {
-        ($name, |cx, args| reaches(cx, of_word(args, $stretch, $swapped)?, $setting))
+    ($name:literal, $extent:expr, $swapped:expr, $setting:expr) => {
+        ($name, |cx, args| reaches(cx, of_word(args, $extent, $swapped)?, $setting))
     };
 }
 
 macro_rules! distance {
-    ($name:literal, $stretch:expr, $swapped:expr) => {
-        ($name, |_, args| Ok(Datum::Float4(1.0 - of_word(args, $stretch, $swapped)?)))
+    ($name:literal, $extent:expr, $swapped:expr) => {
+        ($name, |_, args| Ok(Datum::Float4(1.0 - of_word(args, $extent, $swapped)?)))
     };
 }
 
@@ -226,14 +226,14 @@ pub(crate) const TABLE: Table = &[
     ("similarity", |_, args| Ok(Datum::Float4(similarity(text(&args[0])?, text(&args[1])?)))),
     ("similarity_dist", |_, args| Ok(Datum::Float4(1.0 - similarity(text(&args[0])?, text(&args[1])?)))),
     ("similarity_op", |cx, args| reaches(cx, similarity(text(&args[0])?, text(&args[1])?), SIMILARITY)),
-    ("word_similarity", |_, args| Ok(Datum::Float4(of_word(args, Stretch::Any, false)?))),
-    ("strict_word_similarity", |_, args| Ok(Datum::Float4(of_word(args, Stretch::Words, false)?))),
-    reaches!("word_similarity_op", Stretch::Any, false, WORD),
-    reaches!("word_similarity_commutator_op", Stretch::Any, true, WORD),
-    reaches!("strict_word_similarity_op", Stretch::Words, false, STRICT),
-    reaches!("strict_word_similarity_commutator_op", Stretch::Words, true, STRICT),
-    distance!("word_similarity_dist_op", Stretch::Any, false),
-    distance!("word_similarity_dist_commutator_op", Stretch::Any, true),
-    distance!("strict_word_similarity_dist_op", Stretch::Words, false),
-    distance!("strict_word_similarity_dist_commutator_op", Stretch::Words, true),
+    ("word_similarity", |_, args| Ok(Datum::Float4(of_word(args, Extent::Any, false)?))),
+    ("strict_word_similarity", |_, args| Ok(Datum::Float4(of_word(args, Extent::Words, false)?))),
+    reaches!("word_similarity_op", Extent::Any, false, WORD),
+    reaches!("word_similarity_commutator_op", Extent::Any, true, WORD),
+    reaches!("strict_word_similarity_op", Extent::Words, false, STRICT),
+    reaches!("strict_word_similarity_commutator_op", Extent::Words, true, STRICT),
+    distance!("word_similarity_dist_op", Extent::Any, false),
+    distance!("word_similarity_dist_commutator_op", Extent::Any, true),
+    distance!("strict_word_similarity_dist_op", Extent::Words, false),
+    distance!("strict_word_similarity_dist_commutator_op", Extent::Words, true),
 ];

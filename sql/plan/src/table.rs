@@ -11,7 +11,7 @@
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its
 //! indexes, `system` the system columns; `exclusion`: those of exclusion constraints; `current`: what ALTER TYPE leaves as it
 //! was in the rows; `successor`: the table as an ALTER TABLE that is in progress will leave it; `violation`: errors for rows
-//! that break a constraint; `usage`: what is counted of its reads and writes; `partitions`: which partition takes a row;
+//! that break a constraint; `stats`: what is counted of its reads and writes; `partitions`: which partition takes a row;
 //! `columnar`: what it wants of its columnar copy.
 //! `stale_index`: indexes that an older build has filled by other rules.
 
@@ -26,7 +26,7 @@ mod partitions;
 pub(crate) mod stale_index;
 mod successor;
 mod system;
-mod usage;
+mod stats;
 mod value;
 mod violation;
 
@@ -42,7 +42,7 @@ pub use nested::push_value;
 pub use partitions::{Belonging, Bounds, KeyPart, KeyRange, KeyValues, Partitions};
 pub use successor::Successor;
 pub use system::system_value;
-pub use usage::Through;
+pub use stats::Through;
 pub use value::{push_key, storable};
 pub use violation::duplicate_key;
 pub use violation::{check_violated, contains_nulls, could_not_create};

@@ -11,7 +11,7 @@ use crate::ir::{
 use crate::syntax::{self, Copy, CopyEndpoint, CopyTarget, Statement};
 use crate::plan::{self, Around, Plan, PlanContext, PlanKind};
 use crate::privilege::member::{
-    EXECUTE_SERVER_PROGRAM, READ_SERVER_FILES, WRITE_SERVER_FILES, has_rights_of,
+    EXECUTE_SERVER_PROGRAM, READ_SERVER_FILES, WRITE_SERVER_FILES, has_privileges_of,
 };
 use crate::privilege::{is_subject, need};
 use crate::quote::quote_identifier;
@@ -134,7 +134,7 @@ fn check_endpoint(cx: &PlanContext, copy: &Copy) -> Result<()> {
             (WRITE_SERVER_FILES, "pg_write_server_files", "to a file", "COPY to a file of the server")
         }
     };
-    if has_rights_of(&cx.catalog, cx.info.role, role) {
+    if has_privileges_of(&cx.catalog, cx.info.role, role) {
         return Err(SqlError::not_built(what));
     }
     let message = format!("must be superuser or have privileges of the {name} role to COPY {way}");

@@ -47,7 +47,7 @@ pub(crate) async fn call_function(
     if function.is_of_large_objects() {
         return Box::pin(large_object::call(function, args, cx)).await.map(one);
     }
-    if function.steers_jobs() {
+    if function.controls_jobs() {
         return Box::pin(jobs::steer(function, &args, cx)).await.map(one);
     }
     if function < Oid::FIRST_USER {

@@ -29,7 +29,7 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
             crate::ddl::at_commit(cx).await?;
         }
     }
-    cx.info.kept.close_since(0);
+    cx.info.objects.close_since(0);
     let effects = cx.info.effects.end_transaction(ending);
     let ended = cx.txn.begin_next(cx.node, cx.info.database)?;
     cx.cancel.begin_next_transaction();

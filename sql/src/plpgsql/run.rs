@@ -13,8 +13,8 @@ use crate::exec::access::{Caller, Cursor, ExecContext, MayEnd, Returned, Savepoi
 use crate::expr::CallContext;
 use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
 use crate::info::SessionInfo;
-use crate::info::effects::Mark;
-use crate::syntax::plpgsql::program::{Command, Gives, Op, Source, Target};
+use crate::info::effects::EffectsMark;
+use crate::syntax::plpgsql::program::{Command, ReturnKind, Op, Source, Target};
 use crate::resources::Spool;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -47,7 +47,7 @@ struct Run {
 enum Held {
     Savepoint {
         savepoint: Savepoint,
-        asked: Mark,
+        asked: EffectsMark,
         opened: u64,
     },
     /// The query of a loop.
@@ -129,8 +129,8 @@ pub(crate) async fn call(body: Body, cx: &mut ExecContext<'_>) -> Result<Returne
     cx.depth -= 1;
     let value = value?;
     Ok(match run.body.routine.signature.answer.gives {
-        Gives::Set | Gives::SetOfOuts => Returned::Set(run.answers),
-        Gives::Procedure => Returned::Nothing,
+        ReturnKind::Set | ReturnKind::SetOfOuts => Returned::Set(run.answers),
+        ReturnKind::Procedure => Returned::Nothing,
         _ => Returned::Value(value),
     })
 }
@@ -182,8 +182,8 @@ impl Run {
         match command {
             Command::Run { source, into } => self.statement(*source, into.as_ref(), cx).await?,
             Command::Perform(piece) => self.perform(*piece, cx).await?,
-            Command::Answer(piece) => return self.last_statement(*piece, cx).await.map(Some),
-            Command::Answers(source) => self.all_answers(*source, cx).await?,
+            Command::ReturnRow(piece) => return self.last_statement(*piece, cx).await.map(Some),
+            Command::ReturnRows(source) => self.all_answers(*source, cx).await?,
             Command::Call { piece, args } => self.call(*piece, args, cx).await?,
             Command::Rows(source) => self.begin_rows(*source, cx).await?,
             Command::Through(cursor) => self.begin_through(*cursor, cx)?,
@@ -204,7 +204,7 @@ impl Run {
         cx.txn.may_end = self.may_end;
         for depth in machine.guarded() {
             if depth >= machine.watched {
-                let (asked, opened) = (cx.info.effects.mark(), cx.info.kept.opened_mark());
+                let (asked, opened) = (cx.info.effects.mark(), cx.info.objects.opened_mark());
                 self.held
                     .push((depth, Held::Savepoint { savepoint: cx.txn.savepoint(cx.node), asked, opened }));
             }
@@ -228,7 +228,7 @@ impl Run {
             self.watch();
             match held {
                 Held::Savepoint { savepoint, .. } => cx.txn.release(savepoint)?,
-                Held::Named(name) if cx.info.kept.has_cursor(&name) => cursors::close(&name, cx)?,
+                Held::Named(name) if cx.info.objects.has_cursor(&name) => cursors::close(&name, cx)?,
                 Held::Named(_) | Held::Rows(_) => {}
             }
         }
@@ -245,7 +245,7 @@ impl Run {
         if let Some((_, Held::Savepoint { savepoint, asked, opened })) = undone.into_iter().next() {
             cx.txn.rollback_to(&savepoint)?;
             cx.info.effects.back_to(asked);
-            cx.info.kept.close_since(opened);
+            cx.info.objects.close_since(opened);
             cx.txn.release(savepoint)?;
         }
         self.body.follow(cx)
@@ -265,7 +265,7 @@ impl Run {
             let instruction = &program.code[*at];
             if let Op::Command(
                 Command::Run { source: Source::Query(piece), .. }
-                | Command::Answers(Source::Query(piece))
+                | Command::ReturnRows(Source::Query(piece))
                 | Command::Perform(piece)
                 | Command::Call { piece, .. },
             ) = &instruction.op

@@ -7,7 +7,7 @@ use crate::catalog::sagas::is_upgraded;
 use crate::catalog::{AclItem, SagaDescriptor};
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
-use crate::privilege::member::{READ_ALL_DATA, has_rights_of};
+use crate::privilege::member::{READ_ALL_DATA, has_privileges_of};
 use crate::quote::{quote_identifier, quote_literal};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -29,7 +29,7 @@ pub(super) async fn script(name: Datum, caller: &SessionInfo, cx: &mut ExecConte
     // One transaction, so that no saga is ever visible without its privileges.
     let mut statements = vec!["BEGIN".to_owned()];
     for saga in sagas {
-        if ![saga.owner, READ_ALL_DATA].iter().any(|role| has_rights_of(&catalog, caller.role, *role)) {
+        if ![saga.owner, READ_ALL_DATA].iter().any(|role| has_privileges_of(&catalog, caller.role, *role)) {
             let message = format!("must be owner of saga {}", saga.name);
             return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
         }

@@ -13,7 +13,7 @@ use crate::exec::access::ExecContext;
 use crate::info::effects::Effect;
 use crate::info::{SessionInfo, running_step};
 use crate::privilege::Object;
-use crate::privilege::member::has_rights_of;
+use crate::privilege::member::has_privileges_of;
 use crate::privilege::system::reject_untrusted;
 use crate::types::{Datum, now};
 use crate::words::Privileges;
@@ -262,7 +262,7 @@ async fn intervene(
     let row = ask(select, &[int8(Some(id))], cx).await?.rows.pop().ok_or_else(missing)?;
     let mut row = Fields::of(row);
     let (state, compensates) = (row.required_text()?, row.is_true());
-    if !has_rights_of(cx.txn.catalog().snapshot(), caller.role, Oid(row.required_number()?)) {
+    if !has_privileges_of(cx.txn.catalog().snapshot(), caller.role, Oid(row.required_number()?)) {
         let message = "must be a member of the role that started the saga";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }

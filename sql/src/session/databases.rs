@@ -4,7 +4,7 @@ use super::lifecycle::Session;
 use crate::syntax::alone::runs_alone;
 use crate::syntax::definition::ObjectKind;
 use crate::syntax::{Body, Definition, Statement};
-use crate::privilege::member::{SIGNAL_BACKEND, has_rights_of, is_superuser};
+use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
 use std::pin::pin;
@@ -80,7 +80,7 @@ impl Session {
     fn show_out(&mut self, database: Oid, name: &str) -> Result<()> {
         let info = self.info()?;
         let catalog = &info.catalog;
-        if !catalog.database(name).is_some_and(|database| has_rights_of(catalog, info.role, database.owner)) {
+        if !catalog.database(name).is_some_and(|database| has_privileges_of(catalog, info.role, database.owner)) {
             return Ok(());
         }
         let others = info
@@ -94,8 +94,8 @@ impl Session {
             if is_superuser(catalog, other.role()) && !info.superuser {
                 return denied("must be a superuser to terminate superuser process");
             }
-            if !has_rights_of(catalog, info.role, other.role())
-                && !has_rights_of(catalog, info.role, SIGNAL_BACKEND)
+            if !has_privileges_of(catalog, info.role, other.role())
+                && !has_privileges_of(catalog, info.role, SIGNAL_BACKEND)
             {
                 return denied(
                     "must be a member of the role whose process is being terminated or member of pg_signal_backend",

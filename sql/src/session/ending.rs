@@ -7,7 +7,7 @@ use crate::Result;
 use crate::exec::access::Cursor;
 use crate::exec::write::check_waiting;
 use crate::node::Sagas;
-use crate::shared::usage::DatabaseCount;
+use crate::shared::stats::DatabaseCount;
 use crate::shared::{Notification, Phase, SessionHandle, Sessions};
 use futures::future::BoxFuture;
 use std::sync::Arc;
@@ -92,9 +92,9 @@ impl Session {
     ) -> Result<T> {
         self.check_deferred().await?;
         for name in self.portals.holding() {
-            let mut cursor = Cursor::take(&self.info.kept, &name)?;
+            let mut cursor = Cursor::take(&self.info.objects, &name)?;
             let read = self.materialize_cursor(&mut cursor).await;
-            cursor.bring_back(&self.info.kept);
+            cursor.bring_back(&self.info.objects);
             read?;
             // Its functions may have written rows.
             self.check_deferred().await?;
@@ -196,7 +196,7 @@ impl Session {
     pub fn fail(&mut self) {
         drop(self.info.effects.take());
         self.info.effects.take_notices(&mut self.notices);
-        self.info.kept.close_since(0);
+        self.info.objects.close_since(0);
         self.adopt_cursors();
         match self.txn.phase {
             Phase::Idle => {}

@@ -95,7 +95,7 @@ impl Session {
     ) -> Result<()> {
         self.portals.check_free(name)?;
         let portal = self.portal(prepared, params, formats)?;
-        self.info.kept.set_in_portal(name.is_empty());
+        self.info.objects.set_in_portal(name.is_empty());
         self.portals.put(name, portal);
         Ok(())
     }

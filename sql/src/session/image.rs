@@ -11,8 +11,8 @@ use crate::info::PlanSettings;
 use crate::ir::OutputColumn;
 use crate::node::SqlNode;
 use crate::syntax::{self, Body, SessionStatement, Statement};
-use crate::settings::SettingsImage;
-use crate::shared::hub::{Client, Rank};
+use crate::settings::SerializedSettings;
+use crate::shared::session_registry::{Client, Rank};
 use crate::shared::{Peer, Phase, Sessions};
 use crate::types::{TypeRef, now, record};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -34,7 +34,7 @@ pub struct SessionImage {
     secret: [u8; 4],
     database: Oid,
     roles: Roles,
-    settings: SettingsImage,
+    settings: SerializedSettings,
     /// By name.
     statements: Vec<StatementImage>,
 }
@@ -222,7 +222,7 @@ impl Session {
         let rank = if login.superuser { Rank::Superuser } else { Rank::Other };
         let mut session = Session::new(SessionStart {
             node,
-            entry: sessions.enter_again(Client { address: client, rank }, image.pid, image.secret)?,
+            entry: sessions.reenter(Client { address: client, rank }, image.pid, image.secret)?,
             database: image.database,
             database_name: database_name.into(),
             role,

@@ -14,12 +14,12 @@ use crate::error::Notice;
 use crate::exec::access::TxnHandle;
 use crate::info::identity::Modes;
 use crate::info::locks::SessionLocks;
-use crate::info::{Behalf, SessionInfo, usable_schemas};
+use crate::info::{SecurityContext, SessionInfo, usable_schemas};
 use crate::node::SqlNode;
 use crate::privilege::member;
 use crate::settings::{Settings, Source};
-use crate::shared::hub::SessionEntry;
-use crate::shared::usage::DatabaseCount;
+use crate::shared::session_registry::SessionEntry;
+use crate::shared::stats::DatabaseCount;
 use crate::shared::{Phase, SessionHandle};
 use crate::types::now;
 use crate::{Oid, Result, SqlError};
@@ -106,7 +106,7 @@ impl Session {
             session_role: start.role,
             session_role_name: start.role_name,
             superuser: start.superuser,
-            behalf: Behalf::Session,
+            security_context: SecurityContext::Session,
             changed_from: None,
             current_cache: Default::default(),
             search_path: Arc::from(vec![Oid::PUBLIC]),
@@ -117,10 +117,10 @@ impl Session {
             read_from: settings.live().read_from,
             tracking: settings.live().tracking,
             sequences: Arc::default(),
-            nap: Arc::default(),
+            pending_sleep: Arc::default(),
             effects: Arc::default(),
             random: Arc::default(),
-            kept: Arc::default(),
+            objects: Arc::default(),
             trigger_depth: Arc::default(),
             sessions: start.entry.sessions.clone(),
             node: Some(Arc::new(start.node.view())),
@@ -134,7 +134,7 @@ impl Session {
             saga: None,
         };
         info.introduce(&mut start.entry.handle.activity.lock());
-        let database = start.node.usage.database(start.database, &start.node.catalog);
+        let database = start.node.stats.database(start.database, &start.node.catalog);
         database.add(DatabaseCount::Sessions, u64::from(start.entry.has_client()));
         Session {
             node: start.node,
@@ -143,8 +143,8 @@ impl Session {
             settings,
             defaults_seen,
             txn: SessionTxn::default(),
-            statements: Statements::shown_by(info.kept.clone()),
-            portals: Portals::shown_by(info.kept.clone()),
+            statements: Statements::shown_by(info.objects.clone()),
+            portals: Portals::shown_by(info.objects.clone()),
             analysed: Analysed::default(),
             notices: Vec::new(),
             meter: Meter::new(database),
@@ -275,11 +275,11 @@ impl Session {
 
     /// The session waits for its client: a cancel from now on comes too late.
     pub fn idle(&mut self) {
-        self.entry.handle.cancel.rest();
+        self.entry.handle.cancel.set_idle();
         self.settle_latency();
         self.follow_transaction_timeout();
         let mut activity = self.entry.handle.activity.lock();
-        activity.rest(self.txn.phase);
+        activity.set_idle(self.txn.phase);
         let settings = self.settings.live().version;
         if self.named_under != settings {
             self.named_under = settings;
@@ -387,7 +387,7 @@ impl Session {
         self.info.locks.identity.begin_statement(self.node.xids.ended());
         handle.start_statement();
         self.info.locks.identity.enter(self.txn.modes, self.txn.savepoints.len());
-        self.info.nap.clear();
+        self.info.pending_sleep.clear();
         self.info.locks.clear();
         self.txn.has_queried = true;
         Ok(())

@@ -1,4 +1,4 @@
-//! What a session counts of its statements and transactions, into `shared::usage`.
+//! What a session counts of its statements and transactions, into `shared::stats`.
 //!
 //! A statement's time begins with the reading of the clock that `statement_timestamp()` shows, or when its plan is made; its
 //! end takes one more reading. Which statement it is, is worked out at its first call and cached with the plan.
@@ -10,14 +10,14 @@ use crate::exec::access::RowSink;
 use crate::syntax::normal::{Normal, Parameters};
 use crate::syntax::{Body, SessionStatement};
 use crate::settings::Track;
-use crate::shared::usage::{DatabaseCount, DatabaseUsage, StatementUsage, micros_between};
+use crate::shared::stats::{DatabaseCount, DatabaseCounters, StatementCounters, micros_between};
 use crate::types::{Datum, now};
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// A session's part.
 pub(super) struct Meter {
-    pub(super) database: Arc<DatabaseUsage>,
+    pub(super) database: Arc<DatabaseCounters>,
     /// When the last plan was finished.
     planned_at: i64,
     /// Microseconds of the last statement, as long as a commit may add to them.
@@ -33,7 +33,7 @@ pub(super) struct Counted {
     /// Microseconds that planning took, until the first call reports them.
     planning: Option<u64>,
     /// Where the last call was counted, and whether it is a utility statement.
-    kept: Option<(Arc<StatementUsage>, bool)>,
+    kept: Option<(Arc<StatementCounters>, bool)>,
 }
 
 /// A portal's part.
@@ -48,15 +48,15 @@ pub(super) struct Spent {
 /// A call whose rows are fetched in parts. It counts when its portal goes, whether or not all were fetched.
 struct Suspended {
     /// `None`: it has failed.
-    usage: Option<Arc<StatementUsage>>,
+    stats: Option<Arc<StatementCounters>>,
     micros: u64,
     rows: u64,
 }
 
 impl Drop for Suspended {
     fn drop(&mut self) {
-        if let Some(usage) = &self.usage {
-            usage.ran(self.micros, self.rows);
+        if let Some(stats) = &self.stats {
+            stats.ran(self.micros, self.rows);
         }
     }
 }
@@ -79,7 +79,7 @@ impl RowSink for Counting<'_> {
 }
 
 impl Meter {
-    pub(super) fn new(database: Arc<DatabaseUsage>) -> Meter {
+    pub(super) fn new(database: Arc<DatabaseCounters>) -> Meter {
         Meter { database, planned_at: 0, latency: None, copy: None }
     }
 
@@ -107,18 +107,18 @@ impl Session {
             // The tag of a query counts only the rows since it was last suspended.
             Ok(Step::Done(tag)) => rows_of(tag).map_or(0, |rows| rows.max(spent.sent)),
             Err(error) => {
-                spent.suspended.iter_mut().for_each(|suspended| suspended.usage = None);
+                spent.suspended.iter_mut().for_each(|suspended| suspended.stats = None);
                 return self.measure_failure(error);
             }
         };
         let micros = self.stop_clock();
         let is_done = matches!(step, Ok(Step::Done(_)));
         if is_done && spent.suspended.is_none() {
-            self.with_usage(prepared, |usage| usage.ran(micros, rows));
+            self.with_usage(prepared, |stats| stats.ran(micros, rows));
             return;
         }
         let suspended = spent.suspended.get_or_insert_with(|| {
-            Box::new(Suspended { usage: self.with_usage(prepared, Arc::clone), micros: 0, rows: 0 })
+            Box::new(Suspended { stats: self.with_usage(prepared, Arc::clone), micros: 0, rows: 0 })
         });
         (suspended.micros, suspended.rows) = (suspended.micros + micros, rows);
         if is_done {
@@ -130,7 +130,7 @@ impl Session {
     pub(super) fn measure_copy(&mut self, rows: u64) {
         let micros = self.stop_clock();
         if let Some(prepared) = self.meter.copy.take() {
-            self.with_usage(&prepared, |usage| usage.ran(micros, rows));
+            self.with_usage(&prepared, |stats| stats.ran(micros, rows));
         }
     }
 
@@ -158,34 +158,34 @@ impl Session {
     /// Nothing more belongs to the last statement.
     pub(super) fn settle_latency(&mut self) {
         if let Some(micros) = self.meter.latency.take() {
-            self.node.usage.latencies.add(micros);
+            self.node.stats.latencies.add(micros);
             self.meter.database.add(DatabaseCount::ActiveMicros, micros);
         }
     }
 
     /// Gives the counters of a statement to `count`, unless it is not to be counted.
-    fn with_usage<T>(&self, prepared: &Prepared, count: impl FnOnce(&Arc<StatementUsage>) -> T) -> Option<T> {
+    fn with_usage<T>(&self, prepared: &Prepared, count: impl FnOnce(&Arc<StatementCounters>) -> T) -> Option<T> {
         let tracking = self.info.tracking;
         if tracking.statements == Track::None {
             return None;
         }
         // Only this session ever takes the lock.
         let mut counted = prepared.counted.lock();
-        if counted.kept.as_ref().is_none_or(|(usage, _)| usage.is_gone() || usage.key.role != self.info.role)
+        if counted.kept.as_ref().is_none_or(|(stats, _)| stats.is_gone() || stats.key.role != self.info.role)
         {
             counted.kept = self.find_usage(prepared, counted.parameters);
         }
         let planning = counted.planning.take();
-        let (usage, is_utility) =
+        let (stats, is_utility) =
             counted.kept.as_ref().filter(|(_, is_utility)| tracking.utility || !is_utility)?;
         if let Some(micros) = planning.filter(|_| tracking.planning && !is_utility) {
-            usage.planned(micros);
+            stats.planned(micros);
         }
-        Some(count(usage))
+        Some(count(stats))
     }
 
     #[cold]
-    fn find_usage(&self, prepared: &Prepared, parameters: Parameters) -> Option<(Arc<StatementUsage>, bool)> {
+    fn find_usage(&self, prepared: &Prepared, parameters: Parameters) -> Option<(Arc<StatementCounters>, bool)> {
         let statement = prepared.statement.as_ref().filter(|statement| !names_prepared(&statement.body))?;
         let normal = Normal::of(&statement.text[statement.range.clone()], parameters);
         let is_utility = normal.is_utility();
@@ -193,10 +193,10 @@ impl Session {
             return None;
         }
         let tables = prepared.plan.iter().filter(|_| !is_utility).flat_map(|plan| &plan.locks.tables);
-        let usage = self.info.statement_usage(&normal, normal.id(tables.map(|used| used.table.0)), true)?;
+        let stats = self.info.statement_counters(&normal, normal.id(tables.map(|used| used.table.0)), true)?;
         let outline = prepared.plan.as_ref().and_then(|plan| plan.outline());
-        *usage.plan.lock() = outline;
-        Some((usage, is_utility))
+        *stats.plan.lock() = outline;
+        Some((stats, is_utility))
     }
 
     /// A client's session ends.

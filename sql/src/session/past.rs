@@ -125,7 +125,7 @@ impl Session {
     }
 
     fn with_rights_of_now(&self, then: Arc<CatalogSnapshot>) -> Result<Arc<CatalogSnapshot>> {
-        Ok(then.with_rights_of(&*run::catalog(&self.node, self.info.database)?))
+        Ok(then.with_privileges_of(&*run::catalog(&self.node, self.info.database)?))
     }
 
     fn read_at(&mut self, ts: Ts, catalog: Arc<CatalogSnapshot>, modes: Modes) -> Result<()> {

@@ -4,7 +4,7 @@ use super::meter::Spent;
 use super::statements::Prepared;
 use crate::dispatch::Execution;
 use crate::follower::Shipped;
-use crate::info::kept::{Kept, KeptCursor};
+use crate::info::objects::{SessionObjects, CursorEntry};
 use crate::info::opened::{Changes, check_room, no_cursor_error};
 use crate::ir::OutputColumn;
 use crate::syntax::{Body, SessionStatement, TransactionModes};
@@ -166,11 +166,11 @@ pub struct Portals {
     unnamed: Option<Portal>,
     named: FxHashMap<Box<str>, Portal>,
     /// What others see of the named ones.
-    shown: Arc<Kept>,
+    shown: Arc<SessionObjects>,
 }
 
 impl Portals {
-    pub(super) fn shown_by(shown: Arc<Kept>) -> Portals {
+    pub(super) fn shown_by(shown: Arc<SessionObjects>) -> Portals {
         Portals { unnamed: None, named: FxHashMap::default(), shown }
     }
 
@@ -324,12 +324,12 @@ fn no_portal(name: &str) -> SqlError {
 }
 
 /// For `pg_cursors`.
-fn shown(portal: &Portal) -> KeptCursor {
+fn shown(portal: &Portal) -> CursorEntry {
     let (binary, scroll) = match &portal.state {
         PortalState::Cursor { scroll, .. } => (portal.formats.of(0) == Format::Binary, *scroll),
         _ => (false, false),
     };
-    KeptCursor {
+    CursorEntry {
         text: portal.prepared.text(),
         hold: portal.hold,
         binary,

@@ -146,7 +146,7 @@ impl Session {
     pub fn apply_startup(&mut self, kept: &[(String, String)], client: &[(String, String)]) -> Result<()> {
         let source = Source::Startup { superuser: self.info.superuser };
         for (name, value) in kept {
-            if let Err(error) = self.begin_with(name, value, Source::Kept) {
+            if let Err(error) = self.begin_with(name, value, Source::Stored) {
                 self.notices.push(Notice { severity: "WARNING", error });
             }
         }

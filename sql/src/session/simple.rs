@@ -20,7 +20,7 @@ impl Session {
     /// Splits a query string; syntax errors concern the whole of it.
     pub fn batch(&mut self, text: &str) -> Result<Vec<Statement>> {
         self.show_text(text);
-        self.info.kept.set_in_portal(false);
+        self.info.objects.set_in_portal(false);
         let statements = self.read(text);
         if let Err(error) = &statements
             && self.txn.phase == Phase::Failed
@@ -59,7 +59,7 @@ impl Session {
         let params = self.literal_values(&literals, &prepared)?;
         self.portals.remove("");
         self.show_text(text);
-        self.info.kept.set_in_portal(false);
+        self.info.objects.set_in_portal(false);
         self.portal(prepared, params, Formats::default()).ok()
     }
 

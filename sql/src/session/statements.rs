@@ -3,7 +3,7 @@
 use super::meter::Counted;
 use super::run;
 use crate::catalog::CatalogSnapshot;
-use crate::info::kept::{Kept, KeptStatement};
+use crate::info::objects::{SessionObjects, StatementEntry};
 use crate::info::{PlanSettings, SessionInfo};
 use crate::ir::OutputColumn;
 use crate::syntax::Statement;
@@ -62,13 +62,13 @@ pub struct Statements {
     unnamed: Option<Arc<Prepared>>,
     named: FxHashMap<Box<str>, Arc<Prepared>>,
     /// What others see of the named ones.
-    shown: Arc<Kept>,
+    shown: Arc<SessionObjects>,
     /// Counts the names that were given and taken away.
     version: u64,
 }
 
 impl Statements {
-    pub(super) fn shown_by(shown: Arc<Kept>) -> Statements {
+    pub(super) fn shown_by(shown: Arc<SessionObjects>) -> Statements {
         Statements { shown, ..Statements::default() }
     }
 
@@ -154,9 +154,9 @@ impl Prepared {
     }
 
     /// For `pg_prepared_statements`.
-    fn shown(&self, since: i64) -> KeptStatement {
+    fn shown(&self, since: i64) -> StatementEntry {
         let (uses, used_before) = (self.uses.clone(), self.uses.load(Ordering::Relaxed));
-        KeptStatement {
+        StatementEntry {
             text: self.text(),
             params: self.params.clone(),
             from_sql: self.from_sql,

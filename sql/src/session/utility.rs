@@ -20,9 +20,9 @@ use crate::dispatch::utility;
 use crate::error::Notice;
 use crate::ir::OutputColumn;
 use crate::syntax::backup::BackupStatement;
-use crate::syntax::{Body, Discard, Right, SessionStatement, Statement};
+use crate::syntax::{Body, Discard, RequiredPrivilege, SessionStatement, Statement};
 use crate::privilege::Object;
-use crate::privilege::member::{CHECKPOINT, has_rights_of};
+use crate::privilege::member::{CHECKPOINT, has_privileges_of};
 use crate::types::{Datum, TypeRef};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState, settings};
@@ -167,15 +167,15 @@ impl Session {
     }
 
     /// 42501 without the right.
-    fn require(&mut self, right: &Right) -> Result<()> {
+    fn require(&mut self, right: &RequiredPrivilege) -> Result<()> {
         let info = self.info()?;
         let message = match right {
-            Right::Superuser(_) if info.superuser => return Ok(()),
-            Right::Superuser(what) => format!("permission denied to {what}"),
-            Right::Table(name) => {
+            RequiredPrivilege::Superuser(_) if info.superuser => return Ok(()),
+            RequiredPrivilege::Superuser(what) => format!("permission denied to {what}"),
+            RequiredPrivilege::Table(name) => {
                 let found = utility::relation(&info.catalog, &info, name)?;
                 let owner = Object::of(&found).map_or(Oid::NONE, |object| object.owner);
-                if has_rights_of(&info.catalog, info.role, owner) {
+                if has_privileges_of(&info.catalog, info.role, owner) {
                     return Ok(());
                 }
                 format!("must be owner of table {}", found.name())
@@ -186,7 +186,7 @@ impl Session {
 
     fn checkpoint(&mut self) -> Result<Outcome> {
         let info = self.info()?;
-        if !has_rights_of(&info.catalog, info.role, CHECKPOINT) {
+        if !has_privileges_of(&info.catalog, info.role, CHECKPOINT) {
             return Err(SqlError::new(
                 SqlState::INSUFFICIENT_PRIVILEGE,
                 "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT",

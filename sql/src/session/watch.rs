@@ -4,7 +4,7 @@
 use super::lifecycle::Session;
 use super::statements::Prepared;
 use crate::info::locks::SessionLocks;
-use crate::log::{STATEMENT, Who, bounded, millis};
+use crate::log::{STATEMENT, LogContext, bounded, millis};
 use crate::syntax::secrets::shown_text;
 use crate::session_line;
 use crate::shared::{Phase, SessionHandle};
@@ -78,7 +78,7 @@ struct Wait {
     since: Instant,
     blockers: Vec<u64>,
     /// The sessions for which this has been logged.
-    told: Option<Who>,
+    told: Option<LogContext>,
 }
 
 impl Drop for Wait {
@@ -107,7 +107,7 @@ async fn log_waits(session: Arc<SessionHandle>, locks: Weak<SessionLocks>, text:
             session_line!(
                 STATEMENT,
                 INFO,
-                wait.told.insert(Who::of(&session)),
+                wait.told.insert(LogContext::of(&session)),
                 lock = wanted(&locks, number),
                 blocked_by = ?wait.blockers,
                 waited_ms = millis(wait.since.elapsed()),

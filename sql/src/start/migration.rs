@@ -9,7 +9,7 @@ use crate::catalog::feature::FAMILIES;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
 use crate::node::SqlNode;
 use crate::syntax::Isolation;
-use crate::privilege::tell::is_subject;
+use crate::privilege::disclosure::is_subject;
 use crate::session::Session;
 use crate::shared::Sessions;
 use crate::{Oid, Result, SqlState, ddl};

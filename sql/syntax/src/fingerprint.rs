@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn what_object_mappers_send_is_plain() {
+    fn orm_statements_are_plain() {
         let (text, literals) = print(
             r#"SELECT "a"."id", "a"."when" FROM "a" INNER JOIN "b" ON ("a"."b_id" = "b"."id") WHERE ("b"."name" = 'it''s' AND "a"."at" >= '2024-01-01'::timestamptz AND "a"."sum" < 10.50 AND "a"."x"::varchar(20) IN ('u', 'v')) ORDER BY "a"."id" ASC LIMIT 21"#,
         )

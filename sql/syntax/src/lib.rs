@@ -5,7 +5,7 @@
 //! - `rewrite`: clauses that the crate does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE.
-//! - `past`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: what it does not read of indexes and keys.
+//! - `as_of`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: what it does not read of indexes and keys.
 //! - `shape`: rejects what only the crate takes; `form`: what PostgreSQL requires of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for the crate.
 //! - `session`, `explain`, `copy`, `access`, `backup`, `definition`: the statements read by hand, over a `cursor`.
@@ -37,7 +37,7 @@ pub mod lexer;
 mod locking;
 pub mod normal;
 pub mod only;
-mod past;
+mod as_of;
 mod place;
 pub mod plpgsql;
 pub mod rewrite;
@@ -120,7 +120,7 @@ pub enum ExplainFormat {
 
 /// The privilege that a statement requires.
 #[derive(Clone, Debug)]
-pub enum Right {
+pub enum RequiredPrivilege {
     /// To own the table of that name.
     Table(Vec<String>),
     /// To be a superuser; otherwise permission is denied to do this.
@@ -155,7 +155,7 @@ pub enum SessionStatement {
     /// permission error instead.
     NotBuilt {
         what: &'static str,
-        takes: Option<Right>,
+        takes: Option<RequiredPrivilege>,
     },
     SetConstraints {
         /// Possibly qualified names; `None`: ALL.

@@ -70,16 +70,16 @@ pub enum Parameters {
 pub struct Normal<'t> {
     text: &'t str,
     /// `None`: its constants stay.
-    pieces: Option<Vec<Piece>>,
+    pieces: Option<Vec<NormalToken>>,
 }
 
-struct Piece {
-    kind: Kind,
+struct NormalToken {
+    kind: TokenKind,
     at: Range<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum TokenKind {
     Constant,
     Parameter,
     /// The case of its letters does not matter.
@@ -100,7 +100,7 @@ impl<'t> Normal<'t> {
 
     /// Whether it is neither a query nor a change of rows.
     pub fn is_utility(&self) -> bool {
-        let is_call = |pieces: &[Piece]| {
+        let is_call = |pieces: &[NormalToken]| {
             pieces.first().is_some_and(|first| self.text[first.at.clone()].eq_ignore_ascii_case("call"))
         };
         self.pieces.as_deref().is_none_or(is_call)
@@ -117,14 +117,14 @@ impl<'t> Normal<'t> {
         hasher.finish().cast_signed()
     }
 
-    fn skeleton(&self, pieces: &[Piece]) -> Vec<u8> {
+    fn skeleton(&self, pieces: &[NormalToken]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(pieces.len() * 8);
         for piece in pieces {
             let written = self.text[piece.at.clone()].bytes();
             match piece.kind {
-                Kind::Constant | Kind::Parameter => bytes.push(b'$'),
-                Kind::Word => bytes.extend(written.map(|byte| byte.to_ascii_lowercase())),
-                Kind::Other => bytes.extend(written),
+                TokenKind::Constant | TokenKind::Parameter => bytes.push(b'$'),
+                TokenKind::Word => bytes.extend(written.map(|byte| byte.to_ascii_lowercase())),
+                TokenKind::Other => bytes.extend(written),
             }
             bytes.push(0);
         }
@@ -140,8 +140,8 @@ impl<'t> Normal<'t> {
         text[..text.floor_char_boundary(MAX_BYTES)].to_owned()
     }
 
-    fn numbered(&self, pieces: &[Piece]) -> String {
-        let parameters = pieces.iter().filter(|piece| piece.kind == Kind::Parameter);
+    fn numbered(&self, pieces: &[NormalToken]) -> String {
+        let parameters = pieces.iter().filter(|piece| piece.kind == TokenKind::Parameter);
         let numbers = parameters.filter_map(|piece| self.text[piece.at.clone()][1..].parse::<u32>().ok());
         let mut number = u64::from(numbers.max().unwrap_or(0));
         let keeps_comments = !may_hold_secret(self.text);
@@ -151,7 +151,7 @@ impl<'t> Normal<'t> {
                 between if keeps_comments || between.trim().is_empty() => out.push_str(between),
                 _ => out.push(' '),
             }
-            if piece.kind == Kind::Constant {
+            if piece.kind == TokenKind::Constant {
                 number += 1;
                 let _ = write!(out, "${number}");
             } else {
@@ -167,35 +167,35 @@ fn is_one_of(token: &Token, words: &[&str]) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && words.contains(&word.value.as_str()))
 }
 
-fn pieces(tokens: &[TokenWithSpan], parameters: Parameters) -> Vec<Piece> {
-    let mut pieces: Vec<Piece> = Vec::with_capacity(tokens.len());
-    let mut place = Place::default();
+fn pieces(tokens: &[TokenWithSpan], parameters: Parameters) -> Vec<NormalToken> {
+    let mut pieces: Vec<NormalToken> = Vec::with_capacity(tokens.len());
+    let mut place = TokenContext::default();
     for (at, own) in tokens.iter().enumerate() {
         let back = |steps: usize| at.checked_sub(steps).map_or(&Token::EOF, |at| &tokens[at].token);
         let next = tokens.get(at + 1).map_or(&Token::EOF, |next| &next.token);
         let kind = match &own.token {
-            Token::Number(..) if place.is_no_value(back(1), next) => Kind::Other,
-            Token::Placeholder(_) if parameters == Parameters::OfClient => Kind::Parameter,
+            Token::Number(..) if place.is_no_value(back(1), next) => TokenKind::Other,
+            Token::Placeholder(_) if parameters == Parameters::OfClient => TokenKind::Parameter,
             Token::Number(..)
             | Token::Placeholder(_)
             | Token::SingleQuotedString(_)
             | Token::SingleQuotedByteStringLiteral(_)
             | Token::HexStringLiteral(_)
-            | Token::NationalStringLiteral(_) => Kind::Constant,
+            | Token::NationalStringLiteral(_) => TokenKind::Constant,
             word if is_one_of(word, &["null", "true", "false"]) => {
                 let behind_is = is_one_of(back(1), &["is", "as"])
                     || is_one_of(back(2), &["is"]) && is_one_of(back(1), &["not"]);
-                if behind_is { Kind::Word } else { Kind::Constant }
+                if behind_is { TokenKind::Word } else { TokenKind::Constant }
             }
-            Token::Word(word) if word.quote_style.is_none() => Kind::Word,
-            _ => Kind::Other,
+            Token::Word(word) if word.quote_style.is_none() => TokenKind::Word,
+            _ => TokenKind::Other,
         };
         let Some((mut start, end)) = offset_of(own.span).zip(end_of(own.span)) else { continue };
-        let is_signed = kind == Kind::Constant && *back(1) == Token::Minus && !ends_value(back(2));
+        let is_signed = kind == TokenKind::Constant && *back(1) == Token::Minus && !ends_value(back(2));
         if is_signed && let Some(minus) = pieces.pop() {
             start = minus.at.start;
         }
-        pieces.push(Piece { kind, at: start..end });
+        pieces.push(NormalToken { kind, at: start..end });
         place.pass(&own.token, back(1));
     }
     pieces
@@ -213,7 +213,7 @@ fn ends_value(token: &Token) -> bool {
 
 /// Where a token appears.
 #[derive(Default)]
-struct Place {
+struct TokenContext {
     /// Open parentheses and brackets.
     depth: usize,
     /// The depths of the lists behind BY.
@@ -221,7 +221,7 @@ struct Place {
     in_modifier: bool,
 }
 
-impl Place {
+impl TokenContext {
     /// Whether a number is part of a type, or the position of a column.
     fn is_no_value(&self, before: &Token, next: &Token) -> bool {
         let begins_item = *before == Token::Comma || is_one_of(before, &["by"]);
@@ -277,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn the_number_tells_statements_apart_and_no_constants() {
+    fn the_query_id_distinguishes_statements_but_not_constants() {
         assert_eq!(id("select a from t where b = -1"), id("SELECT  a /* c */ FROM t WHERE b = 'x'"));
         assert_eq!(id("alter role a password 'x'"), id("alter role a password 'y'"));
         assert_ne!(id("select a, b from t order by 1"), id("select a, b from t order by 2"));

@@ -7,7 +7,7 @@ use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 /// What is known inside of one pair of parentheses or brackets.
 #[derive(Clone, Copy, Default)]
-struct Place {
+struct TokenContext {
     /// FROM begins a list of tables here, and no argument of `extract` or `trim`.
     is_statement: bool,
     /// USING does so too.
@@ -37,7 +37,7 @@ pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>) {
     if word_at(tokens, 0) == "truncate" {
         return;
     }
-    let (mut place, mut around) = (Place::default(), vec![]);
+    let (mut place, mut around) = (TokenContext::default(), vec![]);
     let (mut at, mut is_table) = (0, false);
     while at < tokens.len() {
         if is_table {
@@ -60,7 +60,7 @@ pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>) {
     }
 }
 
-impl Place {
+impl TokenContext {
     /// Takes note of a word; whether a table comes next.
     fn announces_table(&mut self, tokens: &[TokenWithSpan], at: usize) -> bool {
         let before = at.checked_sub(1).map_or("", |before| word_at(tokens, before));
@@ -69,7 +69,7 @@ impl Place {
         }
         let is_paren = tokens.get(at + 1).is_some_and(|next| next.token == Token::LParen);
         match (before, word_at(tokens, at)) {
-            (_, "select") => *self = Place { is_statement: true, ..Place::default() },
+            (_, "select") => *self = TokenContext { is_statement: true, ..TokenContext::default() },
             (_, "table") => return true,
             ("as", _) => {}
             (_, "join") => return true,

@@ -15,7 +15,7 @@ use crate::Cursor;
 use crate::lexer::tokens;
 use crate::words::FunctionLanguage;
 use compiler::Compiler;
-use program::{Command, Failure, Gives, Header, Op, Piece, Place, Program, Source};
+use program::{Command, Failure, ReturnKind, Header, Op, Piece, Place, Program, Source};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;
@@ -41,8 +41,8 @@ fn plpgsql(compiler: &mut Compiler<'_>) -> Result<()> {
     compiler.c.finish()?;
     compiler.place = Place::Function;
     compiler.emit(match compiler.gives {
-        Gives::Value => Op::Fail(Failure::NoReturn("function")),
-        Gives::Trigger => Op::Fail(Failure::NoReturn("trigger procedure")),
+        ReturnKind::Value => Op::Fail(Failure::NoReturn("function")),
+        ReturnKind::Trigger => Op::Fail(Failure::NoReturn("trigger procedure")),
         _ => Op::Return,
     });
     Ok(())
@@ -52,14 +52,14 @@ fn plpgsql(compiler: &mut Compiler<'_>) -> Result<()> {
 fn sql(compiler: &mut Compiler<'_>, body: &str) -> Result<()> {
     compiler.program.is_sql = true;
     let statements = crate::parse(body)?;
-    let answers = !matches!(compiler.gives, Gives::Void | Gives::Procedure);
+    let answers = !matches!(compiler.gives, ReturnKind::Void | ReturnKind::Procedure);
     for (number, statement) in (1..).zip(&statements) {
         compiler.place = Place::Statement(number);
         let piece = compiler.statement(&statement.text[statement.range.clone()])?;
         compiler.emit(Op::Command(match compiler.gives {
             _ if number as usize != statements.len() || !answers => Command::Perform(piece),
-            Gives::Set | Gives::SetOfOuts => Command::Answers(Source::Query(piece)),
-            _ => Command::Answer(piece),
+            ReturnKind::Set | ReturnKind::SetOfOuts => Command::ReturnRows(Source::Query(piece)),
+            _ => Command::ReturnRow(piece),
         }));
     }
     compiler.emit(Op::Return);

@@ -84,7 +84,7 @@ pub fn shown_text(text: &str) -> Cow<'_, str> {
 
 /// A query string that gives a secret to a function, whatever it says itself.
 pub fn without_strings(text: &str) -> String {
-    each_statement(text, |statement| written_anew(&statement.text[statement.range.clone()], Strings::Hidden))
+    each_statement(text, |statement| rewritten(&statement.text[statement.range.clone()], Strings::Hidden))
 }
 
 fn each_statement(text: &str, show: impl Fn(&Statement) -> String) -> String {
@@ -98,7 +98,7 @@ fn each_statement(text: &str, show: impl Fn(&Statement) -> String) -> String {
 pub fn shown_statement(statement: &Statement) -> String {
     let text = &statement.text[statement.range.clone()];
     let hides = names_secret(text) || (defines_role(text) && !matches!(statement.body, Body::Access(_)));
-    written_anew(text, if hides { Strings::Hidden } else { Strings::Shown })
+    rewritten(text, if hides { Strings::Hidden } else { Strings::Shown })
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -107,7 +107,7 @@ enum Strings {
     Hidden,
 }
 
-fn written_anew(text: &str, strings: Strings) -> String {
+fn rewritten(text: &str, strings: Strings) -> String {
     let Ok(tokens) = tokens_with_names(text) else { return first_words(text) };
     let (mut shown, mut last_end) = (String::new(), 0);
     for (start, end) in tokens.iter().filter_map(|token| offset_of(token.span).zip(end_of(token.span))) {

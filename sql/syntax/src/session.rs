@@ -2,7 +2,7 @@
 
 use super::cursor::Cursor;
 use super::{
-    AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, Right, SessionStatement, SetScope,
+    AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, RequiredPrivilege, SessionStatement, SetScope,
     Statement, TransactionModes, statement, with_parser,
 };
 use sql_types::types::format::OutputFormat;
@@ -89,9 +89,9 @@ pub(super) fn guarded(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
             }
             c.at += 1;
         }
-        ("CREATE RULE", Some(Right::Table(c.qualified()?)))
+        ("CREATE RULE", Some(RequiredPrivilege::Table(c.qualified()?)))
     } else if c.take(&["create", "event", "trigger"]) {
-        ("CREATE EVENT TRIGGER", Some(Right::Superuser(format!("create event trigger \"{}\"", c.name()?))))
+        ("CREATE EVENT TRIGGER", Some(RequiredPrivilege::Superuser(format!("create event trigger \"{}\"", c.name()?))))
     } else if c.take(&["alter", "system"]) {
         return Ok(Some(SessionStatement::AlterSystem(alter_system(c)?)));
     } else {

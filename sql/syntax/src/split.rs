@@ -6,7 +6,7 @@ use super::errors::{from_parser, syntax, too_deep};
 use super::lexer::{end_of, offset_of, tokens};
 use super::rewrite::rewritten;
 use super::shape::check_shape;
-use super::{Body, Statement, access, backup, copy, definition, explain, past, place, session};
+use super::{Body, Statement, access, backup, copy, definition, explain, as_of, place, session};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -101,7 +101,7 @@ pub fn with_deep_stack<T: Send>(nesting: usize, work: impl FnOnce() -> Result<T>
 
 /// Parses a top-level statement. Only there is AS OF SYSTEM TIME allowed.
 fn whole(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<Statement> {
-    let as_of = past::take(text, &mut tokens, end)?;
+    let as_of = as_of::take(text, &mut tokens, end)?;
     Ok(Statement { as_of, ..statement(text, tokens, end)? })
 }
 

@@ -118,7 +118,7 @@ async fn sums_stay_right_beside_writers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_definitions_are_those_of_the_statement() {
+async fn the_follower_uses_the_catalog_of_the_statement() {
     let pair = Pair::start().await;
     let (mut admin, mut client, mut old) =
         (pair.client("leader"), pair.client("follower"), pair.client("follower"));

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use sql::follower::{AppliedIndexes, Reader};
 use sql::node::SqlNode;
-use sql::shared::{Alone, Cluster, NodeRow, RangeRow, Sessions, Stream};
+use sql::shared::{SingleNode, Cluster, NodeRow, RangeRow, Sessions, Stream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use storage::engine::mem::MemEngine;
@@ -128,7 +128,7 @@ impl Pair {
             leader: db.handler(),
             log: Mutex::default(),
             engine,
-            reader: Reader::new(replica.clone(), options(Arc::new(Alone))),
+            reader: Reader::new(replica.clone(), options(Arc::new(SingleNode))),
             replica,
             health: Mutex::new(Health::Well),
             asked: AtomicUsize::new(0),

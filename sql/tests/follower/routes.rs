@@ -86,7 +86,7 @@ async fn a_prepared_statement_follows_the_setting_and_keeps_its_constants() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn any_sends_the_large_queries_and_explain_tells() {
+async fn any_sends_the_large_queries_and_explain_shows_it() {
     let pair = Pair::start().await;
     let mut client = pair.client("any");
     client.rows(SETUP).await;

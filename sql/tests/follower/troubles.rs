@@ -21,7 +21,7 @@ async fn begun(pair: &Pair, client: &mut Client) -> Portal {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leader_answers_when_the_follower_cannot() {
+async fn the_leader_runs_the_query_when_the_follower_cannot() {
     let pair = Pair::start().await;
     let (mut client, count) = (pair.client("follower"), "SELECT count(*) FROM t");
     client.rows(SETUP).await;
@@ -97,7 +97,7 @@ async fn open_portals_hold_only_so_many_streams_and_the_leader_runs_the_others()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn garbage_collection_waits_for_the_follower_and_old_definitions_are_found_after_it() {
+async fn garbage_collection_waits_for_the_follower_and_old_catalogs_are_found_after_it() {
     let pair = Pair::with(Limits { gc_ttl: Duration::ZERO, ..Limits::default() }).await;
     let (mut writer, mut client, db) = (pair.client("leader"), pair.client("follower"), &pair.node.db);
     writer.rows(SETUP).await;

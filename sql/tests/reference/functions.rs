@@ -16,7 +16,7 @@ use super::{check, listed};
 const HEAD: &str = "\
 # Types, functions and operators
 
-What is listed here is supported and answers as in PostgreSQL 15, whose manual describes it. So are statements and clauses, except
+What is listed here is supported and behaves as in PostgreSQL 15, whose manual describes it. So are statements and clauses, except
 those in [limits.md](limits.md). A test makes this page from the server's own tables (`sql/tests/reference/functions.rs`).
 ";
 
@@ -77,7 +77,7 @@ fn page() -> String {
     let some_form: BTreeSet<&str> = built.iter().map(|row| row.name).collect();
     let missing: BTreeSet<&str> = missing.iter().map(|row| row.name).collect();
     let missing = missing.difference(&some_form).map(|name| format!("`{name}`"));
-    section(&mut out, "Functions of PostgreSQL 15 that answer 0A000", &[listed(missing, "")]);
+    section(&mut out, "Functions of PostgreSQL 15 that fail with 0A000", &[listed(missing, "")]);
     out
 }
 

@@ -40,7 +40,7 @@ fn page() -> String {
         let _ = writeln!(out, "| `{name}` | {kind} | {unit} | {default} | {description} |");
     }
     out +=
-        "\n## Settings with fixed values\n\nOther values answer 0A000.\n\n| Setting | Values |\n|---|---|\n";
+        "\n## Settings with fixed values\n\nOther values fail with 0A000.\n\n| Setting | Values |\n|---|---|\n";
     for setting in &all {
         let Some(values) = setting.only() else { continue };
         let values =

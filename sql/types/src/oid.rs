@@ -44,7 +44,7 @@ impl Oid {
             || Oid::QUERYING.contains(&self.0)
             || self == Oid::PG_SEQUENCE_LAST_VALUE
             || self.is_of_large_objects()
-            || self.steers_jobs()
+            || self.controls_jobs()
     }
 
     pub const PG_CANCEL_JOB: Oid = Oid(15_010);
@@ -52,7 +52,7 @@ impl Oid {
     pub const PG_RESUME_JOB: Oid = Oid(15_012);
 
     /// Whether the function with this OID controls a job, which may require a write.
-    pub fn steers_jobs(self) -> bool {
+    pub fn controls_jobs(self) -> bool {
         matches!(self, Oid::PG_CANCEL_JOB | Oid::PG_PAUSE_JOB | Oid::PG_RESUME_JOB)
     }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use clap::Parser;
 use launcher::wire::{Target, Wire, WireError};
-use sqllogic::kernels::callables::{self, Place};
+use sqllogic::kernels::callables::{self, ArgumentSource};
 use sqllogic::kernels::recording::{self, Record};
 use sqllogic::kernels::replay::{self, Format};
 use sqllogic::kernels::report::Report;
@@ -72,12 +72,12 @@ fn run(options: &Options) -> Result<bool, Box<dyn std::error::Error>> {
         );
     }
     let target = options.postgres.as_ref().ok_or("give --postgres or --recorded")?;
-    let mut judge = connect(target)?;
-    let callables = callables::all(&mut judge)?;
+    let mut reference = connect(target)?;
+    let callables = callables::all(&mut reference)?;
     let wanted = callables.into_iter().filter(|callable| callable.name.contains(&options.only));
     let format = if options.binary { Format::Binary } else { Format::Text };
     let records =
-        wanted.filter_map(|callable| record(&mut judge, callable, options.inputs, format).transpose());
+        wanted.filter_map(|callable| record(&mut reference, callable, options.inputs, format).transpose());
     match &options.record {
         None => compare(options, records),
         Some(path) => {
@@ -101,19 +101,19 @@ fn connect(target: &Target) -> Result<Wire, WireError> {
 
 /// The reference's results; nothing for a statement that it rejects itself.
 fn record(
-    judge: &mut Wire,
+    reference: &mut Wire,
     callable: Callable,
     limit: usize,
     format: Format,
 ) -> Result<Option<Record>, WireError> {
     let seed = callable.name.bytes().fold(7u64, |sum, byte| sum.wrapping_mul(31).wrapping_add(byte.into()));
-    let values = |(at, place): (usize, &Place)| match place {
-        Place::Column(_) => inputs::columns(&place.values(), 40, seed + at as u64),
+    let values = |(at, place): (usize, &ArgumentSource)| match place {
+        ArgumentSource::Column(_) => inputs::columns(&place.values(), 40, seed + at as u64),
         _ => place.values(),
     };
     let places: Vec<Vec<String>> = callable.places.iter().enumerate().map(values).collect();
     let inputs = inputs::combine(&places, limit, seed);
-    let Ok(outcomes) = replay::run(judge, &callable, &inputs, format)? else { return Ok(None) };
+    let Ok(outcomes) = replay::run(reference, &callable, &inputs, format)? else { return Ok(None) };
     // A statement that ran out of time says nothing about its value.
     let cases = inputs
         .into_iter()

@@ -15,12 +15,12 @@ pub struct Callable {
     /// Type OIDs of the parameters.
     pub types: Vec<u32>,
     /// Where the parameters' values come from.
-    pub places: Vec<Place>,
+    pub places: Vec<ArgumentSource>,
 }
 
 /// A parameter's source of values.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Place {
+pub enum ArgumentSource {
     /// An argument of a function: its name, the type of its first argument, the place and the type.
     Argument(String, String, usize, String),
     /// An array of values of a type, that an aggregate runs over.
@@ -100,7 +100,7 @@ pub fn all(postgres: &mut Wire) -> Result<Vec<Callable>, WireError> {
         found.extend(operator(&row, &oids));
     }
     for row in rows(postgres, CASTS, &[])? {
-        let place = Place::Argument(String::new(), row[0].clone(), 0, row[0].clone());
+        let place = ArgumentSource::Argument(String::new(), row[0].clone(), 0, row[0].clone());
         found.extend(oids.callable(
             &format!("cast {} to {}", row[0], row[1]),
             format!("SELECT $1::{}", row[2]),
@@ -112,7 +112,7 @@ pub fn all(postgres: &mut Wire) -> Result<Vec<Callable>, WireError> {
         found.extend(oids.callable(
             &format!("input {}", row[0]),
             sql,
-            vec![(Place::Literal, "text".to_owned())],
+            vec![(ArgumentSource::Literal, "text".to_owned())],
         ));
     }
     found.dedup_by(|a, b| a.name == b.name);
@@ -133,21 +133,21 @@ impl Oids {
     }
 
     /// `None` when a parameter's type has no values or no OID.
-    fn callable(&self, name: &str, sql: String, arguments: Vec<(Place, String)>) -> Option<Callable> {
+    fn callable(&self, name: &str, sql: String, arguments: Vec<(ArgumentSource, String)>) -> Option<Callable> {
         let types = arguments.iter().map(|(_, ty)| self.of(ty)).collect::<Option<Vec<_>>>()?;
-        let places: Vec<Place> = arguments.into_iter().map(|(place, _)| place).collect();
+        let places: Vec<ArgumentSource> = arguments.into_iter().map(|(place, _)| place).collect();
         let known = places.iter().all(|place| !place.values().is_empty());
         known.then(|| Callable { name: name.to_owned(), sql, types, places })
     }
 }
 
-impl Place {
+impl ArgumentSource {
     /// The edge values; for a column those of its elements.
     pub fn values(&self) -> Vec<String> {
         match self {
-            Place::Argument(function, first, at, ty) => super::values::of_argument(function, first, *at, ty),
-            Place::Column(ty) => super::values::of_type(ty),
-            Place::Literal => super::values::literals(),
+            ArgumentSource::Argument(function, first, at, ty) => super::values::of_argument(function, first, *at, ty),
+            ArgumentSource::Column(ty) => super::values::of_type(ty),
+            ArgumentSource::Literal => super::values::literals(),
         }
     }
 }
@@ -186,7 +186,7 @@ fn function(row: &[String], oids: &Oids) -> Vec<Callable> {
         };
         let first = types.first().cloned().unwrap_or_default();
         let place = |(at, ty): (usize, &String)| {
-            (Place::Argument(name.clone(), first.clone(), at, ty.clone()), ty.clone())
+            (ArgumentSource::Argument(name.clone(), first.clone(), at, ty.clone()), ty.clone())
         };
         oids.callable(&format!("function {shown}"), sql, types.iter().enumerate().map(place).collect())
     };
@@ -207,14 +207,14 @@ fn aggregate(
     if columns.is_empty() && kind != "n" {
         return None;
     }
-    let mut arguments: Vec<(Place, String)> = given
+    let mut arguments: Vec<(ArgumentSource, String)> = given
         .iter()
         .enumerate()
-        .map(|(at, ty)| (Place::Argument(name.to_owned(), ty.clone(), at, ty.clone()), ty.clone()))
+        .map(|(at, ty)| (ArgumentSource::Argument(name.to_owned(), ty.clone(), at, ty.clone()), ty.clone()))
         .collect();
     let letters: Vec<String> = (0..columns.len()).map(|at| format!("c{at}")).collect();
     let marks: Vec<String> = (0..columns.len()).map(|at| format!("${}", at + 1 + given.len())).collect();
-    arguments.extend(columns.iter().map(|ty| (Place::Column(ty.clone()), format!("_{ty}"))));
+    arguments.extend(columns.iter().map(|ty| (ArgumentSource::Column(ty.clone()), format!("_{ty}"))));
     let from = format!("FROM unnest({}) AS v({})", marks.join(", "), letters.join(", "));
     let direct_marks: Vec<String> = (1..=given.len()).map(|n| format!("${n}")).collect();
     let sql = match kind {
@@ -251,7 +251,7 @@ fn operator(row: &[String], oids: &Oids) -> Vec<Callable> {
             ""
         };
         let place = |(at, ty): (usize, &String)| {
-            (Place::Argument(source.to_owned(), types[0].clone(), at, ty.clone()), ty.clone())
+            (ArgumentSource::Argument(source.to_owned(), types[0].clone(), at, ty.clone()), ty.clone())
         };
         oids.callable(&shown, sql, types.iter().enumerate().map(place).collect())
     };

@@ -30,7 +30,7 @@ enum Verdict {
     Different,
 }
 
-fn judge(wanted: &Outcome, got: &Outcome) -> Verdict {
+fn reference(wanted: &Outcome, got: &Outcome) -> Verdict {
     match (wanted, got) {
         (Outcome::Error(a, x), Outcome::Error(b, y)) if a == b && x != y => Verdict::Message,
         (a, b) if a == b => Verdict::Same,
@@ -64,7 +64,7 @@ impl Report {
                     shown(got)
                 )
             };
-            match judge(wanted, got) {
+            match reference(wanted, got) {
                 Verdict::Same => {}
                 Verdict::Message => {
                     self.messages += 1;

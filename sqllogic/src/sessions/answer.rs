@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
-use launcher::wire::{Answer, DbError, WireError};
+use launcher::wire::{QueryResult, DbError, WireError};
 
 /// Names of sessions by process id.
 pub type Processes = BTreeMap<i32, String>;
 
-pub fn lines(answer: &Result<Vec<Answer>, WireError>, processes: &Processes) -> Vec<String> {
+pub fn lines(answer: &Result<Vec<QueryResult>, WireError>, processes: &Processes) -> Vec<String> {
     match answer {
-        Ok(answers) => answers.iter().flat_map(of_answer).collect(),
+        Ok(answers) => answers.iter().flat_map(of_result).collect(),
         Err(WireError::Db(error)) => of_error(error, processes),
         Err(error) => vec![format!("connection lost: {error}")],
     }
 }
 
-fn of_answer(answer: &Answer) -> Vec<String> {
+fn of_result(answer: &QueryResult) -> Vec<String> {
     let value = |value: &Option<String>| match value.as_deref() {
         None => "NULL".to_owned(),
         Some("") => "(empty)".to_owned(),

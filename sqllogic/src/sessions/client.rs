@@ -5,7 +5,7 @@ use std::sync::mpsc::{self, Receiver, Sender};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use launcher::wire::{Answer, Target, Wire, WireError};
+use launcher::wire::{QueryResult, Target, Wire, WireError};
 
 use super::answer::{self, Processes};
 use crate::runner::Protocol;
@@ -15,7 +15,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long to wait for results between polls for blocked sessions.
 const LISTEN: Duration = Duration::from_millis(2);
 
-type Reply = (String, Result<Vec<Answer>, WireError>);
+type Reply = (String, Result<Vec<QueryResult>, WireError>);
 
 struct Session {
     pid: i32,
@@ -57,14 +57,14 @@ impl<'a> Scene<'a> {
     }
 
     /// Sends a statement and returns everything that happens until every session is idle or blocked.
-    pub fn step(&mut self, name: &str, sql: &str, until_answered: bool) -> Result<Vec<String>, String> {
+    pub fn step(&mut self, name: &str, sql: &str, until_finished: bool) -> Result<Vec<String>, String> {
         if self.pending.contains(name) {
             return Err(format!("{}: session {name} still waits; it cannot run {sql:?}", self.title));
         }
         self.open(name).map_err(|error| format!("session {name}: {error}"))?;
         self.sessions[name].statements.send(sql.to_owned()).map_err(|error| error.to_string())?;
         self.pending.insert(name.to_owned());
-        let mut answers = self.settle(until_answered.then_some(name))?;
+        let mut answers = self.settle(until_finished.then_some(name))?;
         let mut lines = match answers.remove(name) {
             Some(lines) => lines,
             None => vec!["waits".to_owned()],
@@ -108,7 +108,7 @@ impl<'a> Scene<'a> {
     }
 
     /// Collects results until every session is idle or blocked by one that is, for good.
-    fn settle(&mut self, must_answer: Option<&str>) -> Result<BTreeMap<String, Vec<String>>, String> {
+    fn settle(&mut self, must_finish: Option<&str>) -> Result<BTreeMap<String, Vec<String>>, String> {
         let mut answers = BTreeMap::new();
         let deadline = Instant::now() + STEP_TIMEOUT;
         while !self.pending.is_empty() {
@@ -118,7 +118,7 @@ impl<'a> Scene<'a> {
                 continue;
             }
             let blocked = self.all_blocked().map_err(|error| format!("asking who is blocked: {error}"))?;
-            if blocked && must_answer.is_none_or(|name| answers.contains_key(name)) {
+            if blocked && must_finish.is_none_or(|name| answers.contains_key(name)) {
                 return Ok(answers);
             }
             if Instant::now() > deadline {
@@ -164,7 +164,7 @@ impl<'a> Scene<'a> {
             none => none.insert(Wire::connect(self.target, STEP_TIMEOUT)?),
         };
         let answer = watcher.simple(&format!("SELECT pg_blocking_pids({pid})"))?;
-        let list = answer.first().and_then(Answer::single).unwrap_or("{}");
+        let list = answer.first().and_then(QueryResult::single).unwrap_or("{}");
         Ok(list.trim_matches(['{', '}']).split(',').filter_map(|pid| pid.parse().ok()).collect())
     }
 }

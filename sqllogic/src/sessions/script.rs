@@ -18,7 +18,7 @@ pub struct Step {
     /// Line number in the file, from 1.
     pub line: usize,
     pub session: String,
-    pub until_answered: bool,
+    pub until_finished: bool,
     pub sql: String,
     /// What PostgreSQL returns.
     pub answer: Vec<String>,
@@ -67,7 +67,7 @@ pub fn parse(text: &str) -> Result<Vec<Line>, String> {
 /// `name> SQL` or `name+> SQL`.
 fn step(line: &str, number: usize) -> Option<Step> {
     let (head, sql) = line.split_once("> ")?;
-    let (session, until_answered) = match head.strip_suffix('+') {
+    let (session, until_finished) = match head.strip_suffix('+') {
         Some(session) => (session, true),
         None => (head, false),
     };
@@ -76,7 +76,7 @@ fn step(line: &str, number: usize) -> Option<Step> {
     is_name.then(|| Step {
         line: number,
         session: session.to_owned(),
-        until_answered,
+        until_finished,
         sql: sql.to_owned(),
         ..Step::default()
     })
@@ -91,7 +91,7 @@ pub fn print(lines: &[Line]) -> String {
             Line::Text(text) => writeln!(out, "{text}"),
             Line::Scene(title) => writeln!(out, "## {title}"),
             Line::Step(step) => {
-                let wait = if step.until_answered { "+" } else { "" };
+                let wait = if step.until_finished { "+" } else { "" };
                 let _ = writeln!(out, "{}{wait}> {}", step.session, step.sql);
                 step.answer.iter().for_each(|line| out.push_str(&format!("{line}\n")));
                 step.ours.iter().for_each(|line| out.push_str(&format!("~ {line}\n")));
@@ -115,11 +115,11 @@ mod tests {
         let Line::Step(step) = &lines[3] else { panic!("a step") };
         assert_eq!((step.expected(false).len(), step.expected(true)), (2, vec!["f".to_owned()]));
         let Line::Step(step) = &lines[4] else { panic!("a step") };
-        assert!(step.until_answered && step.answer[1] == "a: x > y");
+        assert!(step.until_finished && step.answer[1] == "a: x > y");
     }
 
     #[test]
-    fn the_judge_writes_answers_and_we_write_differences() {
+    fn the_reference_writes_results_and_we_write_differences() {
         let mut step = Step::default();
         step.learn(vec!["x".to_owned()], false);
         step.learn(vec!["y".to_owned()], true);

@@ -13,7 +13,7 @@ use std::sync::Arc;
 impl Binder<'_> {
     /// Those of the stored expression that is being bound.
     fn bindings(&self) -> Option<&Bindings> {
-        let is_expression = self.is_kept() && self.stored_query().is_none();
+        let is_expression = self.is_stored() && self.stored_query().is_none();
         is_expression.then(|| self.bindings.get_or_init(|| Bindings::of(self.text)))
     }
 
@@ -109,7 +109,7 @@ impl Binder<'_> {
 
     /// The name that a call gives to its column or its item of FROM, also where the text has the function's OID.
     pub(super) fn written_name(&self, name: &str) -> String {
-        let Some(function) = self.kept_function(name) else { return name.to_owned() };
+        let Some(function) = self.function_by_oid(name) else { return name.to_owned() };
         self.note_type(&format!("{CALL_KEY}{}", function.name), function.oid);
         let mut bound =
             self.bindings().into_iter().flat_map(|it| &it.objects).filter(|(_, oid)| *oid == function.oid);

@@ -6,7 +6,7 @@ use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::ir::{Expr, ExprKind, Properties, rewrite};
 use crate::syntax::lexer::tokens;
 use crate::syntax::parse_function;
-use crate::syntax::plpgsql::program::{Command, Gives, Header, Op, Program, Reading, Source};
+use crate::syntax::plpgsql::program::{Command, ReturnKind, Header, Op, Program, Reading, Source};
 use crate::registry::{ProcRow, Registry};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
@@ -43,15 +43,15 @@ pub fn parameters(function: &FunctionDescriptor) -> Vec<(char, &str, TypeRef)> {
     }
 }
 
-pub fn gives(function: &FunctionDescriptor) -> Gives {
+pub fn gives(function: &FunctionDescriptor) -> ReturnKind {
     match (function.returns_set, function.columns.is_empty()) {
-        (true, true) => Gives::Set,
-        (true, false) => Gives::SetOfOuts,
-        (false, false) => Gives::Outs,
-        _ if function.is_procedure => Gives::Procedure,
-        _ if function.returns.oid == Oid::VOID => Gives::Void,
-        _ if function.returns.oid == Oid::TRIGGER => Gives::Trigger,
-        _ => Gives::Value,
+        (true, true) => ReturnKind::Set,
+        (true, false) => ReturnKind::SetOfOuts,
+        (false, false) => ReturnKind::Outs,
+        _ if function.is_procedure => ReturnKind::Procedure,
+        _ if function.returns.oid == Oid::VOID => ReturnKind::Void,
+        _ if function.returns.oid == Oid::TRIGGER => ReturnKind::Trigger,
+        _ => ReturnKind::Value,
     }
 }
 
@@ -59,7 +59,7 @@ pub fn gives(function: &FunctionDescriptor) -> Gives {
 pub fn program_of(function: &FunctionDescriptor, reading: Reading) -> Result<Program> {
     let mut given: Vec<&str> = parameters(function).into_iter().map(|(_, name, _)| name).collect();
     let (numbered, gives) = (given.len(), gives(function));
-    if gives == Gives::Trigger {
+    if gives == ReturnKind::Trigger {
         given.extend(OF_TRIGGERS);
     } else if is_polymorphic(function.returns.oid) {
         given.push("$0");
@@ -127,7 +127,7 @@ fn names_called(function: &FunctionDescriptor) -> Option<Vec<String>> {
         .filter(|_| !function.returns_set && !function.has_own_session())?;
     let is_value = |op: &Op| match op {
         Op::Command(Command::Run { source: Source::Query(_), into: Some(_) }) => true,
-        Op::Command(command) => matches!(command, Command::Perform(_) | Command::Answer(_)),
+        Op::Command(command) => matches!(command, Command::Perform(_) | Command::ReturnRow(_)),
         _ => true,
     };
     if !program.code.iter().all(|instruction| is_value(&instruction.op)) {

@@ -64,7 +64,7 @@ impl Binder<'_> {
         let args = self.arguments(call);
         self.needs_domains = outer;
         let args = args?;
-        if let Some(function) = self.stored_function(at).or_else(|| self.kept_function(&name.value)) {
+        if let Some(function) = self.stored_function(at).or_else(|| self.function_by_oid(&name.value)) {
             if args.names.iter().all(Option::is_none)
                 && let Some(found) = self.as_called(function, args.values.len(), args.variadic)
             {
@@ -283,7 +283,7 @@ impl Binder<'_> {
                 }
                 let order = if within.is_empty() { &args.order_by } else { within };
                 let shape = AggregateShape { star: args.star, distinct: args.distinct, order, direct };
-                self.aggregate_by_language(found, values, shape, call, at)
+                self.aggregate_by_collation(found, values, shape, call, at)
             }
             ProcKind::Window => self.window_function(found, values, call, at),
             ProcKind::Procedure => Err(place(

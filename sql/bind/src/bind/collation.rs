@@ -160,7 +160,7 @@ impl Binder<'_> {
         let parts: Vec<&str> =
             name.0.iter().filter_map(|part| part.as_ident()).map(|i| i.value.as_str()).collect();
         if let [schema, _] = parts[..]
-            && !self.is_kept()
+            && !self.is_stored()
         {
             self.require_usage(schema)?;
         }
@@ -172,7 +172,7 @@ impl Binder<'_> {
             _ => None,
         });
         // A definition may have been written under another search path, or before its schema was renamed.
-        let found = found.or_else(|| self.catalog.only_collation(parts.last().filter(|_| self.is_kept())?));
+        let found = found.or_else(|| self.catalog.only_collation(parts.last().filter(|_| self.is_stored())?));
         let found = found.ok_or_else(|| no_collation(&parts.join(".")))?;
         if found >= Oid::FIRST_USER {
             self.note_type(&noted, found);
@@ -194,7 +194,7 @@ impl Binder<'_> {
     /// `COLLATION FOR (value)`.
     pub(super) fn collation_for(&mut self, mut values: Vec<Expr>, at: Offset) -> Result<Expr> {
         let value = values.pop().map(|value| self.unknown_to_text(value));
-        let value = value.ok_or_else(|| SqlError::internal("no value to tell the collation of"))?;
+        let value = value.ok_or_else(|| SqlError::internal("no value to derive the collation from"))?;
         if !is_collatable(value.ty) {
             let message = format!("collations are not supported by type {}", self.type_label(value.ty.oid));
             return Err(place(SqlError::new(SqlState::DATATYPE_MISMATCH, message), at));

@@ -312,7 +312,7 @@ impl Binder<'_> {
         let Compared { function, args, .. } = self.compared(row, args)?;
         match <[Expr; 2]>::try_from(args) {
             Ok([left, right]) => Ok((function, left, right)),
-            Err(_) => Err(place(SqlError::not_built(format!("{name} of several values by language")), at)),
+            Err(_) => Err(place(SqlError::not_built(format!("{name} of several values by collation")), at)),
         }
     }
 

@@ -1,7 +1,7 @@
 //! FROM: tables, subqueries, functions and joins.
 
 use super::Binder;
-use super::allowed::add_sample;
+use super::row_security::add_sample;
 use super::coerce::place;
 use super::scope::{Clause, Item, ItemColumn};
 use super::select::output_columns;

@@ -146,7 +146,7 @@ impl Binder<'_> {
         if !query.aggregated {
             return Ok(());
         }
-        let (has_aggregates, is_stored) = (self.level().has_aggregates, self.is_kept());
+        let (has_aggregates, is_stored) = (self.level().has_aggregates, self.is_stored());
         let query = &self.level().query;
         check_grouping_calls(query)?;
         if has_aggregates && query.ranges.iter().any(|r| matches!(r.kind, FromKind::WorkTable { .. })) {

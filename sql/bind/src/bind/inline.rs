@@ -60,7 +60,7 @@ impl Binder<'_> {
         }
         // Other settings act when values are printed.
         let has_settings = function.settings.iter().any(|(name, _)| name != "search_path");
-        if has_settings && !self.is_kept() && self.clause != Clause::Default {
+        if has_settings && !self.is_stored() && self.clause != Clause::Default {
             return Ok(None);
         }
         let Some(text) = query_of(function)? else { return Ok(None) };
@@ -102,7 +102,7 @@ impl Binder<'_> {
         let Bound::Query(query) = bound.map_err(|e| place(e.unplaced(), at))? else { return Ok(None) };
         // Only a body that gives everybody the same can do without its own session.
         if function.has_own_session()
-            && (!query.ranges.is_empty() || query.targets.iter().any(|t| asks_session(&t.expr)))
+            && (!query.ranges.is_empty() || query.targets.iter().any(|t| needs_session(&t.expr)))
         {
             return Ok(None);
         }
@@ -158,7 +158,7 @@ fn is_expression(query: &Query) -> bool {
         && [&query.filter, &query.having, &query.limit, &query.offset].iter().all(|part| part.is_none())
 }
 
-fn asks_session(value: &Expr) -> bool {
+fn needs_session(value: &Expr) -> bool {
     may_change(value) || rewrite::any(value, &|e| matches!(e.kind, ExprKind::Subquery(_)))
 }
 

@@ -24,7 +24,7 @@ use std::slice::from_ref;
 
 /// `lower`, `upper`, `initcap`, and the functions of ILIKE and its negation, each with the one that takes a collation; max
 /// and min of texts with those of collation keys.
-const BY_LANGUAGE: [(Oid, Oid); 13] = [
+const BY_COLLATION: [(Oid, Oid); 13] = [
     (Oid(870), Oid(15032)),
     (Oid(871), Oid(15033)),
     (Oid(872), Oid(15034)),
@@ -42,7 +42,7 @@ const BY_LANGUAGE: [(Oid, Oid); 13] = [
 
 /// The function as it was called, for one that takes a collation besides.
 pub(crate) fn without_collation(function: Oid) -> Oid {
-    BY_LANGUAGE.iter().find(|(_, by_language)| *by_language == function).map_or(function, |(plain, _)| *plain)
+    BY_COLLATION.iter().find(|(_, by_collation)| *by_collation == function).map_or(function, |(plain, _)| *plain)
 }
 
 /// The collation, if its order may differ from byte order. A user-defined collation is looked up when its keys are computed.
@@ -75,13 +75,13 @@ impl Binder<'_> {
         if is_order(row) && args.iter().all(|arg| self.is_row(arg)) {
             return plain(self.row_keys(args)?);
         }
-        let by_language = BY_LANGUAGE.iter().find(|(function, _)| *function == row.function);
-        if !is_order(row) && by_language.is_none() && !matches!(row.name, "=" | "<>") {
+        let by_collation = BY_COLLATION.iter().find(|(function, _)| *function == row.function);
+        if !is_order(row) && by_collation.is_none() && !matches!(row.name, "=" | "<>") {
             return plain(args);
         }
-        let what = if by_language.is_some() { "ILIKE" } else { "string comparison" };
+        let what = if by_collation.is_some() { "ILIKE" } else { "string comparison" };
         let Some(collation) = self.language(&args, what)? else { return plain(args) };
-        if let Some((_, function)) = by_language {
+        if let Some((_, function)) = by_collation {
             let args = args.into_iter().chain([constant(collation)]).collect();
             return Ok(Compared { function: *function, operator: row.oid, args });
         }
@@ -103,7 +103,7 @@ impl Binder<'_> {
         if !is_order(row) || self.language(&operands[..], "string comparison")?.is_none() {
             return Ok(());
         }
-        Err(place(SqlError::not_built(format!("{} ANY/ALL (array) by language", row.name)), operands[0].at))
+        Err(place(SqlError::not_built(format!("{} ANY/ALL (array) by collation", row.name)), operands[0].at))
     }
 
     /// The collation with a language under which values meet, if it is one. 42P22 when it is not known.
@@ -167,7 +167,7 @@ impl Binder<'_> {
     }
 
     /// min and max of texts, and every other aggregate as it is.
-    pub(super) fn aggregate_by_language(
+    pub(super) fn aggregate_by_collation(
         &mut self,
         found: Candidate<&'static ProcRow>,
         values: Vec<Expr>,
@@ -175,7 +175,7 @@ impl Binder<'_> {
         call: &Function,
         at: Offset,
     ) -> Result<Expr> {
-        let Some((_, of_keys)) = BY_LANGUAGE.iter().find(|(function, _)| *function == found.row.oid) else {
+        let Some((_, of_keys)) = BY_COLLATION.iter().find(|(function, _)| *function == found.row.oid) else {
             self.reject_bytes(found.row, &values)?;
             return self.aggregate(found.of(Callee::own), values, shape, call, at);
         };
@@ -203,12 +203,12 @@ impl Binder<'_> {
         if !compares(row.oid) || self.language(args, "string comparison")?.is_none() {
             return Ok(());
         }
-        Err(SqlError::not_built(format!("{}() by language", row.name)))
+        Err(SqlError::not_built(format!("{}() by collation", row.name)))
     }
 
     /// `lower`, `upper` and `initcap` by the language of their argument.
     pub(super) fn cased(&self, row: &ProcRow, args: &mut Vec<Expr>) -> Result<Oid> {
-        let Some((_, by_language)) = BY_LANGUAGE.iter().find(|(function, _)| *function == row.oid) else {
+        let Some((_, by_collation)) = BY_COLLATION.iter().find(|(function, _)| *function == row.oid) else {
             self.reject_bytes(row, args)?;
             if takes_pattern(row) {
                 self.pass_collation(args);
@@ -219,7 +219,7 @@ impl Binder<'_> {
             return Ok(row.oid);
         };
         args.push(constant(collation));
-        Ok(*by_language)
+        Ok(*by_collation)
     }
 }
 

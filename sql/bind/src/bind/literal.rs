@@ -96,7 +96,7 @@ impl Binder<'_> {
     /// runs.
     fn object_named(&self, ty: Oid, name: &str) -> Result<Option<Oid>> {
         let names = Names { catalog: self.catalog, session: self.session };
-        if !self.is_kept() {
+        if !self.is_stored() {
             names.require_schema_of(name)?;
         }
         if matches!(self.names, Naming::Current) || name == "-" || name.bytes().all(|b| b.is_ascii_digit()) {
@@ -114,7 +114,7 @@ impl Binder<'_> {
         let found = Names { session: &unchecked, ..names }.reg_input(ty, name);
         // A default may name a relation that its own statement has yet to create.
         let found =
-            if self.is_kept() || self.clause == Clause::Default { found.ok().flatten() } else { found? };
+            if self.is_stored() || self.clause == Clause::Default { found.ok().flatten() } else { found? };
         // Roles belong to no database, and have other OIDs after a restore.
         if let Some(oid) = found.filter(|oid| *oid >= Oid::FIRST_USER && ty != Oid::REGROLE) {
             self.note_type(&key, oid);

@@ -54,7 +54,7 @@ pub struct Mentions {
 }
 
 /// What a stored text mentions, as it is understood when it is used.
-pub fn kept_mentions(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Mentions {
+pub fn stored_mentions(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Mentions {
     let path: Vec<Oid> = kind.table().map(|table| table.schema).into_iter().chain([Oid::PUBLIC]).collect();
     // Nothing is run, and no name may be missed for lack of privileges.
     let search_path = path.clone().into();

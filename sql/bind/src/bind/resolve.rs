@@ -48,7 +48,7 @@ impl<'a> Binder<'a> {
 
     /// The same, among the functions of the search path too.
     pub(super) fn find_routine(&self, name: &str, types: &[Oid], variadic_array: bool) -> Found<Routine<'a>> {
-        if self.is_kept()
+        if self.is_stored()
             && let Found::Function(found) = self.find_function(name, types, variadic_array)
         {
             return Found::Function(found.of(Routine::Own));
@@ -92,7 +92,7 @@ impl<'a> Binder<'a> {
     /// another search path than it was written under.
     fn finds(&self, object: Oid) -> bool {
         let schema = self.catalog.schema_by_extension(object);
-        schema.is_some_and(|schema| self.is_kept() || self.search_path.contains(&schema))
+        schema.is_some_and(|schema| self.is_stored() || self.search_path.contains(&schema))
     }
 
     /// The operators of a name, which may be schema-qualified.

@@ -70,7 +70,7 @@ impl Binder<'_> {
     /// 0A000 for values that are sorted by their bytes only.
     pub(super) fn no_order(&self, ty: TypeRef, value: &Expr) -> SqlError {
         let label = self.type_label(ty.oid);
-        place(SqlError::not_built(format!("an order of {label} by language")), value.at)
+        place(SqlError::not_built(format!("an order of {label} by collation")), value.at)
     }
 }
 

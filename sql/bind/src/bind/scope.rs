@@ -410,7 +410,7 @@ impl Binder<'_> {
         };
         let found = item.table.as_ref().and_then(|table| table.schema()).or(of_range);
         // In a definition it matched when that was created.
-        found.is_some() && (self.is_kept() || self.catalog.schema(schema) == found)
+        found.is_some() && (self.is_stored() || self.catalog.schema(schema) == found)
     }
 
     /// The nearest item of that name: levels up and its place there.
@@ -443,7 +443,7 @@ impl Binder<'_> {
     pub(super) fn schema_named(&self, name: &str) -> Option<Oid> {
         match name {
             "pg_temp" => self.session.temporary_schema(self.catalog),
-            name if self.is_kept() => {
+            name if self.is_stored() => {
                 self.stored_type(&format!("{SCHEMA_KEY}{name}")).or(self.catalog.schema(name))
             }
             name => self.catalog.schema(name),

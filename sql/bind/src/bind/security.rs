@@ -8,13 +8,13 @@ use super::scope::Clause;
 use super::stored::Naming;
 use super::updatable::target_column;
 use super::{BindContext, Binder, ParamTypes, conjuncts_of};
-use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyCondition, StoredQuery, TableDescriptor};
+use crate::catalog::{CatalogSnapshot, Descriptor, Policy, PolicyPredicate, StoredQuery, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::ir::{
     CheckedRow, ConflictAction, Expr, ExprKind, FromItem, Modify, ModifyKind, RowCheck, rewrite,
 };
 use crate::privilege::is_subject;
-use crate::privilege::member::has_rights_of;
+use crate::privilege::member::has_privileges_of;
 use crate::privilege::need::target_use;
 use crate::types::{Datum, TypeRef};
 use crate::words::{PolicyCommand, Privileges};
@@ -27,7 +27,7 @@ pub fn bind_policy(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
     table: &TableDescriptor,
-    policy: PolicyCondition<'_>,
+    policy: PolicyPredicate<'_>,
 ) -> Result<Expr> {
     condition(catalog, session, None, &[], table, policy)
 }
@@ -37,7 +37,7 @@ pub fn bind_policy_shown(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
     table: &TableDescriptor,
-    policy: PolicyCondition<'_>,
+    policy: PolicyPredicate<'_>,
 ) -> Result<Expr> {
     let (path, mut params) = ([table.schema, Oid::PUBLIC], ParamTypes::default());
     let binder = Binder::new(catalog, &path, session, &mut params, policy.text);
@@ -63,7 +63,7 @@ fn condition(
     role: Option<Oid>,
     guarded: &[Oid],
     table: &TableDescriptor,
-    PolicyCondition { text, relations }: PolicyCondition<'_>,
+    PolicyPredicate { text, relations }: PolicyPredicate<'_>,
 ) -> Result<Expr> {
     if guarded.contains(&table.oid) {
         let message = format!("infinite recursion detected in policy for relation \"{}\"", table.name);
@@ -72,7 +72,7 @@ fn condition(
     let path = [table.schema, Oid::PUBLIC];
     let mut params = ParamTypes::default();
     let mut binder = Binder::new(catalog, &path, session, &mut params, text);
-    binder.names = Naming::Kept(relations);
+    binder.names = Naming::StoredExpr(relations);
     binder.role = role.unwrap_or(session.role);
     binder.is_unread = role.is_none();
     binder.guarded = guarded.to_vec();
@@ -95,7 +95,7 @@ impl Binder<'_> {
         table: &'t TableDescriptor,
         command: PolicyCommand,
     ) -> (Vec<&'t Policy>, Vec<&'t Policy>) {
-        let concerns = |role: &Oid| *role == Oid::NONE || has_rights_of(self.catalog, self.role, *role);
+        let concerns = |role: &Oid| *role == Oid::NONE || has_privileges_of(self.catalog, self.role, *role);
         let all = table.row_security.policies.iter();
         let mut all: Vec<&Policy> =
             all.filter(|p| p.command.includes(command) && p.roles.iter().any(concerns)).collect();
@@ -149,13 +149,13 @@ impl Binder<'_> {
         }
         let reads = modify.uses.last().is_some_and(|used| used.privileges.contains(Privileges::SELECT));
         let around = std::mem::replace(&mut self.role, role);
-        let asked = reject_silence(self.catalog, self.session, self.role, table)
-            .and_then(|()| self.asked(table, &modify.kind, reads));
+        let requirements = reject_silence(self.catalog, self.session, self.role, table)
+            .and_then(|()| self.requirements(table, &modify.kind, reads));
         self.role = around;
-        let (mut visible, mut checks) = asked?;
+        let (mut visible, mut checks) = requirements?;
         if let Some(view) = view {
             let mut all = visible.iter_mut().chain(checks.iter_mut().map(|check| &mut check.condition));
-            all.try_for_each(|condition| with_rights_of(condition, view))?;
+            all.try_for_each(|condition| with_privileges_of(condition, view))?;
         }
         modify.row_checks.extend(checks);
         if !visible.is_empty() {
@@ -171,7 +171,7 @@ impl Binder<'_> {
 
     /// The predicates on the rows that a modification finds, and the checks of those that it changes. `reads`: it looks at
     /// their values.
-    fn asked(
+    fn requirements(
         &self,
         table: &TableDescriptor,
         kind: &ModifyKind,
@@ -226,7 +226,7 @@ pub fn reject_silence(
     let message =
         format!("query would be affected by row-level security policy for table \"{}\"", table.name);
     let error = SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message);
-    if !has_rights_of(catalog, role, table.owner) {
+    if !has_privileges_of(catalog, role, table.owner) {
         return Err(error);
     }
     Err(error.with_hint(
@@ -235,10 +235,10 @@ pub fn reject_silence(
 }
 
 /// Takes one of a policy's two predicates.
-type Pick = for<'p> fn(&'p Policy) -> Option<PolicyCondition<'p>>;
+type Pick = for<'p> fn(&'p Policy) -> Option<PolicyPredicate<'p>>;
 
 /// The relations in the subqueries of an expression are read with the privileges of a view.
-pub(super) fn with_rights_of(expr: &mut Expr, view: &Arc<Descriptor>) -> Result<()> {
+pub(super) fn with_privileges_of(expr: &mut Expr, view: &Arc<Descriptor>) -> Result<()> {
     rewrite::expr(expr, 0, &mut |e, depth| {
         if let ExprKind::Subquery(subquery) = &mut e.kind
             && depth == 0

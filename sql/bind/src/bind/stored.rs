@@ -5,7 +5,7 @@ use super::bindings::columns_used;
 use super::mention::{Mentions, TextKind};
 use super::select::output_columns;
 use super::{BindContext, Binder};
-use crate::catalog::kept_text::KEPT_FUNCTION;
+use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{
     Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor, UserCast, ViewDescriptor,
 };
@@ -26,10 +26,10 @@ pub(super) enum Naming<'a> {
     /// As they were written down.
     Stored(&'a StoredQuery),
     /// A stored expression: its relations are those recorded with it, and it names user-defined functions by OID.
-    Kept(&'a [StoredRelation]),
+    StoredExpr(&'a [StoredRelation]),
     /// The same, to be shown: its calls stay calls.
     Shown,
-    /// As `Stored` or `Kept`, and the places of literals, types and functions are written down.
+    /// As `Stored` or `StoredExpr`, and the places of literals, types and functions are written down.
     Traced(TextKind<'a>, RefCell<Mentions>),
 }
 
@@ -78,7 +78,7 @@ fn bind_noted(
 }
 
 /// Rebinds a stored query.
-pub fn bind_stored_again(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
+pub fn rebind_stored(cx: &mut BindContext<'_>, stored: &StoredQuery) -> Result<Query> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, &stored.text);
     binder.stored(stored)
 }
@@ -171,7 +171,7 @@ impl<'a> Binder<'a> {
 
     pub(super) fn stored_relations(&self) -> &'a [StoredRelation] {
         match self.names {
-            Naming::Kept(relations) | Naming::Traced(TextKind::Policy(_, relations), _) => relations,
+            Naming::StoredExpr(relations) | Naming::Traced(TextKind::Policy(_, relations), _) => relations,
             _ => self.stored_query().map_or(&[], |query| &query.relations),
         }
     }
@@ -208,17 +208,17 @@ impl<'a> Binder<'a> {
     }
 
     /// The function that a definition names by its OID.
-    pub(super) fn kept_function(&self, name: &str) -> Option<&'a FunctionDescriptor> {
+    pub(super) fn function_by_oid(&self, name: &str) -> Option<&'a FunctionDescriptor> {
         let oid = name
-            .strip_prefix(KEPT_FUNCTION)
-            .filter(|_| self.is_kept() || matches!(self.names, Naming::Noted(_)))?;
+            .strip_prefix(FUNCTION_OID_PREFIX)
+            .filter(|_| self.is_stored() || matches!(self.names, Naming::Noted(_)))?;
         self.catalog.function(Oid(oid.parse().ok()?))
     }
 
     /// Whether the text comes from the catalog. Its calls were resolved at creation: any remaining name is a built-in, which a
     /// better-matching user-defined function must not capture.
-    pub(super) fn is_kept(&self) -> bool {
-        matches!(self.names, Naming::Stored(_) | Naming::Kept(_) | Naming::Shown | Naming::Traced(..))
+    pub(super) fn is_stored(&self) -> bool {
+        matches!(self.names, Naming::Stored(_) | Naming::StoredExpr(_) | Naming::Shown | Naming::Traced(..))
     }
 
     pub(super) fn note_function(&self, at: Offset, oid: Oid) {

@@ -39,19 +39,19 @@ pub(super) struct Assigned<'a> {
 }
 
 /// A column name and the path to one of its parts. An empty path means the whole column.
-struct Place<'t> {
+struct AssignmentTarget<'t> {
     column: &'t Column,
     path: Vec<Step>,
     at: Offset,
 }
 
-impl Place<'_> {
+impl AssignmentTarget<'_> {
     fn given(&self, value: Expr) -> Assigned<'_> {
         Assigned { owner: &self.column.name, path: &self.path, value, at: self.at }
     }
 }
 
-fn place_of<'t>(table: &'t TableDescriptor, name: &ObjectName) -> Result<Place<'t>> {
+fn place_of<'t>(table: &'t TableDescriptor, name: &ObjectName) -> Result<AssignmentTarget<'t>> {
     let mut parts = name.0.iter().filter_map(|part| part.as_ident());
     let first = parts.next().ok_or_else(|| SqlError::internal("a column name is empty"))?;
     let at = offset_of(first.span);
@@ -59,7 +59,7 @@ fn place_of<'t>(table: &'t TableDescriptor, name: &ObjectName) -> Result<Place<'
     let path = parts.map(|part| {
         Ok(subscripts_of(part)?.map_or_else(|| Step::Field(part.value.clone()), Step::Subscripts))
     });
-    Ok(Place { column, path: path.collect::<Result<_>>()?, at })
+    Ok(AssignmentTarget { column, path: path.collect::<Result<_>>()?, at })
 }
 
 /// Whether a name in SET or a column list means a part of a column.
@@ -97,7 +97,7 @@ impl Binder<'_> {
     }
 
     /// The value for a place, not yet of its type.
-    fn part_value(&mut self, clause: Clause, to: &Place<'_>, value: &ast::Expr) -> Result<Expr> {
+    fn part_value(&mut self, clause: Clause, to: &AssignmentTarget<'_>, value: &ast::Expr) -> Result<Expr> {
         let message = match to.path.first() {
             _ if !is_default(value) => return self.expr_in(clause, value),
             None => return self.assigned_value(clause, value, to.column),
@@ -235,7 +235,7 @@ impl Binder<'_> {
     /// The values of the columns, from one for each place.
     fn assembled(
         &mut self,
-        places: &[Place<'_>],
+        places: &[AssignmentTarget<'_>],
         columns: &[&Column],
         values: Vec<Expr>,
     ) -> Result<Vec<Expr>> {
@@ -262,7 +262,7 @@ impl Binder<'_> {
 }
 
 /// Each column once: 42701 for one that is named as a whole and again.
-fn columns_of<'t>(places: &[Place<'t>]) -> Result<Vec<&'t Column>> {
+fn columns_of<'t>(places: &[AssignmentTarget<'t>]) -> Result<Vec<&'t Column>> {
     let mut columns = vec![];
     for (at, named) in places.iter().enumerate() {
         match places[..at].iter().find(|before| before.column.number == named.column.number) {

@@ -175,7 +175,7 @@ impl Binder<'_> {
         }
         let schemas = self.session.searched(self.search_path, self.catalog);
         let found = schemas.into_iter().find_map(|schema| self.catalog.type_named(schema, name));
-        let found = found.or_else(|| self.kept_type(name));
+        let found = found.or_else(|| self.stored_extension_type(name));
         if let Some(oid) = found {
             self.note_type(name, oid);
             return Ok(self.ty(oid));
@@ -188,8 +188,8 @@ impl Binder<'_> {
     }
 
     /// A type of an extension that the text of a definition names, under whichever search path it was written.
-    fn kept_type(&self, name: &str) -> Option<Oid> {
-        let mut extensions = self.catalog.extensions().filter(|_| self.is_kept());
+    fn stored_extension_type(&self, name: &str) -> Option<Oid> {
+        let mut extensions = self.catalog.extensions().filter(|_| self.is_stored());
         let found = extensions.find_map(|extension| self.catalog.user_type(extension.schema, name));
         found.filter(|oid| self.catalog.schema_by_extension(*oid).is_some())
     }
@@ -207,7 +207,7 @@ impl Binder<'_> {
             let message = format!("schema \"{schema}\" does not exist");
             return Err(place(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message)));
         };
-        if !self.is_kept() {
+        if !self.is_stored() {
             self.require_usage(schema).map_err(place)?;
         }
         match self.catalog.type_named(oid, name) {

@@ -23,9 +23,9 @@ pub(super) enum Command {
 
 /// Why rows are not changed through a view.
 #[derive(Clone, Copy, Debug)]
-pub struct Unfit(&'static str);
+pub struct NotUpdatable(&'static str);
 
-impl Unfit {
+impl NotUpdatable {
     pub fn sentence(self) -> String {
         format!("{} are not automatically updatable.", self.0)
     }
@@ -58,7 +58,7 @@ pub struct Layer {
 
 impl Layer {
     /// Takes the query of a view apart.
-    pub fn of(mut query: Query) -> Result<std::result::Result<Layer, Unfit>> {
+    pub fn of(mut query: Query) -> Result<std::result::Result<Layer, NotUpdatable>> {
         if let Some(why) = unfit(&query) {
             return Ok(Err(why));
         }
@@ -82,7 +82,7 @@ impl Layer {
         let is_materialized =
             |base: &Arc<Descriptor>| matches!(&**base, Descriptor::Table(t) if t.materialized.is_some());
         let Some(base) = base.filter(|base| !is_materialized(base)) else {
-            return Ok(Err(Unfit(NOT_ONE_RELATION)));
+            return Ok(Err(NotUpdatable(NOT_ONE_RELATION)));
         };
         let mut read = BTreeSet::new();
         rewrite::query(&mut query, 0, &mut |e, depth| {
@@ -112,8 +112,8 @@ impl Layer {
     }
 
     /// Why nothing can be inserted or updated, though rows can be deleted.
-    pub fn unwritable(&self) -> Option<Unfit> {
-        self.updatable_columns().next().is_none().then_some(Unfit("Views that have no updatable columns"))
+    pub fn unwritable(&self) -> Option<NotUpdatable> {
+        self.updatable_columns().next().is_none().then_some(NotUpdatable("Views that have no updatable columns"))
     }
 }
 
@@ -151,7 +151,7 @@ pub(super) fn substitute(e: &mut Expr, depth: u16, range: FromIndex, columns: &[
     Ok(())
 }
 
-fn unfit(query: &Query) -> Option<Unfit> {
+fn unfit(query: &Query) -> Option<NotUpdatable> {
     let gives_set = |e: &Expr| matches!(e.kind, ExprKind::SetCall { .. });
     let reasons = [
         (!matches!(query.distinct, Distinct::No), "Views containing DISTINCT"),
@@ -169,5 +169,5 @@ fn unfit(query: &Query) -> Option<Unfit> {
         (!matches!(query.from[..], [FromItem::Range(TARGET)]), NOT_ONE_RELATION),
         (!query.samples.is_empty(), "Views containing TABLESAMPLE"),
     ];
-    reasons.into_iter().find(|(applies, _)| *applies).map(|(_, why)| Unfit(why))
+    reasons.into_iter().find(|(applies, _)| *applies).map(|(_, why)| NotUpdatable(why))
 }

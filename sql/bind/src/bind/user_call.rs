@@ -189,13 +189,13 @@ impl<'a> Binder<'a> {
         self.pass_collation(&mut args);
         self.note_function(at, function.oid);
         // What a view keeps has to show the call.
-        if matches!(self.names, Naming::Current | Naming::Kept(_)) {
+        if matches!(self.names, Naming::Current | Naming::StoredExpr(_)) {
             // A stored expression is evaluated where no statement can run.
-            let is_kept = self.clause == Clause::Default;
+            let is_stored = self.clause == Clause::Default;
             match self.inlined(function, &args, at)? {
-                Some(value) if !is_kept || !needs_session(self.catalog, &value) => return Ok(value),
-                _ if is_kept && !only_computes(self.catalog, function) => {
-                    let what = format!("calling {}() in a definition", function.name);
+                Some(value) if !is_stored || !needs_session(self.catalog, &value) => return Ok(value),
+                _ if is_stored && !only_computes(self.catalog, function) => {
+                    let what = format!("calling {}() in a stored expression", function.name);
                     return Err(place(SqlError::not_built(what), at));
                 }
                 _ => {}
@@ -258,7 +258,7 @@ impl<'a> Binder<'a> {
         syntax::with_expression(text, |tree| {
             let mut params = ParamTypes::default();
             let mut binder = Binder::new(catalog, search_path, session, &mut params, text);
-            binder.names = Naming::Kept(&[]);
+            binder.names = Naming::StoredExpr(&[]);
             binder.push_level();
             let value = binder.expr_in(Clause::Default, tree)?;
             binder.assign(value, catalog.base_type(arg.ty), None)

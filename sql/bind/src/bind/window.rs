@@ -31,7 +31,7 @@ impl Binder<'_> {
         };
         let (args, result) = self.coerce_args(values, &found.args, row.ret, at)?;
         let args: Vec<Expr> = args.into_iter().map(|a| self.unknown_to_text(a)).collect();
-        if call.filter.is_some() && !self.is_kept() {
+        if call.filter.is_some() && !self.is_stored() {
             let message = "FILTER is not implemented for non-aggregate window functions";
             return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
         }
@@ -51,7 +51,7 @@ impl Binder<'_> {
 
     /// Rejects what no call with OVER takes. A stored definition stays valid.
     pub(super) fn check_window_call(&self, call: &Function, args: &[Expr], at: Offset) -> Result<()> {
-        let (ast::FunctionArguments::List(list), false) = (&call.args, self.is_kept()) else { return Ok(()) };
+        let (ast::FunctionArguments::List(list), false) = (&call.args, self.is_stored()) else { return Ok(()) };
         if let Some(inner) = args.iter().find_map(|arg| find(arg, &|e| matches!(e.kind, ExprKind::Window(_))))
         {
             let message = "window function calls cannot be nested";

@@ -2,7 +2,7 @@
 //! statement is done; until then later calls, and the statements of a function's body, see its settings through
 //! `SessionInfo::current`.
 
-use super::behalf::Behalf;
+use super::security_context::SecurityContext;
 use super::role::NONE;
 use super::{SessionInfo, schemas_of};
 use crate::Oid;
@@ -39,7 +39,7 @@ pub struct SettingChange {
 /// The pending effects of a statement.
 #[derive(Debug, Default)]
 pub struct Effects {
-    asked: parking_lot::Mutex<Asked>,
+    pending: parking_lot::Mutex<PendingEffects>,
     /// Of functions that have run inside of an expression.
     notices: parking_lot::Mutex<Vec<Notice>>,
     /// Whether settings or notices may be pending. Every function call and statement checks this.
@@ -48,20 +48,20 @@ pub struct Effects {
 }
 
 #[derive(Debug, Default)]
-struct Asked {
-    now: Mark,
+struct PendingEffects {
+    now: EffectsMark,
     others: Vec<Effect>,
     /// The versions that there were.
     versions: u64,
     /// Those up to this one belong to statements that have ended.
     adopted: u64,
     /// What a procedure has committed.
-    committed: Mark,
+    committed: EffectsMark,
 }
 
 /// A position in the pending effects to roll back to.
 #[derive(Clone, Debug, Default)]
-pub struct Mark {
+pub struct EffectsMark {
     /// The newest change of each setting, in their order.
     settings: Vec<SettingChange>,
     /// Another one for other settings; 0: there are none.
@@ -69,14 +69,14 @@ pub struct Mark {
     others: usize,
 }
 
-impl Asked {
+impl PendingEffects {
     fn changed(&mut self) {
         self.versions += 1;
         self.now.version = if self.now.settings.is_empty() { 0 } else { self.versions };
     }
 
     /// Warnings have been given, whatever happens to the rest.
-    fn back_to(&mut self, mark: Mark) {
+    fn back_to(&mut self, mark: EffectsMark) {
         let since = self.others.split_off(mark.others.min(self.others.len()));
         self.others.extend(since.into_iter().filter(|effect| matches!(effect, Effect::Warning(_))));
         self.now = mark;
@@ -85,31 +85,31 @@ impl Asked {
 
 impl Effects {
     pub fn ask(&self, effect: Effect) {
-        let mut asked = self.asked.lock();
+        let mut pending = self.pending.lock();
         let change = match effect {
             Effect::Setting(change) => change,
-            other => return asked.others.push(other),
+            other => return pending.others.push(other),
         };
         self.has_settings.store(true, Ordering::Release);
         // As with SET, what holds for the session ends what holds for the transaction.
         let stays = |old: &SettingChange| {
             !old.name.eq_ignore_ascii_case(&change.name) || (change.local && !old.local)
         };
-        asked.now.settings.retain(stays);
-        asked.now.settings.push(change);
-        asked.changed();
+        pending.now.settings.retain(stays);
+        pending.now.settings.push(change);
+        pending.changed();
     }
 
     pub fn take(&self) -> Vec<Effect> {
-        let mut asked = self.asked.lock();
+        let mut pending = self.pending.lock();
         self.has_settings.store(false, Ordering::Release);
-        let versions = asked.versions;
-        let Asked { now, others, .. } =
-            std::mem::replace(&mut *asked, Asked { versions, adopted: versions, ..Asked::default() });
+        let versions = pending.versions;
+        let PendingEffects { now, others, .. } =
+            std::mem::replace(&mut *pending, PendingEffects { versions, adopted: versions, ..PendingEffects::default() });
         now.settings.into_iter().map(Effect::Setting).chain(others).collect()
     }
 
-    pub fn tell(&self, notice: Notice) {
+    pub fn add_notice(&self, notice: Notice) {
         let mut notices = self.notices.lock();
         notices.push(notice);
         self.has_notices.store(true, Ordering::Release);
@@ -123,31 +123,31 @@ impl Effects {
         }
     }
 
-    pub fn mark(&self) -> Mark {
-        let asked = self.asked.lock();
-        Mark { others: asked.others.len(), ..asked.now.clone() }
+    pub fn mark(&self) -> EffectsMark {
+        let pending = self.pending.lock();
+        EffectsMark { others: pending.others.len(), ..pending.now.clone() }
     }
 
-    pub fn back_to(&self, mark: Mark) {
-        self.asked.lock().back_to(mark);
+    pub fn back_to(&self, mark: EffectsMark) {
+        self.pending.lock().back_to(mark);
     }
 
     /// A procedure ends its transaction. Returns the effects to apply at commit.
     pub fn end_transaction(&self, ending: Ending) -> Vec<Effect> {
-        let mut asked = self.asked.lock();
+        let mut pending = self.pending.lock();
         match ending {
             Ending::Commit => {
-                asked.now.settings.retain(|change| !change.local);
-                asked.changed();
+                pending.now.settings.retain(|change| !change.local);
+                pending.changed();
                 let goes_along =
                     |effect: &mut Effect| matches!(effect, Effect::Notify { .. } | Effect::Sagas);
-                let announced = asked.others.extract_if(.., goes_along).collect();
-                asked.committed = Mark { others: asked.others.len(), ..asked.now.clone() };
+                let announced = pending.others.extract_if(.., goes_along).collect();
+                pending.committed = EffectsMark { others: pending.others.len(), ..pending.now.clone() };
                 announced
             }
             Ending::Rollback => {
-                let committed = asked.committed.clone();
-                asked.back_to(committed);
+                let committed = pending.committed.clone();
+                pending.back_to(committed);
                 vec![]
             }
         }
@@ -170,18 +170,18 @@ impl SessionInfo {
         if !self.effects.has_settings.load(Ordering::Acquire) {
             return true;
         }
-        let asked = self.effects.asked.lock();
-        asked.now.version == self.origin(&asked).map_or(0, |(seen, _)| *seen)
+        let pending = self.effects.pending.lock();
+        pending.now.version == self.origin(&pending).map_or(0, |(seen, _)| *seen)
     }
 
     /// `changed_from`, unless the session has adopted those changes: a cursor can outlive the statement that made them.
-    fn origin(&self, asked: &Asked) -> Option<&(u64, Arc<SessionInfo>)> {
-        self.changed_from.as_ref().filter(|(seen, _)| *seen > asked.adopted)
+    fn origin(&self, pending: &PendingEffects) -> Option<&(u64, Arc<SessionInfo>)> {
+        self.changed_from.as_ref().filter(|(seen, _)| *seen > pending.adopted)
     }
 
     /// The session as the statement's functions have left it by now.
     pub fn current(self: &Arc<SessionInfo>, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
-        if self.is_current() { self.clone() } else { self.after(&self.effects.asked.lock(), catalog) }
+        if self.is_current() { self.clone() } else { self.after(&self.effects.pending.lock(), catalog) }
     }
 
     /// The same for one call of many; `None` if that is this one.
@@ -189,19 +189,19 @@ impl SessionInfo {
         if self.is_current() {
             return None;
         }
-        let (asked, mut cached) = (self.effects.asked.lock(), self.current_cache.0.lock());
-        cached.take_if(|(version, _)| *version != asked.now.version);
-        Some(cached.get_or_insert_with(|| (asked.now.version, self.after(&asked, catalog))).1.clone())
+        let (pending, mut cached) = (self.effects.pending.lock(), self.current_cache.0.lock());
+        cached.take_if(|(version, _)| *version != pending.now.version);
+        Some(cached.get_or_insert_with(|| (pending.now.version, self.after(&pending, catalog))).1.clone())
     }
 
-    fn after(&self, asked: &Asked, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
+    fn after(&self, pending: &PendingEffects, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
         let own = || Arc::new(SessionInfo { changed_from: None, ..self.clone() });
-        let base = self.origin(asked).map_or_else(own, |(_, base)| base.clone());
-        if asked.now.settings.is_empty() {
+        let base = self.origin(pending).map_or_else(own, |(_, base)| base.clone());
+        if pending.now.settings.is_empty() {
             return base;
         }
-        let changed = SessionInfo::clone(&base).changed(&asked.now.settings, catalog);
-        Arc::new(SessionInfo { changed_from: Some((asked.now.version, base)), ..changed })
+        let changed = SessionInfo::clone(&base).changed(&pending.now.settings, catalog);
+        Arc::new(SessionInfo { changed_from: Some((pending.now.version, base)), ..changed })
     }
 
     /// How long to wait for a lock, also after a `set_config` of this statement.
@@ -209,9 +209,9 @@ impl SessionInfo {
         if self.is_current() {
             return self.lock_timeout;
         }
-        let asked = self.effects.asked.lock();
+        let pending = self.effects.pending.lock();
         let mut live = Live { lock_timeout: self.lock_timeout, ..Live::default() };
-        for change in asked.now.settings.iter().filter(|it| it.name.eq_ignore_ascii_case("lock_timeout")) {
+        for change in pending.now.settings.iter().filter(|it| it.name.eq_ignore_ascii_case("lock_timeout")) {
             take_over(&change.name, &change.value, &mut live, &mut SettingsSnapshot::default());
         }
         live.lock_timeout
@@ -224,11 +224,11 @@ impl SessionInfo {
             Live { format: self.format.clone(), lock_timeout: self.lock_timeout, ..Live::default() };
         for change in changes {
             take_over(&change.name, &change.value, &mut live, &mut shown);
-            if self.behalf == Behalf::Session {
+            if self.security_context == SecurityContext::Session {
                 self.become_other(&change.name.to_lowercase(), &change.value, catalog);
             }
         }
-        if self.behalf == Behalf::Session {
+        if self.security_context == SecurityContext::Session {
             self.superuser = is_superuser(catalog, self.role);
             let superuser = if self.superuser { "on" } else { "off" };
             shown.set("is_superuser".to_owned(), superuser.to_owned());

@@ -18,7 +18,7 @@ use txn::Key;
 /// itself.
 #[derive(Default)]
 pub struct TxnIdentity {
-    state: Mutex<State>,
+    state: Mutex<IdentityState>,
     /// Counts the session's transactions.
     number: AtomicU64,
     /// How many transactions had ended when the statement's snapshot was taken.
@@ -28,7 +28,7 @@ pub struct TxnIdentity {
 }
 
 #[derive(Default)]
-struct State {
+struct IdentityState {
     /// The snapshot, where one lasts over statements.
     snapshot: Option<Ts>,
     modes: Option<Modes>,
@@ -38,11 +38,11 @@ struct State {
     xid: Option<RunningXid>,
     /// What the snapshot of a transaction that keeps it sees.
     sees: Option<XidSnapshot>,
-    cursors: FxHashMap<String, Standing>,
+    cursors: FxHashMap<String, CursorPosition>,
 }
 
 /// The position of one of the transaction's cursors.
-struct Standing {
+struct CursorPosition {
     /// The tables that its rows come from.
     tables: Vec<Oid>,
     /// Their rows' keys; `None`: it is on no row.
@@ -157,7 +157,7 @@ impl TxnIdentity {
             _ => None,
         };
         let row = row.map(|keys| keys.iter().map(key).collect());
-        let standing = Standing { tables: tables.to_vec(), row };
+        let standing = CursorPosition { tables: tables.to_vec(), row };
         self.state.lock().cursors.insert(name.to_owned(), standing);
     }
 

@@ -1,7 +1,7 @@
 //! The session's cursors, which its statements and the bodies of its functions share by name. What a body opens or closes is
 //! noted, and the session's portals follow when the statement ends.
 
-use super::kept::{Kept, KeptCursor};
+use super::objects::{SessionObjects, CursorEntry};
 use crate::ir::OutputColumn;
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
@@ -16,7 +16,7 @@ pub(crate) const MAX_PORTALS: usize = 10_000;
 pub type CursorState = Box<dyn Any + Send>;
 
 #[derive(Default)]
-pub(super) struct Opened {
+pub(super) struct OpenCursors {
     changes: Mutex<Changes>,
     has_changes: AtomicBool,
     /// Numbers cursors in the order of their opening.
@@ -37,7 +37,7 @@ pub struct OpenedCursor {
     pub columns: Arc<[OutputColumn]>,
 }
 
-impl Kept {
+impl SessionObjects {
     /// A name for a cursor that got none.
     pub fn unnamed_cursor(&self) -> String {
         format!("<unnamed portal {}>", self.opened.unnamed.fetch_add(1, Ordering::Relaxed) + 1)
@@ -56,7 +56,7 @@ impl Kept {
     }
 
     /// A body opens a cursor.
-    pub fn open(&self, name: &str, cursor: KeptCursor, columns: Arc<[OutputColumn]>) {
+    pub fn open(&self, name: &str, cursor: CursorEntry, columns: Arc<[OutputColumn]>) {
         self.cursors.lock().insert(name.into(), cursor);
         let number = self.opened.next.fetch_add(1, Ordering::Relaxed);
         self.opened.changes.lock().opened.push(OpenedCursor { name: name.to_owned(), number, columns });

@@ -37,7 +37,7 @@ pub(crate) fn check_identity(
     if !matches!(&*setting, "role" | "session_authorization") {
         return Ok(());
     }
-    if let Some(place) = session.behalf.keeps_role() {
+    if let Some(place) = session.security_context.keeps_role() {
         return Err(denied(format!("cannot set parameter \"{setting}\" within {place}")));
     }
     match &*setting {

@@ -3,7 +3,7 @@
 //! An [`Entry`] writes its line when it is dropped. So whatever ends a statement, a savepoint or a transaction (an error, a
 //! cancel, a lost client) leaves a line, and only the commit paths have to say so.
 
-use super::{AUDIT, Who, bounded, bounded_name};
+use super::{AUDIT, LogContext, bounded, bounded_name};
 use crate::info::SessionInfo;
 use crate::syntax::Statement;
 use crate::syntax::secrets::shown_statement;
@@ -41,7 +41,7 @@ impl Outcome {
 
 /// A statement whose line is still to be written.
 pub struct Entry {
-    who: Who,
+    who: LogContext,
     /// Whose privileges it ran with.
     role: String,
     statement: String,
@@ -54,7 +54,7 @@ impl Entry {
     /// `None`: the log's filter leaves the audit out.
     pub fn begin(statement: &Statement, info: &SessionInfo) -> Option<Entry> {
         tracing::enabled!(target: AUDIT, tracing::Level::INFO).then(|| Entry {
-            who: info.sessions.find(info.pid).map(|session| Who::of(&session)).unwrap_or_default(),
+            who: info.sessions.find(info.pid).map(|session| LogContext::of(&session)).unwrap_or_default(),
             role: bounded_name(&info.role_name),
             statement: bounded(&shown_statement(statement)).into_owned(),
             command: None,

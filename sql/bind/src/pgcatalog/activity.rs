@@ -4,8 +4,8 @@ use super::CatalogCx;
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named};
-use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
-use crate::shared::activity::{Activity, Peer, State};
+use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
+use crate::shared::activity::{Activity, Peer, BackendState};
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 
@@ -19,19 +19,19 @@ fn sessions(cx: &CatalogCx<'_>) -> Vec<(i32, Activity)> {
 
 /// What a session does shows to its own role and to those who read all statistics.
 fn may_see(cx: &CatalogCx<'_>, a: &Activity) -> bool {
-    has_rights_of(cx.catalog, cx.session.role, a.role)
-        || has_rights_of(cx.catalog, cx.session.role, READ_ALL_STATS)
+    has_privileges_of(cx.catalog, cx.session.role, a.role)
+        || has_privileges_of(cx.catalog, cx.session.role, READ_ALL_STATS)
 }
 
 /// `pg_prepared_statements`: the session's own.
 pub(super) fn prepared_statements(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    Ok(cx.session.kept.statement_rows())
+    Ok(cx.session.objects.statement_rows())
 }
 
 /// `pg_cursors`: the session's own.
 pub(super) fn cursors(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let own = cx.session.sessions.activity().into_iter().find(|(pid, _)| *pid == cx.session.pid);
-    Ok(cx.session.kept.cursor_rows(own.map(|(_, own)| (own.query, cx.session.statement_start))))
+    Ok(cx.session.objects.cursor_rows(own.map(|(_, own)| (own.query, cx.session.statement_start))))
 }
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
@@ -48,7 +48,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |(pid, a): (i32, Activity)| {
         let seen = may_see(cx, &a);
         let hidden = |value: Datum| if seen { value } else { Datum::Null };
-        let waits = a.state != State::Active;
+        let waits = a.state != BackendState::Active;
         let event = |word: &str| if waits { name(word) } else { Datum::Null };
         vec![
             Datum::Oid(a.database),

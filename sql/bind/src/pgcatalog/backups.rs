@@ -7,7 +7,7 @@ use crate::Result;
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named, oid, optional};
-use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
+use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
 use crate::shared::backup_words::{interval_of, kind, time_of};
 use crate::shared::backups::{Backups, ProgressRow, ScheduleRow};
 use crate::types::Datum;
@@ -18,7 +18,7 @@ fn backups<'c>(cx: &'c CatalogCx<'_>) -> Option<&'c dyn Backups> {
 }
 
 fn guarded(cx: &CatalogCx<'_>, text: Option<&str>) -> Datum {
-    let reads_all = has_rights_of(cx.catalog, cx.session.role, READ_ALL_STATS);
+    let reads_all = has_privileges_of(cx.catalog, cx.session.role, READ_ALL_STATS);
     optional(text.map(|text| if reads_all { text } else { "<insufficient privilege>" }))
 }
 

@@ -4,7 +4,7 @@ use super::CatalogCx;
 use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named, optional};
-use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
+use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
 use crate::shared::{NodeRole, NodeRow, RangeRow};
 use crate::types::money::lsn;
 use crate::types::{self, Datum, TypeRef};
@@ -16,7 +16,7 @@ fn all_nodes(cx: &CatalogCx<'_>) -> Vec<NodeRow> {
 }
 
 fn reads_all(cx: &CatalogCx<'_>) -> bool {
-    has_rights_of(cx.catalog, cx.session.role, READ_ALL_STATS)
+    has_privileges_of(cx.catalog, cx.session.role, READ_ALL_STATS)
 }
 
 fn number(value: u64) -> Datum {

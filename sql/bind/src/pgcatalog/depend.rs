@@ -11,12 +11,12 @@ use super::extension::PG_EXTENSION;
 use super::key_triggers;
 use super::relation::PG_CLASS;
 use super::views::{bound_view, own_views};
-use crate::bind::{TextKind, kept_mentions, keys_relied_on};
+use crate::bind::{TextKind, stored_mentions, keys_relied_on};
 use crate::catalog::builtin::value::{flag, letter, name, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
     Bindings, Column, Descriptor, ExpressionOwner, ExtensionDescriptor, StoredRowType, TableDescriptor,
-    Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row, functions_kept, virtual_table,
+    Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row, stored_functions, virtual_table,
 };
 use crate::oid::derived;
 use crate::privilege::need::relations_read;
@@ -86,8 +86,8 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     }
     for table in tables(cx) {
         let column = |number: i16| (PG_CLASS, table.oid, number);
-        let bond = if table.partition.is_some() { 'a' } else { 'n' };
-        rows.extend(table.parents().map(|parent| row(column(0), (PG_CLASS, parent, 0), bond)));
+        let dependency_kind = if table.partition.is_some() { 'a' } else { 'n' };
+        rows.extend(table.parents().map(|parent| row(column(0), (PG_CLASS, parent, 0), dependency_kind)));
         if table.of_type != Oid::NONE {
             rows.push(row(column(0), (PG_TYPE, derived::row_type(table.of_type), 0), 'n'));
         }
@@ -185,7 +185,7 @@ fn of_expressions(cx: &CatalogCx<'_>, descriptor: &Descriptor, rows: &mut Vec<Ro
             ExpressionOwner::Statistics(oid) => (PG_STATISTIC_EXT, oid),
         };
         let bindings = Bindings::of(text);
-        let called = functions_kept(text).map(|function| (PG_PROC, function, 0));
+        let called = stored_functions(text).map(|function| (PG_PROC, function, 0));
         let all = called.chain(bound_to(cx, &bindings.objects, &bindings.row_types));
         // pg_dump cannot order a table after its own row type.
         let all = all.filter(|(_, needed, _)| cx.catalog.defining_object(*needed) != object);
@@ -251,7 +251,7 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
                     // Older builds stored no bindings.
                     for text in texts.filter(|text| Bindings::of(text).is_empty()) {
                         let named =
-                            kept_mentions(cx.catalog, text, TextKind::Value(Some(&value), None)).types;
+                            stored_mentions(cx.catalog, text, TextKind::Value(Some(&value), None)).types;
                         let others = named.into_iter().filter(|(_, other)| *other != ty.oid);
                         others.for_each(|(_, other)| needs(own, PG_TYPE, other, 'n'));
                     }

@@ -8,7 +8,7 @@ use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{letter, name, named, oid, optional};
 use crate::catalog::{ExtendedStatistics, TableDescriptor, VirtualTable};
 use crate::privilege::is_subject;
-use crate::privilege::member::has_rights_of;
+use crate::privilege::member::has_privileges_of;
 use crate::statistics::{Dependency, GroupStatistics};
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -21,7 +21,7 @@ fn each(
 ) -> Vec<Row> {
     let (role, mut rows) = (cx.session.role, vec![]);
     for table in tables(cx).into_iter().filter(|table| !table.statistics.is_empty()) {
-        let shows = has_rights_of(cx.catalog, role, table.owner) && !is_subject(cx.catalog, role, table);
+        let shows = has_privileges_of(cx.catalog, role, table.owner) && !is_subject(cx.catalog, role, table);
         let Some(statistics) = cx.statistics.and_then(|store| store.of(table)).filter(|_| shows) else {
             continue;
         };

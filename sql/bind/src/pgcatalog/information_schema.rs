@@ -25,7 +25,7 @@ use crate::catalog::{
 };
 use crate::privilege::Object;
 use crate::privilege::builtin::is_secret;
-use crate::privilege::member::{has_rights_of, is_member};
+use crate::privilege::member::{has_privileges_of, is_member};
 use crate::types::{Datum, format_type};
 use crate::words::{ObjectKind, TriggerEvent};
 use crate::{Oid, Result};
@@ -42,7 +42,7 @@ fn all_tables<'a>(cx: &CatalogCx<'a>) -> Vec<&'a TableDescriptor> {
 
 /// Whether the session's role owns an object or belongs to its owner.
 pub(super) fn owns(cx: &CatalogCx<'_>, owner: Oid) -> bool {
-    has_rights_of(cx.catalog, cx.session.role, owner)
+    has_privileges_of(cx.catalog, cx.session.role, owner)
 }
 
 /// Whether it owns it, or has any of the privileges on it.
@@ -53,11 +53,11 @@ fn sees(cx: &CatalogCx<'_>, kind: ObjectKind, owner: Oid, acl: Option<&Vec<AclIt
 }
 
 /// Any privilege that suffices on a table, and on one of its columns.
-type Suffices = [&'static str; 2];
+type SufficientPrivileges = [&'static str; 2];
 
-const TO_SEE: Suffices =
+const TO_SEE: SufficientPrivileges =
     ["SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, TRIGGER", "SELECT, INSERT, UPDATE, REFERENCES"];
-const TO_SEE_CONSTRAINTS: Suffices =
+const TO_SEE_CONSTRAINTS: SufficientPrivileges =
     ["INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, TRIGGER", "INSERT, UPDATE, REFERENCES"];
 
 fn sees_relation(
@@ -65,7 +65,7 @@ fn sees_relation(
     owner: Oid,
     acl: Option<&Vec<AclItem>>,
     columns: &[Column],
-    [of_table, of_column]: Suffices,
+    [of_table, of_column]: SufficientPrivileges,
 ) -> bool {
     sees(cx, ObjectKind::Table, owner, acl, of_table)
         || columns.iter().any(|column| !column.dropped && sees_column(cx, owner, column, of_column))

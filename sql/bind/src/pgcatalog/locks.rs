@@ -20,16 +20,16 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 fn own(cx: &CatalogCx<'_>) -> Vec<Row> {
     let pid = cx.session.pid;
     let name = Datum::text(format!("{pid}/{}", cx.session.locks.identity.number()));
-    let held = |thing: Thing, virtual_xid: Datum| {
+    let held = |thing: LockTag, virtual_xid: Datum| {
         let mut row = thing.row(name.clone(), Some(pid), TableMode::Exclusive, true);
         row[5] = virtual_xid;
         row
     };
     let transaction = cx.session.locks.identity.assigned_xid().map(|xid| {
         let transaction = Datum::Oid(Oid(xid as u32));
-        held(Thing { kind: "transactionid", transaction, ..Thing::default() }, Datum::Null)
+        held(LockTag { kind: "transactionid", transaction, ..LockTag::default() }, Datum::Null)
     });
-    let running = held(Thing { kind: "virtualxid", ..Thing::default() }, name.clone());
+    let running = held(LockTag { kind: "virtualxid", ..LockTag::default() }, name.clone());
     std::iter::once(running).chain(transaction).collect()
 }
 
@@ -49,19 +49,19 @@ pub(super) fn prepared(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
 fn row(entry: &LockEntry) -> Row {
     let oid = |value: u32| Datum::Oid(Oid(value));
     let short = |owner: u64| Datum::Oid(Oid(owner as u32));
-    let mut thing = Thing::default();
+    let mut thing = LockTag::default();
     let mode = match entry.what {
         LockedThing::Object(LockObject::Table { database, table }, mode) => {
-            thing = Thing { kind: "relation", database: oid(database), relation: oid(table), ..thing };
+            thing = LockTag { kind: "relation", database: oid(database), relation: oid(table), ..thing };
             mode
         }
         LockedThing::Object(LockObject::Advisory { database, high, low, pair }, mode) => {
             let key = [oid(high), oid(low), Datum::Int2(1 + i16::from(pair))];
-            thing = Thing { kind: "advisory", database: oid(database), key, ..thing };
+            thing = LockTag { kind: "advisory", database: oid(database), key, ..thing };
             mode
         }
         LockedThing::Owner(owner) => {
-            thing = Thing { kind: "transactionid", transaction: short(owner), ..thing };
+            thing = LockTag { kind: "transactionid", transaction: short(owner), ..thing };
             TableMode::Share
         }
     };
@@ -71,7 +71,7 @@ fn row(entry: &LockEntry) -> Row {
 }
 
 /// The columns that say what is locked.
-struct Thing {
+struct LockTag {
     kind: &'static str,
     database: Datum,
     relation: Datum,
@@ -80,7 +80,7 @@ struct Thing {
     key: [Datum; 3],
 }
 
-impl Thing {
+impl LockTag {
     fn row(self, owner: Datum, pid: Option<i32>, mode: TableMode, granted: bool) -> Row {
         let [class, object, part] = self.key;
         vec![
@@ -104,9 +104,9 @@ impl Thing {
     }
 }
 
-impl Default for Thing {
-    fn default() -> Thing {
+impl Default for LockTag {
+    fn default() -> LockTag {
         let key = [Datum::Null, Datum::Null, Datum::Null];
-        Thing { kind: "", database: Datum::Null, relation: Datum::Null, transaction: Datum::Null, key }
+        LockTag { kind: "", database: Datum::Null, relation: Datum::Null, transaction: Datum::Null, key }
     }
 }

@@ -6,12 +6,12 @@ use super::expression::{self, Kind, Style};
 use crate::bind::{Names, bind_policy_shown};
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, int2vector, letter, name, named, oid, oids, optional};
-use crate::catalog::{ExtendedStatistics, Policy, PolicyCondition, TableDescriptor, VirtualTable};
+use crate::catalog::{ExtendedStatistics, Policy, PolicyPredicate, TableDescriptor, VirtualTable};
 use crate::quote::quote_identifier;
 use crate::types::Datum;
 use crate::{Oid, Result};
 
-fn condition(names: &Names<'_>, table: &TableDescriptor, policy: Option<PolicyCondition<'_>>) -> Datum {
+fn condition(names: &Names<'_>, table: &TableDescriptor, policy: Option<PolicyPredicate<'_>>) -> Datum {
     let shown = policy.map(|policy| match bind_policy_shown(names.catalog, names.session, table, policy) {
         Ok(expr) => expression::print_policy(names, table, &expr, policy.relations),
         Err(_) => policy.text.to_owned(),

@@ -36,9 +36,9 @@ pub fn parse(kind: ObjectKind, text: &str) -> Result<Vec<Wanted>> {
 
 /// Whether a role has any of the privileges on an object.
 pub fn allowed(catalog: &CatalogSnapshot, role: Oid, object: &Object<'_>, wanted: &[Wanted]) -> bool {
-    let rights = object.rights(catalog, role);
+    let effective_privileges = object.effective_privileges(catalog, role);
     wanted.iter().any(|w| {
-        let set = if w.grant_option { rights.grantable } else { rights.held };
+        let set = if w.grant_option { effective_privileges.grantable } else { effective_privileges.held };
         set.contains(w.privilege)
     })
 }

@@ -5,7 +5,7 @@ use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::definition::File;
 use crate::catalog::builtin::value::{flag, name, named, optional, texts};
-use crate::privilege::tell::may_examine;
+use crate::privilege::disclosure::may_examine;
 use crate::settings::{Defaults, find};
 use crate::shared::RuleRow;
 use crate::types::datetime::MICROS_PER_SECOND;

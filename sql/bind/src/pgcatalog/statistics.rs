@@ -1,4 +1,4 @@
-//! The views of PostgreSQL's counters, from `shared::usage`. There is a row for each object; what is not counted here, pages
+//! The views of PostgreSQL's counters, from `shared::stats`. There is a row for each object; what is not counted here, pages
 //! above all, is 0.
 
 use super::{CatalogCx, constraint, database, sequence};
@@ -6,24 +6,24 @@ use crate::bind::names;
 use crate::catalog::builtin::value::{name, oid, optional};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{TableDescriptor, VirtualColumn, VirtualTable, virtual_tables};
-use crate::shared::usage::{DatabaseCount, RelationCount, RelationKind, micros_between};
+use crate::shared::stats::{DatabaseCount, RelationCount, RelationKind, micros_between};
 use crate::types::{Datum, now};
 use crate::{Oid, Result};
 
 /// Which relations a view shows, after its name.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Which {
+enum RelationFilter {
     All,
     System,
     User,
 }
 
-impl Which {
-    fn of(view: &VirtualTable) -> Which {
+impl RelationFilter {
+    fn of(view: &VirtualTable) -> RelationFilter {
         match view.name {
-            name if name.contains("_sys_") => Which::System,
-            name if name.contains("_user_") => Which::User,
-            _ => Which::All,
+            name if name.contains("_sys_") => RelationFilter::System,
+            name if name.contains("_user_") => RelationFilter::User,
+            _ => RelationFilter::All,
         }
     }
 }
@@ -47,11 +47,11 @@ fn nothing(ty: Oid) -> Datum {
 }
 
 /// OID, schema and name of the tables that a view shows, and whether they have an index.
-fn tables(cx: &CatalogCx<'_>, which: Which) -> Vec<(Oid, Datum, Datum, bool)> {
+fn tables(cx: &CatalogCx<'_>, which: RelationFilter) -> Vec<(Oid, Datum, Datum, bool)> {
     let names = cx.names();
-    let builtin = virtual_tables().iter().filter(|t| t.kind == 'r' && which != Which::User);
+    let builtin = virtual_tables().iter().filter(|t| t.kind == 'r' && which != RelationFilter::User);
     let builtin = builtin.map(|t| (t.oid, name(t.schema_name()), name(t.name), t.has_index));
-    let own = constraint::tables(cx).into_iter().filter(|_| which != Which::System).map(|t| {
+    let own = constraint::tables(cx).into_iter().filter(|_| which != RelationFilter::System).map(|t| {
         let has_index = cx.catalog.indexes_of(t.oid).next().is_some();
         (t.oid, optional(names.schema(t.schema)), name(&t.name), has_index)
     });
@@ -72,7 +72,7 @@ pub(super) fn of_tables(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<R
         }
         counted(view, &known)
     };
-    Ok(tables(cx, Which::of(view)).into_iter().map(row).collect())
+    Ok(tables(cx, RelationFilter::of(view)).into_iter().map(row).collect())
 }
 
 fn bigint(count: u64) -> Datum {
@@ -86,14 +86,14 @@ fn time(at: Option<i64>) -> Datum {
 type Counts = Vec<(&'static str, Datum)>;
 
 fn table_counts(table: &TableDescriptor, cx: &CatalogCx<'_>) -> Option<Counts> {
-    let usage = cx.session.relation_usage(table.oid, RelationKind::Table)?;
+    let stats = cx.session.relation_counters(table.oid, RelationKind::Table)?;
     let indexes = cx.catalog.indexes_of(table.oid);
     let indexes: Vec<_> =
-        indexes.filter_map(|index| cx.session.relation_usage(index.oid, RelationKind::Index)).collect();
-    let own = |count| bigint(usage.get(count));
+        indexes.filter_map(|index| cx.session.relation_counters(index.oid, RelationKind::Index)).collect();
+    let own = |count| bigint(stats.get(count));
     let of_indexes = |count| bigint(indexes.iter().map(|index| index.get(count)).sum());
     let stored = cx.statistics.and_then(|store| store.of(table)).map_or(0, |found| found.rows as i64);
-    let upkeep = usage.upkeep();
+    let maintenance = stats.maintenance();
     Some(vec![
         ("seq_scan", own(RelationCount::Scans)),
         ("seq_tup_read", own(RelationCount::RowsRead)),
@@ -102,30 +102,30 @@ fn table_counts(table: &TableDescriptor, cx: &CatalogCx<'_>) -> Option<Counts> {
         ("n_tup_ins", own(RelationCount::Inserted)),
         ("n_tup_upd", own(RelationCount::Updated)),
         ("n_tup_del", own(RelationCount::Deleted)),
-        ("n_live_tup", Datum::Int8(usage.live_rows(stored))),
+        ("n_live_tup", Datum::Int8(stats.live_rows(stored))),
         ("n_mod_since_analyze", own(RelationCount::ModifiedSinceAnalyze)),
         ("n_ins_since_vacuum", own(RelationCount::InsertedSinceVacuum)),
-        ("last_vacuum", time(upkeep.vacuumed)),
-        ("last_analyze", time(upkeep.analyzed)),
-        ("last_autoanalyze", time(upkeep.auto_analyzed)),
-        ("autoanalyze_count", bigint(upkeep.auto_analyzes)),
-        ("vacuum_count", bigint(upkeep.vacuums)),
-        ("analyze_count", bigint(upkeep.analyzes)),
+        ("last_vacuum", time(maintenance.vacuumed)),
+        ("last_analyze", time(maintenance.analyzed)),
+        ("last_autoanalyze", time(maintenance.auto_analyzed)),
+        ("autoanalyze_count", bigint(maintenance.auto_analyzes)),
+        ("vacuum_count", bigint(maintenance.vacuums)),
+        ("analyze_count", bigint(maintenance.analyzes)),
     ])
 }
 
 fn index_counts(index: Oid, cx: &CatalogCx<'_>) -> Option<Counts> {
-    let usage = cx.session.relation_usage(cx.catalog.index(index)?.oid, RelationKind::Index)?;
-    let (scans, rows) = (usage.get(RelationCount::Scans), usage.get(RelationCount::RowsRead));
+    let stats = cx.session.relation_counters(cx.catalog.index(index)?.oid, RelationKind::Index)?;
+    let (scans, rows) = (stats.get(RelationCount::Scans), stats.get(RelationCount::RowsRead));
     Some(vec![("idx_scan", bigint(scans)), ("idx_tup_read", bigint(rows)), ("idx_tup_fetch", bigint(rows))])
 }
 
 /// `starts`: when the sessions of its clients began.
 fn database_counts(database: Oid, starts: &[i64], cx: &CatalogCx<'_>) -> Option<Counts> {
     let node = cx.session.node.as_ref()?;
-    let usage = node.usage.database(database, &node.catalog);
-    let (rows, reset, now) = (usage.rows(), usage.reset_at(), now());
-    let own = |count| bigint(usage.get(count));
+    let stats = node.stats.database(database, &node.catalog);
+    let (rows, reset, now) = (stats.rows(), stats.reset_at(), now());
+    let own = |count| bigint(stats.get(count));
     let millis = |micros: u64| Datum::Float8(micros as f64 / 1000.0);
     let open: u64 = starts.iter().map(|start| micros_between(reset.unwrap_or(*start).max(*start), now)).sum();
     Some(vec![
@@ -137,15 +137,15 @@ fn database_counts(database: Oid, starts: &[i64], cx: &CatalogCx<'_>) -> Option<
         ("tup_updated", bigint(rows.updated)),
         ("tup_deleted", bigint(rows.deleted)),
         ("deadlocks", own(DatabaseCount::Deadlocks)),
-        ("session_time", millis(usage.get(DatabaseCount::SessionMicros) + open)),
-        ("active_time", millis(usage.get(DatabaseCount::ActiveMicros))),
+        ("session_time", millis(stats.get(DatabaseCount::SessionMicros) + open)),
+        ("active_time", millis(stats.get(DatabaseCount::ActiveMicros))),
         ("sessions", own(DatabaseCount::Sessions)),
         ("stats_reset", time(reset)),
     ])
 }
 
 pub(super) fn of_indexes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let (which, names) = (Which::of(view), cx.names());
+    let (which, names) = (RelationFilter::of(view), cx.names());
     let row = |table: Oid, index: Oid, index_name: &str| {
         let (schema, relation) = names.relation(table)?;
         let mut known = vec![
@@ -158,12 +158,12 @@ pub(super) fn of_indexes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<
         known.extend(index_counts(index, cx).into_iter().flatten());
         Some(counted(view, &known))
     };
-    let builtin = builtin::rows("pg_index").iter().filter(|_| which != Which::User);
+    let builtin = builtin::rows("pg_index").iter().filter(|_| which != RelationFilter::User);
     let builtin = builtin.filter_map(|r| match (&r[0], &r[1]) {
         (Datum::Oid(index), Datum::Oid(table)) => row(*table, *index, names::builtin_index(*index)?.name),
         _ => None,
     });
-    let own = constraint::tables(cx).into_iter().filter(|_| which != Which::System);
+    let own = constraint::tables(cx).into_iter().filter(|_| which != RelationFilter::System);
     let own = own.flat_map(|t| cx.catalog.indexes_of(t.oid)).filter_map(|i| row(i.table, i.oid, &i.name));
     Ok(builtin.chain(own).collect())
 }
@@ -174,8 +174,8 @@ pub(super) fn of_sequences(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
         let schema = optional(names.schema(s.schema));
         counted(view, &[("relid", oid(s.oid)), ("schemaname", schema), ("relname", name(&s.name))])
     };
-    Ok(match Which::of(view) {
-        Which::System => vec![],
+    Ok(match RelationFilter::of(view) {
+        RelationFilter::System => vec![],
         _ => sequence::all(cx).into_iter().map(row).collect(),
     })
 }

@@ -53,12 +53,12 @@ pub struct Activity {
     pub transaction_start: Option<i64>,
     pub query_start: Option<i64>,
     pub state_change: Option<i64>,
-    pub state: State,
+    pub state: BackendState,
     pub query: String,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum State {
+pub enum BackendState {
     Active,
     #[default]
     Idle,
@@ -66,13 +66,13 @@ pub enum State {
     InFailedTransaction,
 }
 
-impl State {
+impl BackendState {
     pub fn name(self) -> &'static str {
         match self {
-            State::Active => "active",
-            State::Idle => "idle",
-            State::InTransaction => "idle in transaction",
-            State::InFailedTransaction => "idle in transaction (aborted)",
+            BackendState::Active => "active",
+            BackendState::Idle => "idle",
+            BackendState::InTransaction => "idle in transaction",
+            BackendState::InFailedTransaction => "idle in transaction (aborted)",
         }
     }
 }
@@ -93,17 +93,17 @@ impl Activity {
         self.query_start = Some(start);
         self.state_change = Some(start);
         self.transaction_start = Some(transaction_start);
-        self.state = State::Active;
+        self.state = BackendState::Active;
     }
 
     /// The session waits for its client.
-    pub fn rest(&mut self, phase: Phase) {
+    pub fn set_idle(&mut self, phase: Phase) {
         self.state = match phase {
-            Phase::Idle | Phase::Implicit => State::Idle,
-            Phase::Block => State::InTransaction,
-            Phase::Failed => State::InFailedTransaction,
+            Phase::Idle | Phase::Implicit => BackendState::Idle,
+            Phase::Block => BackendState::InTransaction,
+            Phase::Failed => BackendState::InFailedTransaction,
         };
-        if self.state == State::Idle {
+        if self.state == BackendState::Idle {
             self.transaction_start = None;
         }
         self.state_change = Some(now());

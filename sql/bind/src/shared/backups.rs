@@ -14,13 +14,13 @@ use txn::{KvBlock, ReadView, Scan};
 
 pub trait Backups: Send + Sync {
     /// Ends when the backup is complete at its place.
-    fn take(&self, order: BackupOrder) -> BoxFuture<'_, Result<Taken>>;
+    fn take(&self, order: BackupRequest) -> BoxFuture<'_, Result<Taken>>;
     /// Finds what holds the state at `moment`.
-    fn open(&self, place: Place, moment: Moment) -> BoxFuture<'_, Result<Box<dyn BackupImage>>>;
+    fn open(&self, place: Place, moment: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>>;
     /// Tries the place, stores the schedule in a transaction of its own, and starts it. 42710 if the name or the place has one.
     fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>>;
     /// `false`: there is none with this id.
-    fn steer_schedule(&self, id: Oid, how: Steer) -> BoxFuture<'_, Result<bool>>;
+    fn control_schedule(&self, id: Oid, how: ScheduleAction) -> BoxFuture<'_, Result<bool>>;
     fn schedules(&self) -> Vec<ScheduleRow>;
     /// The backups that are running.
     fn progress(&self) -> Vec<ProgressRow>;
@@ -41,7 +41,7 @@ pub struct Place {
     pub passphrase_file: Option<String>,
 }
 
-pub struct BackupOrder {
+pub struct BackupRequest {
     pub place: Place,
     /// Without it, 55006 if the place belongs to another cluster.
     pub take_over: bool,
@@ -76,7 +76,7 @@ pub struct Taken {
 
 /// Which state to restore. Without `at` and `backup`: the newest one there is.
 #[derive(Clone, Debug, Default)]
-pub struct Moment {
+pub struct RestoreTarget {
     /// Commits up to and with this timestamp count.
     pub at: Option<Ts>,
     /// The id of the backup to begin with. Without `at`: just that backup.
@@ -86,14 +86,14 @@ pub struct Moment {
 }
 
 /// All keys of a cluster, or of a `DatabaseScope`, at one timestamp.
-pub trait Image: Send + Sync {
+pub trait DataSnapshot: Send + Sync {
     fn ts(&self) -> Ts;
     /// Keys ascending. Fetches only the files that hold some of the span.
-    fn scan(&self, span: Span) -> Box<dyn ImageScan>;
+    fn scan(&self, span: Span) -> Box<dyn SnapshotScan>;
 }
 
 /// A snapshot that is assembled from backups.
-pub trait BackupImage: Image {
+pub trait BackupSnapshot: DataSnapshot {
     /// Looks for corruption in the files of these spans. `false`: there was some, and this is now the snapshot of an older
     /// backup, perhaps of an earlier timestamp.
     fn check(&mut self, spans: Vec<Span>) -> BoxFuture<'_, Result<bool>>;
@@ -101,7 +101,7 @@ pub trait BackupImage: Image {
     fn notices(&self) -> Vec<Notice>;
 }
 
-pub trait ImageScan: Send {
+pub trait SnapshotScan: Send {
     /// Replaces `out` by the next keys with their rows; `false`: there are no more.
     fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>>;
 }
@@ -123,7 +123,7 @@ pub struct Schedule {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Steer {
+pub enum ScheduleAction {
     /// No more backups begin. The archive goes on.
     Pause,
     Resume,
@@ -162,17 +162,17 @@ pub struct ProgressRow {
 /// `None` where no backups are to be had: on a follower, and over a bare store.
 pub type MaybeBackups = Option<Arc<dyn Backups>>;
 
-impl Image for ReadView {
+impl DataSnapshot for ReadView {
     fn ts(&self) -> Ts {
         ReadView::ts(self)
     }
 
-    fn scan(&self, span: Span) -> Box<dyn ImageScan> {
+    fn scan(&self, span: Span) -> Box<dyn SnapshotScan> {
         Box::new(ReadView::scan(self, span, Direction::Forward))
     }
 }
 
-impl ImageScan for Scan {
+impl SnapshotScan for Scan {
     fn next_block<'s>(&'s mut self, out: &'s mut KvBlock) -> BoxFuture<'s, Result<bool>> {
         Box::pin(async move { Scan::next_block(self, 1024, 1 << 20, out).await.map_err(txn_error) })
     }

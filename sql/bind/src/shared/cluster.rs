@@ -93,9 +93,9 @@ pub struct RangeRow {
 }
 
 /// SQL over a store without a cluster.
-pub struct Alone;
+pub struct SingleNode;
 
-impl Cluster for Alone {
+impl Cluster for SingleNode {
     fn nodes(&self) -> Vec<NodeRow> {
         Vec::new()
     }

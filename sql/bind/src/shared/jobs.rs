@@ -13,8 +13,8 @@ use txn::{Holders, TxnDb};
 
 /// What a job is to do next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Order {
-    GoOn,
+pub enum JobRequest {
+    Resume,
     Pause,
     Cancel,
     /// The node stops: the job resumes after a restart.
@@ -57,21 +57,21 @@ pub struct Progress {
 pub struct Job {
     pub record: Mutex<JobRecord>,
     pub progress: Mutex<Progress>,
-    pub order: watch::Sender<Order>,
+    pub order: watch::Sender<JobRequest>,
     pub is_driven: AtomicBool,
     /// The writers of the beginning have ended: all others know the index.
-    pub is_kept: AtomicBool,
+    pub is_stored: AtomicBool,
 }
 
 impl Job {
     fn new(record: JobRecord) -> Arc<Job> {
-        let order = if record.state == JobState::Running { Order::GoOn } else { Order::Pause };
+        let order = if record.state == JobState::Running { JobRequest::Resume } else { JobRequest::Pause };
         Arc::new(Job {
             record: Mutex::new(record),
             progress: Mutex::default(),
             order: watch::Sender::new(order),
             is_driven: AtomicBool::new(false),
-            is_kept: AtomicBool::new(false),
+            is_stored: AtomicBool::new(false),
         })
     }
 
@@ -83,7 +83,7 @@ impl Job {
         self.progress.lock().clone()
     }
 
-    pub fn order(&self) -> Order {
+    pub fn order(&self) -> JobRequest {
         *self.order.borrow()
     }
 
@@ -91,9 +91,9 @@ impl Job {
     pub fn wants_driver(&self) -> bool {
         let has_failed = matches!(self.record.lock().state, JobState::Failed(_));
         match self.order() {
-            Order::GoOn => !has_failed,
-            Order::Cancel => true,
-            Order::Pause | Order::Stop => false,
+            JobRequest::Resume => !has_failed,
+            JobRequest::Cancel => true,
+            JobRequest::Pause | JobRequest::Stop => false,
         }
     }
 
@@ -101,8 +101,8 @@ impl Job {
     pub fn fail(&self, report: JobRecord) {
         *self.record.lock() = report;
         self.order.send_if_modified(|order| {
-            let goes_on = *order == Order::GoOn;
-            *order = if goes_on { Order::Pause } else { *order };
+            let goes_on = *order == JobRequest::Resume;
+            *order = if goes_on { JobRequest::Pause } else { *order };
             goes_on
         });
     }
@@ -181,22 +181,22 @@ impl Jobs {
 
     /// The job stops after its next block and keeps what is done; `false`: there is no such job to pause.
     pub fn pause(&self, id: Oid) -> bool {
-        self.tell(id, Order::Pause, |order| order == Order::GoOn)
+        self.send_request(id, JobRequest::Pause, |order| order == JobRequest::Resume)
     }
 
     /// Resumes a paused job.
     pub fn resume(&self, id: Oid) -> bool {
         let has_failed = |job: &Arc<Job>| matches!(job.record.lock().state, JobState::Failed(_));
         let can_go_on = self.all.lock().get(&id).is_some_and(|job| !has_failed(job));
-        can_go_on && self.tell(id, Order::GoOn, |order| order == Order::Pause)
+        can_go_on && self.send_request(id, JobRequest::Resume, |order| order == JobRequest::Pause)
     }
 
     /// The job ends and its index goes; of a failed job nothing but the report is left to go.
     pub fn cancel(&self, id: Oid) -> bool {
-        self.tell(id, Order::Cancel, |order| matches!(order, Order::GoOn | Order::Pause))
+        self.send_request(id, JobRequest::Cancel, |order| matches!(order, JobRequest::Resume | JobRequest::Pause))
     }
 
-    fn tell(&self, id: Oid, order: Order, when: impl Fn(Order) -> bool) -> bool {
+    fn send_request(&self, id: Oid, order: JobRequest, when: impl Fn(JobRequest) -> bool) -> bool {
         let Some(job) = self.all.lock().get(&id).cloned() else { return false };
         let told = job.order.send_if_modified(|now| {
             let takes = when(*now);
@@ -211,7 +211,7 @@ impl Jobs {
     pub fn close(&self) {
         self.is_closing.store(true, Ordering::Release);
         for job in self.list() {
-            job.order.send_replace(Order::Stop);
+            job.order.send_replace(JobRequest::Stop);
         }
         self.bell.notify_one();
     }

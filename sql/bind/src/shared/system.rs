@@ -27,15 +27,15 @@ pub enum Alteration {
 /// See the module.
 #[derive(Default)]
 pub struct SystemSettings {
-    state: Mutex<State>,
-    /// Counts the changes of `State::defaults`.
+    state: Mutex<SystemSettingsState>,
+    /// Counts the changes of `SystemSettingsState::defaults`.
     version: AtomicU64,
-    /// Held from reading `State::stored` over the commit to replacing it.
+    /// Held from reading `SystemSettingsState::stored` over the commit to replacing it.
     writing: tokio::sync::Mutex<()>,
 }
 
 #[derive(Default)]
-struct State {
+struct SystemSettingsState {
     stored: BTreeMap<String, String>,
     /// What was stored at the last reload.
     reloaded: Named,
@@ -76,7 +76,7 @@ impl SystemSettings {
         self.publish(&mut state);
     }
 
-    fn publish(&self, state: &mut State) {
+    fn publish(&self, state: &mut SystemSettingsState) {
         state.defaults = Arc::new(Defaults::of(&state.options, &state.reloaded));
         self.version.fetch_add(1, Ordering::Release);
     }

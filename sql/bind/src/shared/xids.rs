@@ -30,12 +30,12 @@ const MAX_FAILED: usize = 100_000;
 pub struct Xids {
     db: Arc<TxnDb>,
     runtime: Handle,
-    state: Mutex<State>,
+    state: Mutex<XidState>,
     /// How many transactions with a number have ended.
     ended: AtomicU64,
 }
 
-struct State {
+struct XidState {
     block: Range<u64>,
     spare: Option<Range<u64>>,
     fetching: bool,
@@ -74,7 +74,7 @@ impl Xids {
 
     /// With these numbers at hand.
     pub fn with(db: &Arc<TxnDb>, block: Range<u64>) -> Arc<Xids> {
-        let state = State {
+        let state = XidState {
             known_from: block.start,
             block,
             spare: None,
@@ -136,7 +136,7 @@ impl Xids {
         let state = self.state.lock();
         let since = usize::try_from(self.ended() - ended).unwrap_or(usize::MAX);
         if since > state.ended.len() {
-            let message = "the statement's snapshot is too old to tell its transactions";
+            let message = "the statement's snapshot is too old to list its transactions";
             return Err(SqlError::new(SqlState::SNAPSHOT_TOO_OLD, message));
         }
         let since = state.ended.iter().rev().take(since);

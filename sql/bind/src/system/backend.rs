@@ -4,7 +4,7 @@ use super::{SystemContext, Table};
 use crate::cancel::CancelReason;
 use crate::info::effects::Effect;
 use crate::functions::args::int4;
-use crate::privilege::member::{SIGNAL_BACKEND, has_rights_of, is_superuser};
+use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
 use crate::shared::SessionHandle;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -37,7 +37,7 @@ fn target(cx: &SystemContext<'_>, args: &[Datum], words: &Words) -> Result<Optio
     if is_superuser(cx.catalog, other) && !cx.session.superuser {
         return denied(words.superuser);
     }
-    if !has_rights_of(cx.catalog, own, other) && !has_rights_of(cx.catalog, own, SIGNAL_BACKEND) {
+    if !has_privileges_of(cx.catalog, own, other) && !has_privileges_of(cx.catalog, own, SIGNAL_BACKEND) {
         return denied(words.member);
     }
     Ok(Some(handle))
@@ -51,7 +51,7 @@ fn reload(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
     cx.session.node.iter().for_each(|node| node.system.reload());
-    cx.session.sessions.ask_reload();
+    cx.session.sessions.request_reload();
     Ok(Datum::Bool(true))
 }
 

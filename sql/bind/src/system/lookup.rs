@@ -2,14 +2,14 @@
 
 use super::{
     SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, lock, objects, partition, privileges,
-    properties, saga, server, session, sets, size, standard, transaction, usage, visibility,
+    properties, saga, server, session, sets, size, standard, transaction, stats, visibility,
 };
 use crate::Oid;
 use crate::functions::by_oid;
 use rustc_hash::FxHashMap;
 use std::sync::LazyLock;
 
-const FAMILIES: &[Table] = &[
+const FUNCTION_GROUPS: &[Table] = &[
     acl::TABLE,
     backend::TABLE,
     definitions::TABLE,
@@ -23,11 +23,11 @@ const FAMILIES: &[Table] = &[
     session::TABLE,
     size::TABLE,
     transaction::TABLE,
-    usage::TABLE,
+    stats::TABLE,
     visibility::TABLE,
 ];
 
-const SET_FAMILIES: &[SetTable] = &[sets::SETS, transaction::SETS, usage::SETS];
+const SET_FUNCTION_GROUPS: &[SetTable] = &[sets::SETS, transaction::SETS, stats::SETS];
 
 /// Functions that PostgreSQL defines in SQL.
 const BY_OID: &[&[(u32, SystemFn)]] = &[server::BY_OID, session::BY_OID, size::BY_OID, standard::BY_OID];
@@ -38,14 +38,14 @@ fn lines<L: Copy>(tables: &'static [&'static [L]]) -> impl Iterator<Item = L> {
 
 pub fn scalar(function: Oid) -> Option<SystemFn> {
     static ALL: LazyLock<FxHashMap<Oid, SystemFn>> = LazyLock::new(|| {
-        by_oid(lines(FAMILIES)).chain(lines(BY_OID).map(|(oid, run)| (Oid(oid), run))).collect()
+        by_oid(lines(FUNCTION_GROUPS)).chain(lines(BY_OID).map(|(oid, run)| (Oid(oid), run))).collect()
     });
     ALL.get(&function).copied()
 }
 
 pub fn set_returning(function: Oid) -> Option<SystemSetFn> {
     static ALL: LazyLock<FxHashMap<Oid, SystemSetFn>> =
-        LazyLock::new(|| by_oid(lines(SET_FAMILIES)).collect());
+        LazyLock::new(|| by_oid(lines(SET_FUNCTION_GROUPS)).collect());
     ALL.get(&function).copied()
 }
 
@@ -58,7 +58,7 @@ mod tests {
     #[test]
     fn every_line_names_a_function_once() {
         let mut seen = std::collections::HashSet::new();
-        for name in lines(FAMILIES).map(|line| line.0).chain(lines(SET_FAMILIES).map(|line| line.0)) {
+        for name in lines(FUNCTION_GROUPS).map(|line| line.0).chain(lines(SET_FUNCTION_GROUPS).map(|line| line.0)) {
             let (oid, ()) = by_oid([(name, ())].into_iter()).next().expect(name);
             assert!(
                 functions::scalar(oid).is_none() && functions::set_returning(oid).is_none(),

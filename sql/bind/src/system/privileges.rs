@@ -5,7 +5,7 @@ use super::definitions::find_relation;
 use super::{SystemContext, Table, wrong};
 use crate::catalog::{Column, Descriptor, virtual_table_by_oid};
 use crate::pgcatalog::privilege::{Wanted, allowed, parse};
-use crate::privilege::member::{has_rights_of, is_admin, is_member};
+use crate::privilege::member::{has_privileges_of, is_admin, is_member};
 use crate::privilege::{Object, builtin_acl};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeLookup};
@@ -288,7 +288,7 @@ fn has_role(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     for kind in kinds.split(',') {
         held |= match kind.trim().to_uppercase().as_str() {
             "MEMBER" => is_member(cx.catalog, member, of),
-            "USAGE" => has_rights_of(cx.catalog, member, of),
+            "USAGE" => has_privileges_of(cx.catalog, member, of),
             "MEMBER WITH GRANT OPTION"
             | "MEMBER WITH ADMIN OPTION"
             | "USAGE WITH GRANT OPTION"

@@ -8,7 +8,7 @@ use crate::functions::args::{self, text};
 use crate::functions::datetime::add_interval;
 use crate::syntax::lexer::MAX_IDENTIFIER;
 use crate::privilege::need::require_sequence;
-use crate::privilege::tell::require_examine;
+use crate::privilege::disclosure::require_examine;
 use crate::registry::Registry;
 use crate::settings::{Settings, Source};
 use crate::shared::activity::Activity;
@@ -121,7 +121,7 @@ fn sleep(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     const MAX_SECONDS: f64 = 3.2e9;
     let seconds = args::float8(&args[0])?;
     if seconds > 0.0 {
-        cx.session.nap.ask(std::time::Duration::from_secs_f64(seconds.min(MAX_SECONDS)));
+        cx.session.pending_sleep.ask(std::time::Duration::from_secs_f64(seconds.min(MAX_SECONDS)));
     }
     Ok(Datum::text(""))
 }

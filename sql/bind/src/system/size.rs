@@ -54,7 +54,7 @@ fn of_index(cx: &SystemContext<'_>, table: &TableDescriptor, index: &IndexDescri
     if index.has_entries() { bytes(cx, &prefix_span(&entries_prefix(table, index))) } else { Ok(0) }
 }
 
-fn answer(bytes: u64) -> Result<Datum> {
+fn result(bytes: u64) -> Result<Datum> {
     Ok(Datum::Int8(i64::try_from(bytes).unwrap_or(i64::MAX)))
 }
 
@@ -62,12 +62,12 @@ fn answer(bytes: u64) -> Result<Datum> {
 fn of_relation(cx: &SystemContext<'_>, args: &[Datum], part: Part) -> Result<Datum> {
     let relation = args::oid(&args[0])?;
     if let Some(table) = cx.catalog.table(relation) {
-        return answer(of_table(cx, table, part)?);
+        return result(of_table(cx, table, part)?);
     }
     if let Some(index) = cx.catalog.index(relation)
         && let Some(table) = cx.catalog.table(index.table)
     {
-        return answer(of_index(cx, table, index)?);
+        return result(of_index(cx, table, index)?);
     }
     let known = cx.names().relation(relation).is_some();
     Ok(if known { Datum::Int8(0) } else { Datum::Null })
@@ -91,10 +91,10 @@ fn database(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         _ => return Err(wrong("database")),
     };
     if found == cx.session.database {
-        return answer(all_tables(cx)?);
+        return result(all_tables(cx)?);
     }
     match cx.catalog.get(found) {
-        Some(_) => answer(0),
+        Some(_) => result(0),
         None => Ok(Datum::Null),
     }
 }
@@ -105,7 +105,7 @@ fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         Datum::Oid(oid) => *oid == DEFAULT,
         other => text(other)? == "pg_default",
     };
-    if is_default { answer(all_tables(cx)?) } else { answer(0) }
+    if is_default { result(all_tables(cx)?) } else { result(0) }
 }
 
 /// The bytes of a value in its binary format, with PostgreSQL's header of variable lengths.

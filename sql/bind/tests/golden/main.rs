@@ -35,9 +35,9 @@ fn deep_and_long_statements_bind() {
     let sum = format!("SELECT 1{}", " + 1".repeat(4000));
     let either = format!("SELECT true{}", " OR true".repeat(4000));
     for text in [nested, sum, either] {
-        assert!(answer(&text).starts_with("target"), "{}", &text[..40]);
+        assert!(result(&text).starts_with("target"), "{}", &text[..40]);
     }
-    let rejected = answer(&format!("SELECT 1{}", " + 1".repeat(6000)));
+    let rejected = result(&format!("SELECT 1{}", " + 1".repeat(6000)));
     assert!(rejected.starts_with("54001"), "{rejected}");
 }
 
@@ -53,7 +53,7 @@ fn run(path: &str) {
         for line in statement.lines() {
             actual.push_str(&format!("> {line}\n"));
         }
-        actual.push_str(&answer(&statement));
+        actual.push_str(&result(&statement));
         actual.push('\n');
     }
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
@@ -63,7 +63,7 @@ fn run(path: &str) {
     assert_eq!(actual.trim_end(), expected.trim_end(), "{}", path.display());
 }
 
-fn answer(text: &str) -> String {
+fn result(text: &str) -> String {
     let catalog = catalog();
     let session = session();
     let mut params = ParamTypes::default();

@@ -121,7 +121,7 @@ impl CatalogSnapshot {
         let columns = key.columns.iter().filter_map(|number| table.column(*number));
         let columns: Vec<&str> = columns.map(|column| &*column.name).collect();
         let mut names = made_up_names(&table.name, &columns, "fkey");
-        let mut open = self.named_in_turn(target, key, key.oid);
+        let mut open = self.named_in_order(target, key, key.oid);
         while let Some((partition, parent)) = open.pop() {
             let oid = derived::member(partition.oid, self.rank_of_key(partition, key.oid));
             all.push(ForeignKey {
@@ -136,12 +136,12 @@ impl CatalogSnapshot {
                 parent,
                 ..key.clone()
             });
-            open.extend(self.named_in_turn(partition, key, oid));
+            open.extend(self.named_in_order(partition, key, oid));
         }
     }
 
     /// The partitions of a table as a stack: by age, the default one after the others that the key found there.
-    fn named_in_turn(
+    fn named_in_order(
         &self,
         table: &TableDescriptor,
         key: &ForeignKey,

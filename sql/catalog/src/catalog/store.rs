@@ -480,7 +480,7 @@ pub fn decode(key: &[u8], value: &[u8]) -> Result<(Oid, Descriptor)> {
     let descriptor: Descriptor = serde_json::from_slice(json).map_err(|e| damaged(e.to_string()))?;
     let database = descriptor.database();
     if key != descriptor_key(database, descriptor.oid()) {
-        return Err(damaged(format!("object {} stands under another key", descriptor.oid())));
+        return Err(damaged(format!("object {} is stored under another key", descriptor.oid())));
     }
     Ok((database, descriptor))
 }

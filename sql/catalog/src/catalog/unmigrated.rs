@@ -28,7 +28,7 @@ impl CatalogSnapshot {
         let message = format!("partitioned table \"{}\" has not been migrated", whole.name);
         Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
             .with_detail("It is stored as an older version of the server has left it.")
-            .with_hint("The server's log tells what the migration waits for."))
+            .with_hint("The server log shows what the migration is waiting for."))
     }
 }
 

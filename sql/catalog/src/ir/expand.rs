@@ -74,18 +74,18 @@ fn whole_row(query: &mut Query, range: FromIndex, may_be_absent: bool) -> Result
         return Ok(row);
     }
     // Every row of a table has the table's number. Without a presence column a row of nulls looks like a missing row.
-    let witness = match entry.kind {
+    let presence_column = match entry.kind {
         FromKind::Table(_) | FromKind::Family(_) => Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID)),
-        _ => add_witness(query, range)?.unwrap_or_else(|| row.clone()),
+        _ => add_presence_column(query, range)?.unwrap_or_else(|| row.clone()),
     };
-    let is_null = ExprKind::IsNull { arg: Box::new(witness), negated: false };
+    let is_null = ExprKind::IsNull { arg: Box::new(presence_column), negated: false };
     let none = Expr::new(ExprKind::Const(Datum::Null), record);
     let arms = vec![(Expr::new(is_null, TypeRef::of(Oid::BOOL)), none)];
     Ok(Expr::new(ExprKind::Case { operand: None, arms, otherwise: Some(Box::new(row)) }, record))
 }
 
 /// Gives a range whose whole row is read one more column, which is null only where a join finds no row.
-fn add_witness(query: &mut Query, range: FromIndex) -> Result<Option<Expr>> {
+fn add_presence_column(query: &mut Query, range: FromIndex) -> Result<Option<Expr>> {
     let mut is_read = false;
     query.for_each_query(0, &mut |inner, levels_up| {
         let is_row = |e: &Expr| matches!(e.kind, ExprKind::Column(c) if c == ColumnRef { levels_up, range, column: 0 });
@@ -96,16 +96,16 @@ fn add_witness(query: &mut Query, range: FromIndex) -> Result<Option<Expr>> {
     }
     let entry = &mut query.ranges[range.0 as usize];
     let (ty, number) = (TypeRef::of(Oid::INT8), entry.columns.len() as i16 + 1);
-    let witness = Target::of(Expr::constant(Datum::Int8(1), ty));
+    let presence_column = Target::of(Expr::constant(Datum::Int8(1), ty));
     match &mut entry.kind {
         FromKind::Functions { ordinality: ordinality @ false, .. } => *ordinality = true,
         FromKind::Subquery { query: inner, .. }
             if inner.set_op.is_none() && inner.targets.len() == entry.columns.len() =>
         {
-            inner.targets.push(witness);
+            inner.targets.push(presence_column);
         }
         FromKind::Subquery { .. } | FromKind::Cte { .. } | FromKind::Given(_) => {
-            wrap_in_subquery(entry, witness)?
+            wrap_in_subquery(entry, presence_column)?
         }
         // The others have a column that is never null.
         _ => return Ok(None),

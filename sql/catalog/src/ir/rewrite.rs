@@ -1,8 +1,8 @@
 //! Walks over the typed tree that change it, with the depth of queries around each expression.
 
-mod asked;
+mod guarded;
 
-pub use asked::{Asked, take_subquery};
+pub use guarded::{GuardedSubquery, take_subquery};
 
 use crate::ir::{
     CteBody, Distinct, Expr, ExprKind, FrameBound, FrameRange, FromItem, FromKind, Query, SubqueryKind,

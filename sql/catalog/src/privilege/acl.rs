@@ -3,7 +3,7 @@
 //! An item belongs to one grantee and one grantor. The owner may always grant, whatever the list says;
 //! taking a grant option away takes what was granted by it, or fails.
 
-use super::object::{Object, Rights};
+use super::object::{Object, EffectivePrivileges};
 use crate::catalog::{AclItem, CatalogSnapshot};
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -68,8 +68,8 @@ pub fn changed(
 }
 
 impl List<'_> {
-    fn rights(&self, role: Oid) -> Rights {
-        Object::new(self.kind, self.owner, Some(&self.items)).rights(self.catalog, role)
+    fn effective_privileges(&self, role: Oid) -> EffectivePrivileges {
+        Object::new(self.kind, self.owner, Some(&self.items)).effective_privileges(self.catalog, role)
     }
 
     fn position(&self, item: &AclItem) -> Option<usize> {
@@ -104,7 +104,7 @@ impl List<'_> {
             let taken = AclItem { privileges: Privileges::NONE, ..given.clone() };
             without.revoke(taken, true)?;
         }
-        if without.rights(item.grantor).grantable.contains(item.grant_options) {
+        if without.effective_privileges(item.grantor).grantable.contains(item.grant_options) {
             return Ok(());
         }
         let message = "grant options cannot be granted back to your own grantor";
@@ -132,7 +132,7 @@ impl List<'_> {
         if grantor == self.owner {
             return Ok(());
         }
-        let lost = lost.without(self.rights(grantor).grantable);
+        let lost = lost.without(self.effective_privileges(grantor).grantable);
         let hanging = |i: &&AclItem| i.grantor == grantor && i.privileges.intersects(lost);
         while let Some(item) = self.items.iter().find(hanging).cloned() {
             if !cascade {
@@ -156,12 +156,12 @@ pub fn best_grantor(
     role: Oid,
     wanted: Privileges,
 ) -> (Oid, Privileges) {
-    use super::member::{Through, is_superuser, roles_of};
+    use super::member::{MembershipKind, is_superuser, roles_of};
     if role == object.owner || is_superuser(catalog, role) {
         return (object.owner, wanted);
     }
     let mut best = (role, Privileges::NONE);
-    for candidate in roles_of(catalog, role, Through::Inherited) {
+    for candidate in roles_of(catalog, role, MembershipKind::Inherited) {
         let can = object.direct(&[candidate]).grantable.and(wanted);
         if can.count() > best.1.count() {
             best = (candidate, can);

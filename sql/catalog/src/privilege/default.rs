@@ -8,7 +8,7 @@ use crate::catalog::{AclItem, CatalogSnapshot, DefaultAcl, Descriptor};
 use crate::words::ObjectKind;
 
 /// The kind under which defaults for an object of `kind` are stored.
-fn kept_as(kind: ObjectKind) -> ObjectKind {
+fn stored_as(kind: ObjectKind) -> ObjectKind {
     if kind == ObjectKind::View { ObjectKind::Table } else { kind }
 }
 
@@ -19,7 +19,7 @@ fn list_of(lists: &[DefaultAcl], role: Oid, kind: ObjectKind) -> Option<&[AclIte
 /// The list of a new object; `None`: nothing but its kind's own default.
 pub fn for_new(catalog: &CatalogSnapshot, descriptor: &Descriptor) -> Option<Vec<AclItem>> {
     let object = Object::of(descriptor).filter(|object| !object.is_system(catalog))?;
-    let (kind, owner) = (kept_as(object.kind), object.owner);
+    let (kind, owner) = (stored_as(object.kind), object.owner);
     let everywhere = match catalog.get(catalog.database).map(|d| &**d) {
         Some(Descriptor::Database(database)) => list_of(&database.default_acls, owner, kind),
         _ => None,

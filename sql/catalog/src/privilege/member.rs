@@ -23,7 +23,7 @@ pub const EXECUTE_SERVER_PROGRAM: Oid = Oid(4571);
 
 /// What a membership has to give.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Through {
+pub enum MembershipKind {
     /// The privileges of the role: only through members that INHERIT.
     Inherited,
     /// The possibility of SET ROLE.
@@ -31,7 +31,7 @@ pub enum Through {
 }
 
 /// `role` and all roles that it belongs to, nearest first.
-pub fn roles_of(catalog: &CatalogSnapshot, role: Oid, through: Through) -> Vec<Oid> {
+pub fn roles_of(catalog: &CatalogSnapshot, role: Oid, through: MembershipKind) -> Vec<Oid> {
     let owner = match catalog.get(catalog.database).map(|d| &**d) {
         Some(Descriptor::Database(database)) => database.owner,
         _ => Oid::NONE,
@@ -41,7 +41,7 @@ pub fn roles_of(catalog: &CatalogSnapshot, role: Oid, through: Through) -> Vec<O
     while let Some(next) = found.get(at).copied() {
         at += 1;
         let Some(member) = catalog.role_by_oid(next) else { continue };
-        if through == Through::Inherited && !member.inherit {
+        if through == MembershipKind::Inherited && !member.inherit {
             continue;
         }
         let implied = (next == owner).then_some(DATABASE_OWNER);
@@ -55,13 +55,13 @@ pub fn roles_of(catalog: &CatalogSnapshot, role: Oid, through: Through) -> Vec<O
 }
 
 /// Whether a role may do all that `of` may: a superuser may always.
-pub fn has_rights_of(catalog: &CatalogSnapshot, role: Oid, of: Oid) -> bool {
-    role == of || is_superuser(catalog, role) || roles_of(catalog, role, Through::Inherited).contains(&of)
+pub fn has_privileges_of(catalog: &CatalogSnapshot, role: Oid, of: Oid) -> bool {
+    role == of || is_superuser(catalog, role) || roles_of(catalog, role, MembershipKind::Inherited).contains(&of)
 }
 
 /// Whether a role may become `of` by SET ROLE.
 pub fn is_member(catalog: &CatalogSnapshot, role: Oid, of: Oid) -> bool {
-    role == of || is_superuser(catalog, role) || roles_of(catalog, role, Through::Any).contains(&of)
+    role == of || is_superuser(catalog, role) || roles_of(catalog, role, MembershipKind::Any).contains(&of)
 }
 
 /// Whether a role may make others members of `of`.
@@ -70,7 +70,7 @@ pub fn is_admin(catalog: &CatalogSnapshot, role: Oid, of: Oid) -> bool {
         let memberships = catalog.role_by_oid(*member).map_or(&[][..], |m| &m.memberships);
         memberships.iter().any(|m| m.role == of && m.admin)
     };
-    is_superuser(catalog, role) || roles_of(catalog, role, Through::Any).iter().any(admin)
+    is_superuser(catalog, role) || roles_of(catalog, role, MembershipKind::Any).iter().any(admin)
 }
 
 pub fn is_superuser(catalog: &CatalogSnapshot, role: Oid) -> bool {

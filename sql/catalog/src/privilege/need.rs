@@ -9,7 +9,7 @@ use super::builtin::builtin_acl;
 use super::member::is_superuser;
 use super::object::{denied, denied_relation};
 use crate::catalog::{
-    CatalogSnapshot, Column, Descriptor, VirtualTable, functions_kept, virtual_table_by_oid,
+    CatalogSnapshot, Column, Descriptor, VirtualTable, stored_functions, virtual_table_by_oid,
 };
 use crate::ir::{
     Bound, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromEntry, FromIndex,
@@ -298,7 +298,7 @@ impl<'q> Needs<'q> {
         for index in self.catalog.indexes_of(table) {
             let texts =
                 index.columns.iter().filter_map(|column| column.expr.as_ref()).chain(&index.predicate);
-            self.functions.extend(texts.flat_map(|text| functions_kept(text)));
+            self.functions.extend(texts.flat_map(|text| stored_functions(text)));
         }
     }
 
@@ -401,7 +401,7 @@ pub fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oid) -> R
     let named = acl.trim_matches(['{', '}']).split(',');
     let mut grantees = named.filter_map(|item| item.split_once('=')).map(|(grantee, _)| grantee);
     let may =
-        |name: &str| catalog.role(name).is_some_and(|r| super::member::has_rights_of(catalog, role, r.oid));
+        |name: &str| catalog.role(name).is_some_and(|r| super::member::has_privileges_of(catalog, role, r.oid));
     if is_superuser(catalog, role) || grantees.any(may) {
         Ok(())
     } else {
@@ -422,10 +422,10 @@ impl Need {
         };
         let Some(object) = Object::of(descriptor) else { return Ok(()) };
         let is_read = |column| self.read.contains(&column) || self.read.contains(&WHOLE_ROW);
-        if super::past::hides_column(catalog, self.role, descriptor.oid(), is_read) {
+        if super::as_of::hides_column(catalog, self.role, descriptor.oid(), is_read) {
             return Err(denied_relation(descriptor).with_detail("The query reads a column that has been dropped or redefined, and the role could not read it at that time."));
         }
-        let missing = self.privileges.without(object.rights(catalog, self.role).held);
+        let missing = self.privileges.without(object.effective_privileges(catalog, self.role).held);
         if missing.is_empty() {
             return Ok(());
         }
@@ -472,7 +472,7 @@ pub fn may_use(
         return false;
     }
     let given = |column: &Column| {
-        Object::column(relation.owner, column).rights(catalog, role).held.contains(privilege)
+        Object::column(relation.owner, column).effective_privileges(catalog, role).held.contains(privilege)
     };
     let mut live = columns.iter().filter(|c| !c.dropped);
     if used.is_empty() {
@@ -492,7 +492,7 @@ pub fn require_sequence(
     any: Privileges,
 ) -> Result<()> {
     let object = Object::sequence(sequence);
-    if object.rights(catalog, role).held.intersects(any) {
+    if object.effective_privileges(catalog, role).held.intersects(any) {
         return Ok(());
     }
     let message = format!("permission denied for sequence {}", sequence.name);

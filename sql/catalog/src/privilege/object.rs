@@ -1,6 +1,6 @@
 //! An object as privileges see it, and what a role may do with it.
 
-use super::member::{self, READ_ALL_DATA, Through, WRITE_ALL_DATA, roles_of};
+use super::member::{self, READ_ALL_DATA, MembershipKind, WRITE_ALL_DATA, roles_of};
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{
     AclItem, CatalogSnapshot, Column, Descriptor, FunctionDescriptor, SagaDescriptor, SequenceDescriptor,
@@ -21,7 +21,7 @@ pub struct Object<'a> {
 
 /// What a role may do with an object, and what of it it may grant to others.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Rights {
+pub struct EffectivePrivileges {
     pub held: Privileges,
     pub grantable: Privileges,
 }
@@ -84,13 +84,13 @@ impl<'a> Object<'a> {
     }
 
     /// What `role` may do, its own privileges and those of the roles it inherits from together.
-    pub fn rights(&self, catalog: &CatalogSnapshot, role: Oid) -> Rights {
+    pub fn effective_privileges(&self, catalog: &CatalogSnapshot, role: Oid) -> EffectivePrivileges {
         let all = self.kind.all();
         if member::is_superuser(catalog, role) {
-            return Rights { held: all, grantable: all };
+            return EffectivePrivileges { held: all, grantable: all };
         }
-        let roles = roles_of(catalog, role, Through::Inherited);
-        let mut rights = self.direct(&roles);
+        let roles = roles_of(catalog, role, MembershipKind::Inherited);
+        let mut effective_privileges = self.direct(&roles);
         let data = match self.kind {
             ObjectKind::Table | ObjectKind::View => {
                 [(READ_ALL_DATA, Privileges::SELECT), (WRITE_ALL_DATA, Privileges::of_letters("awd"))]
@@ -99,13 +99,13 @@ impl<'a> Object<'a> {
                 [(READ_ALL_DATA, Privileges::SELECT), (WRITE_ALL_DATA, Privileges::UPDATE)]
             }
             ObjectKind::Schema => [(READ_ALL_DATA, Privileges::USAGE), (WRITE_ALL_DATA, Privileges::USAGE)],
-            _ => return rights,
+            _ => return effective_privileges,
         };
         for (_, given) in data.iter().filter(|(role, _)| roles.contains(role)) {
-            rights.held = rights.held.with(*given);
+            effective_privileges.held = effective_privileges.held.with(*given);
         }
-        rights.held = rights.held.without(self.reserved(catalog));
-        rights
+        effective_privileges.held = effective_privileges.held.without(self.reserved(catalog));
+        effective_privileges
     }
 
     /// Whether it holds the server's own state: the schema `pg_saga`, or one of the server's relations in it.
@@ -125,18 +125,18 @@ impl<'a> Object<'a> {
     }
 
     /// What the roles of a list have by the object's own list, PUBLIC's privileges included.
-    pub(super) fn direct(&self, roles: &[Oid]) -> Rights {
+    pub(super) fn direct(&self, roles: &[Oid]) -> EffectivePrivileges {
         let owns = roles.contains(&self.owner);
         let grantable = if owns { self.kind.all() } else { Privileges::NONE };
         let Some(items) = self.acl else {
             let own =
                 if owns && self.kind != ObjectKind::Column { self.kind.all() } else { Privileges::NONE };
-            return Rights { held: own.with(self.kind.public()), grantable };
+            return EffectivePrivileges { held: own.with(self.kind.public()), grantable };
         };
         let own = items.iter().filter(|item| item.grantee == Oid::NONE || roles.contains(&item.grantee));
-        own.fold(Rights { held: Privileges::NONE, grantable }, |rights, item| Rights {
-            held: rights.held.with(item.privileges),
-            grantable: rights.grantable.with(item.grant_options),
+        own.fold(EffectivePrivileges { held: Privileges::NONE, grantable }, |effective_privileges, item| EffectivePrivileges {
+            held: effective_privileges.held.with(item.privileges),
+            grantable: effective_privileges.grantable.with(item.grant_options),
         })
     }
 
@@ -148,7 +148,7 @@ impl<'a> Object<'a> {
         wanted: Privileges,
         name: &str,
     ) -> Result<()> {
-        if self.rights(catalog, role).held.contains(wanted) { Ok(()) } else { Err(denied(self.kind, name)) }
+        if self.effective_privileges(catalog, role).held.contains(wanted) { Ok(()) } else { Err(denied(self.kind, name)) }
     }
 }
 

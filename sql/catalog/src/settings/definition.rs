@@ -278,7 +278,7 @@ impl Definition {
         let fixed = |text: String| Err(SqlError::new(SqlState::CANT_CHANGE_RUNTIME_PARAM, text));
         let superuser = match source {
             Source::Server => return Ok(()),
-            Source::Kept => true,
+            Source::Stored => true,
             Source::Startup { superuser } | Source::Session { superuser } => superuser,
         };
         let at_start = matches!(source, Source::Startup { .. });

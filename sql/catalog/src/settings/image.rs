@@ -10,7 +10,7 @@ pub type Named = Vec<(String, String)>;
 
 /// What outlasts a transaction, without what the node's configuration decides.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SettingsImage {
+pub struct SerializedSettings {
     /// Of `--set` and ALTER SYSTEM, as the client knows them. The next leader's replace them, and the client is notified.
     #[serde(default)]
     defaults: [Named; 2],
@@ -33,7 +33,7 @@ fn is_of_node(name: &str) -> bool {
         && matches!(context, Some(Context::Internal | Context::Postmaster | Context::Sighup))
 }
 
-impl SettingsImage {
+impl SerializedSettings {
     pub fn bytes(&self) -> usize {
         self.defaults
             .iter()
@@ -46,8 +46,8 @@ impl SettingsImage {
 }
 
 impl Settings {
-    pub fn image(&self) -> SettingsImage {
-        SettingsImage {
+    pub fn image(&self) -> SerializedSettings {
+        SerializedSettings {
             defaults: self.defaults.layers().map(|layer| layer.named().collect()),
             base: self.base.named().filter(|(name, _)| !is_of_node(name)).collect(),
             session: self.layers.session.named().collect(),
@@ -70,7 +70,7 @@ impl Settings {
     }
 
     /// Restores serialized settings, which the client already knows. Privileges were checked when they were set.
-    pub fn resume(&mut self, image: &SettingsImage) -> Result<()> {
+    pub fn resume(&mut self, image: &SerializedSettings) -> Result<()> {
         let [options, stored] = &image.defaults;
         self.begin_with_defaults(Arc::new(Defaults::of(options, stored)));
         for (name, value) in &image.base {

@@ -3,7 +3,7 @@
 //! A table without them gets a guess from the bytes that it takes.
 
 use super::TableStatistics;
-use super::tries::Tries;
+use super::tries::SizeProbes;
 use crate::catalog::TableDescriptor;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use arc_swap::ArcSwap;
@@ -37,7 +37,7 @@ pub struct StatisticsStore {
     version: AtomicU64,
     /// Held from a commit to the change of `tables`, so that no writer fails for another.
     writing: tokio::sync::Mutex<()>,
-    pub tries: Tries,
+    pub tries: SizeProbes,
 }
 
 impl StatisticsStore {

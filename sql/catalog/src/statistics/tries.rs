@@ -17,10 +17,10 @@ pub enum Size {
 }
 
 #[derive(Default)]
-pub struct Tries(Mutex<FxHashMap<Oid, Last>>);
+pub struct SizeProbes(Mutex<FxHashMap<Oid, LastProbe>>);
 
 /// What the last try has found.
-enum Last {
+enum LastProbe {
     Small,
     /// So many queries pass before the next one.
     Large {
@@ -28,12 +28,12 @@ enum Last {
     },
 }
 
-impl Tries {
+impl SizeProbes {
     /// Whether a query should try.
     pub fn is_due(&self, table: Oid) -> bool {
-        match self.0.lock().entry(table).or_insert(Last::Large { passing: 0 }) {
-            Last::Small | Last::Large { passing: 0 } => true,
-            Last::Large { passing } => {
+        match self.0.lock().entry(table).or_insert(LastProbe::Large { passing: 0 }) {
+            LastProbe::Small | LastProbe::Large { passing: 0 } => true,
+            LastProbe::Large { passing } => {
                 *passing -= 1;
                 false
             }
@@ -41,7 +41,7 @@ impl Tries {
     }
 
     pub fn is_small(&self, table: Oid) -> bool {
-        matches!(self.0.lock().get(&table), Some(Last::Small))
+        matches!(self.0.lock().get(&table), Some(LastProbe::Small))
     }
 
     pub fn report(&self, tables: &[Oid], found: Size) {
@@ -50,8 +50,8 @@ impl Tries {
             known.insert(
                 *table,
                 match found {
-                    Size::Small => Last::Small,
-                    Size::Large => Last::Large { passing: QUERIES_BETWEEN_PROBES },
+                    Size::Small => LastProbe::Small,
+                    Size::Large => LastProbe::Large { passing: QUERIES_BETWEEN_PROBES },
                 },
             );
         }
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn a_large_table_is_tried_now_and_then_and_a_small_one_always() {
-        let (tries, table) = (Tries::default(), Oid(7));
+        let (tries, table) = (SizeProbes::default(), Oid(7));
         assert!(!tries.is_small(table) && tries.is_due(table));
         tries.report(&[table], Size::Large);
         let tried = (0..2 * QUERIES_BETWEEN_PROBES + 2).filter(|_| {

@@ -6,7 +6,7 @@ use crate::bind::Names;
 use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
 use crate::exec::access::ExecContext;
 use crate::syntax::definition::{CastBy, CreateCast, RoutineKind};
-use crate::privilege::member::has_rights_of;
+use crate::privilege::member::has_privileges_of;
 use crate::registry::Registry;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::DataType;
@@ -103,7 +103,7 @@ fn require_type(source: Oid, target: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let is_own = |ty: Oid| {
         let found = catalog.type_descriptor(ty).or_else(|| catalog.get(ty));
         let owner = found.map_or(Oid::BOOTSTRAP_ROLE, |found| drop::owner_of(found, catalog));
-        has_rights_of(catalog, cx.info.role, owner)
+        has_privileges_of(catalog, cx.info.role, owner)
     };
     if cx.info.superuser || is_own(source) || is_own(target) {
         return Ok(());

@@ -7,7 +7,7 @@ use crate::catalog::{Descriptor, SequenceDescriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, sequence};
 use crate::privilege::default;
 use crate::privilege::extension_acl;
-use crate::privilege::member::has_rights_of;
+use crate::privilege::member::has_privileges_of;
 use crate::registry::extension::{self, Known};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::time::Duration;
@@ -347,7 +347,7 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
 
 /// Only a role that has the owner's privileges may change an object: 42501.
 pub(super) fn require_owner(cx: &ExecContext<'_>, what: &str, name: &str, owner: Oid) -> Result<()> {
-    if has_rights_of(cx.txn.catalog().snapshot(), cx.info.role, owner) {
+    if has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, owner) {
         return Ok(());
     }
     Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, format!("must be owner of {what} {name}")))

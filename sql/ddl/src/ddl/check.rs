@@ -6,9 +6,9 @@ use super::dependency::Object;
 use super::family::{self, Gift, not_only, rejected};
 use super::index::current;
 use super::names::{fold, made_up};
-use super::stored::{StoredText, for_children, kept_text, spelling};
+use super::stored::{StoredText, for_children, stored_text, spelling};
 use super::{change, drop as dropping, rewrite};
-use crate::bind::{Kept, bind_condition};
+use crate::bind::{PredicateKind, bind_predicate};
 use crate::catalog::{CheckConstraint, Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::expr::compile;
@@ -95,9 +95,9 @@ fn read(
             table.name
         )));
     }
-    let text = kept_text(cx, given.expr.to_string(), Some(table))?;
+    let text = stored_text(cx, given.expr.to_string(), Some(table))?;
     let used = columns_read(&check_place(cx, Place::Check, &text, Some(table))?);
-    with_binder(cx, |bind_cx| bind_condition(bind_cx, &text, table, Kept::Check))?;
+    with_binder(cx, |bind_cx| bind_predicate(bind_cx, &text, table, PredicateKind::Check))?;
     let catalog = cx.txn.catalog().snapshot();
     let name = given.name.as_ref().map(fold).unwrap_or_else(|| {
         let column = match used[..] {

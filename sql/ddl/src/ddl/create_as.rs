@@ -4,7 +4,7 @@ use super::binding::with_binder;
 use super::names::{find, no_relation};
 use super::table::{check_options, new_table, persistence, set_layout};
 use super::{change, temporary, truncate, view};
-use crate::bind::bind_stored_again;
+use crate::bind::rebind_stored;
 use crate::catalog::{Descriptor, MaterializedView, TableDescriptor, schema_name};
 use crate::exec::access::{ExecContext, RowSink};
 use crate::ir::{
@@ -100,7 +100,7 @@ pub(super) async fn refresh(
     }
     if with_data {
         let work = async |cx: &mut ExecContext<'_>| {
-            let query = with_binder(cx, |bind_cx| bind_stored_again(bind_cx, &stored))?;
+            let query = with_binder(cx, |bind_cx| rebind_stored(bind_cx, &stored))?;
             fill(cx, oid, query).await
         };
         cx.for_owner(owner, work).await?;

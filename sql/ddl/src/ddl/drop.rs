@@ -7,7 +7,7 @@ use crate::bind::no_collation;
 use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
 use crate::exec::access::ExecContext;
 use crate::syntax::definition::ObjectKind;
-use crate::privilege::member::has_rights_of;
+use crate::privilege::member::has_privileges_of;
 use crate::registry::RangeRow;
 use crate::registry::extension::PLPGSQL;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -171,7 +171,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
 pub(super) fn require_rights(object: &Descriptor, shown: &str, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let schema = object.schema().and_then(|schema| catalog.get(schema));
-    if schema.is_some_and(|schema| has_rights_of(catalog, cx.info.role, owner_of(schema, catalog))) {
+    if schema.is_some_and(|schema| has_privileges_of(catalog, cx.info.role, owner_of(schema, catalog))) {
         return Ok(());
     }
     change::require_owner(cx, dependency::kind_word(object), shown, owner_of(object, catalog))

@@ -1,4 +1,4 @@
-//! Objects recreated from an `Image`, which is a view of this store (`template`) or a backup (`restore`). Rows and counts get a
+//! Objects recreated from an `DataSnapshot`, which is a view of this store (`template`) or a backup (`restore`). Rows and counts get a
 //! place of their own.
 
 use super::fill::Filler;
@@ -9,7 +9,7 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::shared::SequenceState;
-use crate::shared::backups::Image;
+use crate::shared::backups::DataSnapshot;
 use crate::{Oid, Result, txn_error};
 use storage::engine::Span;
 use storage::key::table_prefix;
@@ -38,7 +38,7 @@ pub(super) fn add_elsewhere(object: Descriptor, cx: &mut ExecContext<'_>) -> Res
 
 /// Copies the rows of a table, and the entries of the indexes that `catalog` has for it, to the storage of `to`.
 pub(super) async fn copy_rows(
-    image: &dyn Image,
+    image: &dyn DataSnapshot,
     (catalog, from): (&CatalogSnapshot, &TableDescriptor),
     to: &TableDescriptor,
     cx: &mut ExecContext<'_>,
@@ -51,7 +51,7 @@ pub(super) async fn copy_rows(
 /// Copies the keys of a span that begin as one of `wanted` does to a span that begins otherwise. Each of `wanted` must lie
 /// within one index: a load finds where it has written from the first and last key under each number.
 pub(super) async fn copy_span(
-    image: &dyn Image,
+    image: &dyn DataSnapshot,
     from: &Span,
     wanted: &[Vec<u8>],
     to: &Span,

@@ -43,7 +43,7 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
     }
     let database = catalog.get(cx.info.database).ok_or_else(|| SqlError::internal("no database"))?;
     let object = Object::of(database);
-    if object.is_some_and(|o| !o.rights(catalog, cx.info.role).held.contains(Privileges::CREATE)) {
+    if object.is_some_and(|o| !o.effective_privileges(catalog, cx.info.role).held.contains(Privileges::CREATE)) {
         return Err(
             denied().with_hint("Must have CREATE privilege on current database to create this extension.")
         );

@@ -221,8 +221,8 @@ impl<'a> Order<'a> {
     ) -> Result<Vec<AclItem>> {
         let catalog = cx.txn.catalog().snapshot();
         let (grantor, can) = best_grantor(catalog, object, cx.info.role, wanted);
-        let rights = object.rights(catalog, cx.info.role);
-        if can.is_empty() && rights.held.is_empty() && rights.grantable.is_empty() {
+        let effective_privileges = object.effective_privileges(catalog, cx.info.role);
+        if can.is_empty() && effective_privileges.held.is_empty() && effective_privileges.grantable.is_empty() {
             return Err(object::denied(object.kind, name));
         }
         let acl = self.list(catalog, object, grantor, can)?;
@@ -281,8 +281,8 @@ impl<'a> Order<'a> {
             let both: Vec<AclItem> = table_acl.iter().chain(&column.acl).flatten().cloned().collect();
             let together = Object::new(ObjectKind::Column, owner, Some(&both));
             let (grantor, can) = best_grantor(catalog, &together, cx.info.role, wanted);
-            let rights = together.rights(catalog, cx.info.role);
-            if can.is_empty() && rights.held.is_empty() && rights.grantable.is_empty() {
+            let effective_privileges = together.effective_privileges(catalog, cx.info.role);
+            if can.is_empty() && effective_privileges.held.is_empty() && effective_privileges.grantable.is_empty() {
                 let message = format!("permission denied for column \"{name}\" of relation \"{relation}\"");
                 return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
             }

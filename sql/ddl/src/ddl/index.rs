@@ -6,10 +6,10 @@ pub(super) mod reindex;
 use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
 use super::{binding, change, dependency, online, rewrite, volatility};
-use crate::bind::{Kept, Names, bind_stored_condition, bind_stored_expr, output_type};
+use crate::bind::{PredicateKind, Names, bind_stored_predicate, bind_stored_expr, output_type};
 use crate::catalog::feature::INDEX_EXPRESSIONS;
 use crate::catalog::{
-    AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, functions_kept,
+    AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, stored_functions,
 };
 use crate::exec::access::ExecContext;
 use crate::ir::{Expr as Bound, ExprKind};
@@ -263,7 +263,7 @@ fn reject_changing(
 
 pub(super) fn condition(cx: &ExecContext<'_>, table: &TableDescriptor, expr: &Expr) -> Result<String> {
     let text = granted_text(cx, expr.to_string(), Some(table))?;
-    let bound = bind_stored_condition(cx.txn.catalog().snapshot(), &text, table, Kept::Predicate)?;
+    let bound = bind_stored_predicate(cx.txn.catalog().snapshot(), &text, table, PredicateKind::Predicate)?;
     reject_changing(cx, table, &text, &bound, "predicate")?;
     Ok(text)
 }
@@ -389,7 +389,7 @@ pub(super) fn generated_name(
 /// What a column adds to the name of its index. The text of an expression has user-defined functions by OID.
 fn name_part(cx: &ExecContext<'_>, table: &TableDescriptor, column: &IndexColumn) -> String {
     let name = column.plain_name(table);
-    let called = functions_kept(&quote_identifier(&name))
+    let called = stored_functions(&quote_identifier(&name))
         .next()
         .and_then(|oid| cx.txn.catalog().snapshot().function(oid));
     called.map_or(name, |function| function.name.clone())
@@ -445,7 +445,7 @@ pub(super) fn for_build(
     table: &TableDescriptor,
     index: IndexDescriptor,
 ) -> Result<IndexDescriptor> {
-    let index = index.built_anew();
+    let index = index.rebuilt();
     if depends_on_version(&index, table, cx.txn.catalog().snapshot())? {
         cx.node.options.requirements.require(&INDEX_EXPRESSIONS)?;
     }

@@ -98,7 +98,7 @@ fn all(catalog: &CatalogSnapshot) -> Vec<Arc<Descriptor>> {
 
 /// 42501 without the privileges of a role that gives objects away, or gets them.
 fn require_rights(of: Oid, cx: &ExecContext<'_>, doing: &str) -> Result<()> {
-    if member::has_rights_of(cx.txn.catalog().snapshot(), cx.info.role, of) {
+    if member::has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, of) {
         return Ok(());
     }
     let message = format!("permission denied to {doing} objects");

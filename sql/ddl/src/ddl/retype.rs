@@ -90,7 +90,7 @@ pub(super) fn needs_dropped(
     all.iter().any(|other| {
         let AlterAction::SetType { using: Some(using), .. } = other else { return false };
         // The action itself reports the error.
-        let Ok(text) = stored::kept_text(cx, using.to_string(), Some(table)) else { return false };
+        let Ok(text) = stored::stored_text(cx, using.to_string(), Some(table)) else { return false };
         stored::StoredText::new(&text).reads(cx.txn.catalog().snapshot(), table, column.number)
     })
 }
@@ -194,7 +194,7 @@ fn convert(
     reject_users(cx, table, at)?;
     exclusion::reject_type(cx, table, at as i16 + 1)?;
     let text = match using {
-        Some(using) => stored::kept_text(cx, using.to_owned(), Some(table))?,
+        Some(using) => stored::stored_text(cx, using.to_owned(), Some(table))?,
         None => format!("\"{}\"", name.replace('"', "\"\"")),
     };
     let value = match bind_text(cx, &text, Some(table), to) {

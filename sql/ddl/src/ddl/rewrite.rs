@@ -37,7 +37,7 @@ pub(super) async fn fill_index(cx: &mut ExecContext<'_>, table: &TableDescriptor
         }
         filler.write_if_full(cx).await?;
     }
-    cx.info.end_behalf(&owner);
+    cx.info.end_security_context(&owner);
     filler.finish(cx).await
 }
 
@@ -78,7 +78,7 @@ pub(super) async fn rewrite_rows(
         }
         filler.write_if_full(cx).await?;
     }
-    info.end_behalf(&owner);
+    info.end_security_context(&owner);
     filler.finish(cx).await?;
     let span = old.storage_span();
     super::truncate::drop_storage(cx, span).await

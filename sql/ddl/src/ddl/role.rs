@@ -272,7 +272,7 @@ async fn add_member(
         return Err(SqlError::new(SqlState::INTERNAL_ERROR, message));
     }
     let catalog = cx.txn.catalog().snapshot();
-    if member::roles_of(catalog, role.oid, member::Through::Any).contains(&joined.oid) {
+    if member::roles_of(catalog, role.oid, member::MembershipKind::Any).contains(&joined.oid) {
         let message = format!("role \"{}\" is a member of role \"{}\"", role.name, joined.name);
         return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
     }

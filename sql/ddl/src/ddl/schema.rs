@@ -4,7 +4,7 @@ use super::names::{fold, parts, schema_named};
 use super::{change, owner, role};
 use crate::catalog::{Descriptor, SchemaDescriptor, schema_name};
 use crate::exec::access::ExecContext;
-use crate::info::{Behalf, SessionInfo};
+use crate::info::{SecurityContext, SessionInfo};
 use crate::syntax::access::RoleName;
 use crate::syntax::definition::AlterAction;
 use crate::syntax::keys::unmarked;
@@ -61,7 +61,7 @@ pub(super) fn session_within(create: &Statement, cx: &ExecContext<'_>) -> Result
     let search_path = std::iter::once(schema).chain(cx.info.search_path.iter().copied()).collect();
     let info = match owner == cx.info.role {
         true => SessionInfo::clone(cx.info),
-        false => cx.info.acting_as(catalog, owner, Behalf::Owner),
+        false => cx.info.acting_as(catalog, owner, SecurityContext::Owner),
     };
     Ok((schema, Arc::new(SessionInfo { search_path, ..info })))
 }

@@ -5,10 +5,10 @@ use super::binding::{Place, bind_default, check_place, with_binder};
 use super::respell::{attach, with_fixed_meaning};
 use super::{change, index};
 use crate::bind::{
-    Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, kept_mentions, mentions,
+    Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, stored_mentions, mentions,
 };
 use crate::catalog::{
-    Bindings, CatalogSnapshot, Descriptor, NEXTVAL, StoredRelation, TableDescriptor, kept_function,
+    Bindings, CatalogSnapshot, Descriptor, NEXTVAL, StoredRelation, TableDescriptor, function_oid_name,
 };
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
@@ -75,7 +75,7 @@ impl StoredText {
             Over::Change => TextKind::Trigger(table),
             Over::Policy(relations) => TextKind::Policy(table, relations),
         };
-        let all = kept_mentions(catalog, &self.text, kind).columns.into_iter();
+        let all = stored_mentions(catalog, &self.text, kind).columns.into_iter();
         let own = all.filter(|used| used.is_outermost && used.column == column);
         own.filter_map(|used| Some((used.at?, used.in_subquery))).collect()
     }
@@ -179,7 +179,7 @@ fn identifier_end(text: &str, at: usize) -> usize {
 
 /// The text to keep of an expression over the columns of `table`: user-defined functions are named by OID, other names have
 /// bindings, dates and times are fixed.
-pub(super) fn kept_text(
+pub(super) fn stored_text(
     cx: &ExecContext<'_>,
     text: String,
     table: Option<&TableDescriptor>,
@@ -187,7 +187,7 @@ pub(super) fn kept_text(
     Ok(with_fixed_meaning(cx, with_kept_calls(cx, text, table)?, TextKind::Value(table, None)))
 }
 
-/// As `kept_text`, of an expression that is assigned to a type.
+/// As `stored_text`, of an expression that is assigned to a type.
 pub(super) fn kept_value(
     cx: &ExecContext<'_>,
     text: String,
@@ -197,7 +197,7 @@ pub(super) fn kept_value(
     Ok(with_fixed_meaning(cx, with_kept_calls(cx, text, table)?, TextKind::Value(table, Some(ty))))
 }
 
-/// As `kept_text`, of the WHEN of a trigger.
+/// As `stored_text`, of the WHEN of a trigger.
 pub(super) fn kept_condition(cx: &ExecContext<'_>, text: String, table: &TableDescriptor) -> String {
     let kind = TextKind::Trigger(table);
     let found = mentions(cx.txn.catalog().snapshot(), cx.info, &cx.info.search_path, &text, kind);
@@ -225,7 +225,7 @@ fn checked_calls(
     }
 }
 
-/// As `kept_text`, of an expression that is computed without rechecking who may call its functions.
+/// As `stored_text`, of an expression that is computed without rechecking who may call its functions.
 pub(super) fn granted_text(
     cx: &ExecContext<'_>,
     text: String,
@@ -252,7 +252,7 @@ pub(super) fn named_by_oid(mut text: String, called: Vec<(usize, Oid)>) -> Strin
         while text[end..].starts_with('.') {
             end = identifier_end(&text, end + 1);
         }
-        text.replace_range(place..end, &kept_function(function));
+        text.replace_range(place..end, &function_oid_name(function));
     }
     text
 }

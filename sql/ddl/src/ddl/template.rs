@@ -7,7 +7,7 @@ use super::table::fresh_storage;
 use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store::spans as large_objects;
-use crate::privilege::member::has_rights_of;
+use crate::privilege::member::has_privileges_of;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// The database that a name of a template means: who copies it owns it.
@@ -17,7 +17,7 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<DatabaseDescript
         let message = format!("template database \"{name}\" does not exist");
         SqlError::new(SqlState::INVALID_CATALOG_NAME, message)
     })?;
-    if is_template(name) || has_rights_of(catalog, cx.info.role, found.owner) {
+    if is_template(name) || has_privileges_of(catalog, cx.info.role, found.owner) {
         return Ok(found);
     }
     let message = format!("permission denied to copy database \"{name}\"");

@@ -6,7 +6,7 @@ use super::{change, dependency};
 use crate::bind::Names;
 use crate::catalog::{Descriptor, SchemaDescriptor};
 use crate::exec::access::ExecContext;
-use crate::info::Behalf;
+use crate::info::SecurityContext;
 use crate::privilege::Object;
 use crate::words::{OnCommit, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -27,7 +27,7 @@ pub(super) async fn target(
     if !is_temporary && !names_own {
         return permanent_target(name, cx);
     }
-    if cx.info.behalf == Behalf::Upkeep {
+    if cx.info.security_context == SecurityContext::Maintenance {
         let message = "cannot create temporary table within security-restricted operation";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
@@ -61,7 +61,7 @@ async fn own_schema(cx: &mut ExecContext<'_>) -> Result<Oid> {
 fn require_temporary(cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let object = catalog.get(cx.info.database).and_then(|database| Object::of(database));
-    if object.is_none_or(|o| o.rights(catalog, cx.info.role).held.contains(Privileges::TEMPORARY)) {
+    if object.is_none_or(|o| o.effective_privileges(catalog, cx.info.role).held.contains(Privileges::TEMPORARY)) {
         return Ok(());
     }
     let message =

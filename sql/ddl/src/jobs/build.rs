@@ -5,7 +5,7 @@ use super::publish::{give_up, publish};
 use super::{ended_by, is_stop};
 use crate::cancel::CancelToken;
 use crate::node::SqlNode;
-use crate::shared::jobs::{Job, Order, Phase};
+use crate::shared::jobs::{Job, JobRequest, Phase};
 use crate::shared::{JobKind, JobRecord, JobState};
 use crate::{Result, SqlError, SqlState, txn_error};
 use std::future::poll_fn;
@@ -42,7 +42,7 @@ pub async fn run(
 /// Waits until the job is cancelled, whatever the job itself is waiting for, except for its final commit.
 async fn early_end(job: &Job, cancel: &CancelToken) -> SqlError {
     let mut orders = job.order.subscribe();
-    let ends = |order: &Order| matches!(order, Order::Cancel | Order::Stop);
+    let ends = |order: &JobRequest| matches!(order, JobRequest::Cancel | JobRequest::Stop);
     let told = orders.wait_for(ends).await.map(|order| *order);
     // Who holds it off is polled before this, in the same task.
     poll_fn(|_| if cancel.is_held_off() { Poll::Pending } else { Poll::Ready(()) }).await;
@@ -62,12 +62,12 @@ async fn steps(
     loop {
         await_order(job, locks).await?;
         let _table = TableHold::take(job, locks, lock_timeout).await?;
-        if !job.is_kept.load(Ordering::Acquire) {
+        if !job.is_stored.load(Ordering::Acquire) {
             await_writers(job, locks, lock_timeout).await?;
         }
         job.progress.lock().phase = Phase::Filling;
         let table = table_of(&job.record.lock());
-        while job.order() == Order::GoOn {
+        while job.order() == JobRequest::Resume {
             let began = Instant::now();
             if backfill::step(node, job, locks).await? == Step::Last {
                 return publish(node, job, locks, cancel).await;
@@ -87,10 +87,10 @@ async fn await_order(job: &Job, locks: &LockSession) -> Result<()> {
         let order = *orders.borrow_and_update();
         let state = job.record.lock().state.clone();
         match order {
-            Order::Cancel | Order::Stop => return Err(ended_by(order)),
-            Order::GoOn if state == JobState::Running => return Ok(()),
-            Order::GoOn => keep_state(job, locks, JobState::Running).await?,
-            Order::Pause => {
+            JobRequest::Cancel | JobRequest::Stop => return Err(ended_by(order)),
+            JobRequest::Resume if state == JobState::Running => return Ok(()),
+            JobRequest::Resume => keep_state(job, locks, JobState::Running).await?,
+            JobRequest::Pause => {
                 keep_state(job, locks, JobState::Paused).await?;
                 // The sender lives as long as the job.
                 let _ = orders.changed().await;
@@ -156,7 +156,7 @@ async fn await_writers(job: &Job, locks: &LockSession, lock_timeout: Option<Dura
     let tell = |holders| job.progress.lock().holders = holders;
     let table = table_of(&job.record.lock());
     locks.await_holders(table, TableMode::Share, lock_timeout, tell).await.map_err(txn_error)?;
-    job.is_kept.store(true, Ordering::Release);
+    job.is_stored.store(true, Ordering::Release);
     Ok(())
 }
 

@@ -1,8 +1,8 @@
 //! `pg_pause_job`, `pg_resume_job` and `pg_cancel_job`, for schema changes and for schedules of backups.
 
 use crate::exec::access::ExecContext;
-use crate::privilege::member::has_rights_of;
-use crate::shared::backups::Steer;
+use crate::privilege::member::has_privileges_of;
+use crate::shared::backups::ScheduleAction;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -10,26 +10,26 @@ use crate::{Oid, Result, SqlError, SqlState};
 pub async fn steer(function: Oid, args: &[Datum], cx: &ExecContext<'_>) -> Result<Datum> {
     let [Datum::Oid(id)] = *args else { return Ok(Datum::Null) };
     let how = match function {
-        Oid::PG_PAUSE_JOB => Steer::Pause,
-        Oid::PG_RESUME_JOB => Steer::Resume,
-        _ => Steer::Remove,
+        Oid::PG_PAUSE_JOB => ScheduleAction::Pause,
+        Oid::PG_RESUME_JOB => ScheduleAction::Resume,
+        _ => ScheduleAction::Remove,
     };
     let jobs = &cx.node.jobs;
     let Some(job) = jobs.list().into_iter().map(|job| job.record()).find(|job| job.id == id) else {
-        return steer_schedule(id, how, cx).await.map(Datum::Bool);
+        return control_schedule(id, how, cx).await.map(Datum::Bool);
     };
-    if !has_rights_of(cx.txn.catalog().snapshot(), cx.info.role, job.owner) {
+    if !has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, job.owner) {
         let message = "must be a member of the role that began the job";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
     Ok(Datum::Bool(match how {
-        Steer::Pause => jobs.pause(id),
-        Steer::Resume => jobs.resume(id),
-        Steer::Remove => jobs.cancel(id),
+        ScheduleAction::Pause => jobs.pause(id),
+        ScheduleAction::Resume => jobs.resume(id),
+        ScheduleAction::Remove => jobs.cancel(id),
     }))
 }
 
-async fn steer_schedule(id: Oid, how: Steer, cx: &ExecContext<'_>) -> Result<bool> {
+async fn control_schedule(id: Oid, how: ScheduleAction, cx: &ExecContext<'_>) -> Result<bool> {
     let missing = || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("job {id} does not exist"));
     let backups = cx.node.options.backups.as_ref().ok_or_else(missing)?;
     let row = backups.schedules().into_iter().find(|row| row.schedule.id == id).ok_or_else(missing)?;
@@ -38,7 +38,7 @@ async fn steer_schedule(id: Oid, how: Steer, cx: &ExecContext<'_>) -> Result<boo
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
     match (how, row.paused) {
-        (Steer::Pause, true) | (Steer::Resume, false) => Ok(false),
-        _ => backups.steer_schedule(id, how).await,
+        (ScheduleAction::Pause, true) | (ScheduleAction::Resume, false) => Ok(false),
+        _ => backups.control_schedule(id, how).await,
     }
 }

@@ -9,7 +9,7 @@ use crate::cancel::CancelToken;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};
 use crate::node::SqlNode;
 use crate::settings::AutoAnalyze;
-use crate::shared::usage::{RelationCount, RelationKind};
+use crate::shared::stats::{RelationCount, RelationKind};
 use crate::statistics::{GUESSED_ROW, TableId};
 use crate::{Oid, Result};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -134,8 +134,8 @@ impl Rounds {
                 watched.uncounted = uncounted(node, table).await.unwrap_or(watched.uncounted);
             }
         }
-        let usage = node.usage.database(table.database, &node.catalog).counted(table.oid);
-        let changed = usage.map_or(0, |usage| usage.get(RelationCount::ModifiedSinceAnalyze));
+        let stats = node.stats.database(table.database, &node.catalog).counted(table.oid);
+        let changed = stats.map_or(0, |stats| stats.get(RelationCount::ModifiedSinceAnalyze));
         let began = Instant::now();
         if !watched.is_due(changed as f64, statistics.map_or(0.0, |known| known.rows), settings, began) {
             return;
@@ -175,10 +175,10 @@ async fn analyze(node: &Arc<SqlNode>, database: Oid, table: Oid) -> Result<()> {
     // The round's may be old by now.
     let Some(catalog) = node.catalog.snapshot(database) else { return Ok(()) };
     let Some(table) = catalog.table(table) else { return Ok(()) };
-    let counters = node.usage.database(database, &node.catalog);
-    let usage = counters.relation(table.oid, RelationKind::Table, |_| true);
-    let counted = usage.live_rows(node.statistics.of(table).map_or(0, |known| known.rows as i64));
-    let mark = usage.mark();
+    let counters = node.stats.database(database, &node.catalog);
+    let stats = counters.relation(table.oid, RelationKind::Table, |_| true);
+    let counted = stats.live_rows(node.statistics.of(table).map_or(0, |known| known.rows as i64));
+    let mark = stats.mark();
     let mut pass = Pass {
         node,
         catalog: &catalog,
@@ -189,6 +189,6 @@ async fn analyze(node: &Arc<SqlNode>, database: Oid, table: Oid) -> Result<()> {
         done: vec![],
     };
     let rows = pass.gather(table).await?.rows;
-    usage.analyzed_automatically(rows.cast_signed(), mark);
+    stats.analyzed_automatically(rows.cast_signed(), mark);
     Ok(())
 }

@@ -9,9 +9,9 @@
 //!   `members`: those of the partitions that a query reads. `newest`: catalog entries that have come meanwhile.
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
 //! - `inner`: statements inside statements, run by the `runner`; `variables`: what goes into a function's body and comes
-//!   out; `behalf`: work with an owner's privileges.
+//!   out; `security_context`: work with an owner's privileges.
 
-mod behalf;
+mod security_context;
 mod candidates;
 mod catalog;
 mod context;

@@ -11,7 +11,7 @@ use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Answer {
+enum FinalFn {
     /// A value that is there.
     Discrete,
     /// Between the two nearest values.
@@ -23,9 +23,9 @@ enum Answer {
 /// Each aggregate's OID and kernel.
 pub(super) fn kernels() -> impl Iterator<Item = (u32, Box<dyn AggregateKernel>)> {
     let all = [
-        (Answer::Discrete, &[3972, 3978][..]),
-        (Answer::Continuous, &[3974, 3976, 3980, 3982][..]),
-        (Answer::Mode, &[3984][..]),
+        (FinalFn::Discrete, &[3972, 3978][..]),
+        (FinalFn::Continuous, &[3974, 3976, 3980, 3982][..]),
+        (FinalFn::Mode, &[3984][..]),
     ];
     all.into_iter().flat_map(|(answer, oids)| {
         oids.iter().map(move |oid| (*oid, Box::new(Start(answer)) as Box<dyn AggregateKernel>))
@@ -65,7 +65,7 @@ impl Hypothetical {
     }
 }
 
-struct Start(Answer);
+struct Start(FinalFn);
 
 impl AggregateKernel for Start {
     fn start(&self) -> Box<dyn AggregateState> {
@@ -74,7 +74,7 @@ impl AggregateKernel for Start {
 }
 
 struct Sorted {
-    answer: Answer,
+    answer: FinalFn,
     /// The fraction, or an array of them.
     direct: Datum,
     /// Without nulls.
@@ -96,7 +96,7 @@ impl AggregateState for Sorted {
     }
 
     fn finish(&self, cx: &KernelContext<'_>) -> Result<Datum> {
-        if self.answer == Answer::Mode {
+        if self.answer == FinalFn::Mode {
             return Ok(mode(cx, &self.values));
         }
         match &self.direct {
@@ -131,7 +131,7 @@ impl Sorted {
         if count == 0 {
             return Ok(Datum::Null);
         }
-        if self.answer == Answer::Discrete {
+        if self.answer == FinalFn::Discrete {
             let row = (fraction * count as f64).ceil() as usize;
             return Ok(self.values[row.max(1) - 1].clone());
         }

@@ -18,10 +18,10 @@ struct Sums {
 }
 
 /// What one of the aggregates returns; `None` is NULL.
-type Answer = fn(&Sums) -> Option<f64>;
+type FinalFn = fn(&Sums) -> Option<f64>;
 
 /// Function OID and final function, except for the count, which is an integer.
-const ANSWERS: [(u32, Answer); 11] = [
+const FINAL_FNS: [(u32, FinalFn); 11] = [
     (2819, |s| Some(s.xx)),
     (2820, |s| Some(s.yy)),
     (2821, |s| Some(s.xy)),
@@ -44,22 +44,22 @@ const COUNT: u32 = 2818;
 
 /// Each aggregate's OID and kernel.
 pub(super) fn kernels() -> impl Iterator<Item = (u32, Box<dyn AggregateKernel>)> {
-    let answers = ANSWERS.iter().map(|(oid, answer)| (*oid, Some(*answer)));
+    let answers = FINAL_FNS.iter().map(|(oid, result)| (*oid, Some(*result)));
     answers
         .chain([(COUNT, None)])
-        .map(|(oid, answer)| (oid, Box::new(Start(answer)) as Box<dyn AggregateKernel>))
+        .map(|(oid, result)| (oid, Box::new(Start(result)) as Box<dyn AggregateKernel>))
 }
 
-struct Start(Option<Answer>);
+struct Start(Option<FinalFn>);
 
 impl AggregateKernel for Start {
     fn start(&self) -> Box<dyn AggregateState> {
-        Box::new(Regression { answer: self.0, sums: Sums::default() })
+        Box::new(Regression { result: self.0, sums: Sums::default() })
     }
 }
 
 struct Regression {
-    answer: Option<Answer>,
+    result: Option<FinalFn>,
     sums: Sums,
 }
 
@@ -76,7 +76,7 @@ impl AggregateState for Regression {
         let before = self.sums;
         let s = &mut self.sums;
         s.count += 1.0;
-        if self.answer.is_none() {
+        if self.result.is_none() {
             return Ok(());
         }
         s.x += x;
@@ -109,10 +109,10 @@ impl AggregateState for Regression {
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
-        Ok(match self.answer {
+        Ok(match self.result {
             None => Datum::Int8(self.sums.count as i64),
             Some(_) if self.sums.count < 1.0 => Datum::Null,
-            Some(answer) => answer(&self.sums).map_or(Datum::Null, Datum::Float8),
+            Some(result) => result(&self.sums).map_or(Datum::Null, Datum::Float8),
         })
     }
 }

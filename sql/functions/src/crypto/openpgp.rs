@@ -258,16 +258,16 @@ fn packed_count(wanted: u32) -> Result<u8> {
 }
 
 /// `pgp_sym_encrypt(data, password [, options])`.
-fn encrypt(args: &[Datum], kind: Kind) -> Result<Datum> {
+fn encrypt(args: &[Datum], kind: ContentKind) -> Result<Datum> {
     let options = Options::read(args.get(2).map_or(Ok(""), text)?)?;
     let (mut data, password) = match kind {
-        Kind::Text => (text(&args[0])?.as_bytes().to_vec(), text(&args[1])?),
-        Kind::Bytes => (bytes(&args[0])?.to_vec(), text(&args[1])?),
+        ContentKind::Text => (text(&args[0])?.as_bytes().to_vec(), text(&args[1])?),
+        ContentKind::Bytes => (bytes(&args[0])?.to_vec(), text(&args[1])?),
     };
     if password.is_empty() {
         return Err(illegal());
     }
-    if options.converts_lines && matches!(kind, Kind::Text) {
+    if options.converts_lines && matches!(kind, ContentKind::Text) {
         data = String::from_utf8_lossy(&data).replace('\n', "\r\n").into_bytes();
     }
     let key_cipher = options.key_cipher.unwrap_or(options.cipher);
@@ -289,9 +289,9 @@ fn encrypt(args: &[Datum], kind: Kind) -> Result<Datum> {
     rand::rng().fill_bytes(&mut content[..cipher.size()]);
     content.copy_within(cipher.size() - 2..cipher.size(), cipher.size());
     let mark = match kind {
-        Kind::Bytes => b'b',
-        Kind::Text if options.is_unicode => b'u',
-        Kind::Text => b't',
+        ContentKind::Bytes => b'b',
+        ContentKind::Text if options.is_unicode => b'u',
+        ContentKind::Text => b't',
     };
     push_packet(&mut content, LITERAL, &[&[mark, 0, 0, 0, 0, 0], &*data].concat());
     content.extend([0xc0 | DIGEST, DIGEST_BYTES as u8]);
@@ -304,13 +304,13 @@ fn encrypt(args: &[Datum], kind: Kind) -> Result<Datum> {
 }
 
 #[derive(Clone, Copy)]
-enum Kind {
+enum ContentKind {
     Text,
     Bytes,
 }
 
 /// `pgp_sym_decrypt(message, password [, options])`.
-fn decrypt(args: &[Datum], kind: Kind) -> Result<Datum> {
+fn decrypt(args: &[Datum], kind: ContentKind) -> Result<Datum> {
     let (mut message, password) = (bytes(&args[0])?, text(&args[1])?);
     let options = Options::read(args.get(2).map_or(Ok(""), text)?)?;
     let (mut number, mut key) = (0, vec![]);
@@ -364,7 +364,7 @@ fn opened(packet: &[u8], number: u8, key: &[u8]) -> Result<Vec<u8>> {
     Ok(content.split_off(size + 2))
 }
 
-fn literal(mut content: &[u8], kind: Kind, options: &Options) -> Result<Datum> {
+fn literal(mut content: &[u8], kind: ContentKind, options: &Options) -> Result<Datum> {
     let (tag, packet) = take_packet(&mut content)?;
     match tag {
         LITERAL => {}
@@ -375,9 +375,9 @@ fn literal(mut content: &[u8], kind: Kind, options: &Options) -> Result<Datum> {
     let [mark, name] = take(&mut data)?;
     let data = data.get(usize::from(name) + 4..).ok_or_else(corrupt)?;
     match kind {
-        Kind::Bytes => Ok(Datum::Bytes(data.to_vec().into())),
-        Kind::Text if mark == b'b' => Err(failed("Not text data")),
-        Kind::Text => {
+        ContentKind::Bytes => Ok(Datum::Bytes(data.to_vec().into())),
+        ContentKind::Text if mark == b'b' => Err(failed("Not text data")),
+        ContentKind::Text => {
             let text = sql_types::types::text::check_utf8(data)?;
             Ok(Datum::text(if options.converts_lines { text.replace("\r\n", "\n") } else { text.to_owned() }))
         }
@@ -394,9 +394,9 @@ fn key_id(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 pub(super) const TABLE: Table = &[
-    ("pgp_sym_encrypt_text", |_, args| encrypt(args, Kind::Text)),
-    ("pgp_sym_encrypt_bytea", |_, args| encrypt(args, Kind::Bytes)),
-    ("pgp_sym_decrypt_text", |_, args| decrypt(args, Kind::Text)),
-    ("pgp_sym_decrypt_bytea", |_, args| decrypt(args, Kind::Bytes)),
+    ("pgp_sym_encrypt_text", |_, args| encrypt(args, ContentKind::Text)),
+    ("pgp_sym_encrypt_bytea", |_, args| encrypt(args, ContentKind::Bytes)),
+    ("pgp_sym_decrypt_text", |_, args| decrypt(args, ContentKind::Text)),
+    ("pgp_sym_decrypt_bytea", |_, args| decrypt(args, ContentKind::Bytes)),
     ("pgp_key_id_w", key_id),
 ];

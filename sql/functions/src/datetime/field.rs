@@ -161,7 +161,7 @@ fn interval_part(unit: Unit, value: Interval) -> Option<Part> {
 
 /// The types that fields are taken from.
 #[derive(Clone, Copy, PartialEq)]
-enum Source {
+enum FieldSource {
     Date,
     Time,
     TimeTz,
@@ -170,21 +170,21 @@ enum Source {
     Interval,
 }
 
-impl Source {
+impl FieldSource {
     fn name(self) -> &'static str {
         match self {
-            Source::Date => "date",
-            Source::Time => "time without time zone",
-            Source::TimeTz => "time with time zone",
-            Source::Timestamp => "timestamp without time zone",
-            Source::TimestampTz => "timestamp with time zone",
-            Source::Interval => "interval",
+            FieldSource::Date => "date",
+            FieldSource::Time => "time without time zone",
+            FieldSource::TimeTz => "time with time zone",
+            FieldSource::Timestamp => "timestamp without time zone",
+            FieldSource::TimestampTz => "timestamp with time zone",
+            FieldSource::Interval => "interval",
         }
     }
 }
 
 /// A field of a value; `Ok(None)` for a field that an infinite value does not have.
-fn part(cx: &KernelContext<'_>, source: Source, args: &[Datum]) -> Result<Option<PartValue>> {
+fn part(cx: &KernelContext<'_>, source: FieldSource, args: &[Datum]) -> Result<Option<PartValue>> {
     let word = text(&args[0])?;
     let unit = find_unit(word, source.name())?;
     let missing = || unsupported(word, source.name());
@@ -200,15 +200,15 @@ fn part(cx: &KernelContext<'_>, source: Source, args: &[Datum]) -> Result<Option
                 | Unit::Julian
         );
         let known =
-            grows || date_part(unit, 0).is_some() || (source != Source::Date && time_part(unit, 0).is_some());
+            grows || date_part(unit, 0).is_some() || (source != FieldSource::Date && time_part(unit, 0).is_some());
         return match (known, grows) {
-            (false, _) if source == Source::Date => Err(missing()),
+            (false, _) if source == FieldSource::Date => Err(missing()),
             (_, true) => Ok(Some(PartValue::Infinite(positive))),
             _ => Ok(None),
         };
     }
     if let (Unit::Julian, Datum::Timestamp(micros)) = (unit, &args[1]) {
-        let local = if source == Source::TimestampTz { to_local(cx, *micros) } else { *micros };
+        let local = if source == FieldSource::TimestampTz { to_local(cx, *micros) } else { *micros };
         return Ok(Some(PartValue::Julian(local)));
     }
     let found = match (&args[1], unit) {
@@ -222,7 +222,7 @@ fn part(cx: &KernelContext<'_>, source: Source, args: &[Datum]) -> Result<Option
             time_part(unit, value.micros).or_else(|| zone_part(unit, -i64::from(value.zone)))
         }
         (Datum::Timestamp(micros), _) => {
-            timestamp_part(unit, *micros, (source == Source::TimestampTz).then_some(&cx.fmt.time_zone))
+            timestamp_part(unit, *micros, (source == FieldSource::TimestampTz).then_some(&cx.fmt.time_zone))
         }
         (Datum::Interval(value), _) => interval_part(unit, *value),
         _ => None,
@@ -252,7 +252,7 @@ fn julian(local: i64) -> (i64, i64) {
     (local.div_euclid(MICROS_PER_DAY) + calendar::JULIAN_EPOCH, local.rem_euclid(MICROS_PER_DAY))
 }
 
-fn extract(cx: &KernelContext<'_>, source: Source, args: &[Datum]) -> Result<Datum> {
+fn extract(cx: &KernelContext<'_>, source: FieldSource, args: &[Datum]) -> Result<Datum> {
     Ok(match part(cx, source, args)? {
         None => Datum::Null,
         Some(PartValue::Infinite(true)) => Datum::Numeric(Numeric::infinity()),
@@ -285,7 +285,7 @@ fn summed_epoch(value: &Datum) -> Option<f64> {
     })
 }
 
-fn date_part_float(cx: &KernelContext<'_>, source: Source, args: &[Datum]) -> Result<Datum> {
+fn date_part_float(cx: &KernelContext<'_>, source: FieldSource, args: &[Datum]) -> Result<Datum> {
     if let (Some(Unit::Epoch), Some(sum)) = (Unit::named(text(&args[0])?), summed_epoch(&args[1])) {
         return Ok(Datum::Float8(sum));
     }
@@ -304,7 +304,7 @@ fn date_part_float(cx: &KernelContext<'_>, source: Source, args: &[Datum]) -> Re
 /// `date_part(text, date)`: over the date's midnight.
 pub(crate) fn date_part_date(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let local = Datum::Timestamp(midnight(date(&args[1])?)?);
-    date_part_float(cx, Source::Timestamp, &[args[0].clone(), local])
+    date_part_float(cx, FieldSource::Timestamp, &[args[0].clone(), local])
 }
 
 /// A local time cut to a unit; `None` for a unit that does not cut.
@@ -364,11 +364,11 @@ fn timestamp_trunc(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     if !finite(value) {
         return Ok(args[1].clone());
     }
-    checked_timestamp(truncate(trunc_unit(&args[0], Source::Timestamp.name())?, value))
+    checked_timestamp(truncate(trunc_unit(&args[0], FieldSource::Timestamp.name())?, value))
 }
 
 fn truncate_instant(value: i64, unit: &Datum, zone: &jiff::tz::TimeZone) -> Result<Datum> {
-    checked_timestamp(truncate_in_zone(trunc_unit(unit, Source::TimestampTz.name())?, value, zone))
+    checked_timestamp(truncate_in_zone(trunc_unit(unit, FieldSource::TimestampTz.name())?, value, zone))
 }
 
 /// A finite instant cut to a unit of the local time in `zone`.
@@ -396,7 +396,7 @@ fn timestamptz_trunc_zone(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum
 
 /// An interval without its parts below a unit.
 fn interval_trunc(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let (word, ty) = (text(&args[0])?, Source::Interval.name());
+    let (word, ty) = (text(&args[0])?, FieldSource::Interval.name());
     let value = interval(&args[1])?;
     let months =
         |size: i32| Ok(Datum::Interval(Interval { months: value.months / size * size, days: 0, micros: 0 }));
@@ -446,17 +446,17 @@ fn bin(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 pub(super) const TABLE: Table = &[
-    ("extract_date", |cx, args| extract(cx, Source::Date, args)),
-    ("extract_time", |cx, args| extract(cx, Source::Time, args)),
-    ("extract_timetz", |cx, args| extract(cx, Source::TimeTz, args)),
-    ("extract_timestamp", |cx, args| extract(cx, Source::Timestamp, args)),
-    ("extract_timestamptz", |cx, args| extract(cx, Source::TimestampTz, args)),
-    ("extract_interval", |cx, args| extract(cx, Source::Interval, args)),
-    ("time_part", |cx, args| date_part_float(cx, Source::Time, args)),
-    ("timetz_part", |cx, args| date_part_float(cx, Source::TimeTz, args)),
-    ("timestamp_part", |cx, args| date_part_float(cx, Source::Timestamp, args)),
-    ("timestamptz_part", |cx, args| date_part_float(cx, Source::TimestampTz, args)),
-    ("interval_part", |cx, args| date_part_float(cx, Source::Interval, args)),
+    ("extract_date", |cx, args| extract(cx, FieldSource::Date, args)),
+    ("extract_time", |cx, args| extract(cx, FieldSource::Time, args)),
+    ("extract_timetz", |cx, args| extract(cx, FieldSource::TimeTz, args)),
+    ("extract_timestamp", |cx, args| extract(cx, FieldSource::Timestamp, args)),
+    ("extract_timestamptz", |cx, args| extract(cx, FieldSource::TimestampTz, args)),
+    ("extract_interval", |cx, args| extract(cx, FieldSource::Interval, args)),
+    ("time_part", |cx, args| date_part_float(cx, FieldSource::Time, args)),
+    ("timetz_part", |cx, args| date_part_float(cx, FieldSource::TimeTz, args)),
+    ("timestamp_part", |cx, args| date_part_float(cx, FieldSource::Timestamp, args)),
+    ("timestamptz_part", |cx, args| date_part_float(cx, FieldSource::TimestampTz, args)),
+    ("interval_part", |cx, args| date_part_float(cx, FieldSource::Interval, args)),
     ("timestamp_trunc", timestamp_trunc),
     ("timestamptz_trunc", timestamptz_trunc),
     ("timestamptz_trunc_zone", timestamptz_trunc_zone),

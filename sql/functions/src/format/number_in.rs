@@ -20,7 +20,7 @@ pub(super) fn to_number(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> 
         }
     }
     let multi = shape.multi;
-    let mut reader = Reader { shape, rest: text, sign: ' ', number: String::new(), after: 0, point: false };
+    let mut reader = NumberParser { shape, rest: text, sign: ' ', number: String::new(), after: 0, point: false };
     reader.read(&nodes);
     let number = reader.number.strip_suffix('.').unwrap_or(&reader.number);
     let value = Numeric::parse(&format!("{}{number}", reader.sign))?;
@@ -35,7 +35,7 @@ pub(super) fn to_number(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> 
     Ok(Datum::Numeric(value.mul(&Numeric::from_i64(10).power(&Numeric::from_i64(-(multi as i64)))?)?))
 }
 
-struct Reader<'t> {
+struct NumberParser<'t> {
     shape: Shape,
     rest: &'t str,
     /// A blank until one has been read.
@@ -46,7 +46,7 @@ struct Reader<'t> {
     point: bool,
 }
 
-impl Reader<'_> {
+impl NumberParser<'_> {
     fn read(&mut self, nodes: &[Node]) {
         for node in nodes {
             if self.rest.is_empty() {

@@ -8,7 +8,7 @@ use sql_types::{Result, SqlError, SqlState};
 
 /// A date, a time of day or both, as it was written.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Moment {
+pub(crate) struct DateTimeValue {
     /// Days since 2000-01-01.
     pub(crate) date: Option<i64>,
     /// Microseconds since midnight.
@@ -47,7 +47,7 @@ impl Template {
         Ok(Template(date_template(text)))
     }
 
-    pub(crate) fn read(&self, text: &str) -> Result<Moment> {
+    pub(crate) fn read(&self, text: &str) -> Result<DateTimeValue> {
         let (civil, offset) = read_strictly(text, &self.0)?;
         let (mut dated, mut timed, mut precision) = (false, false, -1);
         for node in &self.0 {
@@ -74,7 +74,7 @@ impl Template {
             (true, true) if !civil.timestamp().is_some_and(is_valid) => {
                 beyond(format!("timestamp{} out of range", if offset.is_some() { "tz" } else { "" }))
             }
-            _ => Ok(Moment {
+            _ => Ok(DateTimeValue {
                 date: dated.then(|| civil.days()),
                 time: timed.then(|| round_micros(civil.time_micros(), precision)),
                 offset,

@@ -14,80 +14,80 @@ use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// A value of either type: json keeps the text of each part.
-enum Source<'v> {
+enum JsonSource<'v> {
     Text(&'v str),
     Tree(Json),
 }
 
 enum Shape<'v> {
-    Object(Vec<(String, Source<'v>)>),
-    Array(Vec<Source<'v>>),
+    Object(Vec<(String, JsonSource<'v>)>),
+    Array(Vec<JsonSource<'v>>),
     Scalar,
 }
 
-impl<'v> Source<'v> {
-    fn of(value: &'v Datum) -> Result<Source<'v>> {
+impl<'v> JsonSource<'v> {
+    fn of(value: &'v Datum) -> Result<JsonSource<'v>> {
         match value {
-            Datum::Text(text) => Ok(Source::Text(text)),
-            other => tree(other).map(Source::Tree),
+            Datum::Text(text) => Ok(JsonSource::Text(text)),
+            other => tree(other).map(JsonSource::Tree),
         }
     }
 
     fn shape(self) -> Result<Shape<'v>> {
         Ok(match self {
-            Source::Text(text) => match json::parts(text)? {
+            JsonSource::Text(text) => match json::parts(text)? {
                 Parts::Object(members) => Shape::Object(
-                    members.into_iter().map(|(key, value)| (key, Source::Text(value))).collect(),
+                    members.into_iter().map(|(key, value)| (key, JsonSource::Text(value))).collect(),
                 ),
-                Parts::Array(items) => Shape::Array(items.into_iter().map(Source::Text).collect()),
+                Parts::Array(items) => Shape::Array(items.into_iter().map(JsonSource::Text).collect()),
                 Parts::Scalar => Shape::Scalar,
             },
-            Source::Tree(Json::Object(members)) => {
-                Shape::Object(members.into_iter().map(|(key, value)| (key, Source::Tree(value))).collect())
+            JsonSource::Tree(Json::Object(members)) => {
+                Shape::Object(members.into_iter().map(|(key, value)| (key, JsonSource::Tree(value))).collect())
             }
-            Source::Tree(Json::Array(items)) => Shape::Array(items.into_iter().map(Source::Tree).collect()),
-            Source::Tree(_) => Shape::Scalar,
+            JsonSource::Tree(Json::Array(items)) => Shape::Array(items.into_iter().map(JsonSource::Tree).collect()),
+            JsonSource::Tree(_) => Shape::Scalar,
         })
     }
 
     /// The value as its own type.
     fn datum(&self) -> Result<Datum> {
         match self {
-            Source::Text(text) => Ok(Datum::text(text)),
-            Source::Tree(value) => stored(value),
+            JsonSource::Text(text) => Ok(Datum::text(text)),
+            JsonSource::Tree(value) => stored(value),
         }
     }
 
     /// As `->>` shows it: a string without quotes, null as NULL.
     fn text(&self) -> Result<Datum> {
         match self {
-            Source::Text(text) => Ok(match json::parse(text)? {
+            JsonSource::Text(text) => Ok(match json::parse(text)? {
                 Json::Null => Datum::Null,
                 Json::String(text) => Datum::text(text),
                 _ => Datum::text(text),
             }),
-            Source::Tree(value) => Ok(as_text(value)),
+            JsonSource::Tree(value) => Ok(as_text(value)),
         }
     }
 
     fn is_string(&self) -> Result<bool> {
         Ok(match self {
-            Source::Text(text) => matches!(json::parse(text)?, Json::String(_)),
-            Source::Tree(value) => matches!(value, Json::String(_)),
+            JsonSource::Text(text) => matches!(json::parse(text)?, Json::String(_)),
+            JsonSource::Tree(value) => matches!(value, Json::String(_)),
         })
     }
 
     fn is_null(&self) -> bool {
         match self {
-            Source::Text(text) => *text == "null",
-            Source::Tree(value) => matches!(value, Json::Null),
+            JsonSource::Text(text) => *text == "null",
+            JsonSource::Tree(value) => matches!(value, Json::Null),
         }
     }
 }
 
 fn elements(args: &[Datum], name: &str, as_text: bool) -> Result<Rows> {
     let binary = matches!(args[0], Datum::Bytes(_));
-    let items = match (Source::of(&args[0])?.shape()?, binary) {
+    let items = match (JsonSource::of(&args[0])?.shape()?, binary) {
         (Shape::Array(items), _) => items,
         (Shape::Scalar, true) => return Err(invalid("cannot extract elements from a scalar")),
         (Shape::Object(_), true) => return Err(invalid("cannot extract elements from an object")),
@@ -100,7 +100,7 @@ fn elements(args: &[Datum], name: &str, as_text: bool) -> Result<Rows> {
 
 fn each(args: &[Datum], name: &str, as_text: bool) -> Result<Rows> {
     let binary = matches!(args[0], Datum::Bytes(_));
-    let members = match (Source::of(&args[0])?.shape()?, binary) {
+    let members = match (JsonSource::of(&args[0])?.shape()?, binary) {
         (Shape::Object(members), _) => members,
         (_, true) => return Err(invalid(format!("cannot call {name} on a non-object"))),
         (Shape::Array(_), false) => return Err(invalid("cannot deconstruct an array as an object")),
@@ -111,7 +111,7 @@ fn each(args: &[Datum], name: &str, as_text: bool) -> Result<Rows> {
         (_, true) => Oid::JSONB,
         _ => Oid::JSON,
     };
-    let row = |(key, value): &(String, Source<'_>)| {
+    let row = |(key, value): &(String, JsonSource<'_>)| {
         let value = if as_text { value.text()? } else { value.datum()? };
         Ok(Datum::record(vec![(Oid::TEXT, Datum::text(key)), (ty, value)]))
     };
@@ -119,7 +119,7 @@ fn each(args: &[Datum], name: &str, as_text: bool) -> Result<Rows> {
 }
 
 fn object_keys(args: &[Datum], name: &str) -> Result<Rows> {
-    match Source::of(&args[0])?.shape()? {
+    match JsonSource::of(&args[0])?.shape()? {
         Shape::Object(members) => Ok(rows(members.iter().map(|(key, _)| Datum::text(key)).collect())),
         Shape::Array(_) => Err(invalid(format!("cannot call {name} on an array"))),
         Shape::Scalar => Err(invalid(format!("cannot call {name} on a scalar"))),
@@ -127,13 +127,13 @@ fn object_keys(args: &[Datum], name: &str) -> Result<Rows> {
 }
 
 /// A JSON value as one of a SQL type: json types keep it, arrays take its elements, others read its text.
-fn value_of(cx: &KernelContext<'_>, ty: TypeRef, value: Source<'_>) -> Result<Datum> {
+fn value_of(cx: &KernelContext<'_>, ty: TypeRef, value: JsonSource<'_>) -> Result<Datum> {
     let read = match (ty.oid, &value) {
         (_, value) if value.is_null() => return cx.io().null(ty),
-        (Oid::JSON, Source::Text(text)) => Datum::text(text),
-        (Oid::JSON, Source::Tree(tree)) => Datum::text(printed(tree)),
-        (Oid::JSONB, Source::Tree(tree)) => stored(tree)?,
-        (Oid::JSONB, Source::Text(text)) => stored(&jsonb::canonical(json::parse(text)?)?)?,
+        (Oid::JSON, JsonSource::Text(text)) => Datum::text(text),
+        (Oid::JSON, JsonSource::Tree(tree)) => Datum::text(printed(tree)),
+        (Oid::JSONB, JsonSource::Tree(tree)) => stored(tree)?,
+        (Oid::JSONB, JsonSource::Text(text)) => stored(&jsonb::canonical(json::parse(text)?)?)?,
         _ => {
             if let (Some(element), Shape::Array(items)) = (cx.io().array_element(ty.oid), shape_of(&value)?) {
                 return array_of(cx, TypeRef::of(element).with_typmod(ty.typmod), items);
@@ -162,15 +162,15 @@ fn value_of(cx: &KernelContext<'_>, ty: TypeRef, value: Source<'_>) -> Result<Da
     apply_typmod(ty, read, Coercion::Assignment)
 }
 
-fn shape_of<'v>(value: &Source<'v>) -> Result<Shape<'v>> {
+fn shape_of<'v>(value: &JsonSource<'v>) -> Result<Shape<'v>> {
     match value {
-        Source::Text(text) => Source::Text(text).shape(),
-        Source::Tree(tree) => Source::Tree(tree.clone()).shape(),
+        JsonSource::Text(text) => JsonSource::Text(text).shape(),
+        JsonSource::Tree(tree) => JsonSource::Tree(tree.clone()).shape(),
     }
 }
 
 /// JSON arrays inside each other become dimensions: all of a level must have one length.
-fn array_of(cx: &KernelContext<'_>, element: TypeRef, items: Vec<Source<'_>>) -> Result<Datum> {
+fn array_of(cx: &KernelContext<'_>, element: TypeRef, items: Vec<JsonSource<'_>>) -> Result<Datum> {
     let (mut dims, mut values) = (smallvec::SmallVec::<[ArrayDim; 1]>::new(), Vec::new());
     flatten(cx, element, items, 0, &mut dims, &mut values)?;
     if values.is_empty() {
@@ -186,7 +186,7 @@ fn array_of(cx: &KernelContext<'_>, element: TypeRef, items: Vec<Source<'_>>) ->
 fn flatten(
     cx: &KernelContext<'_>,
     element: TypeRef,
-    items: Vec<Source<'_>>,
+    items: Vec<JsonSource<'_>>,
     depth: usize,
     dims: &mut smallvec::SmallVec<[ArrayDim; 1]>,
     values: &mut Vec<Datum>,
@@ -220,10 +220,10 @@ fn flatten(
 fn record(
     cx: &KernelContext<'_>,
     columns: &[Column],
-    members: Vec<(String, Source<'_>)>,
+    members: Vec<(String, JsonSource<'_>)>,
     base: Option<&Record>,
 ) -> Result<Datum> {
-    let mut members: Vec<(String, Option<Source<'_>>)> =
+    let mut members: Vec<(String, Option<JsonSource<'_>>)> =
         members.into_iter().map(|(k, v)| (k, Some(v))).collect();
     filled(cx, columns, base, |name, ty| {
         // The last of equal keys counts.
@@ -319,7 +319,7 @@ fn populate(cx: &KernelContext<'_>, args: &[Datum], name: &str) -> Result<Datum>
     if args[1].is_null() {
         return Ok(args[0].clone());
     }
-    match Source::of(&args[1])?.shape()? {
+    match JsonSource::of(&args[1])?.shape()? {
         Shape::Object(members) => record(cx, &columns, members, base_of(&args[0])),
         other => Err(no_object(&other, "populate_composite")),
     }
@@ -337,7 +337,7 @@ fn to_record(cx: &KernelContext<'_>, args: &[Datum], name: &str) -> Result<Rows>
     if cx.columns.is_empty() {
         return Err(no_row_type(name));
     }
-    match Source::of(&args[0])?.shape()? {
+    match JsonSource::of(&args[0])?.shape()? {
         Shape::Object(members) => Ok(rows(vec![record(cx, &named(cx), members, None)?])),
         other => Err(no_object(&other, name)),
     }
@@ -355,13 +355,13 @@ fn objects(
     base: Option<&Record>,
     name: &str,
 ) -> Result<Rows> {
-    let items = match Source::of(value)?.shape()? {
+    let items = match JsonSource::of(value)?.shape()? {
         Shape::Array(items) => items,
         _ if name.starts_with("jsonb") => return Err(invalid(format!("cannot call {name} on a non-array"))),
         Shape::Object(_) => return Err(invalid(format!("cannot call {name} on an object"))),
         Shape::Scalar => return Err(invalid(format!("cannot call {name} on a scalar"))),
     };
-    let row = |item: Source<'_>| match item.shape()? {
+    let row = |item: JsonSource<'_>| match item.shape()? {
         Shape::Object(members) => record(cx, columns, members, base),
         _ => Err(invalid(format!("argument of {name} must be an array of objects"))),
     };

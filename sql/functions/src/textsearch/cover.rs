@@ -9,7 +9,7 @@ use sql_types::types::textsearch::query::of;
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 
 /// One place of a document where a word of the query appears.
-type Place<'v> = (Position, &'v str);
+type Occurrence<'v> = (Position, &'v str);
 
 /// Places of a document from one to another, both counted.
 struct Cover {
@@ -71,10 +71,10 @@ pub(super) fn rank(
 }
 
 /// Where words of the query appear, in the document's order.
-fn places<'v>(vector: &'v Vector, query: &Query) -> Vec<Place<'v>> {
+fn places<'v>(vector: &'v Vector, query: &Query) -> Vec<Occurrence<'v>> {
     let mut words = Vec::new();
     query_words(query, &mut words);
-    let mut places: Vec<Place<'v>> = Vec::new();
+    let mut places: Vec<Occurrence<'v>> = Vec::new();
     for lexeme in &vector.0 {
         let alone = Vector(vec![lexeme.clone()]);
         let wanted = words.iter().flat_map(|word| found(&alone, word)).flatten();
@@ -97,10 +97,10 @@ fn query_words<'q>(query: &'q Query, out: &mut Vec<&'q Query>) {
 }
 
 /// The first cover that begins at `from` or later.
-fn next_cover(places: &[Place<'_>], from: usize, query: &Query) -> Option<Cover> {
-    let satisfied = |places: &[Place<'_>]| {
+fn next_cover(places: &[Occurrence<'_>], from: usize, query: &Query) -> Option<Cover> {
+    let satisfied = |places: &[Occurrence<'_>]| {
         let lexeme =
-            |(position, word): &Place<'_>| Lexeme { word: (*word).to_owned(), positions: vec![*position] };
+            |(position, word): &Occurrence<'_>| Lexeme { word: (*word).to_owned(), positions: vec![*position] };
         matches(&Vector::new(places.iter().map(lexeme).collect()), query)
     };
     for from in from..places.len() {

@@ -43,7 +43,7 @@ impl Class {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum TokenKind {
     Markup,
     /// Entities and protocols.
     Ignored,
@@ -56,25 +56,25 @@ enum Kind {
 }
 
 /// What may begin at a place, the more special first. A letter is an ASCII one or anything beyond ASCII.
-const PATTERNS: [(Kind, &str); 12] = [
-    (Kind::Markup, r"</?[A-Za-z!?][^<>]*>"),
-    (Kind::Ignored, r"&(?:[A-Za-z]+|#[0-9]+|#[xX][0-9A-Fa-f]+);"),
-    (Kind::Ignored, r"[A-Za-z][A-Za-z0-9]*://"),
-    (Kind::Plain, r"[A-Za-z0-9_][A-Za-z0-9_.+-]*@(?:[A-Za-z0-9-]+\.)+[A-Za-z0-9-]+"),
-    (Kind::Url, r#"(?:[A-Za-z0-9_][A-Za-z0-9_-]*\.)+[A-Za-z]{2,}(?::[0-9]+)?/[^\s"<>\\^`{|}]*"#),
-    (Kind::Plain, r"(?:[A-Za-z0-9_][A-Za-z0-9_-]*\.)+[A-Za-z]{2,}(?::[0-9]+)?"),
-    (Kind::Number, r"[0-9]+(?:\.[0-9]+){2,}"),
-    (Kind::Number, r"[+-]?[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?"),
-    (Kind::Plain, r"(?:/[A-Za-z0-9_~-]+(?:\.[A-Za-z0-9_~-]+)*)+|[A-Za-z0-9_~-]+(?:[./][A-Za-z0-9_~-]+)+"),
-    (Kind::Hyphenated, r"L(?:L|[0-9])*(?:-L(?:L|[0-9])*)+"),
-    (Kind::Word, r"L+"),
-    (Kind::Plain, r"(?:L|[0-9])+"),
+const PATTERNS: [(TokenKind, &str); 12] = [
+    (TokenKind::Markup, r"</?[A-Za-z!?][^<>]*>"),
+    (TokenKind::Ignored, r"&(?:[A-Za-z]+|#[0-9]+|#[xX][0-9A-Fa-f]+);"),
+    (TokenKind::Ignored, r"[A-Za-z][A-Za-z0-9]*://"),
+    (TokenKind::Plain, r"[A-Za-z0-9_][A-Za-z0-9_.+-]*@(?:[A-Za-z0-9-]+\.)+[A-Za-z0-9-]+"),
+    (TokenKind::Url, r#"(?:[A-Za-z0-9_][A-Za-z0-9_-]*\.)+[A-Za-z]{2,}(?::[0-9]+)?/[^\s"<>\\^`{|}]*"#),
+    (TokenKind::Plain, r"(?:[A-Za-z0-9_][A-Za-z0-9_-]*\.)+[A-Za-z]{2,}(?::[0-9]+)?"),
+    (TokenKind::Number, r"[0-9]+(?:\.[0-9]+){2,}"),
+    (TokenKind::Number, r"[+-]?[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?"),
+    (TokenKind::Plain, r"(?:/[A-Za-z0-9_~-]+(?:\.[A-Za-z0-9_~-]+)*)+|[A-Za-z0-9_~-]+(?:[./][A-Za-z0-9_~-]+)+"),
+    (TokenKind::Hyphenated, r"L(?:L|[0-9])*(?:-L(?:L|[0-9])*)+"),
+    (TokenKind::Word, r"L+"),
+    (TokenKind::Plain, r"(?:L|[0-9])+"),
 ];
 
-fn patterns() -> &'static [(Kind, Regex)] {
-    static COMPILED: OnceLock<Vec<(Kind, Regex)>> = OnceLock::new();
+fn patterns() -> &'static [(TokenKind, Regex)] {
+    static COMPILED: OnceLock<Vec<(TokenKind, Regex)>> = OnceLock::new();
     COMPILED.get_or_init(|| {
-        let compile = |(kind, pattern): &(Kind, &str)| {
+        let compile = |(kind, pattern): &(TokenKind, &str)| {
             let letters = pattern.replace('L', "[A-Za-z[^\\x00-\\x7F]]");
             let regex = Regex::new(&format!("^(?:{letters})"));
             (*kind, regex.expect("the patterns are our own and tested"))
@@ -103,10 +103,10 @@ pub(super) fn pieces(text: &str) -> Vec<Token<'_>> {
     while let Some(c) = text[at..].chars().next() {
         let rest = &text[at..];
         // What a word goes on behind is no address, and no number unless it has more than digits.
-        let whole = |(kind, regex): &(Kind, Regex)| {
+        let whole = |(kind, regex): &(TokenKind, Regex)| {
             let end = regex.find(rest)?.end();
-            let passed = matches!(kind, Kind::Markup | Kind::Ignored)
-                || *kind == Kind::Number && !rest[..end].bytes().all(|byte| byte.is_ascii_digit());
+            let passed = matches!(kind, TokenKind::Markup | TokenKind::Ignored)
+                || *kind == TokenKind::Number && !rest[..end].bytes().all(|byte| byte.is_ascii_digit());
             (end > 0 && (passed || !rest[end..].starts_with(is_part))).then_some((*kind, end))
         };
         let begins = is_part(c) || "<&/+-_".contains(c);
@@ -122,19 +122,19 @@ pub(super) fn pieces(text: &str) -> Vec<Token<'_>> {
         at += end;
         start = at;
         match kind {
-            Kind::Markup => push(token, Class::Markup),
-            Kind::Ignored => push(token, Class::Ignored),
-            Kind::Word => push(token, Class::Word),
-            Kind::Number => push(token, Class::Number),
-            Kind::Plain => push(token, Class::Plain),
-            Kind::Url => {
+            TokenKind::Markup => push(token, Class::Markup),
+            TokenKind::Ignored => push(token, Class::Ignored),
+            TokenKind::Word => push(token, Class::Word),
+            TokenKind::Number => push(token, Class::Number),
+            TokenKind::Plain => push(token, Class::Plain),
+            TokenKind::Url => {
                 let path = token.find('/').unwrap_or(token.len());
                 push(token, Class::Whole { word: false });
                 for part in [&token[..path], &token[path..]] {
                     push(part, if part.len() > 1 { Class::Plain } else { Class::Space });
                 }
             }
-            Kind::Hyphenated => {
+            TokenKind::Hyphenated => {
                 let is_word = |text: &str| !text.contains(|c: char| c.is_ascii_digit());
                 push(token, Class::Whole { word: is_word(token) });
                 for (n, part) in token.split('-').enumerate() {

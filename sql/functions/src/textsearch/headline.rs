@@ -19,7 +19,7 @@ use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 use sql_types::{Oid, Result};
 
 /// A token of the text. A token that matches several query words appears several times, all but the first as `repeated`.
-struct Piece<'t> {
+struct HeadlineToken<'t> {
     text: &'t str,
     class: Class,
     /// What it was searched for as, when the query has it.
@@ -28,7 +28,7 @@ struct Piece<'t> {
     shown: bool,
 }
 
-impl Piece<'_> {
+impl HeadlineToken<'_> {
     /// Blanks, markup, and what is shown by its parts.
     fn is_no_word(&self) -> bool {
         matches!(self.class, Class::Space | Class::Markup | Class::Whole { .. })
@@ -46,7 +46,7 @@ impl Piece<'_> {
 }
 
 struct Headline<'t> {
-    pieces: Vec<Piece<'t>>,
+    pieces: Vec<HeadlineToken<'t>>,
     query: Option<Query>,
     options: Options,
 }
@@ -82,11 +82,11 @@ fn uses(query: &Query, lexeme: &str) -> usize {
     }
 }
 
-fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<Piece<'t>> {
+fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<HeadlineToken<'t>> {
     let (mut cut, mut place) = (Vec::new(), 0_usize);
     for token in pieces(text) {
         let piece =
-            |found, repeated| Piece { text: token.text, class: token.class, found, repeated, shown: false };
+            |found, repeated| HeadlineToken { text: token.text, class: token.class, found, repeated, shown: false };
         if matches!(token.class, Class::Space | Class::Markup | Class::Ignored) {
             cut.push(piece(None, false));
             continue;

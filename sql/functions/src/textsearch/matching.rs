@@ -4,7 +4,7 @@ use sql_types::types::textsearch::{Position, Query, Vector};
 
 /// The places where part of a phrase ends, or all but those; `width` is how far it reaches back from there.
 #[derive(Clone, Default)]
-struct Places {
+struct Positions {
     all_but: bool,
     at: Vec<i32>,
     width: i32,
@@ -42,18 +42,18 @@ pub(super) fn found<'v>(vector: &'v Vector, query: &Query) -> impl Iterator<Item
     })
 }
 
-fn places(vector: &Vector, query: &Query) -> Places {
+fn places(vector: &Vector, query: &Query) -> Positions {
     match query {
         Query::Word { .. } => {
             let mut at: Vec<i32> =
                 found(vector, query).flatten().map(|position| position.at.into()).collect();
             at.sort_unstable();
             at.dedup();
-            Places { all_but: false, at, width: 0 }
+            Positions { all_but: false, at, width: 0 }
         }
         Query::Not(inner) => {
             let inner = places(vector, inner);
-            Places { all_but: !inner.all_but, ..inner }
+            Positions { all_but: !inner.all_but, ..inner }
         }
         Query::And(a, b) => join(places(vector, a), places(vector, b), 0, |a, b| a && b),
         Query::Or(a, b) => join(places(vector, a), places(vector, b), 0, |a, b| a || b),
@@ -62,13 +62,13 @@ fn places(vector: &Vector, query: &Query) -> Places {
             let (reach, width) = (i32::from(*distance) + right.width, right.width);
             let left = places(vector, a);
             let total = i32::from(*distance) + width + left.width;
-            Places { width: total, ..join(left, right, reach, |a, b| a && b) }
+            Positions { width: total, ..join(left, right, reach, |a, b| a && b) }
         }
     }
 }
 
 /// Both sides' places, the left ones moved by `reach`, joined by a rule over membership.
-fn join(a: Places, b: Places, reach: i32, rule: fn(bool, bool) -> bool) -> Places {
+fn join(a: Positions, b: Positions, reach: i32, rule: fn(bool, bool) -> bool) -> Positions {
     let moved: Vec<i32> = a.at.iter().map(|at| at + reach).collect();
     let mut candidates = [&moved[..], &b.at[..]].concat();
     candidates.sort_unstable();
@@ -79,5 +79,5 @@ fn join(a: Places, b: Places, reach: i32, rule: fn(bool, bool) -> bool) -> Place
         rule(moved.binary_search(at).is_ok() != a.all_but, b.at.binary_search(at).is_ok() != b.all_but)
     };
     candidates.retain(|at| holds(at) != all_but);
-    Places { all_but, at: candidates, width: a.width.max(b.width) }
+    Positions { all_but, at: candidates, width: a.width.max(b.width) }
 }

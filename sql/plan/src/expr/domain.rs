@@ -2,7 +2,7 @@
 
 use super::call::stack_address;
 use super::{Compiled, EvalContext, compile};
-use crate::bind::{Kept, bind_stored_condition};
+use crate::bind::{PredicateKind, bind_stored_predicate};
 use crate::catalog::{CatalogSnapshot, domain_row, schema_name};
 use crate::ir::Expr;
 use crate::types::{Datum, TypeRef};
@@ -57,7 +57,7 @@ pub fn bind_domain_check(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -
 }
 
 pub(crate) fn domain_condition(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<Expr> {
-    bind_stored_condition(catalog, text, &domain_row(base), Kept::Check)
+    bind_stored_predicate(catalog, text, &domain_row(base), PredicateKind::Check)
 }
 
 /// Everything that a domain requires of a value, its base domains' constraints first.

@@ -3,7 +3,7 @@
 use crate::bind::ParamTypes;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::routine::shape_of;
-use crate::info::{Outlook, SessionInfo};
+use crate::info::{PlanCacheKey, SessionInfo};
 use crate::syntax::alone::{body_may_end, may_end, runs_alone};
 use crate::syntax::{self, Body, Piece, SessionStatement, SetScope, Statement};
 use crate::plan::{self, Plan, PlanContext, PlanKind};
@@ -27,7 +27,7 @@ pub type Plans = Mutex<HashMap<Piece, Vec<Arc<Planned>>>>;
 #[derive(Debug)]
 pub struct Planned {
     pub params: ParamTypes,
-    outlook: Outlook,
+    plan_cache_key: PlanCacheKey,
     pub plan: Arc<Plan>,
     /// The fields of its rows, if it gives any.
     pub shape: Option<Arc<RowShape>>,
@@ -113,10 +113,10 @@ pub(super) fn planned(
     catalog: &Arc<CatalogSnapshot>,
     info: &Arc<SessionInfo>,
 ) -> Result<Arc<Planned>> {
-    let outlook = Outlook::of(info, catalog);
+    let plan_cache_key = PlanCacheKey::of(info, catalog);
     let known = plans.lock().get(text).and_then(|plans| {
         let fits = |known: &&Arc<Planned>| {
-            known.params == params && known.plan.fits(catalog, info.role) && known.outlook == outlook
+            known.params == params && known.plan.fits(catalog, info.role) && known.plan_cache_key == plan_cache_key
         };
         plans.iter().find(fits).cloned()
     });
@@ -155,7 +155,7 @@ pub(super) fn planned(
     let shape =
         plan.columns.as_ref().map(|columns| shape_of(columns.iter().map(|c| (c.name.as_str(), c.ty))));
     let only_computes = plan.locks.tables.is_empty();
-    let planned = Arc::new(Planned { params, outlook, plan, shape, only_computes, keyed: OnceLock::new() });
+    let planned = Arc::new(Planned { params, plan_cache_key, plan, shape, only_computes, keyed: OnceLock::new() });
     plans.push(planned.clone());
     Ok(planned)
 }

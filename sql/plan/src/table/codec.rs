@@ -5,7 +5,7 @@ use super::current::UserTypes;
 use super::index::IndexCodec;
 use super::nested;
 use super::successor::Successor;
-use super::usage::TableUsage;
+use super::stats::TableUsage;
 use super::value::{any_from_key, from_key, from_row, key_round_trips, phys_kind, push_key, set_row};
 use crate::catalog::keys::key_kind_of;
 use crate::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of};
@@ -87,7 +87,7 @@ pub struct TableCodec {
     user_types: UserTypes,
     /// Those of the table, then what its writers keep of its shadow table.
     pub indexes: Vec<IndexCodec>,
-    pub(super) usage: OnceLock<TableUsage>,
+    pub(super) stats: OnceLock<TableUsage>,
     copy_form: OnceLock<CopyForm>,
 }
 
@@ -136,7 +136,7 @@ impl TableCodec {
             types,
             key,
             indexes,
-            usage: OnceLock::new(),
+            stats: OnceLock::new(),
             copy_form: OnceLock::new(),
         }))
     }

@@ -4,7 +4,7 @@ use super::TableCodec;
 use crate::catalog::{CatalogSnapshot, CheckConstraint, TableDescriptor, schema_name};
 use crate::info::SessionInfo;
 use crate::pgcatalog::index_columns;
-use crate::privilege::tell::may_know;
+use crate::privilege::disclosure::may_know;
 use crate::{Oid, SqlError, SqlState};
 
 /// 23502 for a column that has nulls already.

@@ -6,8 +6,8 @@ use crate::exec::access::ExecContext;
 use crate::exec::batch::columnar;
 use crate::info::SessionInfo;
 use crate::privilege::Object;
-use crate::privilege::member::has_rights_of;
-use crate::shared::usage::RelationKind;
+use crate::privilege::member::has_privileges_of;
+use crate::shared::stats::RelationKind;
 use crate::{Oid, Result, SqlError, SqlState, analyze};
 use rustc_hash::FxHashSet;
 
@@ -39,9 +39,9 @@ pub(crate) async fn vacuum(
         }
         is_own
     });
-    let usage = |table| info.relation_usage(table, RelationKind::Table).filter(|_| info.tracking.counts);
+    let stats = |table| info.relation_counters(table, RelationKind::Table).filter(|_| info.tracking.counts);
     if vacuum {
-        found.iter().filter_map(|table| usage(*table)).for_each(|usage| usage.vacuumed());
+        found.iter().filter_map(|table| stats(*table)).for_each(|stats| stats.vacuumed());
     }
     let wanted: FxHashSet<Oid> = found.iter().copied().collect();
     let is_wanted = |table: Oid| wanted.contains(&table);
@@ -54,11 +54,11 @@ pub(crate) async fn vacuum(
         let (view, cancel) = (cx.txn.open(cx.node).fresh_view(), cx.cancel.clone());
         for (table, rows) in analyze::analyze(cx.node, &catalog, table, &is_wanted, view, cancel).await? {
             complete_copy(&catalog, table, rows, cx).await?;
-            let Some(usage) = usage(table) else { continue };
+            let Some(stats) = stats(table) else { continue };
             // The transaction's own rows are added when it commits. A partitioned table has none that live in it.
-            let own = cx.txn.tally.growth(&usage);
+            let own = cx.txn.tally.growth(&stats);
             let stores_rows = catalog.table(table).is_some_and(|table| table.partitioned.is_none());
-            usage.analyzed(if stores_rows { rows - own } else { 0 });
+            stats.analyzed(if stores_rows { rows - own } else { 0 });
         }
     }
     Ok(())
@@ -109,7 +109,7 @@ fn is_catalog(name: &[String]) -> bool {
 fn owns(catalog: &CatalogSnapshot, info: &SessionInfo, table: Oid) -> bool {
     let owner = |oid: Oid| Object::of(catalog.get(oid)?).map(|object| object.owner);
     let owners = [owner(table), owner(info.database)];
-    owners.into_iter().flatten().any(|owner| has_rights_of(catalog, info.role, owner))
+    owners.into_iter().flatten().any(|owner| has_privileges_of(catalog, info.role, owner))
 }
 
 fn all_tables(catalog: &CatalogSnapshot) -> Vec<Oid> {

@@ -91,7 +91,7 @@ fn require_lock(catalog: &CatalogSnapshot, role: Oid, table: &Descriptor, mode: 
         _ => changes,
     };
     match Object::of(table) {
-        Some(object) if !object.rights(catalog, role).held.intersects(any) => {
+        Some(object) if !object.effective_privileges(catalog, role).held.intersects(any) => {
             Err(denied(object.kind, table.name()))
         }
         _ => Ok(()),

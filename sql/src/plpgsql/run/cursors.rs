@@ -6,7 +6,7 @@ use super::{Held, Run};
 use crate::exec::access::cursor::{Back, is_query, only_reads};
 use crate::exec::access::{Cursor, ExecContext, MayEnd};
 use crate::expr::routine::Rows;
-use crate::info::kept::KeptCursor;
+use crate::info::objects::CursorEntry;
 use crate::ir::OutputColumn;
 use crate::syntax::FetchDirection;
 use crate::syntax::plpgsql::program::{Direction, Slot, Source, Target};
@@ -63,9 +63,9 @@ impl Run {
         direction: FetchDirection,
         cx: &mut ExecContext<'_>,
     ) -> Result<(FirstRows, Arc<RowShape>)> {
-        let mut cursor = Cursor::take(&cx.info.kept, name)?;
+        let mut cursor = Cursor::take(&cx.info.objects, name)?;
         let (moved, shape) = (self.moved(&mut cursor, (direction, 1), cx).await, cursor.shape.clone());
-        cursor.bring_back(&cx.info.kept);
+        cursor.bring_back(&cx.info.objects);
         Ok((moved?, shape))
     }
 
@@ -106,9 +106,9 @@ impl Run {
     /// FOR over a cursor that has just been opened.
     pub(super) fn begin_through(&mut self, variable: Slot, cx: &ExecContext<'_>) -> Result<()> {
         let name = self.cursor_name(variable)?;
-        let cursor = Cursor::take(&cx.info.kept, &name)?;
+        let cursor = Cursor::take(&cx.info.objects, &name)?;
         let shape = cursor.shape.clone();
-        cursor.bring_back(&cx.info.kept);
+        cursor.bring_back(&cx.info.objects);
         self.hold(Held::Named(name));
         self.body.machine.begin_rows(Rows { shape, rows: vec![] }, true);
         Ok(())
@@ -181,16 +181,16 @@ impl Run {
     ) -> Result<()> {
         let given = self.given_name(variable)?;
         match &given {
-            Some(name) => cx.info.kept.check_unused(name)?,
+            Some(name) => cx.info.objects.check_unused(name)?,
             None => self.check_changeable(variable)?,
         }
         let ready = self.ready(source, cx).await?;
-        let name = given.unwrap_or_else(|| cx.info.kept.unnamed_cursor());
-        cx.info.kept.check_unused(&name)?;
+        let name = given.unwrap_or_else(|| cx.info.objects.unnamed_cursor());
+        cx.info.objects.check_unused(&name)?;
         let (shape, session) = (cursor_shape(&ready)?, self.body.session.clone());
         let opened = self.named((&name, shape), scroll, &ready, &mut cx.with_info(&session)).await;
         let cursor = opened.map_err(|error| self.failed(error, &ready))?;
-        let kept = KeptCursor {
+        let kept = CursorEntry {
             text: ready.text.clone(),
             hold: false,
             binary: false,
@@ -199,7 +199,7 @@ impl Run {
             state: Some(cursor),
         };
         let columns: Vec<OutputColumn> = ready.planned.plan.columns.clone().unwrap_or_default();
-        cx.info.kept.open(&name, kept, columns.into());
+        cx.info.objects.open(&name, kept, columns.into());
         self.body.machine.frame.values[variable] = Datum::text(name);
         self.body.follow(cx)
     }
@@ -216,7 +216,7 @@ impl Run {
             return Err(error.clone());
         }
         self.begin(ready, cx).await?;
-        let back = if is_query(plan) { Back::of(scroll, plan, Back::Kept) } else { Back::Kept };
+        let back = if is_query(plan) { Back::of(scroll, plan, Back::Buffered) } else { Back::Buffered };
         let keyed = ready.planned.keyed(&ready.text, cx.info)?;
         let mut cursor = Cursor::open(name, keyed, ready.params.clone(), back, cx);
         if !is_query(plan) {
@@ -300,7 +300,7 @@ impl Run {
         let session = self.body.session.clone();
         for (_, held) in &mut self.held {
             if let Held::Named(name) = held {
-                *held = Held::Rows(Cursor::of_state(cx.info.kept.close(name)?)?);
+                *held = Held::Rows(Cursor::of_state(cx.info.objects.close(name)?)?);
             }
             if let Held::Rows(cursor) = held {
                 cursor.read_to_end(&mut cx.with_info(&session)).await?;
@@ -311,7 +311,7 @@ impl Run {
 }
 
 pub(super) fn close(name: &str, cx: &ExecContext<'_>) -> Result<()> {
-    cx.info.kept.close(name)?;
+    cx.info.objects.close(name)?;
     cx.info.locks.identity.forget_cursor(name);
     Ok(())
 }

@@ -6,12 +6,12 @@ use crate::exec::access::cursor::is_query;
 use crate::exec::access::newest::{Again, follow_catalog, lock_and_learn, renew};
 use crate::exec::access::{ExecContext, Progress, RowSink, lock};
 use crate::expr::routine::{Machine, Rows, Value, within_piece};
-use crate::syntax::plpgsql::program::{Into, PieceId, Source, Target};
+use crate::syntax::plpgsql::program::{Into, FragmentId, Source, Target};
 use crate::syntax::{self, Piece};
 use crate::plan::{PlanKind, Planned};
 use crate::quote::quote_identifier;
 use crate::settings::Track;
-use crate::shared::usage::micros_between;
+use crate::shared::stats::micros_between;
 use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(super) struct Ready {
     pub(super) params: Vec<Datum>,
     pub(super) text: Piece,
     /// `None`: EXECUTE has brought it.
-    piece: Option<PieceId>,
+    piece: Option<FragmentId>,
     /// When it was planned, if `pg_stat_statements.track = all` counts it.
     began: Option<i64>,
 }
@@ -106,7 +106,7 @@ impl Run {
         Ok(learned)
     }
 
-    fn of_piece(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<Ready> {
+    fn of_piece(&mut self, piece: FragmentId, cx: &mut ExecContext<'_>) -> Result<Ready> {
         let bound = self.body.with(cx, |machine, env| Ok(machine.frame.bound(env, piece)?.into_owned()))?;
         let (body, bodies) = (&self.body, &cx.node.functions);
         let (sql, function) = (&body.routine.program.pieces[piece], body.routine.signature.function);
@@ -183,7 +183,7 @@ impl Run {
     }
 
     /// An error with the statement that it came from.
-    fn within(&self, error: SqlError, piece: Option<PieceId>, text: &str) -> SqlError {
+    fn within(&self, error: SqlError, piece: Option<FragmentId>, text: &str) -> SqlError {
         let program = &self.body.routine.program;
         match piece {
             _ if program.is_sql => error,
@@ -282,7 +282,7 @@ impl Run {
     }
 
     /// The value of an expression that takes a statement. ROW_COUNT does not report it.
-    pub(super) async fn value(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<()> {
+    pub(super) async fn value(&mut self, piece: FragmentId, cx: &mut ExecContext<'_>) -> Result<()> {
         let (mut ready, count) = (
             Ready { began: None, ..self.ready(Source::Query(piece), cx).await? },
             self.body.machine.row_count,
@@ -293,7 +293,7 @@ impl Run {
         self.body.machine.take_value(&self.body.routine.program.pieces[piece], rows)
     }
 
-    pub(super) async fn perform(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<()> {
+    pub(super) async fn perform(&mut self, piece: FragmentId, cx: &mut ExecContext<'_>) -> Result<()> {
         let mut ready = self.ready(Source::Query(piece), cx).await?;
         self.run(&mut ready, None, cx).await?;
         self.set_found();
@@ -344,7 +344,7 @@ impl Run {
     }
 
     /// The result of a body in SQL.
-    pub(super) async fn last_statement(&mut self, piece: PieceId, cx: &mut ExecContext<'_>) -> Result<Datum> {
+    pub(super) async fn last_statement(&mut self, piece: FragmentId, cx: &mut ExecContext<'_>) -> Result<Datum> {
         let mut ready = self.ready(Source::Query(piece), cx).await?;
         let first = self.run(&mut ready, Some(1), cx).await?;
         ready
@@ -355,7 +355,7 @@ impl Run {
     /// Runs a procedure; what it returns goes into the variables that were given for it.
     pub(super) async fn call(
         &mut self,
-        piece: PieceId,
+        piece: FragmentId,
         args: &[Option<Target>],
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {

@@ -13,7 +13,7 @@ use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::run;
 use crate::shared::backup_words::{duration_of, granted, kind, time_of};
-use crate::shared::backups::{BackupOrder, Backups, Schedule, Steer};
+use crate::shared::backups::{BackupRequest, Backups, Schedule, ScheduleAction};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
@@ -96,7 +96,7 @@ async fn take(
         Some(name) => Some(database_scope(&view, name).await?),
         None => None,
     };
-    let order = BackupOrder { place: to.into(), take_over: to.take_over, incremental, view, database, pid };
+    let order = BackupRequest { place: to.into(), take_over: to.take_over, incremental, view, database, pid };
     let taken = backups.take(order).await?;
     let number = |count: u64| Datum::Int8(i64::try_from(count).unwrap_or(i64::MAX));
     Ok(vec![
@@ -150,7 +150,7 @@ fn unit_warnings(create: &CreateSchedule) -> impl Iterator<Item = Notice> {
 /// `false`: there is none of that name.
 async fn drop_schedule(backups: &dyn Backups, name: &str) -> Result<bool> {
     match backups.schedules().into_iter().find(|row| row.schedule.name == name) {
-        Some(row) => backups.steer_schedule(row.schedule.id, Steer::Remove).await,
+        Some(row) => backups.control_schedule(row.schedule.id, ScheduleAction::Remove).await,
         None => Ok(false),
     }
 }

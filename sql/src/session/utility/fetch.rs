@@ -54,7 +54,7 @@ impl Session {
             Some((plan, tables)) => (plan, tables),
             None => (plan.clone(), vec![]),
         };
-        let back = Back::of(*scroll, &plan, if *hold { Back::Kept } else { Back::Never });
+        let back = Back::of(*scroll, &plan, if *hold { Back::Buffered } else { Back::Never });
         let shape =
             shape_of(prepared.columns.iter().flat_map(|all| all.iter()).map(|c| (c.name.as_str(), c.ty)));
         let info = self.info()?;
@@ -75,7 +75,7 @@ impl Session {
             spent: Default::default(),
         };
         self.portals.put(name, portal);
-        cursor.bring_back(&info.kept);
+        cursor.bring_back(&info.objects);
         done("DECLARE CURSOR")
     }
 
@@ -93,9 +93,9 @@ impl Session {
         move_only: bool,
     ) -> Result<Outcome> {
         self.portals.require_cursor(name)?;
-        let mut cursor = Cursor::take(&self.info.kept, name)?;
+        let mut cursor = Cursor::take(&self.info.objects, name)?;
         let result = self.fetch_from(name, &mut cursor, direction, move_only).await;
-        cursor.bring_back(&self.info.kept);
+        cursor.bring_back(&self.info.objects);
         result
     }
 
@@ -130,9 +130,9 @@ impl Session {
         sink: &'a mut dyn RowSink,
     ) -> BoxFuture<'a, Result<Step>> {
         Box::pin(async move {
-            let mut cursor = Cursor::take(&self.info.kept, &fetch.cursor)?;
+            let mut cursor = Cursor::take(&self.info.objects, &fetch.cursor)?;
             let result = self.fetch_rows(&mut cursor, fetch, max_rows, sink).await;
-            cursor.bring_back(&self.info.kept);
+            cursor.bring_back(&self.info.objects);
             result
         })
     }

@@ -2,7 +2,7 @@
 
 use super::{Outcome, done};
 use crate::syntax::{Isolation, SetScope, TransactionModes};
-use crate::privilege::tell::{may_examine, require_examine};
+use crate::privilege::disclosure::{may_examine, require_examine};
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::settings::{self, joined};

@@ -2,7 +2,7 @@
 
 use super::{Outcome, done};
 use crate::log::audit::{self, Audit, Entry};
-use crate::syntax::{AlterSystem, Right, Statement};
+use crate::syntax::{AlterSystem, RequiredPrivilege, Statement};
 use crate::session::lifecycle::Session;
 use crate::settings::{self, Defaults, joined};
 use crate::shared::system::Alteration;
@@ -33,11 +33,11 @@ impl Session {
     fn alteration(&mut self, alter: &AlterSystem) -> Result<Alteration> {
         self.txn.prevent_block(TAG)?;
         let AlterSystem::One { name, values } = alter else {
-            self.require(&Right::Superuser("perform ALTER SYSTEM RESET ALL".to_owned()))?;
+            self.require(&RequiredPrivilege::Superuser("perform ALTER SYSTEM RESET ALL".to_owned()))?;
             return Ok(Alteration::ResetAll);
         };
         let value = values.as_ref().map(|values| joined(name, values)).transpose()?;
-        self.require(&Right::Superuser(format!("set parameter \"{name}\"")))?;
+        self.require(&RequiredPrivilege::Superuser(format!("set parameter \"{name}\"")))?;
         let lower = name.to_lowercase();
         // What another build has stored can be removed, whatever this one thinks of it.
         if value.is_none() && self.node.system.stored().contains_key(&lower) {

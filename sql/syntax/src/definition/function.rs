@@ -174,7 +174,7 @@ pub(super) fn aggregate_arguments(c: &mut Cursor<'_>) -> Result<Vec<Argument>> {
     let is_empty = c.take_token(&Token::Mul) || c.peek() == Some(&Token::RParen) || c.word() == Some("order");
     let args = if is_empty { vec![] } else { c.list(argument)? };
     if c.word() == Some("order") {
-        return Err(SqlError::not_built("an ordered-set aggregate of the user"));
+        return Err(SqlError::not_built("a user-defined ordered-set aggregate"));
     }
     c.expect_token(&Token::RParen)?;
     Ok(args)

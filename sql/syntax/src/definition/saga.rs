@@ -118,7 +118,7 @@ fn stage(c: &mut Cursor<'_>) -> Result<Vec<SagaStep>> {
     if steps.iter().any(|step| step.is_pivot) {
         let message = "a step in PARALLEL cannot be the pivot of a saga";
         return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message)
-            .with_detail("Nobody could tell whether the steps beside it may still be undone."));
+            .with_detail("It would be undefined whether the parallel steps can still be compensated."));
     }
     Ok(steps)
 }

@@ -3,7 +3,7 @@
 use super::cursors::BoundCursor;
 use super::pieces::{self, near};
 use super::program::{
-    Address, Declared, Gives, Header, Instruction, Op, Part, PieceId, Place, Program, Reading, SELECT, Slot,
+    Address, Declared, ReturnKind, Header, Instruction, Op, Part, FragmentId, Place, Program, Reading, SELECT, Slot,
     Sql, SqlKind, Target, Variable, qualified,
 };
 use super::wrong;
@@ -15,7 +15,7 @@ use sqlparser::tokenizer::Token;
 pub(super) struct Compiler<'a> {
     pub(super) c: Cursor<'a>,
     pub(super) program: Program,
-    pub(super) gives: Gives,
+    pub(super) gives: ReturnKind,
     pub(super) reading: Reading,
     /// That of the next instruction.
     pub(super) place: Place,
@@ -89,13 +89,13 @@ impl<'a> Compiler<'a> {
         self.emit_with(None, op)
     }
 
-    pub(super) fn emit_with(&mut self, value: Option<PieceId>, op: Op) -> Address {
+    pub(super) fn emit_with(&mut self, value: Option<FragmentId>, op: Op) -> Address {
         self.program.code.push(Instruction { place: self.place, value, op });
         self.here() - 1
     }
 
     /// A jump inside of the open regions, which `land` gives its aim.
-    pub(super) fn jump(&mut self, when: Option<PieceId>) -> Address {
+    pub(super) fn jump(&mut self, when: Option<FragmentId>) -> Address {
         self.emit_with(when, Op::Leave { depth: self.depth, to: 0 })
     }
 
@@ -103,7 +103,7 @@ impl<'a> Compiler<'a> {
     pub(super) fn land(&mut self, jumps: impl IntoIterator<Item = Address>) {
         let here = self.here();
         for jump in jumps {
-            if let Op::Unless(to) | Op::Leave { to, .. } | Op::Turn { end: to, .. } | Op::Asserting(to) =
+            if let Op::Unless(to) | Op::Leave { to, .. } | Op::Iterate { end: to, .. } | Op::Asserting(to) =
                 &mut self.program.code[jump].op
             {
                 *to = here;
@@ -199,14 +199,14 @@ impl<'a> Compiler<'a> {
         Ok(targets)
     }
 
-    pub(super) fn statement(&mut self, text: &str) -> Result<PieceId> {
+    pub(super) fn statement(&mut self, text: &str) -> Result<FragmentId> {
         if text.is_empty() {
             return Err(near(&self.c, "missing SQL statement"));
         }
         self.piece(text, SqlKind::Statement)
     }
 
-    pub(super) fn expression(&mut self, text: &str, kind: SqlKind) -> Result<PieceId> {
+    pub(super) fn expression(&mut self, text: &str, kind: SqlKind) -> Result<FragmentId> {
         if text.trim().is_empty() {
             return Err(near(&self.c, "missing expression"));
         }
@@ -214,7 +214,7 @@ impl<'a> Compiler<'a> {
     }
 
     /// Reads an expression up to one of the words or the semicolon.
-    pub(super) fn value(&mut self, ends: &[&str]) -> Result<PieceId> {
+    pub(super) fn value(&mut self, ends: &[&str]) -> Result<FragmentId> {
         let text = pieces::whole(&mut self.c, ends)?;
         self.expression(text, SqlKind::Expression)
     }
@@ -232,7 +232,7 @@ impl<'a> Compiler<'a> {
         self.push(text)
     }
 
-    fn piece(&mut self, text: &str, kind: SqlKind) -> Result<PieceId> {
+    fn piece(&mut self, text: &str, kind: SqlKind) -> Result<FragmentId> {
         let tokens = tokens(text)?;
         let token = |at: usize| tokens.get(at).map(|t| &t.token);
         let name = |at: usize| match token(at) {

@@ -2,7 +2,7 @@
 
 use super::compiler::Compiler;
 use super::pieces::{find, outside, token, whole, word};
-use super::program::{Command, Declared, Failure, Gives, Op, Reading, SqlKind, Target};
+use super::program::{Command, Declared, Failure, ReturnKind, Op, Reading, SqlKind, Target};
 use super::wrong;
 use crate::lexer::offset_of;
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -83,7 +83,7 @@ impl Compiler<'_> {
         let turn = targets.map(|targets| {
             self.depth += 1;
             head = self.here();
-            self.emit(Op::Turn { targets, end: 0 })
+            self.emit(Op::Iterate { targets, end: 0 })
         });
         self.scope().turn_depth = Some(self.depth);
         self.c.expect(&["loop"])?;
@@ -91,7 +91,7 @@ impl Compiler<'_> {
         self.c.expect(&["end", "loop"])?;
         let continues = std::mem::take(&mut self.scope().continues);
         self.land(continues);
-        self.emit(Op::Again(head));
+        self.emit(Op::Repeat(head));
         self.land(turn);
         self.end_scope()
     }
@@ -207,7 +207,7 @@ impl Compiler<'_> {
     /// RETURN in its forms, which began at `begin`.
     pub(super) fn give_back(&mut self, begin: usize) -> Result<()> {
         let mismatch = |message: &str, at| SqlError::new(SqlState::DATATYPE_MISMATCH, message).at(at);
-        let (kind, is_set) = (self.c.word(), matches!(self.gives, Gives::Set | Gives::SetOfOuts));
+        let (kind, is_set) = (self.c.word(), matches!(self.gives, ReturnKind::Set | ReturnKind::SetOfOuts));
         let kind = match kind.filter(|kind| is_set || self.find(None, kind).is_none()) {
             Some("next") => "RETURN NEXT",
             Some("query") => "RETURN QUERY",
@@ -222,23 +222,23 @@ impl Compiler<'_> {
         }
         if kind == "RETURN QUERY" {
             let source = self.source(&[])?;
-            self.emit(Op::Command(Command::Answers(source)));
+            self.emit(Op::Command(Command::ReturnRows(source)));
             return Ok(());
         }
         let (at, is_next) = (self.c.offset(), kind == "RETURN NEXT");
         let rejected = |place: &str| mismatch(&format!("{kind} cannot have a parameter in {place}"), at);
         let value = match (self.gives, is_next) {
-            (Gives::Value | Gives::Trigger, _) | (Gives::Set, true) => Some(self.value(&[])?),
+            (ReturnKind::Value | ReturnKind::Trigger, _) | (ReturnKind::Set, true) => Some(self.value(&[])?),
             _ if self.c.peek() == Some(&Token::SemiColon) => None,
-            (Gives::Outs | Gives::Void, false) if self.reading == Reading::ToRun => {
+            (ReturnKind::Outs | ReturnKind::Void, false) if self.reading == Reading::ToRun => {
                 self.value(&[]).map(|_| None)?
             }
-            (Gives::Set | Gives::SetOfOuts, false) => {
+            (ReturnKind::Set | ReturnKind::SetOfOuts, false) => {
                 return Err(rejected("function returning set").with_hint("Use RETURN NEXT or RETURN QUERY."));
             }
-            (Gives::Outs | Gives::SetOfOuts, _) => return Err(rejected("function with OUT parameters")),
-            (Gives::Void, _) => return Err(rejected("function returning void")),
-            (Gives::Procedure, _) => return Err(wrong("RETURN cannot have a parameter in a procedure", at)),
+            (ReturnKind::Outs | ReturnKind::SetOfOuts, _) => return Err(rejected("function with OUT parameters")),
+            (ReturnKind::Void, _) => return Err(rejected("function returning void")),
+            (ReturnKind::Procedure, _) => return Err(wrong("RETURN cannot have a parameter in a procedure", at)),
         };
         self.emit_with(value, if is_next { Op::Next } else { Op::Return });
         Ok(())

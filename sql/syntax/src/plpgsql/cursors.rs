@@ -2,7 +2,7 @@
 
 use super::compiler::Compiler;
 use super::pieces::{between, closing, listed, token, whole, word};
-use super::program::{Command, Declared, Direction, Op, PieceId, Slot, Source, SqlKind};
+use super::program::{Command, Declared, Direction, Op, FragmentId, Slot, Source, SqlKind};
 use super::wrong;
 use crate::FetchDirection;
 use sql_types::{Result, SqlError, SqlState};
@@ -13,7 +13,7 @@ use sqlparser::tokenizer::Token;
 pub(super) struct BoundCursor {
     slot: Slot,
     args: Vec<Slot>,
-    query: PieceId,
+    query: FragmentId,
     scroll: Option<bool>,
 }
 
@@ -106,7 +106,7 @@ impl Compiler<'_> {
     }
 
     /// `( [name :=] value, … )`: a value for each argument of the cursor.
-    fn cursor_values(&mut self, bound: &BoundCursor) -> Result<Vec<Option<PieceId>>> {
+    fn cursor_values(&mut self, bound: &BoundCursor) -> Result<Vec<Option<FragmentId>>> {
         let (name, at) = (self.program.variables[bound.slot].name.clone(), self.c.offset());
         match (self.c.take_token(&Token::LParen), bound.args.len()) {
             (false, 0) => return Ok(vec![]),

@@ -17,7 +17,7 @@ pub type Piece = Arc<str>;
 pub type Slot = usize;
 
 /// A place in `Program::pieces`.
-pub type PieceId = usize;
+pub type FragmentId = usize;
 
 /// A place in `Program::code`.
 pub type Address = usize;
@@ -31,7 +31,7 @@ pub struct Header<'a> {
     pub given: Vec<&'a str>,
     /// How many of them `$n` finds.
     pub numbered: usize,
-    pub gives: Gives,
+    pub gives: ReturnKind,
     pub reading: Reading,
 }
 
@@ -47,7 +47,7 @@ pub enum Reading {
 
 /// What RETURN has to bring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Gives {
+pub enum ReturnKind {
     Value,
     Trigger,
     Set,
@@ -134,7 +134,7 @@ pub fn qualified(label: &str, variable: &str) -> String {
 pub struct Instruction {
     pub place: Place,
     /// The expression whose value `op` works on.
-    pub value: Option<PieceId>,
+    pub value: Option<FragmentId>,
     pub op: Op,
 }
 
@@ -167,7 +167,7 @@ pub enum Op {
         to: Address,
     },
     /// Back to the head of a loop.
-    Again(Address),
+    Repeat(Address),
     /// A region that counts. Operands: from, to, and perhaps by.
     Count {
         reverse: bool,
@@ -178,7 +178,7 @@ pub enum Op {
         first: Target,
     },
     /// The next iteration of the innermost region, if it has one.
-    Turn {
+    Iterate {
         targets: Vec<Target>,
         end: Address,
     },
@@ -216,14 +216,14 @@ pub enum Command {
         into: Option<Into>,
     },
     /// PERFORM, and the statements of a body in SQL: their rows are discarded.
-    Perform(PieceId),
+    Perform(FragmentId),
     /// The last statement of a body in SQL: its first row is the result.
-    Answer(PieceId),
+    ReturnRow(FragmentId),
     /// RETURN QUERY: all its rows are returned.
-    Answers(Source),
+    ReturnRows(Source),
     /// CALL, with the variable that each of its values is, where it is one.
     Call {
-        piece: PieceId,
+        piece: FragmentId,
         args: Vec<Option<Target>>,
     },
     /// A region over the rows of a statement.
@@ -254,7 +254,7 @@ pub enum Command {
 /// Where rows come from.
 #[derive(Clone, Copy, Debug)]
 pub enum Source {
-    Query(PieceId),
+    Query(FragmentId),
     /// Operands: the text, and the values of its `$n`.
     Execute,
 }

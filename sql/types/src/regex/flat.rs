@@ -4,13 +4,13 @@
 //! That holds while no group has two parts of open length: a group as a whole is preferred before its first part.
 
 use super::Span;
-use super::tree::{Node, Place, Set, Taste};
+use super::tree::{Node, Assertion, Set, Greediness};
 
 /// Bounds the depth of recursion.
 const MAX_STEPS: usize = 64;
 /// Steps and characters that may be looked at for each byte of the text, before a pattern is left to `matcher`, which
 /// tries nothing twice.
-const EFFORT: usize = 16;
+const STEP_BUDGET: usize = 16;
 
 #[derive(Debug)]
 pub(super) struct Flat(Vec<Step>);
@@ -20,7 +20,7 @@ enum Step {
     Word(String),
     Optional(String),
     Run { of: Box<Class>, min: usize, max: usize },
-    Place(Place),
+    Assertion(Assertion),
     Open(usize),
     Close(usize),
 }
@@ -57,13 +57,13 @@ impl Flat {
         }
         let (step, open) = match node {
             Node::Set(set) => (run(set, 1, Some(1)), 0),
-            Node::Place(place) => (Step::Place(*place), 0),
+            Node::Assertion(place) => (Step::Assertion(*place), 0),
             Node::Sequence(parts) => return parts.iter().map(|part| self.push(part)).sum(),
             Node::Group(number, inner) => {
                 self.0.push(Step::Open(*number));
                 (Step::Close(*number), self.push(inner)?)
             }
-            Node::Repeat { node, min, max, taste: Taste::Greedy | Taste::Fixed } => {
+            Node::Repeat { node, min, max, greediness: Greediness::Greedy | Greediness::Fixed } => {
                 match (&**node, min, max) {
                     (Node::Set(set), ..) => (run(set, *min, *max), usize::from(Some(*min) != *max)),
                     (other, 0, Some(1)) => (Step::Optional(word(other)?), 1),
@@ -78,17 +78,17 @@ impl Flat {
 
     /// Whether a match can begin at the start of a text only.
     pub(super) fn is_anchored(&self) -> bool {
-        matches!(self.0.first(), Some(Step::Place(Place::TextStart)))
+        matches!(self.0.first(), Some(Step::Assertion(Assertion::TextStart)))
     }
 
     /// Whether a match begins at `start`; then `groups` has the longest. `None`: that takes too many tries.
     pub(super) fn run(&self, text: &str, start: usize, groups: &mut [Option<Span>]) -> Option<bool> {
-        let effort = EFFORT * (text.len() - start + self.0.len());
-        let mut walk = Walk { text, groups, goal: text.len(), furthest: None, effort };
+        let budget = STEP_BUDGET * (text.len() - start + self.0.len());
+        let mut walk = Walk { text, groups, goal: text.len(), furthest: None, budget };
         // No match is longer than one to the end of the text. Without one, all were seen.
         if !walk.reaches(&self.0, start)? {
             let Some(furthest) = walk.furthest else { return Some(false) };
-            (walk.goal, walk.effort) = (furthest, effort);
+            (walk.goal, walk.budget) = (furthest, budget);
             walk.reaches(&self.0, start)?;
         }
         walk.groups[0] = Some((start, walk.goal));
@@ -142,13 +142,13 @@ struct Walk<'a> {
     /// Where the match has to end, and the furthest other place at which one did.
     goal: usize,
     furthest: Option<usize>,
-    effort: usize,
+    budget: usize,
 }
 
 impl Walk<'_> {
     /// Whether the steps lead from `at` to the goal; the groups of the first way that does are noted.
     fn reaches(&mut self, steps: &[Step], at: usize) -> Option<bool> {
-        self.effort = self.effort.checked_sub(1)?;
+        self.budget = self.budget.checked_sub(1)?;
         let Some((step, rest)) = steps.split_first() else {
             self.furthest = self.furthest.max(Some(at));
             return Some(at == self.goal);
@@ -161,7 +161,7 @@ impl Walk<'_> {
                 (follows(word) && self.reaches(rest, at + word.len())?) || self.reaches(rest, at)?
             }
             Step::Run { of, min, max } => self.runs(of, (*min, *max), rest, at)?,
-            Step::Place(place) => {
+            Step::Assertion(place) => {
                 place.holds(text[..at].chars().next_back(), text[at..].chars().next())
                     && self.reaches(rest, at)?
             }
@@ -186,7 +186,7 @@ impl Walk<'_> {
             true => (self.text.len(), 0),
             false => of.skip(self.text, shortest, max - min),
         };
-        self.effort = self.effort.checked_sub(count + more)?;
+        self.budget = self.budget.checked_sub(count + more)?;
         while !self.reaches(rest, end)? {
             let Some((before, _)) = self.text[shortest..end].char_indices().next_back() else {
                 return Some(false);

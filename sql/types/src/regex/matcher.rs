@@ -5,7 +5,7 @@
 //! a part that can match a span of text always can be taken apart over it, so nothing is tried twice.
 
 use super::Span;
-use super::tree::{Node, Taste};
+use super::tree::{Node, Greediness};
 use rustc_hash::FxHashSet;
 
 /// The match that begins at `start`: the whole, then each group.
@@ -27,7 +27,7 @@ struct Matcher<'t> {
 }
 
 /// Places in the text, sorted.
-type Places = Vec<usize>;
+type Positions = Vec<usize>;
 
 impl Matcher<'_> {
     fn after(&self, at: usize) -> Option<char> {
@@ -39,7 +39,7 @@ impl Matcher<'_> {
     }
 
     /// Where the node can end when it begins at any of the places.
-    fn ends(&self, node: &Node, from: &[usize]) -> Places {
+    fn ends(&self, node: &Node, from: &[usize]) -> Positions {
         match node {
             Node::Empty | Node::Back { .. } => from.to_vec(),
             Node::Set(set) => {
@@ -47,7 +47,7 @@ impl Matcher<'_> {
                     |at: &usize| self.after(*at).filter(|c| set.contains(*c)).map(|c| at + c.len_utf8());
                 from.iter().filter_map(step).collect()
             }
-            Node::Place(place) => {
+            Node::Assertion(place) => {
                 from.iter().copied().filter(|at| place.holds(self.before(*at), self.after(*at))).collect()
             }
             Node::Look { node, behind, negative } => {
@@ -64,7 +64,7 @@ impl Matcher<'_> {
                 places
             }
             Node::Choice(nodes) => {
-                let mut all: Places = nodes.iter().flat_map(|node| self.ends(node, from)).collect();
+                let mut all: Positions = nodes.iter().flat_map(|node| self.ends(node, from)).collect();
                 all.sort_unstable();
                 all.dedup();
                 all
@@ -82,7 +82,7 @@ impl Matcher<'_> {
         starts.into_iter().any(|start| self.ends(node, &[start]).binary_search(&at).is_ok())
     }
 
-    fn repeat_ends(&self, node: &Node, min: u32, max: Option<u32>, from: &[usize]) -> Places {
+    fn repeat_ends(&self, node: &Node, min: u32, max: Option<u32>, from: &[usize]) -> Positions {
         let mut places = from.to_vec();
         for _ in 0..min {
             places = self.ends(node, &places);
@@ -131,14 +131,14 @@ impl Matcher<'_> {
                     self.take_apart(node, (start, end), found);
                 }
             }
-            Node::Repeat { node: inner, min, max, taste } => {
+            Node::Repeat { node: inner, min, max, greediness } => {
                 if *min == 0 && start == end {
                     return;
                 }
-                let lazy = match taste {
-                    Taste::Lazy => true,
-                    Taste::Greedy => false,
-                    Taste::Fixed => inner.greedy() == Some(false),
+                let lazy = match greediness {
+                    Greediness::Lazy => true,
+                    Greediness::Greedy => false,
+                    Greediness::Fixed => inner.greedy() == Some(false),
                 };
                 let rounds =
                     Rounds { node: inner, min: (*min).max(1), max: max.unwrap_or(u32::MAX), lazy, end };
@@ -185,7 +185,7 @@ impl Matcher<'_> {
     fn last_round(&self, rounds: &Rounds<'_>, start: usize) -> Option<Span> {
         let mut dead: FxHashSet<(u32, usize)> = FxHashSet::default();
         // Each open round: where it began, and the ends still to try, the best one last.
-        let mut open: Vec<(usize, Places)> = vec![(start, self.round_ends(rounds, 0, start))];
+        let mut open: Vec<(usize, Positions)> = vec![(start, self.round_ends(rounds, 0, start))];
         while let Some((from, ends)) = open.last_mut() {
             let from = *from;
             let Some(at) = ends.pop() else {
@@ -206,7 +206,7 @@ impl Matcher<'_> {
         None
     }
 
-    fn round_ends(&self, rounds: &Rounds<'_>, done: u32, from: usize) -> Places {
+    fn round_ends(&self, rounds: &Rounds<'_>, done: u32, from: usize) -> Positions {
         let mut ends = self.ends(rounds.node, &[from]);
         ends.retain(|at| *at <= rounds.end && (*at > from || done < rounds.min));
         if rounds.lazy {

@@ -1,6 +1,6 @@
 //! Reads a pattern. The rules and the words of the errors are those of PostgreSQL 15's manual, section 9.7.3.
 
-use super::tree::{Node, Place, Set, Taste};
+use super::tree::{Node, Assertion, Set, Greediness};
 use super::{Flags, invalid};
 use crate::Result;
 
@@ -149,10 +149,10 @@ impl Parser<'_> {
                 Err(invalid("quantifier operand invalid"))
             }
             '^' if !basic || first => {
-                Ok(Node::Place(if self.flags.line_anchors { Place::LineStart } else { Place::TextStart }))
+                Ok(Node::Assertion(if self.flags.line_anchors { Assertion::LineStart } else { Assertion::TextStart }))
             }
             '$' if !basic || self.rest.is_empty() || self.rest.starts_with("\\)") => {
-                Ok(Node::Place(if self.flags.line_anchors { Place::LineEnd } else { Place::TextEnd }))
+                Ok(Node::Assertion(if self.flags.line_anchors { Assertion::LineEnd } else { Assertion::TextEnd }))
             }
             '(' if !basic => self.group(),
             '[' => self.bracket(),
@@ -294,15 +294,15 @@ impl Parser<'_> {
             Some('{') => !self.flags.basic && self.rest[1..].starts_with(|c: char| c.is_ascii_digit()),
             _ => false,
         };
-        if again || matches!(atom, Node::Place(_) | Node::Look { .. }) {
+        if again || matches!(atom, Node::Assertion(_) | Node::Look { .. }) {
             return Err(invalid("quantifier operand invalid"));
         }
-        let taste = match (fixed, lazy) {
-            (true, _) => Taste::Fixed,
-            (_, true) => Taste::Lazy,
-            _ => Taste::Greedy,
+        let greediness = match (fixed, lazy) {
+            (true, _) => Greediness::Fixed,
+            (_, true) => Greediness::Lazy,
+            _ => Greediness::Greedy,
         };
-        Ok(Node::Repeat { node: Box::new(atom), min, max, taste })
+        Ok(Node::Repeat { node: Box::new(atom), min, max, greediness })
     }
 
     fn basic_escape(&mut self) -> Result<Node> {
@@ -313,8 +313,8 @@ impl Parser<'_> {
                 self.capturing("\\)")
             }
             Some('{') => Err(invalid("quantifier operand invalid")),
-            Some('<') => Ok(Node::Place(Place::WordStart(self.flags.alphabet))),
-            Some('>') => Ok(Node::Place(Place::WordEnd(self.flags.alphabet))),
+            Some('<') => Ok(Node::Assertion(Assertion::WordStart(self.flags.alphabet))),
+            Some('>') => Ok(Node::Assertion(Assertion::WordEnd(self.flags.alphabet))),
             Some(digit @ '1'..='9') => self.back_reference(digit as usize - '0' as usize),
             Some(c) => Ok(self.character(c)),
         }
@@ -331,12 +331,12 @@ impl Parser<'_> {
     fn escape(&mut self) -> Result<Node> {
         let Some(c) = self.next() else { return Err(invalid("invalid escape \\ sequence")) };
         Ok(match c {
-            'A' => Node::Place(Place::TextStart),
-            'Z' => Node::Place(Place::TextEnd),
-            'm' => Node::Place(Place::WordStart(self.flags.alphabet)),
-            'M' => Node::Place(Place::WordEnd(self.flags.alphabet)),
-            'y' => Node::Place(Place::WordEdge(self.flags.alphabet)),
-            'Y' => Node::Place(Place::NoWordEdge(self.flags.alphabet)),
+            'A' => Node::Assertion(Assertion::TextStart),
+            'Z' => Node::Assertion(Assertion::TextEnd),
+            'm' => Node::Assertion(Assertion::WordStart(self.flags.alphabet)),
+            'M' => Node::Assertion(Assertion::WordEnd(self.flags.alphabet)),
+            'y' => Node::Assertion(Assertion::WordEdge(self.flags.alphabet)),
+            'Y' => Node::Assertion(Assertion::NoWordEdge(self.flags.alphabet)),
             'd' | 's' | 'w' | 'D' | 'S' | 'W' => Node::Set(self.flags.alphabet.shorthand(c)),
             '1'..='9' => return self.numeric_escape(c),
             c => {
@@ -404,11 +404,11 @@ impl Parser<'_> {
     /// A bracket expression; the opening bracket is read.
     fn bracket(&mut self) -> Result<Node> {
         for (text, place) in [
-            ("[:<:]]", Place::WordStart(self.flags.alphabet)),
-            ("[:>:]]", Place::WordEnd(self.flags.alphabet)),
+            ("[:<:]]", Assertion::WordStart(self.flags.alphabet)),
+            ("[:>:]]", Assertion::WordEnd(self.flags.alphabet)),
         ] {
             if self.eat(text) {
-                return Ok(Node::Place(place));
+                return Ok(Node::Assertion(place));
             }
         }
         let negated = self.eat("^");
@@ -501,8 +501,8 @@ fn without_groups(node: Node) -> Node {
         Node::Group(_, inner) => without_groups(*inner),
         Node::Sequence(nodes) => Node::Sequence(all(nodes)),
         Node::Choice(nodes) => Node::Choice(all(nodes)),
-        Node::Repeat { node, min, max, taste } => {
-            Node::Repeat { node: Box::new(without_groups(*node)), min, max, taste }
+        Node::Repeat { node, min, max, greediness } => {
+            Node::Repeat { node: Box::new(without_groups(*node)), min, max, greediness }
         }
         other => other,
     }

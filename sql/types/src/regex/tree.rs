@@ -9,7 +9,7 @@ pub(super) enum Node {
     /// One character out of a set.
     Set(Set),
     /// A zero-width assertion.
-    Place(Place),
+    Assertion(Assertion),
     /// `(?=…)`, `(?!…)`, `(?<=…)`, `(?<!…)`.
     Look {
         node: Box<Node>,
@@ -22,7 +22,7 @@ pub(super) enum Node {
         node: Box<Node>,
         min: u32,
         max: Option<u32>,
-        taste: Taste,
+        greediness: Greediness,
     },
     /// A capturing group by its number from 1.
     Group(usize, Box<Node>),
@@ -34,7 +34,7 @@ pub(super) enum Node {
 
 /// How much a repetition wants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Taste {
+pub(super) enum Greediness {
     Greedy,
     Lazy,
     /// `{m}`: it has no choice; its operand's taste counts.
@@ -42,7 +42,7 @@ pub(super) enum Taste {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum Assertion {
     TextStart,
     TextEnd,
     LineStart,
@@ -147,19 +147,19 @@ impl Set {
     }
 }
 
-impl Place {
+impl Assertion {
     /// Whether the assertion holds between two characters.
     pub(super) fn holds(self, before: Option<char>, after: Option<char>) -> bool {
         let words = |of: Alphabet| [before, after].map(|c| c.is_some_and(|c| of.is_word(c)));
         match self {
-            Place::TextStart => before.is_none(),
-            Place::TextEnd => after.is_none(),
-            Place::LineStart => before.is_none_or(|c| c == '\n'),
-            Place::LineEnd => after.is_none_or(|c| c == '\n'),
-            Place::WordStart(of) => words(of) == [false, true],
-            Place::WordEnd(of) => words(of) == [true, false],
-            Place::WordEdge(of) => matches!(words(of), [true, false] | [false, true]),
-            Place::NoWordEdge(of) => matches!(words(of), [true, true] | [false, false]),
+            Assertion::TextStart => before.is_none(),
+            Assertion::TextEnd => after.is_none(),
+            Assertion::LineStart => before.is_none_or(|c| c == '\n'),
+            Assertion::LineEnd => after.is_none_or(|c| c == '\n'),
+            Assertion::WordStart(of) => words(of) == [false, true],
+            Assertion::WordEnd(of) => words(of) == [true, false],
+            Assertion::WordEdge(of) => matches!(words(of), [true, false] | [false, true]),
+            Assertion::NoWordEdge(of) => matches!(words(of), [true, true] | [false, false]),
         }
     }
 
@@ -167,14 +167,14 @@ impl Place {
         let start = |of: Alphabet| format!("(?<!{0})(?={0})", of.word_pattern());
         let end = |of: Alphabet| format!("(?<={0})(?!{0})", of.word_pattern());
         match self {
-            Place::TextStart => out.push_str("\\A"),
-            Place::TextEnd => out.push_str("\\z"),
-            Place::LineStart => out.push_str("(?m:^)"),
-            Place::LineEnd => out.push_str("(?m:$)"),
-            Place::WordStart(of) => out.push_str(&start(of)),
-            Place::WordEnd(of) => out.push_str(&end(of)),
-            Place::WordEdge(of) => out.push_str(&format!("(?:{}|{})", start(of), end(of))),
-            Place::NoWordEdge(of) => out.push_str(&format!("(?!{})(?!{})", start(of), end(of))),
+            Assertion::TextStart => out.push_str("\\A"),
+            Assertion::TextEnd => out.push_str("\\z"),
+            Assertion::LineStart => out.push_str("(?m:^)"),
+            Assertion::LineEnd => out.push_str("(?m:$)"),
+            Assertion::WordStart(of) => out.push_str(&start(of)),
+            Assertion::WordEnd(of) => out.push_str(&end(of)),
+            Assertion::WordEdge(of) => out.push_str(&format!("(?:{}|{})", start(of), end(of))),
+            Assertion::NoWordEdge(of) => out.push_str(&format!("(?!{})(?!{})", start(of), end(of))),
         }
     }
 }
@@ -209,10 +209,10 @@ impl Node {
             Node::Group(_, node) => node.greedy(),
             Node::Choice(_) => Some(true),
             Node::Sequence(nodes) => nodes.iter().find_map(Node::greedy),
-            Node::Repeat { node, taste, .. } => match taste {
-                Taste::Greedy => Some(true),
-                Taste::Lazy => Some(false),
-                Taste::Fixed => node.greedy(),
+            Node::Repeat { node, greediness, .. } => match greediness {
+                Greediness::Greedy => Some(true),
+                Greediness::Lazy => Some(false),
+                Greediness::Fixed => node.greedy(),
             },
             _ => None,
         }
@@ -223,7 +223,7 @@ impl Node {
         match self {
             Node::Empty => out.push_str("(?:)"),
             Node::Set(set) => set.write(out),
-            Node::Place(place) => place.write(out),
+            Node::Assertion(place) => place.write(out),
             Node::Look { node, behind, negative } => {
                 out.push_str("(?");
                 out.push_str(if *behind { "<" } else { "" });
@@ -242,14 +242,14 @@ impl Node {
                 }
                 out.push(')');
             }
-            Node::Repeat { node, min, max, taste } => {
+            Node::Repeat { node, min, max, greediness } => {
                 out.push_str("(?:");
                 node.write(out);
                 out.push_str(&format!(
                     "){{{min},{}}}",
                     max.map_or(String::new(), |max| max.to_string())
                 ));
-                out.push_str(if *taste == Taste::Lazy { "?" } else { "" });
+                out.push_str(if *greediness == Greediness::Lazy { "?" } else { "" });
             }
             Node::Group(_, node) => {
                 out.push('(');

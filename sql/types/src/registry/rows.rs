@@ -210,13 +210,13 @@ pub struct CollationRow {
 }
 
 /// Reads named columns of a row.
-struct Reader {
+struct ColumnReader {
     table: Table,
 }
 
-impl Reader {
-    fn open(name: &str) -> Reader {
-        Reader { table: table::catalog(name).expect("the registry holds this catalog") }
+impl ColumnReader {
+    fn open(name: &str) -> ColumnReader {
+        ColumnReader { table: table::catalog(name).expect("the registry holds this catalog") }
     }
 
     fn map<T>(&self, build: impl Fn(Fields<'_>) -> T) -> Vec<T> {
@@ -277,7 +277,7 @@ impl Fields<'_> {
 }
 
 pub(super) fn types() -> Vec<TypeRow> {
-    Reader::open("pg_type").map(|f| TypeRow {
+    ColumnReader::open("pg_type").map(|f| TypeRow {
         oid: f.oid("oid"),
         name: f.str("typname"),
         namespace: f.oid("typnamespace"),
@@ -314,7 +314,7 @@ pub(super) fn types() -> Vec<TypeRow> {
 }
 
 pub(super) fn procs() -> Vec<ProcRow> {
-    Reader::open("pg_proc").map(|f| ProcRow {
+    ColumnReader::open("pg_proc").map(|f| ProcRow {
         oid: f.oid("oid"),
         name: f.str("proname"),
         namespace: f.oid("pronamespace"),
@@ -350,7 +350,7 @@ pub(super) fn procs() -> Vec<ProcRow> {
 }
 
 pub(super) fn operators() -> Vec<OperatorRow> {
-    Reader::open("pg_operator").map(|f| OperatorRow {
+    ColumnReader::open("pg_operator").map(|f| OperatorRow {
         oid: f.oid("oid"),
         name: f.str("oprname"),
         namespace: f.oid("oprnamespace"),
@@ -371,7 +371,7 @@ pub(super) fn operators() -> Vec<OperatorRow> {
 }
 
 pub(super) fn casts() -> Vec<CastRow> {
-    Reader::open("pg_cast").map(|f| CastRow {
+    ColumnReader::open("pg_cast").map(|f| CastRow {
         source: f.oid("castsource"),
         target: f.oid("casttarget"),
         function: f.oid("castfunc"),
@@ -391,7 +391,7 @@ pub(super) fn casts() -> Vec<CastRow> {
 }
 
 pub(super) fn aggregates() -> Vec<AggregateRow> {
-    Reader::open("pg_aggregate").map(|f| AggregateRow {
+    ColumnReader::open("pg_aggregate").map(|f| AggregateRow {
         function: f.oid("aggfnoid"),
         kind: match f.char("aggkind") {
             'n' => AggregateKind::Normal,
@@ -410,7 +410,7 @@ pub(super) fn aggregates() -> Vec<AggregateRow> {
 }
 
 pub(super) fn ranges() -> Vec<RangeRow> {
-    Reader::open("pg_range").map(|f| RangeRow {
+    ColumnReader::open("pg_range").map(|f| RangeRow {
         range: f.oid("rngtypid"),
         element: f.oid("rngsubtype"),
         multirange: f.oid("rngmultitypid"),
@@ -418,7 +418,7 @@ pub(super) fn ranges() -> Vec<RangeRow> {
 }
 
 pub(super) fn collations() -> Vec<CollationRow> {
-    Reader::open("pg_collation").map(|f| CollationRow {
+    ColumnReader::open("pg_collation").map(|f| CollationRow {
         oid: f.oid("oid"),
         name: f.str("collname"),
         locale: f.optional("colliculocale"),
@@ -427,7 +427,7 @@ pub(super) fn collations() -> Vec<CollationRow> {
 
 /// The default operator class of each indexed type for an access method: (type, class family).
 pub(super) fn default_classes(method: Oid) -> Vec<(Oid, Oid)> {
-    Reader::open("pg_opclass")
+    ColumnReader::open("pg_opclass")
         .map(|f| (f.oid("opcmethod"), f.bool("opcdefault"), f.oid("opcintype"), f.oid("opcfamily")))
         .into_iter()
         .filter(|(m, default, ..)| *m == method && *default)
@@ -437,7 +437,7 @@ pub(super) fn default_classes(method: Oid) -> Vec<(Oid, Oid)> {
 
 /// (family, left, right, strategy) -> operator, of search operators.
 pub(super) fn family_operators() -> Vec<((Oid, Oid, Oid, i16), Oid)> {
-    Reader::open("pg_amop").map(|f| {
+    ColumnReader::open("pg_amop").map(|f| {
         let key =
             (f.oid("amopfamily"), f.oid("amoplefttype"), f.oid("amoprighttype"), f.number("amopstrategy"));
         (key, f.oid("amopopr"))
@@ -446,7 +446,7 @@ pub(super) fn family_operators() -> Vec<((Oid, Oid, Oid, i16), Oid)> {
 
 /// (family, left, right, support number) -> function.
 pub(super) fn family_functions() -> Vec<((Oid, Oid, Oid, i16), Oid)> {
-    Reader::open("pg_amproc").map(|f| {
+    ColumnReader::open("pg_amproc").map(|f| {
         let key =
             (f.oid("amprocfamily"), f.oid("amproclefttype"), f.oid("amprocrighttype"), f.number("amprocnum"));
         (key, f.oid("amproc"))

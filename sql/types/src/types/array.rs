@@ -40,7 +40,7 @@ pub(super) fn input(io: &Io<'_>, element: Oid, typmod: i32, text: &str) -> Resul
             },
         ));
     }
-    let mut reader = Reader {
+    let mut reader = ArrayParser {
         whole: text,
         rest,
         delimiter: delimiter(element),
@@ -149,7 +149,7 @@ pub fn check_bounds(dims: &[ArrayDim]) -> Result<()> {
 }
 
 /// Reads nested braces into a flat list of elements and the length of each level.
-struct Reader<'a> {
+struct ArrayParser<'a> {
     whole: &'a str,
     rest: &'a str,
     delimiter: char,
@@ -159,7 +159,7 @@ struct Reader<'a> {
     leaf: Option<usize>,
 }
 
-impl Reader<'_> {
+impl ArrayParser<'_> {
     fn skip_space(&mut self) {
         self.rest = self.rest.trim_start_matches(is_space);
     }

@@ -3,11 +3,11 @@
 //! Binary format: the number of bits as a big-endian i32, then the bits, filled up with zeros to whole bytes. The digits
 //! compare as the bits do, a shorter string before a longer one that begins with it.
 
-use super::family::Family;
+use super::family::TypeFamily;
 use super::{Coercion, Datum};
 use crate::{Oid, Result, SqlError, SqlState};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::BIT, Oid::VARBIT],
     input: |_, _, text| input(text).map(Datum::text),
     output: |_, _, value, out| out.extend_from_slice(digits(value).as_bytes()),

@@ -13,7 +13,7 @@ use crate::registry::RangeRow;
 use crate::{Oid, Result};
 
 /// How the values of some types are read and printed.
-pub(super) struct Family {
+pub(super) struct TypeFamily {
     pub(super) types: &'static [Oid],
     /// Reads the text format. A modifier is applied afterwards.
     pub(super) input: fn(&Io<'_>, Oid, &str) -> Result<Datum>,
@@ -22,7 +22,7 @@ pub(super) struct Family {
     pub(super) send: fn(&Io<'_>, Oid, &Datum, &mut Vec<u8>),
 }
 
-const FAMILIES: &[&Family] = &[
+const FAMILIES: &[&TypeFamily] = &[
     &bit::FAMILY,
     &network::FAMILY,
     &range::FAMILY,
@@ -42,7 +42,7 @@ const FAMILIES: &[&Family] = &[
 ];
 
 /// The family of a type; `None` for the types that `io` reads itself and for those that are not built.
-pub(super) fn of(ty: Oid) -> Option<&'static Family> {
+pub(super) fn of(ty: Oid) -> Option<&'static TypeFamily> {
     if RangeRow::of_user(ty).is_some() {
         return Some(&range::FAMILY);
     }

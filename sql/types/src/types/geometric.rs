@@ -10,13 +10,13 @@
 //! | polygon | number of points (i32), points |
 //! | circle | centre, radius |
 
-use super::family::Family;
+use super::family::TypeFamily;
 use super::io::{Io, invalid_syntax, is_space};
 use super::{Datum, float};
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::POINT, Oid::LSEG, Oid::PATH, Oid::BOX, Oid::POLYGON, Oid::LINE, Oid::CIRCLE],
     input: |_, ty, text| Shape::parse(ty, text).map(|shape| shape.datum()),
     output: |io, ty, value, out| {
@@ -190,7 +190,7 @@ impl Shape {
     /// Reads a type's text format, in any of its notations.
     fn parse(ty: Oid, text: &str) -> Result<Shape> {
         let invalid = || invalid_syntax(name(ty), text);
-        let reader = Reader { rest: text.trim_matches(is_space) };
+        let reader = ShapeParser { rest: text.trim_matches(is_space) };
         let found = match ty {
             Oid::LINE => reader.line(),
             Oid::CIRCLE => reader.circle(),
@@ -238,11 +238,11 @@ fn pairs(numbers: &[f64]) -> Vec<Point> {
 }
 
 #[derive(Clone, Copy)]
-struct Reader<'t> {
+struct ShapeParser<'t> {
     rest: &'t str,
 }
 
-impl Reader<'_> {
+impl ShapeParser<'_> {
     fn eat(&mut self, c: char) -> bool {
         self.rest = self.rest.trim_start_matches(is_space);
         match self.rest.strip_prefix(c) {

@@ -11,14 +11,14 @@
 //! Shorter keys come first, keys of one length by their bytes; each is there once.
 
 use super::Datum;
-use super::family::Family;
+use super::family::TypeFamily;
 use super::io::{is_space, item, word};
 use super::jsonb::key_order;
 use super::text::check_utf8;
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::HSTORE],
     input: |_, _, text| Parser { text, at: 0 }.pairs().map(of),
     output: |_, _, value, out| output(&pairs(value), out),

@@ -1,11 +1,11 @@
 //! `query_int` of the extension `intarray`: which integers a set must have. A value is its text, spaced evenly.
 
 use super::Datum;
-use super::family::Family;
+use super::family::TypeFamily;
 use super::text::check_utf8;
 use crate::{Oid, Result, SqlError, SqlState};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::QUERY_INT],
     input: |_, _, text| read(text),
     output: |_, _, value, out| print(value, out),
@@ -77,7 +77,7 @@ impl IntQuery {
 }
 
 pub fn parse(text: &str) -> Result<IntQuery> {
-    let mut reader = Reader { rest: text, depth: 0, operators: 0 };
+    let mut reader = IntQueryParser { rest: text, depth: 0, operators: 0 };
     let query = reader.any()?;
     match reader.next() {
         None => Ok(query),
@@ -89,13 +89,13 @@ fn malformed() -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, "syntax error")
 }
 
-struct Reader<'t> {
+struct IntQueryParser<'t> {
     rest: &'t str,
     depth: usize,
     operators: usize,
 }
 
-impl Reader<'_> {
+impl IntQueryParser<'_> {
     /// The next character that is no blank.
     fn next(&mut self) -> Option<char> {
         self.rest = self.rest.trim_start_matches(|c: char| c.is_ascii_whitespace());

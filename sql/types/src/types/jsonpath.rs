@@ -4,11 +4,11 @@
 
 mod parse;
 
-use super::family::Family;
+use super::family::TypeFamily;
 use super::{Datum, json, text};
 use crate::{Oid, Result, SqlError, SqlState};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::JSONPATH],
     input: |_, _, text| Ok(Datum::text(Path::parse(text)?.to_string())),
     output: |_, _, value, out| out.extend_from_slice(shown(value).as_bytes()),

@@ -9,11 +9,11 @@ pub mod pattern;
 pub mod words;
 
 use super::Datum;
-use super::family::Family;
+use super::family::TypeFamily;
 use super::text::check_utf8;
 use crate::{Oid, Result, SqlError, SqlState};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::LTREE, Oid::LQUERY, Oid::LTXTQUERY],
     input: |_, ty, text| input(ty, text),
     output: |_, _, value, out| out.extend_from_slice(text_of(value).as_bytes()),

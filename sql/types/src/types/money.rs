@@ -3,12 +3,12 @@
 //! The locale is always C: a dollar sign, two digits after the point, commas between thousands.
 
 use super::Datum;
-use super::family::Family;
+use super::family::TypeFamily;
 use super::io::{fixed, invalid_syntax, is_space, out_of_range};
 use crate::{Oid, Result};
 use bytes::Bytes;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::MONEY],
     input: |_, _, text| input(text).map(Datum::Int8),
     output: |_, _, value, out| {
@@ -24,7 +24,7 @@ pub(super) const FAMILY: Family = Family {
     },
 };
 
-pub(super) const LSN_FAMILY: Family = Family {
+pub(super) const LSN_FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::PG_LSN],
     input: |_, _, text| lsn_in(text).map(lsn),
     output: |_, _, value, out| {

@@ -10,13 +10,13 @@
 //! Binary format of inet: family, mask length, whether it is a cidr, length of the address, address.
 
 use super::Datum;
-use super::family::Family;
+use super::family::TypeFamily;
 use super::io::{invalid_syntax, is_space};
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
 use std::net::Ipv6Addr;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::INET, Oid::CIDR, Oid::MACADDR, Oid::MACADDR8],
     input: |_, ty, text| match ty {
         Oid::MACADDR => mac_in(text).map(|octets| Datum::Bytes(Bytes::copy_from_slice(&octets))),

@@ -134,14 +134,14 @@ fn encode_array(v: &ArrayValue, out: &mut Vec<u8>) {
 
 /// Reads one value back.
 pub fn decode(bytes: &[u8]) -> Result<Datum> {
-    Reader { rest: bytes }.value()
+    ByteReader { rest: bytes }.value()
 }
 
-struct Reader<'b> {
+struct ByteReader<'b> {
     rest: &'b [u8],
 }
 
-impl<'b> Reader<'b> {
+impl<'b> ByteReader<'b> {
     fn take(&mut self, len: usize) -> Result<&'b [u8]> {
         let (head, rest) = self.rest.split_at_checked(len).ok_or_else(broken)?;
         self.rest = rest;

@@ -7,7 +7,7 @@
 //! The discrete ranges (int4range, int8range, daterange) are stored as `[a,b)`, so that equal sets of values are equal.
 
 use super::array::send_item;
-use super::family::Family;
+use super::family::TypeFamily;
 use super::io::{Io, is_space};
 use super::{ArrayValue, Bound, Datum, RangeValue, TypeRef, compare};
 use crate::registry::{RangeRow, Registry};
@@ -22,7 +22,7 @@ const NO_LOWER: u8 = 8;
 const NO_UPPER: u8 = 16;
 
 /// int4range, numrange, tsrange, tstzrange, daterange, int8range, then their multiranges.
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[
         Oid::INT4RANGE,
         Oid::NUMRANGE,

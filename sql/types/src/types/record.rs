@@ -112,7 +112,7 @@ pub(super) fn output(io: &Io<'_>, fields: &[(Oid, Datum)], out: &mut Vec<u8>) {
 
 /// Reads the text format of a row type's value.
 pub(super) fn input(io: &Io<'_>, shape: &RowShape, text: &str) -> Result<Datum> {
-    let mut reader = Reader { whole: text, rest: text.trim_start_matches(is_space) };
+    let mut reader = RecordParser { whole: text, rest: text.trim_start_matches(is_space) };
     reader.pass('(', "Missing left parenthesis.")?;
     let mut values = Vec::with_capacity(shape.fields.len());
     for (at, field) in shape.fields.iter().enumerate() {
@@ -131,12 +131,12 @@ pub(super) fn input(io: &Io<'_>, shape: &RowShape, text: &str) -> Result<Datum> 
     Ok(shape.row(values))
 }
 
-struct Reader<'t> {
+struct RecordParser<'t> {
     whole: &'t str,
     rest: &'t str,
 }
 
-impl Reader<'_> {
+impl RecordParser<'_> {
     fn malformed(&self, detail: &str) -> SqlError {
         let message = format!("malformed record literal: \"{}\"", self.whole);
         SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message).with_detail(detail)

@@ -1,10 +1,10 @@
 //! text, varchar(n), bpchar(n), name, "char", citext.
 
-use super::family::Family;
+use super::family::TypeFamily;
 use super::{Coercion, Datum};
 use crate::{Oid, Result, SqlError, SqlState};
 
-pub(super) const CITEXT_FAMILY: Family = Family {
+pub(super) const CITEXT_FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::CITEXT],
     input: |_, _, text| Ok(Datum::text(text)),
     output: |_, _, value, out| text_out(value, out),

@@ -14,10 +14,10 @@ pub use query::Query;
 pub use vector::{Lexeme, Position, Vector};
 
 use super::Datum;
-use super::family::Family;
+use super::family::TypeFamily;
 use crate::{Oid, Result, SqlError, SqlState};
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::TSVECTOR, Oid::TSQUERY],
     input: |_, ty, text| match ty {
         Oid::TSVECTOR => Ok(Vector::parse(text)?.datum()),
@@ -25,8 +25,8 @@ pub(super) const FAMILY: Family = Family {
     },
     output: |_, _, value, out| out.extend_from_slice(text_of(value).as_bytes()),
     recv: |_, ty, bytes| match ty {
-        Oid::TSVECTOR => Ok(vector::recv(&mut Reader { rest: bytes })?.datum()),
-        _ => Ok(query::datum(&query::recv(&mut Reader { rest: bytes })?)),
+        Oid::TSVECTOR => Ok(vector::recv(&mut ByteReader { rest: bytes })?.datum()),
+        _ => Ok(query::datum(&query::recv(&mut ByteReader { rest: bytes })?)),
     },
     send: |_, ty, value, out| {
         // The text is our own: it parses.
@@ -57,11 +57,11 @@ fn quote(word: &str, out: &mut String) {
 }
 
 /// Reads binary formats.
-struct Reader<'b> {
+struct ByteReader<'b> {
     rest: &'b [u8],
 }
 
-impl<'b> Reader<'b> {
+impl<'b> ByteReader<'b> {
     fn take(&mut self, length: usize) -> Result<&'b [u8]> {
         let short = || SqlError::new(SqlState::PROTOCOL_VIOLATION, "insufficient data left in message");
         let (head, rest) = self.rest.split_at_checked(length).ok_or_else(short)?;

@@ -2,12 +2,12 @@
 //! snapshot sees, as its text `oldest:next:running,…`.
 
 use super::Datum;
-use super::family::Family;
+use super::family::TypeFamily;
 use super::io::{fixed, invalid_syntax, is_space};
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
 
-pub(super) const XID8_FAMILY: Family = Family {
+pub(super) const XID8_FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::XID8],
     input: |_, _, text| xid8_in(text),
     output: |_, _, value, out| {
@@ -23,7 +23,7 @@ pub(super) const XID8_FAMILY: Family = Family {
     },
 };
 
-pub(super) const TID_FAMILY: Family = Family {
+pub(super) const TID_FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::TID],
     input: |_, _, text| tid_in(text),
     output: |_, _, value, out| {
@@ -34,7 +34,7 @@ pub(super) const TID_FAMILY: Family = Family {
     send: |_, _, value, out| out.extend_from_slice(&tid_number(value).to_be_bytes()[2..]),
 };
 
-pub(super) const SNAPSHOT_FAMILY: Family = Family {
+pub(super) const SNAPSHOT_FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::PG_SNAPSHOT, Oid::TXID_SNAPSHOT],
     input: |_, _, text| match SnapshotParts::parse(text) {
         Some(parts) => Ok(parts.value()),

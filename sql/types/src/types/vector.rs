@@ -6,7 +6,7 @@
 //! Binary format: the count of numbers and a zero (16 bits each), then the numbers in IEEE 754's form.
 
 use super::Datum;
-use super::family::Family;
+use super::family::TypeFamily;
 use super::float::float4_out;
 use super::io::invalid_syntax;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -16,7 +16,7 @@ use half::f16;
 /// Numbers in a vector.
 pub(crate) const MAX_DIMENSIONS: usize = 16_000;
 
-pub(super) const FAMILY: Family = Family {
+pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::VECTOR, Oid::HALFVEC],
     input: |_, ty, text| match ty {
         Oid::HALFVEC => read::<f16>(text),
@@ -54,8 +54,8 @@ pub trait Number: Copy + PartialEq + 'static {
     fn from_wire(bytes: &[u8]) -> Self;
     fn push_wire(self, out: &mut Vec<u8>);
     /// From the form in which vectors are stored.
-    fn from_kept(bytes: &[u8]) -> Self;
-    fn push_kept(self, out: &mut Vec<u8>);
+    fn from_stored(bytes: &[u8]) -> Self;
+    fn push_stored(self, out: &mut Vec<u8>);
 }
 
 macro_rules! number {
@@ -83,13 +83,13 @@ macro_rules! number {
             }
 
             #[inline]
-            fn from_kept(bytes: &[u8]) -> $ty {
+            fn from_stored(bytes: &[u8]) -> $ty {
                 const SIGN: $bits = 1 << (<$bits>::BITS - 1);
                 let kept = bits(bytes) as $bits;
                 <$ty>::from_bits(if kept & SIGN == 0 { !kept } else { kept ^ SIGN })
             }
 
-            fn push_kept(self, out: &mut Vec<u8>) {
+            fn push_stored(self, out: &mut Vec<u8>) {
                 const SIGN: $bits = 1 << (<$bits>::BITS - 1);
                 let bits = self.to_bits();
                 let kept = match bits & SIGN {
@@ -118,7 +118,7 @@ number!(f16, u16, "halfvec", f16::from_f32, f16::to_f32);
 /// The numbers of a stored vector.
 #[inline]
 pub fn numbers<N: Number>(kept: &[u8]) -> impl ExactSizeIterator<Item = f32> {
-    kept.chunks_exact(N::BYTES).map(|bytes| N::from_kept(bytes).wide())
+    kept.chunks_exact(N::BYTES).map(|bytes| N::from_stored(bytes).wide())
 }
 
 /// A vector of these numbers. 22000 for none, too many, or one that is no number or has no end.
@@ -126,7 +126,7 @@ pub fn made<N: Number>(numbers: impl ExactSizeIterator<Item = f32>) -> Result<Da
     reject_count::<N>(numbers.len())?;
     let mut kept = Vec::with_capacity(numbers.len() * N::BYTES);
     for number in numbers {
-        finite::<N>(number)?.push_kept(&mut kept);
+        finite::<N>(number)?.push_stored(&mut kept);
     }
     Ok(Datum::Bytes(Bytes::from(kept)))
 }
@@ -229,7 +229,7 @@ fn send<N: Number>(kept: &[u8], out: &mut Vec<u8>) {
     let count = u16::try_from(kept.len() / N::BYTES).unwrap_or_default();
     out.extend(count.to_be_bytes());
     out.extend([0, 0]);
-    kept.chunks_exact(N::BYTES).for_each(|bytes| N::from_kept(bytes).push_wire(out));
+    kept.chunks_exact(N::BYTES).for_each(|bytes| N::from_stored(bytes).push_wire(out));
 }
 
 #[cfg(test)]
@@ -247,8 +247,8 @@ mod tests {
         assert_eq!(kept("[-0]"), kept("[0]"));
         for number in [-1.5f32, 0.0, 2.25, f32::MAX, f32::MIN] {
             let mut bytes = vec![];
-            number.push_kept(&mut bytes);
-            assert_eq!(f32::from_kept(&bytes), number);
+            number.push_stored(&mut bytes);
+            assert_eq!(f32::from_stored(&bytes), number);
         }
     }
 }

@@ -137,7 +137,7 @@ impl<'a> Binder<'a> {
     pub(in crate::bind) fn with_base_cast(&self, value: Expr) -> Expr {
         let is_traced =
             self.needs_domains || matches!(self.clause, Clause::Select | Clause::Returning | Clause::Values);
-        if !is_traced || self.is_kept() && !self.as_written || self.domain_of(&value).is_none() {
+        if !is_traced || self.is_stored() && !self.as_written || self.domain_of(&value).is_none() {
             return value;
         }
         let (ty, at) = (value.ty, value.at);

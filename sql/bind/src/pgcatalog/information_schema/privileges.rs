@@ -7,7 +7,7 @@ use crate::catalog::{AclItem, Column, VirtualTable, virtual_tables};
 use crate::pgcatalog::{CatalogCx, sequence};
 use crate::privilege::acl::default_list;
 use crate::privilege::builtin_acl;
-use crate::privilege::member::{has_rights_of, is_member};
+use crate::privilege::member::{has_privileges_of, is_member};
 use crate::types::Datum;
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result};
@@ -34,8 +34,8 @@ fn shows(cx: &CatalogCx<'_>, view: &VirtualTable, item: &AclItem) -> bool {
             || (item.grantee != Oid::NONE && is_member(cx.catalog, role, item.grantee));
     }
     item.grantee == Oid::NONE
-        || has_rights_of(cx.catalog, role, item.grantor)
-        || has_rights_of(cx.catalog, role, item.grantee)
+        || has_privileges_of(cx.catalog, role, item.grantor)
+        || has_privileges_of(cx.catalog, role, item.grantee)
 }
 
 fn grantee(cx: &CatalogCx<'_>, item: &AclItem) -> Datum {
@@ -44,7 +44,7 @@ fn grantee(cx: &CatalogCx<'_>, item: &AclItem) -> Datum {
 
 /// The owner may always grant on.
 fn is_grantable(cx: &CatalogCx<'_>, item: &AclItem, owner: Oid, privilege: Privileges) -> Datum {
-    let owns = item.grantee != Oid::NONE && has_rights_of(cx.catalog, item.grantee, owner);
+    let owns = item.grantee != Oid::NONE && has_privileges_of(cx.catalog, item.grantee, owner);
     yes(owns || item.grant_options.contains(privilege))
 }
 

@@ -88,7 +88,7 @@ impl IndexDescriptor {
     }
 
     /// The same index, about to be filled from its table's rows.
-    pub fn built_anew(self) -> IndexDescriptor {
+    pub fn rebuilt(self) -> IndexDescriptor {
         IndexDescriptor {
             inverted: self.method == AccessMethod::Gin,
             expression_version: Self::EXPRESSION_VERSION,

@@ -36,19 +36,19 @@ pub struct Policy {
 
 /// A predicate of a policy, with what its names mean.
 #[derive(Clone, Copy, Debug)]
-pub struct PolicyCondition<'p> {
+pub struct PolicyPredicate<'p> {
     pub text: &'p str,
     pub relations: &'p [StoredRelation],
 }
 
 impl Policy {
-    pub fn using(&self) -> Option<PolicyCondition<'_>> {
+    pub fn using(&self) -> Option<PolicyPredicate<'_>> {
         let relations = &self.using_relations;
-        self.using.as_deref().map(|text| PolicyCondition { text, relations })
+        self.using.as_deref().map(|text| PolicyPredicate { text, relations })
     }
 
-    pub fn check(&self) -> Option<PolicyCondition<'_>> {
+    pub fn check(&self) -> Option<PolicyPredicate<'_>> {
         let relations = &self.check_relations;
-        self.check.as_deref().map(|text| PolicyCondition { text, relations })
+        self.check.as_deref().map(|text| PolicyPredicate { text, relations })
     }
 }

@@ -2,9 +2,9 @@
 
 use super::{Bond, Object, stored_queries, tables};
 use crate::Oid;
-use crate::bind::{TextKind, bind_view_neutrally, kept_mentions, keys_relied_on};
+use crate::bind::{TextKind, bind_view_neutrally, stored_mentions, keys_relied_on};
 use crate::catalog::{
-    Bindings, CatalogSnapshot, ExpressionOwner, IndexDescriptor, PolicyCondition, StoredRowType,
+    Bindings, CatalogSnapshot, ExpressionOwner, IndexDescriptor, PolicyPredicate, StoredRowType,
 };
 use crate::oid::derived;
 
@@ -76,8 +76,8 @@ pub(in crate::ddl) fn readers_of_column(
         }
     }
     for table in tables(catalog) {
-        let reads = |PolicyCondition { text, relations }: PolicyCondition<'_>| {
-            let columns = || kept_mentions(catalog, text, TextKind::Policy(table, relations)).columns;
+        let reads = |PolicyPredicate { text, relations }: PolicyPredicate<'_>| {
+            let columns = || stored_mentions(catalog, text, TextKind::Policy(table, relations)).columns;
             (table.oid == relation || relations.iter().any(|it| it.oid == relation))
                 && columns().iter().any(|used| (used.table, used.column) == (relation, number))
         };

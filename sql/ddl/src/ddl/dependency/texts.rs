@@ -3,10 +3,10 @@
 use super::bound::{holder, holders};
 use super::{Bond, Object, stored_queries};
 use crate::bind::{
-    TextKind, bind_policy, bind_stored_expr, bind_trigger_condition, bind_view_neutrally, kept_mentions,
+    TextKind, bind_policy, bind_stored_expr, bind_trigger_condition, bind_view_neutrally, stored_mentions,
 };
 use crate::catalog::{
-    CatalogSnapshot, Descriptor, ExpressionOwner, PolicyCondition, domain_row, kept_function,
+    CatalogSnapshot, Descriptor, ExpressionOwner, PolicyPredicate, domain_row, function_oid_name,
 };
 use crate::ddl::stored::StoredText;
 use crate::info::SessionInfo;
@@ -70,10 +70,10 @@ pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(
 
 /// What keeps an expression that calls a function.
 pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn FnMut(Object, Bond)) {
-    let kept = kept_function(function);
+    let kept = function_oid_name(function);
     let calls = |text: &str, kind: TextKind<'_>| {
         // Older builds stored the name in the condition of a trigger.
-        let by_name = || kept_mentions(catalog, text, kind).functions.iter().any(|(_, it)| *it == function);
+        let by_name = || stored_mentions(catalog, text, kind).functions.iter().any(|(_, it)| *it == function);
         text.contains(&kept)
             || matches!(kind, TextKind::Trigger(_)) && may_name(catalog, text, function) && by_name()
     };
@@ -90,7 +90,7 @@ pub(super) fn of_type_name(
     let meant = [Some(ty), catalog.user_array_of(ty)];
     let names = |text: &str, kind: TextKind<'_>| {
         may_name(catalog, text, owner)
-            && kept_mentions(catalog, text, kind).types.iter().any(|(_, it)| meant.contains(&Some(*it)))
+            && stored_mentions(catalog, text, kind).types.iter().any(|(_, it)| meant.contains(&Some(*it)))
     };
     of_texts(catalog, &names, add);
 }
@@ -104,7 +104,7 @@ fn bound(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Result<Ex
     match kind {
         TextKind::Value(table, _) => bind_stored_expr(catalog, text, table, None),
         TextKind::Policy(table, relations) => {
-            bind_policy(catalog, &SessionInfo::neutral(), table, PolicyCondition { text, relations })
+            bind_policy(catalog, &SessionInfo::neutral(), table, PolicyPredicate { text, relations })
         }
         TextKind::Trigger(table) => bind_trigger_condition(catalog, table, text),
         TextKind::Query(_) => Err(SqlError::internal("a query is no expression")),
@@ -137,7 +137,7 @@ fn of_name(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond
     let mut without = catalog.clone();
     without.remove(oid);
     let binds = |catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>| {
-        kept_mentions(catalog, text, kind).is_whole
+        stored_mentions(catalog, text, kind).is_whole
     };
     let needs = |text: &str, kind: TextKind<'_>| !binds(&without, text, kind) && binds(catalog, text, kind);
     of_texts(catalog, &needs, add);

@@ -4,7 +4,7 @@
 use super::{NewIndex, add, current, generated_name};
 use crate::bind::{Names, bind_stored_expr};
 use crate::catalog::{Descriptor, IndexColumn, IndexDescriptor, IndexState, TableDescriptor};
-use crate::ddl::stored::kept_text;
+use crate::ddl::stored::stored_text;
 use crate::ddl::{change, names, unique_key};
 use crate::exec::access::ExecContext;
 use crate::pgcatalog::deparse;
@@ -134,7 +134,7 @@ fn part_for(
         Ok(_) => Ok(text.clone()),
         Err(_) => {
             let names = Names { catalog, session: cx.info };
-            kept_text(cx, expression::shown(&names, &table, kind, text, Style::Plain), Some(partition))
+            stored_text(cx, expression::shown(&names, &table, kind, text, Style::Plain), Some(partition))
         }
     };
     let column = |column: &IndexColumn| {

@@ -34,7 +34,7 @@ pub(in crate::ddl) async fn run(
     }
     for oid in indexes {
         let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
-        let index = index.built_anew();
+        let index = index.rebuilt();
         let table = current(cx, index.table)?;
         if concurrently && what == Reindexed::Index && !index.exclusion.is_empty() {
             let message = "concurrent index creation for exclusion constraints is not supported";

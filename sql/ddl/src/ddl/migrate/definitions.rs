@@ -5,14 +5,14 @@
 use super::rows::has_strays;
 use crate::catalog::{
     CatalogSnapshot, Column, Descriptor, ForeignKey, IndexDescriptor, Partition, PartitionBound,
-    TableDescriptor, Trigger, functions_kept,
+    TableDescriptor, Trigger, stored_functions,
 };
 use crate::ddl::names::made_up;
 use crate::ddl::table::fresh_storage;
 use crate::exec::access::ExecContext;
 use crate::node::SqlNode;
 use crate::quote::quote_identifier;
-use crate::shared::backups::Image;
+use crate::shared::backups::DataSnapshot;
 use crate::{Oid, Result};
 
 /// Makes the partitions of `whole` tables of their own in `catalog`, and returns what is new or changed there, each table
@@ -20,7 +20,7 @@ use crate::{Oid, Result};
 pub(in crate::ddl) async fn separate(
     catalog: &mut CatalogSnapshot,
     whole: &TableDescriptor,
-    image: &dyn Image,
+    image: &dyn DataSnapshot,
     cx: &ExecContext<'_>,
 ) -> Result<Vec<Descriptor>> {
     let mut changed = vec![];
@@ -137,7 +137,7 @@ async fn copy_of(
 fn name_of(catalog: &CatalogSnapshot, index: &IndexDescriptor, table: &TableDescriptor) -> String {
     // An expression has user-defined functions by OID.
     let shown = |name: String| {
-        let called = functions_kept(&quote_identifier(&name)).next().and_then(|oid| catalog.function(oid));
+        let called = stored_functions(&quote_identifier(&name)).next().and_then(|oid| catalog.function(oid));
         called.map_or(name, |function| function.name.clone())
     };
     let columns: Vec<String> = index.column_names(table).into_iter().map(shown).collect();

@@ -4,7 +4,7 @@ use crate::catalog::{CatalogSnapshot, TableDescriptor, storage_of};
 use crate::ddl::fill::Filler;
 use crate::exec::access::ExecContext;
 use crate::expr::{CallContext, EvalContext};
-use crate::shared::backups::Image;
+use crate::shared::backups::DataSnapshot;
 use crate::table::{IndexCodec, IndexSource, Partitions, TableCodec, layout_columns};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
@@ -27,7 +27,7 @@ pub(in crate::ddl) fn partition_of(
 
 /// Whether the table has a row that none of its partitions takes.
 pub(super) async fn has_strays(
-    image: &dyn Image,
+    image: &dyn DataSnapshot,
     catalog: &CatalogSnapshot,
     whole: &TableDescriptor,
     cx: &ExecContext<'_>,
@@ -117,7 +117,7 @@ impl Spreader<'_> {
     async fn rows(&mut self, cx: &mut ExecContext<'_>) -> Result<u64> {
         let codec = self.codec;
         let plain: Vec<_> = codec.indexes.iter().enumerate().filter(|(_, it)| !is_computed(it)).collect();
-        let (mut scan, mut block) = (Image::scan(self.view, codec.span()), KvBlock::default());
+        let (mut scan, mut block) = (DataSnapshot::scan(self.view, codec.span()), KvBlock::default());
         let (mut values, mut rows) = (vec![Datum::Null; codec.width()], 0);
         while scan.next_block(&mut block).await? {
             for (key, row) in block.iter() {
@@ -143,7 +143,7 @@ impl Spreader<'_> {
         // Columns that a row does not store are decoded from its key: then the row need not be looked up.
         let stored = layout_columns(&codec.table);
         let is_in_key = wanted.iter().all(|column| !stored.contains(&(*column as i16 + 1)));
-        let (mut scan, mut block) = (Image::scan(self.view, index.span()), KvBlock::default());
+        let (mut scan, mut block) = (DataSnapshot::scan(self.view, index.span()), KvBlock::default());
         let (mut values, mut entries) = (vec![Datum::Null; codec.width()], 0);
         while scan.next_block(&mut block).await? {
             for at in 0..block.len() {

@@ -1,7 +1,7 @@
 //! Every place where a descriptor has the OID of an object or of one of its own parts. Those of roles are in `roles`.
 
 use crate::Oid;
-use crate::catalog::kept_text::KEPT_FUNCTION;
+use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{
     Bindings, CheckConstraint, Column, DatabaseDescriptor, Descriptor, FunctionDescriptor, IndexColumn,
     IndexDescriptor, StoredQuery, StoredRowType, TableDescriptor, Trigger, TypeDefinition, TypeDescriptor,
@@ -232,7 +232,7 @@ impl Visitor<'_> {
             self.all(bindings.objects.iter_mut().map(|(_, oid)| oid));
             self.row_types(&mut bindings.row_types);
             bindings.attach_to(text);
-            self.between(text, &format!("pg_catalog.\"{KEPT_FUNCTION}"), "\"");
+            self.between(text, &format!("pg_catalog.\"{FUNCTION_OID_PREFIX}"), "\"");
             self.between(text, "nextval('", "'::regclass)");
         }
     }

@@ -94,7 +94,7 @@ impl Translation<'_> {
             }
             filler.write_if_full(cx).await?;
         }
-        cx.info.end_behalf(&owner);
+        cx.info.end_security_context(&owner);
         filler.finish(cx).await?;
         cx.txn.open(cx.node).spill_if_needed().await.map_err(txn_error)
     }

@@ -15,7 +15,7 @@ use crate::exec::access::large_object::store::spans as large_objects;
 use crate::syntax::backup::{Restore, Restored};
 use crate::shared::SequenceState;
 use crate::shared::backup_words::ts_of;
-use crate::shared::backups::{BackupImage, Backups, DatabaseScope, Image, Moment};
+use crate::shared::backups::{BackupSnapshot, Backups, DatabaseScope, DataSnapshot, RestoreTarget};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::{HashMap, HashSet};
@@ -24,7 +24,7 @@ use storage::key::prefix_span;
 use txn::{KvBlock, ReadView};
 
 pub(super) struct Source {
-    pub(super) image: Box<dyn Image>,
+    pub(super) image: Box<dyn DataSnapshot>,
     /// Without what jobs were still building.
     pub(super) catalog: CatalogSnapshot,
     /// A notice for each of those, with its table.
@@ -48,7 +48,7 @@ impl Source {
             _ => Err(SqlError::internal("a time that is none")),
         };
         let at = restore.at.as_deref().map(time).transpose()?;
-        let moment = Moment { at, backup: restore.backup.clone(), database: database.to_owned() };
+        let moment = RestoreTarget { at, backup: restore.backup.clone(), database: database.to_owned() };
         let mut image = backups.open((&restore.from).into(), moment).await?;
         let catalog = checked_definitions(&mut *image, &restore.what, database, cx).await;
         cx.notices.extend(image.notices());
@@ -91,7 +91,7 @@ impl Source {
 
 /// The catalog of a database. Afterwards `image` is one that needs no fallback while `what` is read.
 async fn checked_definitions(
-    image: &mut dyn BackupImage,
+    image: &mut dyn BackupSnapshot,
     what: &Restored,
     database: &str,
     cx: &ExecContext<'_>,
@@ -141,7 +141,7 @@ fn database_spans(catalog: &CatalogSnapshot) -> Vec<Span> {
 }
 
 /// The catalog of a database; `None`: the image has none of that name, or no more than its name.
-async fn definitions(image: &dyn Image, database: &str) -> Result<Option<CatalogSnapshot>> {
+async fn definitions(image: &dyn DataSnapshot, database: &str) -> Result<Option<CatalogSnapshot>> {
     let descriptor = |key: &[u8], value: &[u8]| decode(key, value).map(|(_, object)| object);
     let shared = read(image, descriptors_span(Oid::NONE), descriptor).await?;
     let is_it = |object: &&Descriptor| matches!(object, Descriptor::Database(it) if it.name == database);
@@ -152,7 +152,7 @@ async fn definitions(image: &dyn Image, database: &str) -> Result<Option<Catalog
 
 /// For spans of the catalog, which is in memory anyway.
 async fn read<T: Send>(
-    image: &dyn Image,
+    image: &dyn DataSnapshot,
     span: Span,
     decode: impl Fn(&[u8], &[u8]) -> Result<T> + Send,
 ) -> Result<Vec<T>> {

@@ -4,7 +4,7 @@
 use super::scroll::{CursorRows, Forward};
 use super::transaction::OuterStatement;
 use super::{ExecContext, Progress, RowSink, Running};
-use crate::info::kept::Kept;
+use crate::info::objects::SessionObjects;
 use crate::info::opened::{CursorState, cannot_run};
 use crate::node::SqlNode;
 use crate::syntax::FetchDirection;
@@ -43,7 +43,7 @@ enum State {
 pub enum Back {
     Never,
     /// It keeps them.
-    Kept,
+    Buffered,
     /// It reads them again, and keeps them from then on.
     Again,
 }
@@ -53,7 +53,7 @@ impl Back {
     /// go `otherwise`.
     pub fn of(scroll: Option<bool>, plan: &Plan, otherwise: Back) -> Back {
         match (scroll, &plan.kind) {
-            (Some(true), _) => Back::Kept,
+            (Some(true), _) => Back::Buffered,
             (Some(false), _) => Back::Never,
             _ if !only_reads(plan) => Back::Never,
             (None, PlanKind::Select(_) | PlanKind::Family(_)) => Back::Again,
@@ -98,7 +98,7 @@ impl Cursor {
             tables,
             snapshot: Some(cx.txn.outer_statement()),
             back,
-            keeps: back == Back::Kept,
+            keeps: back == Back::Buffered,
             rows: CursorRows::default(),
         };
         cursor.place(cx, None);
@@ -106,7 +106,7 @@ impl Cursor {
     }
 
     /// Takes the cursor of a name from the session; `bring_back` has to follow.
-    pub fn take(kept: &Kept, name: &str) -> Result<Box<Cursor>> {
+    pub fn take(kept: &SessionObjects, name: &str) -> Result<Box<Cursor>> {
         Cursor::of_state(kept.take_cursor(name)?)
     }
 
@@ -114,7 +114,7 @@ impl Cursor {
         state.downcast().map_err(|_| SqlError::internal("a cursor that is none"))
     }
 
-    pub fn bring_back(self: Box<Cursor>, kept: &Kept) {
+    pub fn bring_back(self: Box<Cursor>, kept: &SessionObjects) {
         kept.return_cursor(&self.name.clone(), self);
     }
 

@@ -1,7 +1,7 @@
 //! How many rows a transaction has changed, by table. The tables' counters hear of it when the transaction ends.
 
 use crate::info::SessionInfo;
-use crate::shared::usage::{RelationCount, RelationUsage};
+use crate::shared::stats::{RelationCount, RelationCounters};
 use crate::table::TableCodec;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub struct Tally {
 const FEW: usize = 8;
 
 struct OfTable {
-    usage: Arc<RelationUsage>,
+    stats: Arc<RelationCounters>,
     /// By `RowChange`, with what was undone.
     made: [u64; 3],
     lasting: Lasting,
@@ -48,12 +48,12 @@ impl Lasting {
 
 impl Tally {
     fn of(&mut self, codec: &TableCodec, session: &SessionInfo) -> Option<&mut OfTable> {
-        let usage = &codec.usage(session)?.table;
-        let address = Arc::as_ptr(usage).addr();
-        let early = self.tables.iter().take(FEW).position(|table| Arc::ptr_eq(&table.usage, usage));
+        let stats = &codec.stats(session)?.table;
+        let address = Arc::as_ptr(stats).addr();
+        let early = self.tables.iter().take(FEW).position(|table| Arc::ptr_eq(&table.stats, stats));
         let at = early.or_else(|| self.places.get(&address).copied()).unwrap_or(self.tables.len());
         if at == self.tables.len() {
-            self.tables.push(OfTable { usage: usage.clone(), made: [0; 3], lasting: Lasting::default() });
+            self.tables.push(OfTable { stats: stats.clone(), made: [0; 3], lasting: Lasting::default() });
             if at >= FEW {
                 self.places.insert(address, at);
             }
@@ -75,8 +75,8 @@ impl Tally {
     }
 
     /// The rows that a commit would add to a table.
-    pub fn growth(&self, usage: &Arc<RelationUsage>) -> i64 {
-        let found = self.tables.iter().find(|table| Arc::ptr_eq(&table.usage, usage));
+    pub fn growth(&self, stats: &Arc<RelationCounters>) -> i64 {
+        let found = self.tables.iter().find(|table| Arc::ptr_eq(&table.stats, stats));
         found.map_or(0, |table| table.lasting.growth())
     }
 
@@ -91,12 +91,12 @@ impl Tally {
     }
 
     pub(super) fn commit(&mut self) {
-        for OfTable { usage, lasting, .. } in &self.tables {
+        for OfTable { stats, lasting, .. } in &self.tables {
             if lasting.is_truncated {
-                usage.truncated();
+                stats.truncated();
             }
-            usage.add(RelationCount::Growth, lasting.growth().cast_unsigned());
-            usage.add(RelationCount::ModifiedSinceAnalyze, lasting.rows.iter().sum());
+            stats.add(RelationCount::Growth, lasting.growth().cast_unsigned());
+            stats.add(RelationCount::ModifiedSinceAnalyze, lasting.rows.iter().sum());
         }
     }
 }
@@ -104,7 +104,7 @@ impl Tally {
 impl Drop for OfTable {
     fn drop(&mut self) {
         let counts = [RelationCount::Inserted, RelationCount::Updated, RelationCount::Deleted];
-        counts.into_iter().zip(self.made).for_each(|(count, rows)| self.usage.add(count, rows));
-        self.usage.add(RelationCount::InsertedSinceVacuum, self.made[RowChange::Insert as usize]);
+        counts.into_iter().zip(self.made).for_each(|(count, rows)| self.stats.add(count, rows));
+        self.stats.add(RelationCount::InsertedSinceVacuum, self.made[RowChange::Insert as usize]);
     }
 }

@@ -6,7 +6,7 @@ use crate::exec::access::ExecContext;
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
 use crate::plan::{Member, ModifyPlan, Plan};
-use crate::privilege::tell::{Told, told};
+use crate::privilege::disclosure::{VisibleColumns, visible_columns};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use smallvec::SmallVec;
@@ -145,13 +145,13 @@ pub(super) fn with_row(
     let text = |columns: &mut dyn Iterator<Item = &Column>| {
         row_text(columns.map(|c| (c.ty.oid, values[c.number as usize - 1].clone())), eval)
     };
-    match told(call.catalog, call.session.role, table, |column| to.statement.action.gives(column)) {
-        Told::Nothing => error,
-        Told::All => {
+    match visible_columns(call.catalog, call.session.role, table, |column| to.statement.action.gives(column)) {
+        VisibleColumns::Nothing => error,
+        VisibleColumns::All => {
             let row = text(&mut table.live_columns());
             error.with_detail(format!("Failing row contains {row}."))
         }
-        Told::Some(columns) => {
+        VisibleColumns::Some(columns) => {
             let names: Vec<&str> = columns.iter().map(|c| &*c.name).collect();
             let row = text(&mut columns.iter().copied());
             error.with_detail(format!("Failing row contains ({}) = {row}.", names.join(", ")))

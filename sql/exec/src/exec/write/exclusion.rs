@@ -12,7 +12,7 @@ use crate::exec::access::{ExecContext, Timing};
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
 use crate::pgcatalog::index_columns;
-use crate::privilege::tell::may_know;
+use crate::privilege::disclosure::may_know;
 use crate::table::{Exclusion, IndexCodec, IndexSource, TableCodec, push_key};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState, txn_error};

@@ -16,7 +16,7 @@ use crate::exec::access::read::{lookup, table_cursor};
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
 use crate::plan::ForeignKeyPlan;
-use crate::privilege::tell::may_know;
+use crate::privilege::disclosure::may_know;
 use crate::table::{IndexSource, TableCodec, push_key};
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};

@@ -13,7 +13,7 @@ use crate::exec::access::deferred::keys::{Cause, Missing};
 use crate::exec::access::deferred::packed::push_values;
 use crate::exec::access::lock_relation;
 use crate::expr::{CallContext, Compiled, EvalContext, compile};
-use crate::info::{Behalf, SessionInfo};
+use crate::info::{SecurityContext, SessionInfo};
 use crate::ir::Expr;
 use crate::plan::{self, ForeignKeyPlan, ModifyPlan, PlanContext, RowExprs, TargetRows};
 use crate::types::{Datum, TypeRef};
@@ -208,7 +208,7 @@ impl Firing<'_, '_> {
             return Ok(rule.clone());
         }
         let catalog = catalog.clone();
-        let owner = self.cx.info.acting_as(&catalog, child.owner, Behalf::Owner);
+        let owner = self.cx.info.acting_as(&catalog, child.owner, SecurityContext::Owner);
         let cx = PlanContext { catalog, info: Arc::new(owner) };
         let rule = Rule { plan: Arc::new(plan::plan_referential(&cx, table)?), owner: cx.info };
         // As any change of the table: who must know all of its writers finds this one.

@@ -11,7 +11,7 @@ use crate::exec::access::{ExecContext, lock_relation};
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
 use crate::plan::{FamilyPlan, Member, ModifyPlan, Plan, PlanKind, TableUse};
-use crate::privilege::tell::may_know;
+use crate::privilege::disclosure::may_know;
 use crate::quote::quote_identifier;
 use crate::table::Partitions;
 use crate::types::Datum;

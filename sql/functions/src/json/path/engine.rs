@@ -7,7 +7,7 @@
 use super::moment::{self, Zone};
 use super::place;
 use crate::KernelContext;
-use crate::format::{Moment, Template};
+use crate::format::{DateTimeValue, Template};
 use sql_types::types::json::Json;
 use sql_types::types::jsonpath::{Expr, Method, Operator, Path, Step};
 use sql_types::types::{Numeric, float};
@@ -33,7 +33,7 @@ enum Flow {
 #[derive(Clone, Copy)]
 struct Item<'j> {
     value: &'j Json,
-    moment: Option<Moment>,
+    moment: Option<DateTimeValue>,
 }
 
 fn plain(value: &Json) -> Item<'_> {
@@ -41,7 +41,7 @@ fn plain(value: &Json) -> Item<'_> {
 }
 
 /// An owned item.
-type Kept = (Json, Option<Moment>);
+type OwnedItem = (Json, Option<DateTimeValue>);
 
 type Sink<'s> = &'s mut dyn FnMut(Item<'_>) -> Found<Flow>;
 
@@ -154,7 +154,7 @@ impl Run<'_> {
     }
 
     /// The items of an expression, arrays replaced by their elements in the lax mode.
-    fn unwrapped(&self, expr: &Expr, scope: Scope<'_>) -> Found<Vec<Kept>> {
+    fn unwrapped(&self, expr: &Expr, scope: Scope<'_>) -> Found<Vec<OwnedItem>> {
         let mut found = Vec::new();
         self.walk(expr, scope, &mut |item| {
             match item.value {
@@ -389,12 +389,12 @@ impl Run<'_> {
             Expr::Binary(operator, left, right) => {
                 self.any_pair(left, Some(right), scope, &|left, right| self.compare(*operator, left, right))
             }
-            _ => Err(Failure::Hard(SqlError::internal("a jsonpath value where a predicate stands"))),
+            _ => Err(Failure::Hard(SqlError::internal("a jsonpath value where a predicate is expected"))),
         }
     }
 
     /// Scalars of one kind compare; null with anything else is only unequal; the rest is unknown.
-    fn compare(&self, operator: Operator, left: &Kept, right: &Kept) -> Found<Truth> {
+    fn compare(&self, operator: Operator, left: &OwnedItem, right: &OwnedItem) -> Found<Truth> {
         let order = match (left, right) {
             ((Json::Null, _), (Json::Null, _)) => Some(std::cmp::Ordering::Equal),
             ((Json::Null, _), _) | (_, (Json::Null, _)) => return Ok(Some(operator == Operator::NotEqual)),
@@ -425,7 +425,7 @@ impl Run<'_> {
         left: &Expr,
         right: Option<&Expr>,
         scope: Scope<'_>,
-        test: &dyn Fn(&Kept, &Kept) -> Found<Truth>,
+        test: &dyn Fn(&OwnedItem, &OwnedItem) -> Found<Truth>,
     ) -> Found<Truth> {
         let items = |expr: &Expr| match self.unwrapped(expr, scope) {
             Ok(items) => Ok(Some(items)),
@@ -509,7 +509,7 @@ fn double(item: &Json) -> Found<Json> {
 }
 
 /// `.datetime()`. A template that is wrong is no fault of the value.
-fn datetime(item: Item<'_>, template: Option<&str>) -> Found<Moment> {
+fn datetime(item: Item<'_>, template: Option<&str>) -> Found<DateTimeValue> {
     let (Json::String(text), None) = (item.value, item.moment) else {
         let message = "jsonpath item method .datetime() can only be applied to a string";
         return Err(soft(SqlState::INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION, message));

@@ -1,7 +1,7 @@
 //! What `.datetime()` makes of a string: an item that compares as a date or time, and is a string again in the result.
 
 use crate::KernelContext;
-use crate::format::{Moment, Template};
+use crate::format::{DateTimeValue, Template};
 use crate::json::iso;
 use sql_types::types::Datum;
 use sql_types::types::datetime::{MICROS_PER_DAY, MICROS_PER_SECOND, zone};
@@ -28,7 +28,7 @@ static FORMS: LazyLock<Vec<Template>> = LazyLock::new(|| {
 });
 
 /// A string in one of the forms of ISO 8601.
-pub(super) fn recognized(text: &str) -> Result<Moment> {
+pub(super) fn recognized(text: &str) -> Result<DateTimeValue> {
     FORMS.iter().find_map(|form| form.read(text).ok()).ok_or_else(|| {
         let message = format!("datetime format is not recognized: \"{text}\"");
         SqlError::new(SqlState::INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION, message)
@@ -37,7 +37,7 @@ pub(super) fn recognized(text: &str) -> Result<Moment> {
 }
 
 /// As `.type()` names it.
-pub(super) fn type_name(moment: Moment) -> &'static str {
+pub(super) fn type_name(moment: DateTimeValue) -> &'static str {
     match (moment.date, moment.time, moment.offset) {
         (_, None, _) => "date",
         (None, _, None) => "time without time zone",
@@ -48,7 +48,7 @@ pub(super) fn type_name(moment: Moment) -> &'static str {
 }
 
 /// In ISO 8601, with the offset that it was written with.
-pub(super) fn shown(cx: &KernelContext<'_>, moment: Moment) -> String {
+pub(super) fn shown(cx: &KernelContext<'_>, moment: DateTimeValue) -> String {
     let mut text = match (moment.date, moment.time) {
         (Some(days), None) => iso(cx, Oid::DATE, &Datum::Date(days as i32)),
         (Some(days), Some(micros)) => {
@@ -65,7 +65,7 @@ pub(super) fn shown(cx: &KernelContext<'_>, moment: Moment) -> String {
 }
 
 /// `None`: only one of them has a date.
-pub(super) fn compare(cx: &KernelContext<'_>, rule: Zone, a: Moment, b: Moment) -> Result<Option<Ordering>> {
+pub(super) fn compare(cx: &KernelContext<'_>, rule: Zone, a: DateTimeValue, b: DateTimeValue) -> Result<Option<Ordering>> {
     if a.date.is_some() != b.date.is_some() {
         return Ok(None);
     }
@@ -74,18 +74,18 @@ pub(super) fn compare(cx: &KernelContext<'_>, rule: Zone, a: Moment, b: Moment) 
         (Some(_), None) => (a, zoned(cx, rule, b)?),
         _ => (a, b),
     };
-    let utc = |m: Moment| local(m) - i128::from(m.offset.unwrap_or(0) * MICROS_PER_SECOND);
+    let utc = |m: DateTimeValue| local(m) - i128::from(m.offset.unwrap_or(0) * MICROS_PER_SECOND);
     // Times of day in different zones are never equal.
     let by_zone = if a.date.is_none() { b.offset.cmp(&a.offset) } else { Ordering::Equal };
     Ok(Some(utc(a).cmp(&utc(b)).then(by_zone)))
 }
 
 /// Microseconds; dates reach further than timestamps.
-fn local(moment: Moment) -> i128 {
+fn local(moment: DateTimeValue) -> i128 {
     i128::from(moment.date.unwrap_or(0)) * i128::from(MICROS_PER_DAY) + i128::from(moment.time.unwrap_or(0))
 }
 
-fn zoned(cx: &KernelContext<'_>, rule: Zone, moment: Moment) -> Result<Moment> {
+fn zoned(cx: &KernelContext<'_>, rule: Zone, moment: DateTimeValue) -> Result<DateTimeValue> {
     if rule == Zone::Rejected {
         let (from, to) = match (moment.date, moment.time) {
             (None, _) => ("time", "timetz"),
@@ -99,7 +99,7 @@ fn zoned(cx: &KernelContext<'_>, rule: Zone, moment: Moment) -> Result<Moment> {
     let session = &cx.fmt.time_zone;
     let today = zone::to_local(session, cx.caller.transaction_start()).div_euclid(MICROS_PER_DAY);
     // A date beyond all timestamps is later than each of them in any zone.
-    let at = i64::try_from(local(Moment { date: moment.date.or(Some(today)), ..moment })).ok();
+    let at = i64::try_from(local(DateTimeValue { date: moment.date.or(Some(today)), ..moment })).ok();
     let at = at.filter(|at| sql_types::types::datetime::calendar::timestamp_is_valid(*at));
-    Ok(Moment { offset: Some(at.map_or(0, |at| zone::offset_of_local(session, at).into())), ..moment })
+    Ok(DateTimeValue { offset: Some(at.map_or(0, |at| zone::offset_of_local(session, at).into())), ..moment })
 }

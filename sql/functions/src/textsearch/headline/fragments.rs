@@ -3,7 +3,7 @@
 use super::Headline;
 
 /// An extent that begins and ends with words of the query.
-struct Stretch {
+struct Extent {
     first: usize,
     last: usize,
     words: usize,
@@ -14,22 +14,22 @@ struct Stretch {
 
 impl Headline<'_> {
     pub(super) fn show_fragments(&mut self) {
-        let mut stretches = self.stretches();
+        let mut extents = self.extents();
         let mut shown = 0;
         while shown < self.options.fragments {
             // The most words of the query, then the shortest.
             let free =
-                stretches.iter().enumerate().filter(|(_, stretch)| !stretch.taken && stretch.wanted > 0);
+                extents.iter().enumerate().filter(|(_, extent)| !extent.taken && extent.wanted > 0);
             let best =
-                free.min_by_key(|(at, stretch)| (std::cmp::Reverse(stretch.wanted), stretch.words, *at));
+                free.min_by_key(|(at, extent)| (std::cmp::Reverse(extent.wanted), extent.words, *at));
             let Some(best) = best.map(|(at, _)| at) else { break };
-            let (first, last) = self.widened(&stretches[best]);
+            let (first, last) = self.widened(&extents[best]);
             self.show(first, last);
             shown += 1;
-            for stretch in &mut stretches {
-                stretch.taken |= stretch.first <= last && stretch.last >= first;
+            for extent in &mut extents {
+                extent.taken |= extent.first <= last && extent.last >= first;
             }
-            stretches[best].taken = true;
+            extents[best].taken = true;
         }
         if shown == 0 {
             self.show_beginning();
@@ -37,22 +37,22 @@ impl Headline<'_> {
     }
 
     /// Every cover, cut where it is too long.
-    fn stretches(&self) -> Vec<Stretch> {
-        let mut stretches = Vec::new();
+    fn extents(&self) -> Vec<Extent> {
+        let mut extents = Vec::new();
         let mut from = 0;
         while let Some((first, last)) = self.cover(from, self.options.longest_cover()) {
             let mut start = first;
             while start <= last {
-                let stretch = self.next_stretch(start, last);
-                start = stretch.last + 1;
-                stretches.push(stretch);
+                let extent = self.next_extent(start, last);
+                start = extent.last + 1;
+                extents.push(extent);
             }
             from = first + 1;
         }
-        stretches
+        extents
     }
 
-    fn next_stretch(&self, start: usize, last: usize) -> Stretch {
+    fn next_extent(&self, start: usize, last: usize) -> Extent {
         let wanted = |at: &usize| self.pieces[*at].is_wanted();
         let first = (start..=last).find(wanted).unwrap_or(last);
         let (mut words, mut found, mut end) = (0, 0, first);
@@ -62,7 +62,7 @@ impl Headline<'_> {
             end += 1;
         }
         if end >= last {
-            return Stretch { first, last, words, wanted: found, taken: false };
+            return Extent { first, last, words, wanted: found, taken: false };
         }
         // Back to a word of the query.
         let mut at = end;
@@ -70,14 +70,14 @@ impl Headline<'_> {
             words = words.saturating_sub(usize::from(!self.pieces[at].is_no_word()));
             at -= 1;
         }
-        Stretch { first, last: at, words, wanted: found, taken: false }
+        Extent { first, last: at, words, wanted: found, taken: false }
     }
 
     /// An extent with words around it, as many as fit.
-    fn widened(&self, stretch: &Stretch) -> (usize, usize) {
+    fn widened(&self, extent: &Extent) -> (usize, usize) {
         let (max, short) = (self.options.max, self.options.short);
-        let mut words = stretch.words;
-        let (mut first, mut last) = (stretch.first, stretch.last);
+        let mut words = extent.words;
+        let (mut first, mut last) = (extent.first, extent.last);
         if words >= max {
             return (first, last);
         }
@@ -87,7 +87,7 @@ impl Headline<'_> {
             added += usize::from(!self.pieces[first].is_no_word());
         }
         words += added;
-        while first < stretch.first && self.pieces[first].is_bad_end(short) {
+        while first < extent.first && self.pieces[first].is_bad_end(short) {
             words -= usize::from(!self.pieces[first].is_no_word());
             first += 1;
         }
@@ -95,7 +95,7 @@ impl Headline<'_> {
             last += 1;
             words += usize::from(!self.pieces[last].is_no_word());
         }
-        while last > stretch.last && self.pieces[last].is_bad_end(short) {
+        while last > extent.last && self.pieces[last].is_bad_end(short) {
             last -= 1;
         }
         (first, last)

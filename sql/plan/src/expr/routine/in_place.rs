@@ -10,7 +10,7 @@ use crate::cancel::CancelToken;
 use crate::error::Notice;
 use crate::expr::CallContext;
 use crate::expr::call::stack_address;
-use crate::syntax::plpgsql::program::{Command, Op, PieceId, Source};
+use crate::syntax::plpgsql::program::{Command, Op, FragmentId, Source};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
@@ -110,7 +110,7 @@ pub(in crate::expr) fn call(
         let mut calls = Calls::new(&routine, cx.users.map(|users| users.cancel()));
         let answer = run(&routine, args, cx, &calls);
         if !calls.is_given_up() || cx.users.is_none() {
-            calls.take_notices().into_iter().for_each(|notice| cx.session.effects.tell(notice));
+            calls.take_notices().into_iter().for_each(|notice| cx.session.effects.add_notice(notice));
             return answer;
         }
     }
@@ -169,7 +169,7 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
             let rows = read(machine, env, *piece, MAX_ROWS)?;
             machine.begin_rows(rows, false);
         }
-        (Stop::Command, Op::Command(Command::Answer(piece))) => {
+        (Stop::Command, Op::Command(Command::ReturnRow(piece))) => {
             return env.first_as_answer(read(machine, env, *piece, 1)?).map(Some);
         }
         _ => return Err(env.calls.give_up()),
@@ -178,7 +178,7 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
 }
 
 /// The first rows of a query. `MAX_ROWS` represents all.
-fn read(machine: &Machine, env: &Env<'_>, piece: PieceId, max: usize) -> Result<Rows> {
+fn read(machine: &Machine, env: &Env<'_>, piece: FragmentId, max: usize) -> Result<Rows> {
     let (bound, program) = (machine.frame.bound(env, piece)?, &env.routine.program);
     let sql = &program.pieces[piece];
     let rows = match (&bound.way, env.call.users, env.routine.signature.function) {

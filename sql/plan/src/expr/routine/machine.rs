@@ -5,7 +5,7 @@ use super::piece::Way;
 use super::regions::Region;
 use super::{Calls, Routine, Typed, Value};
 use crate::expr::{CallContext, EvalContext};
-use crate::syntax::plpgsql::program::{Address, Failure, Op, PieceId, Slot};
+use crate::syntax::plpgsql::program::{Address, Failure, Op, FragmentId, Slot};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -48,7 +48,7 @@ pub enum Stop {
     /// One more result of a set.
     Next(Datum),
     /// The value of an expression takes a statement: `take_value`.
-    Value(PieceId),
+    Value(FragmentId),
     /// The current instruction is a command.
     Command,
     /// The innermost region has used up its rows: `more_rows`.
@@ -112,7 +112,7 @@ impl Machine {
 
     /// The value of an expression; `None`: it, or a function in it, needs a statement.
     #[inline]
-    pub(super) fn computed(&self, env: &Env<'_>, piece: PieceId) -> Result<Option<Value>> {
+    pub(super) fn computed(&self, env: &Env<'_>, piece: FragmentId) -> Result<Option<Value>> {
         let bound = self.frame.bound(env, piece)?;
         let Way::Computed { value, ty, calls, .. } = &bound.way else { return Ok(None) };
         let told = if *calls { env.calls.told() } else { 0 };
@@ -145,11 +145,11 @@ impl Machine {
                     return Ok(self.leave(env, *depth));
                 }
             }
-            (Op::Again(to), _) => {
+            (Op::Repeat(to), _) => {
                 (self.next, self.turns) = (*to, (self.turns + 1) % TURNS_AT_ONCE);
                 return Ok((self.turns == 0).then_some(Stop::Pause));
             }
-            (Op::Turn { targets, end }, _) => return self.turn(env, targets, *end),
+            (Op::Iterate { targets, end }, _) => return self.turn(env, targets, *end),
             (Op::Declare(slot), value) => self.frame.declare(env, *slot, value)?,
             (Op::Push, Some(value)) => self.operands.push(value),
             (Op::Subject(slot), Some((value, ty))) => {

@@ -5,7 +5,7 @@ use super::{Env, shape_of};
 use crate::bind::{self, BindContext, NamedParam, ParamTypes};
 use crate::expr::{Compiled, compile};
 use crate::ir::{Bound, Distinct, Expr, ExprKind, Query, Target, rewrite};
-use crate::syntax::plpgsql::program::{PieceId, SELECT, Slot, Sql, SqlKind};
+use crate::syntax::plpgsql::program::{FragmentId, SELECT, Slot, Sql, SqlKind};
 use crate::syntax::{self, Body};
 use crate::privilege::need;
 use crate::registry::Registry;
@@ -65,7 +65,7 @@ fn is_same(one: Option<&Arc<RowShape>>, other: Option<&Arc<RowShape>>) -> bool {
 impl Frame {
     /// A fragment for the variables as they are.
     #[inline]
-    pub fn bound<'r>(&self, env: &Env<'r>, piece: PieceId) -> Result<Cow<'r, Arc<BoundSql>>> {
+    pub fn bound<'r>(&self, env: &Env<'r>, piece: FragmentId) -> Result<Cow<'r, Arc<BoundSql>>> {
         let fits = |bound: &BoundSql| {
             bound.tables == self.tables
                 && bound.guards.iter().all(|(slot, ty, row)| {

@@ -2,7 +2,7 @@
 
 use super::{Env, Machine, Typed, Value, shown_place};
 use crate::expr::CallContext;
-use crate::syntax::plpgsql::program::{Gives, Into, Place, Sql, Target};
+use crate::syntax::plpgsql::program::{ReturnKind, Into, Place, Sql, Target};
 use crate::types::{Datum, RowField, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
@@ -173,7 +173,7 @@ impl Machine {
         let answer = &env.routine.signature.answer;
         let value = |slot: &usize| self.frame.values[*slot].clone();
         match (&answer.variables[..], &answer.typed.row) {
-            ([], _) if answer.gives == Gives::Void && !env.routine.signature.is_sql => Datum::text(""),
+            ([], _) if answer.gives == ReturnKind::Void && !env.routine.signature.is_sql => Datum::text(""),
             ([only], _) => value(only),
             (several @ [_, ..], Some(shape)) => shape.row(several.iter().map(value)),
             _ => Datum::Null,
@@ -192,7 +192,7 @@ impl Env<'_> {
     fn answer(&self, value: Value, mismatch: &str) -> Result<Datum> {
         let answer = &self.routine.signature.answer;
         match (&value.0, &answer.typed.row) {
-            _ if answer.gives == Gives::Trigger => return Ok(value.0),
+            _ if answer.gives == ReturnKind::Trigger => return Ok(value.0),
             (Datum::Record(row), Some(shape)) => {
                 check_fields(&self.call, row.iter().map(|(ty, _)| *ty), &types_of(shape), mismatch)?;
             }

@@ -5,7 +5,7 @@ use crate::bind::body::{gives, parameters};
 use crate::bind::{concrete_function, is_polymorphic};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::syntax::parse_function;
-use crate::syntax::plpgsql::program::{Declared, Gives, Header, Program, Reading, Slot};
+use crate::syntax::plpgsql::program::{Declared, ReturnKind, Header, Program, Reading, Slot};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
@@ -36,7 +36,7 @@ pub struct Answer {
     pub(super) typed: Typed,
     /// The variables that make it: OUT arguments and the columns of TABLE.
     pub(super) variables: Vec<Slot>,
-    pub gives: Gives,
+    pub gives: ReturnKind,
 }
 
 /// The variables of a program, as far as their declarations need no catalog.
@@ -95,12 +95,12 @@ impl Signature {
             name: "inline_code_block",
             given: vec![],
             numbered: 0,
-            gives: Gives::Void,
+            gives: ReturnKind::Void,
             reading: Reading::ToCheck,
         };
         let program = parse_function(FunctionLanguage::PlPgSql, body, &header)?;
         let answer =
-            Answer { typed: Typed::plain(TypeRef::of(Oid::VOID)), variables: vec![], gives: Gives::Void };
+            Answer { typed: Typed::plain(TypeRef::of(Oid::VOID)), variables: vec![], gives: ReturnKind::Void };
         let signature = Signature {
             function: None,
             strict: false,

@@ -5,7 +5,7 @@ use super::{BoundSql, Typed};
 use crate::bind::body::program_of;
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::expr::{CallContext, Compiled};
-use crate::info::Outlook;
+use crate::info::PlanCacheKey;
 use crate::syntax::plpgsql::program::Program;
 use crate::syntax::plpgsql::program::Reading;
 use crate::settings::SettingsSnapshot;
@@ -43,7 +43,7 @@ pub(super) struct Forms<T>(OnceLock<Box<(Arc<T>, Forms<T>)>>);
 /// The routines of one plan cache key.
 struct Shelf {
     number: u64,
-    outlook: Outlook,
+    plan_cache_key: PlanCacheKey,
     routines: Mutex<FxHashMap<Oid, Vec<(Vec<Oid>, Arc<Routine>)>>>,
 }
 
@@ -99,16 +99,16 @@ impl<T> Forms<T> {
 fn shelf(cx: &CallContext<'_>) -> Result<Arc<Shelf>> {
     static NEXT: AtomicU64 = AtomicU64::new(0);
     let shelves: Arc<Shelves> = cx.catalog.compiled.get_or_make(Oid::NONE, || Ok(Arc::default()))?;
-    let outlook = Outlook::of(cx.session, cx.catalog);
+    let plan_cache_key = PlanCacheKey::of(cx.session, cx.catalog);
     let mut shelves = shelves.0.lock();
-    if let Some(shelf) = shelves.iter().find(|shelf| shelf.outlook == outlook) {
+    if let Some(shelf) = shelves.iter().find(|shelf| shelf.plan_cache_key == plan_cache_key) {
         return Ok(shelf.clone());
     }
     if shelves.len() >= MAX_OUTLOOKS {
         shelves.remove(0);
     }
     let number = NEXT.fetch_add(1, Ordering::Relaxed);
-    let shelf = Arc::new(Shelf { number, outlook, routines: Mutex::default() });
+    let shelf = Arc::new(Shelf { number, plan_cache_key, routines: Mutex::default() });
     shelves.push(shelf.clone());
     Ok(shelf)
 }

@@ -53,7 +53,7 @@ pub fn condition(table: &TableDescriptor, mut query: Query) -> Result<Compiled> 
         Ok(())
     })?;
     let width = table.columns.len();
-    let only = query.targets.first().ok_or_else(|| SqlError::internal("a condition went away"))?;
+    let only = query.targets.first().ok_or_else(|| SqlError::internal("a predicate is missing"))?;
     let slot = |range, column| slot_of(column, FromIndex(range), width);
     compile(&only.expr, &|column| slot(0, column).or_else(|| slot(1, column).map(|slot| slot + width)))
 }

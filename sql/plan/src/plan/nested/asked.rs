@@ -5,7 +5,7 @@ use super::{NestedQuery, constant, has_subquery, plan};
 use crate::bind::conjuncts_of;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, row_comparison};
-use crate::ir::rewrite::{self, Asked};
+use crate::ir::rewrite::{self, GuardedSubquery};
 use crate::ir::{Expr, ExprKind, Query, SubqueryId, SubqueryKind};
 use crate::registry::Registry;
 use crate::types::TypeRef;
@@ -77,8 +77,8 @@ impl Asking<'_> {
         Ok(Some(taken))
     }
 
-    fn answer(&mut self, asked: Asked, taken: &mut Vec<AskedQuery>) -> Result<Option<ExprKind>> {
-        let Asked { subquery, ty, guard } = asked;
+    fn answer(&mut self, asked: GuardedSubquery, taken: &mut Vec<AskedQuery>) -> Result<Option<ExprKind>> {
+        let GuardedSubquery { subquery, ty, guard } = asked;
         let print = guard.as_ref().map(rewrite::fingerprint).transpose()?;
         let same = |of: &&(SubqueryId, Option<String>, ExprKind)| {
             of.0 == subquery.id && (of.1.is_none() || of.1 == print)

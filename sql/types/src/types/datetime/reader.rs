@@ -7,7 +7,7 @@ use super::abbreviation::{self, Meaning};
 use super::calendar::{self, Civil, MICROS_PER_DAY, MICROS_PER_SECOND, days_in_month};
 use super::field::{Field, split};
 use super::unit::Unit;
-use super::word::{Era, Half, Label, Moment, Word};
+use super::word::{Era, Meridiem, Label, SpecialTime, Word};
 use super::zone;
 use crate::types::format::DateOrder;
 use crate::types::io::Io;
@@ -92,7 +92,7 @@ pub(super) struct Reading {
 
 pub(super) fn read(io: &Io<'_>, text: &str, wanted: Wanted) -> Result<Reading, Fault> {
     let fields = split(text, MAX_LEN).ok_or(Fault::Format)?;
-    let mut reader = Reader {
+    let mut reader = DateTimeParser {
         io,
         wanted,
         order: io.fmt.date_order,
@@ -119,7 +119,7 @@ pub(super) fn read(io: &Io<'_>, text: &str, wanted: Wanted) -> Result<Reading, F
     reader.finish()
 }
 
-struct Reader<'a> {
+struct DateTimeParser<'a> {
     io: &'a Io<'a>,
     wanted: Wanted,
     order: DateOrder,
@@ -135,13 +135,13 @@ struct Reader<'a> {
     /// The date came as a number of days.
     julian: bool,
     era: Era,
-    half: Option<Half>,
+    half: Option<Meridiem>,
     /// Seconds east of UTC, unless `zone` is set.
     east: i32,
     zone: Option<ZoneField>,
 }
 
-impl Reader<'_> {
+impl DateTimeParser<'_> {
     /// Takes a field and returns the parts that it gives.
     fn take(&mut self, fields: &[Field], at: usize) -> Result<Parts, Fault> {
         match &fields[at] {
@@ -425,7 +425,7 @@ impl Reader<'_> {
                 self.era = era;
                 ERA
             }
-            Word::Half(half) => {
+            Word::Meridiem(half) => {
                 self.half = Some(half);
                 MERIDIAN
             }
@@ -446,7 +446,7 @@ impl Reader<'_> {
                 self.label = Some(label);
                 0
             }
-            Word::Moment(moment) => self.moment(moment)?,
+            Word::SpecialTime(moment) => self.moment(moment)?,
         })
     }
 
@@ -475,11 +475,11 @@ impl Reader<'_> {
         if was_day { DAY } else { MONTH }
     }
 
-    fn moment(&mut self, moment: Moment) -> Result<Parts, Fault> {
+    fn moment(&mut self, moment: SpecialTime) -> Result<Parts, Fault> {
         let now = now(self.io);
         let local = zone::to_local(&self.io.fmt.time_zone, now);
         let days = match moment {
-            Moment::Now => {
+            SpecialTime::Now => {
                 self.set_time(local.rem_euclid(MICROS_PER_DAY));
                 if self.wanted == Wanted::Time {
                     return Ok(TIME);
@@ -487,19 +487,19 @@ impl Reader<'_> {
                 self.east = zone::offset_at(&self.io.fmt.time_zone, now);
                 0
             }
-            Moment::Allballs => {
+            SpecialTime::Allballs => {
                 self.set_time(0);
                 (self.meant, self.east) = (Meant::Fields, 0);
                 return Ok(TIME | ZONE);
             }
             _ if self.wanted == Wanted::Time => return Err(Fault::Format),
-            Moment::Today => 0,
-            Moment::Yesterday => -1,
-            Moment::Tomorrow => 1,
-            Moment::Epoch | Moment::Infinity | Moment::NegInfinity => {
+            SpecialTime::Today => 0,
+            SpecialTime::Yesterday => -1,
+            SpecialTime::Tomorrow => 1,
+            SpecialTime::Epoch | SpecialTime::Infinity | SpecialTime::NegInfinity => {
                 self.meant = match moment {
-                    Moment::Epoch => Meant::Epoch,
-                    Moment::Infinity => Meant::Infinity,
+                    SpecialTime::Epoch => Meant::Epoch,
+                    SpecialTime::Infinity => Meant::Infinity,
                     _ => Meant::NegInfinity,
                 };
                 return Ok(SPECIAL);
@@ -508,7 +508,7 @@ impl Reader<'_> {
         let (year, month, day) = calendar::civil_of_days(local.div_euclid(MICROS_PER_DAY) + days);
         self.civil = Civil { year, month, day, ..self.civil };
         self.meant = Meant::Fields;
-        Ok(if moment == Moment::Now { DATE | TIME | ZONE } else { DATE })
+        Ok(if moment == SpecialTime::Now { DATE | TIME | ZONE } else { DATE })
     }
 
     /// Checks and completes the parts.
@@ -517,8 +517,8 @@ impl Reader<'_> {
         let c = &mut self.civil;
         match self.half {
             Some(_) if c.hour > 12 => return Err(Fault::Range),
-            Some(Half::Am) if c.hour == 12 => c.hour = 0,
-            Some(Half::Pm) if c.hour != 12 => c.hour += 12,
+            Some(Meridiem::Am) if c.hour == 12 => c.hour = 0,
+            Some(Meridiem::Pm) if c.hour != 12 => c.hour += 12,
             _ => {}
         }
         let complete = match self.wanted {

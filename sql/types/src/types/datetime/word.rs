@@ -9,10 +9,10 @@ pub(super) enum Word {
     Month(i64),
     Weekday,
     Era(Era),
-    Half(Half),
+    Meridiem(Meridiem),
     /// Names the number behind it: `y2024m3d5`, `J2451187`.
     Label(Label),
-    Moment(Moment),
+    SpecialTime(SpecialTime),
     /// One hour more than the zone: `MET DST`.
     DaylightSaving,
 }
@@ -25,7 +25,7 @@ pub(super) enum Era {
 
 /// Halves of a day.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Half {
+pub(super) enum Meridiem {
     Am,
     Pm,
 }
@@ -38,7 +38,7 @@ pub(super) enum Label {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Moment {
+pub(super) enum SpecialTime {
     Epoch,
     Infinity,
     NegInfinity,
@@ -82,8 +82,8 @@ impl Word {
             "tues" | "weds" | "thur" | "thurs" => Word::Weekday,
             "ad" => Word::Era(Era::Ad),
             "bc" => Word::Era(Era::Bc),
-            "am" => Word::Half(Half::Am),
-            "pm" => Word::Half(Half::Pm),
+            "am" => Word::Meridiem(Meridiem::Am),
+            "pm" => Word::Meridiem(Meridiem::Pm),
             "t" => Word::Label(Label::Time),
             "y" => Word::Label(Label::Unit(Unit::Year)),
             "m" => Word::Label(Label::Unit(Unit::Month)),
@@ -96,14 +96,14 @@ impl Word {
             "doy" => Word::Label(Label::Unit(Unit::Doy)),
             "isodow" => Word::Label(Label::Unit(Unit::IsoDow)),
             "isoyear" => Word::Label(Label::Unit(Unit::IsoYear)),
-            "epoch" => Word::Moment(Moment::Epoch),
-            "infinity" | "+infinity" => Word::Moment(Moment::Infinity),
-            "-infinity" => Word::Moment(Moment::NegInfinity),
-            "now" => Word::Moment(Moment::Now),
-            "yesterday" => Word::Moment(Moment::Yesterday),
-            "today" => Word::Moment(Moment::Today),
-            "tomorrow" => Word::Moment(Moment::Tomorrow),
-            "allballs" => Word::Moment(Moment::Allballs),
+            "epoch" => Word::SpecialTime(SpecialTime::Epoch),
+            "infinity" | "+infinity" => Word::SpecialTime(SpecialTime::Infinity),
+            "-infinity" => Word::SpecialTime(SpecialTime::NegInfinity),
+            "now" => Word::SpecialTime(SpecialTime::Now),
+            "yesterday" => Word::SpecialTime(SpecialTime::Yesterday),
+            "today" => Word::SpecialTime(SpecialTime::Today),
+            "tomorrow" => Word::SpecialTime(SpecialTime::Tomorrow),
+            "allballs" => Word::SpecialTime(SpecialTime::Allballs),
             "dst" => Word::DaylightSaving,
             _ => return None,
         })

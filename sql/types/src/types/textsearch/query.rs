@@ -1,7 +1,7 @@
 //! tsquery: words joined by `&`, `|`, `!` and `<->`. The empty query is `None`.
 
 use super::vector::Words;
-use super::{Reader, quote, text_of};
+use super::{ByteReader, quote, text_of};
 use crate::types::Datum;
 use crate::types::io::is_space;
 use crate::types::textsearch::vector::weight_of;
@@ -293,14 +293,14 @@ fn send_node(query: &Query, out: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn recv(reader: &mut Reader<'_>) -> Result<Option<Query>> {
+pub(super) fn recv(reader: &mut ByteReader<'_>) -> Result<Option<Query>> {
     match reader.u32()? {
         0 => Ok(None),
         _ => recv_node(reader, 0).map(Some),
     }
 }
 
-fn recv_node(reader: &mut Reader<'_>, depth: usize) -> Result<Query> {
+fn recv_node(reader: &mut ByteReader<'_>, depth: usize) -> Result<Query> {
     let malformed =
         || SqlError::new(SqlState::INVALID_BINARY_REPRESENTATION, "malformed tsquery: operand not found");
     if depth > MAX_DEPTH {
@@ -348,7 +348,7 @@ mod tests {
             assert_eq!(query.as_ref().unwrap().to_string(), shown);
             let mut sent = Vec::new();
             send(query.as_ref(), &mut sent);
-            assert_eq!(recv(&mut Reader { rest: &sent }).unwrap(), query);
+            assert_eq!(recv(&mut ByteReader { rest: &sent }).unwrap(), query);
         }
         for bad in ["a &", "a b", "(a", "a:x", "& a"] {
             assert!(parse(bad, &mut as_written).is_err(), "{bad}");

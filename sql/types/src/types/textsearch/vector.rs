@@ -1,6 +1,6 @@
 //! tsvector: distinct words in byte order, each with its places in a document.
 
-use super::{Reader, quote, text_of};
+use super::{ByteReader, quote, text_of};
 use crate::types::Datum;
 use crate::types::io::is_space;
 use crate::{Result, SqlError, SqlState};
@@ -249,7 +249,7 @@ pub(super) fn send(vector: &Vector, out: &mut Vec<u8>) {
     }
 }
 
-pub(super) fn recv(reader: &mut Reader<'_>) -> Result<Vector> {
+pub(super) fn recv(reader: &mut ByteReader<'_>) -> Result<Vector> {
     let mut lexemes = Vec::new();
     for _ in 0..reader.u32()? {
         let word = reader.string()?.to_owned();

@@ -12,7 +12,7 @@ use crate::catalog::AclItem;
 use crate::catalog::feature::LARGE_OBJECTS_FEATURE;
 use crate::exec::access::context::ExecContext;
 use crate::privilege::Object;
-use crate::privilege::member::has_rights_of;
+use crate::privilege::member::has_privileges_of;
 use crate::words::ObjectKind;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use serde::{Deserialize, Serialize};
@@ -128,7 +128,7 @@ pub async fn find(view: &ReadView, database: Oid, object: Oid) -> Result<Option<
 
 /// 42501 for a user without the privileges of the owner.
 pub fn require_owner(found: &LargeObject, object: Oid, cx: &ExecContext<'_>) -> Result<()> {
-    if has_rights_of(cx.txn.catalog().snapshot(), cx.info.role, found.owner) {
+    if has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, found.owner) {
         return Ok(());
     }
     let message = format!("must be owner of large object {object}");

@@ -12,7 +12,7 @@ use crate::exec::batch::subplan::{Kind, SubPlan};
 use crate::exec::batch::unary::{SetCalls, Work};
 use crate::expr::row_comparison;
 use crate::expr::set_function::set_function;
-use crate::ir::rewrite::{self, Asked};
+use crate::ir::rewrite::{self, GuardedSubquery};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromIndex, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
 };
@@ -40,7 +40,7 @@ impl Lowerer {
             if self.is_pinned(e) {
                 continue;
             }
-            while let Some(Asked { subquery, ty, guard }) = rewrite::take_subquery(e) {
+            while let Some(GuardedSubquery { subquery, ty, guard }) = rewrite::take_subquery(e) {
                 let id = subquery.id;
                 let print = guard.as_ref().map(rewrite::fingerprint).transpose()?;
                 // Copies of one subquery are one value, where it was requested.

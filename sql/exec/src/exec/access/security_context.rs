@@ -53,7 +53,7 @@ impl ExecContext<'_> {
         let info = Arc::new(self.info.of_owner(self.txn.catalog().snapshot(), owner));
         let waited = self.txn.constraints.waiting_count();
         let done = work(&mut self.with_info(&info)).await;
-        self.info.end_behalf(&info);
+        self.info.end_security_context(&info);
         // What waits runs for somebody else.
         if done.is_ok() && self.txn.constraints.waiting_count() > waited {
             let message = "cannot fire deferred trigger within security-restricted operation";

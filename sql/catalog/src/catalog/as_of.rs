@@ -6,13 +6,13 @@ use std::sync::Arc;
 
 /// The two catalogs that a historical catalog combines.
 #[derive(Debug)]
-pub struct PastCatalog {
+pub struct AsOfCatalog {
     /// With the roles and privileges at that timestamp.
     pub then: Arc<CatalogSnapshot>,
     now: CatalogSnapshot,
 }
 
-impl PastCatalog {
+impl AsOfCatalog {
     /// Whether a column has been dropped since, alone or with its relation, or its view has another query now.
     pub(crate) fn is_removed(&self, relation: Oid, column: i16) -> bool {
         match self.now.get(relation).map(|now| &**now) {
@@ -28,7 +28,7 @@ impl PastCatalog {
 
 impl CatalogSnapshot {
     /// This catalog with the roles of `now`, and its owners, privileges and policies for the objects that are still there.
-    pub fn with_rights_of(self: Arc<Self>, now: &CatalogSnapshot) -> Arc<CatalogSnapshot> {
+    pub fn with_privileges_of(self: Arc<Self>, now: &CatalogSnapshot) -> Arc<CatalogSnapshot> {
         if Arc::ptr_eq(&self.objects, &now.objects) {
             return self;
         }
@@ -37,7 +37,7 @@ impl CatalogSnapshot {
             match (&**then, now.get(then.oid())) {
                 (Descriptor::Role(role), _) => mixed.remove(role.oid),
                 (_, Some(current)) if Arc::ptr_eq(then, current) => {}
-                (_, current) => mixed.put(with_rights(then, current.map(|current| &**current))),
+                (_, current) => mixed.put(with_privileges(then, current.map(|current| &**current))),
             }
         }
         for role in now.objects().filter(|object| matches!(***object, Descriptor::Role(_))) {
@@ -45,13 +45,13 @@ impl CatalogSnapshot {
         }
         mixed.local_version = super::overlay::next_version();
         // A historical transaction can export its snapshot.
-        let then = self.past.as_ref().map_or(&self, |past| &past.then).clone();
-        mixed.past = Some(Arc::new(PastCatalog { then, now: now.clone() }));
+        let then = self.as_of.as_ref().map_or(&self, |as_of| &as_of.then).clone();
+        mixed.as_of = Some(Arc::new(AsOfCatalog { then, now: now.clone() }));
         Arc::new(mixed)
     }
 }
 
-fn with_rights(then: &Descriptor, now: Option<&Descriptor>) -> Descriptor {
+fn with_privileges(then: &Descriptor, now: Option<&Descriptor>) -> Descriptor {
     let (mut then, mut now) = (then.clone(), now.cloned());
     if let Some(now) = &mut now {
         then.owner_mut().into_iter().zip(now.owner_mut()).for_each(|(then, now)| *then = *now);

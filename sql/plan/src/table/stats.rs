@@ -3,15 +3,15 @@
 use super::TableCodec;
 use crate::Oid;
 use crate::info::SessionInfo;
-use crate::shared::usage::{RelationCount, RelationKind, RelationUsage};
+use crate::shared::stats::{RelationCount, RelationKind, RelationCounters};
 use std::sync::Arc;
 
 #[derive(Debug)]
 pub struct TableUsage {
-    pub table: Arc<RelationUsage>,
-    primary_key: Option<Arc<RelationUsage>>,
+    pub table: Arc<RelationCounters>,
+    primary_key: Option<Arc<RelationCounters>>,
     /// In the order of the codec's.
-    indexes: Vec<Arc<RelationUsage>>,
+    indexes: Vec<Arc<RelationCounters>>,
 }
 
 /// What a read counts for.
@@ -25,9 +25,9 @@ pub enum Through {
 
 impl TableUsage {
     fn find(codec: &TableCodec, session: &SessionInfo) -> Option<TableUsage> {
-        let index = |oid| session.relation_usage(oid, RelationKind::Index);
+        let index = |oid| session.relation_counters(oid, RelationKind::Index);
         Some(TableUsage {
-            table: session.relation_usage(codec.table.oid, RelationKind::Table)?,
+            table: session.relation_counters(codec.table.oid, RelationKind::Table)?,
             primary_key: Some(codec.table.primary_key).filter(|key| *key != Oid::NONE).and_then(index),
             indexes: codec.indexes.iter().map(|own| index(own.oid)).collect::<Option<_>>()?,
         })
@@ -45,26 +45,26 @@ impl TableUsage {
 
 impl TableCodec {
     /// `None`: the session counts nothing.
-    pub fn usage(&self, session: &SessionInfo) -> Option<&TableUsage> {
+    pub fn stats(&self, session: &SessionInfo) -> Option<&TableUsage> {
         if !session.tracking.counts {
             return None;
         }
-        self.usage.get().or_else(|| {
+        self.stats.get().or_else(|| {
             let found = TableUsage::find(self, session)?;
-            Some(self.usage.get_or_init(|| found))
+            Some(self.stats.get_or_init(|| found))
         })
     }
 
     /// Counts the begin of a read. `None`: its rows are not to be counted.
     pub fn count_scan(&self, session: &SessionInfo, through: Through) -> Option<Through> {
-        self.usage(session)?.count(through, RelationCount::Scans, 1);
+        self.stats(session)?.count(through, RelationCount::Scans, 1);
         Some(through)
     }
 
     /// Counts rows of a read that `count_scan` has counted.
     pub fn count_rows(&self, through: Option<Through>, rows: usize) {
-        if let Some((usage, through)) = self.usage.get().zip(through) {
-            usage.count(through, RelationCount::RowsRead, rows);
+        if let Some((stats, through)) = self.stats.get().zip(through) {
+            stats.count(through, RelationCount::RowsRead, rows);
         }
     }
 

@@ -23,7 +23,7 @@ pub struct StatementKey {
     pub(crate) is_top_level: bool,
 }
 
-pub struct StatementUsage {
+pub struct StatementCounters {
     pub key: StatementKey,
     pub text: String,
     /// An outline of the plan that was made last.
@@ -96,7 +96,7 @@ impl Times {
     }
 }
 
-impl StatementUsage {
+impl StatementCounters {
     pub fn is_gone(&self) -> bool {
         self.is_gone.load(Relaxed)
     }
@@ -134,7 +134,7 @@ struct Table {
 }
 
 struct Entry {
-    usage: Arc<StatementUsage>,
+    stats: Arc<StatementCounters>,
     /// Calls, the older ones counting less; and the number of calls that it was computed from.
     weight: f64,
     weighed: u64,
@@ -142,7 +142,7 @@ struct Entry {
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        self.usage.is_gone.store(true, Relaxed);
+        self.stats.is_gone.store(true, Relaxed);
     }
 }
 
@@ -154,11 +154,11 @@ impl Default for Statements {
 
 impl Statements {
     /// The counters of a statement. A new one takes the place of the least used if there are `max` already.
-    pub fn of(&self, key: StatementKey, max: usize, text: impl FnOnce() -> String) -> Arc<StatementUsage> {
+    pub fn of(&self, key: StatementKey, max: usize, text: impl FnOnce() -> String) -> Arc<StatementCounters> {
         if let Some(entry) = self.0.read().entries.get(&key) {
-            return entry.usage.clone();
+            return entry.stats.clone();
         }
-        let usage = Arc::new(StatementUsage {
+        let stats = Arc::new(StatementCounters {
             key,
             text: text(),
             plan: Mutex::default(),
@@ -170,11 +170,11 @@ impl Statements {
         if table.entries.len() >= max {
             table.evict_to(max - max.div_ceil(EVICTED_ONE_IN));
         }
-        table.entries.entry(key).or_insert_with(|| Entry { usage, weight: 0.0, weighed: 0 }).usage.clone()
+        table.entries.entry(key).or_insert_with(|| Entry { stats, weight: 0.0, weighed: 0 }).stats.clone()
     }
 
-    pub fn all(&self) -> Vec<Arc<StatementUsage>> {
-        self.0.read().entries.values().map(|entry| entry.usage.clone()).collect()
+    pub fn all(&self) -> Vec<Arc<StatementCounters>> {
+        self.0.read().entries.values().map(|entry| entry.stats.clone()).collect()
     }
 
     /// How often statements had to make room, and since when, in microseconds since 2000-01-01 UTC.
@@ -196,7 +196,7 @@ impl Statements {
 impl Table {
     fn evict_to(&mut self, left: usize) {
         let weigh = |(key, entry): (&StatementKey, &mut Entry)| {
-            let calls = entry.usage.calls().count;
+            let calls = entry.stats.calls().count;
             entry.weight = entry.weight * DECAY + calls.saturating_sub(entry.weighed) as f64;
             entry.weighed = calls;
             (entry.weight, *key)

@@ -10,11 +10,11 @@ mod relation;
 mod statements;
 mod striped;
 
-pub use database::{DatabaseCount, DatabaseUsage};
+pub use database::{DatabaseCount, DatabaseCounters};
 pub use latencies::StatementTimes;
-pub use relation::{RelationCount, RelationKind, RelationUsage};
+pub use relation::{RelationCount, RelationKind, RelationCounters};
 pub(crate) use statements::{StatementKey, Times};
-pub use statements::{StatementUsage, Statements};
+pub use statements::{StatementCounters, Statements};
 
 use crate::Oid;
 use crate::catalog::CatalogStore;
@@ -24,15 +24,15 @@ use std::sync::Arc;
 
 /// See the module. One per node.
 #[derive(Default)]
-pub struct Usage {
+pub struct StatsCounters {
     pub latencies: StatementTimes,
     pub statements: Statements,
-    databases: Mutex<FxHashMap<Oid, Arc<DatabaseUsage>>>,
+    databases: Mutex<FxHashMap<Oid, Arc<DatabaseCounters>>>,
 }
 
-impl Usage {
+impl StatsCounters {
     /// The counters of a database. Those of dropped ones go when a new one comes.
-    pub fn database(&self, database: Oid, catalog: &CatalogStore) -> Arc<DatabaseUsage> {
+    pub fn database(&self, database: Oid, catalog: &CatalogStore) -> Arc<DatabaseCounters> {
         let mut databases = self.databases.lock();
         if !databases.contains_key(&database) {
             databases.retain(|known, _| catalog.snapshot(*known).is_some());

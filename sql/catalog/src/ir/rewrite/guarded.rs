@@ -8,7 +8,7 @@ use crate::ir::{BoolTest, Expr, ExprKind, Subquery};
 use crate::types::TypeRef;
 
 /// A subquery that was taken out of an expression.
-pub struct Asked {
+pub struct GuardedSubquery {
     pub subquery: Subquery,
     pub ty: TypeRef,
     /// Its value is needed only where this is true.
@@ -17,14 +17,14 @@ pub struct Asked {
 
 /// Takes the outermost subquery that is evaluated first; DEFAULT, which no scalar expression holds, marks its place. The guard
 /// is a copy of predicates in `e`, which has to allow `Rewrite::Move`.
-pub fn take_subquery(e: &mut Expr) -> Option<Asked> {
+pub fn take_subquery(e: &mut Expr) -> Option<GuardedSubquery> {
     let mut conditions = vec![];
     let (subquery, ty) = take(e, &mut conditions)?;
     let guard = match conditions.len() {
         0 | 1 => conditions.pop(),
         _ => Some(Expr::new(ExprKind::And(conditions), TypeRef::of(Oid::BOOL))),
     };
-    Some(Asked { subquery, ty, guard })
+    Some(GuardedSubquery { subquery, ty, guard })
 }
 
 fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
@@ -71,8 +71,8 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
             }
             found
         }),
-        ExprKind::And(items) => in_turn(items, BoolTest::NotFalse, conditions),
-        ExprKind::Or(items) => in_turn(items, BoolTest::NotTrue, conditions),
+        ExprKind::And(items) => in_order(items, BoolTest::NotFalse, conditions),
+        ExprKind::Or(items) => in_order(items, BoolTest::NotTrue, conditions),
         _ => {
             let mut found = None;
             // The walk cannot fail: the closure does not.
@@ -92,7 +92,7 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
 }
 
 /// Short-circuit evaluation: each item is evaluated only if the earlier ones have not decided the result.
-fn in_turn(items: &mut [Expr], goes_on: BoolTest, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
+fn in_order(items: &mut [Expr], goes_on: BoolTest, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
     for item in items {
         if let Some(found) = take(item, conditions) {
             return Some(found);

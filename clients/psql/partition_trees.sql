@@ -1,4 +1,4 @@
--- Partitions, inheritance, typed tables, triggers and views of all kinds, with rows. See families.py.
+-- Partitions, inheritance, typed tables, triggers and views of all kinds, with rows. See partition_trees.py.
 CREATE SCHEMA depot;
 CREATE SCHEMA proof;
 CREATE TYPE size AS ENUM ('small', 'medium', 'large');

@@ -19,21 +19,21 @@ pub enum RelationCount {
     Inserted,
     Updated,
     Deleted,
-    /// Rows that commits have added since `Upkeep::rows` was true, less those that they took away.
+    /// Rows that commits have added since `Maintenance::rows` was true, less those that they took away.
     Growth,
     ModifiedSinceAnalyze,
     InsertedSinceVacuum,
 }
 
-pub struct RelationUsage {
+pub struct RelationCounters {
     pub(super) kind: RelationKind,
     sums: Sums<8>,
-    upkeep: Mutex<Upkeep>,
+    maintenance: Mutex<Maintenance>,
 }
 
 /// What changes seldom. Times are microseconds since 2000-01-01 UTC.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Upkeep {
+pub(crate) struct Maintenance {
     /// `None`: what the stored statistics say.
     rows: Option<i64>,
     /// How often the change counters have been reset.
@@ -48,15 +48,15 @@ pub(crate) struct Upkeep {
 
 /// A snapshot of the change counters.
 #[derive(Clone, Copy, Debug)]
-pub struct Mark {
+pub struct CountersMark {
     restarts: u64,
     growth: u64,
     modified: u64,
 }
 
-impl RelationUsage {
-    pub(super) fn new(kind: RelationKind) -> RelationUsage {
-        RelationUsage { kind, sums: Sums::default(), upkeep: Mutex::default() }
+impl RelationCounters {
+    pub(super) fn new(kind: RelationKind) -> RelationCounters {
+        RelationCounters { kind, sums: Sums::default(), maintenance: Mutex::default() }
     }
 
     pub fn add(&self, count: RelationCount, amount: u64) {
@@ -67,20 +67,20 @@ impl RelationUsage {
         self.sums.sum(count as usize)
     }
 
-    pub(crate) fn upkeep(&self) -> Upkeep {
-        *self.upkeep.lock()
+    pub(crate) fn maintenance(&self) -> Maintenance {
+        *self.maintenance.lock()
     }
 
     /// An estimate of the rows. `stored`: what ANALYZE found before the node began to count.
     pub fn live_rows(&self, stored: i64) -> i64 {
         let growth = self.get(RelationCount::Growth).cast_signed();
-        self.upkeep().rows.unwrap_or(stored).saturating_add(growth).max(0)
+        self.maintenance().rows.unwrap_or(stored).saturating_add(growth).max(0)
     }
 
     fn has_rows(&self, rows: i64) {
-        let mut upkeep = self.upkeep.lock();
-        upkeep.rows = Some(rows);
-        upkeep.restarts += 1;
+        let mut maintenance = self.maintenance.lock();
+        maintenance.rows = Some(rows);
+        maintenance.restarts += 1;
         self.sums.clear(RelationCount::Growth as usize);
     }
 
@@ -91,46 +91,46 @@ impl RelationUsage {
 
     pub fn analyzed(&self, rows: i64) {
         self.has_rows(rows);
-        let mut upkeep = self.upkeep.lock();
+        let mut maintenance = self.maintenance.lock();
         self.sums.clear(RelationCount::ModifiedSinceAnalyze as usize);
-        upkeep.restarts += 1;
-        upkeep.analyzed = Some(now());
-        upkeep.analyzes += 1;
+        maintenance.restarts += 1;
+        maintenance.analyzed = Some(now());
+        maintenance.analyzes += 1;
     }
 
-    pub fn mark(&self) -> Mark {
-        let upkeep = self.upkeep.lock();
+    pub fn mark(&self) -> CountersMark {
+        let maintenance = self.maintenance.lock();
         let (growth, modified) =
             (self.get(RelationCount::Growth), self.get(RelationCount::ModifiedSinceAnalyze));
-        Mark { restarts: upkeep.restarts, growth, modified }
+        CountersMark { restarts: maintenance.restarts, growth, modified }
     }
 
     /// The table had so many rows at the mark. What has changed since is still to be analyzed.
-    pub fn analyzed_automatically(&self, rows: i64, at: Mark) {
-        let mut upkeep = self.upkeep.lock();
-        if upkeep.restarts == at.restarts {
-            upkeep.rows = Some(rows - at.growth.cast_signed());
+    pub fn analyzed_automatically(&self, rows: i64, at: CountersMark) {
+        let mut maintenance = self.maintenance.lock();
+        if maintenance.restarts == at.restarts {
+            maintenance.rows = Some(rows - at.growth.cast_signed());
             self.add(RelationCount::ModifiedSinceAnalyze, at.modified.wrapping_neg());
         }
-        upkeep.auto_analyzed = Some(now());
-        upkeep.auto_analyzes += 1;
+        maintenance.auto_analyzed = Some(now());
+        maintenance.auto_analyzes += 1;
     }
 
     pub fn vacuumed(&self) {
         self.sums.clear(RelationCount::InsertedSinceVacuum as usize);
-        let mut upkeep = self.upkeep.lock();
-        upkeep.vacuumed = Some(now());
-        upkeep.vacuums += 1;
+        let mut maintenance = self.maintenance.lock();
+        maintenance.vacuumed = Some(now());
+        maintenance.vacuums += 1;
     }
 
     pub(super) fn reset(&self) {
-        let mut upkeep = self.upkeep.lock();
+        let mut maintenance = self.maintenance.lock();
         self.sums.clear_all();
-        *upkeep = Upkeep { rows: Some(0), restarts: upkeep.restarts + 1, ..Upkeep::default() };
+        *maintenance = Maintenance { rows: Some(0), restarts: maintenance.restarts + 1, ..Maintenance::default() };
     }
 }
 
-impl std::fmt::Debug for RelationUsage {
+impl std::fmt::Debug for RelationCounters {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("RelationUsage")
     }

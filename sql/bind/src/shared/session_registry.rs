@@ -2,7 +2,7 @@
 //!
 //! Lock order: `Sessions::table` before a handle's `inbox`; neither is held across an await.
 
-use super::activity::{Activity, Peer, State};
+use super::activity::{Activity, Peer, BackendState};
 use super::configured::Configured;
 use super::notification::Notification;
 use crate::cancel::{CancelReason, CancelToken};
@@ -207,7 +207,7 @@ struct Table {
 
 /// How many clients there may be at once.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Places {
+pub struct ConnectionSlots {
     pub all: usize,
     /// Of them, those that only superusers get.
     pub reserved: usize,
@@ -231,7 +231,7 @@ pub enum Rank {
 pub struct Sessions {
     table: RwLock<Table>,
     next_pid: AtomicI32,
-    places: Places,
+    places: ConnectionSlots,
     started: i64,
     configured: RwLock<(i64, Configured)>,
     /// Signals a request to reload the configuration.
@@ -271,7 +271,7 @@ impl From<Rejected> for SqlError {
 }
 
 impl Sessions {
-    pub fn new(places: Places, configured: Configured) -> Arc<Sessions> {
+    pub fn new(places: ConnectionSlots, configured: Configured) -> Arc<Sessions> {
         Arc::new(Sessions {
             next_pid: AtomicI32::new(1000),
             places,
@@ -295,7 +295,7 @@ impl Sessions {
     }
 
     /// Enters a session that comes from elsewhere; 55006 while its process id is in use.
-    pub fn enter_again(
+    pub fn reenter(
         self: &Arc<Sessions>,
         client: Client,
         pid: i32,
@@ -358,12 +358,12 @@ impl Sessions {
     }
 
     /// Requests a configuration reload.
-    pub fn ask_reload(&self) {
+    pub fn request_reload(&self) {
         self.reload.notify_one();
     }
 
     /// Waits for a reload request.
-    pub async fn reload_asked(&self) {
+    pub async fn reload_requested(&self) {
         self.reload.notified().await;
     }
 
@@ -402,7 +402,7 @@ impl Sessions {
 
     /// How many other sessions are in a database. The server's own count while they work.
     pub fn others_in(&self, database: Oid, this: &SessionHandle) -> usize {
-        let is_there = |a: &Activity| a.client.is_some() || a.state != State::Idle;
+        let is_there = |a: &Activity| a.client.is_some() || a.state != BackendState::Idle;
         let others = self.activity().into_iter().filter(|(pid, a)| *pid != this.pid && is_there(a));
         others.filter(|(_, a)| a.database == database).count()
     }

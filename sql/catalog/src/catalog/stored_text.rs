@@ -4,15 +4,15 @@ use crate::Oid;
 
 /// What the name begins with by which a definition calls a user-defined function; its OID follows. The function may get another
 /// name, and search paths do not count.
-pub const KEPT_FUNCTION: &str = "function ";
+pub const FUNCTION_OID_PREFIX: &str = "function ";
 
 /// A function's name in the text of a definition.
-pub fn kept_function(function: Oid) -> String {
-    format!("pg_catalog.\"{KEPT_FUNCTION}{function}\"")
+pub fn function_oid_name(function: Oid) -> String {
+    format!("pg_catalog.\"{FUNCTION_OID_PREFIX}{function}\"")
 }
 
 /// User-defined functions that the text of a definition calls.
-pub fn functions_kept(text: &str) -> impl Iterator<Item = Oid> {
-    let behind = text.split(KEPT_FUNCTION).skip(1);
+pub fn stored_functions(text: &str) -> impl Iterator<Item = Oid> {
+    let behind = text.split(FUNCTION_OID_PREFIX).skip(1);
     behind.filter_map(|rest| rest.split_once('"')?.0.parse().ok().map(Oid))
 }

@@ -1,4 +1,4 @@
-//! `grammar-judge FILE…`: for each statement line of the files, prints `ok` or PostgreSQL's syntax
+//! `grammar-reference FILE…`: for each statement line of the files, prints `ok` or PostgreSQL's syntax
 //! error, tab, the statement. The output is the golden file of `sql/tests/parse_grammar.rs`.
 
 fn main() {

@@ -6,7 +6,7 @@ use crate::catalog::CatalogSnapshot;
 use std::sync::Arc;
 
 #[derive(Debug, PartialEq, Eq)]
-pub struct Outlook {
+pub struct PlanCacheKey {
     role: Oid,
     /// Which changes of a transaction's own the catalog has.
     local_version: u32,
@@ -27,9 +27,9 @@ const SETTINGS: [&str; 7] = [
     "plpgsql.variable_conflict",
 ];
 
-impl Outlook {
-    pub fn of(session: &SessionInfo, catalog: &CatalogSnapshot) -> Outlook {
-        Outlook {
+impl PlanCacheKey {
+    pub fn of(session: &SessionInfo, catalog: &CatalogSnapshot) -> PlanCacheKey {
+        PlanCacheKey {
             role: session.role,
             local_version: catalog.local_version,
             search_path: session.search_path.clone(),

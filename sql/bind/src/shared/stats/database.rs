@@ -1,6 +1,6 @@
 //! The counters of one database, and those of its relations.
 
-use super::relation::{RelationCount, RelationKind, RelationUsage};
+use super::relation::{RelationCount, RelationKind, RelationCounters};
 use super::striped::Sums;
 use crate::Oid;
 use crate::types::now;
@@ -23,7 +23,7 @@ pub enum DatabaseCount {
 }
 
 #[derive(Default)]
-pub struct DatabaseUsage {
+pub struct DatabaseCounters {
     sums: Sums<6>,
     relations: Mutex<Relations>,
     reset_at: Mutex<Option<i64>>,
@@ -31,7 +31,7 @@ pub struct DatabaseUsage {
 
 #[derive(Default)]
 struct Relations {
-    by_oid: FxHashMap<Oid, Arc<RelationUsage>>,
+    by_oid: FxHashMap<Oid, Arc<RelationCounters>>,
     /// How many were left when the dropped ones went last.
     swept: usize,
     /// What relations had counted when they were dropped, or reset alone.
@@ -49,7 +49,7 @@ pub struct RowTotals {
 }
 
 impl RowTotals {
-    fn add(&mut self, relation: &RelationUsage) {
+    fn add(&mut self, relation: &RelationCounters) {
         let read = relation.get(RelationCount::RowsRead);
         self.read += read;
         self.read_by_index += if relation.kind == RelationKind::Index { read } else { 0 };
@@ -59,7 +59,7 @@ impl RowTotals {
     }
 }
 
-impl DatabaseUsage {
+impl DatabaseCounters {
     pub fn add(&self, count: DatabaseCount, amount: u64) {
         self.sums.add(count as usize, amount);
     }
@@ -74,19 +74,19 @@ impl DatabaseUsage {
         relation: Oid,
         kind: RelationKind,
         exists: impl Fn(Oid) -> bool,
-    ) -> Arc<RelationUsage> {
+    ) -> Arc<RelationCounters> {
         let mut relations = self.relations.lock();
         let Relations { by_oid, swept, former } = &mut *relations;
         if by_oid.len() >= FEW_RELATIONS.max(*swept * 2) {
-            let dropped = by_oid.extract_if(|oid, usage| Arc::strong_count(usage) == 1 && !exists(*oid));
-            dropped.for_each(|(_, usage)| former.add(&usage));
+            let dropped = by_oid.extract_if(|oid, stats| Arc::strong_count(stats) == 1 && !exists(*oid));
+            dropped.for_each(|(_, stats)| former.add(&stats));
             *swept = by_oid.len();
         }
-        by_oid.entry(relation).or_insert_with(|| Arc::new(RelationUsage::new(kind))).clone()
+        by_oid.entry(relation).or_insert_with(|| Arc::new(RelationCounters::new(kind))).clone()
     }
 
     /// The counters of a relation, if they exist.
-    pub fn counted(&self, relation: Oid) -> Option<Arc<RelationUsage>> {
+    pub fn counted(&self, relation: Oid) -> Option<Arc<RelationCounters>> {
         self.relations.lock().by_oid.get(&relation).cloned()
     }
 
@@ -111,7 +111,7 @@ impl DatabaseUsage {
     }
 
     /// The totals of the database stay.
-    pub(crate) fn reset_relation(&self, relation: &RelationUsage) {
+    pub(crate) fn reset_relation(&self, relation: &RelationCounters) {
         let mut relations = self.relations.lock();
         relations.former.add(relation);
         relation.reset();

@@ -18,7 +18,7 @@ impl SessionInfo {
 
     /// The session as the owner of a relation has it while he keeps it in order.
     pub fn of_owner(&self, catalog: &CatalogSnapshot, owner: Oid) -> SessionInfo {
-        SessionInfo { effects: Arc::default(), ..self.acting_as(catalog, owner, Behalf::Upkeep) }
+        SessionInfo { effects: Arc::default(), ..self.acting_as(catalog, owner, SecurityContext::Maintenance) }
     }
 
     /// The session with the privileges of the server itself, for statements on the server's own tables.
@@ -31,14 +31,14 @@ impl SessionInfo {
         })
     }
 
-    pub fn acting_as(&self, catalog: &CatalogSnapshot, owner: Oid, behalf: Behalf) -> SessionInfo {
+    pub fn acting_as(&self, catalog: &CatalogSnapshot, owner: Oid, security_context: SecurityContext) -> SessionInfo {
         let role_name: Arc<str> = catalog.role_by_oid(owner).map_or("", |role| &role.name).into();
         SessionInfo {
             search_path: schemas_of(catalog, &self.settings, owner, &role_name),
             superuser: is_superuser(catalog, owner),
             role: owner,
             role_name,
-            behalf,
+            security_context,
             changed_from: None,
             saga: None,
             ..SessionInfo::clone(self)
@@ -54,8 +54,8 @@ impl SessionInfo {
         let caller = self.current(catalog);
         let info = match function.for_owner {
             true => {
-                let behalf = if caller.behalf == Behalf::Upkeep { Behalf::Upkeep } else { Behalf::Owner };
-                SessionInfo { saga: caller.saga.clone(), ..caller.acting_as(catalog, function.owner, behalf) }
+                let security_context = if caller.security_context == SecurityContext::Maintenance { SecurityContext::Maintenance } else { SecurityContext::Owner };
+                SessionInfo { saga: caller.saga.clone(), ..caller.acting_as(catalog, function.owner, security_context) }
             }
             false => SessionInfo { changed_from: None, ..SessionInfo::clone(&caller) },
         };
@@ -95,7 +95,7 @@ impl SessionInfo {
     }
 
     /// Passes on the effects of work done as the owner. Its settings are discarded.
-    pub fn end_behalf(&self, owner: &SessionInfo) {
+    pub fn end_security_context(&self, owner: &SessionInfo) {
         let lasting = |effect: &Effect| !matches!(effect, Effect::Setting(_));
         owner.effects.take().into_iter().filter(lasting).for_each(|effect| self.effects.ask(effect));
     }
@@ -103,7 +103,7 @@ impl SessionInfo {
 
 /// The security context in which a statement runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Behalf {
+pub enum SecurityContext {
     /// That of the session's role.
     #[default]
     Session,
@@ -111,16 +111,16 @@ pub enum Behalf {
     Owner,
     /// That of a relation's owner, whatever role keeps the relation in order: PostgreSQL's security-restricted operation.
     /// Nothing of the session's own may change by what it runs.
-    Upkeep,
+    Maintenance,
 }
 
-impl Behalf {
+impl SecurityContext {
     /// Where the session's roles cannot be changed, in the words of PostgreSQL's errors; `None`: they can.
     pub(crate) fn keeps_role(self) -> Option<&'static str> {
         match self {
-            Behalf::Session => None,
-            Behalf::Owner => Some("security-definer function"),
-            Behalf::Upkeep => Some("security-restricted operation"),
+            SecurityContext::Session => None,
+            SecurityContext::Owner => Some("security-definer function"),
+            SecurityContext::Maintenance => Some("security-restricted operation"),
         }
     }
 }

@@ -1,7 +1,7 @@
 //! A session's named statements and cursors, as `pg_prepared_statements` and `pg_cursors` show them: statements and portals
 //! themselves belong to the session, which is busy while a statement reads these entries.
 
-use super::opened::{CursorState, Opened};
+use super::opened::{CursorState, OpenCursors};
 use crate::Oid;
 use crate::types::{self, Datum};
 use parking_lot::Mutex;
@@ -10,15 +10,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 #[derive(Default)]
-pub struct Kept {
-    statements: Mutex<BTreeMap<Box<str>, KeptStatement>>,
-    pub(super) cursors: Mutex<BTreeMap<Box<str>, KeptCursor>>,
-    pub(super) opened: Opened,
+pub struct SessionObjects {
+    statements: Mutex<BTreeMap<Box<str>, StatementEntry>>,
+    pub(super) cursors: Mutex<BTreeMap<Box<str>, CursorEntry>>,
+    pub(super) opened: OpenCursors,
     /// The running statement has the unnamed portal: it came by the extended protocol.
     in_portal: AtomicBool,
 }
 
-pub struct KeptStatement {
+pub struct StatementEntry {
     pub text: Arc<str>,
     pub params: Vec<Oid>,
     pub from_sql: bool,
@@ -28,7 +28,7 @@ pub struct KeptStatement {
     pub used_before: u64,
 }
 
-pub struct KeptCursor {
+pub struct CursorEntry {
     pub text: Arc<str>,
     pub hold: bool,
     pub binary: bool,
@@ -38,15 +38,15 @@ pub struct KeptCursor {
     pub state: Option<CursorState>,
 }
 
-impl std::fmt::Debug for Kept {
+impl std::fmt::Debug for SessionObjects {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Kept").finish_non_exhaustive()
+        f.debug_struct("SessionObjects").finish_non_exhaustive()
     }
 }
 
-impl Kept {
+impl SessionObjects {
     /// A replanned statement keeps its original time and use counts.
-    pub fn put_statement(&self, name: &str, statement: KeptStatement) {
+    pub fn put_statement(&self, name: &str, statement: StatementEntry) {
         let mut statements = self.statements.lock();
         match statements.get_mut(name) {
             Some(known) => known.uses = statement.uses,
@@ -62,7 +62,7 @@ impl Kept {
         self.statements.lock().clear();
     }
 
-    pub fn put_cursor(&self, name: &str, cursor: impl FnOnce() -> KeptCursor) {
+    pub fn put_cursor(&self, name: &str, cursor: impl FnOnce() -> CursorEntry) {
         let mut cursors = self.cursors.lock();
         if !cursors.contains_key(name) {
             cursors.insert(name.into(), cursor());
@@ -84,7 +84,7 @@ impl Kept {
 
     /// The rows of `pg_prepared_statements`.
     pub(crate) fn statement_rows(&self) -> Vec<Vec<Datum>> {
-        let row = |name: &str, kept: &KeptStatement| {
+        let row = |name: &str, kept: &StatementEntry| {
             let types = kept.params.iter().map(|ty| Datum::Oid(*ty)).collect();
             // Every plan here is one for all values.
             let uses = kept.uses.load(Ordering::Relaxed).saturating_sub(kept.used_before);
@@ -103,7 +103,7 @@ impl Kept {
 
     /// The rows of `pg_cursors`; `running`: the text in hand and its start.
     pub(crate) fn cursor_rows(&self, running: Option<(String, i64)>) -> Vec<Vec<Datum>> {
-        let row = |name: &str, cursor: &KeptCursor| {
+        let row = |name: &str, cursor: &CursorEntry| {
             vec![
                 Datum::text(name),
                 Datum::text(&*cursor.text),
@@ -114,7 +114,7 @@ impl Kept {
             ]
         };
         let own = running.filter(|_| self.in_portal.load(Ordering::Relaxed)).map(|(text, since)| {
-            let cursor = KeptCursor {
+            let cursor = CursorEntry {
                 text: text.into(),
                 hold: false,
                 binary: false,

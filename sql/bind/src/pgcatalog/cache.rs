@@ -23,7 +23,7 @@ const FEW: usize = 4;
 const MANY_OBJECTS: usize = 1000;
 
 /// Catalogs whose rows depend only on the schema, the search path and the statistics.
-const OF_DEFINITIONS: &[&str] = &[
+const SCHEMA_CATALOGS: &[&str] = &[
     "pg_attrdef",
     "pg_attribute",
     "pg_auth_members",
@@ -134,7 +134,7 @@ impl std::fmt::Debug for CatalogRows {
 
 /// What the cached rows depend on.
 #[derive(Debug, Default, PartialEq, Eq)]
-struct Seen {
+struct CacheKey {
     database: Oid,
     version: Ts,
     local_version: u32,
@@ -142,9 +142,9 @@ struct Seen {
     statistics: u64,
 }
 
-impl Seen {
-    fn of(cx: &CatalogCx<'_>) -> Seen {
-        Seen {
+impl CacheKey {
+    fn of(cx: &CatalogCx<'_>) -> CacheKey {
+        CacheKey {
             database: cx.catalog.database,
             version: cx.catalog.version,
             local_version: cx.catalog.local_version,
@@ -154,17 +154,17 @@ impl Seen {
     }
 }
 
-struct Kept {
+struct CacheEntry {
     relation: Oid,
-    seen: Seen,
+    seen: CacheKey,
     rows: Arc<CatalogRows>,
 }
 
 /// A node's cached rows, most recently used first.
 #[derive(Default)]
-pub struct CatalogShelf(Mutex<VecDeque<Kept>>);
+pub struct CatalogCache(Mutex<VecDeque<CacheEntry>>);
 
-impl CatalogShelf {
+impl CatalogCache {
     /// The rows of a relation as a statement sees them: all, or at least those with the values of `keys`.
     pub fn rows(
         &self,
@@ -173,12 +173,12 @@ impl CatalogShelf {
         keys: &[KeyValues],
     ) -> Result<Arc<CatalogRows>> {
         let builtin = source::builtin_rows(table, cx.catalog);
-        let of_definitions = source::is_builtin(table) || OF_DEFINITIONS.contains(&table.name);
-        let is_kept = table.schema == Oid::PG_CATALOG && of_definitions;
-        if !is_kept && builtin.is_none() {
+        let of_schema = source::is_builtin(table) || SCHEMA_CATALOGS.contains(&table.name);
+        let is_cached = table.schema == Oid::PG_CATALOG && of_schema;
+        if !is_cached && builtin.is_none() {
             return Ok(Arc::new(CatalogRows::new(source::rows(table, cx)?, &table.columns)));
         }
-        let seen = if builtin.is_some() { Seen::default() } else { Seen::of(cx) };
+        let seen = if builtin.is_some() { CacheKey::default() } else { CacheKey::of(cx) };
         if let Some(rows) = self.find(table.oid, &seen) {
             return Ok(rows);
         }
@@ -195,25 +195,25 @@ impl CatalogShelf {
             Some(rows) => CatalogRows::new(rows, &table.columns),
             None => CatalogRows::new(source::rows(table, cx)?, &table.columns),
         });
-        self.keep(Kept { relation: table.oid, seen, rows: rows.clone() });
+        self.keep(CacheEntry { relation: table.oid, seen, rows: rows.clone() });
         Ok(rows)
     }
 
-    fn find(&self, relation: Oid, seen: &Seen) -> Option<Arc<CatalogRows>> {
-        let mut shelf = self.0.lock();
-        let at = shelf.iter().position(|kept| kept.relation == relation && kept.seen == *seen)?;
-        let kept = shelf.remove(at)?;
-        let rows = kept.rows.clone();
-        shelf.push_front(kept);
+    fn find(&self, relation: Oid, seen: &CacheKey) -> Option<Arc<CatalogRows>> {
+        let mut cache = self.0.lock();
+        let at = cache.iter().position(|cached| cached.relation == relation && cached.seen == *seen)?;
+        let cached = cache.remove(at)?;
+        let rows = cached.rows.clone();
+        cache.push_front(cached);
         Some(rows)
     }
 
-    fn keep(&self, new: Kept) {
-        let mut shelf = self.0.lock();
-        shelf.push_front(new);
+    fn keep(&self, new: CacheEntry) {
+        let mut cache = self.0.lock();
+        cache.push_front(new);
         let mut room = MAX_ROWS;
-        shelf.retain(|kept| {
-            let rows = kept.rows.all().len();
+        cache.retain(|cached| {
+            let rows = cached.rows.all().len();
             let fits = rows <= room;
             room = room.saturating_sub(rows);
             fits
@@ -221,7 +221,7 @@ impl CatalogShelf {
     }
 }
 
-impl std::fmt::Debug for CatalogShelf {
+impl std::fmt::Debug for CatalogCache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("CatalogShelf")
     }

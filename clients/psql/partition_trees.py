@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """A dump with partitions, inheritance, triggers and views restores at the server that PGHOST, PGPORT and PGUSER name.
 
-    families.py [POSTGRES]      POSTGRES is a PostgreSQL 15, as in "host=127.0.0.1 port=5432"
+    partition_trees.py [POSTGRES]      POSTGRES is a PostgreSQL 15, as in "host=127.0.0.1 port=5432"
 
-The database of families.sql is made in PostgreSQL and restored here, from a script and from a directory with two jobs; a dump
+The database of partition_trees.sql is made in PostgreSQL and restored here, from a script and from a directory with two jobs; a dump
 of this server goes back. Without POSTGRES all of it happens here. Each copy must dump like the original, have the same rows
 in each table, and end like it after the same changes; the entries of our archive must wait for what those of the original's
 wait for. Databases named family_… come and go.
@@ -73,7 +73,7 @@ def main() -> None:
     utf8 = ("-T", "template0", "-E", "UTF8")
     found = {}
     with database(there, "family_original", *utf8) as original:
-        sql(original, Path(screens.path("families.sql")).read_text(encoding="utf-8"))
+        sql(original, Path(screens.path("partition_trees.sql")).read_text(encoding="utf-8"))
         for way in (as_script, as_directory):
             with database(HERE, "family_copy", *utf8) as here, database(there, "family_back", *utf8) as back:
                 way(original, here)

@@ -1,11 +1,11 @@
-//! Statistics counters (`shared::usage`): the functions behind the extension `pg_stat_statements`, and the resets.
+//! Statistics counters (`shared::stats`): the functions behind the extension `pg_stat_statements`, and the resets.
 
 use super::{SetTable, SystemContext, Table, is_true, oid, wrong};
 use crate::catalog::Descriptor;
 use crate::functions::set::Rows;
-use crate::privilege::member::{READ_ALL_STATS, has_rights_of};
+use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
 use crate::shared::NodeView;
-use crate::shared::usage::{RelationKind, StatementUsage, Times};
+use crate::shared::stats::{RelationKind, StatementCounters, Times};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -35,15 +35,15 @@ fn bigint(count: u64) -> (Oid, Datum) {
 
 fn statements(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Rows> {
     let (shows_text, role) = (is_true(args, 0), cx.session.role);
-    let sees_all = has_rights_of(cx.catalog, role, READ_ALL_STATS);
-    let all = node(cx)?.usage.statements.all().into_iter().filter(|usage| usage.calls().count > 0);
-    Ok(Box::new(all.map(move |usage| Ok(statement(&usage, sees_all || usage.key.role == role, shows_text)))))
+    let sees_all = has_privileges_of(cx.catalog, role, READ_ALL_STATS);
+    let all = node(cx)?.stats.statements.all().into_iter().filter(|stats| stats.calls().count > 0);
+    Ok(Box::new(all.map(move |stats| Ok(statement(&stats, sees_all || stats.key.role == role, shows_text)))))
 }
 
-fn statement(usage: &StatementUsage, is_seen: bool, shows_text: bool) -> Datum {
-    let key = usage.key;
-    let text = if is_seen { usage.text.as_str() } else { "<insufficient privilege>" };
-    let plan = usage.plan.lock().clone().filter(|_| is_seen);
+fn statement(stats: &StatementCounters, is_seen: bool, shows_text: bool) -> Datum {
+    let key = stats.key;
+    let text = if is_seen { stats.text.as_str() } else { "<insufficient privilege>" };
+    let plan = stats.plan.lock().clone().filter(|_| is_seen);
     let mut fields = vec![
         (Oid::OID, Datum::Oid(key.role)),
         (Oid::OID, Datum::Oid(key.database)),
@@ -51,16 +51,16 @@ fn statement(usage: &StatementUsage, is_seen: bool, shows_text: bool) -> Datum {
         (Oid::INT8, if is_seen { Datum::Int8(key.id) } else { Datum::Null }),
         (Oid::TEXT, if shows_text { Datum::text(text) } else { Datum::Null }),
     ];
-    for Times { count, total, min, max, mean, deviation } in [usage.plans(), usage.calls()] {
+    for Times { count, total, min, max, mean, deviation } in [stats.plans(), stats.calls()] {
         fields.push(bigint(count));
         fields.extend([total, min, max, mean, deviation].map(|time| (Oid::FLOAT8, Datum::Float8(time))));
     }
-    fields.extend([bigint(usage.rows()), (Oid::TEXT, plan.as_deref().map_or(Datum::Null, Datum::text))]);
+    fields.extend([bigint(stats.rows()), (Oid::TEXT, plan.as_deref().map_or(Datum::Null, Datum::text))]);
     Datum::record(fields)
 }
 
 fn info(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
-    let (evictions, since) = node(cx)?.usage.statements.evictions();
+    let (evictions, since) = node(cx)?.stats.statements.evictions();
     Ok(Datum::record(vec![bigint(evictions), (Oid::TIMESTAMPTZ, Datum::Timestamp(since))]))
 }
 
@@ -72,7 +72,7 @@ fn reset_statements(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
     let (role, database) = (oid(args, 0)?, oid(args, 1)?);
     let Some(&Datum::Int8(id)) = args.get(2) else { return Err(wrong("bigint")) };
-    node(cx)?.usage.statements.reset(|key| {
+    node(cx)?.stats.statements.reset(|key| {
         [Oid::NONE, key.role].contains(&role)
             && [Oid::NONE, key.database].contains(&database)
             && [0, key.id].contains(&id)
@@ -84,9 +84,9 @@ fn reset_database(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
     let node = node(cx)?;
     // Tables that nobody has used yet would go on showing the rows of their stored statistics.
     for object in cx.catalog.objects().filter(|object| matches!(&***object, Descriptor::Table(_))) {
-        cx.session.relation_usage(object.oid(), RelationKind::Table);
+        cx.session.relation_counters(object.oid(), RelationKind::Table);
     }
-    node.usage.database(cx.session.database, &node.catalog).reset();
+    node.stats.database(cx.session.database, &node.catalog).reset();
     void()
 }
 
@@ -97,8 +97,8 @@ fn reset_relation(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         Some(Descriptor::Index(_)) => RelationKind::Index,
         _ => return void(),
     };
-    if let Some(usage) = cx.session.relation_usage(relation, kind) {
-        node.usage.database(cx.session.database, &node.catalog).reset_relation(&usage);
+    if let Some(stats) = cx.session.relation_counters(relation, kind) {
+        node.stats.database(cx.session.database, &node.catalog).reset_relation(&stats);
     }
     void()
 }

@@ -2,7 +2,7 @@
 //! server's file locations stay hidden.
 
 use super::Object;
-use super::member::{READ_ALL_SETTINGS, has_rights_of};
+use super::member::{READ_ALL_SETTINGS, has_privileges_of};
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor};
 use crate::privilege::member::is_superuser;
 use crate::words::Privileges;
@@ -27,33 +27,33 @@ pub fn may_know(
 }
 
 fn reads(catalog: &CatalogSnapshot, role: Oid, object: Object<'_>) -> bool {
-    object.rights(catalog, role).held.contains(Privileges::SELECT)
+    object.effective_privileges(catalog, role).held.contains(Privileges::SELECT)
 }
 
 /// The columns of a failing row that an error shows.
-pub enum Told<'t> {
+pub enum VisibleColumns<'t> {
     Nothing,
     All,
     Some(Vec<&'t Column>),
 }
 
 /// `gives`: the columns that the statement gives values to.
-pub fn told<'t>(
+pub fn visible_columns<'t>(
     catalog: &CatalogSnapshot,
     role: Oid,
     table: &'t TableDescriptor,
     gives: impl Fn(i16) -> bool,
-) -> Told<'t> {
+) -> VisibleColumns<'t> {
     if is_subject(catalog, role, table) {
-        return Told::Nothing;
+        return VisibleColumns::Nothing;
     }
     if reads(catalog, role, Object::table(table)) {
-        return Told::All;
+        return VisibleColumns::All;
     }
     let known =
         |column: &&Column| gives(column.number) || reads(catalog, role, Object::column(table.owner, column));
     let columns: Vec<&Column> = table.live_columns().filter(known).collect();
-    if columns.is_empty() { Told::Nothing } else { Told::Some(columns) }
+    if columns.is_empty() { VisibleColumns::Nothing } else { VisibleColumns::Some(columns) }
 }
 
 /// Settings that PostgreSQL shows to few: places, and what keeps others out.
@@ -83,7 +83,7 @@ const GUARDED: [&str; 21] = [
 
 pub fn may_examine(catalog: &CatalogSnapshot, role: Oid, setting: &str) -> bool {
     !GUARDED.iter().any(|guarded| guarded.eq_ignore_ascii_case(setting))
-        || has_rights_of(catalog, role, READ_ALL_SETTINGS)
+        || has_privileges_of(catalog, role, READ_ALL_SETTINGS)
 }
 
 /// 42501 for a setting that the role may not see.
@@ -104,5 +104,5 @@ pub fn is_subject(catalog: &CatalogSnapshot, role: Oid, table: &TableDescriptor)
     security.enabled
         && !is_superuser(catalog, role)
         && !catalog.role_by_oid(role).is_some_and(|role| role.bypass_rls)
-        && (security.forced || !has_rights_of(catalog, role, table.owner))
+        && (security.forced || !has_privileges_of(catalog, role, table.owner))
 }

@@ -3,16 +3,16 @@
 use super::SessionInfo;
 use crate::Oid;
 use crate::syntax::normal::{Normal, Parameters};
-use crate::shared::usage::{RelationKind, RelationUsage, StatementKey, StatementUsage};
+use crate::shared::stats::{RelationKind, RelationCounters, StatementKey, StatementCounters};
 use std::sync::Arc;
 
 impl SessionInfo {
     /// The counters of a relation in the session's database. `None` in the internal session.
-    pub fn relation_usage(&self, relation: Oid, kind: RelationKind) -> Option<Arc<RelationUsage>> {
+    pub fn relation_counters(&self, relation: Oid, kind: RelationKind) -> Option<Arc<RelationCounters>> {
         let node = self.node.as_ref()?;
         // The session's own catalog may be older than a relation.
         let newest = node.catalog.snapshot(self.database)?;
-        let database = node.usage.database(self.database, &node.catalog);
+        let database = node.stats.database(self.database, &node.catalog);
         Some(database.relation(relation, kind, |oid| newest.get(oid).is_some()))
     }
 
@@ -20,20 +20,20 @@ impl SessionInfo {
     pub fn count_inner(&self, text: &str, micros: u64, rows: u64) {
         let normal = Normal::of(text.trim_end().trim_end_matches(';'), Parameters::OfClient);
         if (self.tracking.utility || !normal.is_utility())
-            && let Some(usage) = self.statement_usage(&normal, normal.id([].into_iter()), false)
+            && let Some(stats) = self.statement_counters(&normal, normal.id([].into_iter()), false)
         {
-            usage.ran(micros, rows);
+            stats.ran(micros, rows);
         }
     }
 
     /// The counters of a statement that the session's role runs. `None` in the internal session.
-    pub fn statement_usage(
+    pub fn statement_counters(
         &self,
         normal: &Normal<'_>,
         id: i64,
         is_top_level: bool,
-    ) -> Option<Arc<StatementUsage>> {
+    ) -> Option<Arc<StatementCounters>> {
         let key = StatementKey { role: self.role, database: self.database, id, is_top_level };
-        Some(self.node.as_ref()?.usage.statements.of(key, self.tracking.max, || normal.text()))
+        Some(self.node.as_ref()?.stats.statements.of(key, self.tracking.max, || normal.text()))
     }
 }

@@ -3,7 +3,7 @@
 
 use super::assign::reject_update;
 use super::conflict::Inference;
-use super::security::{both, guarded, with_rights_of};
+use super::security::{both, guarded, with_privileges_of};
 use super::updatable::{Command, Layer, TARGET, substitute, target_column};
 use super::{BindContext, Binder, ParamTypes, bind_expr_text};
 use crate::catalog::{CheckOption, Column, Descriptor, TableDescriptor, ViewDescriptor};
@@ -96,7 +96,7 @@ impl Binder<'_> {
         if let Some(why) = layer.unwritable().filter(|_| command != Command::Delete) {
             return Err(why.error(&view.name, command));
         }
-        layer.columns.iter_mut().chain(&mut layer.filter).try_for_each(|e| with_rights_of(e, descriptor))?;
+        layer.columns.iter_mut().chain(&mut layer.filter).try_for_each(|e| with_privileges_of(e, descriptor))?;
         Ok(layer)
     }
 
