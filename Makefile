@@ -166,7 +166,7 @@ test-unit:
 
 test-sql:
 	$(SQLLOGIC) --jobs $(JOBS) sqllogic/suites
-	$(SQLLOGIC) --jobs $(JOBS) --protocol $(PROTOCOL) --options "-c phantom.executor=relational" sqllogic/suites
+	$(SQLLOGIC) --jobs $(JOBS) --protocol $(PROTOCOL) --options "-c phantom.executor=batch" sqllogic/suites
 	$(WITH) -- $(BIN)/kernel-diff --recorded sqllogic/kernels/recorded.tsv --accepted sqllogic/kernels/accepted.txt
 
 test-smoke:

@@ -22,7 +22,7 @@ struct Options {
     /// Runs this many files at a time, each job on its own server. Job K of N always gets every Nth file from the Kth on.
     #[arg(long, requires = "binary", default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..))]
     jobs: u8,
-    /// Settings of the sessions, as in libpq's PGOPTIONS: `-c phantom.executor=relational` runs the suites down that path.
+    /// Settings of the sessions, as in libpq's PGOPTIONS: `-c phantom.executor=batch` runs the suites down that path.
     #[arg(long, allow_hyphen_values = true, default_value = "")]
     options: String,
     /// The messages that carry statements.

@@ -69,7 +69,7 @@ pub fn run(target: &Target, protocol: Protocol, mode: Mode, path: &Path) -> Resu
         async move { client }
     });
     runner.with_column_validator(strict_column_validator);
-    if target.options.contains("phantom.executor=relational") {
+    if target.options.contains("phantom.executor=batch") {
         // For `skipif`.
         runner.add_label("relational");
     }

@@ -75,7 +75,7 @@ async fn every_commit_is_seen_and_a_transaction_keeps_its_snapshot() {
         .rows("CREATE TABLE t (k int PRIMARY KEY, v int); INSERT INTO t SELECT generate_series(1, 5000), 0")
         .await;
     let (sum, one) = ("SELECT sum(v), count(*) FROM t", "SELECT v FROM t WHERE k = 5000");
-    old.rows("SET phantom.executor = relational; BEGIN ISOLATION LEVEL REPEATABLE READ").await;
+    old.rows("SET phantom.executor = batch; BEGIN ISOLATION LEVEL REPEATABLE READ").await;
     assert_eq!(pair.there(&mut old, sum).await, "0|5000");
     for round in 1..=4 {
         writer

@@ -20,7 +20,7 @@ use crate::{Oid, Result, SqlError};
 use txn::ReadView;
 
 pub(super) fn executor(cx: &PlanContext) -> &str {
-    cx.info.settings.get("phantom.executor").map_or("auto", String::as_str)
+    match cx.info.settings.get("phantom.executor").map_or("auto", String::as_str) { "point" => "row", "relational" => "batch", name => name }
 }
 
 /// The path of a query: the row executor where it can, unless `phantom.executor` names one.
@@ -28,7 +28,7 @@ pub(super) fn plan_query(cx: &PlanContext, mut query: Query) -> Result<PlanKind>
     pull_up(&mut query, &cx.catalog)?;
     let executor = executor(cx);
     let batch = |query| PlanKind::Batch(Box::new(BatchPlan::new(query)));
-    if executor == "relational" {
+    if executor == "batch" {
         return Ok(batch(query));
     }
     let otherwise = |plan: &SelectPlan, query: Query| {
@@ -44,7 +44,7 @@ pub(super) fn plan_query(cx: &PlanContext, mut query: Query) -> Result<PlanKind>
     }
     match plan_nested(&query, &cx.catalog)? {
         Some(plan) => Ok(PlanKind::Nested(Box::new(plan))),
-        None if executor == "point" => Err(SqlError::not_built("this query with phantom.executor = point")),
+        None if executor == "row" => Err(SqlError::not_built("this query with phantom.executor = row")),
         None => Ok(batch(query)),
     }
 }

@@ -100,7 +100,7 @@ fn plan_bound(cx: &PlanContext, mut bound: Bound) -> Result<(PlanKind, Option<Ve
     match bound {
         Bound::Query(query) => {
             let columns = output_columns(&query.targets);
-            let call = if executor(cx) == "relational" { None } else { lone_call(&query)? };
+            let call = if executor(cx) == "batch" { None } else { lone_call(&query)? };
             let kind = match call {
                 Some(call) => PlanKind::Call(Box::new(call)),
                 None => plan_query(cx, query)?,
