@@ -16,7 +16,7 @@ pub(crate) mod read;
 use storage::Ts;
 use txn::{Feed, Window};
 
-use crate::take::parts::{FileBuilder, FILE_BYTES};
+use crate::take::parts::{FILE_BYTES, FileBuilder};
 use crate::{Repository, Result, Work};
 
 pub(crate) const ARCHIVE: &str = "archive";

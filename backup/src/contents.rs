@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use storage::Ts;
 
-use crate::archive::{ARCHIVE, SegmentFile, ArchiveEpoch};
+use crate::archive::{ARCHIVE, ArchiveEpoch, SegmentFile};
 use crate::manifest::MANIFESTS;
 use crate::owner::Owner;
 use crate::store::Listed;

@@ -27,7 +27,8 @@ pub struct Manifest {
     /// The name of the one database that it holds; `None`: all.
     pub database: Option<String>,
     /// The start of the epoch of the archive in which it was taken.
-    #[serde(rename = "stint")] pub(crate) epoch: Option<u64>,
+    #[serde(rename = "stint")]
+    pub(crate) epoch: Option<u64>,
     /// Of the program that wrote it.
     pub version: String,
     /// Keys ascending.

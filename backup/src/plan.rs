@@ -112,7 +112,8 @@ fn are_rivals(earlier: &Written, later: &Written, ts: Ts) -> bool {
 
 impl Contents {
     pub fn plan(&self, restore_target: &RestoreTarget) -> Result<Plan> {
-        let serves = |backup: &&Manifest| backup.database.is_none() || backup.database == restore_target.database;
+        let serves =
+            |backup: &&Manifest| backup.database.is_none() || backup.database == restore_target.database;
         let named = restore_target.backup.as_ref().map(|id| self.named(id, serves)).transpose()?;
         let backups: Vec<&Manifest> = match named {
             Some(named) if restore_target.at.is_none_or(|at| named.ts.millis() <= at.millis()) => vec![named],

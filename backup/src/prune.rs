@@ -14,7 +14,7 @@ use crate::manifest::BACKUPS;
 use crate::store::Listed;
 use crate::take::check_files;
 use crate::verify::read_part;
-use crate::{BackupId, Contents, Error, Manifest, RestoreTarget, Repository, Result, Work};
+use crate::{BackupId, Contents, Error, Manifest, Repository, RestoreTarget, Result, Work};
 
 /// Parts without a manifest are a backup that was broken off, when none has been added for this long.
 const LEFT_OVER: Duration = Duration::from_secs(3600);
@@ -110,7 +110,8 @@ fn needed(contents: &Contents, horizon: Ts) -> (BTreeSet<BackupId>, Ts) {
         last_whole.get(&backup.database).is_none_or(|last| backup.ts > last.ts || backup.id == last.id)
     });
     // After a directory was set back, these may begin with an older one.
-    let plans = [Some(horizon), None].map(|at| contents.plan(&RestoreTarget { at, ..RestoreTarget::default() }).ok());
+    let plans =
+        [Some(horizon), None].map(|at| contents.plan(&RestoreTarget { at, ..RestoreTarget::default() }).ok());
     let planned = plans.iter().flatten().filter_map(|plan| plan.backups.last());
     let wanted: Vec<&Manifest> = unreplaced.chain(planned).collect();
     let of_cluster = wanted.iter().filter(|backup| backup.database.is_none());

@@ -6,7 +6,10 @@ use std::sync::Arc;
 use txn::TxnDb;
 
 use crate::owner::Origin;
-use crate::{Contents, Error, DroppedSpans, RestoreSnapshot, RestoreTarget, Plan, Repository, Result, Work, state, time};
+use crate::{
+    Contents, DroppedSpans, Error, Plan, Repository, RestoreSnapshot, RestoreTarget, Result, Work, state,
+    time,
+};
 
 /// See the module.
 pub struct Restore {
@@ -19,7 +22,12 @@ pub struct Restore {
 impl Restore {
     pub fn new(work: &Work, repository: Repository, restore_target: RestoreTarget) -> Result<Restore> {
         let contents = Contents::read(work, &repository)?;
-        Ok(Restore { plan: contents.plan(&restore_target)?, repository: Arc::new(repository), contents, restore_target })
+        Ok(Restore {
+            plan: contents.plan(&restore_target)?,
+            repository: Arc::new(repository),
+            contents,
+            restore_target,
+        })
     }
 
     pub fn plan(&self) -> &Plan {
@@ -27,7 +35,12 @@ impl Restore {
     }
 
     /// The snapshot of the plan, or of the first fallback that opens. Damage may still show when its rows are read.
-    pub fn open(&mut self, work: &Work, dropped_spans: &DroppedSpans, scratch: &Path) -> Result<RestoreSnapshot> {
+    pub fn open(
+        &mut self,
+        work: &Work,
+        dropped_spans: &DroppedSpans,
+        scratch: &Path,
+    ) -> Result<RestoreSnapshot> {
         loop {
             match RestoreSnapshot::open(work, self.repository.clone(), &self.plan, dropped_spans, scratch) {
                 Ok(snapshot) => return Ok(snapshot),
@@ -46,7 +59,8 @@ impl Restore {
 
     /// Whether `fall_back` could find another backup.
     pub fn has_fallback(&self) -> bool {
-        self.contents.backups.len() > 1 && (self.restore_target.backup.is_none() || self.restore_target.at.is_some())
+        self.contents.backups.len() > 1
+            && (self.restore_target.backup.is_none() || self.restore_target.at.is_some())
     }
 
     /// Warnings for the user: the backups that the plan skips, and whether that loses commits.
@@ -62,7 +76,9 @@ impl Restore {
             .filter(|backup| backup.ts >= base && restore_target.at.is_none_or(|at| backup.ts <= at));
         let mut may_be_older = !contents.unreadable.is_empty();
         warnings.extend(contents.unreadable.iter().map(|error| format!("a backup is skipped: {error}")));
-        for backup in newer.filter(|backup| backup.database.is_none() || backup.database == restore_target.database) {
+        for backup in
+            newer.filter(|backup| backup.database.is_none() || backup.database == restore_target.database)
+        {
             if let Err(error) = contents.chain(backup) {
                 warnings.push(format!("backup {} is skipped: {error}", backup.id));
                 may_be_older |= backup.ts > plan.ts;

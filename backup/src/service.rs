@@ -4,7 +4,7 @@ mod archiver;
 mod request;
 mod schedule;
 
-pub use request::{Database, TakeRequest, Running};
+pub use request::{Database, Running, TakeRequest};
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -13,12 +13,14 @@ use parking_lot::Mutex;
 use storage::Ts;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use txn::{ReadView, Uncancellable, TxnDb};
+use txn::{ReadView, TxnDb, Uncancellable};
 
 use crate::error::wrong;
 use crate::state::{Remembered, Scheduled, Target};
 use crate::store::Location;
-use crate::{OwnershipPolicy, ClusterId, Error, Features, RepositoryConfig, Repository, Result, Schedule, Work};
+use crate::{
+    ClusterId, Error, Features, OwnershipPolicy, Repository, RepositoryConfig, Result, Schedule, Work,
+};
 
 /// Each archive copies all commits.
 const MAX_SCHEDULES: usize = 8;
@@ -108,7 +110,11 @@ impl Service {
     }
 
     /// Opens a repository for writing.
-    async fn claim(&self, place: &RepositoryConfig, claim: OwnershipPolicy) -> Result<(Repository, ClusterId)> {
+    async fn claim(
+        &self,
+        place: &RepositoryConfig,
+        claim: OwnershipPolicy,
+    ) -> Result<(Repository, ClusterId)> {
         let (writer, place, features) = (self.state.writer().await?, place.clone(), self.features.clone());
         Work::run(move |work| {
             let repository = Repository::open(work, &place, features)?;

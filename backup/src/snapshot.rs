@@ -63,7 +63,9 @@ impl RestoreSnapshot {
         let mut spans = vec![];
         let mut note = |key: &[u8], value: &[u8]| {
             let (user, ts) = mvcc::split(key)?;
-            if let Some(row) = mvcc::read_version(value)?.row.filter(|_| contains(&dropped_spans.records, user)) {
+            if let Some(row) =
+                mvcc::read_version(value)?.row.filter(|_| contains(&dropped_spans.records, user))
+            {
                 spans.push(((dropped_spans.read)(user, row)?, ts));
             }
             Ok(())

@@ -19,7 +19,7 @@ use storage::Ts;
 use storage::engine::Span;
 use storage::key::{prefix_end, table_prefix};
 use storage::mvcc::{self, TxnTag, Version};
-use txn::{Key, Uncancellable, TxnDb, TxnOptions};
+use txn::{Key, TxnDb, TxnOptions, Uncancellable};
 
 use crate::manifest::{Hex, number};
 use crate::owner::{Origin, Writer};
@@ -69,7 +69,8 @@ pub(crate) struct Scheduled {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) struct Archived {
     #[serde(with = "number")]
-    #[serde(rename = "stint")] pub(crate) epoch: Ts,
+    #[serde(rename = "stint")]
+    pub(crate) epoch: Ts,
     #[serde(with = "number")]
     pub(crate) until: Ts,
     /// Where it has begun, without a parent: it is of no use before a backup that is newer.

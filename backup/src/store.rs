@@ -77,7 +77,9 @@ impl Store {
     pub(crate) fn get(&self, work: &Work, files: &[&str]) -> Result<Vec<Option<Vec<u8>>>> {
         work.check()?;
         let bucket = match &self.kind {
-            StoreKind::Directory(root) => return files.iter().map(|file| directory::get(&root.join(file))).collect(),
+            StoreKind::Directory(root) => {
+                return files.iter().map(|file| directory::get(&root.join(file))).collect();
+            }
             StoreKind::Bucket(bucket) => bucket,
         };
         let get = async |file: &&str| {

@@ -9,7 +9,9 @@ use storage::kvf::KvfReader;
 use crate::archive::read::{Changes, read};
 use crate::owner::OWNER;
 use crate::take::chunk::Chunk;
-use crate::{Contents, Error, DroppedSpans, RestoreSnapshot, Manifest, RestoreTarget, Repository, Result, Work, time};
+use crate::{
+    Contents, DroppedSpans, Error, Manifest, Repository, RestoreSnapshot, RestoreTarget, Result, Work, time,
+};
 
 /// What was read, and what is wrong.
 #[derive(Debug, Default)]
@@ -21,7 +23,12 @@ pub struct Verified {
 }
 
 /// Reads every file. If all are whole, it merges them as a restore does, and sorts the archive in `scratch` for that.
-pub fn verify(work: &Work, repository: Repository, dropped_spans: &DroppedSpans, scratch: &Path) -> Result<Verified> {
+pub fn verify(
+    work: &Work,
+    repository: Repository,
+    dropped_spans: &DroppedSpans,
+    scratch: &Path,
+) -> Result<Verified> {
     let mut contents = Contents::read(work, &repository)?;
     let faults = std::mem::take(&mut contents.unreadable);
     let mut found = Verified { backups: contents.backups.len(), faults, ..Verified::default() };

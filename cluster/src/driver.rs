@@ -27,9 +27,9 @@ mod follow_up;
 mod install;
 mod lease_state;
 mod open;
+mod quiesce;
 mod recover;
 mod replicas;
-mod quiesce;
 mod split;
 mod stall_check;
 
@@ -47,7 +47,7 @@ use crate::descriptor::Role;
 use crate::group::{Group, Leadership, Origin, SharedLog};
 use crate::keys::META;
 use crate::metrics::Counters;
-use crate::snapshot::{Inbox, AppliedIndexes};
+use crate::snapshot::{AppliedIndexes, Inbox};
 use crate::transport::{Frame, Transport};
 use crate::{
     Applied, Env, Liveness, Members, NodeId, ProposeError, RangeHandler, Ranges, ReserveOptions, Result,
@@ -318,7 +318,8 @@ impl<W> Driver<W> {
         loop {
             self.collect();
             // A leader has clients waiting for what is committed, a follower has its leader waiting for the sync.
-            let acknowledges = self.work.task.must_sync() && matches!(self.lease_state, LeaseState::Following);
+            let acknowledges =
+                self.work.task.must_sync() && matches!(self.lease_state, LeaseState::Following);
             if !self.work.iteration.is_empty() || !self.work.commits.is_empty() && !acknowledges {
                 self.apply()?;
                 return Ok(Step::Applied);

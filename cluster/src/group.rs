@@ -5,10 +5,10 @@
 //! done so. It is never ticked: the driver says when to campaign (`vote`) and when to look after followers (`followers`), and
 //! a group that nobody speaks to costs nothing.
 
-mod vote;
 mod followers;
 mod logger;
 mod store;
+mod vote;
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -21,8 +21,8 @@ use crate::command::Command;
 use crate::limits::{MAX_BATCH_BYTES, MAX_COMMITTED_BYTES, MAX_QUEUED_BYTES};
 use crate::{Error, NodeId, ProposeError, Result};
 
-use vote::Candidacy;
 pub(crate) use store::{GroupLog, SharedLog, from_raft, to_raft};
+use vote::Candidacy;
 
 /// Ticks are required by the library's configuration; nothing ticks.
 const ELECTION_TICKS: usize = 10;

@@ -27,10 +27,11 @@ use tokio::sync::watch;
 use crate::driver::InjectedBug;
 use crate::lease::nanos;
 use crate::limits::{
-    HEARTBEAT_INTERVAL, CAUGHT_UP_FOR, FULL_FOR, IN_SYNC_HEARTBEATS, LEASE_ACK_DURATION, SYNC_STALL, ITERATION_STALL,
+    CAUGHT_UP_FOR, FULL_FOR, HEARTBEAT_INTERVAL, IN_SYNC_HEARTBEATS, ITERATION_STALL, LEASE_ACK_DURATION,
+    SYNC_STALL,
 };
 use crate::transport::{HeartbeatMessage, Transport, Trouble};
-use crate::{Env, Lease, NodeId, Leaseholder, Term};
+use crate::{Env, Lease, Leaseholder, NodeId, Term};
 use leadership::Leadership;
 pub(crate) use leadership::Quorum;
 
@@ -118,7 +119,10 @@ impl Liveness {
     ) -> Liveness {
         let forgets = injected == Some(InjectedBug::RestartForgetsLeaseAck);
         let until = env.mono() + if forgets { Duration::ZERO } else { LEASE_ACK_DURATION };
-        let state = LivenessState { lease_ack: LeaseAck { until, ..LeaseAck::default() }, ..LivenessState::default() };
+        let state = LivenessState {
+            lease_ack: LeaseAck { until, ..LeaseAck::default() },
+            ..LivenessState::default()
+        };
         Liveness {
             node,
             started_at: env.mono(),
@@ -158,7 +162,8 @@ impl Liveness {
     /// Whether this node serves, or its leader has lately called it in sync.
     pub fn is_caught_up(&self) -> bool {
         let state = self.state.lock();
-        state.leadership.as_ref().and_then(Leadership::lease).is_some() || self.env.mono() < state.caught_up_until
+        state.leadership.as_ref().and_then(Leadership::lease).is_some()
+            || self.env.mono() < state.caught_up_until
     }
 
     /// Sends heartbeats and handles expired timers. To be called every [`TICK`](crate::limits::TICK).
@@ -177,7 +182,13 @@ impl Liveness {
         match heartbeat {
             HeartbeatMessage::Heartbeat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
                 state.heard.insert(from, heard(false, wall_millis));
-                let lease_ack = LeaseAck { to: Some(from), until: now + LEASE_ACK_DURATION, term, serves, successor: None };
+                let lease_ack = LeaseAck {
+                    to: Some(from),
+                    until: now + LEASE_ACK_DURATION,
+                    term,
+                    serves,
+                    successor: None,
+                };
                 self.support(&mut state, lease_ack, sent, now);
                 if serves.is_some() && state.lease_ack.term == term {
                     state.is_spare = is_spare;
@@ -217,7 +228,8 @@ impl Liveness {
 
     /// The loop begins an iteration, or has ended it.
     pub fn iterations(&self, since: Option<Duration>) {
-        self.iteration_stalls_at.store(since.map_or(u64::MAX, |since| nanos(since + ITERATION_STALL)), SeqCst);
+        self.iteration_stalls_at
+            .store(since.map_or(u64::MAX, |since| nanos(since + ITERATION_STALL)), SeqCst);
     }
 
     /// What the loop has found on its disk, or in a snapshot.
@@ -291,12 +303,16 @@ impl Liveness {
 
     fn publish(&self, state: &LivenessState, now: Duration) {
         let leaseholder = match (state.leadership.as_ref().map(Leadership::lease), state.lease_ack) {
-            (Some(lease), _) => lease.map_or(Leaseholder::Vacant, |lease: &Arc<Lease>| Leaseholder::Here(lease.clone())),
+            (Some(lease), _) => {
+                lease.map_or(Leaseholder::Vacant, |lease: &Arc<Lease>| Leaseholder::Here(lease.clone()))
+            }
             (None, LeaseAck { to: Some(node), serves: Some(term), until, .. }) if now < until => {
                 Leaseholder::At(node, term)
             }
             _ => Leaseholder::Vacant,
         };
-        self.leaseholder.send_if_modified(|known| std::mem::replace(known, leaseholder.clone()).term() != leaseholder.term());
+        self.leaseholder.send_if_modified(|known| {
+            std::mem::replace(known, leaseholder.clone()).term() != leaseholder.term()
+        });
     }
 }

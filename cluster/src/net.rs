@@ -12,18 +12,18 @@
 
 mod admin;
 mod bootstrap;
-mod features;
 mod connection_limit;
+mod features;
 mod identity;
 mod join;
+mod keepalive;
 mod link;
 mod peers;
 mod port;
-mod keepalive;
 mod request;
+mod timers;
 mod tls;
 mod transfer;
-mod timers;
 mod wire;
 
 use std::collections::BTreeMap;
@@ -38,8 +38,8 @@ use crate::limits::CLIENT_LINK_TIMEOUT;
 use crate::members::Profile;
 use crate::snapshot::Inbox;
 use crate::{Env, Node, NodeId};
-pub use features::FeatureGateError;
 pub use connection_limit::{ConnectionLimit, ConnectionPermit};
+pub use features::FeatureGateError;
 pub use identity::{ClusterId, Identity, Security};
 pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
@@ -202,7 +202,8 @@ impl Net {
 
     /// Only members can say what counts here: these rejections come over authenticated connections.
     fn heed(&self, rejection: &Rejection) {
-        if matches!(rejection, Rejection::Removed { .. } | Rejection::Stale { .. } | Rejection::TooOld { .. }) {
+        if matches!(rejection, Rejection::Removed { .. } | Rejection::Stale { .. } | Rejection::TooOld { .. })
+        {
             self.expelled.send_replace(Some(rejection.clone()));
         }
     }

@@ -29,8 +29,8 @@ use crate::latency::Latencies;
 use crate::snapshot::AppliedIndexes;
 use crate::transport::{Frame, Full};
 use crate::{
-    Applied, Env, Error, Liveness, Members, NoHandler, NodeId, NodeMetrics, ProposeError, RangeHandler,
-    Ranges, ReserveOptions, Result, Leaseholder, Tso,
+    Applied, Env, Error, Leaseholder, Liveness, Members, NoHandler, NodeId, NodeMetrics, ProposeError,
+    RangeHandler, Ranges, ReserveOptions, Result, Tso,
 };
 use checkpoint::Checkpointer;
 pub use leader::Leader;
@@ -252,7 +252,9 @@ impl Proposal {
     pub fn wait(self) -> Result<Applied, ProposeError> {
         match self.0 {
             ProposalState::Rejected(error) => Err(error),
-            ProposalState::Waiting(receiver) => receiver.blocking_recv().unwrap_or(Err(ProposeError::Unknown)),
+            ProposalState::Waiting(receiver) => {
+                receiver.blocking_recv().unwrap_or(Err(ProposeError::Unknown))
+            }
         }
     }
 }

@@ -140,10 +140,15 @@ impl Inbox {
         // Its name may not be durable yet, and the engine is about to depend on it.
         self.vfs.sync_dir(&self.dir)?;
         let bytes = read_file(&*self.vfs, &path)?;
-        let checked =
-            bytes.split_last_chunk().filter(|(applied_indexes, sum)| crc32c::crc32c(applied_indexes).to_le_bytes() == **sum);
+        let checked = bytes
+            .split_last_chunk()
+            .filter(|(applied_indexes, sum)| crc32c::crc32c(applied_indexes).to_le_bytes() == **sum);
         let damaged = storage::Error::Corruption { path, what: "its checksum does not match".to_owned() };
-        Ok(Some(checked.and_then(|(applied_indexes, _)| decode_applied_indexes(applied_indexes)).ok_or(damaged)?))
+        Ok(Some(
+            checked
+                .and_then(|(applied_indexes, _)| decode_applied_indexes(applied_indexes))
+                .ok_or(damaged)?,
+        ))
     }
 
     /// Makes the engine hold the snapshot and nothing else, durably. Doing it twice changes nothing.
@@ -161,7 +166,9 @@ impl Inbox {
             engine.apply_unlogged(&chunk, ReadMode::Block)?;
         }
         let nothing = WriteBatch::new();
-        engine.apply(&applied_indexes.iter().map(|(range, state)| (*range, &nothing, *state)).collect::<Vec<_>>())?;
+        engine.apply(
+            &applied_indexes.iter().map(|(range, state)| (*range, &nothing, *state)).collect::<Vec<_>>(),
+        )?;
         Ok(engine.checkpoint()?)
     }
 }

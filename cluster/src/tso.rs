@@ -15,7 +15,7 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex};
 use storage::Ts;
 
-use crate::limits::{TSO_AHEAD, TSO_TIMEOUT, TSO_ROOM};
+use crate::limits::{TSO_AHEAD, TSO_ROOM, TSO_TIMEOUT};
 use crate::{Env, Error, Result};
 
 /// How often a waiting caller looks again by itself.

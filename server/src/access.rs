@@ -14,5 +14,5 @@ mod pause;
 mod rule;
 
 pub(crate) use file::{load, rows};
-pub(crate) use pause::{TooManyWaiters, Pauses, LoginSource};
-pub(crate) use rule::{ClientIdentity, ClientCert, Method, Rule, Transport, candidates};
+pub(crate) use pause::{LoginSource, Pauses, TooManyWaiters};
+pub(crate) use rule::{ClientCert, ClientIdentity, Method, Rule, Transport, candidates};

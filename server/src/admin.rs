@@ -27,7 +27,9 @@ pub async fn node(command: NodeCommand) -> Result<(), StartError> {
             Ok(())
         }
         NodeCommand::Drain(node) => request_state(&node, MemberState::Draining, "is drained").await,
-        NodeCommand::Decommission(node) => request_state(&node, MemberState::Decommissioning, "is removed").await,
+        NodeCommand::Decommission(node) => {
+            request_state(&node, MemberState::Decommissioning, "is removed").await
+        }
         NodeCommand::Recommission(node) => request_state(&node, MemberState::Active, "is active").await,
     }
 }
@@ -72,7 +74,9 @@ async fn with_retries<T>(
     let began = Instant::now();
     loop {
         match send_request().await {
-            Err(NetError::Rejected(Rejection::Later(_))) if began.elapsed() < TIMEOUT => sleep(POLL_INTERVAL).await,
+            Err(NetError::Rejected(Rejection::Later(_))) if began.elapsed() < TIMEOUT => {
+                sleep(POLL_INTERVAL).await
+            }
             response => return response.map_err(|error| rejected(operator, &error)),
         }
     }

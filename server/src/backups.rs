@@ -3,16 +3,19 @@
 
 mod client;
 pub mod commands;
-mod snapshot;
 pub mod restore;
+mod snapshot;
 
 use crate::store::{self, Store};
-use backup::{BackupId, OwnershipPolicy, Features, DroppedSpans, TakeRequest, Repository, Restore, Service, Work};
+use backup::{
+    BackupId, DroppedSpans, Features, OwnershipPolicy, Repository, Restore, Service, TakeRequest, Work,
+};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::store::{abandoned_records, read_abandoned};
 use sql::shared::backups::{
-    BackupSnapshot, BackupRequest, Backups, RestoreTarget, Place, ProgressRow, Schedule, ScheduleRow, ScheduleAction, Taken,
+    BackupRequest, BackupSnapshot, Backups, Place, ProgressRow, RestoreTarget, Schedule, ScheduleAction,
+    ScheduleRow, Taken,
 };
 use sql::{Oid, Result, SqlError, SqlState};
 use std::path::{Path, PathBuf};

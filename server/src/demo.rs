@@ -78,7 +78,8 @@ pub async fn load(server: &Server) -> Result<String, StartError> {
     ]);
     let leading =
         server.shared.role.leading().ok_or_else(|| StartError("the sample data: no leader".to_owned()))?;
-    let mut internal_sql = InternalSession::open(&leading.sql, &leading.sessions).map_err(|error| failed(&error))?;
+    let mut internal_sql =
+        InternalSession::open(&leading.sql, &leading.sessions).map_err(|error| failed(&error))?;
     for statement in statements {
         internal_sql.execute(&statement).await.map_err(|error| failed(&error))?;
     }

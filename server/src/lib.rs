@@ -18,19 +18,19 @@
 //! - `start`: everything together, the status block, the drain at the end. `reload`: the configuration changes meanwhile.
 
 mod access;
+pub mod admin;
 pub mod backups;
-mod http_client;
 pub mod cli;
 pub mod config;
 pub mod demo;
 mod descriptors;
 mod http;
+mod http_client;
 mod internal_sql;
 pub mod machine;
 pub mod manual;
 mod metrics;
 mod node;
-pub mod admin;
 mod password;
 pub mod pgwire;
 mod private;

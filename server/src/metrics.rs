@@ -60,7 +60,11 @@ fn process(page: &mut Page, role: &Role) {
     let open = machine::open_files().ok().map(|open| open as f64);
     page.known_gauge("phantomdb_open_files", "File descriptors that the process has open", open);
     let limit = machine::file_limit().ok().map(|limit| limit as f64);
-    page.known_gauge("phantomdb_open_files_limit", "Maximum number of file descriptors that it may have open", limit);
+    page.known_gauge(
+        "phantomdb_open_files_limit",
+        "Maximum number of file descriptors that it may have open",
+        limit,
+    );
     let resident = machine::resident_memory().map(|bytes| bytes as f64);
     let help = "Bytes of memory that the process holds, its program's included";
     page.known_gauge("phantomdb_memory_resident_bytes", help, resident);
@@ -236,8 +240,7 @@ fn lease(page: &mut Page, shared: &Shared) {
         term as f64,
     );
     let remaining = leading.and_then(|leading| leading.lease.remaining()).unwrap_or_default();
-    let help =
-        "How long this node's lease is valid without new acknowledgements, 0 if it has none or is the only voter";
+    let help = "How long this node's lease is valid without new acknowledgements, 0 if it has none or is the only voter";
     page.gauge("phantomdb_lease_remaining_seconds", help, remaining.as_secs_f64());
     page.counter("phantomdb_leases", "Leases that this node has begun", node.metrics().leases);
     page.counter(

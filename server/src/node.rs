@@ -17,7 +17,7 @@ use crate::private::make_private;
 use crate::store::{self, Store};
 use cluster::driver::Network;
 use cluster::members::Profile;
-use cluster::net::{self, JoinOptions, Identity, Net};
+use cluster::net::{self, Identity, JoinOptions, Net};
 use cluster::snapshot::Inbox;
 use cluster::{Env, NodeId, NodeOptions, ReserveOptions, SystemEnv};
 use std::net::{SocketAddr, TcpListener};

@@ -3,12 +3,12 @@
 use crate::cli::{Cli, Command, Demo};
 use crate::config::Options;
 use crate::start::{self, StartError};
-use crate::{backups, machine, manual, admin, recover};
+use crate::{admin, backups, machine, manual, recover};
 use clap::Parser;
 use std::io::Write;
 use std::time::Duration;
 
-/// Threads for statements that compute at the same time (`sql::resources::aside`), and for reads of the disk. Each session may need
+/// Threads for statements that compute at the same time (`sql::resources::blocking_task`), and for reads of the disk. Each session may need
 /// one, and none may wait for another's.
 const MAX_THREADS: usize = 300_000;
 /// How long the end waits for such threads: one may hang on a mounted directory of backups.

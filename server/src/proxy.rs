@@ -6,9 +6,9 @@
 //! - `multiplexer` multiplexes many clients over one connection between nodes.
 //! - `session_migration` is the leader's side: it checks the lease before each response and hands idle sessions over.
 
-pub(crate) mod session_migration;
-mod relay;
+pub(crate) mod client_connection;
 mod demultiplexer;
 pub(crate) mod multiplexer;
+mod relay;
+pub(crate) mod session_migration;
 pub(crate) mod tunnel;
-pub(crate) mod client_connection;

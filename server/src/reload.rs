@@ -4,8 +4,8 @@
 //! everything else needs a new start. A configuration with a fault changes nothing. What ALTER SYSTEM has stored is in
 //! no file, and takes effect all the same.
 
-use crate::http_client::SagaTargets;
 use crate::config::{Authentication, Config, ConfigError, Options};
+use crate::http_client::SagaTargets;
 use crate::pgwire::Welcome;
 use crate::start::Server;
 use crate::{access, telemetry, tls};

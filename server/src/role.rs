@@ -11,11 +11,11 @@ mod leading;
 mod resumption;
 mod view;
 
-use crate::http_client::{HttpCaller, SagaTargets};
 use crate::config::Config;
+use crate::http_client::{HttpCaller, SagaTargets};
 use crate::node::Node;
 use cluster::members::MemberState;
-use cluster::{Leader, NodeId, Leaseholder, Term};
+use cluster::{Leader, Leaseholder, NodeId, Term};
 pub(crate) use following::Following;
 pub(crate) use leading::{DRAIN, Leading, until};
 use parking_lot::{Mutex, RwLock};
@@ -264,7 +264,8 @@ fn has_successor(leader: &Leader) -> bool {
 async fn hand_over(leader: &Leader) -> bool {
     leader.hand_over();
     let mut leaseholder = leader.leaseholder();
-    let is_elsewhere = leaseholder.wait_for(|leaseholder| leaseholder.term().is_some_and(|term| term != leader.lease().term()));
+    let is_elsewhere = leaseholder
+        .wait_for(|leaseholder| leaseholder.term().is_some_and(|term| term != leader.lease().term()));
     drop(tokio::time::timeout(HAND_OVER_TIMEOUT, is_elsewhere).await);
     leader.lease().is_over()
 }

@@ -1,10 +1,10 @@
 //! `phantomdb start`: the node, its ports, the status block, word to the service manager, and the drain at the end.
 
 use crate::access::Pauses;
-use crate::http_client::SagaTargets;
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
 use crate::http::{self, Status};
+use crate::http_client::SagaTargets;
 use crate::node::{Node, Ports};
 use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, SocketFile};
 use crate::proxy::multiplexer::Multiplexers;
@@ -173,8 +173,9 @@ impl Server {
         }
         match (config.authentication, &self.password) {
             (Authentication::Trust, _) => text.push_str("  security    none: no passwords, no TLS\n"),
-            (_, Some(_)) => text
-                .push_str("  password    shown this once; stored in postgres-password in the data directory\n"),
+            (_, Some(_)) => text.push_str(
+                "  password    shown this once; stored in postgres-password in the data directory\n",
+            ),
             (_, None) => {}
         }
         text

@@ -1,6 +1,6 @@
 //! Historical snapshots: exported ones, and AS OF SYSTEM TIME.
 
-use crate::support::{query_rows, connect, one, options, start};
+use crate::support::{connect, one, options, query_rows, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_exported_snapshot_is_read_by_others_until_its_transaction_ends() {
@@ -69,7 +69,8 @@ async fn as_of_system_time_shows_historical_rows_and_schema() {
 
     let before = query_rows(&client, "select * from t as of system time '-1 year'").await.unwrap_err();
     assert!(before.starts_with("72000 AS OF SYSTEM TIME lies before"), "{before}");
-    let after = query_rows(&client, "select * from t as of system time '1 hour'::interval").await.unwrap_err();
+    let after =
+        query_rows(&client, "select * from t as of system time '1 hour'::interval").await.unwrap_err();
     assert_eq!(after, "22023 AS OF SYSTEM TIME lies in the future");
     drop(client);
     server.shutdown().await.unwrap();
@@ -111,7 +112,7 @@ async fn a_timestamp_within_a_pause_reads_the_same_after_later_commits_and_a_res
     // What was before the new name is not known any more.
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
-    let unknown = "72000 AS OF SYSTEM TIME lies before the oldest definitions that are known";
+    let unknown = "72000 AS OF SYSTEM TIME lies before the oldest known catalog version";
     assert_eq!(query_rows(&client, &query).await.unwrap_err(), unknown);
     drop(client);
     server.shutdown().await.unwrap();
@@ -163,9 +164,15 @@ async fn the_timestamp_of_one_query_is_not_that_of_the_next() {
     client.batch_execute("select pg_sleep(0.01); update t set a = 2").await.unwrap();
     let as_of = format!("select a from t as of system time '{then}'");
     for next in ["table t", "select a from t as of system time '-0s'", "begin"] {
-        assert!(query_rows(&client, &format!("{as_of}; {next}")).await.unwrap_err().starts_with("25001"), "{next}");
+        assert!(
+            query_rows(&client, &format!("{as_of}; {next}")).await.unwrap_err().starts_with("25001"),
+            "{next}"
+        );
     }
-    assert_eq!(query_rows(&client, &format!("{as_of}; {as_of}; commit; table t")).await.unwrap(), ["1", "1", "2"]);
+    assert_eq!(
+        query_rows(&client, &format!("{as_of}; {as_of}; commit; table t")).await.unwrap(),
+        ["1", "1", "2"]
+    );
     drop(client);
     server.shutdown().await.unwrap();
 }

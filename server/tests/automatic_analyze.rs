@@ -1,6 +1,6 @@
 //! Statistics that come by themselves, and how near the estimates from them are.
 
-use crate::support::{self, query_rows, one};
+use crate::support::{self, one, query_rows};
 use std::time::{Duration, Instant};
 use tokio_postgres::Client;
 
@@ -22,7 +22,8 @@ async fn analyzed(client: &Client, table: &str, times: u32) {
 
 /// By how many times the estimate of the rows that pass a predicate is off, in either direction.
 async fn q_error(client: &Client, table: &str, predicate: &str) -> f64 {
-    let shown = query_rows(client, &format!("explain select * from {table} where {predicate}")).await.unwrap();
+    let shown =
+        query_rows(client, &format!("explain select * from {table} where {predicate}")).await.unwrap();
     let scan = shown.iter().find(|line| line.contains("Scan")).unwrap();
     let estimate: f64 = scan.split("rows=").nth(1).unwrap().split(' ').next().unwrap().parse().unwrap();
     let real: f64 =

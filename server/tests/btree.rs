@@ -1,6 +1,6 @@
 //! Tables in the B+tree (`docs/engines.md`).
 
-use crate::support::{query_rows, connect, connect_to, one, options, start};
+use crate::support::{connect, connect_to, one, options, query_rows, start};
 use server::config::Options;
 use std::time::Duration;
 use tokio_postgres::Client;

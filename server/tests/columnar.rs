@@ -1,6 +1,6 @@
 //! Columnar copies: the same results as the rows give, and that they are really read.
 
-use crate::support::{self, query_rows, one};
+use crate::support::{self, one, query_rows};
 use server::config::Options;
 use server::start::Server;
 use std::path::{Path, PathBuf};
@@ -172,7 +172,10 @@ async fn copies_follow_schema_changes_automatically() {
     assert_eq!(segments_read(&client).await, 0);
     for rejected in ["columnar = sometimes", "segment_rows = 3"] {
         assert!(
-            query_rows(&client, &format!("alter table t set ({rejected})")).await.unwrap_err().starts_with("22023")
+            query_rows(&client, &format!("alter table t set ({rejected})"))
+                .await
+                .unwrap_err()
+                .starts_with("22023")
         );
     }
     drop(client);

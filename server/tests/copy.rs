@@ -38,7 +38,8 @@ async fn rows_find_their_partitions_and_errors_their_lines() {
         create table high (note text, id int not null);
         alter table t attach partition high for values from (10) to (20)";
     client.batch_execute(schema).await.unwrap();
-    let rejections = [("1\ta\n11\tb\n2\tc\n11\td\n", "23505", "line 4"), ("1\ta\n20\tb\n", "23514", "line 2")];
+    let rejections =
+        [("1\ta\n11\tb\n2\tc\n11\td\n", "23505", "line 4"), ("1\ta\n20\tb\n", "23514", "line 2")];
     for (lines, code, place) in rejections {
         let rejected = copy_in(&client, lines).await.unwrap_err();
         let rejected = rejected.as_db_error().unwrap();

@@ -1,7 +1,7 @@
 //! Access paths and executors that are chosen by cost, for the values of each execution. The counters of the indexes and
 //! EXPLAIN show which were taken.
 
-use crate::support::{self, query_rows, one};
+use crate::support::{self, one, query_rows};
 use server::start::Server;
 use tokio_postgres::Client;
 
@@ -87,7 +87,8 @@ async fn many_rows_go_to_the_batch_executor_at_once(client: &Client) {
         for executor in ["relational", "auto"] {
             query_rows(client, &format!("set phantom.executor = {executor}")).await.unwrap();
             let lines =
-                query_rows(client, &format!("explain (analyze, costs off, timing off, summary off) {query}")).await;
+                query_rows(client, &format!("explain (analyze, costs off, timing off, summary off) {query}"))
+                    .await;
             shown.push(lines.unwrap().join("\n").contains("Rows Removed by Filter"));
             let mut rows = query_rows(client, query).await.unwrap();
             rows.sort();

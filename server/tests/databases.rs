@@ -1,6 +1,6 @@
 //! What one session, role or database leaves behind does no harm to the others.
 
-use crate::support::{query_rows, connect, connect_to, one, options, start};
+use crate::support::{connect, connect_to, one, options, query_rows, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_temporary_table_that_cannot_be_read_keeps_no_node_from_starting() {

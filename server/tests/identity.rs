@@ -127,7 +127,10 @@ async fn start_up_options_get_the_checks_of_set() {
         ("reset role", "grp|app|grp|off"),
         ("discard all", "grp|app|grp|off"),
     ] {
-        assert_eq!((guest.query_rows(statement).await, guest.query_rows(WHO).await), (String::new(), then.to_owned()));
+        assert_eq!(
+            (guest.query_rows(statement).await, guest.query_rows(WHO).await),
+            (String::new(), then.to_owned())
+        );
     }
 }
 

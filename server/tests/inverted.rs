@@ -2,7 +2,7 @@
 
 mod made_up;
 
-use crate::support::{query_rows, connect, one, options, start};
+use crate::support::{connect, one, options, query_rows, start};
 use futures::SinkExt;
 use made_up::{COLUMNS, INDEXES, MadeUp};
 use server::start::Server;

@@ -1,5 +1,6 @@
 //! Tests with a running server, one program: it is linked once.
 
+mod as_of;
 mod automatic_analyze;
 mod btree;
 mod columnar;
@@ -7,14 +8,13 @@ mod copy;
 mod costs;
 mod databases;
 mod deferred;
-mod partition_reads;
 mod garbage;
 mod identity;
 mod inverted;
 mod notify;
 mod older;
 mod parallel;
-mod as_of;
+mod partition_reads;
 mod plans;
 mod priority;
 mod process;

@@ -1,6 +1,6 @@
 //! Queries over tables that are large enough for several threads, where DataFusion takes short cuts of its own.
 
-use crate::support::{self, query_rows, one};
+use crate::support::{self, one, query_rows};
 use server::config::Options;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,6 @@
 //! What a query reads of a partitioned table, by the counters of its partitions and by EXPLAIN; and AS OF reads of one.
 
-use crate::support::{query_rows, connect, one, options, start};
+use crate::support::{connect, one, options, query_rows, start};
 use tokio_postgres::Client;
 
 /// Ten partitions of ten rows.
@@ -52,8 +52,10 @@ async fn a_query_reads_no_partition_that_it_does_not_need() {
     for (query, answer, partitions) in by_values.iter().chain(&by_order) {
         assert_eq!(read(&client, query).await, (answer.to_string(), partitions.to_string()), "{query}");
     }
-    let plan =
-        query_rows(&client, "explain select v from day where k = length(current_user) * 0").await.unwrap().concat();
+    let plan = query_rows(&client, "explain select v from day where k = length(current_user) * 0")
+        .await
+        .unwrap()
+        .concat();
     assert!(plan.contains("Subplans Removed: 9") && plan.contains("on day_0 day_1"), "{plan}");
 
     client.batch_execute("set phantom.executor = relational").await.unwrap();
@@ -92,7 +94,10 @@ async fn as_of_reads_see_historical_partitions() {
     assert_eq!(one(&client, "select count(*) from day").await, "70");
     client.batch_execute(&format!("begin read only as of system time '{then}'")).await.unwrap();
     assert_eq!(one(&client, "select count(*) from day").await, "100");
-    assert_eq!(query_rows(&client, "select v from day where k in (15, 25, 35)").await.unwrap(), ["15", "25", "35"]);
+    assert_eq!(
+        query_rows(&client, "select v from day where k in (15, 25, 35)").await.unwrap(),
+        ["15", "25", "35"]
+    );
     drop(client);
     server.shutdown().await.unwrap();
 }

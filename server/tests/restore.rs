@@ -6,7 +6,7 @@ mod schedules;
 mod statements;
 mod table;
 
-use crate::support::{query_rows, options, start};
+use crate::support::{options, query_rows, start};
 use parking_lot::Mutex;
 use server::start::Server;
 use std::sync::Arc;

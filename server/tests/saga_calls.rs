@@ -1,7 +1,7 @@
 //! The HTTP client of sagas against a local HTTPS service: certificates, headers, redirects and limits.
 
 use crate::sagas::becomes;
-use crate::support::{self, query_rows, one};
+use crate::support::{self, one, query_rows};
 use parking_lot::Mutex;
 use server::config::Options;
 use server::start::Server;

@@ -2,7 +2,7 @@
 
 mod privileges;
 
-use crate::support::{self, query_rows, one};
+use crate::support::{self, one, query_rows};
 use axum::Router;
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
@@ -130,7 +130,9 @@ async fn a_call_stays_below_the_configured_url() {
     let dir = tempfile::tempdir().unwrap();
     let (far, url) = FarSide::start().await;
     let (server, client) = start(dir.path(), format!("{url}/shop")).await;
-    query_rows(&client, "CREATE SAGA visit(path text) AS (STEP s DO CALL http_post('far', $path))").await.unwrap();
+    query_rows(&client, "CREATE SAGA visit(path text) AS (STEP s DO CALL http_post('far', $path))")
+        .await
+        .unwrap();
     let leaving = ["..", "/a/../../b", "..?a", "..#a", "%2e%2E/b", ".%252e/b", "..%2fb", "..%5cb", "..;a/b"];
     let staying = ["a..b", "/a/./b", "a?back=/../b", "a%2Fb"];
     for (paths, state) in [(&leaving[..], "compensated"), (&staying[..], "completed")] {
@@ -340,7 +342,8 @@ async fn sagas_outlive_kill_9() {
         (process, client) = start_process(dir.path(), port, &url).await;
     }
     becomes(&client, "select count(*) from pg_sagas where state in ('running', 'compensating')", "0").await;
-    let states = query_rows(&client, "select state, count(*) from pg_sagas group by 1 order by 1").await.unwrap();
+    let states =
+        query_rows(&client, "select state, count(*) from pg_sagas group by 1 order by 1").await.unwrap();
     assert_eq!(states, [format!("compensated|{}", SAGAS / 3), format!("completed|{}", SAGAS - SAGAS / 3)]);
     let entries = "select what, count(*), count(distinct saga) from entry group by 1 order by 1";
     let (all, third) = (SAGAS, SAGAS / 3);

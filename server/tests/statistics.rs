@@ -1,7 +1,7 @@
 //! The counters of statements and databases, where a test needs a server to itself or the protocol's own messages. Behaviour
 //! shared with PostgreSQL is in the suites `extensions/pg_stat_statements.slt` and `catalog/counters.slt`.
 
-use crate::support::{self, query_rows, one};
+use crate::support::{self, one, query_rows};
 use bytes::Bytes;
 use futures::{SinkExt, TryStreamExt};
 use server::config::Options;
@@ -137,7 +137,10 @@ async fn a_database_counts_transactions_sessions_and_rows() {
         .unwrap();
     ann.batch_execute("begin; update t set v = 0 where id = 1").await.unwrap();
     bob.batch_execute("begin; update t set v = 0 where id = 2").await.unwrap();
-    let both = tokio::join!(query_rows(&ann, "delete from t where id = 2"), query_rows(&bob, "delete from t where id = 1"));
+    let both = tokio::join!(
+        query_rows(&ann, "delete from t where id = 2"),
+        query_rows(&bob, "delete from t where id = 1")
+    );
     assert!(both.0.is_err() != both.1.is_err(), "{both:?}");
     for session in [&ann, &bob] {
         session.batch_execute("commit").await.unwrap();

@@ -16,8 +16,8 @@ pub use runner::context;
 use crate::exec::access::sequence::store_set;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::exec::batch::{self, BatchState};
-use crate::exec::row::family::{self, FamilyState};
 use crate::exec::row::nested::{self, NestedState};
+use crate::exec::row::partition_tree::{self, PartitionTreeState};
 use crate::exec::row::select::{self, SelectState};
 use crate::exec::write::modify::{self, ModifyState};
 use crate::exec::write::modifying_cte::{self, PartsState};
@@ -35,13 +35,13 @@ use std::sync::Arc;
 pub struct Execution {
     plan: Arc<Plan>,
     params: Vec<Datum>,
-    state: State,
+    state: ExecutionState,
     begun: bool,
 }
 
-enum State {
+enum ExecutionState {
     Select(SelectState),
-    Family(FamilyState),
+    PartitionTree(PartitionTreeState),
     Nested(NestedState),
     Batch(Box<BatchState>),
     Modify(ModifyState),
@@ -56,16 +56,16 @@ enum State {
 /// Begins to run a plan with the values of its parameters.
 pub fn start(plan: &Arc<Plan>, params: Vec<Datum>) -> Execution {
     let state = match &plan.kind {
-        PlanKind::Select(_) => State::Select(SelectState::default()),
-        PlanKind::Family(_) => State::Family(FamilyState::default()),
-        PlanKind::Nested(_) => State::Nested(NestedState::default()),
-        PlanKind::Batch(_) => State::Batch(Box::default()),
-        PlanKind::Modify(_) => State::Modify(ModifyState::default()),
-        PlanKind::Parts(_) => State::Parts(Box::default()),
-        PlanKind::Ddl(_) | PlanKind::Denied(_) => State::Ddl,
-        PlanKind::Explain(_) => State::Explain(ExplainState::default()),
-        PlanKind::Call(_) => State::Call,
-        PlanKind::Procedure(_) => State::Procedure,
+        PlanKind::Select(_) => ExecutionState::Select(SelectState::default()),
+        PlanKind::PartitionTree(_) => ExecutionState::PartitionTree(PartitionTreeState::default()),
+        PlanKind::Nested(_) => ExecutionState::Nested(NestedState::default()),
+        PlanKind::Batch(_) => ExecutionState::Batch(Box::default()),
+        PlanKind::Modify(_) => ExecutionState::Modify(ModifyState::default()),
+        PlanKind::Parts(_) => ExecutionState::Parts(Box::default()),
+        PlanKind::Ddl(_) | PlanKind::Denied(_) => ExecutionState::Ddl,
+        PlanKind::Explain(_) => ExecutionState::Explain(ExplainState::default()),
+        PlanKind::Call(_) => ExecutionState::Call,
+        PlanKind::Procedure(_) => ExecutionState::Procedure,
     };
     Execution { plan: plan.clone(), params, state, begun: false }
 }
@@ -80,23 +80,26 @@ pub fn run_now(
 ) -> Option<Result<Progress>> {
     match &plan.kind {
         PlanKind::Select(select) => select::run_now(plan, select, params, cx, max_rows, sink),
-        PlanKind::Family(select) => family::run_now(plan, select, params, cx, max_rows, sink),
+        PlanKind::PartitionTree(select) => partition_tree::run_now(plan, select, params, cx, max_rows, sink),
         _ => None,
     }
 }
 
-impl State {
+impl ExecutionState {
     /// Whether nothing is done that a second run would do again; to be called after the first call.
     fn is_untouched(&self) -> bool {
         match self {
-            State::Select(state) => state.sent() == 0,
-            State::Family(state) => state.sent() == 0,
-            State::Nested(state) => state.sent == 0,
-            State::Batch(state) => state.sent() == 0,
+            ExecutionState::Select(state) => state.sent() == 0,
+            ExecutionState::PartitionTree(state) => state.sent() == 0,
+            ExecutionState::Nested(state) => state.sent == 0,
+            ExecutionState::Batch(state) => state.sent() == 0,
             // Its own errors say so.
-            State::Modify(_) => true,
-            State::Parts(_) | State::Explain(_) | State::Call | State::Procedure => false,
-            State::Ddl | State::Finished => true,
+            ExecutionState::Modify(_) => true,
+            ExecutionState::Parts(_)
+            | ExecutionState::Explain(_)
+            | ExecutionState::Call
+            | ExecutionState::Procedure => false,
+            ExecutionState::Ddl | ExecutionState::Finished => true,
         }
     }
 }
@@ -119,13 +122,13 @@ impl Execution {
         let is_first = !std::mem::replace(&mut self.begun, true);
         if is_first && plan.batch().is_some() {
             match self.begins_in_batch(cx, max_rows) {
-                Ok(true) => self.state = State::Batch(Box::default()),
+                Ok(true) => self.state = ExecutionState::Batch(Box::default()),
                 Ok(false) => {}
                 Err(error) => return self.end(Err(error), is_first, cx).await,
             }
         }
         let progress = match (&mut self.state, &plan.kind) {
-            (State::Select(state), PlanKind::Select(select)) => {
+            (ExecutionState::Select(state), PlanKind::Select(select)) => {
                 select::run(state, &plan, select, &self.params, cx, max_rows, sink).await
             }
             _ => self.run_boxed(&plan, cx, max_rows, sink).await,
@@ -141,33 +144,35 @@ impl Execution {
         max_rows: Option<u64>,
         sink: &'r mut dyn RowSink,
     ) -> BoxFuture<'r, Result<Progress>> {
-        if let (State::Nested(_), PlanKind::Nested(_)) = (&self.state, &plan.kind) {
+        if let (ExecutionState::Nested(_), PlanKind::Nested(_)) = (&self.state, &plan.kind) {
             return Box::pin(self.run_nested(plan, cx, max_rows, sink));
         }
         let params = &self.params;
         match (&mut self.state, &plan.kind) {
-            (State::Batch(state), _) => match plan.batch() {
+            (ExecutionState::Batch(state), _) => match plan.batch() {
                 Some(query) => Box::pin(batch::run(state, plan, query, params, cx, max_rows, sink)),
                 None => Box::pin(ready(Err(SqlError::internal("a query without its plan")))),
             },
-            (State::Family(state), PlanKind::Family(select)) => {
-                Box::pin(family::run(state, plan, select, params, cx, max_rows, sink))
+            (ExecutionState::PartitionTree(state), PlanKind::PartitionTree(select)) => {
+                Box::pin(partition_tree::run(state, plan, select, params, cx, max_rows, sink))
             }
-            (State::Modify(state), PlanKind::Modify(modify)) => {
+            (ExecutionState::Modify(state), PlanKind::Modify(modify)) => {
                 Box::pin(modify::run(state, plan, modify, params, cx, max_rows, sink))
             }
-            (State::Parts(state), PlanKind::Parts(parts)) => {
+            (ExecutionState::Parts(state), PlanKind::Parts(parts)) => {
                 Box::pin(modifying_cte::run(state, plan, parts, params, cx, max_rows, sink))
             }
-            (State::Ddl, PlanKind::Ddl(statement)) => {
+            (ExecutionState::Ddl, PlanKind::Ddl(statement)) => {
                 Box::pin(definition::run(statement, cx).map_ok(Progress::Done))
             }
-            (State::Explain(state), PlanKind::Explain(explained)) => {
+            (ExecutionState::Explain(state), PlanKind::Explain(explained)) => {
                 Box::pin(explain::run(state, explained, params, cx, max_rows, sink))
             }
             (_, PlanKind::Denied(error)) => Box::pin(ready(Err(error.clone()))),
-            (State::Call, PlanKind::Call(call)) => Box::pin(function::run(plan, call, params, cx, sink)),
-            (State::Procedure, PlanKind::Procedure(call)) => {
+            (ExecutionState::Call, PlanKind::Call(call)) => {
+                Box::pin(function::run(plan, call, params, cx, sink))
+            }
+            (ExecutionState::Procedure, PlanKind::Procedure(call)) => {
                 Box::pin(procedure::run(plan, call, params, cx, sink))
             }
             // PostgreSQL's response to Execute on a portal that has ended: nothing more.
@@ -183,12 +188,12 @@ impl Execution {
         max_rows: Option<u64>,
         sink: &mut dyn RowSink,
     ) -> Result<Progress> {
-        if let (State::Nested(state), PlanKind::Nested(nested)) = (&mut self.state, &plan.kind)
+        if let (ExecutionState::Nested(state), PlanKind::Nested(nested)) = (&mut self.state, &plan.kind)
             && let Some(progress) = nested::run(state, plan, nested, &self.params, cx, max_rows, sink).await?
         {
             return Ok(progress);
         }
-        self.state = State::Batch(Box::default());
+        self.state = ExecutionState::Batch(Box::default());
         self.run_boxed(plan, cx, max_rows, sink).await
     }
 
@@ -196,7 +201,7 @@ impl Execution {
         let eval = EvalContext { call: CallContext::new(cx.info, &self.plan.catalog), params: &self.params };
         let view = match self.plan.kind {
             // The statement's own snapshot is taken when it has the locks of the partitions.
-            PlanKind::Family(_) => cx.node.db.view(cx.node.db.snapshot_ts()),
+            PlanKind::PartitionTree(_) => cx.node.db.view(cx.node.db.snapshot_ts()),
             _ => cx.txn.view(cx.node),
         };
         begins_in_batch(&self.plan, &cx.node.statistics, &view, &eval, max_rows)
@@ -218,10 +223,10 @@ impl Execution {
         let progress = progress.and_then(|progress| stored.map(|()| progress));
         let progress = match is_first && self.state.is_untouched() {
             true => progress,
-            false => progress.map_err(|error| cx.txn.again.passed_on(error)),
+            false => progress.map_err(|error| cx.txn.restart.passed_on(error)),
         };
         if !matches!(progress, Ok(Progress::Paused | Progress::Suspended)) {
-            self.state = State::Finished;
+            self.state = ExecutionState::Finished;
         }
         progress
     }
@@ -230,7 +235,7 @@ impl Execution {
 fn finished_tag(kind: &PlanKind) -> String {
     match kind {
         PlanKind::Select(_)
-        | PlanKind::Family(_)
+        | PlanKind::PartitionTree(_)
         | PlanKind::Nested(_)
         | PlanKind::Batch(_)
         | PlanKind::Parts(_)

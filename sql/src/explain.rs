@@ -1,14 +1,14 @@
 //! EXPLAIN: a statement's plan as PostgreSQL shows plans.
 //!
 //! A plan of either executor becomes a tree (`plan::explain`): `row` and `nested` for the row executor and for changes, with
-//! `family`, `exec::batch::explain` for the rest. `text` and `document` print it, `run` executes the statement, and with
+//! `partition_tree`, `exec::batch::explain` for the rest. `text` and `document` print it, `run` executes the statement, and with
 //! ANALYZE runs the plan first. `creation`: statements that make a table of a query.
 
 mod creation;
 mod document;
-mod family;
 mod nested;
 mod output;
+mod partition_tree;
 mod row;
 mod run;
 mod text;

@@ -9,15 +9,15 @@ mod site;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::exec::access::ExecContext;
 use crate::node::{Sagas, SqlNode};
-use crate::syntax::Isolation;
 use crate::privilege::system::reject_untrusted;
 use crate::saga::call::{CallError, Caller, Request, Response};
 use crate::saga::definition::Definition;
 use crate::saga::drive::{Lost, drive};
 use crate::saga::functions::definition;
 use crate::saga::log::{self, Claim, Record, Steps};
-use crate::saga::machine::{Direction, Moment, State};
+use crate::saga::machine::{Direction, State, Timestamp};
 use crate::shared::Sessions;
+use crate::syntax::Isolation;
 use crate::types::now;
 use crate::{Oid, Result};
 use futures::FutureExt;
@@ -85,7 +85,7 @@ pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, caller: Arc<dyn Call
 }
 
 /// Time from now until then.
-fn until(then: Moment) -> Duration {
+fn until(then: Timestamp) -> Duration {
     Duration::from_micros(u64::try_from(then.saturating_sub(now())).unwrap_or(0))
 }
 
@@ -127,9 +127,9 @@ impl Runner {
     }
 
     /// Takes up what is due in a database; when there is more.
-    async fn look(self: &Arc<Runner>, database: Oid, freed: &mut HashSet<Oid>) -> Result<Option<Moment>> {
+    async fn look(self: &Arc<Runner>, database: Oid, freed: &mut HashSet<Oid>) -> Result<Option<Timestamp>> {
         if !freed.contains(&database) {
-            self.ask(database, Question::FreeOrphans).await?;
+            self.ask(database, RunnerQuery::FreeOrphans).await?;
             freed.insert(database);
         }
         loop {
@@ -138,7 +138,7 @@ impl Runner {
                 // Who ends then rings.
                 return Ok(None);
             }
-            let Answer::Claimed(sagas, due) = self.ask(database, Question::Claim(max)).await? else {
+            let QueryResult::Claimed(sagas, due) = self.ask(database, RunnerQuery::Claim(max)).await? else {
                 return Ok(None);
             };
             let count = sagas.len();
@@ -159,7 +159,7 @@ impl Runner {
         let mut sums = [0; 3];
         for database in databases {
             for (sum, state) in sums.iter_mut().zip(states) {
-                if let Ok(Answer::Count(count)) = self.ask(*database, Question::Count(state)).await {
+                if let Ok(QueryResult::Count(count)) = self.ask(*database, RunnerQuery::Count(state)).await {
                     *sum += count;
                 }
             }
@@ -208,13 +208,13 @@ impl Runner {
     }
 
     /// Drives a saga as far as it goes now, from what its log says. `None`: it is over, or somebody else's.
-    async fn drive(self: &Arc<Runner>, database: Oid, saga: i64) -> Result<Option<(Moment, Claim)>, Lost> {
-        let read = self.ask(database, Question::Read(saga)).await;
+    async fn drive(self: &Arc<Runner>, database: Oid, saga: i64) -> Result<Option<(Timestamp, Claim)>, Lost> {
+        let read = self.ask(database, RunnerQuery::Read(saga)).await;
         if read.is_err() && !self.has_sagas(database) {
             return Ok(None);
         }
         let read = read.map_err(|error| tracing::warn!(%error, saga, "a saga could not be read"));
-        let Answer::Saga(found) = read.map_err(|()| Lost)? else { return Ok(None) };
+        let QueryResult::Saga(found) = read.map_err(|()| Lost)? else { return Ok(None) };
         let (definition, record, steps) = *found;
         let claim = Claim { saga, owner: self.owner, revision: record.revision };
         let (site, mut log) = Site::new(self.clone(), database, claim, definition.clone(), record, steps);
@@ -222,14 +222,14 @@ impl Runner {
         Ok(wakes.map(|then| (then, claim)))
     }
 
-    async fn leave(&self, database: Oid, claim: Claim, then: Moment) -> Result<bool> {
-        let left = self.ask(database, Question::Leave(claim, then)).await?;
-        Ok(matches!(left, Answer::Done))
+    async fn leave(&self, database: Oid, claim: Claim, then: Timestamp) -> Result<bool> {
+        let left = self.ask(database, RunnerQuery::Leave(claim, then)).await?;
+        Ok(matches!(left, QueryResult::Done))
     }
 
-    pub(super) async fn turn(&self, database: Oid, claim: &Claim, state: State) -> Result<bool> {
-        let turned = self.ask(database, Question::Turn(*claim, state)).await?;
-        Ok(matches!(turned, Answer::Done))
+    pub(super) async fn transition(&self, database: Oid, claim: &Claim, state: State) -> Result<bool> {
+        let turned = self.ask(database, RunnerQuery::Turn(*claim, state)).await?;
+        Ok(matches!(turned, QueryResult::Done))
     }
 
     /// Calls another system; a place among the calls is not waited for at the cost of its time.
@@ -242,7 +242,7 @@ impl Runner {
     }
 
     /// One transaction of the server on the tables of a database.
-    async fn ask(&self, database: Oid, question: Question) -> Result<Answer> {
+    async fn ask(&self, database: Oid, question: RunnerQuery) -> Result<QueryResult> {
         let mut lease = self.pool.session(database, Oid::BOOTSTRAP_ROLE).await?;
         let session = lease.session();
         // The owner of the database sets the session's search path, and could put functions of its own first.
@@ -254,50 +254,52 @@ impl Runner {
         session.end_alone(answer).await
     }
 
-    async fn answer(&self, question: Question, cx: &mut ExecContext<'_>) -> Result<Answer> {
+    async fn answer(&self, question: RunnerQuery, cx: &mut ExecContext<'_>) -> Result<QueryResult> {
         reject_untrusted(cx.txn.catalog().snapshot())?;
         let owner = self.owner;
         Ok(match question {
-            Question::FreeOrphans => log::free_orphans(owner, now(), cx).await.map(|()| Answer::Done)?,
-            Question::Claim(max) => {
-                let claimed = log::claim(owner, max, now(), cx).await?;
-                Answer::Claimed(claimed, log::next_due(cx).await?)
+            RunnerQuery::FreeOrphans => {
+                log::free_orphans(owner, now(), cx).await.map(|()| QueryResult::Done)?
             }
-            Question::Count(state) => Answer::Count(log::count(state, cx).await?),
-            Question::Read(saga) => match log::read_saga(saga, owner, cx).await? {
-                None => Answer::NotOurs,
+            RunnerQuery::Claim(max) => {
+                let claimed = log::claim(owner, max, now(), cx).await?;
+                QueryResult::Claimed(claimed, log::next_due(cx).await?)
+            }
+            RunnerQuery::Count(state) => QueryResult::Count(log::count(state, cx).await?),
+            RunnerQuery::Read(saga) => match log::read_saga(saga, owner, cx).await? {
+                None => QueryResult::NotOurs,
                 Some(record) => {
                     let definition = definition(record.definition, cx).await?;
                     let steps = log::read_steps(saga, &record, definition.steps.len(), cx).await?;
-                    Answer::Saga(Box::new((definition, record, steps)))
+                    QueryResult::Saga(Box::new((definition, record, steps)))
                 }
             },
-            Question::Leave(claim, then) => done(log::leave(&claim, then, cx).await?),
-            Question::Turn(claim, state) => done(log::turn(&claim, state, now(), cx).await?),
+            RunnerQuery::Leave(claim, then) => done(log::leave(&claim, then, cx).await?),
+            RunnerQuery::Turn(claim, state) => done(log::transition(&claim, state, now(), cx).await?),
         })
     }
 }
 
-fn done(is_ours: bool) -> Answer {
-    if is_ours { Answer::Done } else { Answer::NotOurs }
+fn done(is_ours: bool) -> QueryResult {
+    if is_ours { QueryResult::Done } else { QueryResult::NotOurs }
 }
 
 /// The runner's queries on the tables.
-enum Question {
+enum RunnerQuery {
     FreeOrphans,
     /// So many that are due.
     Claim(usize),
     Count(State),
     Read(i64),
-    Leave(Claim, Moment),
+    Leave(Claim, Timestamp),
     Turn(Claim, State),
 }
 
-enum Answer {
+enum QueryResult {
     Done,
     NotOurs,
     /// With the time when the next one is due.
-    Claimed(Vec<i64>, Option<Moment>),
+    Claimed(Vec<i64>, Option<Timestamp>),
     Count(u64),
     Saga(Box<(Arc<Definition>, Record, Steps)>),
 }

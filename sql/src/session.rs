@@ -11,36 +11,36 @@
 //!
 //! Files:
 //! - `lifecycle`: the session itself; `role`: who it acts as; `alone`: transactions of the server itself;
-//!   `image`: what moves to another node.
+//!   `serialize`: what moves to another node.
 //! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`: what they keep by name.
 //! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
 //!   `shipping`: the same on a follower.
 //! - `retry`: runs a statement to its commit, with every kind of retry.
 //! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about;
 //!   `serializable`: failing before the commit.
-//! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `meter`: what is counted.
-//! - `utility`: statements that the session executes itself, with `databases` and `past` (older snapshots).
+//! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `counters`: what is counted.
+//! - `utility`: statements that the session executes itself, with `databases` and `as_of` (older snapshots).
 
 mod alone;
+mod as_of;
 mod call;
 mod copy;
+mod counters;
 pub mod databases;
 mod deferred;
 mod ending;
 mod execute;
 mod extended;
-mod image;
 mod job;
 mod lifecycle;
 mod logged;
-mod meter;
-mod past;
 mod plan_cache;
 pub mod portals;
 pub mod retry;
 mod role;
 pub mod run;
 mod serializable;
+mod serialize;
 mod shipping;
 mod simple;
 pub mod statements;
@@ -49,9 +49,9 @@ pub mod transaction;
 mod utility;
 mod watch;
 
-pub use image::SessionImage;
 pub use lifecycle::{Session, SessionStart, Step};
 pub use portals::{Formats, Portal};
+pub use serialize::SerializedSession;
 pub use statements::Prepared;
 pub use transaction::SessionTxn;
 pub use watch::Watcher;

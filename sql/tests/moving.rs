@@ -3,7 +3,7 @@
 use crate::support::{CLIENT, Client, sessions, start};
 use sql::Result;
 use sql::node::SqlNode;
-use sql::session::{Session, SessionImage};
+use sql::session::{SerializedSession, Session};
 use sql::shared::Sessions;
 use sql::shared::session_registry::ConnectionSlots;
 use std::sync::Arc;
@@ -20,10 +20,10 @@ async fn world() -> (Arc<SqlNode>, Client) {
 
 /// Through the bytes that nodes send each other, into a list of sessions that has not seen it.
 fn moved(node: &Arc<SqlNode>, client: &mut Client) -> Result<Client> {
-    let image = client.0.image().expect("it holds nothing");
-    let sent: SessionImage = serde_json::from_slice(&serde_json::to_vec(&image).unwrap()).unwrap();
+    let image = client.0.serialized_state().expect("it holds nothing");
+    let sent: SerializedSession = serde_json::from_slice(&serde_json::to_vec(&image).unwrap()).unwrap();
     let mut session = Session::resume(node.clone(), &sessions(), CLIENT, &sent)?;
-    assert_eq!(session.image(), Some(image));
+    assert_eq!(session.serialized_state(), Some(image));
     Ok(Client(session))
 }
 
@@ -97,7 +97,7 @@ async fn what_is_left_out_is_an_error_afterwards() {
 #[tokio::test]
 async fn a_session_that_holds_resources_cannot_be_serialized() {
     let (_node, mut admin) = world().await;
-    let version = admin.0.image_version();
+    let version = admin.0.state_version();
     for (take, let_go) in [
         ("BEGIN", "COMMIT"),
         ("CREATE TEMP TABLE mine (a int)", "DROP TABLE mine"),
@@ -106,21 +106,21 @@ async fn a_session_that_holds_resources_cannot_be_serialized() {
         ("DECLARE c CURSOR WITH HOLD FOR SELECT 1", "CLOSE c"),
     ] {
         admin.rows(take).await;
-        assert_eq!((admin.0.image(), admin.0.image_version()), (None, 0), "{take}");
+        assert_eq!((admin.0.serialized_state(), admin.0.state_version()), (None, 0), "{take}");
         admin.rows(let_go).await;
-        assert!(admin.0.image().is_some(), "{let_go}");
-        assert_eq!(admin.0.image_version(), version, "{let_go}");
+        assert!(admin.0.serialized_state().is_some(), "{let_go}");
+        assert_eq!(admin.0.state_version(), version, "{let_go}");
     }
     admin.parse("long", &format!("SELECT '{}'", "x".repeat(300_000))).await;
-    assert_eq!(admin.0.image(), None);
+    assert_eq!(admin.0.serialized_state(), None);
     admin.rows("DEALLOCATE long; SELECT setseed(0.5)").await;
-    assert_eq!(admin.0.image(), None);
+    assert_eq!(admin.0.serialized_state(), None);
 }
 
 #[tokio::test]
 async fn the_version_changes_only_with_the_serialized_state() {
     let (_node, mut admin) = world().await;
-    let mut seen = vec![admin.0.image_version()];
+    let mut seen = vec![admin.0.state_version()];
     for change in [
         "SET app.a = 1",
         "SELECT set_config('app.a', '2', false)",
@@ -132,15 +132,15 @@ async fn the_version_changes_only_with_the_serialized_state() {
         "PREPARE p AS SELECT k FROM t",
     ] {
         admin.rows(change).await;
-        assert!(!seen.contains(&admin.0.image_version()), "{change}");
-        seen.push(admin.0.image_version());
+        assert!(!seen.contains(&admin.0.state_version()), "{change}");
+        seen.push(admin.0.state_version());
     }
-    let before = (admin.0.image_version(), admin.0.image());
+    let before = (admin.0.state_version(), admin.0.serialized_state());
     admin.parse("", "SELECT 1").await;
     admin.rows("SELECT nextval('s'); CREATE TABLE other (a int)").await;
     admin.rows("BEGIN; SET LOCAL ROLE staff; SET LOCAL app.a = 3; EXECUTE p; COMMIT").await;
     assert_eq!(admin.error("SELECT 1 / 0").await, "22012");
-    assert_eq!((admin.0.image_version(), admin.0.image()), before);
+    assert_eq!((admin.0.state_version(), admin.0.serialized_state()), before);
 }
 
 #[tokio::test]
@@ -172,7 +172,7 @@ async fn who_may_not_log_in_or_be_that_role_any_more_does_not_go_on() {
 #[tokio::test]
 async fn no_process_id_is_there_twice() {
     let (node, mut admin) = world().await;
-    let (image, there) = (admin.0.image().unwrap(), sessions());
+    let (image, there) = (admin.0.serialized_state().unwrap(), sessions());
     there.begin_pids_at(image.pid() - 1);
     let _resumed = Session::resume(node.clone(), &there, CLIENT, &image).unwrap();
     let again = Session::resume(node.clone(), &there, CLIENT, &image);
@@ -186,10 +186,10 @@ async fn sessions_that_had_places_come_back_in_any_order_and_leave_the_reserved_
     let (node, mut admin) = world().await;
     let here = sessions();
     here.begin_pids_at(admin.0.handle().pid + 1);
-    let [first, second] = [(); 2].map(|()| Client::new(&node, &here, "ann").0.image().unwrap());
+    let [first, second] = [(); 2].map(|()| Client::new(&node, &here, "ann").0.serialized_state().unwrap());
     let there = Sessions::new(ConnectionSlots { all: 3, reserved: 2 }, Default::default());
     let resume = |image| Session::resume(node.clone(), &there, CLIENT, image);
-    let superuser = admin.0.image().unwrap();
+    let superuser = admin.0.serialized_state().unwrap();
     let _back = [resume(&superuser).unwrap(), resume(&first).unwrap()];
     assert_eq!(resume(&second).err().map(|error| error.code().code()), Some("53300"));
 }

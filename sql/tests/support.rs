@@ -5,7 +5,7 @@ use sql::info::SessionInfo;
 use sql::node::{SqlNode, SqlOptions};
 use sql::session::{Formats, Portal, Session, SessionStart, Step, run};
 use sql::shared::session_registry::{self, ConnectionSlots, Rank};
-use sql::shared::{SingleNode, Cluster, Peer, Sessions};
+use sql::shared::{Cluster, Peer, Sessions, SingleNode};
 use sql::types::Datum;
 use sql::{Oid, Result};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
@@ -80,7 +80,9 @@ impl Client {
         let login = run::login(node, "postgres", role).unwrap().checked("postgres", role).unwrap();
         let mut session = Session::new(SessionStart {
             node: node.clone(),
-            entry: sessions.enter(Some(session_registry::Client { address: CLIENT, rank: Rank::Other })).unwrap(),
+            entry: sessions
+                .enter(Some(session_registry::Client { address: CLIENT, rank: Rank::Other }))
+                .unwrap(),
             database: login.database,
             database_name: "postgres".into(),
             role: login.role,

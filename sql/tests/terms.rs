@@ -4,7 +4,7 @@ use crate::support::{Client, comes, options, sessions, store, store_with};
 use futures::future::BoxFuture;
 use sql::node::SqlNode;
 use sql::saga::call::{CallError, Caller, Request, Response};
-use sql::shared::{SingleNode, Sessions};
+use sql::shared::{Sessions, SingleNode};
 use std::sync::Arc;
 use storage::engine::AnyEngine;
 use storage::engine::mem::MemEngine;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use launcher::wire::{QueryResult, Column, Target, Wire, WireError};
+use launcher::wire::{Column, QueryResult, Target, Wire, WireError};
 use sqllogictest::{ColumnType, DB, DBOutput};
 
 /// Timeout for one statement of a suite.

@@ -29,14 +29,16 @@ use crate::buffer::{Expect, Write};
 use crate::cursor::Cursor;
 use crate::db::off_thread;
 use crate::detach::detach;
+use crate::injected::Bug;
 use crate::large::commit::net_write;
 use crate::large::{self, spill_area::SpillAreaCursor};
 use crate::participant::cache::Newest;
 use crate::participant::inflight::{CommitSlot, Latches};
 use crate::participant::{KeyHash, RANGE};
-use crate::injected::Bug;
 use crate::transaction::{MayChange, Require, RequiredSpan};
-use crate::{Access, Error, Isolation, Key, Result, Transaction, TxnDb, parallel_commit, key_changes, key, unlogged};
+use crate::{
+    Access, Error, Isolation, Key, Result, Transaction, TxnDb, key, key_changes, parallel_commit, unlogged,
+};
 
 /// Bytes of a write buffer that commits in one proposal: half of what may wait for the log.
 const MAX_ONE_ROUND: usize = cluster::limits::MAX_QUEUED_BYTES / 2;
@@ -135,8 +137,8 @@ async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
 impl Work {
     fn of(txn: &mut Transaction) -> Work {
         let writes = txn.buffer.write().take();
-        let keeps_snapshot =
-            txn.options.isolation.keeps_snapshot() || txn.db.participant.injected.has(Bug::ReadCommittedFails);
+        let keeps_snapshot = txn.options.isolation.keeps_snapshot()
+            || txn.db.participant.injected.has(Bug::ReadCommittedFails);
         let mut work = Work {
             keys: Vec::with_capacity(writes.len()),
             writes: Vec::with_capacity(writes.len()),
@@ -330,7 +332,8 @@ fn first_change(db: &TxnDb, required: &RequiredSpan, upto: Ts) -> Result<Option<
     let unresolved = db.participant.large.unresolved(upto);
     let snapshot = db.backend.snapshot();
     for large in unresolved.iter().filter(|large| large.committed() > Some(after)) {
-        let mut spill_area = SpillAreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
+        let mut spill_area =
+            SpillAreaCursor::open(&snapshot, RANGE, large.id, span, Direction::Forward, None)?;
         while let Some((key, writes)) = spill_area.current() {
             if net_write(large, writes).is_some_and(|(write, _)| matters(write.row.is_some())) {
                 return Ok(Some(Key::copy_from_slice(key)));

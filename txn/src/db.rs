@@ -11,19 +11,19 @@ use storage::Ts;
 use storage::engine::{Collected, Direction, Engine as _, Iter as _, ReadMode, Snapshot, Space, Span};
 use storage::mvcc;
 
-use crate::parallel_commit::{self, Resolver};
 use crate::backend::Backend;
 use crate::cursor::Cursor;
 use crate::gc::{BtreeGc, History};
+use crate::injected::Bug;
 use crate::key::{self, Coverage};
 use crate::large::{self, resolve};
 use crate::lock::TxnId;
 use crate::metrics::TxnMetrics;
+use crate::parallel_commit::{self, Resolver};
 use crate::participant::cache::Newest;
 use crate::participant::inflight::CommitSlot;
 use crate::participant::{Participant, decode};
 use crate::pins::Pins;
-use crate::injected::Bug;
 use crate::{Error, Limits, ReadView, Result, Transaction, TxnOptions};
 
 /// The result of the path that never waits.

@@ -14,8 +14,8 @@ use storage::mvcc;
 use crate::db::off_thread;
 use crate::key::{self, Coverage};
 use crate::large::Large;
-use crate::large::spill_area::SpillAreaCursor;
 use crate::large::commit::net_write;
+use crate::large::spill_area::SpillAreaCursor;
 use crate::participant::RANGE;
 use crate::{Direction, Key, Result, Transaction, TxnDb, key_changes};
 

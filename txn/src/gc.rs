@@ -36,9 +36,9 @@ use storage::Ts;
 use storage::engine::{AnySnapshot, Engine as _, ReadMode, Snapshot, Space, WriteBatch, is_in_btree};
 use storage::mvcc::{TxnTag, Version, push_suffix, push_version, read_version};
 
+use crate::injected::Bug;
 use crate::large::spill::Pipeline;
 use crate::participant::RANGE;
-use crate::injected::Bug;
 use crate::{Result, TxnDb};
 pub(crate) use btree::BtreeGc;
 pub(crate) use covered::{Covered, CoveredKeys};

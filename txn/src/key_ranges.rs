@@ -62,7 +62,9 @@ fn between(first: &[u8], last: &[u8], key_ranges: usize) -> Vec<Vec<u8>> {
         u64::from_be_bytes(bytes)
     };
     let (lo, hi) = (number(first), number(last));
-    let at = |key_range: usize| lo + (u128::from(hi.saturating_sub(lo)) * key_range as u128 / key_ranges as u128) as u64;
+    let at = |key_range: usize| {
+        lo + (u128::from(hi.saturating_sub(lo)) * key_range as u128 / key_ranges as u128) as u64
+    };
     (1..key_ranges).map(|key_range| [&first[..same], &at(key_range).to_be_bytes()].concat()).collect()
 }
 

@@ -22,13 +22,13 @@
 //!
 //! A read costs one load more while no large transaction exists.
 
-pub(crate) mod spill_area;
 pub(crate) mod bulk_locks;
 pub(crate) mod commit;
 pub(crate) mod files;
 pub(crate) mod record;
 pub(crate) mod resolve;
 pub(crate) mod spill;
+pub(crate) mod spill_area;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -26,7 +26,6 @@
 //! raises the high-water mark, then looks at the commits in progress, then reads; a writer publishes its keys, then takes a
 //! timestamp above the mark.
 
-mod parallel_commit;
 mod backend;
 mod block;
 mod buffer;
@@ -36,25 +35,26 @@ mod columnar;
 mod commit;
 mod cursor;
 mod db;
-mod key_changes;
 mod detach;
 mod error;
 mod export;
 mod feed;
+mod follow_row;
 mod gc;
+mod injected;
 mod key;
+mod key_changes;
+mod key_ranges;
 mod large;
 mod live;
 mod lock;
 mod memory;
 mod metrics;
-mod follow_row;
 mod options;
 mod ordered;
+mod parallel_commit;
 mod participant;
-mod key_ranges;
 mod pins;
-mod injected;
 mod prepared;
 mod reads;
 mod replica;

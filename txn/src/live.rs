@@ -72,7 +72,8 @@ impl Live {
             (Direction::Reverse, None) => place.span.hi.clone(),
             (Direction::Reverse, Some(after)) => after.to_vec(),
         };
-        let cursor = match db.participant.tombstones.behind(&run.prefix, &run.from, place.direction, place.ts) {
+        let cursor = match db.participant.tombstones.behind(&run.prefix, &run.from, place.direction, place.ts)
+        {
             None => place.cursor(snapshot, after)?,
             Some(bound) => {
                 run.from = bound;
@@ -205,7 +206,9 @@ impl Run {
         let tombstones = &db.participant.tombstones;
         match place.direction {
             Direction::Forward => tombstones.behind(&self.prefix, &self.last, place.direction, place.ts),
-            Direction::Reverse => tombstones.behind(&self.prefix, &behind(&self.last), place.direction, place.ts),
+            Direction::Reverse => {
+                tombstones.behind(&self.prefix, &behind(&self.last), place.direction, place.ts)
+            }
         }
     }
 

@@ -13,10 +13,10 @@
 
 pub(crate) mod cache;
 pub(crate) mod changes;
-pub(crate) mod tombstones;
 pub(crate) mod ends;
 pub(crate) mod highwater;
 pub(crate) mod inflight;
+pub(crate) mod tombstones;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst, fence};
@@ -27,19 +27,19 @@ use storage::mvcc;
 
 use crate::feed::Taps;
 use crate::gc::CoveredKeys;
+use crate::injected::{Bug, InjectedBug};
 use crate::key::{self, Coverage, LOCAL_BYTE};
 use crate::large::{LargeTxns, record};
 use crate::lock::LockTable;
 use crate::memory::Memory;
 use crate::metrics::Metrics;
-use crate::injected::{Bug, InjectedBug};
 use crate::{Key, Limits, Result};
 use cache::{Newest, RowCache};
 use changes::Changes;
-use tombstones::TombstoneSpans;
 use ends::Ends;
 use highwater::HighWater;
 use inflight::{CommitSlot, InFlight};
+use tombstones::TombstoneSpans;
 
 /// Batches with more operations than this refresh the row cache but do not fill it.
 const CACHED_BATCH: usize = 256;

@@ -27,9 +27,9 @@ use storage::engine::Span;
 
 use crate::buffer::{Expect, Position, Write};
 use crate::commit::{check_required, check_span, check_write, validate_reads};
+use crate::injected::Bug;
 use crate::lock::Modes;
 use crate::participant::inflight::CommitSlot;
-use crate::injected::Bug;
 use crate::reserved::{Footprint, SpanSet, span_of};
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{Commit, Error, Key, Result, Transaction, TxnDb, TxnOptions, key_changes};
@@ -412,7 +412,9 @@ mod tests {
         block_on(txn.verify()).unwrap();
         txn.detach();
         let serialized = txn.serialize();
-        assert!(serialized[0] == 2 && serialized.ends_with(&[1, 0, 0, 0, 1, 0, 0, 0, b'a', 2, 0, 0, 0, b'a', 0]));
+        assert!(
+            serialized[0] == 2 && serialized.ends_with(&[1, 0, 0, 0, 1, 0, 0, 0, b'a', 2, 0, 0, 0, b'a', 0])
+        );
         drop(txn);
 
         let (_, db) = TestNode::restart(node.engine.clone(), &limits, node.last_ts());

@@ -240,7 +240,8 @@ impl Core {
             if self.mode == ReadMode::CacheOnly {
                 return Err(storage::Error::WouldBlock.into());
             }
-            let cursor = SpillAreaCursor::open(&snapshot, RANGE, large.id, &self.span, self.direction, after)?;
+            let cursor =
+                SpillAreaCursor::open(&snapshot, RANGE, large.id, &self.span, self.direction, after)?;
             self.spill_areas.push(SpillArea { cursor, large, source });
         }
         let place = ScanTarget { span: self.span.clone(), direction: self.direction, ts, mode: self.mode };
@@ -288,10 +289,13 @@ impl Core {
             if at != &key[..] {
                 continue;
             }
-            let seen =
-                |limit: Position| writes.iter().find(|s| s.write.at < limit && spill_area.large.keeps(s.write.at));
+            let seen = |limit: Position| {
+                writes.iter().find(|s| s.write.at < limit && spill_area.large.keeps(s.write.at))
+            };
             match spill_area.source {
-                VersionSource::Own(limit) => own_spill_area = seen(limit).map(|spilled| spilled.write.row.clone()),
+                VersionSource::Own(limit) => {
+                    own_spill_area = seen(limit).map(|spilled| spilled.write.row.clone())
+                }
                 VersionSource::Committed(ts) => {
                     if let Some(spilled) = seen(Position(u64::MAX)).filter(|_| ts > newest) {
                         (newest, row) = (ts, spilled.write.row.clone());
@@ -312,7 +316,8 @@ impl Core {
     fn next_key(&mut self) -> Option<Vec<u8>> {
         let direction = self.direction;
         let mut next: Option<&[u8]> = self.base.as_ref().and_then(Live::key);
-        let spill_areas = self.spill_areas.iter().filter_map(|spill_area| spill_area.cursor.current().map(|(key, _)| key));
+        let spill_areas =
+            self.spill_areas.iter().filter_map(|spill_area| spill_area.cursor.current().map(|(key, _)| key));
         let own = self.own.as_mut().and_then(|own| own.peek(&self.span, direction)).map(|key| &key[..]);
         for key in spill_areas.chain(own) {
             let earlier = next.is_none_or(|next| match direction {

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::injected::Bug;
 use crate::lock::object::LockObject;
 use crate::lock::table::LockEntry;
 use crate::lock::wait::{Request, await_end};
 use crate::lock::{Modes, TxnId};
-use crate::injected::Bug;
 use crate::{Key, Result, TableMode, Transaction, TxnDb, TxnOptions, WaitPolicy};
 
 /// How long an advisory lock lasts.

@@ -4,22 +4,22 @@
 mod btree_gc;
 mod clock;
 mod crashes;
-mod tombstones;
 mod follower;
 mod gc;
 mod holders;
 mod index;
-mod restart_simulation;
+mod injected_bugs;
 mod machine;
 mod model;
 mod ranges;
 mod replica;
 mod report;
 mod restart;
+mod restart_simulation;
 mod rules;
 mod scripts;
+mod tombstones;
 mod unlogged;
-mod injected_bugs;
 
 use std::collections::VecDeque;
 use std::sync::Arc;

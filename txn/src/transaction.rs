@@ -3,14 +3,14 @@
 //! `tag`: what its versions are marked with.
 
 mod locks;
-mod spilled_locks;
 mod required;
 mod snapshot;
+mod spilled_locks;
 mod tag;
 
 pub use locks::Locked;
-pub(crate) use spilled_locks::Hold;
 pub(crate) use required::{MayChange, Require, RequiredSpan};
+pub(crate) use spilled_locks::Hold;
 
 use crate::reserved::Footprint;
 use locks::HeldLock;
@@ -26,11 +26,11 @@ use storage::mvcc::TxnTag;
 use crate::buffer::{Buffer, Position, Write};
 use crate::commit::{self, Commit};
 use crate::db::off_thread;
+use crate::injected::Bug;
 use crate::large::{Large, resolve, spill};
 use crate::lock::TxnId;
 use crate::memory::Share;
 use crate::pins::Pin;
-use crate::injected::Bug;
 use crate::reads::ReadSet;
 use crate::view::Overlay;
 use crate::{Access, Error, Isolation, Key, Lookup, ReadView, Result, Span, TxnDb, TxnOptions};

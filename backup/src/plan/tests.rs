@@ -1,7 +1,7 @@
 //! Repositories of names alone. Times are small numbers, and a backup's id is its time.
 
 use super::*;
-use crate::archive::{SegmentFile, ArchiveEpoch};
+use crate::archive::{ArchiveEpoch, SegmentFile};
 use crate::store::Listed;
 
 pub(crate) fn at(millis: u64) -> Ts {
@@ -47,7 +47,8 @@ fn without_segment(old: Contents, to: u64) -> Contents {
 
 /// The backups, then each segment as epoch and end, with the end of what counts.
 fn described(contents: &Contents, to: Option<u64>, backup: Option<&str>) -> String {
-    let restore_target = RestoreTarget { at: to.map(at), backup: backup.map(|id| BackupId(id.to_owned())), database: None };
+    let restore_target =
+        RestoreTarget { at: to.map(at), backup: backup.map(|id| BackupId(id.to_owned())), database: None };
     let segment = |changes: &Changes| {
         let file = changes.file;
         format!("{}/{}<={}", file.epoch.start.millis(), file.to.millis(), changes.to.millis())

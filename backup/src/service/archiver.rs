@@ -14,7 +14,7 @@ use super::{Run, Service};
 use crate::archive::{self, ArchiveEpoch};
 use crate::error::wrong;
 use crate::state::Archived;
-use crate::{OwnershipPolicy, Error, Repository, Result, Work};
+use crate::{Error, OwnershipPolicy, Repository, Result, Work};
 
 const ARCHIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// An empty segment says that nothing was committed.
@@ -186,7 +186,8 @@ impl Archiver {
     }
 
     async fn round(&mut self) -> Result<()> {
-        let is_fresh = self.window.is_none() && self.remembered.is_some() && self.lag() < IDLE_ARCHIVE_INTERVAL;
+        let is_fresh =
+            self.window.is_none() && self.remembered.is_some() && self.lag() < IDLE_ARCHIVE_INTERVAL;
         let Some(feed) = &mut self.feed else { return Ok(()) };
         if is_fresh && feed.is_quiet() && feed.from() >= self.run.now.lock().wanted {
             return Ok(());

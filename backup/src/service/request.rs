@@ -11,8 +11,11 @@ use txn::{Export, ReadView};
 use super::Service;
 use crate::state::{Last, Target, everything_else};
 use crate::store::Location;
-use crate::take::{Progress, BackupSource, check_files, take};
-use crate::{BackupId, OwnershipPolicy, ClusterId, Error, Manifest, RepositoryConfig, Repository, Result, Work, contents, time};
+use crate::take::{BackupSource, Progress, check_files, take};
+use crate::{
+    BackupId, ClusterId, Error, Manifest, OwnershipPolicy, Repository, RepositoryConfig, Result, Work,
+    contents, time,
+};
 
 /// Backups in a chain, the full one included: a restore reads all of them at once.
 const MAX_CHAIN_LENGTH: usize = 32;
@@ -64,8 +67,10 @@ impl Service {
     /// Dropping the future gives the backup up.
     pub async fn take(self: &Arc<Self>, request: TakeRequest) -> Result<Manifest> {
         let location = Location::parse(&request.place.location)?;
-        let target =
-            Target { location: location.identity(), database: request.database.as_ref().map(|only| only.oid) };
+        let target = Target {
+            location: location.identity(),
+            database: request.database.as_ref().map(|only| only.oid),
+        };
         let _guard = self.target_lock(&target).lock_owned().await;
         if request.schedule.is_none() {
             super::create(request.place.clone()).await?;
@@ -76,7 +81,8 @@ impl Service {
             Some(only) => (only.view.ts(), in_order(only.spans.clone())),
             None => (self.db.now().await?, everything_else()),
         };
-        let last = self.state.get().last(&target).filter(|last| request.incremental && last.ts <= ts).cloned();
+        let last =
+            self.state.get().last(&target).filter(|last| request.incremental && last.ts <= ts).cloned();
         let (export, is_incremental) = (self.db.export(ts).await?, AtomicBool::new(last.is_some()));
         let watched =
             Arc::new(Watched { request, cluster, export, spans, is_incremental, progress: Mutex::default() });

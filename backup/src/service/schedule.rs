@@ -7,8 +7,8 @@ use storage::Ts;
 use tokio::time::Instant;
 
 use super::request::usable;
-use super::{TakeRequest, Run, Service};
-use crate::{OwnershipPolicy, Error, Repository, Result, Work, compact, prune};
+use super::{Run, Service, TakeRequest};
+use crate::{Error, OwnershipPolicy, Repository, Result, Work, compact, prune};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How often it looks whether the files of its last backup are still there.
@@ -84,7 +84,8 @@ async fn is_lost(service: &Service, run: &Run) -> bool {
 async fn back_up(service: &Arc<Service>, run: &Run, due: Due) -> Result<()> {
     let (place, incremental) = (run.schedule.place.clone(), matches!(due, Due::Incremental));
     let (schedule, claim) = (Some(run.schedule.id), OwnershipPolicy::IfFree);
-    let taken = service.take(TakeRequest { place, claim, incremental, database: None, pid: None, schedule }).await;
+    let taken =
+        service.take(TakeRequest { place, claim, incremental, database: None, pid: None, schedule }).await;
     // Also after a failure: the location may be full.
     taken.and(prune_expired(service, run).await)
 }

@@ -36,7 +36,13 @@ impl Stored {
     /// From about the beginning of a span to about its end.
     pub(super) fn read(self: &Arc<Self>, span: &Span) -> Box<dyn Layer> {
         let next_part = self.manifest.part_of(&span.lo);
-        Box::new(BackupReader { backup: self.clone(), span: span.clone(), next_part, cursor: None, chunk: None })
+        Box::new(BackupReader {
+            backup: self.clone(),
+            span: span.clone(),
+            next_part,
+            cursor: None,
+            chunk: None,
+        })
     }
 
     /// Reads the parts that hold some of these spans, to find damage.

@@ -27,8 +27,7 @@ struct Clocks {
 
 impl Clocks {
     fn read() -> Clocks {
-        let (own, all) =
-            (cpu(libc::CLOCK_THREAD_CPUTIME_ID), cpu(libc::CLOCK_PROCESS_CPUTIME_ID));
+        let (own, all) = (cpu(libc::CLOCK_THREAD_CPUTIME_ID), cpu(libc::CLOCK_PROCESS_CPUTIME_ID));
         Clocks { wall: Instant::now(), own, others: all.saturating_sub(own) }
     }
 }

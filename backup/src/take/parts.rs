@@ -50,7 +50,15 @@ pub(super) struct Parts<'b> {
 
 impl<'b> Parts<'b> {
     pub(super) fn new(work: &'b Work, repository: &'b Repository, id: &'b BackupId) -> Parts<'b> {
-        Parts { work, repository, id, written: vec![], rows: FileBuilder::new(), chunks: vec![], chunk_bytes: 0 }
+        Parts {
+            work,
+            repository,
+            id,
+            written: vec![],
+            rows: FileBuilder::new(),
+            chunks: vec![],
+            chunk_bytes: 0,
+        }
     }
 
     /// From `first` on all rows are written, or only the new ones. Chunks that have shrunk are joined.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use backup::{
-    OwnershipPolicy, Features, DroppedSpans, RestoreSnapshot, Manifest, RestoreTarget, TakeRequest, RepositoryConfig, Repository, Restore, Schedule, Service,
-    Work,
+    DroppedSpans, Features, Manifest, OwnershipPolicy, Repository, RepositoryConfig, Restore,
+    RestoreSnapshot, RestoreTarget, Schedule, Service, TakeRequest, Work,
 };
 use bytes::Bytes;
 use cluster::{Node, NodeOptions, SystemEnv};
@@ -82,8 +82,10 @@ impl World {
     pub(crate) async fn new(seed: u64) -> World {
         let (disk, dir) = ((SimVfs::new(seed), MemEngine::new()), tempfile::tempdir().unwrap());
         let (node, db, service) = start(&disk).await;
-        let place =
-            RepositoryConfig { location: dir.path().join("backups").display().to_string(), passphrase_file: None };
+        let place = RepositoryConfig {
+            location: dir.path().join("backups").display().to_string(),
+            passphrase_file: None,
+        };
         let (random, clock) = (StdRng::seed_from_u64(seed), Duration::ZERO);
         World { disk, node, db, service, dir, place, rows: Rows::new(), history: vec![], random, clock }
     }
@@ -184,7 +186,9 @@ impl World {
     /// What `verify` finds.
     pub(crate) async fn faults(&self) -> Vec<String> {
         let scratch = self.dir.path().to_owned();
-        match self.with(move |work, repository| backup::verify(work, repository, &dropped_spans(), &scratch)).await
+        match self
+            .with(move |work, repository| backup::verify(work, repository, &dropped_spans(), &scratch))
+            .await
         {
             Ok(found) => found.faults.iter().map(ToString::to_string).collect(),
             Err(error) => vec![error.to_string()],
@@ -192,8 +196,10 @@ impl World {
     }
 
     pub(crate) async fn plan(&self, at: Option<Ts>) -> backup::Result<Restore> {
-        self.with(move |work, repository| Restore::new(work, repository, RestoreTarget { at, ..RestoreTarget::default() }))
-            .await
+        self.with(move |work, repository| {
+            Restore::new(work, repository, RestoreTarget { at, ..RestoreTarget::default() })
+        })
+        .await
     }
 
     async fn open(&self, mut restore: Restore) -> backup::Result<RestoreSnapshot> {

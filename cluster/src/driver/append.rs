@@ -211,7 +211,11 @@ impl<W> Driver<W> {
             let logged = group.last_index();
             let fate = |index| if index > logged { ProposeError::DiskFull } else { ProposeError::Unknown };
             rejected.extend(old.abandon().into_iter().map(|(index, origin)| (origin, fate(index))));
-            group.leadership = if is_alone && old.leadership == Leadership::Served { Leadership::Served } else { Leadership::None };
+            group.leadership = if is_alone && old.leadership == Leadership::Served {
+                Leadership::Served
+            } else {
+                Leadership::None
+            };
             group.queued = old.queued;
             // Raft takes this commit index for written. A change of the replicas must not be in the log without the news that
             // the one before is committed: after a crash the node would campaign with voters of two changes ago.

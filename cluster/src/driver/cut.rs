@@ -13,7 +13,7 @@ use storage::engine::RangeId;
 
 use super::{Driver, InjectedBug};
 use crate::group::Group;
-use crate::limits::{LOW_DISK_KEEP_LOG_FOR, MAX_RETAINED_BYTES, DISK_FULL_LOG_INTERVAL};
+use crate::limits::{DISK_FULL_LOG_INTERVAL, LOW_DISK_KEEP_LOG_FOR, MAX_RETAINED_BYTES};
 use crate::transport::{Frame, TruncationPoint};
 use crate::{NodeId, Result};
 
@@ -111,7 +111,9 @@ impl<W> Driver<W> {
         let has = |(range, index): &(RangeId, u64)| {
             self.groups.get(range).is_some_and(|group| *index <= group.applied_index())
         };
-        for (range, index) in self.truncation_points.next.take_if(|point| point.iter().all(has)).unwrap_or_default() {
+        for (range, index) in
+            self.truncation_points.next.take_if(|point| point.iter().all(has)).unwrap_or_default()
+        {
             let reached = self.truncation_points.reached.entry(range).or_default();
             *reached = index.max(*reached);
         }

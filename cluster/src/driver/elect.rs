@@ -12,7 +12,7 @@ use storage::engine::RangeId;
 use super::{Driver, LeaseState};
 use crate::group::{Group, Leadership};
 use crate::keys::META;
-use crate::limits::{HEARTBEAT_INTERVAL, ELECTION, GATHER_TIMEOUT, RANK_DELAY, RELUCTANCE};
+use crate::limits::{ELECTION, GATHER_TIMEOUT, HEARTBEAT_INTERVAL, RANK_DELAY, RELUCTANCE};
 use crate::liveness::{LeaseAck, Quorum};
 use crate::metrics::Counters;
 use crate::transport::Frame;
@@ -148,7 +148,8 @@ impl<W> Driver<W> {
 
     /// Steps the meta group with something that may make it vote, if it is free to.
     fn vote(&mut self, step: impl FnOnce(&mut Group<W>)) {
-        let Some((meta, vote_guard)) = self.groups.get_mut(&META).zip(self.shared.liveness.vote_guard()) else {
+        let Some((meta, vote_guard)) = self.groups.get_mut(&META).zip(self.shared.liveness.vote_guard())
+        else {
             return;
         };
         let before = meta.term();
@@ -191,7 +192,9 @@ impl<W> Driver<W> {
         }
         match self.acked() {
             Some(LeaseAck { to: Some(leader), serves: None, .. }) => {
-                for range in self.ranges_where(|group| group.range != META && group.leadership == Leadership::Begun) {
+                for range in
+                    self.ranges_where(|group| group.range != META && group.leadership == Leadership::Begun)
+                {
                     self.with_group(range, |group| group.transfer_to(leader));
                 }
             }
@@ -205,7 +208,9 @@ impl<W> Driver<W> {
 
     pub(super) fn receive(&mut self, from: NodeId, frame: Frame) {
         match frame {
-            Frame::Raft { range, retained, message } if message.from == from.0 => self.hear(range, retained, message),
+            Frame::Raft { range, retained, message } if message.from == from.0 => {
+                self.hear(range, retained, message)
+            }
             Frame::Raft { .. } => {
                 tracing::warn!(from = from.0, "a node has sent a message in another one's name")
             }
@@ -213,7 +218,9 @@ impl<W> Driver<W> {
             Frame::Campaign(range) => {
                 let is_wanted = self.acked().is_some_and(|p| p.to == Some(from) && p.serves.is_none());
                 let now = self.env.mono();
-                if is_wanted && self.groups.get(&range).is_some_and(|g| g.range != META && g.may_campaign(now)) {
+                if is_wanted
+                    && self.groups.get(&range).is_some_and(|g| g.range != META && g.may_campaign(now))
+                {
                     self.with_group(range, |group| group.campaign(now));
                 }
             }
@@ -235,7 +242,8 @@ impl<W> Driver<W> {
         }
         group.retained = group.retained.max(retained);
         let (now, from) = (self.env.mono(), NodeId(message.from));
-        let is_vote_request = matches!(message.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);
+        let is_vote_request =
+            matches!(message.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);
         // The reply to its own pre-vote makes a node vote for itself.
         let may_vote = is_vote_request || message.msg_type == MessageType::MsgRequestPreVoteResponse;
         let is_order = message.msg_type == MessageType::MsgTimeoutNow;
@@ -252,7 +260,8 @@ impl<W> Driver<W> {
 
     /// Whether a candidate would take a range from a node that serves.
     fn would_disturb(&self, candidate: NodeId) -> bool {
-        let serves_elsewhere = |lease_ack: LeaseAck| lease_ack.serves.is_some() && lease_ack.to != Some(candidate);
+        let serves_elsewhere =
+            |lease_ack: LeaseAck| lease_ack.serves.is_some() && lease_ack.to != Some(candidate);
         self.lease().is_some() || self.acked().is_some_and(serves_elsewhere)
     }
 

@@ -11,7 +11,7 @@ use crate::group::Group;
 use crate::keys::META;
 use crate::limits::{REACH_TIMEOUT, SILENCE, SNAPSHOT_PAUSE};
 use crate::metrics::Counters;
-use crate::snapshot::{Export, AppliedIndexes};
+use crate::snapshot::{AppliedIndexes, Export};
 use crate::transport::Trouble;
 use crate::{Applied, NodeId, ProposeError};
 
@@ -137,8 +137,14 @@ impl<W> Driver<W> {
         match Export::take(&self.engine) {
             Ok(export) => {
                 tracing::info!(node = to.0, "sending a snapshot");
-                self.transfers
-                    .insert(to, Transfer { applied_indexes: export.applied_indexes.clone(), ended_at: None, has_failed: false });
+                self.transfers.insert(
+                    to,
+                    Transfer {
+                        applied_indexes: export.applied_indexes.clone(),
+                        ended_at: None,
+                        has_failed: false,
+                    },
+                );
                 network.transport.send_snapshot(to, export);
             }
             Err(error) => self.work.fault = Some(error),
@@ -177,7 +183,9 @@ impl<W> Driver<W> {
                 }
             }
             match self.groups.get(&META).map(|meta| Applied { range: META, index: meta.applied_index() }) {
-                Some(applied) if reach.applied_indexes.is_empty() => self.replies.push((reach.waiter, Ok(applied))),
+                Some(applied) if reach.applied_indexes.is_empty() => {
+                    self.replies.push((reach.waiter, Ok(applied)))
+                }
                 _ if reach.until <= self.env.mono() => {
                     self.replies.push((reach.waiter, Err(ProposeError::Behind)))
                 }

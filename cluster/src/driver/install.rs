@@ -9,7 +9,7 @@ use storage::log::{HardState, LogBatch, RaftLog};
 use super::{Driver, LeaseState, Work};
 use crate::keys::META;
 use crate::metrics::Counters;
-use crate::snapshot::{Inbox, AppliedIndexes};
+use crate::snapshot::{AppliedIndexes, Inbox};
 use crate::{Applied, ProposeError, Result};
 
 pub(super) struct Install<W> {
@@ -38,7 +38,8 @@ impl<W> Driver<W> {
         let inbox = self.network.as_ref().map(|network| network.inbox.clone());
         let install = self.work.install.as_mut().expect("asked for by the caller");
         let is_welcome = install.is_decided
-            || matches!(self.lease_state, LeaseState::Following) && covers(&install.applied_indexes, &self.engine.ranges()?);
+            || matches!(self.lease_state, LeaseState::Following)
+                && covers(&install.applied_indexes, &self.engine.ranges()?);
         let reply = match inbox.filter(|_| is_welcome) {
             Some(inbox) => {
                 install.is_decided = true;

@@ -88,7 +88,8 @@ impl<W> Driver<W> {
 
     /// The first entry of this node's `term` is applied.
     pub(super) fn begin_leadership(&mut self, range: RangeId, term: u64) -> Result<()> {
-        let is_new = |group: &Group<W>| group.leads() && group.term() == term && group.leadership == Leadership::None;
+        let is_new =
+            |group: &Group<W>| group.leads() && group.term() == term && group.leadership == Leadership::None;
         if !self.groups.get(&range).is_some_and(is_new) {
             return Ok(());
         }

@@ -11,7 +11,7 @@ use storage::engine::{Engine as _, RangeId, Snapshot as _};
 use storage::log::{GroupState, HardState, LogBatch};
 
 use super::disk::DiskState;
-use super::{Driver, LeaseState, Parts, InjectedBug, Shared, Work};
+use super::{Driver, InjectedBug, LeaseState, Parts, Shared, Work};
 use crate::group::{Group, GroupLog, to_raft};
 use crate::keys::{self, FIRST_DATA, META};
 use crate::limits::REPLAY_CHUNK_BYTES;

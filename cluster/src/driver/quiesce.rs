@@ -40,7 +40,9 @@ impl<W> Driver<W> {
     pub fn is_quiesced(&self) -> bool {
         let is_settled =
             matches!(self.lease_state, LeaseState::Following) || self.lease().is_some_and(|l| l.is_valid());
-        self.quiesce.quiet_checks >= QUIET_CHECKS && is_settled && self.quiesce.peer_views == self.peer_views()
+        self.quiesce.quiet_checks >= QUIET_CHECKS
+            && is_settled
+            && self.quiesce.peer_views == self.peer_views()
     }
 
     pub(super) fn peer_views(&self) -> Vec<PeerView> {

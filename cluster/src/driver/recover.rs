@@ -64,8 +64,9 @@ impl<W> Driver<W> {
             }
             iteration.push((range, batch, self.engine.snapshot().state(range)?.unwrap_or_default()));
         }
-        self.engine
-            .apply(&iteration.iter().map(|(range, batch, state)| (*range, batch, *state)).collect::<Vec<_>>())?;
+        self.engine.apply(
+            &iteration.iter().map(|(range, batch, state)| (*range, batch, *state)).collect::<Vec<_>>(),
+        )?;
         Ok(self.engine.checkpoint()?)
     }
 

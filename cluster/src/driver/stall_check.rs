@@ -10,7 +10,7 @@ use std::time::Duration;
 use super::{Driver, LeaseState};
 use crate::NodeId;
 use crate::group::Group;
-use crate::limits::{HEARTBEAT_INTERVAL, MAX_BATCH_BYTES, SLOWEST_LINK_BYTES, REPLICATION_STALL_TIMEOUT};
+use crate::limits::{HEARTBEAT_INTERVAL, MAX_BATCH_BYTES, REPLICATION_STALL_TIMEOUT, SLOWEST_LINK_BYTES};
 
 /// The stalled voters. Time is counted in checks, so that a stall of the leader's own does not count.
 pub(super) type StalledVoters = BTreeMap<NodeId, Stall>;
@@ -35,13 +35,18 @@ impl<W> Driver<W> {
         }
         let uncommitted = self.groups.values().map(Group::uncommitted_bytes).sum::<usize>();
         // What a follower lacks may be one entry, which it acknowledges only as a whole.
-        let lag = self.stalled_voters.keys().filter_map(|node| self.follower(*node).lag_bytes).min().unwrap_or(0);
+        let lag =
+            self.stalled_voters.keys().filter_map(|node| self.follower(*node).lag_bytes).min().unwrap_or(0);
         let slowness = uncommitted.max(lag.min(MAX_BATCH_BYTES as u64) as usize) / SLOWEST_LINK_BYTES;
         let timeout = REPLICATION_STALL_TIMEOUT + Duration::from_secs(slowness as u64);
-        let is_replication_stalled = |node| self.stalled_voters.get(&node).is_some_and(|stall| timeout <= stall.lasts);
-        let can_commit = quorum.is_met(|node| node == self.node || self.is_live(node) && !is_replication_stalled(node));
+        let is_replication_stalled =
+            |node| self.stalled_voters.get(&node).is_some_and(|stall| timeout <= stall.lasts);
+        let can_commit =
+            quorum.is_met(|node| node == self.node || self.is_live(node) && !is_replication_stalled(node));
         if !can_commit && self.stalled_voters.keys().copied().any(is_replication_stalled) {
-            tracing::warn!("this node gives up leadership: its heartbeats reach a majority, its entries do not");
+            tracing::warn!(
+                "this node gives up leadership: its heartbeats reach a majority, its entries do not"
+            );
             self.yield_leadership();
         }
     }

@@ -7,7 +7,7 @@ use raft::{INVALID_ID, StateRole};
 
 use super::Group;
 use crate::NodeId;
-use crate::limits::{PRE_VOTE_RETRY_INTERVAL, ELECTION};
+use crate::limits::{ELECTION, PRE_VOTE_RETRY_INTERVAL};
 
 /// How often the election timeout doubles at most.
 const MAX_DOUBLINGS: u32 = 3;

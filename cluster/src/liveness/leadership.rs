@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use super::{Liveness, LeaseAck, LivenessState};
+use super::{LeaseAck, Liveness, LivenessState};
 use crate::driver::InjectedBug;
 use crate::lease::nanos;
-use crate::limits::{HEARTBEAT_INTERVAL, LAPSE, LEASE_DURATION, ITERATION_STALL};
+use crate::limits::{HEARTBEAT_INTERVAL, ITERATION_STALL, LAPSE, LEASE_DURATION};
 use crate::transport::HeartbeatMessage;
 use crate::{Lease, NodeId};
 
@@ -77,8 +77,15 @@ impl Liveness {
         let lease = state.leadership.take().and_then(|leadership| leadership.lease);
         let acknowledged = BTreeMap::new();
         state.min_term = state.min_term.max(term);
-        state.leadership =
-            Some(Leadership { term, quorum, acknowledged, lease, heartbeat_at: now, listens_since: now, elected_at: now });
+        state.leadership = Some(Leadership {
+            term,
+            quorum,
+            acknowledged,
+            lease,
+            heartbeat_at: now,
+            listens_since: now,
+            elected_at: now,
+        });
         self.send_heartbeats(&mut state, now);
     }
 
@@ -155,7 +162,10 @@ impl Liveness {
         let (term, wall_millis) = (leadership.term, self.env.wall_millis());
         for peer in &state.peers {
             let (is_spare, is_in_sync) = (state.spares.contains(peer), state.in_sync.contains(peer));
-            self.send(*peer, HeartbeatMessage::Heartbeat { term, sent: now, serves, is_spare, is_in_sync, wall_millis });
+            self.send(
+                *peer,
+                HeartbeatMessage::Heartbeat { term, sent: now, serves, is_spare, is_in_sync, wall_millis },
+            );
         }
     }
 }

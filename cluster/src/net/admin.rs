@@ -10,7 +10,7 @@ use super::{Net, NetError, Rejection, wire};
 use crate::keys::META;
 use crate::limits::MAX_MEMBERS;
 use crate::members::{Member, MemberState, Profile, Start, put_features};
-use crate::{Leader, Node, NodeId, Leaseholder};
+use crate::{Leader, Leaseholder, Node, NodeId};
 
 /// Clocks that differ by more are wrong. They decide nothing, but timestamps follow the leader's, and never go back.
 pub(super) const MAX_CLOCK_OFFSET: Duration = Duration::from_secs(60);
@@ -183,7 +183,8 @@ impl Net {
 
     /// As this node sees it.
     fn status_of(&self, node: &Node) -> Status {
-        let (term, ranges) = (node.leaseholder().borrow().term().map(|term| term.0), node.ranges().all().len());
+        let (term, ranges) =
+            (node.leaseholder().borrow().term().map(|term| term.0), node.ranges().all().len());
         Status {
             cluster: self.identity.cluster(),
             leader: node.leader_id(),

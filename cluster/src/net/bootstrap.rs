@@ -53,7 +53,10 @@ pub(super) async fn reply_unjoined(
 }
 
 /// The error names the cluster that exists, and says what to do.
-pub(super) async fn check_no_cluster_exists(join_options: &JoinOptions, caller: &CallingCluster) -> io::Result<()> {
+pub(super) async fn check_no_cluster_exists(
+    join_options: &JoinOptions,
+    caller: &CallingCluster,
+) -> io::Result<()> {
     tokio::time::sleep(LISTEN_FOR).await;
     let mut probes = JoinSet::new();
     for name in join_options.join.iter().filter(|name| **name != join_options.profile.address) {

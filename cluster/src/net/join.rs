@@ -39,7 +39,12 @@ pub struct JoinOptions {
 /// The identity of this start. `port` is the node's rpc port, where it responds meanwhile. The error is one line.
 pub async fn enter(join_options: &JoinOptions, port: &std::net::TcpListener) -> io::Result<Identity> {
     if let Some(record) = Record::read(&join_options.dir)? {
-        return Identity::begin(&join_options.dir, record, &join_options.profile.address, &join_options.security);
+        return Identity::begin(
+            &join_options.dir,
+            record,
+            &join_options.profile.address,
+            &join_options.security,
+        );
     }
     let is_first = join_options.join.first().is_none_or(|first| *first == join_options.profile.address);
     if join_options.has_data && !is_first {
@@ -70,7 +75,8 @@ async fn find(join_options: &JoinOptions, is_first: bool, caller: &CallingCluste
                 Err(error) => failures.push((address, error)),
             }
         }
-        if is_first && failures.iter().all(|(_, error)| matches!(error, NetError::Rejected(Rejection::Unjoined)))
+        if is_first
+            && failures.iter().all(|(_, error)| matches!(error, NetError::Rejected(Rejection::Unjoined)))
         {
             bootstrap::check_no_cluster_exists(join_options, caller).await?;
             return found(join_options);
@@ -82,7 +88,9 @@ async fn find(join_options: &JoinOptions, is_first: bool, caller: &CallingCluste
             .join("; ");
         let waited = join_options.env.mono() - began;
         if waited > JOIN_TIMEOUT {
-            return Err(io::Error::other(format!("no cluster could be joined within {JOIN_TIMEOUT:?}: {why}")));
+            return Err(io::Error::other(format!(
+                "no cluster could be joined within {JOIN_TIMEOUT:?}: {why}"
+            )));
         }
         if waited > REPORT_AFTER && !std::mem::replace(&mut is_logged, true) {
             tracing::warn!("no cluster can be joined yet: {why}");

@@ -35,7 +35,8 @@ const KEEPALIVE: [(libc::c_int, libc::c_int); 3] =
 /// What a connection is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Purpose {
-    #[serde(rename = "Pulses")] Heartbeats,
+    #[serde(rename = "Pulses")]
+    Heartbeats,
     Frames,
     Snapshot,
     /// The only one that guests may have.

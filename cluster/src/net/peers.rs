@@ -11,11 +11,11 @@ use parking_lot::RwLock;
 use tokio::io::WriteHalf;
 use tokio::sync::mpsc;
 
+use super::keepalive::{PROBE_EVERY, PendingAck};
 use super::link::{Link, Purpose};
-use super::keepalive::{PendingAck, PROBE_EVERY};
 use super::{Net, NetError, transfer, wire};
 use crate::NodeId;
-use crate::limits::{APPEND_MESSAGE_BYTES, MAX_FRAME_QUEUE_BYTES, LINK_TIMEOUT};
+use crate::limits::{APPEND_MESSAGE_BYTES, LINK_TIMEOUT, MAX_FRAME_QUEUE_BYTES};
 use crate::snapshot::Export;
 use crate::transport::{Frame, Full, HeartbeatMessage, Transport};
 

@@ -134,7 +134,12 @@ impl Net {
         .await
     }
 
-    async fn read_heartbeats(self: Arc<Net>, mut link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
+    async fn read_heartbeats(
+        self: Arc<Net>,
+        mut link: Link,
+        from: NodeId,
+        start: Start,
+    ) -> Result<(), NetError> {
         link.move_here()?;
         read_all(link, wire::MAX_SMALL_LENGTH, |message| {
             self.check_member(from, start)?;

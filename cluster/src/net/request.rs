@@ -90,6 +90,10 @@ impl Operator {
     }
 
     pub(super) async fn send_request(&self, request: &Request) -> Result<Reply, NetError> {
-        send_request(link::dial(&self.address, Dialer::Guest(&self.security), Purpose::Request).await?, request).await
+        send_request(
+            link::dial(&self.address, Dialer::Guest(&self.security), Purpose::Request).await?,
+            request,
+        )
+        .await
     }
 }

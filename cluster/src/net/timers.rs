@@ -9,7 +9,7 @@ use super::link::Purpose;
 use super::request::Request;
 use super::{Net, NetError, Rejection};
 use crate::limits::TICK;
-use crate::{Node, Leaseholder};
+use crate::{Leaseholder, Node};
 
 const ROUND: Duration = Duration::from_millis(100);
 /// Rounds between two searches for the others, and between two looks at their clocks.

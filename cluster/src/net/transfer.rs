@@ -12,7 +12,7 @@ use super::link::{Link, Purpose, within};
 use super::{Net, NetError, Rejection, wire};
 use crate::NodeId;
 use crate::driver::covers;
-use crate::snapshot::{Export, AppliedIndexes, decode_applied_indexes, encode_applied_indexes};
+use crate::snapshot::{AppliedIndexes, Export, decode_applied_indexes, encode_applied_indexes};
 
 /// A transfer of which no chunk passes for so long has failed. Installing may take any time, while the connection is open.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -56,8 +56,8 @@ async fn try_send(net: &Net, to: NodeId, mut export: Export) -> Result<u64, NetE
 
 pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
     let applied_indexes = within(CHUNK_TIMEOUT, wire::read_message(&mut link, wire::MAX_LENGTH)).await?;
-    let applied_indexes =
-        decode_applied_indexes(&applied_indexes).ok_or_else(|| wire::malformed("the applied indexes of a snapshot are malformed"))?;
+    let applied_indexes = decode_applied_indexes(&applied_indexes)
+        .ok_or_else(|| wire::malformed("the applied indexes of a snapshot are malformed"))?;
     let (only_one, node) = (net.importing.try_lock(), net.node()?);
     let later = |why: &str| Err(Rejection::Later(why.to_owned()));
     let wanted: Verdict = match only_one {

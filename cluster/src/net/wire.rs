@@ -235,7 +235,14 @@ impl MessageReader {
         match kind {
             0 => {
                 let (is_spare, is_in_sync) = (self.number()? != 0, self.number() != Some(0));
-                Some(HeartbeatMessage::Heartbeat { term, sent, serves: reported.map(Term), is_spare, is_in_sync, wall_millis })
+                Some(HeartbeatMessage::Heartbeat {
+                    term,
+                    sent,
+                    serves: reported.map(Term),
+                    is_spare,
+                    is_in_sync,
+                    wall_millis,
+                })
             }
             1 => Some(HeartbeatMessage::LeaseAck { term, sent, is_blank: reported.is_some(), wall_millis }),
             _ => None,
@@ -299,7 +306,10 @@ mod tests {
         ] {
             let mut bytes = vec![];
             put_message(&mut bytes, |out| put_heartbeat(out, sent));
-            assert_eq!(heartbeat(read_message(&mut &bytes[..], MAX_SMALL_LENGTH).await.unwrap()).unwrap(), sent);
+            assert_eq!(
+                heartbeat(read_message(&mut &bytes[..], MAX_SMALL_LENGTH).await.unwrap()).unwrap(),
+                sent
+            );
             for at in [3, HEADER] {
                 let mut damaged = bytes.clone();
                 damaged[at] ^= 0x40;

@@ -63,11 +63,18 @@ impl Leader {
     fn admit(&self, route: Route, batch: WriteBatch) -> (Option<Event<Ticket>>, Proposal) {
         // The loop checks again; but it may hang, and nobody should wait for it.
         let is_lost = self.lease.is_over() && self.has_network;
-        match if is_lost { Err(ProposeError::LeadershipLost) } else { self.mailbox.admit(batch.as_bytes().len()) } {
+        match if is_lost {
+            Err(ProposeError::LeadershipLost)
+        } else {
+            self.mailbox.admit(batch.as_bytes().len())
+        } {
             Ok(bytes) => {
                 let (sender, receiver) = oneshot::channel();
                 let (term, waiter) = (self.lease.term(), Ticket { sender, bytes });
-                (Some(Event::Propose { term, route, batch, waiter }), Proposal(ProposalState::Waiting(receiver)))
+                (
+                    Some(Event::Propose { term, route, batch, waiter }),
+                    Proposal(ProposalState::Waiting(receiver)),
+                )
             }
             Err(error) => {
                 Counters::add(&self.shared.counters.rejected, 1);

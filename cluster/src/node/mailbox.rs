@@ -110,7 +110,11 @@ impl Mailbox {
 
     /// Takes what has come, sleeping until something has; `Err` once the end was requested and (when it is a clean one) nothing
     /// is left. With a `timeout` it gives up after that time, and takes nothing.
-    pub(super) fn take(&self, into: &mut Vec<Event<Ticket>>, timeout: Option<Duration>) -> Result<(), Ending> {
+    pub(super) fn take(
+        &self,
+        into: &mut Vec<Event<Ticket>>,
+        timeout: Option<Duration>,
+    ) -> Result<(), Ending> {
         let mut inner = self.inner.lock();
         loop {
             if inner.ending == Some(Ending::Abrupt) {

@@ -9,7 +9,7 @@ use crate::descriptor::Role;
 use crate::driver::Follower;
 use crate::members::{Locality, Member, MemberState, Profile};
 use crate::transport::Trouble;
-use crate::{Descriptor, NodeId, Leaseholder};
+use crate::{Descriptor, Leaseholder, NodeId};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NodeStatus {

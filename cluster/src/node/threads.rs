@@ -9,7 +9,9 @@ use super::checkpoint::Checkpointer;
 use super::mailbox::{Ending, Mailbox, Ticket};
 use crate::driver::{Driver, Event, Step};
 use crate::lease::nanos;
-use crate::limits::{ENGINE_FULL_PAUSE, MAX_ITERATION_BYTES, MAX_ITERATION_EVENTS, SEAL_AFTER, DISK_FULL_LOG_INTERVAL, TICK};
+use crate::limits::{
+    DISK_FULL_LOG_INTERVAL, ENGINE_FULL_PAUSE, MAX_ITERATION_BYTES, MAX_ITERATION_EVENTS, SEAL_AFTER, TICK,
+};
 use crate::metrics::Counters;
 use crate::transport::Frame;
 use crate::{Env, Error, Result};

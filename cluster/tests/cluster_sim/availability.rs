@@ -105,7 +105,10 @@ impl World {
 
     /// Nodes that run and all reach each other. A slow link is no fault, nor is a disk that only the log could fill.
     fn healthy_nodes(&self) -> Vec<NodeId> {
-        if self.load.is_quiet || self.net.network_faults != NetworkFaults::default() || !self.net.skewed.is_empty() {
+        if self.load.is_quiet
+            || self.net.network_faults != NetworkFaults::default()
+            || !self.net.skewed.is_empty()
+        {
             return vec![];
         }
         let is_healthy = |process: &&Process| {

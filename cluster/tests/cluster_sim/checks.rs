@@ -168,7 +168,11 @@ impl World {
             let (shared, leads) = (process.driver.shared(), process.driver.leads());
             let state = shared.members.get(process.pid.node).map(|member| member.state);
             let leaseholder = shared.liveness.leaseholder().borrow().clone();
-            let _ = write!(text, "node {} {state:?} {leaseholder:?} {:?}:", process.pid.node.0, process.iteration);
+            let _ = write!(
+                text,
+                "node {} {state:?} {leaseholder:?} {:?}:",
+                process.pid.node.0, process.iteration
+            );
             for (range, applied) in process.driver.applied() {
                 let led = if leads.iter().any(|(led, _)| *led == range) { "*" } else { "" };
                 let replicas = shared.ranges.get(range).map(|range| roles(&range)).unwrap_or_default();

@@ -6,7 +6,7 @@ use storage::vfs::Faults;
 
 use crate::host::{Ending, Process};
 use crate::net::NetworkFaults;
-use crate::operator::{MIN_NODES, MAX_NODES};
+use crate::operator::{MAX_NODES, MIN_NODES};
 use crate::report::Counter;
 use crate::world::{Due, MS, SECOND, Verdict, World};
 
@@ -84,7 +84,8 @@ impl World {
     pub(crate) fn storm(&mut self, micros: u64) -> Verdict {
         self.storm_until = self.now + micros;
         let share = self.pick(&[20, 40, 100]).expect("there are some");
-        let chosen = KINDS.into_iter().filter(|(kind, _)| matches!(kind, FaultKind::Audit) || self.chance(share));
+        let chosen =
+            KINDS.into_iter().filter(|(kind, _)| matches!(kind, FaultKind::Audit) || self.chance(share));
         let kinds = chosen.flat_map(|(kind, weight)| vec![kind; weight]).collect();
         self.after(0, Due::Fault(Fault::Next { storm_until: self.storm_until, kinds }));
         self.run_for(micros)

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use cluster::driver::{Driver, Event, Network, Parts, Step};
-use cluster::snapshot::{Inbox, AppliedIndexes};
-use cluster::{Error, Lease, NodeId, RangeHandler, ReserveOptions, Leaseholder, Tso};
+use cluster::snapshot::{AppliedIndexes, Inbox};
+use cluster::{Error, Lease, Leaseholder, NodeId, RangeHandler, ReserveOptions, Tso};
 use parking_lot::Mutex;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine as _, RangeId, WriteBatch};
@@ -270,7 +270,8 @@ impl World {
     }
 
     fn count_end(&mut self, process: &Process, ending: Ending) {
-        let has_acked_lease = matches!(*process.driver.shared().liveness.leaseholder().borrow(), Leaseholder::At(..));
+        let has_acked_lease =
+            matches!(*process.driver.shared().liveness.leaseholder().borrow(), Leaseholder::At(..));
         let seen = [
             (ending == Ending::Clean, Counter::CleanStop),
             (ending == Ending::Kill, Counter::Kill),

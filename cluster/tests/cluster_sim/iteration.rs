@@ -188,7 +188,9 @@ impl World {
                 self.ledger.split(parent, version, child, applied.index);
                 self.count(Counter::Split);
             }
-            (Waiter::Reach(applied_indexes, commands), Ok(_)) => return self.reached(pid.node, &applied_indexes, &commands),
+            (Waiter::Reach(applied_indexes, commands), Ok(_)) => {
+                return self.reached(pid.node, &applied_indexes, &commands);
+            }
             (Waiter::Split { .. } | Waiter::Reach(..), Err(_)) => {}
         }
         Ok(())

@@ -66,7 +66,10 @@ impl Ledger {
     pub(crate) fn propose(&mut self, command: Command, bytes: Option<usize>) -> (u64, WriteBatch) {
         let (id, range, mut batch) = (self.commands.len() as u64, command.route.range, WriteBatch::new());
         let is_late = self.serving().is_some_and(|newest| command.term < newest);
-        self.commands.push(Command { fate: if is_late { CommandState::Overtaken } else { CommandState::Open }, ..command });
+        self.commands.push(Command {
+            fate: if is_late { CommandState::Overtaken } else { CommandState::Open },
+            ..command
+        });
         batch.put(Space::Intent, &key(range, id), &[]);
         let mut slot = key(range, id % SLOTS);
         storage::mvcc::push_suffix(&mut slot, Ts::ZERO);
@@ -115,8 +118,12 @@ impl Ledger {
     fn seen(&mut self, id: u64) -> Verdict {
         let command = &mut self.commands[id as usize];
         match command.fate {
-            CommandState::Rejected(why) => return Err(format!("I3: command {id} is applied, and was refused: {why}")),
-            CommandState::Overtaken => return Err(format!("I6: command {id} is applied after a later lease began")),
+            CommandState::Rejected(why) => {
+                return Err(format!("I3: command {id} is applied, and was refused: {why}"));
+            }
+            CommandState::Overtaken => {
+                return Err(format!("I6: command {id} is applied after a later lease began"));
+            }
             CommandState::Open => command.fate = CommandState::Applied,
             CommandState::Applied | CommandState::Acknowledged { .. } => {}
         }

@@ -62,7 +62,8 @@ impl World {
             70..72 => self.propose(pid, lease.term(), true),
             72..90 => self.take_timestamps(pid, lease),
             _ => {
-                let (applied_indexes, commands) = (self.host(pid.node).applied_indexes(), self.ledger.newest.values().copied());
+                let (applied_indexes, commands) =
+                    (self.host(pid.node).applied_indexes(), self.ledger.newest.values().copied());
                 let commands = commands.filter(|_| lease.is_valid()).collect();
                 let waiter = Waiter::Reach(applied_indexes.clone(), commands);
                 self.within(100..MS, Due::Post(anybody, Event::Reach { applied_indexes, waiter }));
@@ -139,7 +140,12 @@ impl World {
         Ok(())
     }
 
-    pub(crate) fn reached(&mut self, node: NodeId, applied_indexes: &AppliedIndexes, commands: &[u64]) -> Verdict {
+    pub(crate) fn reached(
+        &mut self,
+        node: NodeId,
+        applied_indexes: &AppliedIndexes,
+        commands: &[u64],
+    ) -> Verdict {
         self.count(Counter::Reached);
         let (own, engine) = (self.host(node).applied_indexes(), self.host(node).engine.snapshot());
         let has = |range, index| own.iter().any(|(of, state)| *of == range && state.applied >= index);

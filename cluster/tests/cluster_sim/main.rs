@@ -30,6 +30,7 @@ mod checks;
 mod clock;
 mod faults;
 mod host;
+mod iteration;
 mod ledger;
 mod load;
 mod net;
@@ -39,14 +40,13 @@ mod repairs;
 mod report;
 mod runs;
 mod transfer;
-mod iteration;
 mod world;
 
 use std::ops::Range;
 
 use cluster::driver::InjectedBug;
 use faults::MAX_DRIFT;
-use report::{Report, Counter, Times};
+use report::{Counter, Report, Times};
 use runs::{LeaderFault, run};
 use world::{MS, SECOND, Verdict, World};
 
@@ -121,7 +121,10 @@ fn another_node_takes_over() {
         let times = Times(passes(seeds(CALM_PART), course).concat());
         eprintln!("writes resume after {leader_fault:?} of the leader: {times}");
         let worst = (median + SECOND).max(3 * SECOND);
-        assert!(times.percentile(50) <= median && times.percentile(100) <= worst, "{leader_fault:?}: {times}");
+        assert!(
+            times.percentile(50) <= median && times.percentile(100) <= worst,
+            "{leader_fault:?}: {times}"
+        );
     }
 }
 
@@ -140,7 +143,9 @@ fn a_follower_that_leaves_and_returns_costs_nobody_the_lease() {
 fn followers_whose_disks_hang_or_are_full_cost_nobody_the_lease() {
     passes(seeds(CALM_PART), |world| {
         world.found()?;
-        [LeaderFault::DiskStall, LeaderFault::DiskFull].into_iter().try_for_each(|m| world.all_followers_suffer(m))
+        [LeaderFault::DiskStall, LeaderFault::DiskFull]
+            .into_iter()
+            .try_for_each(|m| world.all_followers_suffer(m))
     });
 }
 

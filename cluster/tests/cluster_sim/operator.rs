@@ -73,8 +73,7 @@ impl World {
         let is_written_off = |member: &&Member| {
             let is_due = self.storm_until <= self.now && self.operator.dead_voter.is_none();
             let is_replaced = leaves(member.id) && staying >= self.operator.nodes;
-            member.state.stays()
-                && (is_replaced || is_due && self.is_gone(member.id) && staying >= MIN_NODES)
+            member.state.stays() && (is_replaced || is_due && self.is_gone(member.id) && staying >= MIN_NODES)
         };
         if let Some(member) = members.values().find(has_left) {
             self.store(Counter::Removal, Member { state: MemberState::Removed, ..member.clone() })?;

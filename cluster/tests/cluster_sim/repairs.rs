@@ -70,7 +70,12 @@ impl World {
         let node = newcomer.filter(|_| self.chance(60)).or(anybody).expect("a majority stays");
         let moment = self.random(0..500 * MS);
         self.run_for(moment)?;
-        let leader_fault = self.pick(&[LeaderFault::Kill, LeaderFault::Partition, LeaderFault::DiskStall, LeaderFault::DiskFull]);
+        let leader_fault = self.pick(&[
+            LeaderFault::Kill,
+            LeaderFault::Partition,
+            LeaderFault::DiskStall,
+            LeaderFault::DiskFull,
+        ]);
         self.befall(node, leader_fault.expect("there are some"), OUTAGE)
     }
 

@@ -6,8 +6,8 @@ use cluster::NodeId;
 use cluster::driver::{Event, InjectedBug};
 
 use crate::host::Ending;
-use crate::operator::{MIN_NODES, MAX_NODES};
-use crate::report::{Report, Counter};
+use crate::operator::{MAX_NODES, MIN_NODES};
+use crate::report::{Counter, Report};
 use crate::world::{MS, SECOND, Verdict, World};
 
 /// Storms end then; the rest of the minute is for converging.
@@ -163,7 +163,10 @@ impl World {
     /// Without load no frame travels and no node looks at its groups; also while a follower is away.
     pub(crate) fn idle(&mut self) -> Verdict {
         let is_awake = |world: &World| {
-            world.processes().find(|p| !p.driver.is_quiesced()).map(|p| format!("node {} is awake", p.pid.node.0))
+            world
+                .processes()
+                .find(|p| !p.driver.is_quiesced())
+                .map(|p| format!("node {} is awake", p.pid.node.0))
         };
         self.load.is_quiet = true;
         self.run_for(6 * SECOND)?;

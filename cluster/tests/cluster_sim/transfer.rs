@@ -71,7 +71,8 @@ impl World {
             None => {
                 return match import.finish() {
                     Ok(()) => {
-                        let (applied_indexes, waiter) = (transfer.export.applied_indexes, Waiter::Install { from });
+                        let (applied_indexes, waiter) =
+                            (transfer.export.applied_indexes, Waiter::Install { from });
                         self.net.installs.push((from, pid));
                         self.post(pid, Event::Install { applied_indexes, waiter })
                     }
@@ -132,7 +133,10 @@ impl World {
     }
 
     fn report_transfer(&mut self, from: Pid, to: NodeId, is_installed: bool) {
-        self.log_event(format_args!("snapshot of node {} installed on {}: {is_installed}", from.node.0, to.0));
+        self.log_event(format_args!(
+            "snapshot of node {} installed on {}: {is_installed}",
+            from.node.0, to.0
+        ));
         self.count(if is_installed { Counter::Snapshot } else { Counter::SnapshotFailed });
         let installed = is_installed && self.are_connected(from.node, to);
         let micros = if installed { 100..MS } else { SECOND..SECOND + 100 * MS };

@@ -16,7 +16,7 @@ use crate::ledger::Ledger;
 use crate::load::Load;
 use crate::net::{Net, Packet};
 use crate::operator::Operator;
-use crate::report::{Report, Counter};
+use crate::report::{Counter, Report};
 use crate::transfer::Transfer;
 
 /// True time is counted in microseconds.

@@ -9,7 +9,7 @@ use cluster::driver::Network;
 use cluster::keys::{FIRST_DATA, META};
 use cluster::limits::REPLACE_AFTER;
 use cluster::members::Profile;
-use cluster::net::{self, JoinOptions, Host, Link, Net, Operator, Security};
+use cluster::net::{self, Host, JoinOptions, Link, Net, Operator, Security};
 use cluster::snapshot::Inbox;
 use cluster::{Leader, Node, NodeOptions, ReserveOptions, SystemEnv};
 use storage::engine::mem::MemEngine;

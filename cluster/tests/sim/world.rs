@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::Path;
 use std::sync::Arc;
 
-use cluster::driver::{Driver, Event, Parts, InjectedBug, Step};
+use cluster::driver::{Driver, Event, InjectedBug, Parts, Step};
 use cluster::keys::META;
 use cluster::{Error, Lease, NodeId, ProposeError, RangeHandler, Tso};
 use parking_lot::Mutex;

@@ -110,7 +110,9 @@ impl Rule {
                 Meaning::Replication => false,
             })
         };
-        self.is_for(identity.transport) && has(&self.databases, identity.database) && has(&self.roles, identity.role)
+        self.is_for(identity.transport)
+            && has(&self.databases, identity.database)
+            && has(&self.roles, identity.role)
     }
 
     fn is_for(&self, transport: Transport) -> bool {
@@ -142,7 +144,8 @@ impl Network {
 }
 
 impl ConnectionType {
-    pub(super) const ALL: [ConnectionType; 4] = [ConnectionType::Local, ConnectionType::Host, ConnectionType::HostSsl, ConnectionType::HostNoSsl];
+    pub(super) const ALL: [ConnectionType; 4] =
+        [ConnectionType::Local, ConnectionType::Host, ConnectionType::HostSsl, ConnectionType::HostNoSsl];
 
     pub(super) fn name(self) -> &'static str {
         match self {

@@ -16,7 +16,8 @@ use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 pub(super) async fn create(create: CreateBackup) -> Result<(), StartError> {
-    let mut login: Config = create.url.parse().map_err(|error| failed(format!("--url: {}", describe(&error))))?;
+    let mut login: Config =
+        create.url.parse().map_err(|error| failed(format!("--url: {}", describe(&error))))?;
     if let Some(password) = std::env::var_os("PGPASSWORD").filter(|_| login.get_password().is_none()) {
         login.password(password.as_encoded_bytes());
     }

@@ -1,10 +1,10 @@
 //! `phantomdb backup`. All but `create` work on the location itself, and need no server.
 
 use super::{StoredFeatures, client, dropped_spans};
-use crate::cli::{BackupCommand, BackupPlace};
 use crate::admin::{columns, json};
+use crate::cli::{BackupCommand, BackupPlace};
 use crate::start::{StartError, failed, print};
-use backup::{Contents, Manifest, RepositoryConfig, Repository, Work, time};
+use backup::{Contents, Manifest, Repository, RepositoryConfig, Work, time};
 use cluster::{Env, SystemEnv};
 use std::sync::Arc;
 use storage::Ts;
@@ -63,7 +63,10 @@ pub(super) fn open(work: &Work, place: &RepositoryConfig) -> backup::Result<Repo
 }
 
 /// A directory may be named from the current one.
-pub(super) fn here(location: String, passphrase_file: Option<String>) -> Result<RepositoryConfig, StartError> {
+pub(super) fn here(
+    location: String,
+    passphrase_file: Option<String>,
+) -> Result<RepositoryConfig, StartError> {
     if location.contains("://") {
         return Ok(RepositoryConfig { location, passphrase_file });
     }

@@ -10,7 +10,7 @@ use crate::node::open_storage;
 use crate::private::make_private;
 use crate::start::{StartError, failed, print};
 use crate::store::{RESTORING, Store};
-use backup::{BackupId, RestoreSnapshot, RestoreTarget, Plan, Work, time};
+use backup::{BackupId, Plan, RestoreSnapshot, RestoreTarget, Work, time};
 use cluster::{Env, NodeOptions, SystemEnv};
 use jiff::civil::DateTime;
 use jiff::{Timestamp, tz::TimeZone};
@@ -130,7 +130,12 @@ fn clear(dir: &Path) -> storage::Result<()> {
 }
 
 /// Through a node of its own, which nobody can reach. Durable on return.
-fn load(work: &Work, restore: &backup::Restore, snapshot: &RestoreSnapshot, dir: &Path) -> backup::Result<u64> {
+fn load(
+    work: &Work,
+    restore: &backup::Restore,
+    snapshot: &RestoreSnapshot,
+    dir: &Path,
+) -> backup::Result<u64> {
     let of_node = |error: cluster::Error| txn::Error::Cluster(Box::new(error));
     let (engine, log) =
         open_storage(dir, &HybridOptions::within(ENGINE_BYTES)).map_err(backup::Error::Wrong)?;

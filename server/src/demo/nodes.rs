@@ -1,8 +1,8 @@
 //! `phantomdb demo --nodes N`: a cluster of processes on this machine, which keys kill and start again.
 
 use super::shopper;
-use crate::config::{Authentication, Config, Options};
 use crate::admin::table;
+use crate::config::{Authentication, Config, Options};
 use crate::start::{Server, StartError, failed, print, reachable};
 use cluster::net::Operator;
 use std::net::{SocketAddr, TcpListener};

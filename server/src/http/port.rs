@@ -33,7 +33,9 @@ impl axum::serve::Listener for Port {
     async fn accept(&mut self) -> (HttpConnection, SocketAddr) {
         loop {
             match self.listener.accept().await {
-                Ok((socket, peer)) => return (HttpConnection { socket, pass: self.connection_limit.enter() }, peer),
+                Ok((socket, peer)) => {
+                    return (HttpConnection { socket, pass: self.connection_limit.enter() }, peer);
+                }
                 Err(error) => {
                     tracing::warn!(%error, "accept failed");
                     tokio::time::sleep(ACCEPT_PAUSE).await;

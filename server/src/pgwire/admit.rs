@@ -5,8 +5,8 @@ use super::listener::Shared;
 use super::startup::Startup;
 use crate::access::{ClientCert, Method, Transport};
 use crate::config::Authentication;
-use crate::proxy::tunnel::Origin;
 use crate::proxy::client_connection::ClientConnection;
+use crate::proxy::tunnel::Origin;
 use crate::role::Leading;
 use sql::session::run::{self, Login};
 use sql::{SqlError, SqlState};
@@ -43,7 +43,12 @@ pub(super) async fn admit(
         .map_err(Rejection::from))
 }
 
-fn demand(origin: &Origin, shared: &Shared, startup: &Startup, login: &Login) -> Result<AuthRequirement, SqlError> {
+fn demand(
+    origin: &Origin,
+    shared: &Shared,
+    startup: &Startup,
+    login: &Login,
+) -> Result<AuthRequirement, SqlError> {
     let Some(rules) = &origin.rules else {
         return without_rules(origin.transport(), shared).map(|method| AuthRequirement {
             method,

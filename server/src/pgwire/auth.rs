@@ -1,8 +1,8 @@
 //! The password: SCRAM-SHA-256 against the role's stored verifier. And how a client is rejected.
 
+use super::connection_log::Trace;
 use super::encode;
 use super::input::Input;
-use super::connection_log::Trace;
 use super::listener::Shared;
 use super::scram::{Binding, Exchange, Failure, Verifier};
 use super::socket::Socket;

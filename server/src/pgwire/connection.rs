@@ -3,22 +3,22 @@
 //! Most messages are handled at once (`message_now`): nothing of them becomes a future. What may wait for a lock, a commit or
 //! the disk is left to `message`. Output is sent before the loop waits for anything. Other connections live on the same thread:
 //! with a message that may compute for long the whole connection moves to the runtime for such work, where it takes no thread
-//! from others (`sql::resources::aside`), and comes back when it is done.
+//! from others (`sql::resources::blocking_task`), and comes back when it is done.
 //!
 //! After an error in the extended protocol messages are skipped up to Sync. While the client is
 //! silent, the loop also waits for notifications, termination and the idle timeouts.
 
+use super::connection_log;
 use super::decode;
 use super::encode;
 use super::input::{Frame, Input};
-use super::connection_log;
 use super::keepalive::TcpKeepalive;
 use super::row::FLUSH_BYTES;
 use super::socket::Socket;
 use super::statements::Timed;
-use crate::proxy::session_migration::{IdleState, send};
-use crate::proxy::tunnel::{self, Handshake, Origin, ClientRequest};
 use crate::proxy::client_connection::{ClientConnection, terminated};
+use crate::proxy::session_migration::{IdleState, send};
+use crate::proxy::tunnel::{self, ClientRequest, Handshake, Origin};
 use crate::role::Leading;
 use sql::resources::BlockingTask;
 use sql::session::retry::{self, PendingCommit};
@@ -540,7 +540,9 @@ impl Connection {
         match self.socket.tcp() {
             _ if had == requested => return,
             Some(tcp) => TcpKeepalive::of(had).follow(tcp, requested),
-            None if self.socket.is_relayed() => tunnel::ControlMessage::Keepalive(requested).put(&mut self.out),
+            None if self.socket.is_relayed() => {
+                tunnel::ControlMessage::Keepalive(requested).put(&mut self.out)
+            }
             None => {}
         }
         self.origin.keepalive = tunnel::numbers(requested);

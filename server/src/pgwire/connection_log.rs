@@ -1,13 +1,13 @@
 //! The connection log: connections, disconnections, and every error sent to a client.
 
 use super::auth::Rejection;
-use crate::proxy::tunnel::{Handshake, ClientRequest};
+use crate::proxy::tunnel::{ClientRequest, Handshake};
 use crate::telemetry::errors;
-use sql::log::{CONNECTION, STATEMENT, LogContext, bounded, bounded_name, millis};
-use sql::syntax::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
+use sql::log::{CONNECTION, LogContext, STATEMENT, bounded, bounded_name, millis};
 use sql::session::Session;
 use sql::settings::ErrorLevel;
 use sql::shared::Peer;
+use sql::syntax::secrets::{may_hold_secret, shown_text, without_quoted, without_strings};
 use sql::{SqlError, SqlState, session_line};
 use std::borrow::Cow;
 use std::{fmt, io};
@@ -65,7 +65,14 @@ pub(super) fn not_opened(peer: Peer, error: &io::Error) {
 
 pub(super) fn logged_in(session: &Session, method: &str, tls: bool) {
     if session.settings().live().log.connections {
-        session_line!(CONNECTION, INFO, &LogContext::of(session.handle()), method, tls, "connection authorized");
+        session_line!(
+            CONNECTION,
+            INFO,
+            &LogContext::of(session.handle()),
+            method,
+            tls,
+            "connection authorized"
+        );
     }
 }
 

@@ -10,10 +10,10 @@ use super::startup::{self, Opened, Startup};
 use super::threads::{NetworkThreads, ThreadHandle};
 use super::{local, login};
 use crate::access::{self, Method, Pauses, Rule};
-use crate::proxy::session_migration::leave;
-use crate::proxy::multiplexer::{End, Stream, Multiplexer, Multiplexers};
-use crate::proxy::tunnel::{Handshake, Origin, ClientRequest, numbers};
 use crate::proxy::client_connection::ClientConnection;
+use crate::proxy::multiplexer::{End, Multiplexer, Multiplexers, Stream};
+use crate::proxy::session_migration::leave;
+use crate::proxy::tunnel::{ClientRequest, Handshake, Origin, numbers};
 use crate::role::{Role, Serving};
 use crate::tls::Tls;
 use cluster::net::Link;
@@ -93,7 +93,8 @@ impl Accepted {
         match self {
             Accepted::Tcp(socket, peer) => {
                 socket.set_nodelay(true)?;
-                let (own, keepalive) = (socket.local_addr().ok(), numbers(TcpKeepalive::open(&socket)?.keepalive()));
+                let (own, keepalive) =
+                    (socket.local_addr().ok(), numbers(TcpKeepalive::open(&socket)?.keepalive()));
                 Ok((Socket::plain(socket), Origin { own, keepalive, ..Origin::new(Peer::Tcp(peer)) }))
             }
             Accepted::Local(socket) => {
@@ -220,7 +221,11 @@ impl Listener {
         Ok(())
     }
 
-    async fn receive_relayed(&self, mut stream: Stream, pass: &ConnectionPermit) -> io::Result<Option<Received>> {
+    async fn receive_relayed(
+        &self,
+        mut stream: Stream,
+        pass: &ConnectionPermit,
+    ) -> io::Result<Option<Received>> {
         let handshake = Handshake::read(&mut stream).await?;
         if let ClientRequest::Cancel(key) = handshake.want
             && self.shared.role.cancel(key.pid, &key.secret)
@@ -243,12 +248,18 @@ impl Listener {
         let Some(leading) = leading.filter(|it| !it.is_leaving() && is_meant(it.lease.term())) else {
             return leave(&mut socket).await.map(|()| None);
         };
-        let client_conn = ClientConnection::new(socket, Input::default(), Vec::with_capacity(1024), handshake);
+        let client_conn =
+            ClientConnection::new(socket, Input::default(), Vec::with_capacity(1024), handshake);
         Ok(login::in_time(client_conn, &self.shared, &leading, pass).await?.map(Received::Session))
     }
 
     /// Gives a client to a thread of the network.
-    fn assign(&self, thread_handle: &ThreadHandle, received: io::Result<Option<Received>>, pass: ConnectionPermit) {
+    fn assign(
+        &self,
+        thread_handle: &ThreadHandle,
+        received: io::Result<Option<Received>>,
+        pass: ConnectionPermit,
+    ) {
         let received = match received {
             Ok(Some(received)) => received,
             Ok(None) => return,
@@ -263,10 +274,17 @@ impl Listener {
     }
 }
 
-async fn serve(received: Received, shared: &Shared, pass: &ConnectionPermit, elsewhere: Handle) -> io::Result<()> {
+async fn serve(
+    received: Received,
+    shared: &Shared,
+    pass: &ConnectionPermit,
+    elsewhere: Handle,
+) -> io::Result<()> {
     let client_conn = match received {
         Received::Session(connection) => connection.serve(elsewhere.clone()).await?,
-        Received::ClientConnection(mut client_conn) => client_conn.socket.move_here().map(|()| Some(client_conn))?,
+        Received::ClientConnection(mut client_conn) => {
+            client_conn.socket.move_here().map(|()| Some(client_conn))?
+        }
     };
     match client_conn {
         // Most sessions never move: their tasks need no room for it.

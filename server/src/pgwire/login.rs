@@ -5,10 +5,10 @@ use super::connection::Connection;
 use super::keepalive::TcpKeepalive;
 use super::listener::Shared;
 use super::startup::Startup;
-use super::{admit, auth, encode, connection_log};
+use super::{admit, auth, connection_log, encode};
 use crate::access::Method;
-use crate::proxy::tunnel::{Origin, ClientRequest, keepalive, parse_session_state};
-use crate::proxy::client_connection::{LAST_WORD, ClientConnection, terminated};
+use crate::proxy::client_connection::{ClientConnection, LAST_WORD, terminated};
+use crate::proxy::tunnel::{ClientRequest, Origin, keepalive, parse_session_state};
 use crate::role::Leading;
 use cluster::net::ConnectionPermit;
 use pgwire::messages::startup::Authentication;
@@ -54,8 +54,10 @@ async fn begin(
     let (session, method) = match session {
         Ok(begun) => begun,
         Err(rejection) => {
-            let trace = connection_log::rejected(&connection_log::stranger(&client_conn.handshake), &rejection);
-            let reported = auth::reject(&mut client_conn.socket, &mut client_conn.out, &rejection.error, trace);
+            let trace =
+                connection_log::rejected(&connection_log::stranger(&client_conn.handshake), &rejection);
+            let reported =
+                auth::reject(&mut client_conn.socket, &mut client_conn.out, &rejection.error, trace);
             return tokio::time::timeout(LAST_WORD, reported).await?.map(|()| None);
         }
     };
@@ -113,8 +115,8 @@ fn resume(leading: &Leading, origin: &Origin, image: &str) -> Result<Session, Sq
         SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
             .with_detail(format!("The session cannot go on there: {error}."))
     };
-    let (image, lease) =
-        parse_session_state(image).map_err(|_| lost(SqlError::internal("its serialized state is of another version")))?;
+    let (image, lease) = parse_session_state(image)
+        .map_err(|_| lost(SqlError::internal("its serialized state is of another version")))?;
     let session =
         Session::resume(leading.sql.clone(), &leading.sessions, origin.peer, &image).map_err(lost)?;
     // In this order: a session is revoked before its process id becomes free.

@@ -1,6 +1,6 @@
 //! From a portal to DataRow messages.
 
-use super::connection::{Connection, ThreadKind, Sql};
+use super::connection::{Connection, Sql, ThreadKind};
 use super::copy::copy;
 use super::keepalive::Watch;
 use super::row::{FunctionResult, Rows};

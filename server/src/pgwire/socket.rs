@@ -41,7 +41,10 @@ impl Socket {
     /// The handshake of TLS, unless that has been.
     pub(super) async fn encrypted(self, acceptor: &TlsAcceptor) -> io::Result<Socket> {
         let Transport::Direct(Link::Plain(plain)) = self.transport else { return Ok(self) };
-        Ok(Socket { transport: Transport::Direct(Link::Tls(Box::new(acceptor.accept(plain).await?.into()))), ..self })
+        Ok(Socket {
+            transport: Transport::Direct(Link::Tls(Box::new(acceptor.accept(plain).await?.into()))),
+            ..self
+        })
     }
 
     /// The other end is a relay, which takes messages of its own (`tunnel`).

@@ -6,10 +6,10 @@
 use super::connection::Connection;
 use super::decode::{self, Target};
 use super::input::Frame;
-use sql::log::{STATEMENT, LogContext, bounded, millis};
+use sql::log::{LogContext, STATEMENT, bounded, millis};
+use sql::session_line;
 use sql::syntax::Statement;
 use sql::syntax::secrets::shown_text;
-use sql::session_line;
 use std::sync::Arc;
 use std::time::Instant;
 

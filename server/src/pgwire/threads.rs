@@ -60,7 +60,9 @@ impl NetworkThreads {
     /// The thread that has the least to do.
     pub(super) fn freest(&self) -> ThreadHandle {
         let handles = self.connections.iter().map(|thread| &thread.thread_handle);
-        let min = handles.min_by_key(|thread_handle| thread_handle.connections.load(Relaxed) + thread_handle.multiplexers.load(Relaxed));
+        let min = handles.min_by_key(|thread_handle| {
+            thread_handle.connections.load(Relaxed) + thread_handle.multiplexers.load(Relaxed)
+        });
         min.expect("there is a thread for each core").clone()
     }
 }
@@ -105,7 +107,8 @@ impl Thread {
                 let _ = runtime.block_on(stopped);
             },
         )?;
-        let thread_handle = ThreadHandle { runtime: handle, connections: Arc::default(), multiplexers: Arc::default() };
+        let thread_handle =
+            ThreadHandle { runtime: handle, connections: Arc::default(), multiplexers: Arc::default() };
         Ok(Thread { thread_handle, _stop: stop })
     }
 }

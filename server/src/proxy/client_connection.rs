@@ -1,8 +1,8 @@
 //! A client from leader to leader: its session runs here (`login`, `connection`) or elsewhere (`relay`), and moves when the
 //! lease does, if it is idle then. In between the client waits.
 
-use super::relay::{RelayOutcome, Relay, Stop};
-use super::tunnel::{Handshake, ClientRequest};
+use super::relay::{Relay, RelayOutcome, Stop};
+use super::tunnel::{ClientRequest, Handshake};
 use crate::pgwire::Shared;
 use crate::pgwire::cancel::Heard;
 use crate::pgwire::input::Input;
@@ -62,7 +62,12 @@ impl ClientConnection {
     }
 
     /// Serves the client until it leaves or is sent away, on a thread of the network.
-    pub(crate) async fn stay(mut self, shared: &Shared, pass: &ConnectionPermit, elsewhere: &Handle) -> io::Result<()> {
+    pub(crate) async fn stay(
+        mut self,
+        shared: &Shared,
+        pass: &ConnectionPermit,
+        elsewhere: &Handle,
+    ) -> io::Result<()> {
         let (mut serving, mut leader_wait) = (shared.role.serving(), LeaderWait::default());
         loop {
             auth::flush(&mut self.socket, &mut self.out).await?;
@@ -84,7 +89,9 @@ impl ClientConnection {
                 Serving::At(leader, term) => match self.relay(shared, (*leader, *term), pass).await {
                     Some(RelayOutcome::Over) => return self.send_away_silently().await,
                     Some(RelayOutcome::Lost) => return self.send_away(&leadership_lost()).await,
-                    Some(RelayOutcome::GoesOn) if began.elapsed() > RETRY_INTERVAL => leader_wait = LeaderWait::default(),
+                    Some(RelayOutcome::GoesOn) if began.elapsed() > RETRY_INTERVAL => {
+                        leader_wait = LeaderWait::default()
+                    }
                     Some(RelayOutcome::GoesOn) | None => {}
                 },
                 Serving::Here(_) | Serving::Soon | Serving::Nobody => {}
@@ -172,7 +179,8 @@ impl ClientConnection {
     }
 
     pub(crate) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
-        let trace = connection_log::rejected(&connection_log::stranger(&self.handshake), &error.clone().into());
+        let trace =
+            connection_log::rejected(&connection_log::stranger(&self.handshake), &error.clone().into());
         tokio::time::timeout(LAST_WORD, auth::reject(&mut self.socket, &mut self.out, error, trace)).await?
     }
 

@@ -54,13 +54,19 @@ impl Demultiplexer {
                 if !self.hold(&mut bytes, HEADER + looked_at) {
                     return Ok(());
                 }
-                seen(if self.held[HEADER..] == *FATAL { Demultiplexed::Fatal } else { Demultiplexed::Message });
+                seen(if self.held[HEADER..] == *FATAL {
+                    Demultiplexed::Fatal
+                } else {
+                    Demultiplexed::Message
+                });
                 out.append(&mut self.held);
                 self.passing = body - looked_at;
             } else if body > MAX_LENGTH {
                 return Err(malformed());
             } else if self.hold(&mut bytes, HEADER + body) {
-                seen(Demultiplexed::ControlMessage(ControlMessage::read(kind, &self.held[HEADER..]).ok_or_else(malformed)?));
+                seen(Demultiplexed::ControlMessage(
+                    ControlMessage::read(kind, &self.held[HEADER..]).ok_or_else(malformed)?,
+                ));
                 self.held.clear();
             } else {
                 return Ok(());
@@ -97,9 +103,17 @@ mod tests {
         asides().iter().for_each(|control| control.put(&mut bytes));
         for size in 1..=bytes.len() {
             let (mut demultiplexer, mut out, mut seen) = (Demultiplexer::default(), vec![], vec![]);
-            bytes.chunks(size).for_each(|chunk| demultiplexer.demultiplex(chunk, &mut out, |one| seen.push(one)).unwrap());
+            bytes
+                .chunks(size)
+                .for_each(|chunk| demultiplexer.demultiplex(chunk, &mut out, |one| seen.push(one)).unwrap());
             assert_eq!(out, for_client);
-            let messages = [Demultiplexed::Message, Demultiplexed::Message, Demultiplexed::Fatal, Demultiplexed::Message].into_iter();
+            let messages = [
+                Demultiplexed::Message,
+                Demultiplexed::Message,
+                Demultiplexed::Fatal,
+                Demultiplexed::Message,
+            ]
+            .into_iter();
             assert_eq!(seen, messages.chain(asides().map(Demultiplexed::ControlMessage)).collect::<Vec<_>>());
         }
         assert!(Demultiplexer::default().demultiplex(b"\x01\x7f\0\0\0", &mut vec![], drop).is_err());

@@ -4,10 +4,10 @@
 //! idle, or says that it goes, the client gets nothing to see: the session goes on at the next leader, with the bytes that the
 //! last one did not touch. Otherwise nobody knows what has become of them, and the connection ends.
 
-use super::demultiplexer::{Demultiplexer, Demultiplexed};
-use super::multiplexer::Stream;
-use super::tunnel::{Handshake, ControlMessage, ClientRequest, keepalive, numbers};
 use super::client_connection::ClientConnection;
+use super::demultiplexer::{Demultiplexed, Demultiplexer};
+use super::multiplexer::Stream;
+use super::tunnel::{ClientRequest, ControlMessage, Handshake, keepalive, numbers};
 use crate::pgwire::input::Input;
 use crate::pgwire::keepalive::TcpKeepalive;
 use cluster::net::ConnectionPermit;
@@ -80,15 +80,30 @@ struct Known {
 
 impl<'v> Relay<'v> {
     /// The stream has taken the handshake.
-    pub(super) fn new(client_conn: &'v mut ClientConnection, stream: Stream, pass: &'v ConnectionPermit) -> Relay<'v> {
+    pub(super) fn new(
+        client_conn: &'v mut ClientConnection,
+        stream: Stream,
+        pass: &'v ConnectionPermit,
+    ) -> Relay<'v> {
         let up = Up { bytes: client_conn.input.take_unread(), first: 0, sent: 0, client_has_closed: false };
         let (buffer, session) = (vec![0; READ_BYTES].into(), Known { idle_at: Some(0), ..Known::default() });
-        Relay { client_conn, stream, pass, buffer, up, demultiplexer: Demultiplexer::default(), down: vec![], delivered: 0, session }
+        Relay {
+            client_conn,
+            stream,
+            pass,
+            buffer,
+            up,
+            demultiplexer: Demultiplexer::default(),
+            down: vec![],
+            delivered: 0,
+            session,
+        }
     }
 
     /// Whether the client waits for nothing.
     pub(super) fn is_idle(&self) -> bool {
-        let has_logged_in = matches!(self.client_conn.handshake.want, ClientRequest::Resume(_)) || self.session.cannot_move;
+        let has_logged_in =
+            matches!(self.client_conn.handshake.want, ClientRequest::Resume(_)) || self.session.cannot_move;
         has_logged_in
             && self.down.is_empty()
             && self.session.idle_at == Some(self.up.first + self.up.bytes.len() as u64)
@@ -151,7 +166,8 @@ impl<'v> Relay<'v> {
         }
         up.forget(self.session.idle_at);
         let mut read = ReadBuf::new(&mut self.buffer);
-        ready!(Pin::new(&mut self.client_conn.socket).poll_read(cx, &mut read)).map_err(|_| Stop::ClientGone)?;
+        ready!(Pin::new(&mut self.client_conn.socket).poll_read(cx, &mut read))
+            .map_err(|_| Stop::ClientGone)?;
         up.bytes.extend_from_slice(read.filled());
         if read.filled().is_empty() {
             // It may still wait for responses.
@@ -165,11 +181,15 @@ impl<'v> Relay<'v> {
     pub(super) fn part(self) -> RelayOutcome {
         let Relay { client_conn, up, session, down, delivered, demultiplexer, .. } = self;
         client_conn.out = down[delivered..].to_vec();
-        let idle_at = session.idle_at.and_then(|idle_at| usize::try_from(idle_at.checked_sub(up.first)?).ok());
-        let untouched =
-            idle_at.filter(|idle_at| session.leaves || *idle_at == up.sent).and_then(|idle_at| up.bytes.get(idle_at..));
+        let idle_at =
+            session.idle_at.and_then(|idle_at| usize::try_from(idle_at.checked_sub(up.first)?).ok());
+        let untouched = idle_at
+            .filter(|idle_at| session.leaves || *idle_at == up.sent)
+            .and_then(|idle_at| up.bytes.get(idle_at..));
         match untouched {
-            _ if up.client_has_closed || session.has_failed || !demultiplexer.is_between_messages() => RelayOutcome::Over,
+            _ if up.client_has_closed || session.has_failed || !demultiplexer.is_between_messages() => {
+                RelayOutcome::Over
+            }
             Some(bytes) if !session.cannot_move => {
                 client_conn.input = Input::of(bytes);
                 RelayOutcome::GoesOn
@@ -184,8 +204,13 @@ impl<'v> Relay<'v> {
 impl Up {
     /// Drops the bytes that have been processed, and old bytes when there are many. All have been sent.
     fn forget(&mut self, idle_at: Option<u64>) {
-        let answered = idle_at.map_or(0, |idle_at| usize::try_from(idle_at.saturating_sub(self.first)).unwrap_or(0));
-        let old = if self.bytes.len() > 2 * REPLAY_BUFFER_BYTES { self.bytes.len() - REPLAY_BUFFER_BYTES } else { 0 };
+        let answered =
+            idle_at.map_or(0, |idle_at| usize::try_from(idle_at.saturating_sub(self.first)).unwrap_or(0));
+        let old = if self.bytes.len() > 2 * REPLAY_BUFFER_BYTES {
+            self.bytes.len() - REPLAY_BUFFER_BYTES
+        } else {
+            0
+        };
         let gone = answered.max(old).min(self.sent);
         self.bytes.drain(..gone);
         self.first += gone as u64;
@@ -194,7 +219,12 @@ impl Up {
 }
 
 impl Known {
-    fn hear(&mut self, demultiplexed: Demultiplexed, client_conn: &mut ClientConnection, pass: &ConnectionPermit) {
+    fn hear(
+        &mut self,
+        demultiplexed: Demultiplexed,
+        client_conn: &mut ClientConnection,
+        pass: &ConnectionPermit,
+    ) {
         self.has_spoken = true;
         let Handshake { origin, want, cancels, .. } = &mut client_conn.handshake;
         match demultiplexed {
@@ -206,7 +236,9 @@ impl Known {
                 self.cannot_move = image.is_none();
                 image.into_iter().for_each(|image| *want = ClientRequest::Resume(image));
             }
-            Demultiplexed::ControlMessage(ControlMessage::IdleState(answered)) => self.idle_at = Some(answered),
+            Demultiplexed::ControlMessage(ControlMessage::IdleState(answered)) => {
+                self.idle_at = Some(answered)
+            }
             Demultiplexed::ControlMessage(ControlMessage::Leave) => self.leaves = true,
             Demultiplexed::ControlMessage(ControlMessage::Keepalive(requested)) => {
                 if let Some(tcp) = client_conn.socket.tcp() {

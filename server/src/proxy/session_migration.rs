@@ -3,8 +3,8 @@
 //! A session is *idle* from a ReadyForQuery outside a transaction to the client's next message. A relay is notified each time,
 //! and gets the session's serialized state whenever that has changed, so that it can do without a leader that dies.
 
-use super::tunnel::{ControlMessage, ClientRequest, session_state_json};
 use super::client_connection::{LAST_WORD, leadership_lost};
+use super::tunnel::{ClientRequest, ControlMessage, session_state_json};
 use crate::pgwire::auth::{flush, reject};
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::connection::Connection;
@@ -54,15 +54,15 @@ impl Connection {
         if !self.socket.is_relayed() || !self.rest.is_idle {
             return;
         }
-        let version = self.session.image_version();
+        let version = self.session.state_version();
         if self.rest.reported.replace(version) != Some(version) {
-            ControlMessage::SessionState(self.image()).put(&mut self.out);
+            ControlMessage::SessionState(self.serialized_state()).put(&mut self.out);
         }
         ControlMessage::IdleState(self.input.taken()).put(&mut self.out);
     }
 
-    fn image(&mut self) -> Option<String> {
-        session_state_json(&self.session.image()?, self.leading.resumption.start)
+    fn serialized_state(&mut self) -> Option<String> {
+        session_state_json(&self.session.serialized_state()?, self.leading.resumption.start)
     }
 
     /// The session is over. Its relay may not hear of that, and would then try to resume it if it was idle.
@@ -83,7 +83,7 @@ impl Connection {
         if !self.out.is_empty() {
             self.send().await?;
         }
-        let Some(image) = self.image() else {
+        let Some(image) = self.serialized_state() else {
             return last_word(&mut self.socket, &mut self.out, self.session.handle()).await.map(|()| None);
         };
         match self.socket.is_relayed() {
@@ -106,7 +106,10 @@ pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
 
 async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
     out.clear();
-    let trace = crate::pgwire::connection_log::rejected(&sql::log::LogContext::of(session), &leadership_lost().into());
+    let trace = crate::pgwire::connection_log::rejected(
+        &sql::log::LogContext::of(session),
+        &leadership_lost().into(),
+    );
     tokio::time::timeout(LAST_WORD, reject(socket, out, &leadership_lost(), trace)).await??;
     socket.shutdown().await
 }

@@ -10,13 +10,13 @@
 //! | 3 | | this leader goes, and has touched nothing since the session was last idle, or since the handshake |
 //! | 4 | four i32 BE | the session's settings for TCP's probes |
 
-use crate::access::{ClientIdentity, Rule, LoginSource, Transport};
+use crate::access::{ClientIdentity, LoginSource, Rule, Transport};
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::encode::message;
 use crate::pgwire::startup::Startup;
 use crate::role::LeaseStart;
 use serde::{Deserialize, Serialize};
-use sql::session::SessionImage;
+use sql::session::SerializedSession;
 use sql::settings::Keepalive;
 use sql::shared::Peer;
 use std::io;
@@ -87,7 +87,7 @@ impl Origin {
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum ClientRequest {
     Start(Startup),
-    /// The JSON of a `SessionImage`: a relay keeps it without reading it.
+    /// The JSON of a `SerializedSession`: a relay keeps it without reading it.
     Resume(String),
     Cancel(CancelKey),
 }
@@ -143,7 +143,9 @@ impl ControlMessage {
             ControlMessage::SessionState(json) => {
                 message(out, SESSION_STATE, |out| out.extend(json.iter().flat_map(|json| json.bytes())))
             }
-            ControlMessage::IdleState(answered) => message(out, IDLE, |out| out.extend_from_slice(&answered.to_be_bytes())),
+            ControlMessage::IdleState(answered) => {
+                message(out, IDLE, |out| out.extend_from_slice(&answered.to_be_bytes()))
+            }
             ControlMessage::Leave => message(out, LEAVE, |_| {}),
             ControlMessage::Keepalive(requested) => {
                 message(out, KEEPALIVE, |out| {
@@ -156,7 +158,9 @@ impl ControlMessage {
     pub(crate) fn read(kind: u8, body: &[u8]) -> Option<ControlMessage> {
         match kind {
             SESSION_STATE if body.is_empty() => Some(ControlMessage::SessionState(None)),
-            SESSION_STATE => Some(ControlMessage::SessionState(Some(std::str::from_utf8(body).ok()?.to_owned()))),
+            SESSION_STATE => {
+                Some(ControlMessage::SessionState(Some(std::str::from_utf8(body).ok()?.to_owned())))
+            }
             IDLE => Some(ControlMessage::IdleState(u64::from_be_bytes(body.try_into().ok()?))),
             LEAVE => Some(ControlMessage::Leave),
             _ => {
@@ -167,17 +171,17 @@ impl ControlMessage {
     }
 }
 
-/// What the server adds to the fields of a `SessionImage`. Older versions neither write nor read it.
+/// What the server adds to the fields of a `SerializedSession`. Older versions neither write nor read it.
 #[derive(Serialize, Deserialize)]
 struct Stamp {
     lease_start: Option<LeaseStart>,
 }
 
-pub(crate) fn session_state_json(image: &SessionImage, lease: LeaseStart) -> Option<String> {
+pub(crate) fn session_state_json(image: &SerializedSession, lease: LeaseStart) -> Option<String> {
     #[derive(Serialize)]
     struct Stamped<'i> {
         #[serde(flatten)]
-        image: &'i SessionImage,
+        image: &'i SerializedSession,
         #[serde(flatten)]
         stamp: Stamp,
     }
@@ -186,7 +190,7 @@ pub(crate) fn session_state_json(image: &SessionImage, lease: LeaseStart) -> Opt
 }
 
 /// The serialized state, and the lease that made it.
-pub(crate) fn parse_session_state(json: &str) -> serde_json::Result<(SessionImage, Option<LeaseStart>)> {
+pub(crate) fn parse_session_state(json: &str) -> serde_json::Result<(SerializedSession, Option<LeaseStart>)> {
     Ok((serde_json::from_str(json)?, serde_json::from_str::<Stamp>(json)?.lease_start))
 }
 

@@ -5,7 +5,7 @@ use super::view::sql_options;
 use cluster::RangeHandler;
 use cluster::net::Link;
 use futures::FutureExt;
-use sql::follower::Reader;
+use sql::follower::QueryServer;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::engine::{RangeId, WriteBatch};
@@ -17,7 +17,7 @@ const TIDY_EVERY: Duration = Duration::from_secs(2);
 
 /// See the module.
 pub(crate) struct Following {
-    reader: Reader,
+    reader: QueryServer,
     cluster: Arc<cluster::Node>,
     stopped: CancellationToken,
 }
@@ -43,7 +43,7 @@ impl Following {
         node.cluster.set_handler(Arc::new(Handler(replica.clone())));
         tokio::spawn(stopped.clone().run_until_cancelled_owned(tidy(replica.clone())));
         Arc::new(Following {
-            reader: Reader::new(replica, sql_options(node)),
+            reader: QueryServer::new(replica, sql_options(node)),
             cluster: node.cluster.clone(),
             stopped,
         })
@@ -55,7 +55,8 @@ impl Following {
 
     /// Runs the statements that come over a link, on the runtime for work that takes long.
     pub(crate) async fn serve(self: Arc<Following>, mut link: Link) {
-        let reach = |applied_indexes| self.cluster.reach(applied_indexes).map(|reached| reached.is_ok()).boxed();
+        let reach =
+            |applied_indexes| self.cluster.reach(applied_indexes).map(|reached| reached.is_ok()).boxed();
         if link.move_here().is_ok() {
             self.stopped.run_until_cancelled(self.reader.serve(link, reach)).await;
         }

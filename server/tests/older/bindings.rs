@@ -1,6 +1,6 @@
 //! Stored expressions of version 0.1 have no bindings (`bindings/make.sh`).
 
-use crate::support::{query_rows, connect, one, options, start};
+use crate::support::{connect, one, options, query_rows, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expressions_get_their_bindings_at_a_rename() {

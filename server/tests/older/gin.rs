@@ -1,6 +1,6 @@
 //! GIN indexes of version 0.1 have no entries (`gin/make.sh`).
 
-use crate::support::{query_rows, connect, one, options, start};
+use crate::support::{connect, one, options, query_rows, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_index_without_entries_is_not_read_until_it_is_built() {

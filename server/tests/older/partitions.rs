@@ -1,7 +1,7 @@
 //! Partitioned tables of version 0.1 are migrated: in its directory, and out of its backups (`partitions/make.sh`).
 
-use super::{results_of, kept};
-use crate::support::{query_rows, connect, connect_to, one, options, start};
+use super::{kept, results_of};
+use crate::support::{connect, connect_to, one, options, query_rows, start};
 use server::cli::Restore;
 use server::start::Server;
 use std::fs;
@@ -118,13 +118,16 @@ async fn and_what_is_restored_from_one() {
 
     restore("table wide").await;
     let counts =
-        query_rows(&client, "select tableoid::regclass::text, count(*) from wide group by 1 order by 1").await;
+        query_rows(&client, "select tableoid::regclass::text, count(*) from wide group by 1 order by 1")
+            .await;
     assert_eq!(counts.unwrap(), ["wide_a|999", "wide_b|2001"]);
     restore("table wide_a as alone").await;
     client.batch_execute("insert into alone values (5000)").await.unwrap();
     assert_eq!(one(&client, "select count(*), (select count(*) from wide) from alone").await, "1000|3000");
     assert!(
-        query_rows(&client, "insert into alone values (1)").await.is_err_and(|error| error.starts_with("23505"))
+        query_rows(&client, "insert into alone values (1)")
+            .await
+            .is_err_and(|error| error.starts_with("23505"))
     );
     drop(client);
     server.shutdown().await.unwrap();

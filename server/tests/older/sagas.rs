@@ -1,14 +1,15 @@
 //! Sagas without schemas, in tables that default privileges have reached (`sagas/objects.sql`).
 
 use crate::sagas::becomes;
-use crate::support::{query_rows, connect, connect_to, one, options, start};
+use crate::support::{connect, connect_to, one, options, query_rows, start};
 use tokio_postgres::Client;
 
 const UNFINISHED: &str = "select count(*) from pg_sagas where ended is null";
 
 /// The rows of a statement that a role runs, or its SQLSTATE.
 async fn as_role(client: &Client, role: &str, sql: &str) -> String {
-    let answer = query_rows(client, &format!("set local role {role}; set local search_path = ''; {sql}")).await;
+    let answer =
+        query_rows(client, &format!("set local role {role}; set local search_path = ''; {sql}")).await;
     answer.map_or_else(|error| error[..5].to_owned(), |rows| rows.join(" "))
 }
 

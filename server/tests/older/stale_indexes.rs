@@ -1,6 +1,6 @@
 //! Format version 2 has computed some index entries by other rules (`stale_indexes/make.sh`).
 
-use crate::support::{query_rows, connect, one, options, start};
+use crate::support::{connect, one, options, query_rows, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stale_index_is_rebuilt_or_not_read() {

@@ -5,7 +5,7 @@ mod pause;
 mod rules;
 mod socket;
 
-use super::harness::{TIMEOUT, Server, binary, start_words};
+use super::harness::{Server, TIMEOUT, binary, start_words};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};

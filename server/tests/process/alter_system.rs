@@ -1,6 +1,6 @@
 //! ALTER SYSTEM: stored at once, in force after a reload or a start.
 
-use super::harness::{TIMEOUT, Server, code, connect, value};
+use super::harness::{Server, TIMEOUT, code, connect, value};
 use tokio_postgres::Client;
 
 /// The value of `lock_timeout`, its source, and what RESET gives.

@@ -154,7 +154,8 @@ async fn the_command_takes_an_encrypted_backup_over_tls_that_only_its_passphrase
     assert!(create(&other).unwrap_err().contains("the passphrase is not that of"));
     assert!(workspace.restore("copy", &[]).unwrap_err().contains("are encrypted"));
     assert!(
-        workspace.restore("copy", &["--passphrase-file", &other])
+        workspace
+            .restore("copy", &["--passphrase-file", &other])
             .unwrap_err()
             .contains("the passphrase is not that of")
     );
@@ -184,7 +185,8 @@ async fn a_location_that_rejects_is_an_error_and_leaves_no_schedule() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_location_has_one_schedule_under_all_its_names_and_gets_its_last_commits() {
     let ((server, _dir), workspace) = (Server::insecure(), Workspace::new());
-    let (client, [location, link]) = (server.client().await, ["backups", "link"].map(|name| workspace.path(name)));
+    let (client, [location, link]) =
+        (server.client().await, ["backups", "link"].map(|name| workspace.path(name)));
     schedule(&client, &location).await;
     std::os::unix::fs::symlink(&location, &link).unwrap();
     let rejected =

@@ -1,6 +1,6 @@
 //! Clients that keep all CPUs busy hold up nobody who wants to log in, to cancel or to see whether the server is alive.
 
-use super::harness::{TIMEOUT, Server, code, value};
+use super::harness::{Server, TIMEOUT, code, value};
 use tokio::time::timeout;
 use tokio_postgres::NoTls;
 

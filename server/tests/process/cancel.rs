@@ -1,6 +1,6 @@
 //! Cancelling, terminating, timeouts: they meet what they mean, and nothing else.
 
-use super::harness::{TIMEOUT, Server, code, value};
+use super::harness::{Server, TIMEOUT, code, value};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

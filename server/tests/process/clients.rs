@@ -1,6 +1,6 @@
 //! More clients than there is room for.
 
-use super::harness::{TIMEOUT, Server, code, connect, value};
+use super::harness::{Server, TIMEOUT, code, connect, value};
 use std::process::Command;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;

@@ -1,6 +1,6 @@
 //! What packages and deployments rely on: a given first password, word to the service manager, completions and man pages.
 
-use super::harness::{TIMEOUT, Server, binary, code, connect, value};
+use super::harness::{Server, TIMEOUT, binary, code, connect, value};
 use std::fs;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;

@@ -5,7 +5,7 @@ mod errors;
 mod statements;
 mod unread;
 
-use super::harness::{TIMEOUT, Server};
+use super::harness::{Server, TIMEOUT};
 use serde_json::{Map, Value};
 use std::time::Duration;
 use tempfile::TempDir;

@@ -1,6 +1,6 @@
 //! SIGHUP and `pg_reload_conf()` read the configuration again.
 
-use super::harness::{TIMEOUT, Server, value};
+use super::harness::{Server, TIMEOUT, value};
 use std::fs;
 use std::path::Path;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Sessions that are ended for their time: `transaction_timeout` and `idle_session_timeout`.
 
-use super::harness::{TIMEOUT, Server, code, value};
+use super::harness::{Server, TIMEOUT, code, value};
 use tokio_postgres::NoTls;
 
 /// The SQLSTATE that ends a session which sends this and then waits.

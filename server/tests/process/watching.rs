@@ -1,6 +1,6 @@
 //! What others see of sessions, and what sessions tell each other.
 
-use super::harness::{TIMEOUT, Server, connect, value};
+use super::harness::{Server, TIMEOUT, connect, value};
 use tokio::time::timeout;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,6 @@
 //! RESTORE DATABASE.
 
-use super::{Session, BackupDir, Site};
+use super::{BackupDir, Session, Site};
 
 const SHOP: &str = "
     create schema sales; create extension hstore; create collation plain (locale = 'C');

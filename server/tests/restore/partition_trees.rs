@@ -1,6 +1,6 @@
 //! Partitions and tables that inherit, restored and copied.
 
-use super::{Session, BackupDir, Site};
+use super::{BackupDir, Session, Site};
 
 const PARTITION_TREES: &str = "
     create type hue as enum ('red', 'blue');

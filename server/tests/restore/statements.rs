@@ -83,8 +83,9 @@ async fn bad_statements_are_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_names_its_backup_and_warns_when_that_is_not_the_newest() {
     let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
-    let back_up =
-        async || db.rows(&format!("backup cluster to {backup_dir}")).await.split('|').next().unwrap().to_owned();
+    let back_up = async || {
+        db.rows(&format!("backup cluster to {backup_dir}")).await.split('|').next().unwrap().to_owned()
+    };
     db.run("create extension pgcrypto; create table t as select gen_random_bytes(1000)").await;
     let older = back_up().await;
     // The second part of the backup is one that only the rows need.

@@ -1,6 +1,6 @@
 //! RESTORE TABLE.
 
-use super::{Session, BackupDir, Site};
+use super::{BackupDir, Session, Site};
 
 /// All that is defined about a table, without OIDs.
 async fn definition(db: &Session, table: &str) -> Vec<String> {
@@ -228,7 +228,8 @@ async fn a_policy_that_would_lose_its_meaning_rejects_the_new_name() {
     let ((site, db), backup_dir) = (Site::start().await, BackupDir::new());
     db.run("create table t (a int); create policy own on t using (t.a > 0); create schema other").await;
     db.run(&format!("backup cluster to {backup_dir}")).await;
-    db.rejects(&format!("restore table t as u from {backup_dir}"), "42P01 cannot restore policy \"own\"").await;
+    db.rejects(&format!("restore table t as u from {backup_dir}"), "42P01 cannot restore policy \"own\"")
+        .await;
     db.run(&format!("restore table t as other.t from {backup_dir}")).await;
     site.stop().await;
 }

@@ -1,7 +1,7 @@
 //! Sagas among several roles and schemas.
 
 use super::becomes;
-use crate::support::{query_rows, connect, connect_to, one, options, start};
+use crate::support::{connect, connect_to, one, options, query_rows, start};
 use tokio_postgres::Client;
 
 /// Runs a script of lines `role: statement`. A line may end in ` -> ` and its rows or its SQLSTATE.
@@ -38,7 +38,8 @@ async fn the_view_finds_a_saga_by_its_key() {
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
     query_rows(&client, "create saga s as (step one do 'select 1')").await.unwrap();
-    let plan = query_rows(&client, "explain select state from pg_sagas where id = 7").await.unwrap().join("\n");
+    let plan =
+        query_rows(&client, "explain select state from pg_sagas where id = 7").await.unwrap().join("\n");
     assert!(plan.contains("saga_pkey") && !plan.contains("on step"), "{plan}");
     drop(client);
     server.shutdown().await.unwrap();

@@ -6,19 +6,19 @@
 //! - `effects`: changes that functions request. `objects`: its prepared statements and cursors; `opened`: its cursors;
 //!   `stats`: its counters. `plan_cache_key`: what texts mean to it.
 
-mod security_context;
 pub mod effects;
 pub mod identity;
-pub mod objects;
 pub mod locks;
+pub mod objects;
 pub mod opened;
 mod plan_cache_key;
 pub mod role;
+mod security_context;
 mod sequences;
 mod stats;
 
-pub use security_context::SecurityContext;
 pub use plan_cache_key::PlanCacheKey;
+pub use security_context::SecurityContext;
 
 use crate::catalog::CatalogSnapshot;
 use crate::functions::random::Random;
@@ -30,8 +30,8 @@ use crate::types::format::OutputFormat;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use effects::{CurrentCache, Effects};
-use objects::SessionObjects;
 use locks::SessionLocks;
+use objects::SessionObjects;
 use sequences::SessionSequences;
 use std::sync::Arc;
 

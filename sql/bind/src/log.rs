@@ -30,8 +30,7 @@ pub fn bounded_name(name: &str) -> String {
 }
 
 fn cut(text: &str, max: usize) -> Cow<'_, str> {
-    let Some(end) = (0..=max).rfind(|end| text.is_char_boundary(*end)).filter(|end| *end < text.len())
-    else {
+    let Some(end) = (0..=max).rfind(|end| text.is_char_boundary(*end)).filter(|end| *end < text.len()) else {
         return text.into();
     };
     format!("{}… ({} bytes)", &text[..end], text.len()).into()

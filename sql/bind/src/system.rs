@@ -28,8 +28,8 @@ mod session;
 mod sets;
 mod size;
 mod standard;
-mod transaction;
 mod stats;
+mod transaction;
 mod visibility;
 
 pub use context::SystemContext;

@@ -3,7 +3,7 @@
 //! - `descriptor`: what an object is, as stored.
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
 //!   transaction with DDL of its own works on a private copy, a `TxnCatalog`.
-//! - `rows`: types whose values are rows; `family`: partition trees; `inherited`: what children inherit; `collations`.
+//! - `rows`: types whose values are rows; `partition_tree`: partition trees; `inherited`: what children inherit; `collations`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `sequences`, `sagas`.
 //! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
@@ -13,25 +13,25 @@
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
 //!   which are read with current privileges (`as_of`).
 
+mod as_of;
 mod bindings;
 pub mod builtin;
 mod collations;
 pub mod descriptor;
 mod expressions;
-mod family;
 pub mod feature;
 mod history;
 mod inherited;
-pub mod stored_text;
 pub mod keys;
 mod naming;
 mod overlay;
+mod partition_tree;
 mod references;
-mod as_of;
 mod rows;
 pub mod sagas;
 pub mod sequences;
 pub mod store;
+pub mod stored_text;
 mod unmigrated;
 
 pub use bindings::{Bindings, CALL_KEY, SCHEMA_KEY, literal_key};
@@ -40,19 +40,19 @@ pub use builtin::definition::{
 };
 pub use descriptor::*;
 pub use expressions::ExpressionOwner;
-pub use family::ColumnMap;
 pub use feature::{FEATURES, Feature, Requirements};
 pub use feature::{PREPARED_SERIALIZABLE, SYSTEM_SETTINGS};
-pub use stored_text::{stored_functions, function_oid_name};
 pub use keys::key_kind;
 pub use keys::{has_key, has_nested_key, storage_of};
 pub use naming::{MAX_NAME_LENGTH, made_up_names};
 pub use overlay::{Change, TxnCatalog};
+pub use partition_tree::ColumnMap;
 pub use references::KeyOfTable;
 pub use rows::domain_row;
 pub use sequences::retyped as retyped_sequence;
 pub use sequences::{NEXTVAL, sequence_of};
 pub use store::CatalogStore;
+pub use stored_text::{function_oid_name, stored_functions};
 
 use crate::Oid;
 use crate::memo::Memo;
@@ -96,7 +96,7 @@ pub struct CatalogSnapshot {
     /// Table -> its partitions, or the tables that inherit from it, in creation (OID) order. No list is empty.
     children: Arc<HashMap<Oid, Vec<Oid>>>,
     /// Table -> what it is to become.
-    successors: Arc<HashMap<Oid, Oid>>,
+    shadow_tables: Arc<HashMap<Oid, Oid>>,
     /// What was compiled from its objects: shared by its clones and dropped by the first change.
     pub compiled: Arc<Memo<Oid>>,
     /// Set if this is a historical catalog with the current privileges.
@@ -215,16 +215,16 @@ impl CatalogSnapshot {
     }
 
     /// The shadow table of a table during an online ALTER TABLE.
-    pub fn successor_of(&self, table: Oid) -> Option<&SuccessorDescriptor> {
-        match &**self.get(*self.successors.get(&table)?)? {
-            Descriptor::Successor(successor) => Some(successor),
+    pub fn shadow_table_of(&self, table: Oid) -> Option<&ShadowTableDescriptor> {
+        match &**self.get(*self.shadow_tables.get(&table)?)? {
+            Descriptor::ShadowTable(shadow_table) => Some(shadow_table),
             _ => None,
         }
     }
 
     /// The tables that have one.
-    pub fn with_successors(&self) -> impl Iterator<Item = Oid> {
-        self.successors.keys().copied()
+    pub fn with_shadow_tables(&self) -> impl Iterator<Item = Oid> {
+        self.shadow_tables.keys().copied()
     }
 
     /// Tables whose foreign keys point at `table`.
@@ -426,7 +426,9 @@ impl CatalogSnapshot {
                 }
                 Arc::make_mut(&mut self.extensions).insert(name, oid);
             }
-            Descriptor::Successor(s) => drop(Arc::make_mut(&mut self.successors).insert(s.table.oid, oid)),
+            Descriptor::ShadowTable(s) => {
+                drop(Arc::make_mut(&mut self.shadow_tables).insert(s.table.oid, oid))
+            }
         }
         Arc::make_mut(&mut self.objects).insert(oid, Arc::new(descriptor));
     }
@@ -474,7 +476,7 @@ impl CatalogSnapshot {
                 }
                 Arc::make_mut(&mut self.extensions).remove(&name);
             }
-            Descriptor::Successor(s) => drop(Arc::make_mut(&mut self.successors).remove(&s.table.oid)),
+            Descriptor::ShadowTable(s) => drop(Arc::make_mut(&mut self.shadow_tables).remove(&s.table.oid)),
         }
     }
 }

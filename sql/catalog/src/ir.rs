@@ -539,7 +539,7 @@ pub enum FromKind {
     /// The rows that a table stores itself.
     Table(Arc<crate::catalog::Descriptor>),
     /// Those of a table and of all below it: its partitions, or the tables that inherit from it.
-    Family(Arc<crate::catalog::Descriptor>),
+    PartitionTree(Arc<crate::catalog::Descriptor>),
     /// A virtual catalog table (pg_catalog, information_schema), by OID.
     Virtual(Oid),
     Subquery {
@@ -575,7 +575,7 @@ impl FromKind {
     /// The table that is named, with or without those below it.
     pub fn table(&self) -> Option<&Arc<crate::catalog::Descriptor>> {
         match self {
-            FromKind::Table(table) | FromKind::Family(table) => Some(table),
+            FromKind::Table(table) | FromKind::PartitionTree(table) => Some(table),
             _ => None,
         }
     }

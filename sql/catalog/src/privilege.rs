@@ -10,16 +10,16 @@
 //! - `disclosure`: what errors may show of rows. `builtin`: lists of the system catalogs. `item`: `aclitem` as text.
 
 pub mod acl;
+pub mod as_of;
 pub mod builtin;
 pub mod default;
+pub mod disclosure;
 pub mod item;
 pub mod member;
 pub mod need;
 pub mod object;
-pub mod as_of;
 pub mod system;
-pub mod disclosure;
 
 pub use builtin::{builtin_acl, extension_acl};
-pub use object::{Object, EffectivePrivileges};
 pub use disclosure::is_subject;
+pub use object::{EffectivePrivileges, Object};

@@ -4,7 +4,7 @@
 //! - `statement`: which function runs which statement. `binding`: its types and expressions.
 //! - `change`: writing descriptors and their names; waiting for users of a table.
 //! - one file per kind of object; `alter`, `column`, `retype` and `rename` for what happens to relations later.
-//! - `partition`, `inherit`: tables below others; `family`: what the two share. `check`: CHECK constraints.
+//! - `partition`, `inherit`: tables below others; `partition_tree`: what the two share. `check`: CHECK constraints.
 //! - `function`, `trigger`; `extension` makes those of an extension.
 //! - `role`, `grant`, `owner`, `policy`: who may do what, and what belongs to whom; `setting`: what sessions begin with.
 //! - `hint`: what is said about storage and replicas, and changes no result; `logged` is of that kind.
@@ -39,7 +39,6 @@ mod drop;
 mod duplicate;
 mod exclusion;
 mod extension;
-mod family;
 mod fill;
 mod foreign_key;
 mod function;
@@ -56,6 +55,7 @@ mod names;
 mod online;
 mod owner;
 mod partition;
+mod partition_tree;
 mod policy;
 mod range;
 mod rename;

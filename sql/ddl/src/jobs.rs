@@ -11,18 +11,18 @@
 //! 4. One change of the catalog lets readers in, and removes the job's row (`publish`).
 //!
 //! ALTER COLUMN TYPE works likewise: what is built is the shadow table, each row as it will be with an entry for each index,
-//! and at the end it takes the table's place. A row that has no next version ends the job (`successor`).
+//! and at the end it takes the table's place. A row that has no next version ends the job (`shadow_table`).
 //!
 //! A job that fails removes what it has built. One whose session ends, or whose node stops, goes on by itself: `Jobs` finds a
-//! driver for every job that has none. Between two blocks a job can be paused, and holds no lock then (`steer`).
+//! driver for every job that has none. Between two blocks a job can be paused, and holds no lock then (`control`).
 
 mod backfill;
 mod build;
+mod control;
 mod publish;
-mod steer;
-mod successor;
+mod shadow_table;
 
-pub use steer::steer;
+pub use control::control;
 
 pub use build::run;
 pub use publish::give_up;

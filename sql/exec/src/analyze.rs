@@ -1,13 +1,13 @@
 //! ANALYZE: a random `sample` of a table's rows, then from it the statistics of each `column` and of each `group` of columns
 //! that CREATE STATISTICS names. A table with others below it gets those of all their rows, from the same pass.
 //!
-//! The statement reads every row. Auto-analyze (`automatic`) samples only some key ranges of a large table (`stretches`).
+//! The statement reads every row. Auto-analyze (`automatic`) samples only some key ranges of a large table (`key_ranges`).
 
 pub mod automatic;
 mod column;
 mod group;
+mod key_ranges;
 mod sample;
-mod stretches;
 
 use crate::cancel::CancelToken;
 use crate::catalog::{CatalogSnapshot, ColumnMap, TableDescriptor, storage_of};
@@ -80,8 +80,8 @@ impl Pass<'_> {
         }
         let with_children = self.with_children(table, &sample).await?;
         let codec = TableCodec::of(catalog, table.oid)?;
-        let bytes = stretches::bytes_of(&self.view, storage_of(table)).await?;
-        let (sample, mut statistics) = aside(move || {
+        let bytes = key_ranges::bytes_of(&self.view, storage_of(table)).await?;
+        let (sample, mut statistics) = blocking_task(move || {
             let statistics = statistics_of(&codec, &mut sample, with_children);
             Ok((sample, statistics))
         })
@@ -95,7 +95,7 @@ impl Pass<'_> {
 
     /// `None`: no table inherits from it. Temporary ones are left out, as other sessions read what is stored.
     async fn with_children(&self, table: &TableDescriptor, own: &Sample) -> Result<Option<Sample>> {
-        if table.partitioned.is_some() || !self.catalog.heads_family(table) {
+        if table.partitioned.is_some() || !self.catalog.heads_partition_tree(table) {
             return Ok(None);
         }
         let mut all = own.clone();
@@ -103,7 +103,7 @@ impl Pass<'_> {
             Extent::All => Extent::All,
             Extent::Bounded { .. } => Extent::Bounded { counted: 0 },
         };
-        for child in self.catalog.family(table.oid).into_iter().skip(1) {
+        for child in self.catalog.partition_tree(table.oid).into_iter().skip(1) {
             if child.schema == table.schema || !self.catalog.is_temporary(child.schema) {
                 all.add(&self.read(child.oid, extent).await?, &ColumnMap::between(table, child)?);
             }
@@ -125,7 +125,7 @@ impl Pass<'_> {
         {
             return Ok(sample);
         }
-        let mut sample = stretches::sample(&codec, view, random(), cancel).await?;
+        let mut sample = key_ranges::sample(&codec, view, random(), cancel).await?;
         if counted.abs_diff(sample.rows) as f64 <= BELIEVED * sample.rows as f64 {
             sample.rows = counted;
         }
@@ -142,7 +142,7 @@ fn is_partition(table: &&TableDescriptor) -> bool {
     table.partition.is_some()
 }
 
-async fn aside<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+async fn blocking_task<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
     tokio::task::spawn_blocking(work)
         .await
         .map_err(|e| SqlError::internal(format!("ANALYZE ended early: {e}")))?
@@ -150,11 +150,11 @@ async fn aside<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'sta
 
 /// `option`: the column option that overrides the number of distinct values.
 fn columns_of(codec: &TableCodec, sample: &mut Sample, option: &str) -> BTreeMap<i16, ColumnStatistics> {
-    let (rows, kept) = (sample.rows, sample.kept());
+    let (rows, sampled) = (sample.rows, sample.sampled());
     let mut columns = BTreeMap::new();
-    for column in codec.table.live_columns().filter(|_| !kept.is_empty()) {
+    for column in codec.table.live_columns().filter(|_| !sampled.is_empty()) {
         let at = column.number as usize - 1;
-        let mut statistics = column_statistics(codec.column_type(at), at, kept, rows);
+        let mut statistics = column_statistics(codec.column_type(at), at, sampled, rows);
         let told = column.options.iter().find(|(name, _)| name == option);
         let told = told.and_then(|(_, count)| count.parse::<f64>().ok()).filter(|count| *count != 0.0);
         statistics.distinct = told.unwrap_or(statistics.distinct);
@@ -168,8 +168,9 @@ fn statistics_of(codec: &TableCodec, sample: &mut Sample, with_children: Option<
     let inherited = with_children.map(|mut all| columns_of(codec, &mut all, INHERITED)).unwrap_or_default();
     let own = if codec.table.partitioned.is_some() { INHERITED } else { "n_distinct" };
     let columns = columns_of(codec, sample, own);
-    let (rows, kept) = (sample.rows, sample.kept());
+    let (rows, sampled) = (sample.rows, sample.sampled());
     let asked = codec.table.statistics.iter();
-    let groups = asked.filter_map(|asked| Some((asked.oid.0, group_statistics(codec, asked, kept, rows)?)));
+    let groups =
+        asked.filter_map(|asked| Some((asked.oid.0, group_statistics(codec, asked, sampled, rows)?)));
     TableStatistics { rows: rows as f64, columns, inherited, groups: groups.collect(), ..Default::default() }
 }

@@ -27,7 +27,8 @@ use crate::resources::Engine;
 use crate::shared::backups::MaybeBackups;
 use crate::shared::counter::{self, Counter};
 use crate::shared::{
-    Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, SystemSettings, StatsCounters, Xids,
+    Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, StatsCounters,
+    SystemSettings, Xids,
 };
 use crate::statistics::StatisticsStore;
 use crate::table::duplicate_key;

@@ -3,9 +3,9 @@
 //! - `engine`: DataFusion's runtime, on `threads`; `error` carries SQLSTATEs through it; `push_down` fixes one of its rules.
 //! - `memory`: the one pool; `columns`: what scans keep in it, with a `patch` for each changed segment; `held`: rows
 //!   that statements keep for later; `spool`: those that go to a file when they are many.
-//! - `aside`: where work runs that may compute for long.
+//! - `blocking_task`: where work runs that may compute for long.
 
-pub mod aside;
+pub mod blocking_task;
 pub mod columns;
 pub mod engine;
 pub mod error;
@@ -16,7 +16,7 @@ mod push_down;
 mod spool;
 pub(crate) mod threads;
 
-pub use aside::BlockingTask;
+pub use blocking_task::BlockingTask;
 pub use engine::Engine;
 pub use engine::STACK;
 pub(crate) use held::{HeldBytes, HeldRows, bytes_of};

@@ -41,7 +41,12 @@ const FUNCTION_GROUPS: &[&[Table]] = &[
 /// Every line of the tables, with those that appear in groups of a macro.
 pub(super) fn lines() -> impl Iterator<Item = (&'static str, ScalarFn)> {
     let groups = hash::PAIRS.iter().chain(&ltree::TESTS).flatten().chain(network::ORDERS.iter().flatten());
-    FUNCTION_GROUPS.iter().flat_map(|family| family.iter()).flat_map(|table| table.iter()).chain(groups).copied()
+    FUNCTION_GROUPS
+        .iter()
+        .flat_map(|family| family.iter())
+        .flat_map(|table| table.iter())
+        .chain(groups)
+        .copied()
 }
 
 /// Functions that PostgreSQL defines in SQL, and internal names that mean different things by

@@ -4,7 +4,7 @@
 //!   `terms`: what an inverted index finds. `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
 //! - `select`: SELECT in the row executor, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
 //!   What does not fit there goes to the batch executor, which replans at each execution. `choose` decides between them.
-//! - `family_select`, `family_read`: the same two for a table with those below it, child table by child table.
+//! - `partition_tree_select`, `partition_tree_read`: the same two for a table with those below it, child table by child table.
 //!   `partitionwise`: joins and groups that stay within partitions.
 //! - `size`: how many rows a table gives; `cost`: which access path an execution takes.
 //! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
@@ -12,7 +12,7 @@
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
 //! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
 //! - `call`: a user-defined function, called by a statement of its own. `cursor`: queries whose rows know their places.
-//! - `effort`: what takes long though it touches few rows. `portable`: what another node can run. `outline`: a plan in one line.
+//! - `cost_class`: what takes long though it touches few rows. `follower_safe`: what another node can run. `outline`: a plan in one line.
 //! - `prepare`: statement in, plan out. `pull_up`: simple queries in FROM become a part of the query around them.
 
 mod access;
@@ -22,11 +22,10 @@ mod catalog_read;
 pub mod choose;
 mod constant;
 mod cost;
+mod cost_class;
 mod cursor;
-mod effort;
 pub mod explain;
-mod family_read;
-mod family_select;
+mod follower_safe;
 mod inner;
 pub mod key_subquery;
 mod modify;
@@ -34,8 +33,9 @@ mod modifying_cte;
 mod nested;
 pub mod order;
 mod outline;
+mod partition_tree_read;
+mod partition_tree_select;
 mod partitionwise;
-mod portable;
 mod predicate;
 pub mod prepare;
 mod prune;
@@ -53,30 +53,30 @@ pub use call::{CallPlan, ProcedurePlan};
 pub use catalog_read::{CatalogKey, CatalogRead};
 pub use choose::{begins_in_batch, may_be_short};
 pub use constant::has_failing_constant;
-pub use cost::{Reader, Way};
+pub use cost::{AccessPath, Reader};
+pub use cost_class::CostClass;
 pub use cursor::prepare_cursor;
-pub use effort::Effort;
 pub use explain::scan::{Shown, scan};
-pub use family_read::{FamilyRead, MemberRead, in_member};
-pub use family_select::FamilySelect;
+pub use follower_safe::FollowerSafe;
 pub use inner::{Planned, Plans, plan_inner};
 pub use key_subquery::in_list;
 pub use modify::{
     Around, default_of, plan_modify, plan_referential, source_of_column, trigger_condition, trigger_plans,
 };
 pub use modify::{
-    ColumnSource, ConflictPlan, ConflictUpdate, FamilyPlan, First, ForeignKeyPlan, InsertRows, Member,
-    MergeStep, MergeStepAction, ModifyAction, ModifyPlan, RowCheckPlan, RowExprs, RowStage, RowSteps,
+    ChildTable, ColumnSource, ConflictPlan, ConflictUpdate, First, ForeignKeyPlan, InsertRows, MergeStep,
+    MergeStepAction, ModifyAction, ModifyPlan, PartitionTreePlan, RowCheckPlan, RowExprs, RowStage, RowSteps,
     StepWork, TargetQuery, TargetRows, TriggerPlan,
 };
 pub use modifying_cte::{Part, PartsPlan};
 pub use nested::NestedSource;
 pub use nested::{
-    AskedQuery, GroupCall, GroupPlan, NestedPlan, NestedQuery, NestedTable, Number, Numbering, Question,
+    GroupCall, GroupPlan, NestedPlan, NestedQuery, NestedSubPlan, NestedTable, Number, Numbering, Question,
 };
 pub use order::{CallOrder, compare_keys, row_key};
+pub use partition_tree_read::{ChildTableRead, PartitionTreeRead, in_child_table};
+pub use partition_tree_select::PartitionTreeSelect;
 pub use partitionwise::{FirstRows, Partitionwise};
-pub use portable::Portable;
 pub use predicate::{conjunction, predicate_cost};
 pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
@@ -116,16 +116,16 @@ pub struct Plan {
     pub role: Oid,
     /// What is locked before it runs.
     pub locks: Locks,
-    pub effort: Effort,
+    pub cost_class: CostClass,
     /// `None`: only this node can run it, or the session has not requested another.
-    pub portable: Option<Portable>,
+    pub follower_safe: Option<FollowerSafe>,
 }
 
 #[derive(Debug)]
 pub enum PlanKind {
     Select(SelectPlan),
     /// The same over a table with those below it.
-    Family(Box<FamilySelect>),
+    PartitionTree(Box<PartitionTreeSelect>),
     /// A few rows, of several tables or grouped or sorted.
     Nested(Box<NestedPlan>),
     /// What the row executor does not take.
@@ -146,14 +146,14 @@ pub enum PlanKind {
 impl Plan {
     /// Whether it can be served from memory.
     pub fn is_immediate(&self) -> bool {
-        self.select().is_some_and(|select| select.immediate) && self.effort == Effort::Little
+        self.select().is_some_and(|select| select.immediate) && self.cost_class == CostClass::Little
     }
 
     /// A SELECT over one table at most, or the one that those of all partitions are like.
     fn select(&self) -> Option<&SelectPlan> {
         match &self.kind {
             PlanKind::Select(select) => Some(select),
-            PlanKind::Family(family) => Some(&family.model)
+            PlanKind::PartitionTree(partition_tree) => Some(&partition_tree.model)
                 .filter(|model| model.read.as_ref().is_some_and(TableRead::is_of_partitions)),
             _ => None,
         }
@@ -168,7 +168,7 @@ impl Plan {
             Access::Terms(_) => false,
         };
         match &self.kind {
-            PlanKind::Select(_) | PlanKind::Family(_) => {
+            PlanKind::Select(_) | PlanKind::PartitionTree(_) => {
                 self.select().is_some_and(|select| select.read.as_ref().is_none_or(found))
             }
             PlanKind::Nested(nested) => nested.query.finds_its_rows(&found),
@@ -177,8 +177,8 @@ impl Plan {
                 ModifyAction::Update { rows: TargetRows::Table(read), .. }
                 | ModifyAction::Delete { rows: TargetRows::Table(read) } => found(read),
                 // The primary key of a partitioned table determines the partition.
-                ModifyAction::Update { rows: TargetRows::Members(read), .. }
-                | ModifyAction::Delete { rows: TargetRows::Members(read) } => {
+                ModifyAction::Update { rows: TargetRows::ChildTables(read), .. }
+                | ModifyAction::Delete { rows: TargetRows::ChildTables(read) } => {
                     read.is_of_partitions() && matches!(read.access, Access::Key(_))
                 }
                 _ => false,
@@ -191,7 +191,7 @@ impl Plan {
     /// waits for one of them.
     pub fn reads_a_range(&self) -> bool {
         let read = match &self.kind {
-            PlanKind::Select(_) | PlanKind::Family(_) => match self.select() {
+            PlanKind::Select(_) | PlanKind::PartitionTree(_) => match self.select() {
                 Some(SelectPlan { read: Some(read), .. }) => read,
                 _ => return false,
             },
@@ -220,11 +220,11 @@ impl Plan {
                 }
                 _ => true,
             };
-            let roster = modify.family.as_ref().map(|family| &family.roster);
+            let roster = modify.partition_tree.as_ref().map(|partition_tree| &partition_tree.roster);
             let spreads = roster.is_some_and(|roster| roster.takes_rows_singly || roster.is_referenced);
             modify.referenced_by.is_empty() && !modify.takes_rows_singly() && inserts_few && !spreads
         };
-        self.effort == Effort::Little
+        self.cost_class == CostClass::Little
             && self.finds_its_rows()
             && !matches!(&self.kind, PlanKind::Modify(modify) if !has_few_effects(modify))
     }
@@ -235,7 +235,7 @@ impl Plan {
             PlanKind::Batch(plan) => Some(plan),
             PlanKind::Nested(nested) => Some(&nested.otherwise),
             PlanKind::Select(select) => select.otherwise.as_deref(),
-            PlanKind::Family(family) => family.model.otherwise.as_deref(),
+            PlanKind::PartitionTree(partition_tree) => partition_tree.model.otherwise.as_deref(),
             _ => None,
         }
     }

@@ -10,7 +10,7 @@
 //!
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its
 //! indexes, `system` the system columns; `exclusion`: those of exclusion constraints; `current`: what ALTER TYPE leaves as it
-//! was in the rows; `successor`: the table as an ALTER TABLE that is in progress will leave it; `violation`: errors for rows
+//! was in the rows; `shadow_table`: the table as an ALTER TABLE that is in progress will leave it; `violation`: errors for rows
 //! that break a constraint; `stats`: what is counted of its reads and writes; `partitions`: which partition takes a row;
 //! `columnar`: what it wants of its columnar copy.
 //! `stale_index`: indexes that an older build has filled by other rules.
@@ -23,26 +23,26 @@ mod index;
 mod inverted;
 mod nested;
 mod partitions;
+mod shadow_table;
 pub(crate) mod stale_index;
-mod successor;
-mod system;
 mod stats;
+mod system;
 mod value;
 mod violation;
 
 pub use codec::TableCodec;
 pub use codec::{RowEncoder, layout_columns};
-pub use columnar::{Columnar, CopyForm};
+pub use columnar::{Columnar, ColumnarFormat};
 pub use exclusion::Exclusion;
 pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
 pub(crate) use inverted::{Class, InvertedColumn};
 pub use inverted::{Inverted, Operator, Search, Side};
 pub(crate) use nested::push_item;
 pub use nested::push_value;
-pub use partitions::{Belonging, Bounds, KeyPart, KeyRange, KeyValues, Partitions};
-pub use successor::Successor;
-pub use system::system_value;
+pub use partitions::{Bounds, KeyPart, KeyRange, KeyValues, PartitionConstraint, Partitions};
+pub use shadow_table::ShadowTable;
 pub use stats::Through;
+pub use system::system_value;
 pub use value::{push_key, storable};
 pub use violation::duplicate_key;
 pub use violation::{check_violated, contains_nulls, could_not_create};

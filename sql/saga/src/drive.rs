@@ -1,10 +1,10 @@
-//! Carrying out what the machine decides. Where it happens is a `Place`: the database and the systems around it, or a
+//! Carrying out what the machine decides. Where it happens is a `SagaEnv`: the database and the systems around it, or a
 //! test's model of them.
 //!
 //! Each round runs all due tasks concurrently and waits for them, so nothing is in flight when the state machine is next
 //! consulted.
 
-use crate::machine::{Entry, Failure, Kind, Log, Moment, Next, Shape, State, Task};
+use crate::machine::{Entry, Failure, Kind, Log, Next, Shape, State, Task, Timestamp};
 use futures::future::join_all;
 
 /// The saga belongs to somebody else now, or nobody knows whether the last write of the log has happened: whoever goes on
@@ -13,27 +13,27 @@ use futures::future::join_all;
 pub struct Lost;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Trouble {
+pub enum StepError {
     Lost,
     Failed(Failure),
 }
 
-impl From<Lost> for Trouble {
-    fn from(_: Lost) -> Trouble {
-        Trouble::Lost
+impl From<Lost> for StepError {
+    fn from(_: Lost) -> StepError {
+        StepError::Lost
     }
 }
 
 /// How an attempt ended, for the log.
 #[derive(Clone, Debug)]
 pub enum Report {
-    Answer(Option<String>),
+    StepResult(Option<String>),
     Error(String),
 }
 
 /// Every write of the log is made only as long as the saga is ours.
-pub trait Place: Sync {
-    fn now(&self) -> Moment;
+pub trait SagaEnv: Sync {
+    fn now(&self) -> Timestamp;
 
     /// Runs a task in SQL. `done` and the saga's state after it commit in the same transaction.
     fn run(
@@ -41,35 +41,35 @@ pub trait Place: Sync {
         task: Task,
         done: Entry,
         then: Option<State>,
-    ) -> impl Future<Output = Result<(), Trouble>> + Send;
+    ) -> impl Future<Output = Result<(), StepError>> + Send;
 
     /// Writes down that a call begins, and what it will say.
-    fn begin(&self, task: Task, begun: Entry) -> impl Future<Output = Result<(), Trouble>> + Send;
+    fn begin(&self, task: Task, begun: Entry) -> impl Future<Output = Result<(), StepError>> + Send;
 
     /// Calls another system; its response.
-    fn call(&self, task: Task) -> impl Future<Output = Result<Option<String>, Trouble>> + Send;
+    fn call(&self, task: Task) -> impl Future<Output = Result<Option<String>, StepError>> + Send;
 
     /// Writes down how an attempt ended that had begun then.
     fn note(
         &self,
         task: Task,
         entry: Entry,
-        began: Moment,
+        began: Timestamp,
         report: Report,
         then: Option<State>,
     ) -> impl Future<Output = Result<(), Lost>> + Send;
 
-    fn turn(&self, state: State) -> impl Future<Output = Result<(), Lost>> + Send;
+    fn transition(&self, state: State) -> impl Future<Output = Result<(), Lost>> + Send;
 }
 
 /// Goes on until there is nothing to do; the time when there will be again, `None`: not by itself.
-pub async fn drive<P: Place>(shape: &Shape, log: &mut Log, place: &P) -> Result<Option<Moment>, Lost> {
+pub async fn drive<P: SagaEnv>(shape: &Shape, log: &mut Log, place: &P) -> Result<Option<Timestamp>, Lost> {
     loop {
         match shape.next(log, place.now()) {
             Next::Nothing => return Ok(None),
             Next::Wait(until) => return Ok(Some(until)),
             Next::Become(state) => {
-                place.turn(state).await?;
+                place.transition(state).await?;
                 log.state = state;
             }
             Next::Run(tasks) => {
@@ -86,7 +86,7 @@ pub async fn drive<P: Place>(shape: &Shape, log: &mut Log, place: &P) -> Result<
 }
 
 /// One attempt at a task. A task that is alone and the last one ends the saga, too.
-async fn attempt<P: Place>(
+async fn attempt<P: SagaEnv>(
     shape: &Shape,
     log: &Log,
     place: &P,
@@ -102,22 +102,22 @@ async fn attempt<P: Place>(
     };
     let why = match attempted {
         Ok(()) => return Ok((begun.done(), then)),
-        Err(Trouble::Lost) => return Err(Lost),
-        Err(Trouble::Failed(why)) => why,
+        Err(StepError::Lost) => return Err(Lost),
+        Err(StepError::Failed(why)) => why,
     };
     let entry = shape.failed(log, task, begun, &why, place.now());
     place.note(task, entry, began, Report::Error(why.message), None).await?;
     Ok((entry, None))
 }
 
-async fn call<P: Place>(
+async fn call<P: SagaEnv>(
     place: &P,
     task: Task,
     begun: Entry,
-    began: Moment,
+    began: Timestamp,
     then: Option<State>,
-) -> Result<(), Trouble> {
+) -> Result<(), StepError> {
     place.begin(task, begun).await?;
     let answer = place.call(task).await?;
-    Ok(place.note(task, begun.done(), began, Report::Answer(answer), then).await?)
+    Ok(place.note(task, begun.done(), began, Report::StepResult(answer), then).await?)
 }

@@ -16,7 +16,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 /// Microseconds since 2000-01-01 UTC.
-pub type Moment = i64;
+pub type Timestamp = i64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Direction {
@@ -55,13 +55,13 @@ pub enum Kind {
 pub struct Retry {
     pub max: u32,
     pub first_pause: Duration,
-    pub longest_pause: Duration,
+    pub max_pause: Duration,
 }
 
 impl Retry {
     fn pause(&self, attempts: u32) -> Duration {
         let doubled = self.first_pause.saturating_mul(1 << attempts.saturating_sub(1).min(20));
-        doubled.min(self.longest_pause)
+        doubled.min(self.max_pause)
     }
 }
 
@@ -111,7 +111,7 @@ pub struct Entry {
     /// One of them may have had an effect that nobody heard of.
     pub is_uncertain: bool,
     /// Not to be tried before.
-    pub due: Moment,
+    pub due: Timestamp,
 }
 
 impl Entry {
@@ -138,13 +138,13 @@ impl Entry {
 pub struct Log {
     pub state: State,
     /// When it is too late to go on before the pivot.
-    pub deadline: Option<Moment>,
+    pub deadline: Option<Timestamp>,
     forward: Vec<Option<Entry>>,
     back: Vec<Option<Entry>>,
 }
 
 impl Log {
-    pub fn new(steps: usize, state: State, deadline: Option<Moment>) -> Log {
+    pub fn new(steps: usize, state: State, deadline: Option<Timestamp>) -> Log {
         Log { state, deadline, forward: vec![None; steps], back: vec![None; steps] }
     }
 
@@ -176,14 +176,14 @@ pub enum Next {
     /// These, concurrently.
     Run(Vec<Task>),
     /// Nothing before this time.
-    Wait(Moment),
+    Wait(Timestamp),
     Become(State),
     /// Nothing, unless a person says otherwise.
     Nothing,
 }
 
 impl Shape {
-    pub fn next(&self, log: &Log, now: Moment) -> Next {
+    pub fn next(&self, log: &Log, now: Timestamp) -> Next {
         match log.state {
             State::Running => self.next_forward(log, now),
             State::Compensating => self.next_back(log, now),
@@ -200,8 +200,8 @@ impl Shape {
         }
     }
 
-    fn next_forward(&self, log: &Log, now: Moment) -> Next {
-        let can_turn = self.can_turn(log);
+    fn next_forward(&self, log: &Log, now: Timestamp) -> Next {
+        let can_compensate = self.can_compensate(log);
         for stage in self.stages() {
             let open = open(log, stage, Direction::Forward);
             if open.is_empty() {
@@ -209,11 +209,11 @@ impl Shape {
             }
             let has_failed = open.iter().any(|(_, entry)| entry.phase == Phase::Failed);
             let is_late = log.deadline.is_some_and(|deadline| now >= deadline);
-            return match can_turn {
+            return match can_compensate {
                 true if has_failed || is_late => Next::Become(State::Compensating),
                 false if has_failed => Next::Become(State::Stuck(Direction::Forward)),
                 _ => match due(&open, now) {
-                    Next::Wait(until) if can_turn => {
+                    Next::Wait(until) if can_compensate => {
                         Next::Wait(log.deadline.map_or(until, |deadline| until.min(deadline)))
                     }
                     next => next,
@@ -223,7 +223,7 @@ impl Shape {
         Next::Become(State::Completed)
     }
 
-    fn next_back(&self, log: &Log, now: Moment) -> Next {
+    fn next_back(&self, log: &Log, now: Timestamp) -> Next {
         for stage in self.stages().into_iter().rev() {
             let mut open = open(log, stage, Direction::Back);
             open.retain(|(task, _)| {
@@ -241,7 +241,7 @@ impl Shape {
     }
 
     /// Whether everything that has happened can be taken back: the pivot has not, or it is unknown and has an undo.
-    pub fn can_turn(&self, log: &Log) -> bool {
+    pub fn can_compensate(&self, log: &Log) -> bool {
         let Some(pivot) = self.0.iter().position(|step| step.is_pivot) else { return true };
         let entry = log.entry(Task { step: pivot, direction: Direction::Forward });
         entry.is_none_or(|entry| {
@@ -250,13 +250,13 @@ impl Shape {
     }
 
     /// The log's entry of a task whose attempt, the newest of `begun`, has failed.
-    pub fn failed(&self, log: &Log, task: Task, begun: Entry, why: &Failure, now: Moment) -> Entry {
+    pub fn failed(&self, log: &Log, task: Task, begun: Entry, why: &Failure, now: Timestamp) -> Entry {
         let step = &self.0[task.step];
-        let may_give_up = task.direction == Direction::Forward && self.can_turn(log);
+        let may_give_up = task.direction == Direction::Forward && self.can_compensate(log);
         let retry = if may_give_up { step.retry } else { step.must_retry };
         // A pivot that may have happened and is rejected now: only a person can find out.
-        let is_doubtful = step.is_pivot && task.direction == Direction::Forward;
-        let gives_up = begun.attempts >= retry.max || (why.is_final && (may_give_up || is_doubtful));
+        let is_in_doubt = step.is_pivot && task.direction == Direction::Forward;
+        let gives_up = begun.attempts >= retry.max || (why.is_final && (may_give_up || is_in_doubt));
         let pause = i64::try_from(retry.pause(begun.attempts).as_micros()).unwrap_or(i64::MAX);
         Entry {
             phase: if gives_up { Phase::Failed } else { Phase::Waiting },
@@ -267,7 +267,7 @@ impl Shape {
     }
 
     /// The state that the saga gets when nothing but this task is left in its direction.
-    pub fn after(&self, log: &Log, task: Task, now: Moment) -> Option<State> {
+    pub fn after(&self, log: &Log, task: Task, now: Timestamp) -> Option<State> {
         let mut then = log.clone();
         then.put(task, log.entry(task).unwrap_or_default().done());
         match self.next(&then, now) {
@@ -297,7 +297,7 @@ fn open(log: &Log, stage: Range<usize>, direction: Direction) -> Vec<(Task, Entr
     stage.map(entry).filter(|(_, entry)| !entry.is_over()).collect()
 }
 
-fn due(open: &[(Task, Entry)], now: Moment) -> Next {
+fn due(open: &[(Task, Entry)], now: Timestamp) -> Next {
     let is_due = |entry: &Entry| entry.phase == Phase::Calling || entry.due <= now;
     let due: Vec<Task> = open.iter().filter(|(_, entry)| is_due(entry)).map(|(task, _)| *task).collect();
     if !due.is_empty() {

@@ -2,8 +2,8 @@
 //! pivot, with every kind of failure at every step; each crashed before and after every write of the log and every call, and
 //! taken up again from the log alone.
 
-use crate::drive::{Lost, Place, Report, Trouble, drive};
-use crate::machine::{Direction, Entry, Failure, Kind, Log, Moment, Retry, Shape, State, StepShape, Task};
+use crate::drive::{Lost, Report, SagaEnv, StepError, drive};
+use crate::machine::{Direction, Entry, Failure, Kind, Log, Retry, Shape, State, StepShape, Task, Timestamp};
 use futures::FutureExt;
 use parking_lot::Mutex;
 use std::time::Duration;
@@ -42,7 +42,7 @@ enum Moved {
 /// What outlives a crash, and the crash to come.
 struct World {
     log: Log,
-    now: Moment,
+    now: Timestamp,
     /// What happened, repetitions of a call left out: its key identifies them.
     effects: Vec<Task>,
     attempts: Vec<Task>,
@@ -93,16 +93,16 @@ fn happen(world: &mut World, task: Task) {
     }
 }
 
-impl Place for Model<'_> {
-    fn now(&self) -> Moment {
+impl SagaEnv for Model<'_> {
+    fn now(&self) -> Timestamp {
         self.world.lock().now
     }
 
-    async fn run(&self, task: Task, done: Entry, then: Option<State>) -> Result<(), Trouble> {
+    async fn run(&self, task: Task, done: Entry, then: Option<State>) -> Result<(), StepError> {
         self.operation(|world| {
             world.attempts.push(task);
             if let Some(why) = self.fault_of(world, task) {
-                return Err(Trouble::Failed(why));
+                return Err(StepError::Failed(why));
             }
             // Not `happen`: nobody but the log keeps it from happening twice.
             world.effects.push(task);
@@ -112,11 +112,11 @@ impl Place for Model<'_> {
         })?
     }
 
-    async fn begin(&self, task: Task, begun: Entry) -> Result<(), Trouble> {
+    async fn begin(&self, task: Task, begun: Entry) -> Result<(), StepError> {
         Ok(self.operation(|world| world.log.put(task, begun))?)
     }
 
-    async fn call(&self, task: Task) -> Result<Option<String>, Trouble> {
+    async fn call(&self, task: Task) -> Result<Option<String>, StepError> {
         self.operation(|world| {
             assert_eq!(world.log.entry(task).map(|e| e.phase), Some(super::machine::Phase::Calling));
             world.attempts.push(task);
@@ -127,7 +127,7 @@ impl Place for Model<'_> {
             if why.is_uncertain {
                 happen(world, task);
             }
-            Err(Trouble::Failed(why))
+            Err(StepError::Failed(why))
         })?
     }
 
@@ -135,7 +135,7 @@ impl Place for Model<'_> {
         &self,
         task: Task,
         entry: Entry,
-        _: Moment,
+        _: Timestamp,
         _: Report,
         then: Option<State>,
     ) -> Result<(), Lost> {
@@ -145,7 +145,7 @@ impl Place for Model<'_> {
         })
     }
 
-    async fn turn(&self, state: State) -> Result<(), Lost> {
+    async fn transition(&self, state: State) -> Result<(), Lost> {
         self.operation(|world| world.log.state = state)
     }
 }
@@ -173,7 +173,7 @@ fn play(shape: &Shape, fault: Option<(usize, Fault)>, crash: Option<(usize, Move
 }
 
 /// What must hold at the end, whatever happened on the way.
-fn judge(shape: &Shape, world: &World) -> Result<(), &'static str> {
+fn check_invariants(shape: &Shape, world: &World) -> Result<(), &'static str> {
     let happened = |step, direction| world.effects.contains(&Task { step, direction });
     let steps = 0..shape.0.len();
     let mut seen = std::collections::HashSet::new();
@@ -219,7 +219,7 @@ fn judge(shape: &Shape, world: &World) -> Result<(), &'static str> {
 
 fn step(stage: usize, kind: Kind) -> StepShape {
     let pause = Duration::from_millis(1);
-    let retry = Retry { max: ATTEMPTS, first_pause: pause, longest_pause: pause };
+    let retry = Retry { max: ATTEMPTS, first_pause: pause, max_pause: pause };
     StepShape { stage, kind, undo: Some(kind), is_pivot: false, retry, must_retry: retry }
 }
 
@@ -263,7 +263,7 @@ fn exhaust(shape: &Shape) -> usize {
     let mut runs = 0;
     for fault in faults.chain([None]) {
         let check = |world: &World, crash| {
-            if let Err(what) = judge(shape, world) {
+            if let Err(what) = check_invariants(shape, world) {
                 panic!("{what}: {shape:?} with {fault:?} and {crash:?}: {:?} {:?}", world.log, world.effects);
             }
         };
@@ -297,7 +297,7 @@ fn every_saga_ends_well_whenever_it_crashes() {
 }
 
 #[test]
-fn a_saga_that_is_late_turns_round_before_its_pivot_and_goes_on_behind_it() {
+fn a_late_saga_compensates_before_its_pivot_and_continues_after_it() {
     let mut shape = Shape(vec![step(0, Kind::Sql), step(1, Kind::Sql), step(2, Kind::Sql)]);
     let task = |step| Task { step, direction: Direction::Forward };
     let mut log = Log::new(3, State::Running, Some(10));
@@ -311,7 +311,7 @@ fn a_saga_that_is_late_turns_round_before_its_pivot_and_goes_on_behind_it() {
 #[test]
 fn pauses_double_up_to_the_longest() {
     let ms = Duration::from_millis;
-    let retry = Retry { max: 9, first_pause: ms(100), longest_pause: ms(500) };
+    let retry = Retry { max: 9, first_pause: ms(100), max_pause: ms(500) };
     let shape = Shape(vec![StepShape { retry, must_retry: retry, ..step(0, Kind::Call) }]);
     let (log, task) = (Log::new(1, State::Running, None), Task { step: 0, direction: Direction::Forward });
     let why = Failure { message: String::new(), is_final: false, is_uncertain: false };

@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_told() {
+    fn corruption_is_reported() {
         check(b"PGCOPYx", &["0 None: COPY file signature not recognized"]);
         check(b"PGC", &["0 None: COPY file signature not recognized"]);
         check(&stream(&[])[..11], &["0 None: invalid COPY file header (missing flags)"]);

@@ -24,7 +24,7 @@ use std::sync::Arc;
 /// transaction, which has to be rolled back.
 pub struct CopyIn {
     plan: Arc<CopyPlan>,
-    reader: Reader,
+    reader: FormatReader,
     /// Values of the current row, a slot a copied column.
     input: Vec<Datum>,
     insert: BulkInsert,
@@ -38,8 +38,8 @@ impl CopyIn {
             return Err(SqlError::internal("COPY TO takes no input"));
         }
         let reader = match &plan.format {
-            Format::Binary => Reader::Binary(Tuples::default()),
-            Format::Text(format) => Reader::Text(TextReader {
+            Format::Binary => FormatReader::Binary(Tuples::default()),
+            Format::Text(format) => FormatReader::Text(TextReader {
                 lines: Lines::new(format.csv),
                 fields: Fields::default(),
                 header: format.header != CopyHeader::No,
@@ -67,8 +67,8 @@ impl CopyIn {
     pub async fn push(&mut self, cx: &mut ExecContext<'_>, data: &[u8]) -> Result<()> {
         self.begin(cx).await?;
         match &mut self.reader {
-            Reader::Text(text) => text.lines.feed(data),
-            Reader::Binary(tuples) => tuples.feed(data),
+            FormatReader::Text(text) => text.lines.feed(data),
+            FormatReader::Binary(tuples) => tuples.feed(data),
         }
         self.run(cx, Input::Open).await
     }
@@ -77,8 +77,8 @@ impl CopyIn {
     pub async fn finish(mut self, cx: &mut ExecContext<'_>) -> Result<u64> {
         self.begin(cx).await?;
         match &mut self.reader {
-            Reader::Text(text) => text.lines.complete(),
-            Reader::Binary(tuples) => tuples.complete(),
+            FormatReader::Text(text) => text.lines.complete(),
+            FormatReader::Binary(tuples) => tuples.complete(),
         }
         self.run(cx, Input::Ended).await?;
         Ok(self.rows)
@@ -87,8 +87,8 @@ impl CopyIn {
     /// The error of a client that gave up (CopyFail).
     pub fn failed(&self, message: &str) -> SqlError {
         let line = match &self.reader {
-            Reader::Text(text) => text.lines.line_in_work(),
-            Reader::Binary(tuples) => tuples.line() + 1,
+            FormatReader::Text(text) => text.lines.line_in_work(),
+            FormatReader::Binary(tuples) => tuples.line() + 1,
         };
         at_line(copy_failed(message), &self.plan.table, line)
     }
@@ -159,7 +159,7 @@ struct Target<'t, 'c> {
     row: &'t mut RowEncoder<'c>,
 }
 
-enum Reader {
+enum FormatReader {
     Text(TextReader),
     Binary(Tuples),
 }
@@ -173,7 +173,7 @@ struct TextReader {
     line: Range<usize>,
 }
 
-impl Reader {
+impl FormatReader {
     /// Reads the next row; `None`: more data is needed, or there is no more.
     fn next_row(
         &mut self,
@@ -182,43 +182,45 @@ impl Reader {
         target: &mut Target<'_, '_>,
     ) -> Result<Option<Read>> {
         match (self, &plan.format) {
-            (Reader::Text(text), Format::Text(format)) => text.next_row(plan, format, io, target),
-            (Reader::Binary(tuples), _) => {
+            (FormatReader::Text(text), Format::Text(format)) => text.next_row(plan, format, io, target),
+            (FormatReader::Binary(tuples), _) => {
                 Ok(binary_row(tuples, plan, io, target.input)?.then_some(Read::Values))
             }
-            (Reader::Text(_), Format::Binary) => Err(SqlError::internal("COPY reader of another format")),
+            (FormatReader::Text(_), Format::Binary) => {
+                Err(SqlError::internal("COPY reader of another format"))
+            }
         }
     }
 
     /// Reads the current row once more.
     fn read_values(&self, plan: &CopyPlan, io: &Io<'_>, target: &mut Target<'_, '_>) -> Result<()> {
-        let (Reader::Text(text), Format::Text(format)) = (self, &plan.format) else { return Ok(()) };
+        let (FormatReader::Text(text), Format::Text(format)) = (self, &plan.format) else { return Ok(()) };
         let (line, number) = (text_of(text.lines.bytes(text.line.clone()))?, text.lines.line());
         Cut { fields: &text.fields, line, number, format }.read(plan, io, target).map(drop)
     }
 
     fn line(&self) -> u64 {
         match self {
-            Reader::Text(text) => text.lines.line(),
-            Reader::Binary(tuples) => tuples.line(),
+            FormatReader::Text(text) => text.lines.line(),
+            FormatReader::Binary(tuples) => tuples.line(),
         }
     }
 
     /// Length of the row's input; PostgreSQL does not count binary rows.
     fn row_bytes(&self) -> usize {
         match self {
-            Reader::Text(text) => text.line.len(),
-            Reader::Binary(_) => 0,
+            FormatReader::Text(text) => text.line.len(),
+            FormatReader::Binary(_) => 0,
         }
     }
 
     /// An error of the row as a whole.
     fn at_row(&self, error: SqlError, table: &str) -> SqlError {
         match self {
-            Reader::Text(text) => {
+            FormatReader::Text(text) => {
                 at_text(error, table, text.lines.line(), text.lines.bytes(text.line.clone()))
             }
-            Reader::Binary(tuples) => at_line(error, table, tuples.line()),
+            FormatReader::Binary(tuples) => at_line(error, table, tuples.line()),
         }
     }
 }

@@ -124,7 +124,7 @@ impl BulkInsert {
             let values = self.values.clone();
             return self.heard.add(&self.plan.plan, modify, eval, values, cx).await;
         }
-        if modify.family.is_some() {
+        if modify.partition_tree.is_some() {
             self.add_to_partition(cx, eval, line).await?;
             self.written.add(line, bytes);
             return Ok(true);
@@ -141,9 +141,9 @@ impl BulkInsert {
             }
         }
         let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db));
-        rows.turn_to(&cx.node.db, modify);
+        rows.switch_to(&cx.node.db, modify);
         rows.gather(eval, &self.values, row, row_id, line)?;
-        cx.txn.tally.add(&modify.codec, cx.info, RowChange::Insert);
+        cx.txn.counters.add(&modify.codec, cx.info, RowChange::Insert);
         self.written.add(line, bytes);
         Ok(true)
     }
@@ -156,23 +156,23 @@ impl BulkInsert {
         line: u64,
     ) -> Result<()> {
         let (statement, mut eval) = (modify_of(&self.plan)?, *eval);
-        let member = self.router.route(statement, &mut eval, &self.values, cx).await?;
-        let (modify, mut reordered) = (&member.plan, None);
+        let child_table = self.router.route(statement, &mut eval, &self.values, cx).await?;
+        let (modify, mut reordered) = (&child_table.plan, None);
         if !modify.triggers.is_empty() {
             // It has got them since the first row.
             return Err(SqlError::schema_changed().past_replanning());
         }
-        let values = match member.columns.is_same() {
+        let values = match child_table.columns.is_same() {
             true => &mut self.values,
-            false => reordered.insert(member.columns.down(self.values.clone())),
+            false => reordered.insert(child_table.columns.down(self.values.clone())),
         };
-        constraint::complete_new_row(Written { statement, member: Some(member) }, &eval, values)?;
+        constraint::complete_new_row(Written { statement, child_table: Some(child_table) }, &eval, values)?;
         let row_id = if modify.codec.has_row_id() { cx.node.next_row_id().await? } else { 0 };
         let mut row = modify.codec.encoder()?;
         row.set_all(values);
         let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db));
-        rows.turn_to(&cx.node.db, modify);
-        cx.txn.tally.add(&modify.codec, cx.info, RowChange::Insert);
+        rows.switch_to(&cx.node.db, modify);
+        cx.txn.counters.add(&modify.codec, cx.info, RowChange::Insert);
         rows.gather(&eval, values, &mut row, row_id, line)
     }
 

@@ -7,7 +7,7 @@ use super::plan::{CopyColumn, CopyPlan};
 use crate::dispatch::{self, Execution};
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::expr::CallContext;
-use crate::follower::Shipped;
+use crate::follower::RunningRemoteQuery;
 use crate::syntax::CopyHeader;
 use crate::types::{Datum, Io};
 use crate::{Result, SqlError};
@@ -65,7 +65,7 @@ pub struct CopyOut {
     plan: Arc<CopyPlan>,
     execution: Execution,
     /// Gives the rows in place of `execution`.
-    shipped: Option<Box<Shipped>>,
+    shipped: Option<Box<RunningRemoteQuery>>,
     begun: bool,
     rows: u64,
 }
@@ -82,7 +82,7 @@ impl CopyOut {
     }
 
     /// A follower runs the query; its rows are encoded here.
-    pub(crate) fn take_rows_from(&mut self, shipped: Box<Shipped>) {
+    pub(crate) fn take_rows_from(&mut self, shipped: Box<RunningRemoteQuery>) {
         self.shipped = Some(shipped);
     }
 

@@ -8,7 +8,6 @@ use crate::ir::{
     Bound, ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource,
     Modify, ModifyKind, Overriding, Query, Target,
 };
-use crate::syntax::{self, Copy, CopyEndpoint, CopyTarget, Statement};
 use crate::plan::{self, Around, Plan, PlanContext, PlanKind};
 use crate::privilege::member::{
     EXECUTE_SERVER_PROGRAM, READ_SERVER_FILES, WRITE_SERVER_FILES, has_privileges_of,
@@ -16,6 +15,7 @@ use crate::privilege::member::{
 use crate::privilege::{is_subject, need};
 use crate::quote::quote_identifier;
 use crate::settings::ReadFrom;
+use crate::syntax::{self, Copy, CopyEndpoint, CopyTarget, Statement};
 use crate::types::TypeRef;
 use crate::words::TriggerEvent;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -80,8 +80,8 @@ impl CopyPlan {
     }
 
     /// The query below, if a follower could run it.
-    pub(crate) fn portable_query(&self) -> Option<&Statement> {
-        self.query.as_ref().filter(|_| self.plan.portable.is_some())
+    pub(crate) fn follower_safe_query(&self) -> Option<&Statement> {
+        self.query.as_ref().filter(|_| self.plan.follower_safe.is_some())
     }
 }
 
@@ -379,8 +379,8 @@ fn plan_of(cx: &PlanContext, kind: PlanKind, locks: plan::Locks) -> Plan {
         catalog: cx.catalog.clone(),
         role: cx.info.role,
         locks,
-        effort: plan::Effort::Any,
-        portable: None,
+        cost_class: plan::CostClass::Any,
+        follower_safe: None,
     }
 }
 

@@ -31,7 +31,11 @@ pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option
     // A row that fails a check is shown with all its values.
     let checked = !modify.checks.is_empty() || !modify.row_checks.is_empty();
     let is_seen = checked || !modify.generated.is_empty() || modify.takes_rows_singly();
-    if plan.filter.is_some() || is_seen || modify.family.is_some() || modify.belonging.asks() {
+    if plan.filter.is_some()
+        || is_seen
+        || modify.partition_tree.is_some()
+        || modify.partition_constraint.asks()
+    {
         return stored;
     }
     let Some(keys) = key_columns(modify) else { return stored };
@@ -51,7 +55,7 @@ pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option
 fn key_columns(modify: &ModifyPlan) -> Option<Vec<usize>> {
     let mut keys: Vec<usize> = modify.codec.key_columns().collect();
     for index in &modify.codec.indexes {
-        if index.predicate.is_some() || index.successor().is_some() {
+        if index.predicate.is_some() || index.shadow_table().is_some() {
             return None;
         }
         keys.extend(index.inverted.iter().flat_map(|inverted| &inverted.reads));

@@ -9,7 +9,7 @@ use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState, jobs, functions, plpgsql, saga};
+use crate::{Oid, Result, SqlError, SqlState, functions, jobs, plpgsql, saga};
 
 pub(super) async fn run(
     plan: &Plan,
@@ -48,7 +48,7 @@ pub(crate) async fn call_function(
         return Box::pin(large_object::call(function, args, cx)).await.map(one);
     }
     if function.controls_jobs() {
-        return Box::pin(jobs::steer(function, &args, cx)).await.map(one);
+        return Box::pin(jobs::control(function, &args, cx)).await.map(one);
     }
     if function < Oid::FIRST_USER {
         return saga::call_function(function, args, cx).await.map(one);

@@ -1,9 +1,9 @@
 //! EXPLAIN of CREATE TABLE AS, SELECT INTO and CREATE MATERIALIZED VIEW: the plan is that of their query.
 
 use crate::exec::access::{AllRows, ExecContext};
+use crate::plan::{Plan, PlanKind};
 use crate::syntax::definition::CreateTableAs;
 use crate::syntax::{Body, Definition};
-use crate::plan::{Plan, PlanKind};
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! The formats with names for everything, which tools read: JSON, YAML, XML. A plan becomes an ordered document first.
 
-use crate::syntax::ExplainFormat;
 use crate::plan::explain::{Detail, Node, Options};
+use crate::syntax::ExplainFormat;
 use std::fmt::Write;
 
 const XML_ROOT: &str = "<explain xmlns=\"http://www.postgresql.org/2009/explain\">\n";

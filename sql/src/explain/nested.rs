@@ -54,13 +54,15 @@ fn steps(
 ) -> Result<Node> {
     // What a row holds is not known before it is read: estimates take nulls.
     let columns: usize = query.tables.iter().map(|table| table.wanted.len()).sum();
-    let asked = query.asked.iter().chain(&query.inner);
-    given.resize(given.len() + columns + asked.clone().count(), Datum::Null);
+    let subplans = query.subplans.iter().chain(&query.inner);
+    given.resize(given.len() + columns + subplans.clone().count(), Datum::Null);
     let mut node: Option<Node> = None;
     for next in &query.tables {
         let scan = match &next.source {
             NestedSource::Stored(read) => table(explain, read, Some(&next.step), &given, cx)?,
-            NestedSource::Family(read) => super::family::item(explain, read, &next.step, &given, cx)?,
+            NestedSource::PartitionTree(read) => {
+                super::partition_tree::item(explain, read, &next.step, &given, cx)?
+            }
             NestedSource::Queries { queries, .. } => {
                 let mut scan = match queries.len() {
                     1 => named("Subquery Scan", next),
@@ -79,8 +81,8 @@ fn steps(
         });
     }
     let mut node = node.unwrap_or_else(|| Node::new("Result"));
-    for asked in asked {
-        let mut subplan = steps(explain, &asked.query, given.clone(), cx)?;
+    for nested in subplans {
+        let mut subplan = steps(explain, &nested.query, given.clone(), cx)?;
         subplan.role = "SubPlan";
         subplan.name = Some("SubPlan".into());
         node = node.over(subplan);
@@ -163,7 +165,7 @@ fn grouped(query: &Query, input: Node, text: &dyn Fn(&Expr) -> String) -> Node {
 
 fn sorted(keys: &[SortKey], input: Node, names: &Names<'_>, text: &dyn Fn(&Expr) -> String) -> Node {
     let key = |key: &SortKey| {
-        let way = match (key.descending, key.nulls_first) {
+        let path = match (key.descending, key.nulls_first) {
             (false, false) => "",
             (false, true) => " NULLS FIRST",
             (true, true) => " DESC",
@@ -171,7 +173,7 @@ fn sorted(keys: &[SortKey], input: Node, names: &Names<'_>, text: &dyn Fn(&Expr)
         };
         let under = key.collation().and_then(|oid| names.collation_shown(oid));
         let under = under.map_or_else(String::new, |name| format!(" COLLATE {name}"));
-        format!("{}{under}{way}", text(key.value()))
+        format!("{}{under}{path}", text(key.value()))
     };
     let mut node = Node::new("Sort");
     node.details.push(("Sort Key".into(), Detail::List(keys.iter().map(key).collect())));

@@ -2,7 +2,7 @@
 
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
-use crate::exec::batch as relational;
+use crate::exec::batch as batch_exec;
 use crate::expr::{CallContext, Compiled, EvalContext};
 use crate::ir::{Expr, FromIndex, Query};
 use crate::plan::explain::scan::width_of;
@@ -67,13 +67,13 @@ pub(super) fn table(
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
     let filter = query.and_then(|query| query.filter.as_ref());
-    let conditions: Vec<Expr> = filter.map(conjuncts_of).into_iter().flatten().cloned().collect();
+    let predicates: Vec<Expr> = filter.map(conjuncts_of).into_iter().flatten().cloned().collect();
     let catalog = &explain.plan.catalog;
     let eval = EvalContext { call: CallContext::new(cx.info, catalog), params };
     let view = cx.txn.view(cx.node);
     let read = read.by(read.cheapest(&cx.node.statistics, &view, &eval)?);
-    let Reached { bounds, rest, .. } = reach_as(read, FromIndex(0), &conditions)?;
-    let size = table_size(&cx.node.statistics, &view, catalog, read, &conditions, &eval)?;
+    let Reached { bounds, rest, .. } = reach_as(read, FromIndex(0), &predicates)?;
+    let size = table_size(&cx.node.statistics, &view, catalog, read, &predicates, &eval)?;
     let alias = query.and_then(|query| query.ranges.first()).map_or(&read.codec.table.name, |r| &r.alias);
     let shown =
         Shown { read, alias, bounds: &bounds, rest: &rest, size: &size, qualified: explain.options.verbose };
@@ -112,16 +112,16 @@ pub(super) async fn modify(
         ModifyAction::Delete { rows: TargetRows::Table(read) } => {
             ("Delete", table(explain, read, query, &params, cx)?)
         }
-        ModifyAction::Update { rows: TargetRows::Members(_), .. } => {
-            ("Update", members(explain, modify, &params, cx)?)
+        ModifyAction::Update { rows: TargetRows::ChildTables(_), .. } => {
+            ("Update", child_tables(explain, modify, &params, cx)?)
         }
-        ModifyAction::Delete { rows: TargetRows::Members(_) } => {
-            ("Delete", members(explain, modify, &params, cx)?)
+        ModifyAction::Delete { rows: TargetRows::ChildTables(_) } => {
+            ("Delete", child_tables(explain, modify, &params, cx)?)
         }
         ModifyAction::Merge { rows: TargetRows::Query(found), .. } => {
             ("Merge", planned(explain, &found.rows, &params, cx).await?)
         }
-        _ => return Err(SqlError::internal("a change that no statement asks for")),
+        _ => return Err(SqlError::internal("a modification without a statement")),
     };
     let target = &modify.codec.table;
     let own = explain.query.as_ref().filter(|query| query.view.is_none());
@@ -150,17 +150,22 @@ pub(super) async fn modify(
 }
 
 /// The reads of the child tables that may have rows to change.
-fn members(
+fn child_tables(
     explain: &ExplainPlan,
     modify: &ModifyPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    let family = modify.family.as_ref().ok_or_else(|| SqlError::internal("members without a family"))?;
+    let partition_tree = modify
+        .partition_tree
+        .as_ref()
+        .ok_or_else(|| SqlError::internal("child tables without a partition tree"))?;
     let eval = EvalContext { call: CallContext::new(cx.info, &explain.plan.catalog), params };
     let mut reads = vec![];
-    for member in family.pruning.as_ref().map_or(Ok(vec![]), |pruning| pruning.members(&eval))? {
-        if let Some((read, filter)) = &family.member(modify, member, cx.info)?.read {
+    for child_table in
+        partition_tree.pruning.as_ref().map_or(Ok(vec![]), |pruning| pruning.child_tables(&eval))?
+    {
+        if let Some((read, filter)) = &partition_tree.child_table(modify, child_table, cx.info)?.read {
             let query = Query { filter: filter.clone(), ..Query::default() };
             reads.push(table(explain, read, Some(&query), params, cx)?);
         }
@@ -194,5 +199,5 @@ pub(super) async fn planned(
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
     let options = Options { analyze: false, ..explain.options };
-    Ok(relational::explain(&explain.plan, query, params, &options, cx).await?.root)
+    Ok(batch_exec::explain(&explain.plan, query, params, &options, cx).await?.root)
 }

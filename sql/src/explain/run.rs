@@ -1,13 +1,13 @@
 //! Executes EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
 
-use super::{creation, document, family, nested, output, row as point, text};
+use super::{creation, document, nested, output, partition_tree, row as point, text};
 use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
-use crate::exec::batch as relational;
+use crate::exec::batch as batch_exec;
 use crate::expr::{CallContext, EvalContext};
-use crate::syntax::ExplainFormat;
 use crate::pgcatalog::query_expression;
 use crate::plan::explain::{Actual, ExplainPlan, Node, Options};
 use crate::plan::{PartsPlan, Plan, PlanKind, begins_in_batch, may_be_short};
+use crate::syntax::ExplainFormat;
 use crate::types::Datum;
 use crate::{Result, SqlError};
 use std::time::Instant;
@@ -60,11 +60,11 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     let begun = Instant::now();
     let mut planning = explain.planning;
     let mut execution = None;
-    let relational = if is_of_batches(&explain.plan, params, cx)? { explain.plan.batch() } else { None };
-    let mut root = match relational {
+    let batch_exec = if is_of_batches(&explain.plan, params, cx)? { explain.plan.batch() } else { None };
+    let mut root = match batch_exec {
         Some(query) if explain.creation.is_some() => point::planned(explain, query, params, cx).await?,
         Some(query) => {
-            let explained = relational::explain(&explain.plan, query, params, options, cx).await?;
+            let explained = batch_exec::explain(&explain.plan, query, params, options, cx).await?;
             planning += explained.planning;
             execution = explained.execution;
             explained.root
@@ -72,7 +72,7 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
         None => steps(explain, &explain.plan.kind, params, cx).await?,
     };
     if options.verbose
-        && let Some(query) = explain.query.as_ref().or(relational.map(|plan| &plan.query))
+        && let Some(query) = explain.query.as_ref().or(batch_exec.map(|plan| &plan.query))
     {
         output::add(&mut root, query, &|value| {
             query_expression(&explain.plan.catalog, cx.info, query, value)
@@ -131,7 +131,7 @@ async fn steps(
 ) -> Result<Node> {
     match kind {
         PlanKind::Select(select) => point::select(explain, select, params, cx),
-        PlanKind::Family(select) => family::select(explain, select, params, cx),
+        PlanKind::PartitionTree(select) => partition_tree::select(explain, select, params, cx),
         PlanKind::Nested(plan) => nested::nested(explain, plan, params, cx),
         PlanKind::Modify(modify) => point::modify(explain, modify, params, cx).await,
         PlanKind::Batch(query) => point::planned(explain, query, params, cx).await,

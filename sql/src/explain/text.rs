@@ -21,7 +21,7 @@ fn print(node: &Node, options: &Options, mut indent: usize, out: &mut Vec<String
         indent += 2;
     }
     line.push_str(&headline(node));
-    line.push_str(&figures(node, options));
+    line.push_str(&statistics(node, options));
     out.push(line);
     indent += 1;
     for (name, detail) in &node.details {
@@ -55,7 +55,7 @@ fn headline(node: &Node) -> String {
     line
 }
 
-fn figures(node: &Node, options: &Options) -> String {
+fn statistics(node: &Node, options: &Options) -> String {
     let mut text = String::new();
     let e = &node.estimate;
     if options.costs {

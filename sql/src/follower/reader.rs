@@ -1,7 +1,7 @@
 //! The follower's end of a stream: statements one after the other, each watched while it runs.
 
-use super::answer::{Answer, Ended, Remembered};
-use super::definitions::Definitions;
+use super::catalog_cache::Definitions;
+use super::execute::{Ended, QueryExecution, Remembered};
 use super::request::Request;
 use super::wire::{self, Inbox, broken};
 use crate::cancel::{CancelReason, CancelToken};
@@ -33,7 +33,7 @@ const IDLE: Duration = Duration::from_secs(60);
 pub type AppliedIndexes = Vec<(RangeId, ApplyState)>;
 
 /// Runs the leader's queries on this node. It writes nothing.
-pub struct Reader {
+pub struct QueryServer {
     shared: Arc<Shared>,
     options: SqlOptions,
     node: Mutex<Started>,
@@ -42,7 +42,7 @@ pub struct Reader {
 /// What the statements of all streams use.
 pub(super) struct Shared {
     pub(super) replica: Arc<Replica>,
-    pub(super) definitions: Definitions,
+    pub(super) catalog_cache: Definitions,
     pub(super) statements: AtomicU64,
 }
 
@@ -66,11 +66,11 @@ impl Drop for Running {
     }
 }
 
-impl Reader {
+impl QueryServer {
     /// Threads and catalog entries come with the first statement. Of `options` only the bounds of memory count.
-    pub fn new(replica: Arc<Replica>, options: SqlOptions) -> Reader {
-        let shared = Shared { replica, definitions: Definitions::default(), statements: AtomicU64::new(0) };
-        Reader { shared: Arc::new(shared), options, node: Mutex::new(Started::NotYet) }
+    pub fn new(replica: Arc<Replica>, options: SqlOptions) -> QueryServer {
+        let shared = Shared { replica, catalog_cache: Definitions::default(), statements: AtomicU64::new(0) };
+        QueryServer { shared: Arc::new(shared), options, node: Mutex::new(Started::NotYet) }
     }
 
     /// How many statements have begun to run here.
@@ -90,7 +90,11 @@ impl Reader {
     ///
     /// `reach` ends with `true` when this node has applied that far and `Replica::applied` has heard of it. It is dropped
     /// if it takes long.
-    pub async fn serve(&self, mut stream: impl Stream, reach: impl Fn(AppliedIndexes) -> BoxFuture<'static, bool>) {
+    pub async fn serve(
+        &self,
+        mut stream: impl Stream,
+        reach: impl Fn(AppliedIndexes) -> BoxFuture<'static, bool>,
+    ) {
         let (mut inbox, mut remembered) = (Inbox::default(), None);
         while let Ok((wire::QUERY, body)) = inbox.next(&mut stream, IDLE).await {
             let answered = match self.begin(body, &reach, remembered.take()).await {
@@ -100,7 +104,7 @@ impl Reader {
             match answered {
                 Ok(kept) => remembered = Some(kept),
                 Err(error) => {
-                    tracing::debug!(%error, "a query of the leader is not answered here");
+                    tracing::debug!(%error, "this follower declined a query from the leader");
                     let mut message = vec![];
                     if wire::put(&mut message, wire::DECLINED, &[error.message().as_bytes()]).is_ok() {
                         // The end of the stream says the same.
@@ -127,8 +131,16 @@ impl Reader {
         replica.admit(&closed_ts).map_err(txn_error)?;
         let (node, cancel, (out, messages)) = (self.node()?, CancelToken::default(), mpsc::channel(1));
         let (shared, stop) = (self.shared.clone(), cancel.clone());
-        let answer = Answer { shared, node: node.clone(), request, closed_ts, replacements, cancel: stop, out };
-        Ok(Running { task: node.engine.spawn(answer.give(params, remembered))?, messages, cancel })
+        let execution = QueryExecution {
+            shared,
+            node: node.clone(),
+            request,
+            closed_ts,
+            replacements,
+            cancel: stop,
+            out,
+        };
+        Ok(Running { task: node.engine.spawn(execution.give(params, remembered))?, messages, cancel })
     }
 
     fn node(&self) -> Result<Arc<SqlNode>> {

@@ -61,7 +61,8 @@ pub(super) struct Transaction {
 pub(super) struct Snapshot {
     ts: u64,
     /// Range, index, term.
-    #[serde(rename = "marks")] applied_indexes: Vec<(u64, u64, u64)>,
+    #[serde(rename = "marks")]
+    applied_indexes: Vec<(u64, u64, u64)>,
     horizon: u64,
     /// At this timestamp the rows of the catalog entries are those of `Context::catalog`.
     pub(super) catalog_at: u64,
@@ -160,12 +161,26 @@ impl Transaction {
 
 impl Snapshot {
     pub(super) fn of(closed_ts: &ClosedTimestamp, catalog_at: Ts, statistics: u64) -> Snapshot {
-        let applied_indexes = closed_ts.applied_indexes.iter().map(|(range, state)| (range.0, state.applied, state.term)).collect();
-        Snapshot { ts: closed_ts.ts.0, applied_indexes, horizon: closed_ts.horizon.0, catalog_at: catalog_at.0, statistics }
+        let applied_indexes = closed_ts
+            .applied_indexes
+            .iter()
+            .map(|(range, state)| (range.0, state.applied, state.term))
+            .collect();
+        Snapshot {
+            ts: closed_ts.ts.0,
+            applied_indexes,
+            horizon: closed_ts.horizon.0,
+            catalog_at: catalog_at.0,
+            statistics,
+        }
     }
 
     pub(super) fn close_timestamp(&self) -> ClosedTimestamp {
         let mark = |&(range, applied, term)| (RangeId(range), ApplyState { applied, term });
-        ClosedTimestamp { ts: Ts(self.ts), applied_indexes: self.applied_indexes.iter().map(mark).collect(), horizon: Ts(self.horizon) }
+        ClosedTimestamp {
+            ts: Ts(self.ts),
+            applied_indexes: self.applied_indexes.iter().map(mark).collect(),
+            horizon: Ts(self.horizon),
+        }
     }
 }

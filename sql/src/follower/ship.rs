@@ -7,9 +7,9 @@ use crate::error::Notice;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::identity::Modes;
 use crate::node::{Fenced, Line, SqlNode};
-use crate::syntax::Statement;
 use crate::plan::Plan;
 use crate::settings::Named;
+use crate::syntax::Statement;
 use crate::types::Datum;
 use crate::words::TableMethod;
 use crate::{Result, SqlError, SqlState, txn_error};
@@ -28,7 +28,7 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 const LAST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A query that `is_for_follower`, with what only its session knows.
-pub(crate) struct Shipment<'s> {
+pub(crate) struct RemoteQuery<'s> {
     pub(crate) plan: &'s Plan,
     pub(crate) statement: &'s Statement,
     pub(crate) params: &'s [Datum],
@@ -39,7 +39,7 @@ pub(crate) struct Shipment<'s> {
 }
 
 /// A query that a follower has begun to execute. Dropping it closes the stream, which ends the follower's work.
-pub struct Shipped {
+pub struct RunningRemoteQuery {
     /// `None` once the follower has said all.
     line: Option<Line>,
     inbox: Inbox,
@@ -50,35 +50,38 @@ pub struct Shipped {
     /// Where the statement begins in its query string.
     offset: usize,
     width: usize,
-    in_hand: InHand,
+    in_hand: Received,
     notices: Vec<Notice>,
     /// Rows since the portal was last suspended.
     sent: u64,
 }
 
-enum InHand {
+enum Received {
     Rows { left: usize, values: Bytes },
     Complete,
     Error(SqlError),
 }
 
 /// Sends a query to a follower and waits for the beginning of its response. `None`: no follower can, and nothing has happened.
-pub(crate) async fn ship(shipment: Shipment<'_>, cx: &mut ExecContext<'_>) -> Result<Option<Shipped>> {
-    let method = method_of(shipment.plan);
-    let Some((snapshot, fenced)) = close_timestamp(&shipment, method, cx).await? else { return Ok(None) };
-    let (node, offset) = (cx.node, shipment.statement.range.start);
-    let (params, request) = (shipment.params, request(shipment, &fenced, cx));
+pub(crate) async fn ship(
+    remote_query: RemoteQuery<'_>,
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<RunningRemoteQuery>> {
+    let method = method_of(remote_query.plan);
+    let Some((snapshot, fenced)) = close_timestamp(&remote_query, method, cx).await? else { return Ok(None) };
+    let (node, offset) = (cx.node, remote_query.statement.range.start);
+    let (params, request) = (remote_query.params, request(remote_query, &fenced, cx));
     let Ok(message) = request.message(params) else { return Ok(None) };
     let Some(line) = line(node).await else { return Ok(None) };
     let follower = line.node;
-    let mut shipped = Shipped {
+    let mut shipped = RunningRemoteQuery {
         line: Some(line),
         inbox: Inbox::default(),
         snapshot,
         method,
         offset,
         width: request.columns.len(),
-        in_hand: InHand::Complete,
+        in_hand: Received::Complete,
         notices: vec![],
         sent: 0,
     };
@@ -95,8 +98,11 @@ pub(crate) async fn ship(shipment: Shipment<'_>, cx: &mut ExecContext<'_>) -> Re
 /// `Btree` if any table of a query is in it. One that travels calls no function that could read others.
 fn method_of(plan: &Plan) -> TableMethod {
     let is_btree = |table: &TableDescriptor| table.method() == TableMethod::Btree;
-    let reads_one =
-        plan.locks.tables.iter().any(|used| plan.catalog.family(used.table).into_iter().any(is_btree));
+    let reads_one = plan
+        .locks
+        .tables
+        .iter()
+        .any(|used| plan.catalog.partition_tree(used.table).into_iter().any(is_btree));
     if reads_one { TableMethod::Btree } else { TableMethod::Heap }
 }
 
@@ -109,28 +115,30 @@ fn safe_point(node: &SqlNode, method: TableMethod) -> Ts {
 
 /// The snapshot to read at, pinned, and its closed timestamp.
 async fn close_timestamp(
-    shipment: &Shipment<'_>,
+    remote_query: &RemoteQuery<'_>,
     method: TableMethod,
     cx: &mut ExecContext<'_>,
 ) -> Result<Option<(ReadView, Arc<Fenced>)>> {
     let node = cx.node;
-    let recent = shipment.staleness.and_then(|age| node.followers.fence_within(age));
-    let oldest = shipment.plan.catalog.version.max(safe_point(node, method));
+    let recent = remote_query.staleness.and_then(|age| node.followers.fence_within(age));
+    let oldest = remote_query.plan.catalog.version.max(safe_point(node, method));
     if let Some(recent) = recent.filter(|recent| recent.closed_ts.ts >= oldest) {
         return Ok(Some((node.db.view(recent.closed_ts.ts).pinned(), recent)));
     }
     let (made, statistics) = (Instant::now(), node.statistics.version());
     let snapshot = node.db.view(cx.txn.view(node).ts()).pinned();
-    let Some(closed_ts) = node.db.close_timestamp(snapshot.ts()).await.map_err(txn_error)? else { return Ok(None) };
+    let Some(closed_ts) = node.db.close_timestamp(snapshot.ts()).await.map_err(txn_error)? else {
+        return Ok(None);
+    };
     let fenced = Arc::new(Fenced { closed_ts, statistics, made });
-    if shipment.staleness.is_some() {
+    if remote_query.staleness.is_some() {
         node.followers.keep(fenced.clone());
     }
     Ok(Some((snapshot, fenced)))
 }
 
-fn request(shipment: Shipment<'_>, fenced: &Fenced, cx: &ExecContext<'_>) -> Request {
-    let Shipment { plan, statement, settings, modes, .. } = shipment;
+fn request(remote_query: RemoteQuery<'_>, fenced: &Fenced, cx: &ExecContext<'_>) -> Request {
+    let RemoteQuery { plan, statement, settings, modes, .. } = remote_query;
     // Catalog entries that have not changed for long cannot be read at their own timestamp any more.
     let version = plan.catalog.version;
     let catalog_at = if cx.node.catalog.is_unchanged_since(version) { fenced.closed_ts.ts } else { version };
@@ -154,16 +162,16 @@ async fn line(node: &SqlNode) -> Option<Line> {
     Some(Line { node: follower, opened: Instant::now(), stream: Mutex::new(stream), _place: place })
 }
 
-impl Shipped {
+impl RunningRemoteQuery {
     async fn begin(&mut self, node: &SqlNode, message: &[u8]) -> Result<()> {
-        let line = self.line.as_mut().expect("there until the answer has ended");
+        let line = self.line.as_mut().expect("present until the response has ended");
         timeout(TIMEOUT, wire::send(line.stream.get_mut(), message)).await.map_err(broken)??;
         self.receive(node, TIMEOUT).await
     }
 
     /// Receives the next rows, or the end. An error is the follower's, not the statement's.
     async fn receive(&mut self, node: &SqlNode, silence: Duration) -> Result<()> {
-        let line = self.line.as_mut().expect("there until the answer has ended");
+        let line = self.line.as_mut().expect("present until the response has ended");
         let placed = |mut report: Notice| {
             report.error = report.error.moved(|at| at.saturating_add(self.offset));
             report
@@ -173,9 +181,9 @@ impl Shipped {
             match kind {
                 wire::ALIVE => {}
                 wire::NOTICE => self.notices.push(placed(wire::take_report(&body)?)),
-                wire::ROWS => break InHand::Rows { left: wire::take_count(&mut body)?, values: body },
-                wire::COMPLETE => break InHand::Complete,
-                wire::ERROR => break InHand::Error(placed(wire::take_report(&body)?).error),
+                wire::ROWS => break Received::Rows { left: wire::take_count(&mut body)?, values: body },
+                wire::COMPLETE => break Received::Complete,
+                wire::ERROR => break Received::Error(placed(wire::take_report(&body)?).error),
                 wire::DECLINED => return Err(broken(String::from_utf8_lossy(&body))),
                 _ => return Err(broken("a message of an unknown kind")),
             }
@@ -184,7 +192,7 @@ impl Shipped {
         if self.snapshot.ts() < safe_point(node, self.method) {
             return Err(txn_error(txn::Error::SnapshotTooOld));
         }
-        if let Some(line) = self.line.take_if(|_| !matches!(self.in_hand, InHand::Rows { .. })) {
+        if let Some(line) = self.line.take_if(|_| !matches!(self.in_hand, Received::Rows { .. })) {
             node.followers.put(line);
         }
         Ok(())
@@ -202,9 +210,9 @@ impl Shipped {
             cx.cancel.check()?;
             cx.notices.append(&mut self.notices);
             let (left, values) = match &mut self.in_hand {
-                InHand::Rows { left, values } => (left, values),
-                InHand::Complete => return Ok(Progress::Done(format!("SELECT {}", self.sent))),
-                InHand::Error(error) => return Err(error.clone()),
+                Received::Rows { left, values } => (left, values),
+                Received::Complete => return Ok(Progress::Done(format!("SELECT {}", self.sent))),
+                Received::Error(error) => return Err(error.clone()),
             };
             while *left > 0 {
                 sink.row(&wire::take_values(values, self.width).map_err(lost)?)?;

@@ -8,14 +8,14 @@ mod cursors;
 mod statements;
 
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
-use crate::exec::access::newest::Again;
+use crate::exec::access::newest::Restart;
 use crate::exec::access::{Caller, Cursor, ExecContext, MayEnd, Returned, Savepoint};
 use crate::expr::CallContext;
 use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
 use crate::info::SessionInfo;
 use crate::info::effects::EffectsMark;
-use crate::syntax::plpgsql::program::{Command, ReturnKind, Op, Source, Target};
 use crate::resources::Spool;
+use crate::syntax::plpgsql::program::{Command, Op, ReturnKind, Source, Target};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -37,7 +37,7 @@ struct Run {
     /// What regions have, each with its place among them, the innermost last.
     held: Vec<(usize, Held)>,
     /// Of a function that returns a set.
-    answers: Spool,
+    results: Spool,
     /// As it was at the call.
     may_end: MayEnd,
     /// How many bodies enclose this one.
@@ -104,7 +104,7 @@ impl Body {
             return Ok(());
         }
         (self.session, self.catalog) = (self.session.current(catalog), catalog.clone());
-        self.routine = self.routine.anew(&CallContext::new(&self.session, catalog))?;
+        self.routine = self.routine.rebound(&CallContext::new(&self.session, catalog))?;
         Ok(())
     }
 }
@@ -119,9 +119,9 @@ pub(crate) async fn call(body: Body, cx: &mut ExecContext<'_>) -> Result<Returne
         cx.txn.callers.clear();
     }
     cx.depth += 1;
-    cx.txn.again = Again::Impossible;
+    cx.txn.restart = Restart::Impossible;
     let (outer, may_end, callers) = (cx.txn.outer_statement(), cx.txn.may_end, cx.txn.callers.len());
-    let mut run = Run { body, held: vec![], answers: Spool::default(), may_end, callers };
+    let mut run = Run { body, held: vec![], results: Spool::default(), may_end, callers };
     let value = run.run_to_end(cx).await;
     cx.txn.callers.truncate(callers);
     cx.txn.may_end = may_end;
@@ -129,7 +129,7 @@ pub(crate) async fn call(body: Body, cx: &mut ExecContext<'_>) -> Result<Returne
     cx.depth -= 1;
     let value = value?;
     Ok(match run.body.routine.signature.answer.gives {
-        ReturnKind::Set | ReturnKind::SetOfOuts => Returned::Set(run.answers),
+        ReturnKind::Set | ReturnKind::SetOfOuts => Returned::Set(run.results),
         ReturnKind::Procedure => Returned::Nothing,
         _ => Returned::Value(value),
     })
@@ -140,7 +140,7 @@ impl Run {
         loop {
             let served = match self.body.with(cx, |machine, env| machine.run(env)) {
                 Ok(Stop::Done(value)) => return self.release(0, cx).map(|()| value),
-                Ok(Stop::Next(value)) => self.answers.push(&cx.node.engine, value).map(|()| None),
+                Ok(Stop::Next(value)) => self.results.push(&cx.node.engine, value).map(|()| None),
                 // Boxed: a body that only computes does not pay for its size.
                 Ok(stop) => Box::pin(self.serve(stop, cx)).await,
                 Err(error) => Err(error),
@@ -161,9 +161,9 @@ impl Run {
             // Timers look after a statement that only go on when it lets others have its thread.
             (Stop::Pause, _) => tokio::task::yield_now().await,
             (Stop::Left, _) => self.release(self.body.machine.depth(), cx)?,
-            (Stop::Value(piece), _) => {
+            (Stop::Value(fragment), _) => {
                 self.prepare(cx);
-                self.value(piece, cx).await?;
+                self.value(fragment, cx).await?;
             }
             (Stop::Rows, _) => {
                 self.prepare(cx);
@@ -181,10 +181,10 @@ impl Run {
     async fn command(&mut self, command: &Command, cx: &mut ExecContext<'_>) -> Result<Option<Datum>> {
         match command {
             Command::Run { source, into } => self.statement(*source, into.as_ref(), cx).await?,
-            Command::Perform(piece) => self.perform(*piece, cx).await?,
-            Command::ReturnRow(piece) => return self.last_statement(*piece, cx).await.map(Some),
-            Command::ReturnRows(source) => self.all_answers(*source, cx).await?,
-            Command::Call { piece, args } => self.call(*piece, args, cx).await?,
+            Command::Perform(fragment) => self.perform(*fragment, cx).await?,
+            Command::ReturnRow(fragment) => return self.last_statement(*fragment, cx).await.map(Some),
+            Command::ReturnRows(source) => self.all_results(*source, cx).await?,
+            Command::Call { fragment, args } => self.call(*fragment, args, cx).await?,
             Command::Rows(source) => self.begin_rows(*source, cx).await?,
             Command::Through(cursor) => self.begin_through(*cursor, cx)?,
             Command::Open { cursor, scroll, source } => self.open(*cursor, *scroll, *source, cx).await?,
@@ -264,14 +264,14 @@ impl Run {
         for Caller { function, program, at } in cx.txn.callers.iter().take(self.callers).rev() {
             let instruction = &program.code[*at];
             if let Op::Command(
-                Command::Run { source: Source::Query(piece), .. }
-                | Command::ReturnRows(Source::Query(piece))
-                | Command::Perform(piece)
-                | Command::Call { piece, .. },
+                Command::Run { source: Source::Query(fragment), .. }
+                | Command::ReturnRows(Source::Query(fragment))
+                | Command::Perform(fragment)
+                | Command::Call { fragment, .. },
             ) = &instruction.op
                 && !program.is_sql
             {
-                lines.push(format!("SQL statement \"{}\"", program.pieces[*piece].text));
+                lines.push(format!("SQL statement \"{}\"", program.fragments[*fragment].text));
             }
             lines.push(shown_place(&call, *function, instruction.place));
         }

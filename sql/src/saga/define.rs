@@ -1,14 +1,14 @@
 //! CREATE SAGA, and what EXPLAIN SAGA shows.
 
-use super::definition::{Column, Definition, Sight, Statement, Types, call_columns, statement, steps_of};
+use super::definition::{Column, Definition, NameScope, Statement, Types, call_columns, statement, steps_of};
 use super::machine::{Kind, Retry};
 use super::store::{Fields, ask, ensure, int4, oid, text};
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::{CreateSaga, SagaStep, Work};
-use crate::syntax::{self, Body, Isolation};
 use crate::plan::prepare::resolve_type;
 use crate::plan::{Plans, plan_inner};
+use crate::syntax::definition::{CreateSaga, SagaStep, Work};
+use crate::syntax::{self, Body, Isolation};
 use crate::{Oid, Result, SqlError, SqlState, ddl};
 use futures::future::BoxFuture;
 use std::collections::HashSet;
@@ -76,18 +76,18 @@ fn analyse(create: &CreateSaga, cx: &ExecContext<'_>) -> Result<Types> {
             let place = format!("step \"{}\" of saga \"{}\"", step.name, create.name);
             error.unplaced().with_context(place)
         };
-        let sight = Sight { steps: &steps, types: &types, stage: *stage, own: None };
+        let sight = NameScope { steps: &steps, types: &types, stage: *stage, own: None };
         let columns = columns(step, &sight, cx).map_err(placed)?;
         types.columns.push(columns);
         if let Some(undo) = &step.undo {
-            let sight = Sight { steps: &steps, types: &types, stage: *stage, own: Some(at) };
+            let sight = NameScope { steps: &steps, types: &types, stage: *stage, own: Some(at) };
             statement(undo, &sight).and_then(|undo| given(&undo, cx)).map_err(placed)?;
         }
     }
     Ok(types)
 }
 
-fn columns(step: &SagaStep, sight: &Sight<'_>, cx: &ExecContext<'_>) -> Result<Vec<Column>> {
+fn columns(step: &SagaStep, sight: &NameScope<'_>, cx: &ExecContext<'_>) -> Result<Vec<Column>> {
     let given = given(&statement(&step.work, sight)?, cx)?;
     Ok(if matches!(step.work, Work::Post(_)) { call_columns() } else { given })
 }
@@ -146,7 +146,7 @@ pub(super) fn plan_text(definition: &Arc<Definition>) -> String {
 }
 
 fn attempts(retry: Retry, timeout: Duration) -> String {
-    let (first, longest) = (seconds(retry.first_pause), seconds(retry.longest_pause));
+    let (first, longest) = (seconds(retry.first_pause), seconds(retry.max_pause));
     format!("Attempts: {} of {} at most, pauses from {first} to {longest}", retry.max, seconds(timeout))
 }
 

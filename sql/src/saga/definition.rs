@@ -6,10 +6,10 @@
 
 use super::machine::{Direction, Kind, Retry, Shape, StepShape, Task};
 use crate::bind::ParamTypes;
+use crate::plan::Plans;
 use crate::syntax::definition::{CreateSaga, Retry as Declared, SagaStep, Work};
 use crate::syntax::lexer::{end_of, offset_of, tokens_with_names};
-use crate::syntax::{self, Body, Definition as Parsed, Isolation, Piece};
-use crate::plan::Plans;
+use crate::syntax::{self, Body, Definition as Parsed, Fragment, Isolation};
 use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 use sqlparser::tokenizer::Token;
@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Attempts at a step as long as the saga can still compensate: whoever waits learns soon that it does.
 const ATTEMPTS: u32 = 5;
 /// Attempts at what has to be done in any case, before a person is needed: half an hour.
-const PATIENT_ATTEMPTS: u32 = 70;
+const MANDATORY_ATTEMPTS: u32 = 70;
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(30));
 
 /// A column that a step gives to those after it.
@@ -40,13 +40,13 @@ pub(crate) struct Types {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Reference {
     Param(usize),
-    Answer { step: usize, column: usize },
+    StepResult { step: usize, column: usize },
 }
 
 /// One statement of a step.
 #[derive(Debug)]
 pub(crate) struct Statement {
-    pub(crate) text: Piece,
+    pub(crate) text: Fragment,
     /// What `$1`, `$2`, … represent, and of which types they are.
     pub(super) references: Vec<Reference>,
     pub(super) types: Vec<Oid>,
@@ -91,8 +91,8 @@ impl Definition {
         let Parsed::CreateSaga(create) = *parsed else { return Err(damaged("no CREATE SAGA".into())) };
         let declared = steps_of(&create);
         let steps = declared.iter().enumerate().map(|(at, (stage, step))| {
-            let sight = Sight { steps: &declared, types: &types, stage: *stage, own: None };
-            let undo = step.undo.as_ref().map(|undo| statement(undo, &Sight { own: Some(at), ..sight }));
+            let sight = NameScope { steps: &declared, types: &types, stage: *stage, own: None };
+            let undo = step.undo.as_ref().map(|undo| statement(undo, &NameScope { own: Some(at), ..sight }));
             Ok(Step {
                 name: step.name.clone(),
                 work: statement(&step.work, &sight)?,
@@ -132,19 +132,19 @@ fn shape(steps: &[(usize, &SagaStep)]) -> Shape {
         undo: step.undo.as_ref().map(kind),
         is_pivot: step.is_pivot,
         retry: retry(step.retry, ATTEMPTS),
-        must_retry: retry(step.retry, PATIENT_ATTEMPTS),
+        must_retry: retry(step.retry, MANDATORY_ATTEMPTS),
     };
     Shape(steps.iter().map(shape).collect())
 }
 
 fn retry(declared: Option<Declared>, max: u32) -> Retry {
-    let (first_pause, longest_pause) = declared.and_then(|retry| retry.pauses).unwrap_or(PAUSES);
-    Retry { max: declared.map_or(max, |retry| retry.max), first_pause, longest_pause }
+    let (first_pause, max_pause) = declared.and_then(|retry| retry.pauses).unwrap_or(PAUSES);
+    Retry { max: declared.map_or(max, |retry| retry.max), first_pause, max_pause }
 }
 
 /// What a statement may name.
 #[derive(Clone, Copy)]
-pub(super) struct Sight<'a> {
+pub(super) struct NameScope<'a> {
     pub(super) steps: &'a [(usize, &'a SagaStep)],
     pub(super) types: &'a Types,
     /// Steps of earlier stages are in sight.
@@ -153,7 +153,7 @@ pub(super) struct Sight<'a> {
     pub(super) own: Option<usize>,
 }
 
-impl Sight<'_> {
+impl NameScope<'_> {
     fn column(&self, step: &str, column: &str) -> Result<(Reference, Oid)> {
         let missing = |message: String| SqlError::new(SqlState::UNDEFINED_COLUMN, message);
         let found = self.steps.iter().position(|(_, known)| known.name == step);
@@ -165,7 +165,7 @@ impl Sight<'_> {
         let columns = self.types.columns.get(at).map_or(&[][..], |columns| columns);
         let found = columns.iter().position(|(name, _)| name == column);
         let place = found.ok_or_else(|| missing(format!("step \"{step}\" gives no column \"{column}\"")))?;
-        Ok((Reference::Answer { step: at, column: place }, columns[place].1))
+        Ok((Reference::StepResult { step: at, column: place }, columns[place].1))
     }
 
     fn param(&self, name: &str) -> Result<(Reference, Oid)> {
@@ -185,7 +185,7 @@ pub(super) fn call_columns() -> Vec<Column> {
 }
 
 /// The statement of a step. Of a call it gives target, path and body.
-pub(super) fn statement(work: &Work, sight: &Sight<'_>) -> Result<Statement> {
+pub(super) fn statement(work: &Work, sight: &NameScope<'_>) -> Result<Statement> {
     let text = match work {
         Work::Sql(text) => text.clone(),
         Work::Post(args) => {
@@ -248,7 +248,7 @@ mod tests {
             columns: vec![vec![("no".into(), Oid::TEXT)], vec![]],
             schemas: vec![],
         };
-        let sight = Sight { steps: &[(0, &seat), (1, &pay)], types: &types, stage: 1, own: None };
+        let sight = NameScope { steps: &[(0, &seat), (1, &pay)], types: &types, stage: 1, own: None };
         let read = |text: &str| statement(&Work::Sql(text.into()), &sight);
         let found = read("UPDATE t SET a = $trip, b = '$trip' WHERE c = $seat.no AND d=$Trip -- $x").unwrap();
         assert_eq!(&*found.text, "UPDATE t SET a = $1, b = '$trip' WHERE c = $2 AND d=$1 -- $x");

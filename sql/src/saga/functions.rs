@@ -3,7 +3,7 @@
 
 use super::define::plan_text;
 use super::definition::Definition;
-use super::store::{Fields, ask, int8, moment, oid, text};
+use super::store::{Fields, ask, int8, oid, text, timestamp};
 use super::values::Values;
 use super::{export, upgrade};
 use crate::bind::Names;
@@ -77,9 +77,9 @@ async fn answer(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Re
         match function {
             START => start(next(), next(), next(), &caller, cx).await,
             LOCK => lock(next(), &caller, cx).await,
-            RETRY => intervene(Order::Retry, next(), next(), &caller, cx).await,
-            SKIP => intervene(Order::Skip, next(), next(), &caller, cx).await,
-            ABORT => intervene(Order::Abort, next(), next(), &caller, cx).await,
+            RETRY => intervene(SagaCommand::Retry, next(), next(), &caller, cx).await,
+            SKIP => intervene(SagaCommand::Skip, next(), next(), &caller, cx).await,
+            ABORT => intervene(SagaCommand::Abort, next(), next(), &caller, cx).await,
             PLAN => {
                 let name = required_text(next(), "the name of a saga")?;
                 let saga = executable(&name, &caller, cx)?;
@@ -166,8 +166,8 @@ async fn start(
         text(key.as_ref()),
         text(Some(args)),
         oid(caller.role),
-        moment(Some(now)),
-        moment(deadline.map(|after| now.saturating_add(after))),
+        timestamp(Some(now)),
+        timestamp(deadline.map(|after| now.saturating_add(after))),
         oid(saga.scope),
         text(Some(schema_name(cx.txn.catalog().snapshot(), saga.schema))),
     ];
@@ -212,7 +212,7 @@ async fn lock(key: Datum, caller: &SessionInfo, cx: &mut ExecContext<'_>) -> Res
 
 /// An operator's command to a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Order {
+enum SagaCommand {
     /// What failed is retried, from the first attempt on.
     Retry,
     /// What failed for good counts as done.
@@ -221,12 +221,12 @@ enum Order {
     Abort,
 }
 
-impl Order {
+impl SagaCommand {
     fn name(self) -> &'static str {
         match self {
-            Order::Retry => "retry",
-            Order::Skip => "skip",
-            Order::Abort => "abort",
+            SagaCommand::Retry => "retry",
+            SagaCommand::Skip => "skip",
+            SagaCommand::Abort => "abort",
         }
     }
 
@@ -236,15 +236,17 @@ impl Order {
             |message: String| Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message));
         match (self, state) {
             (_, "completed" | "compensated") => rejected(format!("saga {id} has ended")),
-            (Order::Skip, "running" | "compensating") => rejected(format!("saga {id} is not stuck")),
-            (Order::Abort, _) if compensates => rejected(format!("saga {id} is being compensated already")),
+            (SagaCommand::Skip, "running" | "compensating") => rejected(format!("saga {id} is not stuck")),
+            (SagaCommand::Abort, _) if compensates => {
+                rejected(format!("saga {id} is being compensated already"))
+            }
             _ => Ok(()),
         }
     }
 }
 
 async fn intervene(
-    order: Order,
+    order: SagaCommand,
     id: Datum,
     reason: Datum,
     caller: &SessionInfo,
@@ -268,25 +270,25 @@ async fn intervene(
     }
     order.check(id, &state, compensates)?;
     let steps = match order {
-        Order::Retry => Some(
+        SagaCommand::Retry => Some(
             "UPDATE pg_saga.step SET state = 'waiting', attempts = 0, next_run = NULL
             WHERE saga = $1 AND compensates = $2 AND state IN ('failed', 'waiting')",
         ),
-        Order::Skip => Some(
+        SagaCommand::Skip => Some(
             "UPDATE pg_saga.step SET state = 'skipped', next_run = NULL
             WHERE saga = $1 AND compensates = $2 AND state = 'failed'",
         ),
-        Order::Abort => None,
+        SagaCommand::Abort => None,
     };
     if let Some(update) = steps {
         ask(update, &[int8(Some(id)), (Oid::BOOL, Datum::Bool(compensates))], cx).await?;
     }
-    let turns = compensates || order == Order::Abort;
+    let turns = compensates || order == SagaCommand::Abort;
     let state = if turns { "compensating" } else { "running" };
     // Whoever drives it notices by the revision; otherwise somebody takes it up now.
     let update = "UPDATE pg_saga.saga SET state = $2, compensates = $3, revision = revision + 1,
             next_run = CASE WHEN owner IS NULL THEN $4 END WHERE id = $1";
-    let now = moment(Some(now()));
+    let now = timestamp(Some(now()));
     ask(update, &[int8(Some(id)), text(Some(state)), (Oid::BOOL, Datum::Bool(turns)), now.clone()], cx)
         .await?;
     let audit = "INSERT INTO pg_saga.audit (saga, at, role, action, reason) VALUES ($1, $2, $3, $4, $5)";

@@ -1,9 +1,9 @@
 //! The log of a saga in its tables: read as a whole when somebody takes the saga up, written a step at a time.
 
 use super::drive::Report;
-use super::machine::{Direction, Entry, Log, Moment, Phase, State, Task};
-use super::store::{Fields, ask, boolean, int4, int8, moment, text};
-use super::values::Answer;
+use super::machine::{Direction, Entry, Log, Phase, State, Task, Timestamp};
+use super::store::{Fields, ask, boolean, int4, int8, text, timestamp};
+use super::values::StepResult;
 use crate::exec::access::ExecContext;
 use crate::{Result, SqlError, SqlState};
 use serde_json::Value;
@@ -38,13 +38,13 @@ pub(crate) struct Record {
     pub(crate) role: crate::Oid,
     pub(crate) revision: i32,
     pub(super) state: State,
-    pub(super) deadline: Option<Moment>,
+    pub(super) deadline: Option<Timestamp>,
 }
 
 /// What its steps have left.
 pub(crate) struct Steps {
     pub(crate) log: Log,
-    pub(crate) answers: Vec<Option<Answer>>,
+    pub(crate) results: Vec<Option<StepResult>>,
     pub(crate) requests: Vec<(Task, String)>,
 }
 
@@ -100,7 +100,7 @@ pub(crate) async fn read_steps(
         "SELECT step, compensates, state, attempts, is_uncertain, next_run, request::text, result::text
         FROM pg_saga.step WHERE saga = $1";
     let mut log = Log::new(steps, record.state, record.deadline);
-    let (mut answers, mut requests) = (vec![None; steps], vec![]);
+    let (mut results, mut requests) = (vec![None; steps], vec![]);
     for row in ask(select, &[int8(Some(saga))], cx).await?.rows {
         let mut row = Fields::of(row);
         let number: usize = row.required_number()?;
@@ -113,10 +113,10 @@ pub(crate) async fn read_steps(
         log.put(task, Entry { phase, attempts, is_uncertain, due: row.number().unwrap_or(0) });
         requests.extend(row.text().map(|request| (task, request)));
         if let Some(answer) = row.text().filter(|_| task.direction == Direction::Forward) {
-            answers[step] = Some(serde_json::from_str(&answer).map_err(damaged)?);
+            results[step] = Some(serde_json::from_str(&answer).map_err(damaged)?);
         }
     }
-    Ok(Steps { log, answers, requests })
+    Ok(Steps { log, results, requests })
 }
 
 /// Whether the claim on the saga is still valid; if so, it stays valid until the transaction ends.
@@ -134,15 +134,15 @@ pub(crate) struct Line<'a> {
     pub(crate) request: Option<&'a str>,
     pub(crate) report: Option<&'a Report>,
     /// When the attempt began, which counts if it is the first, and when this is written.
-    pub(crate) began: Moment,
-    pub(crate) now: Moment,
+    pub(crate) began: Timestamp,
+    pub(crate) now: Timestamp,
 }
 
 pub(crate) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'_>) -> Result<()> {
     let entry = line.entry;
     let phase = PHASES.iter().find(|(_, phase)| *phase == entry.phase).map(|(name, _)| *name);
     let (answer, error) = match line.report {
-        Some(Report::Answer(answer)) => (answer.as_deref(), None),
+        Some(Report::StepResult(answer)) => (answer.as_deref(), None),
         Some(Report::Error(error)) => (None, Some(error.as_str())),
         None => (None, None),
     };
@@ -155,9 +155,9 @@ pub(crate) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'
         text(phase),
         int4(entry.attempts),
         boolean(entry.is_uncertain),
-        moment((entry.phase == Phase::Waiting).then_some(entry.due)),
-        moment(Some(line.began)),
-        moment(is_over.then_some(line.now)),
+        timestamp((entry.phase == Phase::Waiting).then_some(entry.due)),
+        timestamp(Some(line.began)),
+        timestamp(is_over.then_some(line.now)),
         text(error),
         text(line.request),
         text(answer),
@@ -173,7 +173,12 @@ pub(crate) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'
 }
 
 /// Gives the saga a new state. One that is over, or waits for a person, belongs to nobody. `false`: it is not ours.
-pub(crate) async fn turn(claim: &Claim, state: State, now: Moment, cx: &mut ExecContext<'_>) -> Result<bool> {
+pub(crate) async fn transition(
+    claim: &Claim,
+    state: State,
+    now: Timestamp,
+    cx: &mut ExecContext<'_>,
+) -> Result<bool> {
     let [id, owner, revision] = claim.params();
     let stays = matches!(state, State::Running | State::Compensating);
     let compensates =
@@ -185,7 +190,7 @@ pub(crate) async fn turn(claim: &Claim, state: State, now: Moment, cx: &mut Exec
         text(Some(state_name(state))),
         boolean(compensates),
         if stays { owner } else { int8(None) },
-        moment(state.is_final().then_some(now)),
+        timestamp(state.is_final().then_some(now)),
     ];
     let update = "UPDATE pg_saga.saga SET state = $4, compensates = $5, owner = $6, ended = $7
         WHERE id = $1 AND owner = $2 AND revision = $3";
@@ -199,24 +204,24 @@ pub(crate) async fn turn(claim: &Claim, state: State, now: Moment, cx: &mut Exec
 }
 
 /// Leaves the saga to whoever takes it up from that time on. `false`: it is not ours.
-pub(crate) async fn leave(claim: &Claim, until: Moment, cx: &mut ExecContext<'_>) -> Result<bool> {
+pub(crate) async fn leave(claim: &Claim, until: Timestamp, cx: &mut ExecContext<'_>) -> Result<bool> {
     let [id, owner, revision] = claim.params();
     let update = "UPDATE pg_saga.saga SET owner = NULL, next_run = $4
         WHERE id = $1 AND owner = $2 AND revision = $3";
-    Ok(ask(update, &[id, owner, revision, moment(Some(until))], cx).await?.count > 0)
+    Ok(ask(update, &[id, owner, revision, timestamp(Some(until))], cx).await?.count > 0)
 }
 
 /// Takes up to `max` sagas that are due; their numbers.
 pub(crate) async fn claim(
     owner: i64,
     max: usize,
-    now: Moment,
+    now: Timestamp,
     cx: &mut ExecContext<'_>,
 ) -> Result<Vec<i64>> {
     let select = "SELECT id FROM pg_saga.saga WHERE next_run <= $1 ORDER BY next_run LIMIT $2
         FOR UPDATE SKIP LOCKED";
     let max = int8(i64::try_from(max).ok());
-    let rows = ask(select, &[moment(Some(now)), max], cx).await?.rows;
+    let rows = ask(select, &[timestamp(Some(now)), max], cx).await?.rows;
     let ids = rows.into_iter().map(|row| Fields::of(row).required_number()).collect::<Result<Vec<i64>>>()?;
     for id in &ids {
         let update = "UPDATE pg_saga.saga SET owner = $2, next_run = NULL WHERE id = $1";
@@ -226,16 +231,16 @@ pub(crate) async fn claim(
 }
 
 /// When the next saga that nobody drives is due.
-pub(crate) async fn next_due(cx: &mut ExecContext<'_>) -> Result<Option<Moment>> {
+pub(crate) async fn next_due(cx: &mut ExecContext<'_>) -> Result<Option<Timestamp>> {
     let select = "SELECT next_run FROM pg_saga.saga WHERE next_run IS NOT NULL ORDER BY next_run LIMIT 1";
     Ok(ask(select, &[], cx).await?.rows.pop().and_then(|row| Fields::of(row).number()))
 }
 
 /// Frees the sagas of nodes that are gone. With one node that is everybody but `owner`.
-pub(crate) async fn free_orphans(owner: i64, now: Moment, cx: &mut ExecContext<'_>) -> Result<()> {
+pub(crate) async fn free_orphans(owner: i64, now: Timestamp, cx: &mut ExecContext<'_>) -> Result<()> {
     let update = "UPDATE pg_saga.saga SET owner = NULL, next_run = $2
         WHERE state IN ('running', 'compensating') AND owner <> $1";
-    ask(update, &[int8(Some(owner)), moment(Some(now))], cx).await.map(drop)
+    ask(update, &[int8(Some(owner)), timestamp(Some(now))], cx).await.map(drop)
 }
 
 /// How many sagas are in a state.

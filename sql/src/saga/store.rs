@@ -16,9 +16,9 @@
 
 use crate::bind::ParamTypes;
 use crate::catalog::sagas::SAGA_SCHEMA;
-use crate::exec::access::{Answered, ExecContext, run_inner};
-use crate::syntax::Piece;
+use crate::exec::access::{ExecContext, StatementResult, run_inner};
 use crate::plan::Plans;
+use crate::syntax::Fragment;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, ddl};
 
@@ -126,17 +126,21 @@ pub(super) async fn define_all(statements: &[&str], cx: &mut ExecContext<'_>) ->
     let plans = Plans::default();
     for text in statements {
         let text = text.replace("USING queue", &format!("USING {QUEUE_METHOD}"));
-        run_inner(&plans, &Piece::from(&*text), ParamTypes::default(), vec![], cx).await?;
+        run_inner(&plans, &Fragment::from(&*text), ParamTypes::default(), vec![], cx).await?;
     }
     Ok(())
 }
 
 /// Runs a statement on the tables. `cx` has the privileges for it.
-pub(super) async fn ask(text: &str, params: &[(Oid, Datum)], cx: &mut ExecContext<'_>) -> Result<Answered> {
+pub(super) async fn ask(
+    text: &str,
+    params: &[(Oid, Datum)],
+    cx: &mut ExecContext<'_>,
+) -> Result<StatementResult> {
     let types: Vec<Oid> = params.iter().map(|(ty, _)| *ty).collect();
     let values = params.iter().map(|(_, value)| value.clone()).collect();
     let sagas = cx.node.sagas.clone();
-    run_inner(&sagas.statements, &Piece::from(text), ParamTypes::declared(&types), values, cx).await
+    run_inner(&sagas.statements, &Fragment::from(text), ParamTypes::declared(&types), values, cx).await
 }
 
 pub(super) fn text(value: Option<impl AsRef<str>>) -> (Oid, Datum) {
@@ -151,7 +155,7 @@ pub(super) fn int4(value: impl TryInto<i32>) -> (Oid, Datum) {
     (Oid::INT4, Datum::Int4(value.try_into().unwrap_or(i32::MAX)))
 }
 
-pub(super) fn moment(value: Option<i64>) -> (Oid, Datum) {
+pub(super) fn timestamp(value: Option<i64>) -> (Oid, Datum) {
     (Oid::TIMESTAMPTZ, value.map_or(Datum::Null, Datum::Timestamp))
 }
 

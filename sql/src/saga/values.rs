@@ -10,7 +10,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use serde_json::{Map, Value};
 
 /// What a step gave, by column.
-pub(crate) type Answer = Map<String, Value>;
+pub(crate) type StepResult = Map<String, Value>;
 
 pub(crate) struct Values<'a> {
     call: CallContext<'a>,
@@ -72,8 +72,8 @@ impl<'a> Values<'a> {
     }
 
     /// The row that a step gave.
-    pub(crate) fn answer(&self, columns: &[(String, Oid)], row: &[Datum]) -> Answer {
-        let mut answer = Answer::new();
+    pub(crate) fn answer(&self, columns: &[(String, Oid)], row: &[Datum]) -> StepResult {
+        let mut answer = StepResult::new();
         for ((name, ty), value) in columns.iter().zip(row) {
             // Of two columns of a name the first counts.
             answer.entry(name.clone()).or_insert_with(|| self.written(*ty, value));
@@ -87,12 +87,12 @@ impl<'a> Values<'a> {
         statement: &Statement,
         columns: &[Vec<Column>],
         args: &[Value],
-        answers: &[Option<Answer>],
+        results: &[Option<StepResult>],
     ) -> Result<Vec<Datum>> {
         let value = |(reference, ty): (&Reference, &Oid)| match reference {
             Reference::Param(at) => self.read(*ty, args.get(*at)),
-            Reference::Answer { step, column } => {
-                let answer = answers.get(*step).and_then(Option::as_ref);
+            Reference::StepResult { step, column } => {
+                let answer = results.get(*step).and_then(Option::as_ref);
                 self.read(*ty, answer.and_then(|answer| answer.get(&columns[*step][*column].0)))
             }
         };

@@ -19,10 +19,10 @@ pub(crate) struct Pool {
     node: Arc<SqlNode>,
     sessions: Arc<Sessions>,
     places: Arc<Semaphore>,
-    resting: Mutex<Vec<Resting>>,
+    idle: Mutex<Vec<IdleSession>>,
 }
 
-struct Resting {
+struct IdleSession {
     database: Oid,
     role: Oid,
     /// The version of its settings when it was new.
@@ -35,14 +35,14 @@ struct Resting {
 pub(super) struct Lease<'p> {
     pool: &'p Pool,
     /// There until the drop.
-    rested: Option<Resting>,
+    rested: Option<IdleSession>,
     _place: OwnedSemaphorePermit,
 }
 
 impl Pool {
     pub(super) fn new(node: Arc<SqlNode>, sessions: Arc<Sessions>) -> Pool {
         let places = Arc::new(Semaphore::new(MAX_SESSIONS));
-        Pool { node, sessions, places, resting: Mutex::default() }
+        Pool { node, sessions, places, idle: Mutex::default() }
     }
 
     /// A session of a role in a database, with nothing in it from before.
@@ -51,16 +51,16 @@ impl Pool {
             SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
         })?;
         let known = {
-            let mut resting = self.resting.lock();
-            let found = resting.iter().rposition(|known| known.database == database && known.role == role);
-            found.map(|at| resting.swap_remove(at))
+            let mut idle = self.idle.lock();
+            let found = idle.iter().rposition(|known| known.database == database && known.role == role);
+            found.map(|at| idle.swap_remove(at))
         };
         let rested = match known {
             Some(known) => known,
             None => {
                 let session = Session::of_role(&self.node, &self.sessions, database, role)?;
                 let settings = session.settings().live().version;
-                Resting { database, role, settings, session, since: Instant::now() }
+                IdleSession { database, role, settings, session, since: Instant::now() }
             }
         };
         Ok(Lease { pool: self, rested: Some(rested), _place: place })
@@ -68,9 +68,9 @@ impl Pool {
 
     /// Ends the sessions that nobody has used for a while; whether there are others.
     pub(super) fn sweep(&self) -> bool {
-        let mut resting = self.resting.lock();
-        resting.retain(|known| known.since.elapsed() < MAX_IDLE_TIME);
-        !resting.is_empty()
+        let mut idle = self.idle.lock();
+        idle.retain(|known| known.since.elapsed() < MAX_IDLE_TIME);
+        !idle.is_empty()
     }
 }
 
@@ -85,7 +85,7 @@ impl Drop for Lease<'_> {
         let Some(mut rested) = self.rested.take() else { return };
         if rested.session.is_reusable(rested.settings) {
             rested.since = Instant::now();
-            self.pool.resting.lock().push(rested);
+            self.pool.idle.lock().push(rested);
         } else {
             // Its temporary tables go with it.
             tokio::spawn(async move { rested.session.close().await });

@@ -4,14 +4,14 @@
 use super::Runner;
 use crate::exec::access::{ExecContext, run_inner};
 use crate::info::{RunningStep, SessionInfo};
-use crate::syntax::Isolation;
 use crate::privilege::object::require_schema;
 use crate::saga::call::{CallError, Request, Response};
 use crate::saga::definition::{Definition, Statement};
-use crate::saga::drive::{Lost, Place, Report, Trouble};
+use crate::saga::drive::{Lost, Report, SagaEnv, StepError};
 use crate::saga::log::{self, Claim, Line, Record, Steps};
-use crate::saga::machine::{Direction, Entry, Failure, Kind, Log, Moment, State, Task};
-use crate::saga::values::{Answer, Values};
+use crate::saga::machine::{Direction, Entry, Failure, Kind, Log, State, Task, Timestamp};
+use crate::saga::values::{StepResult, Values};
+use crate::syntax::Isolation;
 use crate::types::now;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -43,7 +43,7 @@ pub(super) struct Site {
 
 /// What the steps have left, as the log has it.
 struct Memory {
-    answers: Vec<Option<Answer>>,
+    results: Vec<Option<StepResult>>,
     requests: Vec<(Task, String)>,
 }
 
@@ -52,7 +52,7 @@ struct Write<'w> {
     task: Task,
     entry: Entry,
     /// When the attempt began.
-    began: Moment,
+    began: Timestamp,
     work: Work<'w>,
     /// The saga's state from then on.
     then: Option<State>,
@@ -76,7 +76,7 @@ impl Site {
         record: Record,
         steps: Steps,
     ) -> (Site, Log) {
-        let memory = Mutex::new(Memory { answers: steps.answers, requests: steps.requests });
+        let memory = Mutex::new(Memory { results: steps.results, requests: steps.requests });
         let Record { token, args, role, .. } = record;
         (Site { runner, database, claim, definition, role, token, args, memory }, steps.log)
     }
@@ -109,7 +109,7 @@ impl Site {
     }
 
     /// Runs a statement of a step; the row that it gives.
-    async fn ask(&self, task: Task, cx: &mut ExecContext<'_>) -> Result<Option<Answer>> {
+    async fn ask(&self, task: Task, cx: &mut ExecContext<'_>) -> Result<Option<StepResult>> {
         let statement = self.definition.statement(task)?;
         let values = self.params(statement, cx)?;
         let answered =
@@ -136,13 +136,13 @@ impl Site {
     }
 
     fn params(&self, statement: &Statement, cx: &ExecContext<'_>) -> Result<Vec<crate::types::Datum>> {
-        let answers = self.memory.lock().answers.clone();
+        let results = self.memory.lock().results.clone();
         let values = Values::new(cx.info, cx.txn.catalog().snapshot());
-        values.params(statement, &self.definition.types.columns, &self.args, &answers)
+        values.params(statement, &self.definition.types.columns, &self.args, &results)
     }
 
     /// What happens in one transaction. `None`: the saga is not ours any more.
-    async fn body(&self, write: &Write<'_>, cx: &mut ExecContext<'_>) -> Result<Option<Option<Answer>>> {
+    async fn body(&self, write: &Write<'_>, cx: &mut ExecContext<'_>) -> Result<Option<Option<StepResult>>> {
         let Write { task, entry, began, work, then } = write;
         let (task, entry, began, server) = (*task, *entry, *began, cx.info.as_server());
         if !log::hold(&self.claim, &mut cx.with_info(&server)).await? {
@@ -157,7 +157,7 @@ impl Site {
         };
         let text = answer.as_ref().map(|answer| Value::Object(answer.clone()).to_string());
         let (request, report) = match work {
-            Work::Step => (None, Some(Report::Answer(text))),
+            Work::Step => (None, Some(Report::StepResult(text))),
             Work::Request => (text, None),
             Work::Nothing(report) => (None, report.cloned()),
         };
@@ -167,7 +167,7 @@ impl Site {
         let cx = &mut cx.with_info(&server);
         log::write(&self.claim, &line, cx).await?;
         if let Some(state) = then
-            && !log::turn(&self.claim, *state, now(), cx).await?
+            && !log::transition(&self.claim, *state, now(), cx).await?
         {
             // What the step did must not stay.
             return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, "the saga is somebody else's"));
@@ -175,7 +175,7 @@ impl Site {
         Ok(Some(answer))
     }
 
-    async fn transaction(&self, write: Write<'_>) -> Result<Option<Option<Answer>>> {
+    async fn transaction(&self, write: Write<'_>) -> Result<Option<Option<StepResult>>> {
         let (role, isolation, limit) = match write.work {
             Work::Nothing(_) => (Oid::BOOTSTRAP_ROLE, Isolation::ReadCommitted, LOG_TIMEOUT),
             _ => (self.role, self.definition.isolation, self.definition.steps[write.task.step].timeout),
@@ -228,7 +228,7 @@ fn is_conflict(error: &SqlError) -> bool {
 
 /// What an error of a step's transaction means. Where the server itself is in trouble nobody knows whether the transaction has
 /// committed: the log will show.
-fn trouble(error: &SqlError) -> Trouble {
+fn trouble(error: &SqlError) -> StepError {
     let is_unknown = matches!(
         error.code(),
         SqlState::SYSTEM_ERROR
@@ -239,7 +239,7 @@ fn trouble(error: &SqlError) -> Trouble {
     );
     if is_unknown {
         tracing::warn!(error = &*crate::log::bounded(error.message()), "a saga pauses");
-        return Trouble::Lost;
+        return StepError::Lost;
     }
     // Conflicts, want of resources, cancellations and locks pass; what the step itself got wrong does not.
     let passes = matches!(error.code().class(), "40" | "53" | "55" | "57" | "58");
@@ -247,59 +247,59 @@ fn trouble(error: &SqlError) -> Trouble {
         Some(detail) => format!("{} {} ({detail})", error.code().code(), error.message()),
         None => format!("{} {}", error.code().code(), error.message()),
     };
-    Trouble::Failed(Failure { message, is_final: !passes, is_uncertain: false })
+    StepError::Failed(Failure { message, is_final: !passes, is_uncertain: false })
 }
 
-impl Place for Site {
-    fn now(&self) -> Moment {
+impl SagaEnv for Site {
+    fn now(&self) -> Timestamp {
         now()
     }
 
-    async fn run(&self, task: Task, done: Entry, then: Option<State>) -> Result<(), Trouble> {
+    async fn run(&self, task: Task, done: Entry, then: Option<State>) -> Result<(), StepError> {
         let ran = self.transaction(Write { task, entry: done, began: now(), work: Work::Step, then }).await;
         let ran = ran.map_err(|error| trouble(&error))?;
-        let answer = ran.ok_or(Trouble::Lost)?;
+        let answer = ran.ok_or(StepError::Lost)?;
         if task.direction == Direction::Forward {
-            self.memory.lock().answers[task.step] = answer;
+            self.memory.lock().results[task.step] = answer;
         }
         self.count_end(then);
         Ok(())
     }
 
-    async fn begin(&self, task: Task, begun: Entry) -> Result<(), Trouble> {
+    async fn begin(&self, task: Task, begun: Entry) -> Result<(), StepError> {
         let is_known = self.memory.lock().requests.iter().any(|(known, _)| *known == task);
         let work = if is_known { Work::Nothing(None) } else { Work::Request };
         let began = self.transaction(Write { task, entry: begun, began: now(), work, then: None }).await;
         let began = began.map_err(|error| trouble(&error))?;
-        if let Some(request) = began.ok_or(Trouble::Lost)? {
+        if let Some(request) = began.ok_or(StepError::Lost)? {
             self.memory.lock().requests.push((task, Value::Object(request).to_string()));
         }
         Ok(())
     }
 
-    async fn call(&self, task: Task) -> Result<Option<String>, Trouble> {
+    async fn call(&self, task: Task) -> Result<Option<String>, StepError> {
         let known = self.memory.lock().requests.iter().find(|(known, _)| *known == task).cloned();
-        let request = known.and_then(|(_, request)| serde_json::from_str::<Answer>(&request).ok());
-        let request = request.ok_or(Trouble::Lost)?;
+        let request = known.and_then(|(_, request)| serde_json::from_str::<StepResult>(&request).ok());
+        let request = request.ok_or(StepError::Lost)?;
         let field = |name| request.get(name).and_then(Value::as_str).map(str::to_owned);
         let (Some(target), Some(path)) = (field("target"), field("path")) else {
             let message = "22004 target and path of http_post must not be null".to_owned();
-            return Err(Trouble::Failed(Failure { message, is_final: true, is_uncertain: false }));
+            return Err(StepError::Failed(Failure { message, is_final: true, is_uncertain: false }));
         };
         let request = Request { target, path, body: field("body"), key: self.key(task) };
         let limit = self.definition.steps[task.step].timeout;
         let answered = tokio::select! {
             answered = self.runner.call(request, limit) => answered,
-            () = self.runner.sagas.closes() => return Err(Trouble::Lost),
+            () = self.runner.sagas.closes() => return Err(StepError::Lost),
         };
-        answer_of(answered).map_err(Trouble::Failed)
+        outcome_of(answered).map_err(StepError::Failed)
     }
 
     async fn note(
         &self,
         task: Task,
         entry: Entry,
-        began: Moment,
+        began: Timestamp,
         report: Report,
         then: Option<State>,
     ) -> Result<(), Lost> {
@@ -307,15 +307,15 @@ impl Place for Site {
         let noted = self.transaction(Write { task, entry, began, work, then }).await;
         let noted = noted.map_err(|error| tracing::warn!(%error, "the log of a saga could not be written"));
         noted.map_err(|()| Lost)?.ok_or(Lost)?;
-        if let (Report::Answer(Some(answer)), Direction::Forward) = (&report, task.direction) {
-            self.memory.lock().answers[task.step] = serde_json::from_str(answer).ok();
+        if let (Report::StepResult(Some(answer)), Direction::Forward) = (&report, task.direction) {
+            self.memory.lock().results[task.step] = serde_json::from_str(answer).ok();
         }
         self.count_end(then);
         Ok(())
     }
 
-    async fn turn(&self, state: State) -> Result<(), Lost> {
-        let turned = self.runner.turn(self.database, &self.claim, state).await;
+    async fn transition(&self, state: State) -> Result<(), Lost> {
+        let turned = self.runner.transition(self.database, &self.claim, state).await;
         match turned {
             Ok(true) => {
                 self.count_end(Some(state));
@@ -331,7 +331,7 @@ impl Place for Site {
 }
 
 /// What a response means for the step.
-fn answer_of(answered: Result<Response, CallError>) -> Result<Option<String>, Failure> {
+fn outcome_of(answered: Result<Response, CallError>) -> Result<Option<String>, Failure> {
     let failure = |message, is_final, is_uncertain| Failure { message, is_final, is_uncertain };
     let response = answered.map_err(|error| match error {
         CallError::Rejected(message) => failure(message, true, false),

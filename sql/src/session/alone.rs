@@ -6,8 +6,8 @@ use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::info::identity::Modes;
 use crate::node::SqlNode;
-use crate::syntax::Isolation;
 use crate::shared::{Phase, Sessions};
+use crate::syntax::Isolation;
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use std::sync::Arc;
 

@@ -4,8 +4,8 @@ use super::lifecycle::Session;
 use super::run;
 use crate::Result;
 use crate::copy::{CopyIn, CopyOut, CopyPlan, CopyRows, CopyStep};
-use crate::syntax::{Copy, Statement};
 use crate::plan::PlanContext;
+use crate::syntax::{Copy, Statement};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 
@@ -53,7 +53,7 @@ impl Session {
     ) -> BoxFuture<'a, Result<CopyStep>> {
         Box::pin(async move {
             if let Some(plan) = copy.unbegun().cloned()
-                && let Some(query) = plan.portable_query()
+                && let Some(query) = plan.follower_safe_query()
                 && let Some(shipped) = self.ship(plan.statement(), query, &[]).await?
             {
                 copy.take_rows_from(shipped);

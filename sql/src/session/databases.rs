@@ -1,10 +1,10 @@
 //! Databases that go, and those that are copied: nobody else may be in them.
 
 use super::lifecycle::Session;
+use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
 use crate::syntax::alone::runs_alone;
 use crate::syntax::definition::ObjectKind;
 use crate::syntax::{Body, Definition, Statement};
-use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
 use std::pin::pin;
@@ -80,7 +80,10 @@ impl Session {
     fn show_out(&mut self, database: Oid, name: &str) -> Result<()> {
         let info = self.info()?;
         let catalog = &info.catalog;
-        if !catalog.database(name).is_some_and(|database| has_privileges_of(catalog, info.role, database.owner)) {
+        if !catalog
+            .database(name)
+            .is_some_and(|database| has_privileges_of(catalog, info.role, database.owner))
+        {
             return Ok(());
         }
         let others = info

@@ -80,7 +80,7 @@ impl Session {
     }
 
     fn committed(&mut self) {
-        self.meter.database.add(DatabaseCount::Commits, 1);
+        self.counters.database.add(DatabaseCount::Commits, 1);
         self.settings.end_transaction(None);
         self.portals.committed();
         self.end();
@@ -167,7 +167,7 @@ impl Session {
 
     /// The transaction has gone elsewhere: what the session did in it stays.
     pub(super) fn leave_transaction(&mut self) {
-        self.meter.database.add(DatabaseCount::Commits, 1);
+        self.counters.database.add(DatabaseCount::Commits, 1);
         self.txn.deferred.clear();
         self.settings.end_transaction(None);
         self.end();
@@ -175,7 +175,7 @@ impl Session {
 
     /// Rolls back and forgets the transaction.
     pub(super) fn rollback(&mut self) {
-        self.meter.database.add(DatabaseCount::Rollbacks, u64::from(self.txn.phase != Phase::Idle));
+        self.counters.database.add(DatabaseCount::Rollbacks, u64::from(self.txn.phase != Phase::Idle));
         if let Some(handle) = self.txn.handle.take() {
             handle.rollback();
         }

@@ -1,23 +1,23 @@
 //! A statement becomes a portal, and a portal gives its rows.
 
+use super::counters::{Counting, Spent};
 use super::deferred::Deferred;
 use super::lifecycle::{Session, Step};
-use super::meter::{Counting, Spent};
 use super::plan_cache::Known;
 use super::portals::{Formats, Portal, PortalState};
 use super::statements::Prepared;
 use super::{run, utility};
 use crate::dispatch::{self, Execution};
 use crate::error::Notice;
-use crate::exec::access::newest::may_miss_members;
+use crate::exec::access::newest::may_miss_child_tables;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::PlanSettings;
 use crate::info::effects::Effect;
 use crate::ir::OutputColumn;
-use crate::syntax::{Body, Isolation, SessionStatement, Statement};
 use crate::plan::PlanKind;
 use crate::settings::{ReadFrom, Source};
 use crate::shared::Phase;
+use crate::syntax::{Body, Isolation, SessionStatement, Statement};
 use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::pin::pin;
@@ -28,7 +28,7 @@ impl Session {
     /// 25P02 in a failed block, except for the statements that leave it.
     pub(super) fn check_allowed(&self, statement: &Statement) -> Result<()> {
         if self.txn.phase != Phase::Failed {
-            return self.check_moment(statement);
+            return self.check_as_of(statement);
         }
         let leaves = matches!(&statement.body, Body::Session(session) if matches!(**session,
             SessionStatement::Commit { .. }
@@ -71,7 +71,7 @@ impl Session {
             prepared.statement = Some(statement);
             return Ok(prepared);
         }
-        self.enter_past(&statement)?;
+        self.enter_as_of(&statement)?;
         self.ensure_handle()?;
         let info = self.info()?;
         let catalog = run::snapshot(self.txn.handle.as_ref().expect("ensured above")).clone();
@@ -80,7 +80,7 @@ impl Session {
         let began = now();
         let plan = run::prepare(catalog, info, explained.as_ref().unwrap_or(&statement), &declared)?;
         let mut prepared = Prepared::planned(statement, plan, declared, search_path, settings);
-        self.meter.planned(&mut prepared, began);
+        self.counters.planned(&mut prepared, began);
         Ok(prepared)
     }
 
@@ -111,7 +111,7 @@ impl Session {
     }
 
     /// The statement under the newest catalog. The types inferred at first are the client's contract.
-    pub(super) fn plan_again(&mut self, old: &Prepared) -> Result<Prepared> {
+    pub(super) fn replan(&mut self, old: &Prepared) -> Result<Prepared> {
         let mut fresh = self.analyse(old.statement.clone(), old.params.clone())?;
         let shape = |columns: &Option<Arc<[OutputColumn]>>| {
             columns.as_ref().map(|c| c.iter().map(|c| (c.name.clone(), c.ty)).collect::<Vec<_>>())
@@ -178,18 +178,18 @@ impl Session {
             return Some(begun.map(|tag| Step::Done(tag.to_owned())));
         }
         let PortalState::Ready { prepared, params } = &portal.state else { return None };
-        let enters_past = prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some());
+        let enters_as_of = prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some());
         let checks_reads = self.txn.modes.isolation == Isolation::Serializable && self.is_read_check_due();
-        if enters_past || checks_reads || self.txn.unsealed.is_some() {
+        if enters_as_of || checks_reads || self.txn.unsealed.is_some() {
             return None;
         }
         let plan = prepared.plan.as_ref().filter(|plan| plan.is_immediate())?;
-        let travels = plan.portable.is_some() && self.settings.live().read_from == ReadFrom::Follower;
+        let travels = plan.follower_safe.is_some() && self.settings.live().read_from == ReadFrom::Follower;
         if travels || !self.lock_now(plan).ok()? {
             return None;
         }
         self.start_query().and_then(|()| self.refresh_info()).ok()?;
-        if !self.is_current(prepared) || may_miss_members(plan, &self.node) {
+        if !self.is_current(prepared) || may_miss_child_tables(plan, &self.node) {
             return None;
         }
         self.require_tables(plan);
@@ -245,7 +245,7 @@ impl Session {
                     }
                     return Ok(progress.into());
                 }
-                PortalState::Shipped(shipped) => {
+                PortalState::RunningRemoteQuery(shipped) => {
                     return self.run_shipped(portal, shipped, max_rows, sink).await;
                 }
                 PortalState::Session(params) => match self.utility(portal.prepared.clone(), params).await? {

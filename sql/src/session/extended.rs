@@ -71,16 +71,16 @@ impl Session {
         if let Some(statement) = &self.statements.get(name)?.statement {
             self.check_allowed(statement)?;
         }
-        self.statement_again(name)
+        self.replanned_statement(name)
     }
 
     /// `statement` within a running command.
-    pub(super) fn statement_again(&mut self, name: &str) -> Result<Arc<Prepared>> {
+    pub(super) fn replanned_statement(&mut self, name: &str) -> Result<Arc<Prepared>> {
         let prepared = self.statements.get(name)?.clone();
         if self.is_current(&prepared) {
             return Ok(prepared);
         }
-        let fresh = Arc::new(self.plan_again(&prepared)?);
+        let fresh = Arc::new(self.replan(&prepared)?);
         self.statements.put(name, fresh.clone(), self.statement_start);
         Ok(fresh)
     }

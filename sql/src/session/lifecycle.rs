@@ -1,7 +1,7 @@
 //! A session from its start: its state, the picture of it that statements get, the begin of commands
 //! and transactions.
 
-use super::meter::Meter;
+use super::counters::SessionCounters;
 use super::plan_cache::Analysed;
 use super::portals::Portals;
 use super::role::Roles;
@@ -64,7 +64,7 @@ pub struct Session {
     pub(super) portals: Portals,
     pub(super) analysed: Analysed,
     pub(super) notices: Vec<Notice>,
-    pub(super) meter: Meter,
+    pub(super) counters: SessionCounters,
     pub(super) info: Arc<SessionInfo>,
     /// The newest committed catalog, through a handle that this session alone counts, and the
     /// publication it is as new as.
@@ -147,7 +147,7 @@ impl Session {
             portals: Portals::shown_by(info.objects.clone()),
             analysed: Analysed::default(),
             notices: Vec::new(),
-            meter: Meter::new(database),
+            counters: SessionCounters::new(database),
             info: Arc::new(info),
             catalog: (u64::MAX, Arc::default()),
             info_key: (u64::MAX, storage::Ts::default(), 0),

@@ -1,8 +1,8 @@
 //! What a front end calls in order to log statements.
 
 use super::lifecycle::Session;
-use crate::syntax::{Body, Definition, SessionStatement, Statement};
 use crate::settings::Statements;
+use crate::syntax::{Body, Definition, SessionStatement, Statement};
 use sqlparser::ast::{SetExpr, Statement as Ast};
 
 impl Session {
@@ -40,9 +40,7 @@ impl Session {
                     // Parse can prepare an EXECUTE, even one of itself: only what can run is looked at.
                     let runs =
                         |named: &&Statement| !matches!(named.body, Body::Session(_) | Body::Explain(_));
-                    self.statement_named(name)
-                        .filter(runs)
-                        .map_or(Statements::All, |it| self.min_to_log(it))
+                    self.statement_named(name).filter(runs).map_or(Statements::All, |it| self.min_to_log(it))
                 }
                 _ => Statements::All,
             },

@@ -9,8 +9,8 @@
 
 use super::statements::Prepared;
 use crate::Oid;
-use crate::syntax::{Body, SessionStatement};
 use crate::plan::PlanKind;
+use crate::syntax::{Body, SessionStatement};
 use rustc_hash::{FxHashMap, FxHasher};
 use smallvec::SmallVec;
 use std::hash::Hasher;
@@ -22,7 +22,7 @@ const MAX_PLANS: usize = 256;
 /// The longest text worth caching: longer ones are rarely repeated.
 const MAX_LENGTH: usize = 4096;
 /// Words that a string literal may use for a time relative to now.
-const MOMENTS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
+const RELATIVE_TIME_WORDS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
 
 #[derive(Default)]
 pub(super) struct Analysed {
@@ -83,8 +83,8 @@ fn hash(text: &str, declared: impl Iterator<Item = Oid>) -> u64 {
 
 /// Whether the same text would be analysed to the same thing again.
 pub(super) fn is_lasting(text: &str, prepared: &Prepared) -> bool {
-    let reads_past = prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some());
-    if text.len() > MAX_LENGTH || reads_past || names_a_moment(text) {
+    let reads_as_of = prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some());
+    if text.len() > MAX_LENGTH || reads_as_of || names_a_moment(text) {
         return false;
     }
     let body = prepared.statement.as_ref().map(|statement| &statement.body);
@@ -113,7 +113,9 @@ pub(super) fn names_a_moment(text: &str) -> bool {
         let word = &rest[start..];
         let end = word.find(|c| !letters(c)).unwrap_or(word.len());
         rest = &word[end..];
-        if MOMENTS.iter().any(|moment| word[..end].eq_ignore_ascii_case(moment)) && !rest.starts_with('(') {
+        if RELATIVE_TIME_WORDS.iter().any(|moment| word[..end].eq_ignore_ascii_case(moment))
+            && !rest.starts_with('(')
+        {
             return true;
         }
     }
@@ -148,7 +150,7 @@ mod tests {
     }
 
     #[test]
-    fn a_literal_that_means_the_moment_is_not_kept() {
+    fn a_relative_time_literal_is_not_cached() {
         for text in ["select 'now'::timestamp", "select date ' TODAY '", "select E'n\\x6fw'::timestamp"] {
             assert!(names_a_moment(text), "{text}");
         }

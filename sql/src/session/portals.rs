@@ -1,10 +1,10 @@
 //! Portals: a statement with its parameters, during execution. Cursors of SQL's DECLARE are portals too.
 
-use super::meter::Spent;
+use super::counters::Spent;
 use super::statements::Prepared;
 use crate::dispatch::Execution;
-use crate::follower::Shipped;
-use crate::info::objects::{SessionObjects, CursorEntry};
+use crate::follower::RunningRemoteQuery;
+use crate::info::objects::{CursorEntry, SessionObjects};
 use crate::info::opened::{Changes, check_room, no_cursor_error};
 use crate::ir::OutputColumn;
 use crate::syntax::{Body, SessionStatement, TransactionModes};
@@ -60,7 +60,7 @@ pub enum PortalState {
     /// In progress, with rows handed out so far.
     Running(Box<Execution>),
     /// In progress on a follower.
-    Shipped(Box<Shipped>),
+    RunningRemoteQuery(Box<RunningRemoteQuery>),
     /// A statement of the session's own, with the parameters of the query in it.
     Session(Vec<Datum>),
     /// A COPY, which the front end drives.

@@ -5,20 +5,20 @@
 //! | 40001 in a single-statement transaction above READ COMMITTED | the transaction | `run_to_commit`, `run_until_sync` |
 //! | the same at Sync, while the response to Execute is still buffered | the transaction | `retry_at_sync` |
 //! | the result columns changed after they were described | the simple query | `rewind_if_outdated` |
-//! | the plan is stale, or the executor waited for a partition (`Again`) | the statement, replanned | `Session::run_first` |
+//! | the plan is stale, or the executor waited for a partition (`Restart`) | the statement, replanned | `Session::run_first` |
 //! | concurrent DDL committed first | the DDL statement, from a savepoint | `Session::run_ddl` |
 
+use super::counters::Spent;
 use super::lifecycle::{Session, Step};
-use super::meter::Spent;
 use super::portals::{Portal, PortalState};
 use super::run;
 use super::statements::Prepared;
-use crate::exec::access::newest::Again;
+use crate::exec::access::newest::Restart;
 use crate::exec::access::{MayEnd, Progress, RowSink, Steps};
-use crate::syntax::Isolation;
-use crate::syntax::alone::may_end;
 use crate::plan::{Plan, PlanKind};
 use crate::shared::Phase;
+use crate::syntax::Isolation;
+use crate::syntax::alone::may_end;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState, dispatch};
 use futures::future::BoxFuture;
@@ -213,7 +213,7 @@ impl Session {
         loop {
             prepared = self.begin_plan(prepared).await?;
             let plan = prepared.runs()?;
-            if plan.portable.is_some()
+            if plan.follower_safe.is_some()
                 && let Some(statement) = &prepared.statement
                 && let Some(shipped) = self.ship(plan, statement, &params).await?
             {
@@ -236,9 +236,9 @@ impl Session {
                 return Ok(Step::from(done));
             }
             let mut execution = dispatch::start(plan, params);
-            self.allow_again(plan);
+            self.allow_restart(plan);
             let outcome = self.execute(&mut execution, max_rows, sink).await;
-            let has_waited = self.asks_again();
+            let has_waited = self.wants_restart();
             if self.txn.modes.isolation == Isolation::Serializable {
                 self.check_serializable(&outcome).await?;
             }
@@ -276,17 +276,17 @@ impl Session {
             for tries in 1..=MAX_TRIES {
                 // Going back gives up the locks that were waited for: the last try goes on instead.
                 if tries < MAX_TRIES {
-                    self.allow_again(plan);
+                    self.allow_restart(plan);
                 }
                 let handle = self.txn.handle.as_mut().expect("the query has begun");
                 handle.steps = if may_take_steps { Steps::Several } else { Steps::One };
                 let start = handle.savepoint(&self.node);
                 let outcome = self.execute(&mut dispatch::start(plan, Vec::new()), None, sink).await;
-                let has_waited = self.asks_again();
-                let again = !self.txn.modes.isolation.keeps_snapshot();
+                let has_waited = self.wants_restart();
+                let restart = !self.txn.modes.isolation.keeps_snapshot();
                 let handle = self.txn.handle.as_mut().expect("the query has begun");
                 match outcome {
-                    Err(error) if again && error.needs_new_plan() => handle.rollback_to(&start)?,
+                    Err(error) if restart && error.needs_new_plan() => handle.rollback_to(&start)?,
                     Ok(progress) => {
                         handle.release(start)?;
                         return Ok(progress);
@@ -304,14 +304,14 @@ impl Session {
     }
 
     /// Before the first call of an execution.
-    fn allow_again(&mut self, plan: &Plan) {
+    fn allow_restart(&mut self, plan: &Plan) {
         if let Some(handle) = &mut self.txn.handle {
-            handle.again = Again::at_start(plan, handle.options().isolation);
+            handle.restart = Restart::at_start(plan, handle.options().isolation);
         }
     }
 
     /// After it: whether it wants to restart because it has waited.
-    fn asks_again(&mut self) -> bool {
-        self.txn.handle.as_mut().is_some_and(|handle| handle.again.end())
+    fn wants_restart(&mut self) -> bool {
+        self.txn.handle.as_mut().is_some_and(|handle| handle.restart.end())
     }
 }

@@ -9,10 +9,10 @@ use crate::info::SessionInfo;
 use crate::info::identity::Modes;
 use crate::ir::OutputColumn;
 use crate::node::SqlNode;
-use crate::syntax::{Isolation, Statement};
 use crate::plan::{self, Plan, PlanContext};
 use crate::privilege::Object;
 use crate::privilege::member::{DATABASE_OWNER, MembershipKind, roles_of};
+use crate::syntax::{Isolation, Statement};
 use crate::types::{self, Datum, TypeRef, now};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -178,7 +178,8 @@ pub fn login(node: &SqlNode, database: &str, role: &str) -> Result<Login> {
     let in_place = place.into_iter().flat_map(|database| &database.role_settings);
     let own = in_place.filter(|own| own.role == role).flat_map(|own| &own.settings);
     let settings = everybody.chain(place.into_iter().flat_map(|database| &database.settings));
-    let groups = roles_of(&catalog, role, MembershipKind::Any).into_iter().filter(|group| *group != DATABASE_OWNER);
+    let groups =
+        roles_of(&catalog, role, MembershipKind::Any).into_iter().filter(|group| *group != DATABASE_OWNER);
     Ok(Login {
         groups: groups.filter_map(|group| Some(catalog.role_by_oid(group)?.name.clone())).collect(),
         role,

@@ -5,10 +5,10 @@ use super::plan_cache::names_a_moment;
 use super::portals::{Portal, PortalState};
 use crate::Result;
 use crate::exec::access::{Progress, RowSink, is_for_follower};
-use crate::follower::{self, Shipment, Shipped};
-use crate::syntax::Statement;
+use crate::follower::{self, RemoteQuery, RunningRemoteQuery};
 use crate::plan::Plan;
 use crate::shared::Phase;
+use crate::syntax::Statement;
 use crate::types::Datum;
 use futures::future::BoxFuture;
 
@@ -19,7 +19,7 @@ impl Session {
         plan: &'a Plan,
         statement: &'a Statement,
         params: &'a [Datum],
-    ) -> BoxFuture<'a, Result<Option<Box<Shipped>>>> {
+    ) -> BoxFuture<'a, Result<Option<Box<RunningRemoteQuery>>>> {
         Box::pin(async move {
             let info = self.info()?;
             // A follower reads the text at another time, and keeps what it has read.
@@ -29,9 +29,9 @@ impl Session {
             let modes = self.txn.modes;
             let is_alone = self.txn.phase == Phase::Implicit && !modes.isolation.keeps_snapshot();
             let staleness = self.settings.live().max_staleness.filter(|_| is_alone);
-            let shipment =
-                Shipment { plan, statement, params, settings: self.settings.in_force(), modes, staleness };
-            let shipped = self.with_context(async |cx| follower::ship(shipment, cx).await).await?;
+            let remote_query =
+                RemoteQuery { plan, statement, params, settings: self.settings.in_force(), modes, staleness };
+            let shipped = self.with_context(async |cx| follower::ship(remote_query, cx).await).await?;
             Ok(shipped.map(Box::new))
         })
     }
@@ -40,14 +40,14 @@ impl Session {
     pub(super) fn run_shipped<'a>(
         &'a mut self,
         portal: &'a mut Portal,
-        mut shipped: Box<Shipped>,
+        mut shipped: Box<RunningRemoteQuery>,
         max_rows: Option<u64>,
         sink: &'a mut dyn RowSink,
     ) -> BoxFuture<'a, Result<Step>> {
         Box::pin(async move {
             let progress = self.with_context(async |cx| shipped.run(cx, max_rows, sink).await).await?;
             if !matches!(progress, Progress::Done(_)) {
-                portal.state = PortalState::Shipped(shipped);
+                portal.state = PortalState::RunningRemoteQuery(shipped);
             }
             Ok(progress.into())
         })

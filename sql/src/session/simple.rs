@@ -6,12 +6,12 @@ use super::portals::{Formats, Portal};
 use super::run;
 use super::statements::Prepared;
 use crate::error::Notice;
+use crate::plan::{PlanContext, has_failing_constant};
+use crate::shared::Phase;
 use crate::syntax::escapes::with_marks;
 use crate::syntax::fingerprint::{Fingerprint, Literal, fingerprint};
 use crate::syntax::normal::Parameters;
 use crate::syntax::{self, Statement};
-use crate::plan::{PlanContext, has_failing_constant};
-use crate::shared::Phase;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -92,8 +92,8 @@ impl Session {
         let mut prepared = self.analyse(Some(statement), types).ok()?;
         prepared.counted.get_mut().parameters = Parameters::OfLiterals;
         let plan = prepared.plan.as_ref()?;
-        let same_way = plan.finds_its_rows() || plan.reads_a_range();
-        (same_way && prepared.params.len() == found.literals.len()).then(|| Arc::new(prepared))
+        let same_access_path = plan.finds_its_rows() || plan.reads_a_range();
+        (same_access_path && prepared.params.len() == found.literals.len()).then(|| Arc::new(prepared))
     }
 
     fn literal_values(&mut self, literals: &[Literal], prepared: &Prepared) -> Option<Vec<Datum>> {

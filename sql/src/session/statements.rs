@@ -1,13 +1,13 @@
 //! Prepared statements: one name space for the protocol's Parse and SQL's PREPARE.
 
-use super::meter::Counted;
+use super::counters::Counted;
 use super::run;
 use crate::catalog::CatalogSnapshot;
 use crate::info::objects::{SessionObjects, StatementEntry};
 use crate::info::{PlanSettings, SessionInfo};
 use crate::ir::OutputColumn;
-use crate::syntax::Statement;
 use crate::plan::Plan;
+use crate::syntax::Statement;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;

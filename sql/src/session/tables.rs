@@ -8,10 +8,10 @@ use super::run;
 use super::statements::Prepared;
 use crate::Result;
 use crate::exec::access::lock::wait_for_tables;
-use crate::exec::access::newest::{learn_members, may_miss_members};
-use crate::syntax::Isolation;
+use crate::exec::access::newest::{learn_child_tables, may_miss_child_tables};
 use crate::plan::Plan;
 use crate::shared::Phase;
+use crate::syntax::Isolation;
 use futures::future::BoxFuture;
 use std::sync::Arc;
 
@@ -61,19 +61,19 @@ impl Session {
     /// any more, because it waited or because it was made long ago, is rebuilt.
     pub(super) async fn begin_plan(&mut self, mut prepared: Arc<Prepared>) -> Result<Arc<Prepared>> {
         if let Some(statement) = &prepared.statement {
-            self.enter_past(statement)?;
+            self.enter_as_of(statement)?;
         }
         if self.txn.unsealed.is_some() {
-            self.seal_past().await?;
+            self.seal_as_of().await?;
         }
         loop {
             let plan = prepared.runs()?;
             if !self.lock_now(plan)? {
                 Box::pin(self.with_context(async |cx| wait_for_tables(cx, plan).await)).await?;
             }
-            if may_miss_members(plan, &self.node) {
+            if may_miss_child_tables(plan, &self.node) {
                 self.ensure_handle()?;
-                Box::pin(self.with_context(async |cx| learn_members(plan, cx).await)).await?;
+                Box::pin(self.with_context(async |cx| learn_child_tables(plan, cx).await)).await?;
             }
             self.start_query()?;
             self.refresh_info()?;
@@ -82,7 +82,7 @@ impl Session {
                 self.require_tables(plan);
                 return Ok(prepared);
             }
-            let fresh = self.plan_again(&prepared);
+            let fresh = self.replan(&prepared);
             if self.txn.unlocked_plan == Some(Arc::as_ptr(plan).addr()) {
                 self.txn.is_plan_outdated = fresh.is_err();
                 self.txn.unlocked_plan = fresh

@@ -3,14 +3,14 @@
 //!
 //! This is the state alone: `lifecycle` moves the store's transaction along with it.
 
+use super::as_of::Unsealed;
 use super::deferred::DeferredList;
-use super::past::Unsealed;
 use super::watch::Watcher;
 use crate::exec::access::{Savepoint, TxnHandle};
 use crate::info::identity::Modes;
-use crate::syntax::Isolation;
 use crate::settings::Layers;
 use crate::shared::Phase;
+use crate::syntax::Isolation;
 use crate::{Result, SqlError, SqlState};
 
 /// A named savepoint and what returns with it.

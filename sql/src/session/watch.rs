@@ -4,10 +4,10 @@
 use super::lifecycle::Session;
 use super::statements::Prepared;
 use crate::info::locks::SessionLocks;
-use crate::log::{STATEMENT, LogContext, bounded, millis};
-use crate::syntax::secrets::shown_text;
+use crate::log::{LogContext, STATEMENT, bounded, millis};
 use crate::session_line;
 use crate::shared::{Phase, SessionHandle};
+use crate::syntax::secrets::shown_text;
 use crate::txn_error::mode_name;
 use std::sync::{Arc, Weak};
 use std::time::Duration;

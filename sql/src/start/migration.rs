@@ -8,10 +8,10 @@ use crate::cancel::CancelToken;
 use crate::catalog::feature::FAMILIES;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
 use crate::node::SqlNode;
-use crate::syntax::Isolation;
 use crate::privilege::disclosure::is_subject;
 use crate::session::Session;
 use crate::shared::Sessions;
+use crate::syntax::Isolation;
 use crate::{Oid, Result, SqlState, ddl};
 use std::sync::Arc;
 use std::time::Duration;
@@ -70,7 +70,7 @@ async fn round(node: &Arc<SqlNode>, tables: Vec<Pending>) -> Vec<Pending> {
         let Some(catalog) = node.catalog.snapshot(pending.database) else { continue };
         let Some(table) = catalog.table(pending.table) else { continue };
         match obstacle(node, &catalog, table) {
-            None => migrate_and_tell(node, table, &pending.name).await,
+            None => migrate_and_report(node, table, &pending.name).await,
             Some(reason) => {
                 if reason != pending.waits_for {
                     let (table, reason) = (&*pending.name, &*reason);
@@ -95,7 +95,8 @@ fn obstacle(node: &SqlNode, catalog: &CatalogSnapshot, table: &TableDescriptor) 
 
 /// A prepared transaction names rows by their old keys. Through a foreign key it does so without a lock on their table.
 fn is_in_use(node: &SqlNode, catalog: &CatalogSnapshot, table: &TableDescriptor) -> bool {
-    let near = catalog.family(table.oid).into_iter().chain(catalog.referencing(table.oid)).map(|it| it.oid);
+    let near =
+        catalog.partition_tree(table.oid).into_iter().chain(catalog.referencing(table.oid)).map(|it| it.oid);
     let mut near = near.chain(table.foreign_keys.iter().map(|key| key.referenced_table));
     let mut probe = node.db.begin(TxnOptions::default());
     near.any(|oid| {
@@ -104,28 +105,28 @@ fn is_in_use(node: &SqlNode, catalog: &CatalogSnapshot, table: &TableDescriptor)
     })
 }
 
-async fn migrate_and_tell(node: &Arc<SqlNode>, whole: &TableDescriptor, table: &str) {
+async fn migrate_and_report(node: &Arc<SqlNode>, whole: &TableDescriptor, table: &str) {
     tracing::info!(table, "the rows of a partitioned table are being moved to its partitions");
     match migrate(node, whole).await {
         Ok(rows) => tracing::info!(table, rows, "a partitioned table is migrated"),
         Err(error) => {
             let advice = match error.code() == SqlState::DISK_FULL {
                 true => "make room for twice the size of the table, then restart",
-                false => "the next start tries again",
+                false => "the next start retries",
             };
             tracing::error!(table, %error, advice, "a partitioned table is not migrated, and stays closed");
             return;
         }
     }
     let Some(catalog) = node.catalog.snapshot(whole.database) else { return };
-    tell_of_changes(&catalog, whole, table);
+    report_changes(&catalog, whole, table);
     if let Err(error) = gather_statistics(node, &catalog, whole).await {
         tracing::warn!(table, %error, "its partitions have no statistics: run ANALYZE");
     }
 }
 
 /// What has acted on statements that name a partition, and does so no longer.
-fn tell_of_changes(catalog: &CatalogSnapshot, whole: &TableDescriptor, table: &str) {
+fn report_changes(catalog: &CatalogSnapshot, whole: &TableDescriptor, table: &str) {
     if whole.triggers.iter().any(|trigger| !trigger.each_row) {
         tracing::warn!(table, "its statement triggers no longer run for statements that name a partition");
     }

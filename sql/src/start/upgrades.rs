@@ -3,9 +3,9 @@
 use super::{indexes, sagas};
 use crate::exec::access::ExecContext;
 use crate::node::SqlNode;
-use crate::syntax::Isolation;
 use crate::session::Session;
 use crate::shared::Sessions;
+use crate::syntax::Isolation;
 use crate::{Oid, Result};
 use futures::future::BoxFuture;
 use std::sync::Arc;

@@ -18,6 +18,7 @@
 
 pub mod access;
 pub mod alone;
+mod as_of;
 pub mod backup;
 mod conflict;
 mod copy;
@@ -37,7 +38,6 @@ pub mod lexer;
 mod locking;
 pub mod normal;
 pub mod only;
-mod as_of;
 mod place;
 pub mod plpgsql;
 pub mod rewrite;
@@ -56,7 +56,7 @@ pub use element::subscripts_of;
 pub use errors::too_deep;
 pub use identity::sequence_name;
 pub use locking::{LockName, read as read_locking};
-pub use plpgsql::program::Piece;
+pub use plpgsql::program::Fragment;
 pub use plpgsql::{only_value, parse_function};
 pub use split::{data_type, expression, parse, with_deep_stack, with_expression};
 use split::{statement, with_parser};

@@ -1,13 +1,13 @@
 //! From a body's text to its `program`, in one pass.
 //!
-//! - `compiler`: the instructions so far, and the names in scope. `pieces`: where an SQL fragment ends.
+//! - `compiler`: the instructions so far, and the names in scope. `fragments`: where an SQL fragment ends.
 //! - `blocks`, with declarations and handlers. `control`: conditions, loops, EXIT and RETURN. `cursors`. `steps`: the rest.
 
 mod blocks;
 mod compiler;
 mod control;
 mod cursors;
-mod pieces;
+mod fragments;
 pub mod program;
 mod steps;
 
@@ -15,7 +15,7 @@ use crate::Cursor;
 use crate::lexer::tokens;
 use crate::words::FunctionLanguage;
 use compiler::Compiler;
-use program::{Command, Failure, ReturnKind, Header, Op, Piece, Place, Program, Source};
+use program::{Command, Failure, Fragment, Header, Op, Place, Program, ReturnKind, Source};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;
@@ -55,11 +55,11 @@ fn sql(compiler: &mut Compiler<'_>, body: &str) -> Result<()> {
     let answers = !matches!(compiler.gives, ReturnKind::Void | ReturnKind::Procedure);
     for (number, statement) in (1..).zip(&statements) {
         compiler.place = Place::Statement(number);
-        let piece = compiler.statement(&statement.text[statement.range.clone()])?;
+        let fragment = compiler.statement(&statement.text[statement.range.clone()])?;
         compiler.emit(Op::Command(match compiler.gives {
-            _ if number as usize != statements.len() || !answers => Command::Perform(piece),
-            ReturnKind::Set | ReturnKind::SetOfOuts => Command::ReturnRows(Source::Query(piece)),
-            _ => Command::ReturnRow(piece),
+            _ if number as usize != statements.len() || !answers => Command::Perform(fragment),
+            ReturnKind::Set | ReturnKind::SetOfOuts => Command::ReturnRows(Source::Query(fragment)),
+            _ => Command::ReturnRow(fragment),
         }));
     }
     compiler.emit(Op::Return);
@@ -67,14 +67,14 @@ fn sql(compiler: &mut Compiler<'_>, body: &str) -> Result<()> {
 }
 
 /// The expression of a body that is only `BEGIN RETURN expression; END`.
-pub fn only_value(text: &str) -> Result<Option<Piece>> {
+pub fn only_value(text: &str) -> Result<Option<Fragment>> {
     let text: Arc<str> = text.into();
     let tokens = tokens(&text)?;
     let mut c = Cursor::new(&text, &tokens, text.len());
     if !c.take(&["begin", "return"]) {
         return Ok(None);
     }
-    let value = pieces::whole(&mut c, &[])?;
+    let value = fragments::whole(&mut c, &[])?;
     let ends = c.take_token(&Token::SemiColon) && c.take(&["end"]);
     c.take_token(&Token::SemiColon);
     Ok((ends && c.at_end() && !value.is_empty()).then(|| value.into()))

@@ -2,8 +2,8 @@
 
 use super::cursor::Cursor;
 use super::{
-    AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, RequiredPrivilege, SessionStatement, SetScope,
-    Statement, TransactionModes, statement, with_parser,
+    AlterSystem, Body, Discard, FetchDirection, Isolation, LockTable, RequiredPrivilege, SessionStatement,
+    SetScope, Statement, TransactionModes, statement, with_parser,
 };
 use sql_types::types::format::OutputFormat;
 use sql_types::types::{Io, TypeRef, interval_typmod};
@@ -91,7 +91,10 @@ pub(super) fn guarded(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
         }
         ("CREATE RULE", Some(RequiredPrivilege::Table(c.qualified()?)))
     } else if c.take(&["create", "event", "trigger"]) {
-        ("CREATE EVENT TRIGGER", Some(RequiredPrivilege::Superuser(format!("create event trigger \"{}\"", c.name()?))))
+        (
+            "CREATE EVENT TRIGGER",
+            Some(RequiredPrivilege::Superuser(format!("create event trigger \"{}\"", c.name()?))),
+        )
     } else if c.take(&["alter", "system"]) {
         return Ok(Some(SessionStatement::AlterSystem(alter_system(c)?)));
     } else {

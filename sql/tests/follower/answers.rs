@@ -210,11 +210,7 @@ async fn a_bound_on_staleness_holds_for_statements_that_stand_alone() {
     client.rows("BEGIN").await;
     assert_eq!(pair.there(&mut client, "TABLE t").await, "2");
     client.rows("COMMIT; ALTER TABLE t ADD w int").await;
-    assert_eq!(
-        pair.there(&mut client, "TABLE t").await,
-        "2|NULL",
-        "no snapshot is older than the catalog"
-    );
+    assert_eq!(pair.there(&mut client, "TABLE t").await, "2|NULL", "no snapshot is older than the catalog");
     writer.rows("UPDATE t SET v = 3").await;
     client.rows("SET phantom.max_staleness = 1; SELECT pg_sleep(0.002)").await;
     assert_eq!(pair.there(&mut client, "TABLE t").await, "3|NULL");

@@ -5,9 +5,9 @@ use cluster::RangeHandler;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
-use sql::follower::{AppliedIndexes, Reader};
+use sql::follower::{AppliedIndexes, QueryServer};
 use sql::node::SqlNode;
-use sql::shared::{SingleNode, Cluster, NodeRow, RangeRow, Sessions, Stream};
+use sql::shared::{Cluster, NodeRow, RangeRow, Sessions, SingleNode, Stream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use storage::engine::mem::MemEngine;
@@ -35,7 +35,7 @@ pub(super) struct Follower {
     log: Mutex<Vec<(RangeId, u64, WriteBatch)>>,
     engine: Arc<AnyEngine>,
     pub(super) replica: Arc<Replica>,
-    pub(super) reader: Reader,
+    pub(super) reader: QueryServer,
     pub(super) health: Mutex<Health>,
     /// Read indexes that it was requested to reach.
     pub(super) asked: AtomicUsize,
@@ -128,7 +128,7 @@ impl Pair {
             leader: db.handler(),
             log: Mutex::default(),
             engine,
-            reader: Reader::new(replica.clone(), options(Arc::new(SingleNode))),
+            reader: QueryServer::new(replica.clone(), options(Arc::new(SingleNode))),
             replica,
             health: Mutex::new(Health::Well),
             asked: AtomicUsize::new(0),

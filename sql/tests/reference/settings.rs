@@ -39,8 +39,7 @@ fn page() -> String {
         let (kind, default) = (kind(setting), default(setting));
         let _ = writeln!(out, "| `{name}` | {kind} | {unit} | {default} | {description} |");
     }
-    out +=
-        "\n## Settings with fixed values\n\nOther values fail with 0A000.\n\n| Setting | Values |\n|---|---|\n";
+    out += "\n## Settings with fixed values\n\nOther values fail with 0A000.\n\n| Setting | Values |\n|---|---|\n";
     for setting in &all {
         let Some(values) = setting.only() else { continue };
         let values =

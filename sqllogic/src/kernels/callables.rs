@@ -133,7 +133,12 @@ impl Oids {
     }
 
     /// `None` when a parameter's type has no values or no OID.
-    fn callable(&self, name: &str, sql: String, arguments: Vec<(ArgumentSource, String)>) -> Option<Callable> {
+    fn callable(
+        &self,
+        name: &str,
+        sql: String,
+        arguments: Vec<(ArgumentSource, String)>,
+    ) -> Option<Callable> {
         let types = arguments.iter().map(|(_, ty)| self.of(ty)).collect::<Option<Vec<_>>>()?;
         let places: Vec<ArgumentSource> = arguments.into_iter().map(|(place, _)| place).collect();
         let known = places.iter().all(|place| !place.values().is_empty());
@@ -145,7 +150,9 @@ impl ArgumentSource {
     /// The edge values; for a column those of its elements.
     pub fn values(&self) -> Vec<String> {
         match self {
-            ArgumentSource::Argument(function, first, at, ty) => super::values::of_argument(function, first, *at, ty),
+            ArgumentSource::Argument(function, first, at, ty) => {
+                super::values::of_argument(function, first, *at, ty)
+            }
             ArgumentSource::Column(ty) => super::values::of_type(ty),
             ArgumentSource::Literal => super::values::literals(),
         }

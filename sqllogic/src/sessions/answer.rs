@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use launcher::wire::{QueryResult, DbError, WireError};
+use launcher::wire::{DbError, QueryResult, WireError};
 
 /// Names of sessions by process id.
 pub type Processes = BTreeMap<i32, String>;

@@ -15,10 +15,10 @@
 //! Locks, in order: `checkpointer`, `writer`, then one of `current`, `durable`, `collected`, the list of loaded files, or a
 //! shard of the cache. No fsync happens under `writer`.
 
+mod builder;
 mod cache;
 mod check;
 mod cursor;
-mod builder;
 mod edit;
 mod format;
 mod free;
@@ -42,8 +42,8 @@ use parking_lot::{Mutex, RwLock};
 use super::{ApplyState, Collected, Engine, Fill, RangeId, ReadMode, Space, Span, WriteBatch};
 use crate::vfs::Vfs;
 use crate::{Error, Result, Ts};
+use builder::{SLICE_BYTES, TreeBuilder};
 pub use check::TreeStats;
-use builder::{TreeBuilder, SLICE_BYTES};
 use format::{Extent, Manifest};
 use free::Allocator;
 use node::Child;

@@ -209,9 +209,11 @@ impl Engine for HybridEngine {
 
     fn apply(&self, iteration: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         self.change(&mut self.writer.lock(), |writer| {
-            iteration.chunk_by(|(_, a, _), (_, b, _)| !a.is_load() && !b.is_load()).try_for_each(|run| match run {
-                [(range, files, state)] if files.is_load() => self.load(writer, *range, files, *state),
-                batches => self.write(writer, batches),
+            iteration.chunk_by(|(_, a, _), (_, b, _)| !a.is_load() && !b.is_load()).try_for_each(|run| {
+                match run {
+                    [(range, files, state)] if files.is_load() => self.load(writer, *range, files, *state),
+                    batches => self.write(writer, batches),
+                }
             })
         })
     }

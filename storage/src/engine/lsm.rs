@@ -42,7 +42,7 @@ use super::{
 };
 use crate::{Error, Result, Ts};
 use copies::Directory;
-pub use copies::{Copies, CopyTotals, Delta, SegmentBuilder, Segment, Settled};
+pub use copies::{Copies, CopyTotals, Delta, Segment, SegmentBuilder, Settled};
 use gc::Garbage;
 pub use options::LsmOptions;
 use purge::Purges;
@@ -127,7 +127,9 @@ impl LsmEngine {
                 for op in effects.iter() {
                     match op {
                         Op::Purge { key } => {
-                            purges.each_version(key, |key| out.delete_cf(store.family(ColumnFamilyId::Data), key))?;
+                            purges.each_version(key, |key| {
+                                out.delete_cf(store.family(ColumnFamilyId::Data), key)
+                            })?;
                         }
                         op => push_op(store, &mut out, batches, op)?,
                     }

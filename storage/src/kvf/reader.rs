@@ -54,8 +54,7 @@ impl KvfReader {
         let footer = reader.read_footer()?;
         reader.index = reader.read_index(&footer)?;
         reader.summary.entries = footer.entries;
-        reader.summary.versions =
-            (footer.min <= footer.greatest).then_some((footer.min, footer.greatest));
+        reader.summary.versions = (footer.min <= footer.greatest).then_some((footer.min, footer.greatest));
         Ok(reader)
     }
 

@@ -286,7 +286,12 @@ fn checked_header(path: &Path, bytes: &[u8], number: u64) -> Result<Header> {
 }
 
 /// Replays a segment's records; the first dump sets all states, later ones must agree.
-fn apply(index: &mut Index, loaded: &LoadedSegment, records: &[Record], next_seq: &mut Option<u64>) -> Result<()> {
+fn apply(
+    index: &mut Index,
+    loaded: &LoadedSegment,
+    records: &[Record],
+    next_seq: &mut Option<u64>,
+) -> Result<()> {
     let first_seq = loaded.header.first_seq;
     if next_seq.is_some_and(|next| next != first_seq) {
         return Err(loaded.corrupt(24, "the segment does not follow the one before"));

@@ -73,9 +73,7 @@ impl Contents {
             put_all(out, &[extent.offset, extent.len, extent.crc.into()]);
             match zone {
                 Zone::Unknown => put_all(out, &[0]),
-                Zone::Integers(min, max) => {
-                    put_all(out, &[1, min.cast_unsigned(), max.cast_unsigned()])
-                }
+                Zone::Integers(min, max) => put_all(out, &[1, min.cast_unsigned(), max.cast_unsigned()]),
                 Zone::Bytes(min, max) => {
                     put_all(out, &[2]);
                     put_bytes(out, min);

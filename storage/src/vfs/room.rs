@@ -49,7 +49,8 @@ mod tests {
 
     #[test]
     fn a_small_disk_keeps_a_tenth_and_a_large_one_four_gibibytes() {
-        let is_scarce = |free: u64, total: u64| DiskSpace { free: free << 20, total: total << 20 }.is_scarce();
+        let is_scarce =
+            |free: u64, total: u64| DiskSpace { free: free << 20, total: total << 20 }.is_scarce();
         assert_eq!([is_scarce(99, 1000), is_scarce(101, 1000)], [true, false]);
         assert_eq!([is_scarce(4000, 1_000_000), is_scarce(4100, 1_000_000)], [true, false]);
     }

@@ -98,5 +98,8 @@ fn a_full_disk_loses_nothing() {
         }
         run.crash();
     }
-    assert!(iterations > 0 && checkpoints > 0, "{iterations} operations and {checkpoints} checkpoints met a full disk");
+    assert!(
+        iterations > 0 && checkpoints > 0,
+        "{iterations} operations and {checkpoints} checkpoints met a full disk"
+    );
 }

@@ -1,7 +1,7 @@
 //! Random iterations against the model: snapshots kept, checkpoints, crashes, and the replay after them.
 
 use crate::RANGES;
-use crate::subject::{Model, Subject, Iteration, apply, backwards, dump, forwards, whole};
+use crate::subject::{Iteration, Model, Subject, apply, backwards, dump, forwards, whole};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use std::collections::BTreeMap;

@@ -133,7 +133,8 @@ impl TxnDb {
         let safe = Ts(self.btree_gc.floor.fetch_max(safe.0, SeqCst)).max(safe);
         let applied_indexes =
             self.backend.engine().ranges()?.into_iter().flat_map(|(range, state)| [range.0, state.applied]);
-        let row: Vec<u8> = std::iter::once(safe.0).chain(applied_indexes).flat_map(u64::to_be_bytes).collect();
+        let row: Vec<u8> =
+            std::iter::once(safe.0).chain(applied_indexes).flat_map(u64::to_be_bytes).collect();
         let mut pipeline = Pipeline::new(self.clone());
         pipeline.send(record(SAFE_POINT, &row)).await?;
         pipeline.drain().await?;

@@ -70,7 +70,11 @@ impl BulkLock {
         }
         let bulk_locks: Vec<Arc<Run>> = {
             let bulk_locks = other.bulk_locks.read();
-            bulk_locks.iter().filter(|(number, _)| *number < self.number).map(|(_, run)| run.clone()).collect()
+            bulk_locks
+                .iter()
+                .filter(|(number, _)| *number < self.number)
+                .map(|(_, run)| run.clone())
+                .collect()
         };
         let (db, other, run) = (db.clone(), other.clone(), self.run.clone());
         off_thread(move || {

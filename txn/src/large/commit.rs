@@ -18,17 +18,17 @@ use storage::Ts;
 use storage::engine::{Direction, Span, WriteBatch};
 
 use super::record::Record;
-use super::{Large, spill_area, record, resolve, spill};
+use super::{Large, record, resolve, spill, spill_area};
 use crate::buffer::{Expect, Write};
 use crate::commit::{check_required, check_write, close_ts_for_span, validate_reads};
 use crate::db::off_thread;
 use crate::gc::CoveredKeys;
+use crate::injected::Bug;
 use crate::key;
-use crate::large::spill_area::{SpillAreaCursor, Spilled};
 use crate::large::spill::Pipeline;
+use crate::large::spill_area::{SpillAreaCursor, Spilled};
 use crate::ordered::OrderedReads;
 use crate::participant::RANGE;
-use crate::injected::Bug;
 use crate::transaction::Require;
 use crate::{Isolation, Key, Result, Transaction, TxnDb, key_changes};
 
@@ -105,7 +105,8 @@ fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredK
         if large.only_loads(&span) && committed.is_empty() && !unresolved.iter().any(|l| l.touches(&span)) {
             continue;
         }
-        let mut spill_area = SpillAreaCursor::open(&snapshot, RANGE, large.id, &span, Direction::Forward, None)?;
+        let mut spill_area =
+            SpillAreaCursor::open(&snapshot, RANGE, large.id, &span, Direction::Forward, None)?;
         while let Some((key, writes)) = spill_area.current() {
             if let Some((write, require)) = net_write(large, writes) {
                 let newest = committed.newest(key)?;

@@ -11,13 +11,13 @@ use storage::engine::{
 };
 use storage::mvcc;
 
-use super::spill_area::SpillAreaCursor;
 use super::commit::net_write;
 use super::files::Files;
 use super::spill::Pipeline;
-use super::{Large, spill_area, record};
-use crate::participant::RANGE;
+use super::spill_area::SpillAreaCursor;
+use super::{Large, record, spill_area};
 use crate::injected::Bug;
+use crate::participant::RANGE;
 use crate::{Error, Result, TxnDb, key};
 
 /// Pause after a full disk, before a step is retried.

@@ -10,8 +10,8 @@ use futures::future::BoxFuture;
 use rustc_hash::FxHashMap;
 use storage::engine::{Space, WriteBatch};
 
-use super::spill_area::SpillAreaKeys;
 use super::files::Files;
+use super::spill_area::SpillAreaKeys;
 use super::{Large, spill_area};
 use crate::backend::{QUEUE_PAUSE, Rejected};
 use crate::buffer::{Buffer, Expect, Position, Write};

@@ -10,8 +10,8 @@ use storage::{Ts, mvcc};
 use super::record::{self, Lock, Record};
 use super::{CommitMetadata, take_back};
 use crate::cursor::Cursor;
-use crate::key::LOCAL_BYTE;
 use crate::injected::Bug;
+use crate::key::LOCAL_BYTE;
 use crate::{Key, Result, TxnDb};
 
 /// Names a commit: its timestamp is its own.
@@ -46,9 +46,7 @@ impl Found {
         match &self.record {
             None => false,
             Some(Record::Committed) => true,
-            Some(Record::Staged { intents, .. }) => {
-                intents.iter().all(|key| self.locks.contains_key(key))
-            }
+            Some(Record::Staged { intents, .. }) => intents.iter().all(|key| self.locks.contains_key(key)),
         }
     }
 

@@ -110,7 +110,8 @@ impl TombstoneSpans {
         }
         let mut map = shard.map.lock();
         let Some(index) = map.get_mut(prefix) else { return };
-        let hit = last_up_to(&index.spans, Bound::Included(key)).is_some_and(|(_, tombstones)| key < &tombstones.hi[..]);
+        let hit = last_up_to(&index.spans, Bound::Included(key))
+            .is_some_and(|(_, tombstones)| key < &tombstones.hi[..]);
         if hit || !index.watched.is_empty() {
             index.cut(&Span { lo: key.to_vec(), hi: behind(key) });
         }
@@ -160,7 +161,8 @@ impl Index {
     /// Takes a span out of those that are known; what is left of one on either side counts as a part of its keys.
     fn cut_known(&mut self, span: &Span, part: u64) {
         let before = last_up_to(&self.spans, Bound::Excluded(&span.lo));
-        let first = before.filter(|(_, tombstones)| tombstones.hi > span.lo).map_or(&span.lo, |(lo, _)| lo).clone();
+        let first =
+            before.filter(|(_, tombstones)| tombstones.hi > span.lo).map_or(&span.lo, |(lo, _)| lo).clone();
         let inside = |lo: &Vec<u8>| span.hi.is_empty() || *lo < span.hi;
         let hit: Vec<Vec<u8>> =
             self.spans.range(first..).map(|(lo, _)| lo).take_while(|lo| inside(lo)).cloned().collect();
@@ -185,14 +187,21 @@ impl Index {
         let mut tombstones = TombstoneSpan { hi: span.hi, since, keys };
         loop {
             let left = last_up_to(&self.spans, Bound::Excluded(&lo));
-            if let Some((first, left)) = left.filter(|(_, left)| left.hi == lo && left.keys <= 2 * tombstones.keys)
+            if let Some((first, left)) =
+                left.filter(|(_, left)| left.hi == lo && left.keys <= 2 * tombstones.keys)
             {
-                tombstones = TombstoneSpan { hi: tombstones.hi, since: tombstones.since.max(left.since), keys: tombstones.keys + left.keys };
+                tombstones = TombstoneSpan {
+                    hi: tombstones.hi,
+                    since: tombstones.since.max(left.since),
+                    keys: tombstones.keys + left.keys,
+                };
                 lo = first.clone();
                 self.spans.remove(&lo);
                 continue;
             }
-            let Some(right) = self.spans.get(&tombstones.hi).filter(|right| right.keys <= 2 * tombstones.keys) else {
+            let Some(right) =
+                self.spans.get(&tombstones.hi).filter(|right| right.keys <= 2 * tombstones.keys)
+            else {
                 break;
             };
             let joined = TombstoneSpan {
@@ -205,7 +214,8 @@ impl Index {
         }
         self.spans.insert(lo, tombstones);
         if self.spans.len() > MAX
-            && let Some(min) = self.spans.iter().min_by_key(|(_, tombstones)| tombstones.keys).map(|(lo, _)| lo.clone())
+            && let Some(min) =
+                self.spans.iter().min_by_key(|(_, tombstones)| tombstones.keys).map(|(lo, _)| lo.clone())
         {
             self.spans.remove(&min);
         }
@@ -227,7 +237,10 @@ impl Watched {
 }
 
 /// The last span that begins at or before a bound.
-fn last_up_to<'s>(spans: &'s BTreeMap<Vec<u8>, TombstoneSpan>, to: Bound<&[u8]>) -> Option<(&'s Vec<u8>, &'s TombstoneSpan)> {
+fn last_up_to<'s>(
+    spans: &'s BTreeMap<Vec<u8>, TombstoneSpan>,
+    to: Bound<&[u8]>,
+) -> Option<(&'s Vec<u8>, &'s TombstoneSpan)> {
     spans.range::<[u8], _>((Bound::Unbounded, to)).next_back()
 }
 

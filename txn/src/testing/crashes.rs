@@ -18,8 +18,8 @@ use rand::{Rng, SeedableRng};
 use storage::engine::RangeId;
 
 use super::machine::{Crash, DurableState, Machine};
-use crate::parallel_commit::steps::{Step, left_behind};
 use crate::injected::Bug;
+use crate::parallel_commit::steps::{Step, left_behind};
 use crate::{Key, Limits, TxnDb, TxnOptions};
 
 /// Crashes at each place.
@@ -208,7 +208,8 @@ impl Case {
     }
 
     fn any_of_the_commit(&mut self) -> CrashPoint {
-        let of_the_commit = CRASH_POINTS.iter().take_while(|place| !matches!(place, CrashPoint::Recovery(..)));
+        let of_the_commit =
+            CRASH_POINTS.iter().take_while(|place| !matches!(place, CrashPoint::Recovery(..)));
         CRASH_POINTS[self.rng.random_range(0..of_the_commit.count())]
     }
 }

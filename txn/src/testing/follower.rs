@@ -16,7 +16,7 @@ use storage::engine::{Engine as _, RangeId};
 
 use super::{Entry, TestNode, key, pause, table};
 use crate::injected::Bug;
-use crate::{Direction, ClosedTimestamp, Key, KvBlock, Limits, ReadView, Replica, Stamp, TxnDb, TxnOptions};
+use crate::{ClosedTimestamp, Direction, Key, KvBlock, Limits, ReadView, Replica, Stamp, TxnDb, TxnOptions};
 
 const SEEDS: u64 = 100;
 const KEYS: u32 = 12;
@@ -51,8 +51,9 @@ fn a_replica_that_reads_stale_memory_is_caught() {
     let variants =
         [(Bug::ReplicaUntold, "by key"), (Bug::ReplicaUntold, "kept"), (Bug::ReplicaStartsInformed, "kept")];
     for (bug, variant) in variants {
-        let shows =
-            |seed: &u64| run(*seed, Some(bug), &mut Seen::default()).is_err_and(|why| why.starts_with(variant));
+        let shows = |seed: &u64| {
+            run(*seed, Some(bug), &mut Seen::default()).is_err_and(|why| why.starts_with(variant))
+        };
         let seed = (0..SEEDS).find(shows).unwrap_or_else(|| panic!("no seed shows {bug:?} {variant}"));
         eprintln!("{bug:?} {variant}: seed {seed}");
     }
@@ -86,9 +87,12 @@ fn run(seed: u64, bug: Option<Bug>, seen: &mut Seen) -> Result<(), String> {
             }
             60..100 => drop(node.apply_nth(rng.random_range(0..3))),
             100..150 => follower.apply_some(&mut rng),
-            150..170 => closed_timestamps.extend(db.close_timestamp(db.snapshot_ts()).now_or_never().and_then(Result::unwrap)),
+            150..170 => closed_timestamps
+                .extend(db.close_timestamp(db.snapshot_ts()).now_or_never().and_then(Result::unwrap)),
             170..190 => {
-                if let Some(at) = closed_timestamps.iter().position(|closed_ts| follower.has_reached(closed_ts)) {
+                if let Some(at) =
+                    closed_timestamps.iter().position(|closed_ts| follower.has_reached(closed_ts))
+                {
                     follower.compare(&closed_timestamps.remove(at), &db, seen)?;
                 }
             }
@@ -170,7 +174,12 @@ impl Follower {
             .all(|(range, mark)| states.get(range).is_some_and(|own| own.applied >= mark.applied))
     }
 
-    fn compare(&mut self, closed_ts: &ClosedTimestamp, leader: &Arc<TxnDb>, seen: &mut Seen) -> Result<(), String> {
+    fn compare(
+        &mut self,
+        closed_ts: &ClosedTimestamp,
+        leader: &Arc<TxnDb>,
+        seen: &mut Seen,
+    ) -> Result<(), String> {
         self.replica.admit(closed_ts).map_err(|error| error.to_string())?;
         let (view, should) = (self.replica.db().view(closed_ts.ts), scan(&leader.view(closed_ts.ts)));
         let same = |variant: &str, rows: &Rows| match *rows == should {

@@ -20,9 +20,9 @@ use storage::vfs::SimVfs;
 use tokio::sync::oneshot;
 
 use super::pause;
-use crate::parallel_commit::steps::Step;
 use crate::backend::{Backend, Proposed, Rejected, result};
 use crate::injected::Bug;
+use crate::parallel_commit::steps::Step;
 use crate::{Error, Limits, Participant, Result, TxnDb};
 
 type ReplySender = oneshot::Sender<std::result::Result<Applied, ProposeError>>;
@@ -139,7 +139,10 @@ pub(super) struct Machine {
 
 impl Machine {
     /// Starts a process over what disk and engine hold; an error if it broke on the way, perhaps as planned.
-    pub(super) fn start(durable_state: &DurableState, crash: Option<Crash>) -> Result<(Arc<Machine>, Arc<TxnDb>)> {
+    pub(super) fn start(
+        durable_state: &DurableState,
+        crash: Option<Crash>,
+    ) -> Result<(Arc<Machine>, Arc<TxnDb>)> {
         let fail = |error: cluster::Error| Error::Cluster(Box::new(error));
         let options = LogOptions { segment_bytes: 64 << 10, cache_bytes: 16 << 10, max_bytes: 256 << 10 };
         let log = RaftLog::open(Arc::new(durable_state.vfs.clone()), Path::new("/log"), options)?;

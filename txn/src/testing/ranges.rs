@@ -149,7 +149,11 @@ fn rows_after_a_rejection(bug: Option<Bug>) -> Vec<String> {
 #[test]
 fn what_a_rejected_commit_covered_is_still_there() {
     assert_eq!(rows_after_a_rejection(None), ["old"; 4]);
-    assert_ne!(rows_after_a_rejection(Some(Bug::TakenBackVanishes)), ["old"; 4], "the engine has dropped them");
+    assert_ne!(
+        rows_after_a_rejection(Some(Bug::TakenBackVanishes)),
+        ["old"; 4],
+        "the engine has dropped them"
+    );
 }
 
 #[test]

@@ -13,7 +13,7 @@ use storage::mvcc::{TxnTag, Version, push_suffix, push_version};
 
 use super::{TestNode, key, table};
 use crate::participant::RANGE;
-use crate::{Error, ClosedTimestamp, Limits, Replica, Stamp, Transaction, TxnDb, TxnOptions};
+use crate::{ClosedTimestamp, Error, Limits, Replica, Stamp, Transaction, TxnDb, TxnOptions};
 
 fn writing(db: &Arc<TxnDb>, keys: impl IntoIterator<Item = u32>, row: &'static str) -> Transaction {
     let mut txn = db.begin(TxnOptions::default());

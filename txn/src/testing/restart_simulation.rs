@@ -25,8 +25,8 @@ use storage::vfs::Faults;
 use super::machine::{DurableState, Machine};
 use super::model::{History, check, client, collector};
 use super::report::Report;
-use crate::parallel_commit::steps::left_behind;
 use crate::injected::Bug;
+use crate::parallel_commit::steps::left_behind;
 use crate::{Limits, TxnDb};
 
 const SEEDS: u64 = 20;
@@ -128,8 +128,12 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
         gc_bytes: 0,
         ..Limits::default()
     };
-    let mut world =
-        World { rng, durable_state: DurableState::new(seed, limits), next_range: FIRST_CHILD, report: Report::default() };
+    let mut world = World {
+        rng,
+        durable_state: DurableState::new(seed, limits),
+        next_range: FIRST_CHILD,
+        report: Report::default(),
+    };
     world.durable_state.bug = bug;
     let history = Arc::new(Mutex::new(History::of_restarts()));
     while world.durable_state.clock.now() < TIME {

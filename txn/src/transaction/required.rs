@@ -7,8 +7,8 @@ use storage::Ts;
 use storage::engine::Span;
 
 use crate::commit::check_span;
-use crate::key::coverage;
 use crate::injected::Bug;
+use crate::key::coverage;
 use crate::{Error, Key, Result, Transaction};
 
 /// A required read: what must still hold when the transaction commits.

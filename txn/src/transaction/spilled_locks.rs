@@ -44,7 +44,8 @@ pub(crate) struct SpilledLocks {
 
 impl Transaction {
     pub(crate) fn spilled_locks(&self) -> SpilledLocks {
-        let mut spilled_locks = SpilledLocks { goes: vec![false; self.locks.len()], ..SpilledLocks::default() };
+        let mut spilled_locks =
+            SpilledLocks { goes: vec![false; self.locks.len()], ..SpilledLocks::default() };
         let buffer = self.buffer.read();
         let few = self.locks.len() <= self.db.limits.few_locks;
         let mut stays = FxHashSet::default();

@@ -1,6 +1,6 @@
 //! The multiplexers of a relaying node. Each thread of the network has its own, so that a client's bytes wake no other thread.
 
-use super::{End, Stream, Multiplexer};
+use super::{End, Multiplexer, Stream};
 use cluster::net::{Link, Net};
 use cluster::{NodeId, Term};
 use parking_lot::Mutex;

@@ -1,6 +1,6 @@
 use super::frame::{Frame, MAX_LENGTH};
 use super::state::{MAX_STREAMS, StreamId, WINDOW};
-use super::{End, Stream, Multiplexer};
+use super::{End, Multiplexer, Stream};
 use futures::FutureExt;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -18,10 +18,12 @@ struct Ends {
 impl Ends {
     /// The link holds so many bytes at once.
     fn over(room: usize) -> Ends {
-        let ((one, other), near, (notify, arrived)) = (duplex(room), Multiplexer::default(), unbounded_channel());
+        let ((one, other), near, (notify, arrived)) =
+            (duplex(room), Multiplexer::default(), unbounded_channel());
         tokio::spawn(near.clone().carry(End::Relay, one, drop));
-        let far_carrier =
-            tokio::spawn(Multiplexer::default().carry(End::Leader, other, move |stream| drop(notify.send(stream))));
+        let far_carrier = tokio::spawn(
+            Multiplexer::default().carry(End::Leader, other, move |stream| drop(notify.send(stream))),
+        );
         Ends { near, arrived, far_carrier }
     }
 

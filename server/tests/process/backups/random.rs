@@ -8,7 +8,7 @@ mod schema;
 
 use super::{Workspace, archived, now, schedule};
 use crate::process::harness::{Server, connect, run, value};
-use backup::{Features, DroppedSpans, RestoreTarget, RepositoryConfig, Repository, Restore, Work};
+use backup::{DroppedSpans, Features, Repository, RepositoryConfig, Restore, RestoreTarget, Work};
 use jiff::Timestamp;
 use rand::prelude::*;
 use schema::DatabaseState;
@@ -52,7 +52,8 @@ async fn random_restores_equal_the_source() {
         for number in 0..RESTORES_PER_SEED {
             // A third each: before the merge, with the result beside its inputs, and without them.
             if number > 0 && number % (RESTORES_PER_SEED / 3) == 0 {
-                with_repository(workspace.path("backups"), |work, it| backup::compact(work, &it, Ts::MAX)).await;
+                with_repository(workspace.path("backups"), |work, it| backup::compact(work, &it, Ts::MAX))
+                    .await;
             }
             let Checkpoint { time, state } = history.choose(&mut random).unwrap();
             let from = format!("FROM '{}' WITH (at = '{time}')", workspace.path("backups"));

@@ -12,9 +12,7 @@ async fn a_lone_database_grows_into_a_cluster_and_leaves_its_first_node() {
     alone.stop();
     (1..=3).for_each(|id| nodes.start(id));
     nodes.have_voters(&[1, 2, 3]).await;
-    assert!(
-        nodes.admin(2, &["decommission", "1"]).unwrap_err().contains("fewer than 3 nodes would be left")
-    );
+    assert!(nodes.admin(2, &["decommission", "1"]).unwrap_err().contains("fewer than 3 nodes would be left"));
     assert!(nodes.admin(2, &["drain", "9"]).unwrap_err().contains("node 9 is not a member"));
     nodes.start(4);
     assert_eq!(nodes.admin(1, &["decommission", "1"]).unwrap(), "node 1 is removed\n");
@@ -89,9 +87,7 @@ async fn the_spare_that_a_leaving_voter_waits_for_stays() {
     comes("the order", async || (nodes.value(1, state).await != "active").then_some(())).await;
     waits.kill().unwrap();
     waits.wait().unwrap();
-    assert!(
-        nodes.admin(1, &["decommission", "4"]).unwrap_err().contains("fewer than 3 nodes would be left")
-    );
+    assert!(nodes.admin(1, &["decommission", "4"]).unwrap_err().contains("fewer than 3 nodes would be left"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -31,7 +31,11 @@ async fn an_idle_session_survives_its_leader_and_others_get_an_error() {
     for node in [a, b] {
         let client = nodes.client(node).await;
         let pid = value(&client, "SET work_mem = '7MB'; SELECT pg_backend_pid()").await;
-        idle_clients.push((client.prepare("SELECT count(*) FROM t WHERE k >= $1").await.unwrap(), client, pid));
+        idle_clients.push((
+            client.prepare("SELECT count(*) FROM t WHERE k >= $1").await.unwrap(),
+            client,
+            pid,
+        ));
     }
     let mut holding = vec![];
     for holds in [

@@ -86,7 +86,9 @@ async fn an_old_copy_and_another_database_stay_out() {
     nodes.have_voters(&[1, 2, 3]).await;
     nodes.kill(node);
     for _ in 0..2 {
-        assert!(rejection(&nodes.dir(8), &nodes.words()).contains(&format!("an older copy of node {node}'s")));
+        assert!(
+            rejection(&nodes.dir(8), &nodes.words()).contains(&format!("an older copy of node {node}'s"))
+        );
     }
     Server::start(&nodes.dir(9), INSECURE).stop();
     assert!(rejection(&nodes.dir(9), &nodes.words()).contains("holds a database of its own"));

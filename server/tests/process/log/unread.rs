@@ -1,6 +1,6 @@
 //! A log that takes nothing holds nobody up.
 
-use crate::process::harness::{TIMEOUT, Server, binary, value};
+use crate::process::harness::{Server, TIMEOUT, binary, value};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Command;

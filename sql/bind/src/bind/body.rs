@@ -4,10 +4,10 @@
 use super::{BindContext, bind_expr_text, bind_with_calls, is_polymorphic};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::ir::{Expr, ExprKind, Properties, rewrite};
+use crate::registry::{ProcRow, Registry};
 use crate::syntax::lexer::tokens;
 use crate::syntax::parse_function;
-use crate::syntax::plpgsql::program::{Command, ReturnKind, Header, Op, Program, Reading, Source};
-use crate::registry::{ProcRow, Registry};
+use crate::syntax::plpgsql::program::{Command, Header, Op, Program, Reading, ReturnKind, Source};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlState};
@@ -134,8 +134,8 @@ fn names_called(function: &FunctionDescriptor) -> Option<Vec<String>> {
         return None;
     }
     let mut called = vec![];
-    for piece in &program.pieces {
-        let tokens = tokens(&piece.text).ok()?;
+    for fragment in &program.fragments {
+        let tokens = tokens(&fragment.text).ok()?;
         let (mut depth, mut before) = (0_i32, "");
         for (at, token) in tokens.iter().enumerate() {
             let word = match &token.token {

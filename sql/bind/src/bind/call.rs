@@ -8,9 +8,9 @@ use super::row::row_fields;
 use super::scope::Clause;
 use crate::catalog::FunctionDescriptor;
 use crate::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
+use crate::registry::{CastContext, ProcKind, ProcRow, Registry, extension};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::mark_of;
-use crate::registry::{CastContext, ProcKind, ProcRow, Registry, extension};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{

@@ -1,8 +1,8 @@
 //! FROM: tables, subqueries, functions and joins.
 
 use super::Binder;
-use super::row_security::add_sample;
 use super::coerce::place;
+use super::row_security::add_sample;
 use super::scope::{Clause, Item, ItemColumn};
 use super::select::output_columns;
 use super::stored::Naming;
@@ -10,10 +10,10 @@ use crate::catalog::{Descriptor, TableDescriptor, sagas, virtual_named};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Offset,
 };
+use crate::registry::CastContext;
 use crate::syntax::lexer::offset_of;
 use crate::syntax::only::follows_only;
 use crate::syntax::rewrite::join_alias;
-use crate::registry::CastContext;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -191,10 +191,12 @@ impl Binder<'_> {
 
     /// Resolves the table name at `at`. Its descendants are included unless ONLY precedes it.
     pub(super) fn rows_named(&self, descriptor: &Arc<Descriptor>, at: Offset) -> FromKind {
-        let heads =
-            self.catalog.table(descriptor.oid()).is_some_and(|table| self.catalog.heads_family(table));
+        let heads = self
+            .catalog
+            .table(descriptor.oid())
+            .is_some_and(|table| self.catalog.heads_partition_tree(table));
         match heads && !at.is_some_and(|at| follows_only(self.text, at)) {
-            true => FromKind::Family(descriptor.clone()),
+            true => FromKind::PartitionTree(descriptor.clone()),
             false => FromKind::Table(descriptor.clone()),
         }
     }

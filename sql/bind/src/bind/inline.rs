@@ -14,9 +14,9 @@ use crate::ir::{
     Bound, Distinct, Expr, ExprKind, Offset, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
     rewrite,
 };
-use crate::syntax::{self, Body, only_value};
 use crate::privilege::Object;
 use crate::registry::{CastContext, Registry};
+use crate::syntax::{self, Body, only_value};
 use crate::types::{Datum, TypeRef};
 use crate::words::{FunctionLanguage, Privileges};
 use crate::{Oid, Result};

@@ -14,8 +14,8 @@ use super::aggregate::{AggregateShape, Callee};
 use super::coerce::place;
 use super::collation::Derived;
 use super::resolve::Candidate;
-use crate::ir::{COLLATION_KEY, COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
 use crate::functions::regexp::takes_pattern;
+use crate::ir::{COLLATION_KEY, COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
 use crate::registry::{CastContext, OperatorRow, ProcRow, Registry};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -42,7 +42,10 @@ const BY_COLLATION: [(Oid, Oid); 13] = [
 
 /// The function as it was called, for one that takes a collation besides.
 pub(crate) fn without_collation(function: Oid) -> Oid {
-    BY_COLLATION.iter().find(|(_, by_collation)| *by_collation == function).map_or(function, |(plain, _)| *plain)
+    BY_COLLATION
+        .iter()
+        .find(|(_, by_collation)| *by_collation == function)
+        .map_or(function, |(plain, _)| *plain)
 }
 
 /// The collation, if its order may differ from byte order. A user-defined collation is looked up when its keys are computed.

@@ -54,7 +54,10 @@ impl Binder<'_> {
             return fail(SqlState::UNDEFINED_TABLE, message);
         };
         let rejected = match &self.level().query.ranges[range.0 as usize].kind {
-            FromKind::Table(_) | FromKind::Family(_) | FromKind::Virtual(_) | FromKind::Subquery { .. } => {
+            FromKind::Table(_)
+            | FromKind::PartitionTree(_)
+            | FromKind::Virtual(_)
+            | FromKind::Subquery { .. } => {
                 return Ok(range);
             }
             FromKind::Join { .. } => "a join",
@@ -106,7 +109,7 @@ fn all_ranges(query: &Query) -> Vec<FromIndex> {
         matches!(
             kind,
             FromKind::Table(_)
-                | FromKind::Family(_)
+                | FromKind::PartitionTree(_)
                 | FromKind::Subquery { .. }
                 | FromKind::Virtual(PG_CLASS)
         )

@@ -5,9 +5,9 @@ use super::coerce::place;
 use super::scope::Clause;
 use super::walk::{has_subquery, own_column, same};
 use crate::ir::{Expr, SortKey};
+use crate::registry::{CastContext, Registry};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::is_counted;
-use crate::registry::{CastContext, Registry};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, LimitClause, OrderByKind, OrderByOptions, OrderBySort, Spanned};
 

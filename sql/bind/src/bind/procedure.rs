@@ -8,8 +8,8 @@ use super::resolve::{Candidate, Found};
 use super::{BindContext, Binder};
 use crate::catalog::{FunctionArg, FunctionDescriptor};
 use crate::ir::{Expr, Offset};
-use crate::syntax::lexer::offset_of;
 use crate::registry::CastContext;
+use crate::syntax::lexer::offset_of;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function};
@@ -20,7 +20,7 @@ pub struct BoundCall {
     /// Of the type that each parameter takes: IN and INOUT.
     pub args: Vec<Expr>,
     /// For each OUT and INOUT parameter in order, the index of its argument. `None`: no argument was given.
-    pub answers: Vec<Option<usize>>,
+    pub results: Vec<Option<usize>>,
 }
 
 /// Binds `CALL name(…)`, a statement of its own.
@@ -55,10 +55,10 @@ impl<'a> Binder<'a> {
         if let Some((types, variadic)) = spread {
             args.values = self.gathered((&types, variadic), args.values)?;
         }
-        let (mut values, mut answers) = (vec![], vec![]);
+        let (mut values, mut results) = (vec![], vec![]);
         for ((mode, _, ty, arg), given) in procedure.parameters().into_iter().zip(given) {
             if matches!(mode, 'o' | 'b') {
-                answers.push(given);
+                results.push(given);
             }
             let Some(arg) = arg else { continue };
             values.push(match given {
@@ -67,7 +67,7 @@ impl<'a> Binder<'a> {
             });
         }
         self.pass_collation(&mut values);
-        Ok(BoundCall { procedure: procedure.oid, args: values, answers })
+        Ok(BoundCall { procedure: procedure.oid, args: values, results })
     }
 
     /// The procedure, and by parameter which of the given values is its own; `None`: it takes its default. The types and

@@ -183,7 +183,7 @@ impl Binder<'_> {
         let place = usize::try_from(c.column - 1).ok();
         let of = |query: &Query| query.targets.get(place?)?.origin;
         match &self.levels[level].query.ranges.get(c.range.0 as usize)?.kind {
-            FromKind::Table(table) | FromKind::Family(table) => Some((table.oid(), c.column)),
+            FromKind::Table(table) | FromKind::PartitionTree(table) => Some((table.oid(), c.column)),
             FromKind::Virtual(oid) => Some((*oid, c.column)),
             FromKind::Subquery { query, .. } => {
                 query.view.as_ref().map_or_else(|| of(query), |view| Some((view.oid(), c.column)))

@@ -11,9 +11,9 @@ use crate::catalog::{Column, TableDescriptor};
 use crate::ir::{
     ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Offset, Query, Target,
 };
+use crate::registry::CastContext;
 use crate::syntax::lexer::offset_of;
 use crate::syntax::{subscripts_of, too_deep};
-use crate::registry::CastContext;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, AccessExpr, ObjectName};

@@ -16,9 +16,9 @@ use crate::ir::{
     ColumnRef, CycleClause, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset,
     Query, SearchClause, Target, Traversal,
 };
+use crate::registry::Registry;
 use crate::syntax::lexer::offset_of;
 use crate::syntax::traversal::{Cycle, Member, Search, SearchOrder};
-use crate::registry::Registry;
 use crate::types::{Datum, TypeRef, record};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Ident;

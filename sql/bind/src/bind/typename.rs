@@ -4,9 +4,9 @@ use super::Binder;
 use super::coerce::vector_element;
 use super::names::Names;
 use crate::catalog::TypeDefinition;
+use crate::registry::Registry;
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::OF_COLUMN;
-use crate::registry::Registry;
 use crate::types::{TypeRef, typmod_in};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{

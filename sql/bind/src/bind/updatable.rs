@@ -49,7 +49,7 @@ impl NotUpdatable {
 pub struct Layer {
     pub base: Arc<Descriptor>,
     /// The partitions or children of the base are included.
-    pub(super) is_family: bool,
+    pub(super) is_partition_tree: bool,
     pub(super) columns: Vec<Expr>,
     pub(super) filter: Option<Expr>,
     /// The columns of the base that the definition reads.
@@ -90,8 +90,8 @@ impl Layer {
             Ok(())
         })?;
         let columns = query.targets.into_iter().filter(|target| !target.junk).map(|target| target.expr);
-        let is_family = matches!(rows, FromKind::Family(_));
-        Ok(Ok(Layer { base, is_family, columns: columns.collect(), filter: query.filter, read }))
+        let is_partition_tree = matches!(rows, FromKind::PartitionTree(_));
+        Ok(Ok(Layer { base, is_partition_tree, columns: columns.collect(), filter: query.filter, read }))
     }
 
     /// The column of the base that a column of the view is, or the sentence that says why it is none.
@@ -113,7 +113,10 @@ impl Layer {
 
     /// Why nothing can be inserted or updated, though rows can be deleted.
     pub fn unwritable(&self) -> Option<NotUpdatable> {
-        self.updatable_columns().next().is_none().then_some(NotUpdatable("Views that have no updatable columns"))
+        self.updatable_columns()
+            .next()
+            .is_none()
+            .then_some(NotUpdatable("Views that have no updatable columns"))
     }
 }
 

@@ -96,7 +96,11 @@ impl Binder<'_> {
         if let Some(why) = layer.unwritable().filter(|_| command != Command::Delete) {
             return Err(why.error(&view.name, command));
         }
-        layer.columns.iter_mut().chain(&mut layer.filter).try_for_each(|e| with_privileges_of(e, descriptor))?;
+        layer
+            .columns
+            .iter_mut()
+            .chain(&mut layer.filter)
+            .try_for_each(|e| with_privileges_of(e, descriptor))?;
         Ok(layer)
     }
 
@@ -157,8 +161,8 @@ impl Binder<'_> {
         let own = if is_insert { modify.query.ranges.len() } else { 1 };
         for range in &mut modify.query.ranges[..own] {
             range.columns = self.table_columns("", &base);
-            range.kind = match layer.is_family && !is_insert {
-                true => FromKind::Family(layer.base.clone()),
+            range.kind = match layer.is_partition_tree && !is_insert {
+                true => FromKind::PartitionTree(layer.base.clone()),
                 false => FromKind::Table(layer.base.clone()),
             };
         }

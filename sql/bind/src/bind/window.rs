@@ -9,9 +9,9 @@ use super::walk::{find, own_column, same_frame};
 use crate::ir::{
     Expr, ExprKind, Frame, FrameBound, FrameExclude, FrameMode, FrameRange, Offset, WindowCall, WindowSpec,
 };
+use crate::registry::{CastContext, ProcRow};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::exclusion_of;
-use crate::registry::{CastContext, ProcRow};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function, WindowFrameBound, WindowFrameUnits, WindowType};
@@ -51,7 +51,9 @@ impl Binder<'_> {
 
     /// Rejects what no call with OVER takes. A stored definition stays valid.
     pub(super) fn check_window_call(&self, call: &Function, args: &[Expr], at: Offset) -> Result<()> {
-        let (ast::FunctionArguments::List(list), false) = (&call.args, self.is_stored()) else { return Ok(()) };
+        let (ast::FunctionArguments::List(list), false) = (&call.args, self.is_stored()) else {
+            return Ok(());
+        };
         if let Some(inner) = args.iter().find_map(|arg| find(arg, &|e| matches!(e.kind, ExprKind::Window(_))))
         {
             let message = "window function calls cannot be nested";

@@ -3,9 +3,9 @@
 use super::Binder;
 use super::coerce::place;
 use crate::ir::{Expr, ExprKind, Offset};
+use crate::registry::{CastContext, Registry};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::mark_of;
-use crate::registry::{CastContext, Registry};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function, FunctionArg, FunctionArgExpr, FunctionArguments, Spanned};

@@ -2,8 +2,8 @@
 //! statement is done; until then later calls, and the statements of a function's body, see its settings through
 //! `SessionInfo::current`.
 
-use super::security_context::SecurityContext;
 use super::role::NONE;
+use super::security_context::SecurityContext;
 use super::{SessionInfo, schemas_of};
 use crate::Oid;
 use crate::catalog::CatalogSnapshot;
@@ -104,8 +104,10 @@ impl Effects {
         let mut pending = self.pending.lock();
         self.has_settings.store(false, Ordering::Release);
         let versions = pending.versions;
-        let PendingEffects { now, others, .. } =
-            std::mem::replace(&mut *pending, PendingEffects { versions, adopted: versions, ..PendingEffects::default() });
+        let PendingEffects { now, others, .. } = std::mem::replace(
+            &mut *pending,
+            PendingEffects { versions, adopted: versions, ..PendingEffects::default() },
+        );
         now.settings.into_iter().map(Effect::Setting).chain(others).collect()
     }
 

@@ -2,8 +2,8 @@
 
 use super::SessionInfo;
 use crate::catalog::TableDescriptor;
-use crate::syntax::Isolation;
 use crate::shared::{ExportedSnapshot, Exports, RunningXid, XidSnapshot, Xids};
+use crate::syntax::Isolation;
 use crate::types::Datum;
 use crate::types::transaction::SnapshotParts;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -1,7 +1,7 @@
 //! The session's cursors, which its statements and the bodies of its functions share by name. What a body opens or closes is
 //! noted, and the session's portals follow when the statement ends.
 
-use super::objects::{SessionObjects, CursorEntry};
+use super::objects::{CursorEntry, SessionObjects};
 use crate::ir::OutputColumn;
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;

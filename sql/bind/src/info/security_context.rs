@@ -18,7 +18,10 @@ impl SessionInfo {
 
     /// The session as the owner of a relation has it while he keeps it in order.
     pub fn of_owner(&self, catalog: &CatalogSnapshot, owner: Oid) -> SessionInfo {
-        SessionInfo { effects: Arc::default(), ..self.acting_as(catalog, owner, SecurityContext::Maintenance) }
+        SessionInfo {
+            effects: Arc::default(),
+            ..self.acting_as(catalog, owner, SecurityContext::Maintenance)
+        }
     }
 
     /// The session with the privileges of the server itself, for statements on the server's own tables.
@@ -31,7 +34,12 @@ impl SessionInfo {
         })
     }
 
-    pub fn acting_as(&self, catalog: &CatalogSnapshot, owner: Oid, security_context: SecurityContext) -> SessionInfo {
+    pub fn acting_as(
+        &self,
+        catalog: &CatalogSnapshot,
+        owner: Oid,
+        security_context: SecurityContext,
+    ) -> SessionInfo {
         let role_name: Arc<str> = catalog.role_by_oid(owner).map_or("", |role| &role.name).into();
         SessionInfo {
             search_path: schemas_of(catalog, &self.settings, owner, &role_name),
@@ -54,8 +62,15 @@ impl SessionInfo {
         let caller = self.current(catalog);
         let info = match function.for_owner {
             true => {
-                let security_context = if caller.security_context == SecurityContext::Maintenance { SecurityContext::Maintenance } else { SecurityContext::Owner };
-                SessionInfo { saga: caller.saga.clone(), ..caller.acting_as(catalog, function.owner, security_context) }
+                let security_context = if caller.security_context == SecurityContext::Maintenance {
+                    SecurityContext::Maintenance
+                } else {
+                    SecurityContext::Owner
+                };
+                SessionInfo {
+                    saga: caller.saga.clone(),
+                    ..caller.acting_as(catalog, function.owner, security_context)
+                }
             }
             false => SessionInfo { changed_from: None, ..SessionInfo::clone(&caller) },
         };

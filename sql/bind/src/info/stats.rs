@@ -2,8 +2,8 @@
 
 use super::SessionInfo;
 use crate::Oid;
+use crate::shared::stats::{RelationCounters, RelationKind, StatementCounters, StatementKey};
 use crate::syntax::normal::{Normal, Parameters};
-use crate::shared::stats::{RelationKind, RelationCounters, StatementKey, StatementCounters};
 use std::sync::Arc;
 
 impl SessionInfo {

@@ -5,7 +5,7 @@ use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named};
 use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
-use crate::shared::activity::{Activity, Peer, BackendState};
+use crate::shared::activity::{Activity, BackendState, Peer};
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 

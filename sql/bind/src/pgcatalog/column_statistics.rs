@@ -21,7 +21,8 @@ pub(super) fn tuples(cx: &CatalogCx<'_>, table: Oid) -> f32 {
 /// Common values and bounds are contents: they show to who may read the column in every row.
 fn may_read(cx: &CatalogCx<'_>, table: &TableDescriptor, column: &Column) -> bool {
     let role = cx.session.role;
-    let reads = |object: Object<'_>| object.effective_privileges(cx.catalog, role).held.contains(Privileges::SELECT);
+    let reads =
+        |object: Object<'_>| object.effective_privileges(cx.catalog, role).held.contains(Privileges::SELECT);
     !is_subject(cx.catalog, role, table)
         && !hides_column(cx.catalog, role, table.oid, |number| number == column.number)
         && (reads(Object::table(table)) || reads(Object::column(table.owner, column)))

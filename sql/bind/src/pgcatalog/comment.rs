@@ -103,7 +103,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::Schema(_)
         | Descriptor::Database(_)
         | Descriptor::Role(_)
-        | Descriptor::Successor(_)
+        | Descriptor::ShadowTable(_)
         | Descriptor::Saga(_) => {}
     }
 }

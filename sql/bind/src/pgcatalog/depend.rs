@@ -11,7 +11,7 @@ use super::extension::PG_EXTENSION;
 use super::key_triggers;
 use super::relation::PG_CLASS;
 use super::views::{bound_view, own_views};
-use crate::bind::{TextKind, stored_mentions, keys_relied_on};
+use crate::bind::{TextKind, keys_relied_on, stored_mentions};
 use crate::catalog::builtin::value::{flag, letter, name, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
@@ -384,7 +384,7 @@ fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::Schema(_) => PG_NAMESPACE,
         Descriptor::Extension(_) => PG_EXTENSION,
         Descriptor::Database(_) => PG_DATABASE,
-        Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) | Descriptor::Saga(_) => {
+        Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) | Descriptor::Saga(_) => {
             return None;
         }
     };

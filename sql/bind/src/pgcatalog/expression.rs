@@ -214,7 +214,7 @@ pub fn query_expression(
 ) -> String {
     let names = &Names { catalog, session };
     let alone = match &query.ranges[..] {
-        [FromEntry { kind: FromKind::Table(only) | FromKind::Family(only), .. }] => match &**only {
+        [FromEntry { kind: FromKind::Table(only) | FromKind::PartitionTree(only), .. }] => match &**only {
             Descriptor::Table(table) => Some(table),
             _ => None,
         },

@@ -21,9 +21,9 @@ use crate::ir::{
     FromEntry, FromIndex, FromItem, FromKind, Query, SetOp, SetOpKind, SortKey, Target, WindowCall,
     WindowSpec,
 };
-use crate::syntax::traversal::SearchOrder;
 use crate::quote::quote_identifier;
 use crate::registry::{AggregateKind, Registry};
+use crate::syntax::traversal::SearchOrder;
 use crate::types::Datum;
 
 /// How far the insides of a query's clauses come after the query itself.
@@ -111,7 +111,7 @@ impl<'a> Printer<'a> {
     /// What an item of FROM is called: by its alias, or by the name that its relation has today.
     fn range_name<'c>(&'c self, range: &'c FromEntry) -> &'c str {
         let relation = match &range.kind {
-            FromKind::Table(table) | FromKind::Family(table) => Some(table),
+            FromKind::Table(table) | FromKind::PartitionTree(table) => Some(table),
             FromKind::Subquery { query, .. } => query.view.as_ref(),
             FromKind::Functions { .. } if range.alias.is_empty() => return "rows_from",
             _ => None,

@@ -37,7 +37,7 @@ impl Phase {
             (Phase::Beginning, _) => "initializing",
             (Phase::AwaitingWriters, _) => "waiting for writers before build",
             (Phase::Filling, JobKind::Index) => "building index: scanning table",
-            (Phase::Filling, JobKind::Successor) => "rewriting table",
+            (Phase::Filling, JobKind::ShadowTable) => "rewriting table",
         }
     }
 }
@@ -193,7 +193,9 @@ impl Jobs {
 
     /// The job ends and its index goes; of a failed job nothing but the report is left to go.
     pub fn cancel(&self, id: Oid) -> bool {
-        self.send_request(id, JobRequest::Cancel, |order| matches!(order, JobRequest::Resume | JobRequest::Pause))
+        self.send_request(id, JobRequest::Cancel, |order| {
+            matches!(order, JobRequest::Resume | JobRequest::Pause)
+        })
     }
 
     fn send_request(&self, id: Oid, order: JobRequest, when: impl Fn(JobRequest) -> bool) -> bool {

@@ -14,8 +14,7 @@ pub fn mock_secret(db: &Arc<TxnDb>) -> BoxFuture<'_, Result<[u8; 32]>> {
     Box::pin(async move {
         let key = system_key(ROW);
         if let Some(row) = db.view(db.snapshot_ts()).get(&key).await.map_err(txn_error)? {
-            let damaged =
-                |_| SqlError::new(SqlState::DATA_CORRUPTED, "the login secret has a wrong length");
+            let damaged = |_| SqlError::new(SqlState::DATA_CORRUPTED, "the login secret has a wrong length");
             return row[..].try_into().map_err(damaged);
         }
         let (secret, mut txn) = (rand::random::<[u8; 32]>(), db.begin(TxnOptions::default()));

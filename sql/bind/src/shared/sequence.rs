@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::Mutex as AsyncMutex;
-use txn::{LockMode, ReadView, Uncancellable, TxnDb, TxnOptions, WaitPolicy};
+use txn::{LockMode, ReadView, TxnDb, TxnOptions, Uncancellable, WaitPolicy};
 
 /// Values a node reserves at once, as PostgreSQL logs 32 ahead.
 const AHEAD: i64 = 32;

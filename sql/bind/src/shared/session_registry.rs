@@ -2,7 +2,7 @@
 //!
 //! Lock order: `Sessions::table` before a handle's `inbox`; neither is held across an await.
 
-use super::activity::{Activity, Peer, BackendState};
+use super::activity::{Activity, BackendState, Peer};
 use super::configured::Configured;
 use super::notification::Notification;
 use crate::cancel::{CancelReason, CancelToken};

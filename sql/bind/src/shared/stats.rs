@@ -12,9 +12,9 @@ mod striped;
 
 pub use database::{DatabaseCount, DatabaseCounters};
 pub use latencies::StatementTimes;
-pub use relation::{RelationCount, RelationKind, RelationCounters};
-pub(crate) use statements::{StatementKey, Times};
+pub use relation::{RelationCount, RelationCounters, RelationKind};
 pub use statements::{StatementCounters, Statements};
+pub(crate) use statements::{StatementKey, Times};
 
 use crate::Oid;
 use crate::catalog::CatalogStore;

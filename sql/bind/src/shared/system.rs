@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use txn::{LockMode, Uncancellable, TxnDb, TxnOptions, WaitPolicy};
+use txn::{LockMode, TxnDb, TxnOptions, Uncancellable, WaitPolicy};
 
 const ROW: &str = "settings";
 /// Bytes of the row. Every session that moves to another leader takes that much along.

@@ -2,8 +2,8 @@
 
 use super::{SystemContext, Table};
 use crate::cancel::CancelReason;
-use crate::info::effects::Effect;
 use crate::functions::args::int4;
+use crate::info::effects::Effect;
 use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
 use crate::shared::SessionHandle;
 use crate::types::Datum;

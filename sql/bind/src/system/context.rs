@@ -2,9 +2,9 @@
 
 use crate::bind::Names;
 use crate::catalog::CatalogSnapshot;
-use crate::info::SessionInfo;
 use crate::functions::KernelContext;
 use crate::functions::set::Rows;
+use crate::info::SessionInfo;
 use crate::pgcatalog::{CatalogCx, SequenceStates};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};

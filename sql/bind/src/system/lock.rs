@@ -1,9 +1,9 @@
 //! Advisory locks, and who waits for whom.
 
 use super::{SystemContext, Table};
+use crate::functions::args::{int4, int8};
 use crate::info::effects::Effect;
 use crate::info::locks::Advisory;
-use crate::functions::args::{int4, int8};
 use crate::txn_error::mode_name;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -2,7 +2,7 @@
 
 use super::{
     SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, lock, objects, partition, privileges,
-    properties, saga, server, session, sets, size, standard, transaction, stats, visibility,
+    properties, saga, server, session, sets, size, standard, stats, transaction, visibility,
 };
 use crate::Oid;
 use crate::functions::by_oid;
@@ -58,7 +58,9 @@ mod tests {
     #[test]
     fn every_line_names_a_function_once() {
         let mut seen = std::collections::HashSet::new();
-        for name in lines(FUNCTION_GROUPS).map(|line| line.0).chain(lines(SET_FUNCTION_GROUPS).map(|line| line.0)) {
+        for name in
+            lines(FUNCTION_GROUPS).map(|line| line.0).chain(lines(SET_FUNCTION_GROUPS).map(|line| line.0))
+        {
             let (oid, ()) = by_oid([(name, ())].into_iter()).next().expect(name);
             assert!(
                 functions::scalar(oid).is_none() && functions::set_returning(oid).is_none(),

@@ -2,17 +2,17 @@
 
 use super::{SystemContext, SystemFn, Table};
 use crate::catalog::sequence_of;
-use crate::info::effects::{Effect, SettingChange};
-use crate::info::role::check_identity;
 use crate::functions::args::{self, text};
 use crate::functions::datetime::add_interval;
-use crate::syntax::lexer::MAX_IDENTIFIER;
-use crate::privilege::need::require_sequence;
+use crate::info::effects::{Effect, SettingChange};
+use crate::info::role::check_identity;
 use crate::privilege::disclosure::require_examine;
+use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
 use crate::settings::{Settings, Source};
 use crate::shared::activity::Activity;
 use crate::shared::{SequenceState, check_bounds, check_notification};
+use crate::syntax::lexer::MAX_IDENTIFIER;
 use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
 use crate::types::{Datum, TypeRef, format_type, format_type_be};
 use crate::words::Privileges;

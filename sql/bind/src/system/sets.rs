@@ -4,9 +4,9 @@ use super::{SetTable, SystemContext, acl, oid};
 use crate::catalog::builtin::Row;
 use crate::catalog::virtual_table;
 use crate::functions::set::Rows;
-use crate::syntax::keywords::{self, KeywordClass};
 use crate::pgcatalog::partition;
 use crate::pgcatalog::source;
+use crate::syntax::keywords::{self, KeywordClass};
 use crate::types::Datum;
 use crate::{Oid, Result};
 

@@ -2,7 +2,7 @@
 //! never changes its meaning.
 //!
 //! A file for each kind of object; `access` has roles and privilege lists, `column`, `constraint`, `partition`, `policy` and
-//! `trigger` have what a table is made of; `successor`: its shadow table.
+//! `trigger` have what a table is made of; `shadow_table`: its shadow table.
 
 mod access;
 mod aggregate;
@@ -18,7 +18,7 @@ mod policy;
 mod saga;
 mod schema;
 mod sequence;
-mod successor;
+mod shadow_table;
 mod table;
 mod trigger;
 mod types;
@@ -38,7 +38,7 @@ pub use policy::*;
 pub use saga::*;
 pub use schema::*;
 pub use sequence::*;
-pub use successor::*;
+pub use shadow_table::*;
 pub use table::*;
 pub use trigger::*;
 pub use types::*;
@@ -65,7 +65,8 @@ pub enum Descriptor {
     Collation(CollationDescriptor),
     Saga(SagaDescriptor),
     Extension(ExtensionDescriptor),
-    Successor(SuccessorDescriptor),
+    #[serde(rename = "successor")]
+    ShadowTable(ShadowTableDescriptor),
 }
 
 impl Descriptor {
@@ -84,7 +85,7 @@ impl Descriptor {
             Descriptor::Collation(d) => d.oid,
             Descriptor::Saga(d) => d.oid,
             Descriptor::Extension(d) => d.oid,
-            Descriptor::Successor(d) => d.oid,
+            Descriptor::ShadowTable(d) => d.oid,
         }
     }
 
@@ -103,7 +104,7 @@ impl Descriptor {
             Descriptor::Collation(d) => d.database,
             Descriptor::Saga(d) => d.database,
             Descriptor::Extension(d) => d.database,
-            Descriptor::Successor(d) => d.table.database,
+            Descriptor::ShadowTable(d) => d.table.database,
         }
     }
 
@@ -122,7 +123,7 @@ impl Descriptor {
             Descriptor::Collation(d) => d.database = database,
             Descriptor::Saga(d) => d.database = database,
             Descriptor::Extension(d) => d.database = database,
-            Descriptor::Successor(d) => d.table.database = database,
+            Descriptor::ShadowTable(d) => d.table.database = database,
         }
         self
     }
@@ -132,7 +133,7 @@ impl Descriptor {
         match self {
             Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::Schema(_) => None,
             // It goes with its table. An extension is in no schema, though its functions are.
-            Descriptor::Successor(_) | Descriptor::Extension(_) => None,
+            Descriptor::ShadowTable(_) | Descriptor::Extension(_) => None,
             Descriptor::Table(d) => Some(d.schema),
             Descriptor::Index(d) => Some(d.schema),
             Descriptor::Sequence(d) => Some(d.schema),
@@ -158,7 +159,7 @@ impl Descriptor {
             Descriptor::Collation(d) => Some(&mut d.owner),
             Descriptor::Saga(d) => Some(&mut d.owner),
             Descriptor::Extension(d) => Some(&mut d.owner),
-            Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::Successor(_) => None,
+            Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) => None,
         }
     }
 
@@ -176,7 +177,7 @@ impl Descriptor {
             Descriptor::Saga(d) => Some(&mut d.acl),
             Descriptor::Index(_)
             | Descriptor::Role(_)
-            | Descriptor::Successor(_)
+            | Descriptor::ShadowTable(_)
             | Descriptor::Collation(_)
             | Descriptor::Extension(_) => None,
         }
@@ -214,7 +215,7 @@ impl Descriptor {
             Descriptor::Collation(d) => &d.name,
             Descriptor::Saga(d) => &d.name,
             Descriptor::Extension(d) => &d.name,
-            Descriptor::Successor(d) => &d.table.name,
+            Descriptor::ShadowTable(d) => &d.table.name,
         }
     }
 }

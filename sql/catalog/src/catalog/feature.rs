@@ -204,7 +204,7 @@ fn has_nested_keys(table: &TableDescriptor, catalog: &CatalogSnapshot) -> bool {
 fn table_of(object: &Descriptor) -> Option<&TableDescriptor> {
     match object {
         Descriptor::Table(table) => Some(table),
-        Descriptor::Successor(successor) => Some(&successor.table),
+        Descriptor::ShadowTable(shadow_table) => Some(&shadow_table.table),
         _ => None,
     }
 }
@@ -292,7 +292,7 @@ mod tests {
             fields::<CompositeDescriptor>(),
             fields::<FunctionDescriptor>(),
             fields::<ExtensionDescriptor>(),
-            fields::<SuccessorDescriptor>(),
+            fields::<ShadowTableDescriptor>(),
             fields::<RoleSettings>(),
             fields::<AclItem>(),
             fields::<DefaultAcl>(),

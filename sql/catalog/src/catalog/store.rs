@@ -37,7 +37,7 @@ use storage::key::{
     ColumnOrder, KeyReader, KeyWriter, UNLOGGED_SIDS, prefix_span, split_table_prefix, table_prefix,
 };
 use tokio::sync::{Mutex, Notify};
-use txn::{Key, KvBlock, ReadView, Uncancellable, Transaction, TxnDb};
+use txn::{Key, KvBlock, ReadView, Transaction, TxnDb, Uncancellable};
 
 const DESCRIPTORS: u64 = 1;
 const COUNTERS: u64 = 2;
@@ -337,7 +337,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Saga(d) => ("saga", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
         // One per table.
-        Descriptor::Successor(d) => ("successor", d.table.schema),
+        Descriptor::ShadowTable(d) => ("successor", d.table.schema),
     };
     Ok(name_of(descriptor.database(), class, schema, descriptor.name())?.finish())
 }

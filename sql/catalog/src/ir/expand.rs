@@ -75,7 +75,9 @@ fn whole_row(query: &mut Query, range: FromIndex, may_be_absent: bool) -> Result
     }
     // Every row of a table has the table's number. Without a presence column a row of nulls looks like a missing row.
     let presence_column = match entry.kind {
-        FromKind::Table(_) | FromKind::Family(_) => Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID)),
+        FromKind::Table(_) | FromKind::PartitionTree(_) => {
+            Expr::new(column(TABLE_OID), TypeRef::of(Oid::OID))
+        }
         _ => add_presence_column(query, range)?.unwrap_or_else(|| row.clone()),
     };
     let is_null = ExprKind::IsNull { arg: Box::new(presence_column), negated: false };

@@ -38,7 +38,7 @@ pub fn query(q: &mut Query, depth: u16, change: Change<'_>) -> Result<()> {
             FromKind::Functions { calls, .. } => all(calls.iter_mut().map(|f| &mut f.call), depth, change)?,
             FromKind::Join { merged } => all(merged.iter_mut(), depth, change)?,
             FromKind::Table(_)
-            | FromKind::Family(_)
+            | FromKind::PartitionTree(_)
             | FromKind::Given(_)
             | FromKind::Virtual(_)
             | FromKind::Cte { .. }

@@ -3,7 +3,7 @@
 //! An item belongs to one grantee and one grantor. The owner may always grant, whatever the list says;
 //! taking a grant option away takes what was granted by it, or fails.
 
-use super::object::{Object, EffectivePrivileges};
+use super::object::{EffectivePrivileges, Object};
 use crate::catalog::{AclItem, CatalogSnapshot};
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -17,7 +17,8 @@ pub fn hides_column(
     let Some(as_of) = catalog.as_of.as_ref().filter(|_| !is_superuser(catalog, role)) else { return false };
     let Some(then) = as_of.then.get(relation) else { return false };
     let Some((whole, table)) = Object::of(then).zip(then.as_table()) else { return false };
-    let could_read = |object: Object<'_>| object.effective_privileges(&as_of.then, role).held.contains(Privileges::SELECT);
+    let could_read =
+        |object: Object<'_>| object.effective_privileges(&as_of.then, role).held.contains(Privileges::SELECT);
     let mut removed = table
         .live_columns()
         .filter(|column| is_read(column.number) && as_of.is_removed(relation, column.number));

@@ -56,7 +56,9 @@ pub fn roles_of(catalog: &CatalogSnapshot, role: Oid, through: MembershipKind) -
 
 /// Whether a role may do all that `of` may: a superuser may always.
 pub fn has_privileges_of(catalog: &CatalogSnapshot, role: Oid, of: Oid) -> bool {
-    role == of || is_superuser(catalog, role) || roles_of(catalog, role, MembershipKind::Inherited).contains(&of)
+    role == of
+        || is_superuser(catalog, role)
+        || roles_of(catalog, role, MembershipKind::Inherited).contains(&of)
 }
 
 /// Whether a role may become `of` by SET ROLE.

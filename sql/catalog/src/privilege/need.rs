@@ -133,7 +133,7 @@ impl<'q> Needs<'q> {
                 _ if at == 0 && target.is_some() => target,
                 // What an INSERT has beside its target is `excluded`: it is the same relation, read when named.
                 _ if privileges == Privileges::NONE => target,
-                FromKind::Table(table) | FromKind::Family(table) => {
+                FromKind::Table(table) | FromKind::PartitionTree(table) => {
                     Some(self.add(Relation::Own(table.clone()), privileges))
                 }
                 FromKind::Virtual(oid) => match virtual_table_by_oid(*oid) {
@@ -400,8 +400,9 @@ pub fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oid) -> R
     let Some(ProcRow { name, acl: Some(acl), .. }) = Registry::get().proc(function) else { return Ok(()) };
     let named = acl.trim_matches(['{', '}']).split(',');
     let mut grantees = named.filter_map(|item| item.split_once('=')).map(|(grantee, _)| grantee);
-    let may =
-        |name: &str| catalog.role(name).is_some_and(|r| super::member::has_privileges_of(catalog, role, r.oid));
+    let may = |name: &str| {
+        catalog.role(name).is_some_and(|r| super::member::has_privileges_of(catalog, role, r.oid))
+    };
     if is_superuser(catalog, role) || grantees.any(may) {
         Ok(())
     } else {

@@ -1,6 +1,6 @@
 //! An object as privileges see it, and what a role may do with it.
 
-use super::member::{self, READ_ALL_DATA, MembershipKind, WRITE_ALL_DATA, roles_of};
+use super::member::{self, MembershipKind, READ_ALL_DATA, WRITE_ALL_DATA, roles_of};
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{
     AclItem, CatalogSnapshot, Column, Descriptor, FunctionDescriptor, SagaDescriptor, SequenceDescriptor,
@@ -45,7 +45,7 @@ impl<'a> Object<'a> {
             Descriptor::Saga(d) => return Some(Object::saga(d)),
             Descriptor::Index(_)
             | Descriptor::Role(_)
-            | Descriptor::Successor(_)
+            | Descriptor::ShadowTable(_)
             | Descriptor::Collation(_)
             | Descriptor::Extension(_) => return None,
         };
@@ -134,9 +134,11 @@ impl<'a> Object<'a> {
             return EffectivePrivileges { held: own.with(self.kind.public()), grantable };
         };
         let own = items.iter().filter(|item| item.grantee == Oid::NONE || roles.contains(&item.grantee));
-        own.fold(EffectivePrivileges { held: Privileges::NONE, grantable }, |effective_privileges, item| EffectivePrivileges {
-            held: effective_privileges.held.with(item.privileges),
-            grantable: effective_privileges.grantable.with(item.grant_options),
+        own.fold(EffectivePrivileges { held: Privileges::NONE, grantable }, |effective_privileges, item| {
+            EffectivePrivileges {
+                held: effective_privileges.held.with(item.privileges),
+                grantable: effective_privileges.grantable.with(item.grant_options),
+            }
         })
     }
 
@@ -148,7 +150,11 @@ impl<'a> Object<'a> {
         wanted: Privileges,
         name: &str,
     ) -> Result<()> {
-        if self.effective_privileges(catalog, role).held.contains(wanted) { Ok(()) } else { Err(denied(self.kind, name)) }
+        if self.effective_privileges(catalog, role).held.contains(wanted) {
+            Ok(())
+        } else {
+            Err(denied(self.kind, name))
+        }
     }
 }
 

@@ -46,7 +46,7 @@ impl SerializedSettings {
 }
 
 impl Settings {
-    pub fn image(&self) -> SerializedSettings {
+    pub fn serialized_state(&self) -> SerializedSettings {
         SerializedSettings {
             defaults: self.defaults.layers().map(|layer| layer.named().collect()),
             base: self.base.named().filter(|(name, _)| !is_of_node(name)).collect(),

@@ -36,7 +36,12 @@ fn rejections_carry_postgres_codes_and_words() {
         assert_eq!((error.code(), error.message()), (code, message), "{name} = {value}");
     };
     let invalid = SqlState::INVALID_PARAMETER_VALUE;
-    rejected("nonsense", "1", SqlState::UNDEFINED_OBJECT, "unrecognized configuration parameter \"nonsense\"");
+    rejected(
+        "nonsense",
+        "1",
+        SqlState::UNDEFINED_OBJECT,
+        "unrecognized configuration parameter \"nonsense\"",
+    );
     rejected(
         "statement_timeout",
         "abc",

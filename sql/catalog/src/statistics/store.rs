@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use storage::engine::{Direction, Span};
 use storage::key::{ColumnOrder, KeyReader, KeyWriter, prefix_span, table_prefix};
-use txn::{Key, KvBlock, ReadView, Uncancellable, TxnDb, TxnOptions};
+use txn::{Key, KvBlock, ReadView, TxnDb, TxnOptions, Uncancellable};
 
 const STATISTICS: u64 = 5;
 const FORMAT: u8 = 1;

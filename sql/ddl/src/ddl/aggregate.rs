@@ -8,8 +8,8 @@ use crate::catalog::{AggregateMode, FunctionDescriptor, UserAggregate};
 use crate::exec::access::ExecContext;
 use crate::expr::is_built;
 use crate::ir::ExprKind;
-use crate::syntax::definition::{ArgumentMode, CreateAggregate, Parameters};
 use crate::registry::Registry;
+use crate::syntax::definition::{ArgumentMode, CreateAggregate, Parameters};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
@@ -34,7 +34,7 @@ pub(super) async fn create(create: &CreateAggregate, cx: &mut ExecContext<'_>) -
     }
     let args = create.args.iter().map(|arg| function::argument(arg, cx)).collect::<Result<Vec<_>>>()?;
     let types: Vec<Oid> = args.iter().map(|arg| arg.ty.oid).collect();
-    let (aggregate, returns) = Reader { given, args: &types, cx }.aggregate()?;
+    let (aggregate, returns) = ParameterReader { given, args: &types, cx }.aggregate()?;
     let function = FunctionDescriptor {
         variadic: function::is_variadic(&create.args, false, cx)?,
         parallel: letter(given, "parallel", [("SAFE", 's'), ("RESTRICTED", 'r'), ("UNSAFE", 'u')])?,
@@ -70,13 +70,13 @@ fn letter(given: &Parameters, name: &str, words: [(&str, char); 3]) -> Result<Op
     found.map(|(_, letter)| Some(*letter)).ok_or_else(wrong)
 }
 
-struct Reader<'r, 'c> {
+struct ParameterReader<'r, 'c> {
     given: &'r Parameters,
     args: &'r [Oid],
     cx: &'r ExecContext<'c>,
 }
 
-impl Reader<'_, '_> {
+impl ParameterReader<'_, '_> {
     /// With the type of its result.
     fn aggregate(&self) -> Result<(UserAggregate, Oid)> {
         let (plain, returns) = self.mode("")?;

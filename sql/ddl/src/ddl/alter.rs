@@ -7,8 +7,8 @@ use super::dependency::{self, Object};
 use super::hint::{reset_options, set_options};
 use super::names::{find, fold, missing, new_schema, no_relation};
 use super::{
-    change, check, cluster, column, constraint, drop, family, foreign_key, hint, index, inherit, logged,
-    method, owner, partition, rename, retype, role, sequence, table, trigger, typed, view,
+    change, check, cluster, column, constraint, drop, foreign_key, hint, index, inherit, logged, method,
+    owner, partition, partition_tree, rename, retype, role, sequence, table, trigger, typed, view,
 };
 use crate::catalog::Descriptor;
 use crate::exec::access::{ExecContext, Steps};
@@ -152,7 +152,7 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
     let found = cx.txn.catalog().snapshot().get(oid).cloned();
     let found = found.ok_or_else(|| SqlError::internal("relation vanished during DDL"))?;
     if let Some(words) = for_tables_only(action, &found) {
-        family::plain_table(&found, words)?;
+        partition_tree::plain_table(&found, words)?;
     }
     let Descriptor::Table(table) = &*found else { return other(&found, action, cx).await };
     let mut table = table.clone();
@@ -375,7 +375,7 @@ async fn validate_key(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<
     if let Some(at) = table.foreign_keys.iter().position(|key| key.name == name) {
         if table.foreign_keys[at].not_valid {
             let parent = index::current(cx, table.foreign_keys[at].referenced_table)?;
-            change::keep_definition(cx, &parent).await?;
+            change::pin_table_schema(cx, &parent).await?;
             foreign_key::validate(cx, oid, table.foreign_keys[at].clone(), Hold::Kept).await?;
             foreign_key::partitioned::validate_copies(cx, &table, &table.foreign_keys[at]).await?;
             table.foreign_keys[at].not_valid = false;

@@ -81,7 +81,7 @@ pub(super) fn bind_default(cx: &ExecContext<'_>, text: &str, ty: TypeRef) -> Res
 
 /// Where in a table's definition an expression is located.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Place {
+pub(super) enum ExprSite {
     Default,
     Check,
     Generated,
@@ -89,15 +89,15 @@ pub(super) enum Place {
     Bound,
 }
 
-impl Place {
+impl ExprSite {
     /// As messages name one expression there, and all of them.
     fn words(self) -> (&'static str, &'static str) {
         match self {
-            Place::Default => ("DEFAULT expression", "DEFAULT expressions"),
-            Place::Check => ("check constraint", "check constraints"),
-            Place::Generated => ("column generation expression", "column generation expressions"),
-            Place::Key => ("partition key expression", "partition key expressions"),
-            Place::Bound => ("partition bound", "partition bound"),
+            ExprSite::Default => ("DEFAULT expression", "DEFAULT expressions"),
+            ExprSite::Check => ("check constraint", "check constraints"),
+            ExprSite::Generated => ("column generation expression", "column generation expressions"),
+            ExprSite::Key => ("partition key expression", "partition key expressions"),
+            ExprSite::Bound => ("partition bound", "partition bound"),
         }
     }
 
@@ -106,10 +106,10 @@ impl Place {
         let names_column = matches!(error.code(), SqlState::UNDEFINED_COLUMN)
             || error.message().starts_with("missing FROM-clause entry");
         let place = match self {
-            Place::Default if names_column => "DEFAULT",
-            Place::Bound if names_column => "partition bound",
+            ExprSite::Default if names_column => "DEFAULT",
+            ExprSite::Bound if names_column => "partition bound",
             _ => {
-                let start = error.message().strip_suffix(Place::Default.words().1);
+                let start = error.message().strip_suffix(ExprSite::Default.words().1);
                 let message = start.map(|start| format!("{start}{}", self.words().1));
                 return message.map_or(error.clone(), |message| SqlError::new(error.code(), message));
             }
@@ -124,7 +124,7 @@ impl Place {
 /// Binds a stored text as it is written, and rejects what its place does not allow: aggregates, subqueries, system columns.
 pub(super) fn check_place(
     cx: &ExecContext<'_>,
-    place: Place,
+    place: ExprSite,
     text: &str,
     table: Option<&TableDescriptor>,
 ) -> Result<Expr> {
@@ -141,10 +141,10 @@ pub(super) fn check_place(
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
     let message = match (place, system) {
-        (Place::Check, Some(name)) => {
+        (ExprSite::Check, Some(name)) => {
             format!("system column \"{name}\" reference in check constraint is invalid")
         }
-        (Place::Generated, Some(name)) => {
+        (ExprSite::Generated, Some(name)) => {
             format!("cannot use system column \"{name}\" in column generation expression")
         }
         _ => return Ok(expr),

@@ -5,9 +5,9 @@ use super::{change, dependency, drop, names, routine};
 use crate::bind::Names;
 use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCast, UserCastMethod};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::{CastBy, CreateCast, RoutineKind};
 use crate::privilege::member::has_privileges_of;
 use crate::registry::Registry;
+use crate::syntax::definition::{CastBy, CreateCast, RoutineKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::DataType;
 

@@ -1,7 +1,7 @@
 //! Writing descriptors: the row, the name's row, the transaction's own catalog.
 
 use super::renamed_type::Renamed;
-use super::{family, index, names};
+use super::{index, names, partition_tree};
 use crate::catalog::store::{descriptor_key, encode, name_key, relation_name_key};
 use crate::catalog::{Descriptor, SequenceDescriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, sequence};
@@ -53,7 +53,7 @@ pub(super) async fn replace(cx: &mut ExecContext<'_>, descriptor: Descriptor) ->
 /// Says that a table gets or loses a child, and keeps others from changing it. Its descriptor stays, since its writers would
 /// have to wait for a new one; the row of its name is rewritten, and notifies those who lock the table with an older catalog.
 pub(super) async fn note_children(cx: &mut ExecContext<'_>, parent: &TableDescriptor) -> Result<()> {
-    exclude_definitions(cx, parent).await?;
+    exclude_ddl(cx, parent).await?;
     let name = Key::from(relation_name_key(parent.database, parent.schema, &parent.name)?);
     lock(cx, &name, LockMode::Update).await?;
     cx.txn.write(cx.node, "ALTER TABLE")?.put(name, parent.oid.0.to_le_bytes().to_vec().into());
@@ -62,8 +62,8 @@ pub(super) async fn note_children(cx: &mut ExecContext<'_>, parent: &TableDescri
 
 /// Writes the descriptors of a table and of all below it as they are: their writers finish first, and those with an older
 /// catalog replan.
-pub(super) async fn renew_family(cx: &mut ExecContext<'_>, table: Oid) -> Result<()> {
-    for member in family::members(cx, table, false) {
+pub(super) async fn renew_partition_tree(cx: &mut ExecContext<'_>, table: Oid) -> Result<()> {
+    for member in partition_tree::members(cx, table, false) {
         let member = index::current(cx, member)?;
         write(cx, Descriptor::Table(member)).await?;
     }
@@ -111,7 +111,7 @@ async fn write_under(cx: &mut ExecContext<'_>, descriptor: Descriptor, mode: Tab
     match &descriptor {
         Descriptor::Table(table) => {
             lock_table(cx, table, mode).await?;
-            reject_succeeded(cx, table)?;
+            reject_if_shadowed(cx, table)?;
         }
         Descriptor::View(view) => lock_table(cx, &view.as_table(), mode).await?,
         Descriptor::Sequence(new) => {
@@ -218,12 +218,12 @@ pub(super) fn reject_waiting(cx: &ExecContext<'_>, table: &TableDescriptor, comm
 
 /// 55006 for a table whose shadow table is being filled, since that could not follow the change. A statement gets this far only
 /// while the job is paused.
-pub(super) fn reject_succeeded(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
-    let Some(successor) = cx.txn.catalog().snapshot().successor_of(table.oid) else { return Ok(()) };
+pub(super) fn reject_if_shadowed(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+    let Some(shadow_table) = cx.txn.catalog().snapshot().shadow_table_of(table.oid) else { return Ok(()) };
     let message = format!("cannot alter table \"{}\" because another ALTER TABLE is not done", table.name);
     Err(SqlError::new(SqlState::OBJECT_IN_USE, message).with_hint(format!(
         "End it with pg_resume_job({job}) or pg_cancel_job({job}).",
-        job = successor.oid.0
+        job = shadow_table.oid.0
     )))
 }
 
@@ -238,36 +238,36 @@ pub(super) async fn exclude_writers(cx: &mut ExecContext<'_>, table: &TableDescr
 }
 
 /// Waits until nobody changes the table's schema, and keeps others from it. Readers and writers go on.
-pub(super) async fn exclude_definitions(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+pub(super) async fn exclude_ddl(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     lock_table(cx, table, TableMode::ShareUpdateExclusive).await
 }
 
 /// Waits until nobody changes the table's schema, and keeps it as it is.
-pub(super) async fn keep_definition(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+pub(super) async fn pin_table_schema(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     lock_table(cx, table, TableMode::RowShare).await
 }
 
 /// Takes a strong lock briefly at the end of long work that ran without it. While the lock is blocked, the request leaves the
-/// queue repeatedly, so that waiters behind it are delayed by `TURN` at most.
+/// queue repeatedly, so that waiters behind it are delayed by `LOCK_ATTEMPT_TIMEOUT` at most.
 pub(super) async fn exclude_gently(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
     mode: TableMode,
 ) -> Result<()> {
-    const TURN: Duration = Duration::from_millis(50);
+    const LOCK_ATTEMPT_TIMEOUT: Duration = Duration::from_millis(50);
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     let began = Instant::now();
     loop {
-        let wait = WaitPolicy::Wait { timeout: Some(TURN) };
+        let wait = WaitPolicy::Wait { timeout: Some(LOCK_ATTEMPT_TIMEOUT) };
         match cx.txn.write(cx.node, "ALTER TABLE")?.lock_table(object, mode, wait).await {
             Err(txn::Error::LockTimeout { .. })
                 if cx.info.lock_timeout().is_none_or(|limit| began.elapsed() < limit) =>
             {
-                tokio::time::sleep(TURN).await;
+                tokio::time::sleep(LOCK_ATTEMPT_TIMEOUT).await;
             }
             locked => {
                 locked.map_err(txn_error)?;
-                return lock_definition(cx, table).await;
+                return lock_table_schema(cx, table).await;
             }
         }
     }
@@ -299,11 +299,11 @@ pub(super) async fn lock_table(
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     let txn = cx.txn.write(cx.node, "ALTER TABLE")?;
     txn.lock_table(object, mode, wait).await.map_err(txn_error)?;
-    lock_definition(cx, table).await
+    lock_table_schema(cx, table).await
 }
 
 /// Locks a table's descriptor. A statement that does not know all its children restarts: see `note_children`.
-async fn lock_definition(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+async fn lock_table_schema(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     lock_object(cx, &Key::from(descriptor_key(table.database, table.oid))).await?;
     require_seen(cx, &Key::from(relation_name_key(table.database, table.schema, &table.name)?)).await
 }

@@ -1,12 +1,12 @@
 //! CHECK constraints. Unless it is NO INHERIT, each table below has a check of the same name and meaning.
 
-use super::binding::{Place, bind_text, check_place, with_binder};
+use super::binding::{ExprSite, bind_text, check_place, with_binder};
 use super::constraint::{has_constraint, reject_taken};
 use super::dependency::Object;
-use super::family::{self, Gift, not_only, rejected};
 use super::index::current;
 use super::names::{fold, made_up};
-use super::stored::{StoredText, for_children, stored_text, spelling};
+use super::partition_tree::{self, Inheritable, not_only, rejected};
+use super::stored::{StoredText, for_children, spelling, stored_text};
 use super::{change, drop as dropping, rewrite};
 use crate::bind::{PredicateKind, bind_predicate};
 use crate::catalog::{CheckConstraint, Descriptor, TableDescriptor};
@@ -21,7 +21,7 @@ use sqlparser::ast::{CheckConstraint as AstCheck, TableConstraint};
 
 /// How a check comes to a table.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Coming {
+enum CheckOrigin {
     WithTable,
     Added,
     FromParent,
@@ -43,7 +43,7 @@ pub(super) async fn add_first(cx: &mut ExecContext<'_>, oid: Oid, all: &[TableCo
             return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
         }
         names.push(check.name.clone());
-        put(cx, table, &check, Coming::WithTable).await?;
+        put(cx, table, &check, CheckOrigin::WithTable).await?;
     }
     Ok(())
 }
@@ -59,21 +59,21 @@ pub(super) async fn add(
     let table = current(cx, oid)?;
     change::exclude_users(cx, &table).await?;
     let mut check = read(cx, &table, given, not_valid)?;
-    let reaches_others = !check.no_inherit && family::has_children(cx, oid);
+    let reaches_others = !check.no_inherit && partition_tree::has_children(cx, oid);
     if reaches_others && only && named(&table, &check.name).is_none() {
         return Err(rejected("constraint must be added to child tables too"));
     }
     if reaches_others {
         check.expr = for_children(cx, &table, &check.expr)?;
     }
-    if !put(cx, table, &check, Coming::Added).await? || !reaches_others {
+    if !put(cx, table, &check, CheckOrigin::Added).await? || !reaches_others {
         return Ok(());
     }
-    let mut open: Vec<Oid> = family::children(cx, oid).into_iter().rev().collect();
+    let mut open: Vec<Oid> = partition_tree::children(cx, oid).into_iter().rev().collect();
     while let Some(child) = open.pop() {
-        let table = family::take(cx, child).await?;
-        if put(cx, table, &check, Coming::FromParent).await? {
-            open.extend(family::children(cx, child).into_iter().rev());
+        let table = partition_tree::take(cx, child).await?;
+        if put(cx, table, &check, CheckOrigin::FromParent).await? {
+            open.extend(partition_tree::children(cx, child).into_iter().rev());
         }
     }
     Ok(())
@@ -96,7 +96,7 @@ fn read(
         )));
     }
     let text = stored_text(cx, given.expr.to_string(), Some(table))?;
-    let used = columns_read(&check_place(cx, Place::Check, &text, Some(table))?);
+    let used = columns_read(&check_place(cx, ExprSite::Check, &text, Some(table))?);
     with_binder(cx, |bind_cx| bind_predicate(bind_cx, &text, table, PredicateKind::Check))?;
     let catalog = cx.txn.catalog().snapshot();
     let name = given.name.as_ref().map(fold).unwrap_or_else(|| {
@@ -116,11 +116,11 @@ async fn put(
     cx: &mut ExecContext<'_>,
     mut table: TableDescriptor,
     check: &CheckConstraint,
-    coming: Coming,
+    coming: CheckOrigin,
 ) -> Result<bool> {
     let is_partition = table.partition.is_some();
     let same = table.checks.iter().position(|known| {
-        let may_merge = coming != Coming::Added || (known.inherited && !is_partition);
+        let may_merge = coming != CheckOrigin::Added || (known.inherited && !is_partition);
         known.name == check.name
             && may_merge
             && spelling(cx, &table, &known.expr) == spelling(cx, &table, &check.expr)
@@ -130,10 +130,10 @@ async fn put(
         let message = format!("merging constraint \"{}\" with inherited definition", check.name);
         cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
         let known = &mut table.checks[at];
-        known.inherited = is_partition || (known.inherited && coming == Coming::FromParent);
+        known.inherited = is_partition || (known.inherited && coming == CheckOrigin::FromParent);
     } else {
         reject_taken(cx, &table, &check.name)?;
-        let inherited = coming == Coming::FromParent;
+        let inherited = coming == CheckOrigin::FromParent;
         let new = CheckConstraint { oid: cx.node.next_oid().await?, inherited, ..check.clone() };
         if !new.not_valid {
             check_rows(cx, &table, &new).await?;
@@ -183,7 +183,7 @@ fn holders(
     check: &CheckConstraint,
     alone: Option<String>,
 ) -> Result<Vec<Oid>> {
-    let members = family::members(cx, table, check.no_inherit);
+    let members = partition_tree::members(cx, table, check.no_inherit);
     match alone {
         Some(message) if members.len() > 1 => Err(rejected(message)),
         _ => Ok(members),
@@ -205,7 +205,7 @@ pub(super) async fn validate(
     let mut validated = vec![];
     for member in holders(cx, oid, check, alone)? {
         let mut table = current(cx, member)?;
-        change::exclude_definitions(cx, &table).await?;
+        change::exclude_ddl(cx, &table).await?;
         let Some(own) = named(&table, &check.name).filter(|own| own.not_valid).cloned() else { continue };
         check_rows(cx, &table, &own).await?;
         table
@@ -232,11 +232,11 @@ pub(super) async fn rename(
     let old = &check.name;
     let alone = only.then(|| format!("inherited constraint \"{old}\" must be renamed in child tables too"));
     let members = holders(cx, oid, check, alone)?;
-    if Gift::Check(old).first_from_outside(cx, &members).is_some() {
+    if Inheritable::Check(old).first_from_outside(cx, &members).is_some() {
         return Err(rejected(format!("cannot rename inherited constraint \"{old}\"")));
     }
     for member in members.into_iter().rev() {
-        let mut table = family::take(cx, member).await?;
+        let mut table = partition_tree::take(cx, member).await?;
         reject_taken(cx, &table, new)?;
         table.checks.iter_mut().filter(|own| own.name == *old).for_each(|own| new.clone_into(&mut own.name));
         table.checks.sort_by(|a, b| a.name.cmp(&b.name));
@@ -252,19 +252,20 @@ pub(super) async fn drop(
     check: &CheckConstraint,
     only: bool,
 ) -> Result<()> {
-    let (name, gift) = (&check.name, Gift::Check(&check.name));
-    if !gift.givers(cx, table).is_empty() {
+    let (name, inheritable) = (&check.name, Inheritable::Check(&check.name));
+    if !inheritable.givers(cx, table).is_empty() {
         return Err(rejected(format!(
             "cannot drop inherited constraint \"{name}\" of relation \"{}\"",
             table.name
         )));
     }
-    if only && table.partitioned.is_some() && family::has_children(cx, table.oid) {
+    if only && table.partitioned.is_some() && partition_tree::has_children(cx, table.oid) {
         return Err(not_only(
             "cannot remove constraint from only the partitioned table when partitions exist",
         ));
     }
-    let losers = if check.no_inherit { vec![table.oid] } else { gift.withdraw(cx, table.oid, only).await? };
+    let losers =
+        if check.no_inherit { vec![table.oid] } else { inheritable.withdraw(cx, table.oid, only).await? };
     let catalog = cx.txn.catalog().snapshot();
     let object = |loser: Oid| Some(Object::Constraint(loser, named(catalog.table(loser)?, name)?.oid));
     let objects: Vec<Object> = losers.into_iter().filter_map(object).collect();

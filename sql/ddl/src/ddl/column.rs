@@ -13,7 +13,7 @@ pub(super) use identity::sequence_of;
 
 use super::alter::lock_mode;
 use super::dependency::Object;
-use super::family::{self, Gift, not_only, rejected};
+use super::partition_tree::{self, Inheritable, not_only, rejected};
 use super::{change, drop as dropping, hint, index, names, partition, retype, rewrite, stored};
 use crate::bind::system_column_number;
 use crate::catalog::{Descriptor, TableDescriptor};
@@ -63,15 +63,15 @@ pub(super) async fn drop(
     if table.column_named(name).is_none() {
         return names::missing(no_column(table, name), if_exists, cx);
     }
-    if !Gift::Column(name).givers(cx, table).is_empty() {
+    if !Inheritable::Column(name).givers(cx, table).is_empty() {
         return Err(rejected(format!("cannot drop inherited column \"{name}\"")));
     }
     partition::reject_key_column(cx, table.oid, name, "drop")?;
-    if only && table.partitioned.is_some() && family::has_children(cx, table.oid) {
+    if only && table.partitioned.is_some() && partition_tree::has_children(cx, table.oid) {
         return Err(not_only("cannot drop column from only the partitioned table when partitions exist"));
     }
     let mut columns = vec![];
-    for loser in Gift::Column(name).withdraw(cx, table.oid, only).await? {
+    for loser in Inheritable::Column(name).withdraw(cx, table.oid, only).await? {
         partition::reject_key_column(cx, loser, name, "drop")?;
         columns.push(Object::Column(loser, position(&index::current(cx, loser)?, name)? as i16 + 1));
     }
@@ -109,8 +109,8 @@ pub(super) async fn alter(
                 ..
             }
         );
-    for member in family::members(cx, table.oid, only) {
-        let mut member = family::lock(cx, member, lock_mode::of(action)).await?;
+    for member in partition_tree::members(cx, table.oid, only) {
+        let mut member = partition_tree::lock(cx, member, lock_mode::of(action)).await?;
         change_one(cx, &mut member, name, action).await?;
         match action {
             AlterAction::Hint { .. } => change::annotate(cx, Descriptor::Table(member)).await?,
@@ -128,13 +128,13 @@ fn reject_apart(
     action: &AlterAction,
     only: bool,
 ) -> Result<()> {
-    let leaves_out = only && family::has_children(cx, table.oid);
+    let leaves_out = only && partition_tree::has_children(cx, table.oid);
     match action {
         AlterAction::DropExpression { .. } if leaves_out => {
             let message = "ALTER TABLE / DROP EXPRESSION must be applied to child tables too";
             Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
         }
-        AlterAction::DropExpression { .. } if !Gift::Column(name).givers(cx, table).is_empty() => {
+        AlterAction::DropExpression { .. } if !Inheritable::Column(name).givers(cx, table).is_empty() => {
             Err(rejected("cannot drop generation expression from inherited column"))
         }
         _ if !leaves_out || table.partitioned.is_none() => Ok(()),
@@ -142,7 +142,7 @@ fn reject_apart(
             Err(not_only("cannot remove constraint from only the partitioned table when partitions exist"))
         }
         AlterAction::NotNull { on: true, .. } => {
-            let mut below = cx.txn.catalog().snapshot().family(table.oid).into_iter().skip(1);
+            let mut below = cx.txn.catalog().snapshot().partition_tree(table.oid).into_iter().skip(1);
             let Some(member) = below.find(|it| it.column_named(name).is_some_and(|own| !own.not_null)) else {
                 return Ok(());
             };

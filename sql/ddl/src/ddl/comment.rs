@@ -134,7 +134,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::Collation(d) => &mut d.comment,
         Descriptor::Saga(d) => &mut d.comment,
         Descriptor::Extension(d) => &mut d.comment,
-        Descriptor::Successor(d) => &mut d.table.comment,
+        Descriptor::ShadowTable(d) => &mut d.table.comment,
     }
 }
 

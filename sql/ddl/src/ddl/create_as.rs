@@ -10,9 +10,9 @@ use crate::exec::access::{ExecContext, RowSink};
 use crate::ir::{
     FromColumn, FromEntry, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query,
 };
-use crate::syntax::definition::CreateTableAs;
-use crate::plan::{Around, Effort, Locks, ModifyPlan, Plan, PlanContext, PlanKind, plan_modify};
+use crate::plan::{Around, CostClass, Locks, ModifyPlan, Plan, PlanContext, PlanKind, plan_modify};
 use crate::privilege::need;
+use crate::syntax::definition::CreateTableAs;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
@@ -187,11 +187,11 @@ pub(super) async fn run(cx: &mut ExecContext<'_>, plan: ModifyPlan) -> Result<u6
         catalog,
         role,
         locks: Locks::default(),
-        effort: Effort::Any,
-        portable: None,
+        cost_class: CostClass::Any,
+        follower_safe: None,
     };
     let done = cx.runner.run_plan(&Arc::new(plan), vec![], cx, &mut Nothing).await;
-    let tag = done.map_err(|error| cx.txn.again.passed_on(error))?;
+    let tag = done.map_err(|error| cx.txn.restart.passed_on(error))?;
     // The tag ends with the number of rows.
     Ok(tag.rsplit(' ').next().and_then(|n| n.parse().ok()).unwrap_or(0))
 }

@@ -69,7 +69,7 @@ impl Object {
 
 /// How an object depends on another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Bond {
+enum DependencyKind {
     /// Part of it: goes with it unasked.
     Part,
     /// A user of it: needs CASCADE.
@@ -82,7 +82,7 @@ pub(super) struct Dependent {
     pub(super) object: Object,
     /// What it depends on; `None`: it was requested.
     on: Option<Object>,
-    bond: Bond,
+    dependency_kind: DependencyKind,
 }
 
 /// Everything that goes when `objects` go: dependents before what they depend on.
@@ -98,7 +98,7 @@ pub(super) fn all_of(catalog: &CatalogSnapshot, objects: &[Object]) -> Vec<Depen
         places: FxHashMap::default(),
     };
     for object in objects {
-        search.visit(Dependent { object: *object, on: None, bond: Bond::Use });
+        search.visit(Dependent { object: *object, on: None, dependency_kind: DependencyKind::Use });
     }
     search.found
 }
@@ -116,8 +116,8 @@ struct Search<'c> {
 impl Search<'_> {
     fn visit(&mut self, one: Dependent) {
         if let Some(known) = self.places.get(&one.object).map(|at| &mut self.found[*at]) {
-            if one.bond == Bond::Part {
-                known.bond = Bond::Part;
+            if one.dependency_kind == DependencyKind::Part {
+                known.dependency_kind = DependencyKind::Part;
             }
             if one.on.is_none() {
                 known.on = None;
@@ -130,8 +130,8 @@ impl Search<'_> {
         self.open.push(one.object);
         let mut next = dependents(self.catalog, one.object, &self.named);
         next.sort_by_key(|(object, _)| (through_array(self.catalog, *object, one.object), order(*object)));
-        for (object, bond) in next {
-            self.visit(Dependent { object, on: Some(one.object), bond });
+        for (object, dependency_kind) in next {
+            self.visit(Dependent { object, on: Some(one.object), dependency_kind });
         }
         self.open.pop();
         self.places.insert(one.object, self.found.len());
@@ -167,9 +167,13 @@ fn order(object: Object) -> (std::cmp::Reverse<Oid>, i16) {
 }
 
 /// The direct dependents of an object.
-fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>) -> Vec<(Object, Bond)> {
+fn dependents(
+    catalog: &CatalogSnapshot,
+    object: Object,
+    named: &FxHashSet<Oid>,
+) -> Vec<(Object, DependencyKind)> {
     let mut found = vec![];
-    let mut add = |object, bond| found.push((object, bond));
+    let mut add = |object, dependency_kind| found.push((object, dependency_kind));
     keys::dependents(catalog, object, &mut add);
     if let Object::Whole(oid) = object {
         if named.contains(&oid) {
@@ -193,15 +197,25 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
                 let defaults = table.live_columns().filter(|c| c.default.is_some());
                 let defaults = defaults.map(|c| Object::Default(oid, c.number));
                 let policies = table.row_security.policies.iter().map(|p| Object::Policy(oid, p.oid));
-                indexes.chain(keys).chain(defaults).chain(policies).for_each(|part| add(part, Bond::Part));
-                table.statistics.iter().for_each(|it| add(Object::Statistics(oid, it.oid), Bond::Part));
-                let bond = if table.partitioned.is_some() { Bond::Part } else { Bond::Use };
-                catalog.children(oid).for_each(|child| add(Object::Whole(child.oid), bond));
+                indexes
+                    .chain(keys)
+                    .chain(defaults)
+                    .chain(policies)
+                    .for_each(|part| add(part, DependencyKind::Part));
+                table
+                    .statistics
+                    .iter()
+                    .for_each(|it| add(Object::Statistics(oid, it.oid), DependencyKind::Part));
+                let dependency_kind =
+                    if table.partitioned.is_some() { DependencyKind::Part } else { DependencyKind::Use };
+                catalog.children(oid).for_each(|child| add(Object::Whole(child.oid), dependency_kind));
             }
             Some(Descriptor::View(view)) => {
                 let defaults = view.columns.iter().filter(|c| c.default.is_some());
-                defaults.for_each(|c| add(Object::Default(oid, c.number), Bond::Part));
-                view.triggers.iter().for_each(|trigger| add(Object::Trigger(oid, trigger.oid), Bond::Part));
+                defaults.for_each(|c| add(Object::Default(oid, c.number), DependencyKind::Part));
+                view.triggers
+                    .iter()
+                    .for_each(|trigger| add(Object::Trigger(oid, trigger.oid), DependencyKind::Part));
                 of_relation(catalog, oid, &mut add);
                 of_type(catalog, derived::row_type(oid), &mut add);
             }
@@ -209,7 +223,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
                 of_type(catalog, derived::row_type(oid), &mut add);
                 of_type_name(catalog, oid, derived::row_type(oid), &mut add);
                 let typed = tables(catalog).filter(|table| table.of_type == oid);
-                typed.for_each(|table| add(Object::Whole(table.oid), Bond::Use));
+                typed.for_each(|table| add(Object::Whole(table.oid), DependencyKind::Use));
             }
             Some(Descriptor::Sequence(_)) => {
                 if named.contains(&oid) {
@@ -222,22 +236,27 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
                 of_type_name(catalog, oid, oid, &mut add);
                 if let Some(row) = RangeRow::of_user(oid) {
                     // Neither is without the other.
-                    add(Object::Whole(if oid == row.range { row.multirange } else { row.range }), Bond::Part);
+                    add(
+                        Object::Whole(if oid == row.range { row.multirange } else { row.range }),
+                        DependencyKind::Part,
+                    );
                 }
             }
             Some(Descriptor::Collation(_)) => of_collation(catalog, oid, &mut add),
             Some(Descriptor::Function(_)) => {
                 for relation in catalog.objects() {
                     let users = relation.triggers().iter().filter(|trigger| trigger.function == oid);
-                    users.for_each(|trigger| add(Object::Trigger(relation.oid(), trigger.oid), Bond::Use));
+                    users.for_each(|trigger| {
+                        add(Object::Trigger(relation.oid(), trigger.oid), DependencyKind::Use)
+                    });
                 }
                 let users = stored_queries(catalog)
                     .filter(|(_, query)| query.functions.iter().any(|(_, called)| *called == oid));
-                users.for_each(|(view, _)| add(Object::Whole(view), Bond::Use));
+                users.for_each(|(view, _)| add(Object::Whole(view), DependencyKind::Use));
                 of_function(catalog, oid, &mut add);
             }
             Some(Descriptor::Schema(_)) => {
-                let stands_alone = |object: &Descriptor| match object {
+                let is_standalone = |object: &Descriptor| match object {
                     Descriptor::Index(_) => false,
                     Descriptor::Function(function) => {
                         function.extension.or(function.constructor_of).is_none()
@@ -250,30 +269,30 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
                         Descriptor::Extension(extension) => extension.schema == oid,
                         // Its steps are rows in there.
                         Descriptor::Saga(_) if catalog.schema(SAGA_SCHEMA) == Some(oid) => true,
-                        other => other.schema() == Some(oid) && stands_alone(other),
+                        other => other.schema() == Some(oid) && is_standalone(other),
                     };
                     if is_inside {
-                        add(Object::Whole(object.oid()), Bond::Use);
+                        add(Object::Whole(object.oid()), DependencyKind::Use);
                     }
                 }
                 for table in tables(catalog) {
                     let inside = table.statistics.iter().filter(|it| it.schema == oid);
-                    inside.for_each(|it| add(Object::Statistics(table.oid, it.oid), Bond::Use));
+                    inside.for_each(|it| add(Object::Statistics(table.oid, it.oid), DependencyKind::Use));
                 }
             }
             Some(Descriptor::Extension(extension)) => {
                 let types = extension::named(&extension.name).into_iter().flat_map(Known::types);
                 let elements = types.filter(|ty| ty.elem == Oid::NONE);
-                elements.for_each(|ty| add(Object::Whole(ty.oid), Bond::Part));
+                elements.for_each(|ty| add(Object::Whole(ty.oid), DependencyKind::Part));
                 let classes = extension::named(&extension.name).into_iter();
                 let classes = classes.flat_map(|known| known.objects_in("pg_opclass"));
-                classes.for_each(|class| add(Object::Whole(class), Bond::Part));
+                classes.for_each(|class| add(Object::Whole(class), DependencyKind::Part));
                 of_extension(catalog, oid, &mut add);
                 for object in catalog.objects() {
                     if matches!(&**object, Descriptor::Function(f) if f.extension == Some(oid) || f.depends_on.contains(&oid))
                         || matches!(&**object, Descriptor::View(view) if view.extension == Some(oid))
                     {
-                        add(Object::Whole(object.oid()), Bond::Part);
+                        add(Object::Whole(object.oid()), DependencyKind::Part);
                     }
                 }
             }
@@ -298,7 +317,7 @@ fn dependents(catalog: &CatalogSnapshot, object: Object, named: &FxHashSet<Oid>)
                 || cast.method == UserCastMethod::Function(oid)
         };
         let casts = catalog.casts().iter().filter(needs);
-        found.extend(casts.map(|cast| (Object::Cast(cast.oid), Bond::Use)));
+        found.extend(casts.map(|cast| (Object::Cast(cast.oid), DependencyKind::Use)));
     }
     // A partitioned table cannot be without a column of its key.
     for (user, _) in &mut found {
@@ -323,21 +342,21 @@ fn stored_queries(catalog: &CatalogSnapshot) -> impl Iterator<Item = (Oid, &Stor
     catalog.objects().filter_map(|object| Some((object.oid(), object.stored_query()?)))
 }
 
-fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     for (view, query) in stored_queries(catalog) {
         if query.relations.iter().any(|r| r.oid == oid) {
-            add(Object::Whole(view), Bond::Use);
+            add(Object::Whole(view), DependencyKind::Use);
         }
     }
     for table in tables(catalog) {
         for policy in &table.row_security.policies {
             if policy.using_relations.iter().chain(&policy.check_relations).any(|r| r.oid == oid) {
-                add(Object::Policy(table.oid, policy.oid), Bond::Use);
+                add(Object::Policy(table.oid, policy.oid), DependencyKind::Use);
             }
         }
         for trigger in &table.triggers {
             if trigger.constraint.as_ref().is_some_and(|constraint| constraint.referenced == Some(oid)) {
-                add(Object::Trigger(table.oid, trigger.oid), Bond::Part);
+                add(Object::Trigger(table.oid, trigger.oid), DependencyKind::Part);
             }
         }
     }
@@ -347,23 +366,23 @@ fn owned_sequences(
     catalog: &CatalogSnapshot,
     table: Oid,
     column: Option<i16>,
-    add: &mut dyn FnMut(Object, Bond),
+    add: &mut dyn FnMut(Object, DependencyKind),
 ) {
     for object in catalog.objects() {
         if let Descriptor::Sequence(sequence) = &**object
             && sequence.owned_by.is_some_and(|(t, c)| t == table && column.is_none_or(|column| c == column))
         {
-            add(Object::Whole(sequence.oid), Bond::Part);
+            add(Object::Whole(sequence.oid), DependencyKind::Part);
         }
     }
 }
 
-fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, Bond)) {
+fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let array = catalog.user_array_of(ty);
     let uses = |oid: Oid| oid == ty || Some(oid) == array;
     for table in tables(catalog) {
         for column in table.live_columns().filter(|c| uses(c.ty.oid)) {
-            add(Object::Column(table.oid, column.number), Bond::Use);
+            add(Object::Column(table.oid, column.number), DependencyKind::Use);
         }
     }
     for object in catalog.objects() {
@@ -375,17 +394,21 @@ fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, Bond)
                     TypeDefinition::Enum { .. } | TypeDefinition::Multirange => None,
                 };
                 if base.is_some_and(uses) {
-                    add(Object::Whole(other.oid), Bond::Use);
+                    add(Object::Whole(other.oid), DependencyKind::Use);
                 }
             }
             Descriptor::Composite(other) => {
                 let users = other.columns.iter().filter(|c| !c.dropped && uses(c.ty.oid));
-                users.for_each(|c| add(Object::Column(other.oid, c.number), Bond::Use));
+                users.for_each(|c| add(Object::Column(other.oid, c.number), DependencyKind::Use));
             }
             Descriptor::Function(function) if function.types().any(uses) => {
                 add(
                     Object::Whole(function.oid),
-                    if function.constructor_of.is_some() { Bond::Part } else { Bond::Use },
+                    if function.constructor_of.is_some() {
+                        DependencyKind::Part
+                    } else {
+                        DependencyKind::Use
+                    },
                 );
             }
             _ => {}
@@ -394,7 +417,7 @@ fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, Bond)
 }
 
 /// The indexes that an operator class sorts.
-fn of_class(catalog: &CatalogSnapshot, class: Oid, add: &mut dyn FnMut(Object, Bond)) {
+fn of_class(catalog: &CatalogSnapshot, class: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     for object in catalog.objects() {
         if let Descriptor::Index(index) = &**object
             && let Some(table) = catalog.table(index.table)
@@ -403,13 +426,13 @@ fn of_class(catalog: &CatalogSnapshot, class: Oid, add: &mut dyn FnMut(Object, B
                 .iter()
                 .any(|column| class_of(catalog, index.method, column, table) == Some(class))
         {
-            add(Object::Whole(index.oid), Bond::Use);
+            add(Object::Whole(index.oid), DependencyKind::Use);
         }
     }
 }
 
 /// What is made of a function, or calls it in an expression that it keeps.
-fn of_function(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+fn of_function(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let is_made_of = |object: &Descriptor| match object {
         Descriptor::Function(function) => {
             function.aggregate.iter().any(|it| it.functions().any(|part| part == oid))
@@ -422,7 +445,7 @@ fn of_function(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
     catalog
         .objects()
         .filter(|object| is_made_of(object))
-        .for_each(|user| add(Object::Whole(user.oid()), Bond::Use));
+        .for_each(|user| add(Object::Whole(user.oid()), DependencyKind::Use));
     of_call(catalog, oid, add);
 }
 
@@ -431,15 +454,17 @@ fn of_column(
     table: Oid,
     number: i16,
     named: &FxHashSet<Oid>,
-    add: &mut dyn FnMut(Object, Bond),
+    add: &mut dyn FnMut(Object, DependencyKind),
 ) {
     if named.contains(&table) {
         owned_sequences(catalog, table, Some(number), add);
-        readers_of_column(catalog, table, number).into_iter().for_each(|reader| add(reader, Bond::Use));
+        readers_of_column(catalog, table, number)
+            .into_iter()
+            .for_each(|reader| add(reader, DependencyKind::Use));
     }
     let Some(descriptor) = catalog.table(table) else { return };
     if descriptor.column(number).is_some_and(|column| column.default.is_some()) {
-        add(Object::Default(table, number), Bond::Part);
+        add(Object::Default(table, number), DependencyKind::Part);
     }
     for index in catalog.indexes_of(table) {
         let read = |text: &String| StoredText::new(text).reads(catalog, descriptor, number);
@@ -447,21 +472,21 @@ fn of_column(
             || index.include.contains(&number)
             || index.predicate.as_ref().is_some_and(read);
         if over {
-            add(Object::Whole(index.oid), Bond::Part);
+            add(Object::Whole(index.oid), DependencyKind::Part);
         }
     }
     for key in descriptor.foreign_keys.iter().filter(|key| key.columns.contains(&number)) {
-        add(Object::Constraint(table, key.oid), Bond::Part);
+        add(Object::Constraint(table, key.oid), DependencyKind::Part);
     }
     for check in &descriptor.checks {
         if StoredText::new(&check.expr).reads(catalog, descriptor, number) {
-            add(Object::Constraint(table, check.oid), Bond::Part);
+            add(Object::Constraint(table, check.oid), DependencyKind::Part);
         }
     }
     for column in descriptor.live_columns() {
         let generated = column.generated.as_ref();
         if generated.is_some_and(|text| StoredText::new(text).reads(catalog, descriptor, number)) {
-            add(Object::Column(table, column.number), Bond::Use);
+            add(Object::Column(table, column.number), DependencyKind::Use);
         }
     }
     for trigger in &descriptor.triggers {
@@ -469,13 +494,13 @@ fn of_column(
         if trigger.columns.contains(&number)
             || when.is_some_and(|text| text.reads(catalog, descriptor, number))
         {
-            add(Object::Trigger(table, trigger.oid), Bond::Use);
+            add(Object::Trigger(table, trigger.oid), DependencyKind::Use);
         }
     }
     for statistics in &descriptor.statistics {
         let reads = |text: &String| StoredText::new(text).reads(catalog, descriptor, number);
         if statistics.columns.contains(&number) || statistics.expressions.iter().any(reads) {
-            add(Object::Statistics(table, statistics.oid), Bond::Part);
+            add(Object::Statistics(table, statistics.oid), DependencyKind::Part);
         }
     }
 }

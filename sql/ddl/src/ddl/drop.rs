@@ -6,10 +6,10 @@ use super::{change, collation, composite, database, index, saga, types};
 use crate::bind::no_collation;
 use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::ObjectKind;
 use crate::privilege::member::has_privileges_of;
 use crate::registry::RangeRow;
 use crate::registry::extension::PLPGSQL;
+use crate::syntax::definition::ObjectKind;
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
 use sqlparser::ast::ObjectName;
@@ -152,7 +152,7 @@ pub(super) fn of_kind(kind: ObjectKind, found: Arc<Descriptor>) -> Result<Arc<De
 fn kind_of(descriptor: &Descriptor) -> ObjectKind {
     match descriptor {
         Descriptor::Table(table) if table.materialized.is_some() => ObjectKind::MaterializedView,
-        Descriptor::Table(_) | Descriptor::Successor(_) => ObjectKind::Table,
+        Descriptor::Table(_) | Descriptor::ShadowTable(_) => ObjectKind::Table,
         Descriptor::Index(_) => ObjectKind::Index,
         Descriptor::Sequence(_) => ObjectKind::Sequence,
         Descriptor::View(_) => ObjectKind::View,
@@ -168,7 +168,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
 }
 
 /// 42501 without the privileges of the object's owner, or of its schema's. `shown`: the object's name.
-pub(super) fn require_rights(object: &Descriptor, shown: &str, cx: &ExecContext<'_>) -> Result<()> {
+pub(super) fn require_privileges(object: &Descriptor, shown: &str, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let schema = object.schema().and_then(|schema| catalog.get(schema));
     if schema.is_some_and(|schema| has_privileges_of(catalog, cx.info.role, owner_of(schema, catalog))) {
@@ -180,7 +180,7 @@ pub(super) fn require_rights(object: &Descriptor, shown: &str, cx: &ExecContext<
 /// Who may drop it, and whether it may go at all.
 fn check(object: &Descriptor, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
-    require_rights(object, &types::shown(object, cx), cx)?;
+    require_privileges(object, &types::shown(object, cx), cx)?;
     match object {
         Descriptor::Schema(schema) if schema.oid < Oid::FIRST_USER && schema.oid != Oid::PUBLIC => {
             let name = &schema.name;
@@ -221,7 +221,7 @@ fn reject_identity(catalog: &CatalogSnapshot, sequence: &SequenceDescriptor) -> 
 pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
     match object {
         Descriptor::Table(d) => d.owner,
-        Descriptor::Successor(d) => d.table.owner,
+        Descriptor::ShadowTable(d) => d.table.owner,
         Descriptor::Sequence(d) => d.owner,
         Descriptor::Schema(d) => d.owner,
         Descriptor::View(d) => d.owner,
@@ -379,14 +379,14 @@ async fn drop_table(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let table = index::current(cx, oid)?;
     let span = storage_of(&table);
     let catalog = cx.txn.catalog().snapshot();
-    let successor = catalog.successor_of(oid).cloned();
+    let shadow_table = catalog.shadow_table_of(oid).cloned();
     let indexes: Vec<Descriptor> = catalog.indexes_of(oid).cloned().map(Descriptor::Index).collect();
     for index in &indexes {
         change::remove(cx, index).await?;
     }
-    if let Some(successor) = successor {
-        super::truncate::drop_storage(cx, storage_of(&successor.table)).await?;
-        change::remove(cx, &Descriptor::Successor(successor)).await?;
+    if let Some(shadow_table) = shadow_table {
+        super::truncate::drop_storage(cx, storage_of(&shadow_table.table)).await?;
+        change::remove(cx, &Descriptor::ShadowTable(shadow_table)).await?;
     }
     change::remove(cx, &Descriptor::Table(table)).await?;
     super::truncate::drop_storage(cx, span).await

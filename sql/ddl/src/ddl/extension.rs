@@ -5,10 +5,10 @@ use super::{change, function, view};
 use crate::catalog::{CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
-use crate::syntax::definition::{AlterAction, CreateExtension, CreateFunction, CreateView};
-use crate::syntax::{self, Body, Definition};
 use crate::privilege::Object;
 use crate::registry::extension::{self, Known, PLPGSQL};
+use crate::syntax::definition::{AlterAction, CreateExtension, CreateFunction, CreateView};
+use crate::syntax::{self, Body, Definition};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
@@ -43,7 +43,9 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
     }
     let database = catalog.get(cx.info.database).ok_or_else(|| SqlError::internal("no database"))?;
     let object = Object::of(database);
-    if object.is_some_and(|o| !o.effective_privileges(catalog, cx.info.role).held.contains(Privileges::CREATE)) {
+    if object
+        .is_some_and(|o| !o.effective_privileges(catalog, cx.info.role).held.contains(Privileges::CREATE))
+    {
         return Err(
             denied().with_hint("Must have CREATE privilege on current database to create this extension.")
         );
@@ -203,7 +205,7 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<ExtensionDescrip
 fn script_of(known: &Known) -> Result<Vec<Definition>> {
     let made = |statement: syntax::Statement| match statement.body {
         Body::Definition(definition) => Ok(*definition),
-        _ => Err(SqlError::internal("an extension's script has more than definitions")),
+        _ => Err(SqlError::internal("an extension's script has statements other than DDL")),
     };
     syntax::parse(known.script)?.into_iter().map(made).collect()
 }

@@ -15,10 +15,10 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::exec::write::{Hold, check_all_references};
-use crate::syntax::keys::unmarked;
 use crate::plan::ForeignKeyPlan;
 use crate::privilege::Object;
 use crate::privilege::need::may_use;
+use crate::syntax::keys::unmarked;
 use crate::words::{Deferral, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -105,7 +105,7 @@ pub(super) async fn add(
     all.extend(partitioned::spread(cx, oid, &new).await?);
     // Plans which do not look for children of this kind go stale.
     let parent = current(cx, parent.oid)?;
-    partitioned::write_again(cx, &parent).await?;
+    partitioned::rewrite_descriptors(cx, &parent).await?;
     if not_valid { Ok(()) } else { partitioned::validate_all(cx, all).await }
 }
 
@@ -287,7 +287,7 @@ pub(super) fn reject_other_types(
         // Each may refer to those after it, as it is cast to them unasked.
         const NUMBERS: [&[Oid]; 3] =
             [&[Oid::INT2, Oid::INT4, Oid::INT8], &[Oid::NUMERIC], &[Oid::FLOAT4, Oid::FLOAT8]];
-        let rank = |ty: Oid| NUMBERS.iter().position(|family| family.contains(&ty));
+        let rank = |ty: Oid| NUMBERS.iter().position(|partition_tree| partition_tree.contains(&ty));
         let is_cast = rank(a_base).zip(rank(b_base)).is_some_and(|(a, b)| a <= b);
         if a_base == b_base || is_cast || both(&[Oid::TEXT, Oid::VARCHAR, Oid::NAME]) {
             continue;
@@ -326,7 +326,7 @@ pub(super) fn over(catalog: &CatalogSnapshot, table: Oid, column: i16) -> Vec<(O
 }
 
 /// The keys over a column that has got another type: their types and rows must still fit.
-pub(super) async fn check_again(cx: &mut ExecContext<'_>, table: Oid, column: i16) -> Result<()> {
+pub(super) async fn revalidate_column(cx: &mut ExecContext<'_>, table: Oid, column: i16) -> Result<()> {
     for (child, key) in over(cx.txn.catalog().snapshot(), table, column) {
         let (child, parent) = (current(cx, child)?, current(cx, key.referenced_table)?);
         if !is_uniform(cx, &parent, &key.referenced_columns) {
@@ -348,7 +348,7 @@ fn is_uniform(cx: &ExecContext<'_>, table: &TableDescriptor, columns: &[i16]) ->
         let mut columns = columns.iter().filter_map(|number| table.column(*number));
         columns.all(|column| member.column_named(&column.name).is_some_and(|own| own.ty == column.ty))
     };
-    table.partitioned.is_none() || cx.txn.catalog().snapshot().family(table.oid).iter().all(agrees)
+    table.partitioned.is_none() || cx.txn.catalog().snapshot().partition_tree(table.oid).iter().all(agrees)
 }
 
 /// Looks every existing row's key up.

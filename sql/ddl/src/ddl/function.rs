@@ -9,10 +9,10 @@ use crate::bind::{Names, SupportFunction, support_function};
 use crate::catalog::{Descriptor, FunctionArg, FunctionColumn, FunctionDescriptor};
 use crate::exec::access::ExecContext;
 use crate::expr::routine::extra_check;
-use crate::syntax::definition::{Argument, ArgumentMode, CreateFunction, Returned};
-use crate::syntax::plpgsql::program::Reading;
 use crate::privilege::need::require_execute;
 use crate::registry::Registry;
+use crate::syntax::definition::{Argument, ArgumentMode, CreateFunction, Returned};
+use crate::syntax::plpgsql::program::Reading;
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -336,7 +336,7 @@ pub(super) fn argument(arg: &Argument, cx: &ExecContext<'_>) -> Result<FunctionA
     let default = arg
         .default
         .as_ref()
-        .map(|default| stored::kept_value(cx, default.to_string(), None, ty))
+        .map(|default| stored::stored_value_text(cx, default.to_string(), None, ty))
         .transpose()?;
     if let Some(text) = &default {
         bind_text(cx, text, None, ty)?;

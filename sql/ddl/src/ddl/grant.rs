@@ -8,14 +8,14 @@ use crate::catalog::sagas::no_saga;
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store;
-use crate::syntax::access::{Grant, RoleName, Targets};
 use crate::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
 use crate::privilege::{Object, default, object};
+use crate::syntax::access::{Grant, RoleName, Targets};
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn objects(grant: &Grant, cx: &mut ExecContext<'_>) -> Result<&'static str> {
-    let order = Order::new(grant, cx)?;
+    let order = GrantRequest::new(grant, cx)?;
     if let Targets::Named { kind: ObjectKind::LargeObject, names } = &grant.targets {
         for number in names.iter().flatten() {
             order.on_large_object(number, cx).await?;
@@ -107,14 +107,14 @@ fn relation(kind: ObjectKind, name: &[String], cx: &ExecContext<'_>) -> Result<s
 }
 
 /// A GRANT or REVOKE with its roles found.
-struct Order<'a> {
+struct GrantRequest<'a> {
     grant: &'a Grant,
     grantees: Vec<Oid>,
     action: Action,
 }
 
-impl<'a> Order<'a> {
-    fn new(grant: &'a Grant, cx: &ExecContext<'_>) -> Result<Order<'a>> {
+impl<'a> GrantRequest<'a> {
+    fn new(grant: &'a Grant, cx: &ExecContext<'_>) -> Result<GrantRequest<'a>> {
         if let Some(by) = &grant.granted_by
             && role::resolve(by, cx)? != cx.info.role
         {
@@ -133,7 +133,7 @@ impl<'a> Order<'a> {
             name => role::resolve(name, cx),
         };
         let grantees = grant.grantees.iter().map(grantee).collect::<Result<_>>()?;
-        Ok(Order { grant, grantees, action })
+        Ok(GrantRequest { grant, grantees, action })
     }
 
     fn tag(&self) -> &'static str {
@@ -222,7 +222,8 @@ impl<'a> Order<'a> {
         let catalog = cx.txn.catalog().snapshot();
         let (grantor, can) = best_grantor(catalog, object, cx.info.role, wanted);
         let effective_privileges = object.effective_privileges(catalog, cx.info.role);
-        if can.is_empty() && effective_privileges.held.is_empty() && effective_privileges.grantable.is_empty() {
+        if can.is_empty() && effective_privileges.held.is_empty() && effective_privileges.grantable.is_empty()
+        {
             return Err(object::denied(object.kind, name));
         }
         let acl = self.list(catalog, object, grantor, can)?;
@@ -282,7 +283,10 @@ impl<'a> Order<'a> {
             let together = Object::new(ObjectKind::Column, owner, Some(&both));
             let (grantor, can) = best_grantor(catalog, &together, cx.info.role, wanted);
             let effective_privileges = together.effective_privileges(catalog, cx.info.role);
-            if can.is_empty() && effective_privileges.held.is_empty() && effective_privileges.grantable.is_empty() {
+            if can.is_empty()
+                && effective_privileges.held.is_empty()
+                && effective_privileges.grantable.is_empty()
+            {
                 let message = format!("permission denied for column \"{name}\" of relation \"{relation}\"");
                 return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
             }
@@ -341,7 +345,7 @@ pub(super) async fn defaults(
     grant: &Grant,
     cx: &mut ExecContext<'_>,
 ) -> Result<&'static str> {
-    let order = Order::new(grant, cx)?;
+    let order = GrantRequest::new(grant, cx)?;
     let Targets::Future(kind) = grant.targets else { return Err(SqlError::internal("no kind of object")) };
     if kind == ObjectKind::Saga {
         // pg_dump fails on a row of pg_default_acl whose kind it does not know.
@@ -372,7 +376,7 @@ pub(super) async fn defaults(
     Ok("ALTER DEFAULT PRIVILEGES")
 }
 
-impl Order<'_> {
+impl GrantRequest<'_> {
     /// `place` is a schema, or the database for all of them.
     async fn default_in(
         &self,

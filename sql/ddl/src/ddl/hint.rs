@@ -6,8 +6,8 @@ use super::column::no_column;
 use crate::bind::Names;
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::ColumnHint;
 use crate::pgcatalog::type_storage;
+use crate::syntax::definition::ColumnHint;
 use crate::words::ReplicaIdentity;
 use crate::{Result, SqlError, SqlState};
 

@@ -6,17 +6,17 @@ pub(super) mod reindex;
 use super::names::{fold, made_up, parts, table};
 use super::stored::granted_text;
 use super::{binding, change, dependency, online, rewrite, volatility};
-use crate::bind::{PredicateKind, Names, bind_stored_predicate, bind_stored_expr, output_type};
+use crate::bind::{Names, PredicateKind, bind_stored_expr, bind_stored_predicate, output_type};
 use crate::catalog::feature::INDEX_EXPRESSIONS;
 use crate::catalog::{
     AccessMethod, Column, Descriptor, IndexColumn, IndexDescriptor, TableDescriptor, stored_functions,
 };
 use crate::exec::access::ExecContext;
 use crate::ir::{Expr as Bound, ExprKind};
-use crate::syntax::keys::{index_option, unmarked};
 use crate::pgcatalog::{class_for, class_name};
 use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
+use crate::syntax::keys::{index_option, unmarked};
 use crate::table::stale_index::depends_on_version;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -250,7 +250,7 @@ fn reject_changing(
     if reads_system {
         return Err(over_system_column());
     }
-    if volatility::kept_may_change(cx, table, text, bound)?
+    if volatility::stored_may_change(cx, table, text, bound)?
         || volatility::has_mutable_text_cast(cx, table, text)?
     {
         return Err(SqlError::new(

@@ -1,17 +1,17 @@
 //! Tables that inherit from others: who may be a parent, and ALTER TABLE … INHERIT and NO INHERIT.
 //!
-//! `heritage`: what a new table gets from its parents. `fit`: whether a table that is there has all that a parent gives.
+//! `inherited`: what a new table gets from its parents. `fit`: whether a table that is there has all that a parent gives.
 //! Both serve partitions too.
 
 mod fit;
-mod heritage;
+mod inherited;
 
 pub(super) use fit::{require_all_of, require_same_type};
-pub(super) use heritage::Heritage;
+pub(super) use inherited::InheritedColumns;
 
 use super::change;
-use super::family::{self, unfit};
 use super::names::{find, no_relation};
+use super::partition_tree::{self, unfit};
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -64,16 +64,16 @@ fn reject_parent(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDe
             format!("cannot inherit from partitioned table \"{}\"", parent.name)
         }
         () if parent.partition.is_some() => "cannot inherit from a partition".to_owned(),
-        () if family::is_temporary(parent) && !family::is_temporary(child) => {
+        () if partition_tree::is_temporary(parent) && !partition_tree::is_temporary(child) => {
             format!("cannot inherit from temporary relation \"{}\"", parent.name)
         }
-        () if family::is_of_other_session(cx, parent) => {
+        () if partition_tree::is_of_other_session(cx, parent) => {
             "cannot inherit from temporary relation of another session".to_owned()
         }
-        () if family::is_of_other_session(cx, child) => {
+        () if partition_tree::is_of_other_session(cx, child) => {
             "cannot inherit to temporary relation of another session".to_owned()
         }
-        () => return change::reject_succeeded(cx, parent),
+        () => return change::reject_if_shadowed(cx, parent),
     }))
 }
 
@@ -92,17 +92,17 @@ pub(super) async fn add(
         return Err(unfit(format!("cannot change inheritance of {kind}")));
     }
     let found = find(name, cx)?.ok_or_else(|| no_relation(name, cx))?;
-    let parent = family::plain_table(&found, "INHERIT")?;
+    let parent = partition_tree::plain_table(&found, "INHERIT")?;
     change::require_owner(cx, "table", &parent.name, parent.owner)?;
     reject_parent(cx, &parent, &child)?;
     change::note_children(cx, &parent).await?;
     // A circle may also be closed by two transactions, each at another place.
-    for member in family::members(cx, child.oid, false) {
+    for member in partition_tree::members(cx, child.oid, false) {
         let member = super::index::current(cx, member)?;
-        change::keep_definition(cx, &member).await?;
+        change::pin_table_schema(cx, &member).await?;
     }
-    family::reject_circle(cx, &parent, &child)?;
-    family::reject_transitions(&child, "an inheritance child", "in inheritance hierarchies")?;
+    partition_tree::reject_circle(cx, &parent, &child)?;
+    partition_tree::reject_transitions(&child, "an inheritance child", "in inheritance hierarchies")?;
     if child.inherits.contains(&parent.oid) {
         return Err(twice(&parent));
     }
@@ -131,8 +131,8 @@ pub(super) async fn remove(
     };
     change::note_children(cx, parent).await?;
     child.inherits.retain(|known| *known != parent.oid);
-    family::keep_orphans(cx, &mut child);
+    partition_tree::keep_orphans(cx, &mut child);
     let oid = child.oid;
     change::replace(cx, Descriptor::Table(child)).await?;
-    change::renew_family(cx, oid).await
+    change::renew_partition_tree(cx, oid).await
 }

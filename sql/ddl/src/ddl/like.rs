@@ -13,22 +13,22 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::oid::derived;
-use crate::syntax::definition::LikePart;
 use crate::pgcatalog::type_storage;
 use crate::privilege::Object;
+use crate::syntax::definition::LikePart;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CheckConstraint, Ident, ObjectName, TableConstraint};
 
 /// A table of which more is copied once the new one is there.
-pub(super) struct Source {
+pub(super) struct LikeSource {
     of: Oid,
     /// Column numbers: there, and here.
     numbers: Vec<(i16, i16)>,
     parts: Vec<LikePart>,
 }
 
-impl Source {
+impl LikeSource {
     fn here(&self, number: i16) -> i16 {
         self.numbers.iter().find(|(there, _)| *there == number).map_or(0, |(_, here)| *here)
     }
@@ -40,7 +40,7 @@ pub(super) async fn columns(
     name: &ObjectName,
     parts: &[LikePart],
     cx: &mut ExecContext<'_>,
-) -> Result<Option<Source>> {
+) -> Result<Option<LikeSource>> {
     let no_source = || match system_catalog(name, cx) {
         Some(_) => SqlError::not_built("LIKE with a system catalog"),
         None => no_relation(name, cx),
@@ -73,7 +73,7 @@ pub(super) async fn columns(
             enforced: None,
         }));
     }
-    Ok(Some(Source { of: source.oid(), numbers, parts: parts.to_vec() }))
+    Ok(Some(LikeSource { of: source.oid(), numbers, parts: parts.to_vec() }))
 }
 
 /// The number of the new column.
@@ -118,7 +118,7 @@ async fn add_column(
 }
 
 /// Copies what needs the new table to be there.
-pub(super) async fn finish(source: &Source, table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+pub(super) async fn finish(source: &LikeSource, table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let has = |part| source.parts.contains(&part);
     let (there, mut here) = (index::current(cx, source.of)?, index::current(cx, table)?);
     for check in there.checks.iter().filter(|_| has(LikePart::Constraints) && has(LikePart::Comments)) {
@@ -155,7 +155,7 @@ pub(super) async fn finish(source: &Source, table: Oid, cx: &mut ExecContext<'_>
 }
 
 /// Makes the indexes of the other table for this one, under names of their own.
-async fn make_indexes(copied: &Source, table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+async fn make_indexes(copied: &LikeSource, table: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let (here, comments) = (|number| copied.here(number), copied.parts.contains(&LikePart::Comments));
     let there: Vec<IndexDescriptor> = cx.txn.catalog().snapshot().indexes_of(copied.of).cloned().collect();
     for index in there {

@@ -1,6 +1,6 @@
 //! SET LOGGED and SET UNLOGGED. Both kinds are stored alike: only the catalog distinguishes them.
 
-use super::{change, family};
+use super::{change, partition_tree};
 use crate::Result;
 use crate::catalog::{Descriptor, Persistence, SequenceDescriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
@@ -32,7 +32,7 @@ pub(super) async fn sequence(
     if found.temporary {
         let message =
             format!("cannot change logged status of table \"{}\" because it is temporary", found.name);
-        return Err(family::rejected(message));
+        return Err(partition_tree::rejected(message));
     }
     change::replace(cx, Descriptor::Sequence(SequenceDescriptor { unlogged: !logged, ..found })).await
 }
@@ -40,8 +40,8 @@ pub(super) async fn sequence(
 /// What a table becomes. No logged table may refer to an unlogged one.
 fn persistence(cx: &ExecContext<'_>, table: &TableDescriptor, logged: bool) -> Result<Persistence> {
     let (catalog, name) = (cx.txn.catalog().snapshot(), &table.name);
-    if family::is_temporary(table) {
-        return Err(family::rejected(format!(
+    if partition_tree::is_temporary(table) {
+        return Err(partition_tree::rejected(format!(
             "cannot change logged status of table \"{name}\" because it is temporary"
         )));
     }
@@ -54,7 +54,7 @@ fn persistence(cx: &ExecContext<'_>, table: &TableDescriptor, logged: bool) -> R
         false => catalog.referencing(table.oid).collect(),
     };
     match related.iter().find(|other| other.oid != table.oid && other.persistence != wanted) {
-        Some(other) if table.persistence != wanted => Err(family::rejected(format!(
+        Some(other) if table.persistence != wanted => Err(partition_tree::rejected(format!(
             "could not change table \"{name}\" to {to} because it references {from} table \"{}\"",
             other.name
         ))),

@@ -2,7 +2,7 @@
 //! table's indexes lie there too, and new storage stays there.
 
 use super::{change, index, online, rewrite};
-use crate::catalog::{Persistence, SuccessorDescriptor, TableDescriptor};
+use crate::catalog::{Persistence, ShadowTableDescriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::words::TableMethod;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -32,7 +32,7 @@ pub(super) async fn set(cx: &mut ExecContext<'_>, oid: Oid, method: TableMethod)
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }
     reject_temporary(method, table.persistence)?;
-    change::reject_succeeded(cx, &table)?;
+    change::reject_if_shadowed(cx, &table)?;
     if table.method() == method {
         return Ok(());
     }
@@ -40,7 +40,8 @@ pub(super) async fn set(cx: &mut ExecContext<'_>, oid: Oid, method: TableMethod)
     // Whichever way the rows go, their storage is taken in the store that this id names.
     table.storage_id = TableDescriptor::storage_for(table.oid, table.persistence, method);
     if online::may_succeed(cx, &old.table) && online::is_busy(cx, &old.table).await? {
-        return online::succeed(cx, SuccessorDescriptor { table, ..SuccessorDescriptor::default() }).await;
+        return online::succeed(cx, ShadowTableDescriptor { table, ..ShadowTableDescriptor::default() })
+            .await;
     }
     change::exclude_users(cx, &old.table).await?;
     rewrite::rewrite_rows(cx, &old, table, &[]).await

@@ -6,7 +6,7 @@ use super::index::NewIndex;
 use super::names::made_up;
 use super::rewrite::codec;
 use crate::catalog::{
-    Descriptor, IndexDescriptor, IndexState, Persistence, SuccessorDescriptor, TableDescriptor,
+    Descriptor, IndexDescriptor, IndexState, Persistence, ShadowTableDescriptor, TableDescriptor,
 };
 use crate::exec::access::{ExecContext, Steps, TableReader};
 use crate::shared::{JobKind, JobRecord};
@@ -43,7 +43,7 @@ pub(super) fn may_succeed(cx: &ExecContext<'_>, table: &TableDescriptor) -> bool
     let catalog = cx.txn.catalog().snapshot();
     may_take_steps(cx, table)
         && table.parents().next().is_none()
-        && !catalog.heads_family(table)
+        && !catalog.heads_partition_tree(table)
         && catalog.indexes_of(table.oid).all(|i| i.exclusion.is_empty() && !i.deferral.is_deferrable())
 }
 
@@ -95,8 +95,8 @@ async fn begin(
     NewIndex(new): NewIndex,
     job: JobRecord,
 ) -> Result<()> {
-    change::exclude_definitions(cx, table).await?;
-    change::reject_succeeded(cx, table)?;
+    change::exclude_ddl(cx, table).await?;
+    change::reject_if_shadowed(cx, table)?;
     let oid = cx.node.next_oid().await?;
     let index = IndexDescriptor {
         oid,
@@ -112,13 +112,13 @@ async fn begin(
 }
 
 /// Begins to fill the shadow table of a table.
-pub(super) async fn succeed(cx: &mut ExecContext<'_>, mut successor: SuccessorDescriptor) -> Result<()> {
-    successor.oid = cx.node.next_oid().await?;
-    successor.table.storage_id = super::table::fresh_storage(cx, &successor.table).await?;
-    let (id, table) = (successor.oid, successor.table.clone());
-    change::create(cx, Descriptor::Successor(successor)).await?;
+pub(super) async fn succeed(cx: &mut ExecContext<'_>, mut shadow_table: ShadowTableDescriptor) -> Result<()> {
+    shadow_table.oid = cx.node.next_oid().await?;
+    shadow_table.table.storage_id = super::table::fresh_storage(cx, &shadow_table.table).await?;
+    let (id, table) = (shadow_table.oid, shadow_table.table.clone());
+    change::create(cx, Descriptor::ShadowTable(shadow_table)).await?;
     let command = "ALTER TABLE".to_owned();
-    start(cx, &table, JobRecord { id, command, kind: JobKind::Successor, ..JobRecord::default() })
+    start(cx, &table, JobRecord { id, command, kind: JobKind::ShadowTable, ..JobRecord::default() })
 }
 
 /// Leaves a job to be done after the transaction's commit.

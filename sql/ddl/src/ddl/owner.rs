@@ -7,10 +7,10 @@ use crate::catalog::{
 };
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
-use crate::syntax::access::RoleName;
 use crate::privilege::acl::default_list;
 use crate::privilege::object::require_schema;
 use crate::privilege::{Object, default, member};
+use crate::syntax::access::RoleName;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -97,7 +97,7 @@ fn all(catalog: &CatalogSnapshot) -> Vec<Arc<Descriptor>> {
 }
 
 /// 42501 without the privileges of a role that gives objects away, or gets them.
-fn require_rights(of: Oid, cx: &ExecContext<'_>, doing: &str) -> Result<()> {
+fn require_privileges(of: Oid, cx: &ExecContext<'_>, doing: &str) -> Result<()> {
     if member::has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, of) {
         return Ok(());
     }
@@ -110,7 +110,7 @@ fn owners(names: &[RoleName], cx: &ExecContext<'_>, doing: &str) -> Result<Vec<O
     let mut owners = vec![];
     for name in names {
         let owner = role::resolve(name, cx)?;
-        require_rights(owner, cx, doing)?;
+        require_privileges(owner, cx, doing)?;
         if owner == Oid::BOOTSTRAP_ROLE {
             let name = cx.txn.catalog().snapshot().role_by_oid(owner).map_or("", |r| &r.name);
             let message = format!(
@@ -126,7 +126,7 @@ fn owners(names: &[RoleName], cx: &ExecContext<'_>, doing: &str) -> Result<Vec<O
 pub(super) async fn reassign(names: &[RoleName], to: &RoleName, cx: &mut ExecContext<'_>) -> Result<()> {
     let owners = owners(names, cx, "reassign")?;
     let new = role::resolve(to, cx)?;
-    require_rights(new, cx, "reassign")?;
+    require_privileges(new, cx, "reassign")?;
     for object in all(cx.txn.catalog().snapshot()) {
         let is_owned = is_owned_by(&object, &owners);
         if !is_owned && statistics_of(&object, &owners).next().is_none() {

@@ -14,13 +14,13 @@ pub(super) mod keys;
 pub(super) use attach::{attach, detach};
 pub(super) use key::{is_in_key, read as read_key, reject_key_column};
 
-use super::family::{self, unfit};
+use super::partition_tree::{self, unfit};
 use super::{change, index, inherit, rewrite};
 use crate::catalog::{Partition, PartitionBound, TableDescriptor, schema_name};
 use crate::exec::access::{ExecContext, TableReader};
 use crate::expr::EvalContext;
 use crate::syntax::definition::ForValues;
-use crate::table::Belonging;
+use crate::table::PartitionConstraint;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
@@ -63,16 +63,16 @@ fn reject_lifetime(
     child: &TableDescriptor,
     verb: &str,
 ) -> Result<()> {
-    let word = |table| if family::is_temporary(table) { "temporary" } else { "permanent" };
+    let word = |table| if partition_tree::is_temporary(table) { "temporary" } else { "permanent" };
     let (above, below) = (word(parent), word(child));
     Err(unfit(match () {
         () if above != below => {
             format!("cannot {verb} a {below} relation as partition of {above} relation \"{}\"", parent.name)
         }
-        () if family::is_of_other_session(cx, parent) => {
+        () if partition_tree::is_of_other_session(cx, parent) => {
             format!("cannot {verb} as partition of temporary relation of another session")
         }
-        () if family::is_of_other_session(cx, child) => {
+        () if partition_tree::is_of_other_session(cx, child) => {
             "cannot attach temporary relation of another session as partition".to_owned()
         }
         () => return Ok(()),
@@ -101,16 +101,16 @@ async fn require_belonging(
     partition: Oid,
     message: fn(&str) -> String,
 ) -> Result<()> {
-    change::renew_family(cx, partition).await?;
-    for member in family::members(cx, partition, false) {
+    change::renew_partition_tree(cx, partition).await?;
+    for member in partition_tree::members(cx, partition, false) {
         let table = index::current(cx, member)?;
-        let belonging = Belonging::of(cx.txn.catalog().snapshot(), &table)?;
+        let partition_constraint = PartitionConstraint::of(cx.txn.catalog().snapshot(), &table)?;
         let codec = rewrite::codec(cx, member)?;
         let mut rows = TableReader::all(&codec, cx)?;
         while rows.refill(&codec).await? {
             cx.cancel.check()?;
             while let Some((_, row)) = rows.next_row(&codec)? {
-                if !belonging.holds(&EvalContext { call: cx.call(), params: &[] }, &row)? {
+                if !partition_constraint.holds(&EvalContext { call: cx.call(), params: &[] }, &row)? {
                     let schema = schema_name(cx.txn.catalog().snapshot(), table.schema);
                     let error = SqlError::new(SqlState::CHECK_VIOLATION, message(&table.name));
                     return Err(error.with_table(schema, table.name));

@@ -68,11 +68,11 @@ fn apply(
         policy.roles = roles.iter().map(resolve).collect::<Result<_>>()?;
     }
     if let Some(using) = &terms.using {
-        let (text, relations) = kept_condition(using, table, cx)?;
+        let (text, relations) = stored_predicate(using, table, cx)?;
         (policy.using, policy.using_relations) = (Some(text), relations);
     }
     if let Some(check) = &terms.check {
-        let (text, relations) = kept_condition(check, table, cx)?;
+        let (text, relations) = stored_predicate(check, table, cx)?;
         (policy.check, policy.check_relations) = (Some(text), relations);
     }
     let catalog = cx.txn.catalog().snapshot();
@@ -84,7 +84,7 @@ fn apply(
 }
 
 /// The text to keep of a condition. What its names mean now they mean to everybody.
-fn kept_condition(
+fn stored_predicate(
     expr: &Expr,
     table: &TableDescriptor,
     cx: &ExecContext<'_>,

@@ -1,7 +1,7 @@
 //! New names. What uses an object knows it by OID or column number; only the expressions that a table keeps as text name its
 //! columns, and they are rewritten. Their other names have bindings.
 
-use super::family::{self, Gift, rejected};
+use super::partition_tree::{self, Inheritable, rejected};
 use super::stored::StoredText;
 use super::{change, check, column as columns, constraint as constraints, index};
 use crate::bind::{bind_policy, bind_stored_expr};
@@ -53,7 +53,7 @@ pub(super) async fn relation(oid: Oid, name: String, cx: &mut ExecContext<'_>) -
         Descriptor::Index(d) => {
             d.name = name;
             let table = index::current(cx, d.table)?;
-            change::exclude_definitions(cx, &table).await?;
+            change::exclude_ddl(cx, &table).await?;
         }
         _ => return Err(SqlError::internal("not a relation")),
     }
@@ -83,7 +83,7 @@ pub(super) async fn column(
             ty.columns.iter_mut().filter(|c| c.name == old).for_each(|c| c.name.clone_from(&new));
             return change::replace(cx, Descriptor::Composite(ty)).await;
         }
-        Some(Descriptor::Table(table)) => in_family(table, old, &new, only, cx).await?,
+        Some(Descriptor::Table(table)) => in_partition_tree(table, old, &new, only, cx).await?,
         Some(other) => {
             let message = format!("cannot rename columns of relation \"{}\"", other.name());
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
@@ -94,23 +94,25 @@ pub(super) async fn column(
 }
 
 /// Renames a column of a table and of all below it.
-async fn in_family(
+async fn in_partition_tree(
     table: &TableDescriptor,
     old: &str,
     new: &str,
     only: bool,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    if only && family::has_children(cx, table.oid) {
+    if only && partition_tree::has_children(cx, table.oid) {
         return Err(rejected(format!("inherited column \"{old}\" must be renamed in child tables too")));
     }
     columns::reject_system(table, old, "rename")?;
-    let members = family::members(cx, table.oid, false);
-    if table.column_named(old).is_some() && Gift::Column(old).first_from_outside(cx, &members).is_some() {
+    let members = partition_tree::members(cx, table.oid, false);
+    if table.column_named(old).is_some()
+        && Inheritable::Column(old).first_from_outside(cx, &members).is_some()
+    {
         return Err(rejected(format!("cannot rename inherited column \"{old}\"")));
     }
     for member in members {
-        let mut table = family::take(cx, member).await?;
+        let mut table = partition_tree::take(cx, member).await?;
         reject_taken(table.live_columns().map(|c| &*c.name), &table.name, old, new)?;
         columns::reject_system_name(new)?;
         let number = table.column_named(old).map_or(0, |c| c.number);

@@ -5,9 +5,9 @@ use crate::Oid;
 use crate::bind::{Mentions, Names, TextKind, mentions};
 use crate::catalog::{Bindings, CatalogSnapshot, StoredQuery, literal_key, schema_name};
 use crate::exec::access::ExecContext;
-use crate::syntax::lexer::{end_of, offset_of, tokens};
 use crate::quote::{quote_identifier, quote_literal};
 use crate::registry::Registry;
+use crate::syntax::lexer::{end_of, offset_of, tokens};
 use crate::types::format::OutputFormat;
 use crate::types::{Io, TypeRef};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -69,7 +69,7 @@ pub(super) fn with_fixed_meaning(cx: &ExecContext<'_>, mut text: String, kind: T
         .types
         .iter()
         .filter(|_| is_new)
-        .filter_map(|(place, ty)| Some((place.clone(), kept_name(catalog, *ty)?)));
+        .filter_map(|(place, ty)| Some((place.clone(), stored_name(catalog, *ty)?)));
     let edits = Edits::new(times_of(cx, &text, &found).0.into_iter().chain(types));
     edits.apply(&mut text);
     let found = match edits.0.is_empty() {
@@ -97,7 +97,7 @@ pub(super) fn fix_times(cx: &ExecContext<'_>, query: &mut StoredQuery) {
 
 /// A type's name with its schema, for the builds in a cluster that read no bindings. A temporary schema has no name that
 /// lasts.
-fn kept_name(catalog: &CatalogSnapshot, ty: Oid) -> Option<String> {
+fn stored_name(catalog: &CatalogSnapshot, ty: Oid) -> Option<String> {
     let found = catalog.type_descriptor(ty)?;
     let schema = found.schema().filter(|schema| !catalog.is_temporary(*schema))?;
     Some(format!("{}.{}", quote_identifier(&schema_name(catalog, schema)), quote_identifier(found.name())))

@@ -21,8 +21,8 @@ mod texts;
 pub use source::database_scope;
 
 use crate::exec::access::ExecContext;
-use crate::syntax::backup::{Restore, Restored};
 use crate::shared::backup_words::granted;
+use crate::syntax::backup::{Restore, Restored};
 use crate::{Result, SqlError, SqlState};
 
 /// Its command tag.
@@ -31,7 +31,7 @@ pub(super) async fn run(restore: &Restore, cx: &mut ExecContext<'_>) -> Result<&
     cx.txn.write(cx.node, "RESTORE")?;
     match &restore.what {
         Restored::Database { name, new_name } => {
-            let mut source = source::Source::open(&*backups, restore, name, cx).await?;
+            let mut source = source::RestoreSource::open(&*backups, restore, name, cx).await?;
             for table in source.catalog.unmigrated().iter().map(|table| table.oid).collect::<Vec<_>>() {
                 source.migrate(table, cx).await?;
             }
@@ -40,7 +40,7 @@ pub(super) async fn run(restore: &Restore, cx: &mut ExecContext<'_>) -> Result<&
         }
         Restored::Table { database, name, new_name } => {
             let database = database.clone().unwrap_or_else(|| cx.info.database_name.to_string());
-            let mut source = source::Source::open(&*backups, restore, &database, cx).await?;
+            let mut source = source::RestoreSource::open(&*backups, restore, &database, cx).await?;
             let table = table::find(&source.catalog, name, cx)?;
             let (table, whole) = (table.oid, table.partition.as_ref().map_or(table.oid, |it| it.of));
             source.migrate(whole, cx).await?;

@@ -1,31 +1,31 @@
 //! ALTER COLUMN TYPE. A long table, or one that somebody is writing, gets a shadow table, which a job fills beside its readers
-//! and writers (`table::successor`, `jobs`). Otherwise, and in a partition tree, the rows are rewritten at once.
+//! and writers (`table::shadow_table`, `jobs`). Otherwise, and in a partition tree, the rows are rewritten at once.
 
 use super::binding::{self, bind_default, bind_text, usable_type};
 use super::column::{position, reject_system, sequence_of};
 use super::dependency;
-use super::family::{self, Gift, rejected};
 use super::names::fold;
+use super::partition_tree::{self, Inheritable, rejected};
 use super::row_value::{self, RowValue};
 use super::table::set_layout;
 use super::{
     change, check, composite, exclusion, foreign_key, index, online, partition, rewrite, sequence, stored,
 };
 use crate::bind::{Names, bind_stored_expr};
-use crate::catalog::{Bindings, Descriptor, SuccessorDescriptor, TableDescriptor};
+use crate::catalog::{Bindings, Descriptor, ShadowTableDescriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
 use crate::expr::compile;
 use crate::ir::Expr;
 use crate::ir::expand::expand_own_row;
-use crate::syntax::definition::{AlterAction, SequenceOption};
 use crate::plan::ColumnSource;
-use crate::table::Successor;
+use crate::syntax::definition::{AlterAction, SequenceOption};
+use crate::table::ShadowTable;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, ObjectName};
 
 /// Another type for one column: by the assignment cast, or by USING.
-struct Change<'a> {
+struct ColumnChange<'a> {
     name: String,
     ty: &'a DataType,
     collation: Option<&'a ObjectName>,
@@ -40,8 +40,8 @@ pub(super) async fn alter(
     actions: &[&AlterAction],
     only: bool,
 ) -> Result<()> {
-    let members = family::members(cx, table.oid, false);
-    let mut changes: Vec<Change<'_>> = vec![];
+    let members = partition_tree::members(cx, table.oid, false);
+    let mut changes: Vec<ColumnChange<'_>> = vec![];
     for action in actions {
         let AlterAction::SetType { column, ty, collation, using } = action else { continue };
         let (name, mut using) = (fold(column), using.as_ref().map(ToString::to_string));
@@ -59,13 +59,13 @@ pub(super) async fn alter(
         if members.len() > 1 {
             using = using.map(|text| stored::for_children(cx, table, &text)).transpose()?;
         }
-        changes.push(Change { name, ty, collation: collation.as_ref(), using });
+        changes.push(ColumnChange { name, ty, collation: collation.as_ref(), using });
     }
     if members.len() > 1 {
         // No snapshot may see two types in one partition tree.
         cx.txn.steps = Steps::One;
         for member in &members {
-            family::take(cx, *member).await?;
+            partition_tree::take(cx, *member).await?;
         }
     }
     let mut rewritten = vec![];
@@ -73,7 +73,7 @@ pub(super) async fn alter(
         rewritten.push((member, alter_one(cx, member, &changes).await?));
     }
     for (member, columns) in rewritten.into_iter().filter(|(_, columns)| !columns.is_empty()) {
-        look_again(cx, member, &columns).await?;
+        recheck_rows(cx, member, &columns).await?;
     }
     Ok(())
 }
@@ -103,8 +103,8 @@ fn reject_column(
     members: &[Oid],
     only: bool,
 ) -> Result<()> {
-    let gift = Gift::Column(name);
-    if !gift.givers(cx, table).is_empty() {
+    let inheritable = Inheritable::Column(name);
+    if !inheritable.givers(cx, table).is_empty() {
         return Err(rejected(format!("cannot alter inherited column \"{name}\"")));
     }
     partition::reject_key_column(cx, table.oid, name, "alter")?;
@@ -113,7 +113,7 @@ fn reject_column(
             "type of inherited column \"{name}\" must be changed in child tables too"
         )));
     }
-    if let Some(member) = gift.first_from_outside(cx, members) {
+    if let Some(member) = inheritable.first_from_outside(cx, members) {
         let member = index::current(cx, member)?.name;
         return Err(rejected(format!("cannot alter inherited column \"{name}\" of relation \"{member}\"")));
     }
@@ -132,7 +132,7 @@ struct Conversion {
 }
 
 /// In one table; the positions of the columns whose values have been rewritten.
-async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[Change<'_>]) -> Result<Vec<usize>> {
+async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'_>]) -> Result<Vec<usize>> {
     let old = rewrite::codec(cx, oid)?;
     let mut table = index::current(cx, oid)?;
     let mut conversions = vec![];
@@ -153,12 +153,12 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[Change<'_>]) -
         && online::is_busy(cx, &old.table).await?
     {
         let (column, value, merges) = (Some(*at as i16 + 1), text.clone(), !is_wider);
-        let successor = SuccessorDescriptor { oid: Oid::NONE, table, column, value, merges };
+        let shadow_table = ShadowTableDescriptor { oid: Oid::NONE, table, column, value, merges };
         // An expression that needs the session's search path means nothing to the writers of others: it is done at once.
-        if Successor::new(&successor, &old.table, cx.txn.catalog().snapshot()).is_ok() {
-            return online::succeed(cx, successor).await.map(|()| vec![]);
+        if ShadowTable::new(&shadow_table, &old.table, cx.txn.catalog().snapshot()).is_ok() {
+            return online::succeed(cx, shadow_table).await.map(|()| vec![]);
         }
-        table = successor.table;
+        table = shadow_table.table;
     }
     change::exclude_users(cx, &old.table).await?;
     let mut values = vec![];
@@ -183,7 +183,7 @@ fn convert(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
     new: &mut TableDescriptor,
-    change: &Change<'_>,
+    change: &ColumnChange<'_>,
 ) -> Result<Option<Conversion>> {
     let (catalog, name, using) = (cx.txn.catalog().snapshot(), &change.name, change.using.as_deref());
     let at = position(table, name)?;
@@ -216,14 +216,14 @@ fn convert(
 }
 
 /// Checks the table's constraints on rows that have new values in some columns.
-async fn look_again(cx: &mut ExecContext<'_>, oid: Oid, columns: &[usize]) -> Result<()> {
+async fn recheck_rows(cx: &mut ExecContext<'_>, oid: Oid, columns: &[usize]) -> Result<()> {
     let table = index::current(cx, oid)?;
     for check in table.checks.iter().filter(|check| !check.not_valid) {
         check::check_rows(cx, &table, check).await?;
     }
     for at in columns {
         let column = &table.columns[*at];
-        foreign_key::check_again(cx, oid, column.number).await?;
+        foreign_key::revalidate_column(cx, oid, column.number).await?;
         widen_sequence(cx, oid, column.number, column.ty.oid).await?;
     }
     Ok(())

@@ -3,8 +3,8 @@
 use super::{change, names, owner};
 use crate::catalog::{Descriptor, Membership, RoleDescriptor};
 use crate::exec::access::ExecContext;
-use crate::syntax::access::{MembershipChange, RoleName, RoleOption};
 use crate::privilege::member::{self, DATABASE_OWNER};
+use crate::syntax::access::{MembershipChange, RoleName, RoleOption};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 

@@ -7,8 +7,8 @@ use super::{change, drop, extension, function, owner, setting};
 use crate::bind::Names;
 use crate::catalog::{Descriptor, FunctionDescriptor};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::{AlterAction, RoutineAction, RoutineKind, RoutineName, RoutineOptions};
 use crate::registry::Registry;
+use crate::syntax::definition::{AlterAction, RoutineAction, RoutineKind, RoutineName, RoutineOptions};
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn alter(
@@ -93,7 +93,7 @@ pub(super) async fn drop(
             Some(routine) => {
                 reject_member(&routine, cx)?;
                 found.push(Object::Whole(routine.oid));
-                drop::require_rights(&Descriptor::Function(routine), &display(&name.name), cx)?;
+                drop::require_privileges(&Descriptor::Function(routine), &display(&name.name), cx)?;
             }
             None if if_exists => {
                 let message = format!("{} does not exist, skipping", named(kind, name, cx)?);

@@ -7,8 +7,8 @@ use crate::catalog::TableDescriptor;
 use crate::exec::access::{ExecContext, check_domain, run_inner};
 use crate::exec::write::source::column_value;
 use crate::expr::EvalContext;
-use crate::syntax::Piece;
 use crate::plan::{ColumnSource, Plans};
+use crate::syntax::Fragment;
 use crate::types::{self, Coercion, Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
@@ -20,7 +20,7 @@ pub(super) enum RowValue {
 }
 
 pub(super) struct RowStatement {
-    text: Piece,
+    text: Fragment,
     params: ParamTypes,
     columns: Vec<RowColumn>,
     plans: Plans,

@@ -6,9 +6,9 @@ use super::{change, names};
 use crate::catalog::{Descriptor, RoleDescriptor};
 use crate::exec::access::ExecContext;
 use crate::info::role::{NONE, may_authorize, may_become};
+use crate::settings::{self, Settings, Source, find, unknown};
 use crate::syntax::access::{RoleName, SettingOwner};
 use crate::syntax::definition::SettingClause;
-use crate::settings::{self, Settings, Source, find, unknown};
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn keep(

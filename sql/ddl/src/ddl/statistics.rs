@@ -17,7 +17,7 @@ const MAX_COLUMNS: usize = 8;
 pub(super) async fn create(create: &CreateStatistics, cx: &mut ExecContext<'_>) -> Result<()> {
     let found = table(&create.table, cx)?;
     change::require_owner(cx, "table", &found.name, found.owner)?;
-    change::exclude_definitions(cx, &found).await?;
+    change::exclude_ddl(cx, &found).await?;
     let mut table = index::current(cx, found.oid)?;
     let (mut columns, mut expressions) = (vec![], vec![]);
     for column in &create.columns {
@@ -168,7 +168,7 @@ pub(super) async fn drop(names: &[ObjectName], if_exists: bool, cx: &mut ExecCon
     for name in names {
         match find(name, cx) {
             Ok((mut table, at)) => {
-                change::exclude_definitions(cx, &table).await?;
+                change::exclude_ddl(cx, &table).await?;
                 table.statistics.remove(at);
                 change::annotate(cx, Descriptor::Table(table)).await?;
             }

@@ -1,11 +1,11 @@
 //! Expressions that descriptors keep as SQL text: defaults, checks, generated columns, index columns, policies,
 //! conditions of triggers. Their column names follow a renaming, and their other names have bindings (`catalog::bindings`).
 
-use super::binding::{Place, bind_default, check_place, with_binder};
+use super::binding::{ExprSite, bind_default, check_place, with_binder};
 use super::respell::{attach, with_fixed_meaning};
 use super::{change, index};
 use crate::bind::{
-    Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, stored_mentions, mentions,
+    Names, TextKind, bind_expr_text, bind_stored_expr, functions_called, mentions, stored_mentions,
 };
 use crate::catalog::{
     Bindings, CatalogSnapshot, Descriptor, NEXTVAL, StoredRelation, TableDescriptor, function_oid_name,
@@ -184,27 +184,27 @@ pub(super) fn stored_text(
     text: String,
     table: Option<&TableDescriptor>,
 ) -> Result<String> {
-    Ok(with_fixed_meaning(cx, with_kept_calls(cx, text, table)?, TextKind::Value(table, None)))
+    Ok(with_fixed_meaning(cx, with_stored_calls(cx, text, table)?, TextKind::Value(table, None)))
 }
 
 /// As `stored_text`, of an expression that is assigned to a type.
-pub(super) fn kept_value(
+pub(super) fn stored_value_text(
     cx: &ExecContext<'_>,
     text: String,
     table: Option<&TableDescriptor>,
     ty: TypeRef,
 ) -> Result<String> {
-    Ok(with_fixed_meaning(cx, with_kept_calls(cx, text, table)?, TextKind::Value(table, Some(ty))))
+    Ok(with_fixed_meaning(cx, with_stored_calls(cx, text, table)?, TextKind::Value(table, Some(ty))))
 }
 
 /// As `stored_text`, of the WHEN of a trigger.
-pub(super) fn kept_condition(cx: &ExecContext<'_>, text: String, table: &TableDescriptor) -> String {
+pub(super) fn stored_trigger_when(cx: &ExecContext<'_>, text: String, table: &TableDescriptor) -> String {
     let kind = TextKind::Trigger(table);
     let found = mentions(cx.txn.catalog().snapshot(), cx.info, &cx.info.search_path, &text, kind);
     with_fixed_meaning(cx, named_by_oid(text, found.functions), kind)
 }
 
-fn with_kept_calls(cx: &ExecContext<'_>, text: String, table: Option<&TableDescriptor>) -> Result<String> {
+fn with_stored_calls(cx: &ExecContext<'_>, text: String, table: Option<&TableDescriptor>) -> Result<String> {
     if !text.contains(['(', '.']) {
         return Ok(text);
     }
@@ -264,8 +264,8 @@ pub(super) fn default_text(
     value: &sqlparser::ast::Expr,
     ty: TypeRef,
 ) -> Result<Option<String>> {
-    let text = kept_value(cx, value.to_string(), None, ty)?;
-    check_place(cx, Place::Default, &text, None)?;
+    let text = stored_value_text(cx, value.to_string(), None, ty)?;
+    check_place(cx, ExprSite::Default, &text, None)?;
     let bound = bind_default(cx, &text, ty)?;
     if matches!(bound.kind, ExprKind::Const(Datum::Null)) {
         return Ok(None);

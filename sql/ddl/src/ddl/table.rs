@@ -1,7 +1,7 @@
 //! CREATE TABLE.
 
 use super::column::{Definition, settle_generated};
-use super::inherit::{self, Heritage};
+use super::inherit::{self, InheritedColumns};
 use super::{change, check, constraint, index, like, method, partition, temporary, typed};
 use crate::catalog::{Descriptor, Persistence, RowLayout, TableDescriptor};
 use crate::exec::access::ExecContext;
@@ -59,7 +59,7 @@ async fn add_columns(
     create: &CreateTable,
     definition: &mut Definition,
     cx: &mut ExecContext<'_>,
-) -> Result<Vec<like::Source>> {
+) -> Result<Vec<like::LikeSource>> {
     let parents = match &create.origin {
         TableOrigin::Inherits(names) if !names.is_empty() && create.partition_by.is_some() => {
             let message = "cannot create partitioned table as inheritance child";
@@ -75,7 +75,7 @@ async fn add_columns(
         }
         TableOrigin::Type(name) => typed::add_columns(&mut definition.table, name, cx).map(|()| vec![])?,
     };
-    let heritage = Heritage::give(cx, &mut definition.table, &parents).await?;
+    let inherited = InheritedColumns::give(cx, &mut definition.table, &parents).await?;
     let mut copied = vec![];
     for element in &create.elements {
         match element {
@@ -87,7 +87,7 @@ async fn add_columns(
         }
     }
     if matches!(create.origin, TableOrigin::Inherits(_)) {
-        heritage.merge(cx, definition)?;
+        inherited.merge(cx, definition)?;
     }
     Ok(copied)
 }
@@ -181,7 +181,7 @@ pub(super) fn check_options(options: &[(String, String)]) -> Result<()> {
             || name.starts_with("autovacuum_")
     };
     for (name, value) in options {
-        if !heap(name) && !crate::table::CopyForm::takes(name, value)? {
+        if !heap(name) && !crate::table::ColumnarFormat::takes(name, value)? {
             let message = format!("unrecognized parameter \"{name}\"");
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
         }

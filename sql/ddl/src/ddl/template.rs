@@ -42,7 +42,7 @@ pub(super) async fn copy(template: Oid, to: Oid, cx: &mut ExecContext<'_>) -> Re
                 let count = cx.node.sequences.state(&view, old).await?;
                 count_from(new, count, cx).await?;
             }
-            (Descriptor::Successor(_), _) => return Err(is_being_changed(&inside, template)),
+            (Descriptor::ShadowTable(_), _) => return Err(is_being_changed(&inside, template)),
             _ => {}
         }
         add_elsewhere(copied, cx)?;

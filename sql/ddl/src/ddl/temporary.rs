@@ -61,7 +61,9 @@ async fn own_schema(cx: &mut ExecContext<'_>) -> Result<Oid> {
 fn require_temporary(cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let object = catalog.get(cx.info.database).and_then(|database| Object::of(database));
-    if object.is_none_or(|o| o.effective_privileges(catalog, cx.info.role).held.contains(Privileges::TEMPORARY)) {
+    if object
+        .is_none_or(|o| o.effective_privileges(catalog, cx.info.role).held.contains(Privileges::TEMPORARY))
+    {
         return Ok(());
     }
     let message =

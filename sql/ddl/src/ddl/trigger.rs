@@ -4,15 +4,15 @@ pub(super) mod cloned;
 mod relation;
 
 use super::names::{self, display, fold};
-use super::stored::kept_condition;
+use super::stored::stored_trigger_when;
 use super::{change, function};
 use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger, TriggerConstraint};
 use crate::exec::access::ExecContext;
 use crate::ir::{ExprKind, FromIndex};
-use crate::syntax::definition::CreateTrigger;
 use crate::plan::trigger_condition;
+use crate::syntax::definition::CreateTrigger;
 use crate::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
-use crate::{Oid, Result, SqlError, SqlState, bind, syntax, privilege};
+use crate::{Oid, Result, SqlError, SqlState, bind, privilege, syntax};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 use txn::TableMode;
 
@@ -55,7 +55,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         each_row: create.each_row,
         events: create.events.clone(),
         columns,
-        condition: create.condition.as_ref().map(|when| kept_condition(cx, when.to_string(), &table)),
+        condition: create.condition.as_ref().map(|when| stored_trigger_when(cx, when.to_string(), &table)),
         args: create.args.clone(),
         disabled: false,
         constraint,
@@ -69,9 +69,11 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         let catalog = cx.txn.catalog().snapshot();
         let check = |text: &str, tree: &Expr| check_condition(&trigger, &table, (text, tree), catalog, role);
         // Only what was written has places in the statement.
-        syntax::with_expression(kept, |tree| check(kept, tree)).map_err(|fault| match check("", written) {
-            Err(placed) if placed.code() == fault.code() => placed,
-            _ => fault.unplaced(),
+        syntax::with_expression(kept, |tree| check(kept, tree)).map_err(|fault| {
+            match check("", written) {
+                Err(placed) if placed.code() == fault.code() => placed,
+                _ => fault.unplaced(),
+            }
         })?;
     }
     cloned::reject_new(&table, &trigger, create.or_replace)?;

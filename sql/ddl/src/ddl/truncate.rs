@@ -1,6 +1,6 @@
 //! TRUNCATE: the table takes fresh storage; the old one is deleted with the same commit.
 
-use super::{change, family, index, names, table};
+use super::{change, index, names, partition_tree, table};
 use crate::catalog::{Descriptor, SequencePosition, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::exec::write::trigger;
@@ -21,8 +21,10 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
         let table = names::table(&target.name, cx)?;
         reject_table(cx, &table, target.only)?;
         all.add(table.oid);
-        for member in cx.txn.catalog().snapshot().family(table.oid).into_iter().filter(|_| !target.only) {
-            if !family::is_of_other_session(cx, member) {
+        for member in
+            cx.txn.catalog().snapshot().partition_tree(table.oid).into_iter().filter(|_| !target.only)
+        {
+            if !partition_tree::is_of_other_session(cx, member) {
                 all.add(member.oid);
             }
         }
@@ -115,7 +117,7 @@ pub(super) async fn empty(cx: &mut ExecContext<'_>, oid: Oid) -> Result<()> {
     let mut descriptor = index::current(cx, oid)?;
     change::exclude_users(cx, &descriptor).await?;
     let codec = super::rewrite::codec(cx, oid)?;
-    cx.txn.tally.truncate(&codec, cx.info);
+    cx.txn.counters.truncate(&codec, cx.info);
     let old = codec.storage_span();
     descriptor.storage_id = table::fresh_storage(cx, &descriptor).await?;
     table::set_layout(&mut descriptor);

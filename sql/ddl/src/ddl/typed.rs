@@ -1,7 +1,7 @@
 //! Typed tables: their columns are the attributes of a composite type, and stay so.
 
 use super::names::display;
-use super::{alter, change, column, family, types};
+use super::{alter, change, column, partition_tree, types};
 use crate::catalog::{Column, CompositeDescriptor, Descriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::definition::AlterAction;
@@ -125,7 +125,7 @@ pub(super) async fn follow(
     // The type and its tables change together.
     cx.txn.steps = Steps::One;
     for table in tables {
-        family::take(cx, table).await?;
+        partition_tree::take(cx, table).await?;
         alter::apply(table, &action, false, cx).await?;
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! CREATE and ALTER TYPE and DOMAIN; `composite` has the types of several fields.
 
 use super::names::{display, fold, missing, new_schema, parts, path, usable_schema};
-use super::stored::{granted_text, kept_value};
+use super::stored::{granted_text, stored_value_text};
 use super::{change, composite, drop, owner, rewrite, temporary, volatility};
 use crate::catalog::{
     CheckConstraint, Column, Descriptor, Domain, TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
@@ -80,7 +80,7 @@ pub(super) async fn create_domain(create: &CreateDomain, cx: &mut ExecContext<'_
     let default = cx.txn.catalog().snapshot().domain(base.oid).and_then(|parent| parent.default.clone());
     let mut domain = Domain { base, not_null: create.not_null, default, checks: vec![] };
     if let Some(default) = &create.default {
-        let text = kept_value(cx, default.to_string(), None, base)?;
+        let text = stored_value_text(cx, default.to_string(), None, base)?;
         bind_default(cx, &text, base)?;
         domain.default = Some(text);
     }
@@ -275,7 +275,7 @@ async fn alter_domain(ty: &mut TypeDescriptor, action: &AlterAction, cx: &mut Ex
         AlterAction::Default { value, .. } => {
             let text = value
                 .as_ref()
-                .map(|value| kept_value(cx, value.to_string(), None, domain.base))
+                .map(|value| stored_value_text(cx, value.to_string(), None, domain.base))
                 .transpose()?;
             if let Some(text) = &text {
                 bind_default(cx, text, domain.base)?;

@@ -81,7 +81,7 @@ async fn forbid_nulls_below(
         return Ok(());
     }
     let numbers: Vec<i16> = columns.iter().map(|column| column.column).collect();
-    let below = cx.txn.catalog().snapshot().family(table.oid).into_iter().skip(1);
+    let below = cx.txn.catalog().snapshot().partition_tree(table.oid).into_iter().skip(1);
     for mut member in below.cloned().collect::<Vec<_>>() {
         let numbers = member.numbers_of(table, &numbers);
         let nullable =
@@ -99,7 +99,7 @@ async fn forbid_nulls_below(
             .with_detail(detail)
             .with_hint("Do not specify the ONLY keyword."));
         }
-        super::family::take(cx, member.oid).await?;
+        super::partition_tree::take(cx, member.oid).await?;
         forbid_nulls(cx, &mut member, &numbers).await?;
     }
     Ok(())

@@ -11,7 +11,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 
 /// As `may_change`, for an expression that is stored as `text`. What a user-defined function says of itself goes before what
 /// its body does.
-pub(super) fn kept_may_change(
+pub(super) fn stored_may_change(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
     text: &str,

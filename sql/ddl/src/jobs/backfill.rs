@@ -8,7 +8,7 @@
 //! free, or whose key is not, is settled alone.
 
 use super::build::{begin, dropped};
-use super::{successor, unless_conflict};
+use super::{shadow_table, unless_conflict};
 use crate::catalog::CatalogSnapshot;
 use crate::exec::access::TableReader;
 use crate::expr::CallContext;
@@ -48,7 +48,7 @@ pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSessio
     let codec = TableCodec::of(&catalog, record.table)?;
     let is_built = |index: &&IndexCodec| match record.kind {
         JobKind::Index => index.oid == record.id,
-        JobKind::Successor => index.successor().is_some(),
+        JobKind::ShadowTable => index.shadow_table().is_some(),
     };
     let built: Vec<&IndexCodec> = codec.indexes.iter().filter(is_built).collect();
     if built.is_empty() {
@@ -60,8 +60,8 @@ pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSessio
     }
     let filler = Filler { catalog: &catalog, codec: &codec, built, info: &info, locks };
     let Some(record) = filler.block(record).await? else { return Ok(Step::Last) };
-    if record.kind == JobKind::Successor {
-        successor::reject_unfit(node, &record, &node.db.view(node.db.snapshot_ts())).await?;
+    if record.kind == JobKind::ShadowTable {
+        shadow_table::reject_unfit(node, &record, &node.db.view(node.db.snapshot_ts())).await?;
     }
     *job.record.lock() = record;
     Ok(Step::More)
@@ -129,7 +129,7 @@ impl Filler<'_> {
                 return Ok(Some(record));
             }
         } else {
-            unsettled = self.again(&keys).await?;
+            unsettled = self.retry(&keys).await?;
         }
         for key in unsettled {
             self.settle(&key).await?;
@@ -143,7 +143,7 @@ impl Filler<'_> {
 
     /// Indexes rows as they are now, while their writers wait; returns those that somebody holds, or whose unique key is not
     /// free.
-    async fn again(&self, keys: &[Key]) -> Result<Vec<Key>> {
+    async fn retry(&self, keys: &[Key]) -> Result<Vec<Key>> {
         loop {
             let (mut txn, mut unsettled) = (begin(self.locks), vec![]);
             for key in keys {

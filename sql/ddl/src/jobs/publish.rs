@@ -1,7 +1,7 @@
 //! What a job's end does to the catalog, in one transaction: what it has built begins to count, or goes.
 
 use super::build::{begin, dropped, table_of};
-use super::{successor, unless_conflict};
+use super::{shadow_table, unless_conflict};
 use crate::cancel::CancelToken;
 use crate::catalog::store::{abandoned_key, decode, descriptor_key, encode, job_key, name_key};
 use crate::catalog::{
@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use storage::engine::Span;
 use storage::key::{prefix_span, table_prefix};
-use txn::{Key, LatestSource, LockObject, LockSession, TableMode, Uncancellable, Transaction, WaitPolicy};
+use txn::{Key, LatestSource, LockObject, LockSession, TableMode, Transaction, Uncancellable, WaitPolicy};
 
 /// Lets readers in.
 pub(super) async fn publish(
@@ -29,7 +29,7 @@ pub(super) async fn publish(
         let mut end = End::new(node, &record, locks);
         let found = match record.kind {
             JobKind::Index => end.publish_index().await?,
-            JobKind::Successor => end.succeed().await?,
+            JobKind::ShadowTable => end.succeed().await?,
         };
         if !found {
             return Err(dropped(job));
@@ -118,20 +118,20 @@ impl<'a> End<'a> {
         exclude_users(&mut self.txn, table_of(self.record)).await?;
         // What the last writers have left.
         self.txn.start_statement();
-        successor::reject_unfit(self.node, self.record, &self.txn.view()).await?;
+        shadow_table::reject_unfit(self.node, self.record, &self.txn.view()).await?;
         let Some(Descriptor::Table(old)) = self.latest(self.record.table).await? else { return Ok(false) };
-        let Some(Descriptor::Successor(successor)) = self.latest(self.record.id).await? else {
+        let Some(Descriptor::ShadowTable(shadow_table)) = self.latest(self.record.id).await? else {
             return Ok(false);
         };
         self.abandon(&storage_of(&old));
-        let column = successor.column.and_then(|number| successor.table.column(number));
+        let column = shadow_table.column.and_then(|number| shadow_table.table.column(number));
         if let Some(column) = column.filter(|column| column.identity.is_some())
             && let Some(sequence) = self.sequence_of(column.number).await?
         {
             self.put(Descriptor::Sequence(retyped_sequence(sequence, column.ty.oid)?))?;
         }
-        self.put(Descriptor::Table(successor.table.clone()))?;
-        self.remove(&Descriptor::Successor(successor))?;
+        self.put(Descriptor::Table(shadow_table.table.clone()))?;
+        self.remove(&Descriptor::ShadowTable(shadow_table))?;
         Ok(true)
     }
 
@@ -181,7 +181,7 @@ impl<'a> End<'a> {
         let catalog = self.node.catalog.snapshot(self.record.database);
         let table = catalog.as_ref().and_then(|catalog| catalog.table(self.record.table));
         match (built, table) {
-            (Descriptor::Successor(successor), _) => self.abandon(&storage_of(&successor.table)),
+            (Descriptor::ShadowTable(shadow_table), _) => self.abandon(&storage_of(&shadow_table.table)),
             (Descriptor::Index(index), Some(table)) => {
                 self.abandon(&prefix_span(&table_prefix(table.storage_id, index.number)));
             }
@@ -199,16 +199,16 @@ impl<'a> End<'a> {
     }
 }
 
-/// Briefly locks the table exclusively for a change. Waiters behind the request are delayed by `TURN` at most: then it moves to
+/// Briefly locks the table exclusively for a change. Waiters behind the request are delayed by `LOCK_ATTEMPT_TIMEOUT` at most: then it moves to
 /// the end of the queue.
 async fn exclude_users(txn: &mut Transaction, table: LockObject) -> Result<()> {
-    const TURN: Duration = Duration::from_millis(50);
-    let wait = WaitPolicy::Wait { timeout: Some(TURN) };
+    const LOCK_ATTEMPT_TIMEOUT: Duration = Duration::from_millis(50);
+    let wait = WaitPolicy::Wait { timeout: Some(LOCK_ATTEMPT_TIMEOUT) };
     while let Err(error) = txn.lock_table(table, TableMode::AccessExclusive, wait).await {
         if !matches!(error, txn::Error::LockTimeout { .. }) {
             return Err(txn_error(error));
         }
-        tokio::time::sleep(TURN).await;
+        tokio::time::sleep(LOCK_ATTEMPT_TIMEOUT).await;
     }
     Ok(())
 }

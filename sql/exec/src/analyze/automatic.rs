@@ -3,7 +3,7 @@
 //! It takes no lock and belongs to no session: it reads a snapshot, so DDL goes on beside it. What it finds of a table that was
 //! dropped, emptied or rewritten meanwhile names the old storage, and is replaced or removed in a later round.
 
-use super::stretches::bytes_of;
+use super::key_ranges::bytes_of;
 use super::{Extent, Pass};
 use crate::cancel::CancelToken;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, storage_of};

@@ -1,6 +1,6 @@
 //! The statistics of one column from a sample, by PostgreSQL's rules.
 
-use super::sample::Kept;
+use super::sample::SampledRow;
 use crate::Oid;
 use crate::catalog::key_kind;
 use crate::statistics::{ColumnStatistics, TARGET};
@@ -17,21 +17,26 @@ pub(super) struct Seen {
     /// Rows whose neighbour before them is not known to have it too.
     beginnings: usize,
     /// Key ranges that have it, and the last of them.
-    stretches: usize,
+    key_ranges: usize,
     last: Option<u64>,
 }
 
 impl Seen {
     /// Rows come in the sample's order.
-    pub(super) fn add(&mut self, stretch: u64, repeats: bool) {
+    pub(super) fn add(&mut self, key_range: u64, repeats: bool) {
         self.rows += 1;
         self.beginnings += usize::from(!repeats);
-        self.stretches += usize::from(self.last.replace(stretch) != Some(stretch));
+        self.key_ranges += usize::from(self.last.replace(key_range) != Some(key_range));
     }
 }
 
 /// Of the column at a position, in a table of `rows`.
-pub(super) fn column_statistics(ty: TypeRef, column: usize, sample: &[Kept], rows: u64) -> ColumnStatistics {
+pub(super) fn column_statistics(
+    ty: TypeRef,
+    column: usize,
+    sample: &[SampledRow],
+    rows: u64,
+) -> ColumnStatistics {
     let present =
         sample.iter().map(|row| &row.values[column]).enumerate().filter(|(_, value)| !value.is_null());
     let mut values: Vec<(usize, &Datum)> = present.collect();
@@ -56,7 +61,7 @@ pub(super) fn column_statistics(ty: TypeRef, column: usize, sample: &[Kept], row
     let (mut different, mut seen) = (vec![], vec![]);
     for same in values.chunk_by(|(_, a), (_, b)| compare(ty.oid, a, b).is_eq()) {
         let mut own = Seen::default();
-        same.iter().for_each(|(at, _)| own.add(sample[*at].stretch, sample[*at].repeats(column)));
+        same.iter().for_each(|(at, _)| own.add(sample[*at].key_range, sample[*at].repeats(column)));
         different.push(same[0].1);
         seen.push(own);
     }
@@ -111,7 +116,7 @@ pub(super) fn distinct(values: &[Seen], rows: f64) -> f64 {
 
 /// Positions of the values that are clearly more frequent than the average, most frequent first.
 fn common(values: &[Seen], sampled: usize) -> Vec<usize> {
-    let mut order: Vec<usize> = (0..values.len()).filter(|at| values[*at].stretches > 1).collect();
+    let mut order: Vec<usize> = (0..values.len()).filter(|at| values[*at].key_ranges > 1).collect();
     order.sort_by_key(|at| std::cmp::Reverse(values[*at].rows));
     // When the sample shows few values, they are all there is.
     if values.len() <= TARGET && order.len() == values.len() {
@@ -160,15 +165,15 @@ mod tests {
     use super::*;
 
     fn of(values: &[Datum], rows: u64) -> ColumnStatistics {
-        let alone = |(value, place): (&Datum, u64)| Kept {
+        let alone = |(value, place): (&Datum, u64)| SampledRow {
             drawn: 0,
             place,
-            stretch: place,
+            key_range: place,
             bytes: 0,
             values: vec![value.clone()],
             repeats: vec![],
         };
-        let sample: Vec<Kept> = values.iter().zip(0..).map(alone).collect();
+        let sample: Vec<SampledRow> = values.iter().zip(0..).map(alone).collect();
         column_statistics(TypeRef::of(Oid::INT4), 0, &sample, rows)
     }
 

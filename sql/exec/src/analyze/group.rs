@@ -1,7 +1,7 @@
 //! What CREATE STATISTICS requests: how many combinations of values some columns have, and how far some of them determine another.
 
 use super::column::{Seen, distinct};
-use super::sample::Kept;
+use super::sample::SampledRow;
 use crate::catalog::ExtendedStatistics;
 use crate::plan::row_key;
 use crate::statistics::{Dependency, GroupStatistics};
@@ -16,7 +16,7 @@ type Numbers = Vec<u32>;
 pub(super) fn group_statistics(
     codec: &TableCodec,
     asked: &ExtendedStatistics,
-    sample: &[Kept],
+    sample: &[SampledRow],
     rows: u64,
 ) -> Option<GroupStatistics> {
     let columns = &asked.columns;
@@ -50,10 +50,10 @@ pub(super) fn group_statistics(
 }
 
 /// By set of columns: each of them is a bit.
-fn combinations(codec: &TableCodec, columns: &[i16], sample: &[Kept]) -> Option<Vec<Numbers>> {
+fn combinations(codec: &TableCodec, columns: &[i16], sample: &[SampledRow]) -> Option<Vec<Numbers>> {
     let mut all = vec![vec![0; sample.len()]];
     for at in columns.iter().map(|column| *column as usize - 1) {
-        let key = |row: &Kept| {
+        let key = |row: &SampledRow| {
             let mut key = vec![];
             row_key(&[(codec.column_type(at).oid, &row.values[at])], &mut key).ok().map(|()| key)
         };
@@ -77,11 +77,11 @@ fn count(numbers: &[u32]) -> usize {
     numbers.iter().max().map_or(0, |max| *max as usize + 1)
 }
 
-fn distinct_of(numbers: &[u32], columns: &[i16], sample: &[Kept], rows: u64) -> f64 {
+fn distinct_of(numbers: &[u32], columns: &[i16], sample: &[SampledRow], rows: u64) -> f64 {
     let mut seen = vec![Seen::default(); count(numbers)];
     for (number, row) in numbers.iter().zip(sample) {
         seen[*number as usize]
-            .add(row.stretch, columns.iter().all(|column| row.repeats(*column as usize - 1)));
+            .add(row.key_range, columns.iter().all(|column| row.repeats(*column as usize - 1)));
     }
     distinct(&seen, rows as f64)
 }

@@ -1,7 +1,7 @@
 //! A sample of rows, each with the same chance. Every row draws a number, and the smallest ones are kept: so the samples of
 //! several tables make that of all their rows.
 
-use super::aside;
+use super::blocking_task;
 use crate::cancel::CancelToken;
 use crate::catalog::ColumnMap;
 use crate::statistics::TARGET;
@@ -25,19 +25,19 @@ const MAX_BYTES: usize = 64 << 20;
 pub(super) struct Sample {
     /// All that it represents.
     pub(super) rows: u64,
-    kept: Vec<Kept>,
+    sampled: Vec<SampledRow>,
     bytes: usize,
     /// Rows that draw a greater number are not among the smallest.
     max: Option<u64>,
 }
 
 #[derive(Clone)]
-pub(super) struct Kept {
+pub(super) struct SampledRow {
     pub(super) drawn: u64,
     /// Among all rows.
     pub(super) place: u64,
     /// The place of the first of the neighbours that it was picked with; its own if it was picked alone.
-    pub(super) stretch: u64,
+    pub(super) key_range: u64,
     /// As it is stored.
     pub(super) bytes: usize,
     pub(super) values: Vec<Datum>,
@@ -45,7 +45,7 @@ pub(super) struct Kept {
     pub(super) repeats: Vec<bool>,
 }
 
-impl Kept {
+impl SampledRow {
     pub(super) fn repeats(&self, column: usize) -> bool {
         self.repeats.get(column) == Some(&true)
     }
@@ -80,7 +80,7 @@ impl Sample {
                 return Ok(None);
             }
             let codec = codec.clone();
-            (sample, block, random) = aside(move || {
+            (sample, block, random) = blocking_task(move || {
                 sample.draw_from(&codec, &block, &mut random)?;
                 Ok((sample, block, random))
             })
@@ -95,7 +95,14 @@ impl Sample {
             let (drawn, place) = (random.random(), self.rows);
             if self.takes(drawn) {
                 let values = decode(codec, key, row)?;
-                self.offer(Kept { drawn, place, stretch: place, bytes: row.len(), values, repeats: vec![] });
+                self.offer(SampledRow {
+                    drawn,
+                    place,
+                    key_range: place,
+                    bytes: row.len(),
+                    values,
+                    repeats: vec![],
+                });
             }
         }
         Ok(())
@@ -106,45 +113,45 @@ impl Sample {
         if let Some(max) = below.max {
             self.narrow(max);
         }
-        for kept in &below.kept {
-            if self.takes(kept.drawn) {
-                let values = columns.up(&kept.values);
-                let width = if kept.repeats.is_empty() { 0 } else { values.len() };
-                let repeats = (0..width).map(|at| columns.position(at).is_some_and(|at| kept.repeats(at)));
-                let (place, stretch) = (self.rows + kept.place, self.rows + kept.stretch);
-                self.offer(Kept { place, stretch, values, repeats: repeats.collect(), ..*kept });
+        for sampled in &below.sampled {
+            if self.takes(sampled.drawn) {
+                let values = columns.up(&sampled.values);
+                let width = if sampled.repeats.is_empty() { 0 } else { values.len() };
+                let repeats = (0..width).map(|at| columns.position(at).is_some_and(|at| sampled.repeats(at)));
+                let (place, key_range) = (self.rows + sampled.place, self.rows + sampled.key_range);
+                self.offer(SampledRow { place, key_range, values, repeats: repeats.collect(), ..*sampled });
             }
         }
         self.rows += below.rows;
     }
 
     /// In the order in which they were read.
-    pub(super) fn kept(&mut self) -> &[Kept] {
+    pub(super) fn sampled(&mut self) -> &[SampledRow] {
         self.cut(SAMPLE);
-        self.kept.sort_unstable_by_key(|kept| kept.place);
-        &self.kept
+        self.sampled.sort_unstable_by_key(|sampled| sampled.place);
+        &self.sampled
     }
 
     fn takes(&self, drawn: u64) -> bool {
         self.max.is_none_or(|max| drawn <= max)
     }
 
-    pub(super) fn offer(&mut self, row: Kept) {
+    pub(super) fn offer(&mut self, row: SampledRow) {
         if !self.takes(row.drawn) {
             return;
         }
         self.bytes += row.memory();
-        self.kept.push(row);
-        if self.kept.len() >= SAMPLE + SPARE {
+        self.sampled.push(row);
+        if self.sampled.len() >= SAMPLE + SPARE {
             self.cut(SAMPLE);
         } else if self.bytes > MAX_BYTES {
-            self.cut((self.kept.len() * 3 / 4).max(1));
+            self.cut((self.sampled.len() * 3 / 4).max(1));
         }
     }
 
     fn cut(&mut self, rows: usize) {
-        if self.kept.len() > rows {
-            let max = self.kept.select_nth_unstable_by_key(rows - 1, |kept| kept.drawn).1.drawn;
+        if self.sampled.len() > rows {
+            let max = self.sampled.select_nth_unstable_by_key(rows - 1, |sampled| sampled.drawn).1.drawn;
             self.narrow(max);
         }
     }
@@ -153,8 +160,8 @@ impl Sample {
     pub(super) fn narrow(&mut self, max: u64) {
         if self.takes(max) {
             self.max = Some(max);
-            self.kept.retain(|kept| kept.drawn <= max);
-            self.bytes = self.kept.iter().map(Kept::memory).sum();
+            self.sampled.retain(|sampled| sampled.drawn <= max);
+            self.bytes = self.sampled.iter().map(SampledRow::memory).sum();
         }
     }
 }

@@ -2,25 +2,25 @@
 //!
 //! - `context`: what a statement gets from its session; `transaction`: its snapshots, savepoints and commit; `deferred`: the
 //!   constraints that wait for that. `sink`: where its rows go; `cursor`: a few at a time. `route`: on which node it runs.
-//!   `tally`: how many rows it has changed.
+//!   `counters`: how many rows it has changed.
 //! - `read`: rows of one table, block by block. `search`: many lookups in key order. `catalog`: rows of system catalogs.
 //!   `candidates`: the rows that an inverted index names, from the `postings` of its terms.
 //! - `lock`: locks of rows and tables, and the newest version of a row that changed while it was waited for.
-//!   `members`: those of the partitions that a query reads. `newest`: catalog entries that have come meanwhile.
+//!   `child_tables`: those of the partitions that a query reads. `newest`: catalog entries that have come meanwhile.
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
 //! - `inner`: statements inside statements, run by the `runner`; `variables`: what goes into a function's body and comes
 //!   out; `security_context`: work with an owner's privileges.
 
-mod security_context;
 mod candidates;
 mod catalog;
+pub mod child_tables;
 mod context;
+mod counters;
 pub mod cursor;
 pub(super) mod deferred;
 pub mod inner;
 pub mod large_object;
 pub mod lock;
-pub mod members;
 pub mod newest;
 mod postings;
 pub mod read;
@@ -28,18 +28,19 @@ mod route;
 mod runner;
 mod scroll;
 mod search;
+mod security_context;
 pub mod sequence;
 mod sink;
-mod tally;
 mod transaction;
 pub(crate) mod variables;
 
 pub(crate) use catalog::CatalogSource;
 pub use context::ExecContext;
 pub use context::check_domain;
+pub use counters::RowChange;
 pub use cursor::Cursor;
 pub use deferred::{ConstraintState, Timing};
-pub use inner::{Answered, run_inner};
+pub use inner::{StatementResult, run_inner};
 pub use lock::lock_relation;
 pub(crate) use lock::shown_writer;
 pub use read::TableReader;
@@ -48,7 +49,6 @@ pub use runner::{Runner, Running};
 pub(crate) use search::AscendingSearch;
 pub use sink::AllRows;
 pub use sink::{Progress, RowSink};
-pub use tally::RowChange;
 pub use transaction::Steps;
 pub use transaction::{MayEnd, Savepoint, TxnHandle};
 pub use variables::{Caller, Record, Returned, Variables};

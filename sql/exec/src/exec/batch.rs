@@ -7,12 +7,12 @@
 //!    `vector` (column by column), `scalar` (row by row), `guarded`, `key`, `aggregate` are our functions in that plan.
 //! 3. `physical` optimises it and makes operators: DataFusion's, `leaf` (tables, VALUES, functions),
 //!    `apply` with `subplan` (subqueries), `unary` with `window`, `recursive`, `shared` (CTEs),
-//!    `lock_rows` (FOR UPDATE and its relatives), `turns` (partition by partition).
+//!    `lock_rows` (FOR UPDATE and its relatives), `rounds` (partition by partition).
 //!    `requests`: what a query requires of its transaction: row locks, calls of user-defined functions; `functions`: what these get.
 //!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are requested.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
 //!    `up_to_error`: the rows that go out before an error. `spill`, `once`: hash joins and nested loops that lack memory.
-//!    `doubt`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
+//!    `barrier`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
 //! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
 //!    sends them to the sink as rows.
 //!
@@ -23,12 +23,12 @@
 
 mod aggregate;
 mod apply;
+mod barrier;
 mod column;
 pub mod columnar;
 mod decimal;
 mod decode;
 mod demand;
-mod doubt;
 mod env;
 mod explain;
 mod functions;
@@ -44,6 +44,7 @@ mod once;
 mod physical;
 mod recursive;
 mod requests;
+mod rounds;
 mod row_program;
 mod run;
 mod scalar;
@@ -52,7 +53,6 @@ mod shared;
 mod sort;
 mod spill;
 mod subplan;
-mod turns;
 mod unary;
 mod up_to_error;
 mod vector;

@@ -14,9 +14,9 @@ use tokio::time::Instant;
 use txn::TxnOptions;
 
 /// Rounds within the time that history is kept.
-const TURNS: u32 = 20;
+const ROUNDS: u32 = 20;
 /// The same for the B+tree: each may cost an entry of the log.
-const BTREE_TURNS: u32 = 10;
+const BTREE_ROUNDS: u32 = 10;
 /// Bounds of the pause between two rounds.
 const SHORTEST: Duration = Duration::from_millis(50);
 const MAX_INTERVAL: Duration = Duration::from_secs(10);
@@ -24,7 +24,7 @@ const MAX_INTERVAL: Duration = Duration::from_secs(10);
 /// Collects until the node stops.
 pub(super) fn start(node: &Arc<SqlNode>) {
     let began = Instant::now();
-    let pause = (node.db.gc_ttl() / TURNS).clamp(SHORTEST, MAX_INTERVAL);
+    let pause = (node.db.gc_ttl() / ROUNDS).clamp(SHORTEST, MAX_INTERVAL);
     // Apart, because rewriting a table takes long and the safe point must go on.
     spawn(
         node,
@@ -39,7 +39,7 @@ pub(super) fn start(node: &Arc<SqlNode>) {
             node.db.collect_garbage().await.map_err(txn_error)
         }),
     );
-    let pause = (node.db.btree_gc_ttl() / BTREE_TURNS).clamp(SHORTEST, MAX_INTERVAL);
+    let pause = (node.db.btree_gc_ttl() / BTREE_ROUNDS).clamp(SHORTEST, MAX_INTERVAL);
     spawn(
         node,
         every(pause, Arc::downgrade(node), async move |node: Arc<SqlNode>| {
@@ -60,11 +60,11 @@ fn spawn(node: &SqlNode, turns: impl Future<Output = ()> + Send + 'static) {
     });
 }
 
-async fn every(pause: Duration, node: Weak<SqlNode>, turn: impl AsyncFn(Arc<SqlNode>) -> Result<()>) {
+async fn every(pause: Duration, node: Weak<SqlNode>, round: impl AsyncFn(Arc<SqlNode>) -> Result<()>) {
     loop {
         tokio::time::sleep(pause).await;
         let Some(node) = node.upgrade() else { return };
-        if let Err(error) = turn(node).await {
+        if let Err(error) = round(node).await {
             // Nothing is lost: the next round does it.
             tracing::warn!(%error, "garbage collection");
         }

@@ -16,7 +16,7 @@ const MAX_SEEN: usize = 65_536;
 /// Tables go by their storage id here.
 #[derive(Default)]
 pub struct ColumnarWork {
-    state: Mutex<State>,
+    state: Mutex<WorkState>,
     pub segments_built: AtomicU64,
     pub segments_read: AtomicU64,
     pub segments_skipped: AtomicU64,
@@ -24,7 +24,7 @@ pub struct ColumnarWork {
 }
 
 #[derive(Default)]
-struct State {
+struct WorkState {
     queue: VecDeque<Arc<TableCodec>>,
     queued: FxHashSet<u64>,
     /// Somebody takes tables from the queue until it is empty.
@@ -98,7 +98,7 @@ impl ColumnarWork {
     }
 }
 
-impl State {
+impl WorkState {
     fn note_use(&mut self, codec: &TableCodec) {
         if !self.used.contains(codec.prefix()) {
             self.used.insert(codec.prefix().to_vec());

@@ -62,15 +62,15 @@ pub(crate) struct Published {
 }
 
 impl Published {
-    /// Adds a row (index, entry, values), unless one of another transaction `stands_against` it: that one's entry is the
+    /// Adds a row (index, entry, values), unless one of another transaction `conflicts_with` it: that one's entry is the
     /// result.
     pub(crate) fn add(
         &mut self,
         (index, entry, values): (Oid, &Key, &[Datum]),
-        stands_against: impl FnMut(&Key, &[Datum]) -> Result<bool>,
+        conflicts_with: impl FnMut(&Key, &[Datum]) -> Result<bool>,
     ) -> Result<Option<Key>> {
         let mut rows = self.rows.0.lock();
-        let other = first(rows.get(&index), self.owner, stands_against)?;
+        let other = first(rows.get(&index), self.owner, conflicts_with)?;
         if other.is_none() && self.count < MAX_ROWS {
             self.count += 1;
             let row = PendingRow { owner: self.owner, entry: entry.clone(), values: values.to_vec() };

@@ -32,7 +32,7 @@ pub(crate) struct ColumnStore {
 /// What a table's cached columns are made of.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Contents {
-    /// With the shape of its columns (`CopyForm::shape`): other types and defaults show other values of the same rows.
+    /// With the shape of its columns (`ColumnarFormat::shape`): other types and defaults show other values of the same rows.
     Rows(Stamp, u64),
     Segments,
 }
@@ -58,7 +58,7 @@ pub enum Slot {
 
 /// What a slot holds of one morsel.
 #[derive(Clone)]
-pub enum Kept {
+pub enum Cached {
     /// Of `BATCH_ROWS` rows each, and a rest.
     Batches(Arc<[ArrayRef]>),
     Patch(Arc<Patch>),
@@ -72,7 +72,7 @@ struct Column {
     last: u64,
     before: u64,
     bytes: usize,
-    pieces: FxHashMap<u64, (Kept, usize)>,
+    morsels: FxHashMap<u64, (Cached, usize)>,
 }
 
 impl ColumnStore {
@@ -113,24 +113,24 @@ impl ColumnStore {
 }
 
 impl Table {
-    pub fn get(&self, slot: Slot, piece: u64) -> Option<Kept> {
-        Some(self.slots.lock().as_ref()?.get(&slot)?.pieces.get(&piece)?.0.clone())
+    pub fn get(&self, slot: Slot, morsel: u64) -> Option<Cached> {
+        Some(self.slots.lock().as_ref()?.get(&slot)?.morsels.get(&morsel)?.0.clone())
     }
 
-    pub(crate) fn batches(&self, slot: Slot, piece: u64) -> Option<Arc<[ArrayRef]>> {
-        match self.get(slot, piece)? {
-            Kept::Batches(batches) => Some(batches),
-            Kept::Patch(_) | Kept::Rows(_) => None,
+    pub(crate) fn batches(&self, slot: Slot, morsel: u64) -> Option<Arc<[ArrayRef]>> {
+        match self.get(slot, morsel)? {
+            Cached::Batches(batches) => Some(batches),
+            Cached::Patch(_) | Cached::Rows(_) => None,
         }
     }
 
     /// Keeps what takes `bytes`, and returns the bytes that are free again: of what was in its place, or its own if there are
     /// newer contents.
-    pub fn keep(&self, slot: Slot, piece: u64, kept: Kept, bytes: usize) -> usize {
+    pub fn keep(&self, slot: Slot, morsel: u64, cached: Cached, bytes: usize) -> usize {
         let mut slots = self.slots.lock();
         let Some(slots) = &mut *slots else { return bytes };
         let column = slots.entry(slot).or_default();
-        let spare = column.pieces.insert(piece, (kept, bytes)).map_or(0, |(_, bytes)| bytes);
+        let spare = column.morsels.insert(morsel, (cached, bytes)).map_or(0, |(_, bytes)| bytes);
         column.bytes = column.bytes + bytes - spare;
         spare
     }
@@ -143,7 +143,7 @@ impl Table {
         }
         let mut freed = 0;
         for column in self.slots.lock().iter_mut().flat_map(|slots| slots.values_mut()) {
-            let ended = column.pieces.extract_if(|id, _| segments.binary_search(id).is_err());
+            let ended = column.morsels.extract_if(|id, _| segments.binary_search(id).is_err());
             let bytes: usize = ended.map(|(_, (_, bytes))| bytes).sum();
             column.bytes -= bytes;
             freed += bytes;
@@ -168,15 +168,15 @@ impl Table {
     /// The slot that was least recently used, behind its last use.
     fn oldest(&self) -> Option<(u64, Slot)> {
         let slots = self.slots.lock();
-        let kept = slots.iter().flatten().filter(|(_, column)| column.bytes > 0);
-        kept.map(|(slot, column)| (column.last, *slot)).min()
+        let cached = slots.iter().flatten().filter(|(_, column)| column.bytes > 0);
+        cached.map(|(slot, column)| (column.last, *slot)).min()
     }
 
     /// Scans that are at it keep what they hold.
     fn forget(&self, slot: Slot) -> usize {
         let mut slots = self.slots.lock();
         let Some(column) = slots.as_mut().and_then(|slots| slots.get_mut(&slot)) else { return 0 };
-        column.pieces.clear();
+        column.morsels.clear();
         std::mem::take(&mut column.bytes)
     }
 

@@ -266,7 +266,7 @@ fn state(
     let once = inner.is_some();
     options.optimizer.enable_join_dynamic_filter_pushdown = once;
     options.optimizer.enable_topk_dynamic_filter_pushdown = once;
-    // It loses rows: see `exec::batch::scan::lead`.
+    // It loses rows: see `exec::batch::scan::top_k`.
     options.optimizer.enable_aggregate_dynamic_filter_pushdown = false;
     let tuning = &mut options.optimizer;
     tuning.hash_join_single_partition_threshold_rows =

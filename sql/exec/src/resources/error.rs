@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_disk_is_told_through_the_writers_of_temporary_files() {
+    fn a_full_disk_is_reported_through_the_writers_of_temporary_files() {
         let full = io::Error::from(DataFusionError::IoError(io::ErrorKind::StorageFull.into()));
         let error = DataFusionError::Shared(std::sync::Arc::new(ArrowError::from(full).into()));
         assert_eq!(from_df(error).code(), SqlState::DISK_FULL);

@@ -22,7 +22,7 @@ impl HeldBytes {
     pub(crate) fn set(&mut self, engine: &Engine, bytes: usize) -> Result<()> {
         let reservation = self
             .reservation
-            .get_or_insert_with(|| MemoryConsumer::new("kept rows").register(engine.memory_pool()));
+            .get_or_insert_with(|| MemoryConsumer::new("buffered rows").register(engine.memory_pool()));
         let room = bytes.next_multiple_of(STEP);
         if room == reservation.size() { Ok(()) } else { reservation.try_resize(room).map_err(from_df) }
     }

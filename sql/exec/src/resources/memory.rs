@@ -15,12 +15,12 @@ pub(crate) struct QueryMemory {
     size: usize,
     /// The memory limit of the operators.
     operators: usize,
-    state: Mutex<State>,
+    state: Mutex<PoolState>,
     pub columns: ColumnStore,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct PoolState {
     /// Bytes of operators, of cached columns, and of everything outside of the pool.
     operators: usize,
     columns: usize,
@@ -97,7 +97,7 @@ impl QueryMemory {
     }
 }
 
-impl State {
+impl PoolState {
     /// Operators use about half as much again beside what they reserve: batches in flight between them.
     fn sum(&self) -> usize {
         self.operators + self.operators / 2 + self.columns + self.others

@@ -1,6 +1,6 @@
 //! The threads on which queries compute, in two sets: the system gives those of the second the CPUs that all others leave.
 
-use super::aside::BlockingTask;
+use super::blocking_task::BlockingTask;
 use super::engine::STACK;
 use crate::{Result, SqlError, SqlState};
 use parking_lot::Mutex;
@@ -29,7 +29,7 @@ impl ThreadSet {
         builder.worker_threads(cores).max_blocking_threads(waiting + cores).thread_stack_size(STACK);
         match priority {
             Priority::Normal => builder.thread_name("query"),
-            Priority::Low => builder.thread_name("analytics").on_thread_start(giving_way()),
+            Priority::Low => builder.thread_name("analytics").on_thread_start(lower_priority()),
         };
         let threads = builder.enable_time().build();
         let threads =
@@ -68,7 +68,7 @@ impl Drop for ThreadSet {
 
 /// What a new thread calls to run below the one that calls this. Linux keeps a nice value for each thread.
 #[cfg(target_os = "linux")]
-fn giving_way() -> impl Fn() + Send + Sync {
+fn lower_priority() -> impl Fn() + Send + Sync {
     /// Leaves a thread a tenth of a CPU that a normal one wants too. With less, one that is interrupted inside the store's
     /// short locks would keep commits waiting for long.
     const NICER: libc::c_int = 10;
@@ -86,6 +86,6 @@ fn giving_way() -> impl Fn() + Send + Sync {
 
 /// Elsewhere a nice value is the whole process's.
 #[cfg(not(target_os = "linux"))]
-fn giving_way() -> impl Fn() + Send + Sync {
+fn lower_priority() -> impl Fn() + Send + Sync {
     || ()
 }

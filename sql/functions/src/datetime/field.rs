@@ -199,8 +199,9 @@ fn part(cx: &KernelContext<'_>, source: FieldSource, args: &[Datum]) -> Result<O
                 | Unit::IsoYear
                 | Unit::Julian
         );
-        let known =
-            grows || date_part(unit, 0).is_some() || (source != FieldSource::Date && time_part(unit, 0).is_some());
+        let known = grows
+            || date_part(unit, 0).is_some()
+            || (source != FieldSource::Date && time_part(unit, 0).is_some());
         return match (known, grows) {
             (false, _) if source == FieldSource::Date => Err(missing()),
             (_, true) => Ok(Some(PartValue::Infinite(positive))),

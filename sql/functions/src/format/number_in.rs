@@ -20,7 +20,8 @@ pub(super) fn to_number(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> 
         }
     }
     let multi = shape.multi;
-    let mut reader = NumberParser { shape, rest: text, sign: ' ', number: String::new(), after: 0, point: false };
+    let mut reader =
+        NumberParser { shape, rest: text, sign: ' ', number: String::new(), after: 0, point: false };
     reader.read(&nodes);
     let number = reader.number.strip_suffix('.').unwrap_or(&reader.number);
     let value = Numeric::parse(&format!("{}{number}", reader.sign))?;

@@ -42,10 +42,12 @@ impl<'v> JsonSource<'v> {
                 Parts::Array(items) => Shape::Array(items.into_iter().map(JsonSource::Text).collect()),
                 Parts::Scalar => Shape::Scalar,
             },
-            JsonSource::Tree(Json::Object(members)) => {
-                Shape::Object(members.into_iter().map(|(key, value)| (key, JsonSource::Tree(value))).collect())
+            JsonSource::Tree(Json::Object(members)) => Shape::Object(
+                members.into_iter().map(|(key, value)| (key, JsonSource::Tree(value))).collect(),
+            ),
+            JsonSource::Tree(Json::Array(items)) => {
+                Shape::Array(items.into_iter().map(JsonSource::Tree).collect())
             }
-            JsonSource::Tree(Json::Array(items)) => Shape::Array(items.into_iter().map(JsonSource::Tree).collect()),
             JsonSource::Tree(_) => Shape::Scalar,
         })
     }

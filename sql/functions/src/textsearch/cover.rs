@@ -99,8 +99,10 @@ fn query_words<'q>(query: &'q Query, out: &mut Vec<&'q Query>) {
 /// The first cover that begins at `from` or later.
 fn next_cover(places: &[Occurrence<'_>], from: usize, query: &Query) -> Option<Cover> {
     let satisfied = |places: &[Occurrence<'_>]| {
-        let lexeme =
-            |(position, word): &Occurrence<'_>| Lexeme { word: (*word).to_owned(), positions: vec![*position] };
+        let lexeme = |(position, word): &Occurrence<'_>| Lexeme {
+            word: (*word).to_owned(),
+            positions: vec![*position],
+        };
         matches(&Vector::new(places.iter().map(lexeme).collect()), query)
     };
     for from in from..places.len() {

@@ -65,7 +65,10 @@ const PATTERNS: [(TokenKind, &str); 12] = [
     (TokenKind::Plain, r"(?:[A-Za-z0-9_][A-Za-z0-9_-]*\.)+[A-Za-z]{2,}(?::[0-9]+)?"),
     (TokenKind::Number, r"[0-9]+(?:\.[0-9]+){2,}"),
     (TokenKind::Number, r"[+-]?[0-9]+(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?"),
-    (TokenKind::Plain, r"(?:/[A-Za-z0-9_~-]+(?:\.[A-Za-z0-9_~-]+)*)+|[A-Za-z0-9_~-]+(?:[./][A-Za-z0-9_~-]+)+"),
+    (
+        TokenKind::Plain,
+        r"(?:/[A-Za-z0-9_~-]+(?:\.[A-Za-z0-9_~-]+)*)+|[A-Za-z0-9_~-]+(?:[./][A-Za-z0-9_~-]+)+",
+    ),
     (TokenKind::Hyphenated, r"L(?:L|[0-9])*(?:-L(?:L|[0-9])*)+"),
     (TokenKind::Word, r"L+"),
     (TokenKind::Plain, r"(?:L|[0-9])+"),

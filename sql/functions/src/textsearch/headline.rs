@@ -85,8 +85,13 @@ fn uses(query: &Query, lexeme: &str) -> usize {
 fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<HeadlineToken<'t>> {
     let (mut cut, mut place) = (Vec::new(), 0_usize);
     for token in pieces(text) {
-        let piece =
-            |found, repeated| HeadlineToken { text: token.text, class: token.class, found, repeated, shown: false };
+        let piece = |found, repeated| HeadlineToken {
+            text: token.text,
+            class: token.class,
+            found,
+            repeated,
+            shown: false,
+        };
         if matches!(token.class, Class::Space | Class::Markup | Class::Ignored) {
             cut.push(piece(None, false));
             continue;

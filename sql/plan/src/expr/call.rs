@@ -7,13 +7,13 @@ use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
 use crate::catalog::CollationProvider;
 use crate::expr::EvalContext;
-use crate::info::SessionInfo;
-use crate::info::effects::{Effect, SettingChange};
 use crate::functions::Caller;
 use crate::functions::KernelContext;
 use crate::functions::random::Random;
 use crate::functions::set::Rows as Values;
-use crate::syntax::Piece;
+use crate::info::SessionInfo;
+use crate::info::effects::{Effect, SettingChange};
+use crate::syntax::Fragment;
 use crate::types::format::OutputFormat;
 use crate::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -41,7 +41,7 @@ pub trait UserFunctions: std::fmt::Debug + Sync {
     fn read(
         &self,
         function: Oid,
-        text: &Piece,
+        text: &Fragment,
         bound: &BoundSql,
         params: &[Datum],
         max: usize,
@@ -65,7 +65,7 @@ impl<'a> CallContext<'a> {
     }
 
     /// Lets the session call a user-defined function.
-    pub fn answers(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values> {
+    pub fn results(&self, function: Oid, types: &[Oid], args: &[Datum]) -> Result<Values> {
         let users = self.users;
         let users =
             users.ok_or_else(|| SqlError::not_built("calling a user-defined function in this context"))?;

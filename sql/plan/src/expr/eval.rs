@@ -3,8 +3,8 @@
 use super::builtin::Builtin;
 use super::call::CallContext;
 use super::{DomainRules, routine, special};
-use crate::ir::{BoolTest, RowCompareOp, SessionValue};
 use crate::functions::KernelContext;
+use crate::ir::{BoolTest, RowCompareOp, SessionValue};
 use crate::types::datum::FieldNames;
 use crate::types::{self, Coercion, Datum, Record, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -5,26 +5,26 @@
 //! `crate::plpgsql`, which has the session's transaction. That is safe because nothing that happens in place leaves a trace.
 //!
 //! - `signature`: what a function takes and gives. `store`: the routines of a catalog snapshot.
-//! - `frame`: variables. `piece`: SQL bound to their types. `convert`: values as those of other types.
+//! - `frame`: variables. `fragment`: SQL bound to their types. `convert`: values as those of other types.
 //! - `regions`: loops and handlers. `rows`: what becomes of a statement's rows. `raise`, also the context of errors.
 
 mod convert;
+mod fragment;
 mod frame;
 mod in_place;
 mod machine;
-mod piece;
 mod raise;
 mod regions;
 mod rows;
 mod signature;
 mod store;
 
+pub use fragment::BoundSql;
+pub use fragment::within_fragment;
 pub use frame::Typed;
 pub use in_place::Calls;
 pub(super) use in_place::call;
 pub use machine::{Env, Machine, Stop};
-pub use piece::BoundSql;
-pub use piece::within_piece;
 pub use raise::{extra_check, shown_place};
 pub use rows::Rows;
 pub(super) use rows::check_fields;

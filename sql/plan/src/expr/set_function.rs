@@ -5,9 +5,9 @@ use super::builtin::{Builtin, set_returning};
 use super::routine::check_fields;
 use crate::bind::{bind_assignment, call_collation, call_types};
 use crate::expr::{Compiled, EvalContext, Slots, compile};
-use crate::ir::{Expr, ExprKind, TableFunction};
 use crate::functions::KernelContext;
 use crate::functions::set::Rows;
+use crate::ir::{Expr, ExprKind, TableFunction};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeRef};
 use crate::words::FunctionLanguage;
@@ -19,7 +19,7 @@ pub(super) type Values = Rows;
 /// One call, compiled.
 #[derive(Debug)]
 pub struct SetFunction {
-    kind: Kind,
+    kind: SetFunctionKind,
     args: Vec<Compiled>,
     types: Vec<Oid>,
     result: Oid,
@@ -31,7 +31,7 @@ pub struct SetFunction {
 }
 
 #[derive(Debug)]
-enum Kind {
+enum SetFunctionKind {
     /// Any other expression: one row.
     Scalar,
     User(Oid),
@@ -65,7 +65,7 @@ pub fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
         })
     };
     if function >= Oid::FIRST_USER {
-        return compiled(Kind::User(function));
+        return compiled(SetFunctionKind::User(function));
     }
     let row = Registry::get().proc(function);
     let Some((run, row)) = set_returning(function).zip(row) else {
@@ -76,13 +76,13 @@ pub fn set_function(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
             _ => scalar(expr, slots),
         };
     };
-    compiled(Kind::Set { run, strict: row.strict, returns_set: row.returns_set })
+    compiled(SetFunctionKind::Set { run, strict: row.strict, returns_set: row.returns_set })
 }
 
 fn scalar(expr: &Expr, slots: Slots<'_>) -> Result<SetFunction> {
     let args = vec![compile(expr, slots)?];
     Ok(SetFunction {
-        kind: Kind::Scalar,
+        kind: SetFunctionKind::Scalar,
         args,
         types: Vec::new(),
         collation: None,
@@ -107,13 +107,15 @@ impl SetFunction {
     pub(super) fn values(&self, eval: &EvalContext<'_>, row: &[Datum]) -> Result<Values> {
         let args = self.args.iter().map(|a| a.eval(eval, row)).collect::<Result<Vec<_>>>()?;
         match self.kind {
-            Kind::Scalar => self.as_defined(Box::new(args.into_iter().map(Ok)), eval),
-            Kind::User(function) => self.as_defined(eval.call.answers(function, &self.types, &args)?, eval),
-            Kind::Set { strict: true, returns_set, .. } if args.iter().any(Datum::is_null) => {
+            SetFunctionKind::Scalar => self.as_defined(Box::new(args.into_iter().map(Ok)), eval),
+            SetFunctionKind::User(function) => {
+                self.as_defined(eval.call.results(function, &self.types, &args)?, eval)
+            }
+            SetFunctionKind::Set { strict: true, returns_set, .. } if args.iter().any(Datum::is_null) => {
                 let rows = if returns_set { 0 } else { 1 };
                 Ok(Box::new(std::iter::repeat_n(Datum::Null, rows).map(Ok)))
             }
-            Kind::Set { ref run, .. } => eval.call.with_current(|call| {
+            SetFunctionKind::Set { ref run, .. } => eval.call.with_current(|call| {
                 let kernel = KernelContext {
                     columns: &self.columns,
                     collation: self.collation,

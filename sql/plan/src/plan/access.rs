@@ -139,7 +139,7 @@ impl TableRead {
     }
 
     /// Makes it the read of the row where a cursor is located.
-    pub(crate) fn stand_at(&mut self, cursor: &str) {
+    pub(crate) fn position_at(&mut self, cursor: &str) {
         self.filter = self.recheck.take().or(self.filter.take());
         self.access = Access::Current(cursor.to_owned());
         self.rivals.clear();

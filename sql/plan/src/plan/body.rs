@@ -6,7 +6,7 @@ use crate::bind::ParamTypes;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::routine::BoundSql;
 use crate::info::SessionInfo;
-use crate::syntax::Piece;
+use crate::syntax::Fragment;
 use crate::{Oid, Result};
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -25,7 +25,7 @@ impl Bodies {
     pub fn of_text(
         &self,
         function: Option<Oid>,
-        (text, params): (&Piece, ParamTypes),
+        (text, params): (&Fragment, ParamTypes),
         catalog: &Arc<CatalogSnapshot>,
         info: &Arc<SessionInfo>,
     ) -> Result<Arc<Planned>> {
@@ -40,21 +40,21 @@ impl Bodies {
     }
 
     /// The plan of a fragment that has been bound with this catalog and this session's plan cache key.
-    pub fn of_piece(
+    pub fn of_fragment(
         &self,
         function: Option<Oid>,
-        (text, bound): (&Piece, &BoundSql),
+        (text, bound): (&Fragment, &BoundSql),
         catalog: &Arc<CatalogSnapshot>,
         info: &Arc<SessionInfo>,
     ) -> Result<Arc<Planned>> {
-        let kept = bound.plan.lock().as_ref().and_then(Weak::upgrade);
-        let kept = kept.and_then(|kept| kept.downcast::<Planned>().ok());
-        if let Some(planned) = kept.filter(|kept| kept.plan.fits(catalog, info.role)) {
+        let cached = bound.plan.lock().as_ref().and_then(Weak::upgrade);
+        let cached = cached.and_then(|cached| cached.downcast::<Planned>().ok());
+        if let Some(planned) = cached.filter(|cached| cached.plan.fits(catalog, info.role)) {
             return Ok(planned);
         }
         let planned = self.of_text(function, (text, bound.params.clone()), catalog, info)?;
-        let kept: Arc<dyn Any + Send + Sync> = planned.clone();
-        *bound.plan.lock() = Some(Arc::downgrade(&kept));
+        let cached: Arc<dyn Any + Send + Sync> = planned.clone();
+        *bound.plan.lock() = Some(Arc::downgrade(&cached));
         Ok(planned)
     }
 }

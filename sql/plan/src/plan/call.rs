@@ -28,7 +28,7 @@ pub struct ProcedurePlan {
     pub args: Vec<Compiled>,
     pub types: Vec<Oid>,
     /// Which of the statement's arguments are output arguments; `None`: there are none.
-    pub answers: Vec<Option<usize>>,
+    pub results: Vec<Option<usize>>,
 }
 
 /// Plans `CALL name(…)`; its columns are what the procedure returns.
@@ -51,7 +51,7 @@ pub(super) fn plan_procedure(
     let columns: Vec<OutputColumn> = procedure.columns.iter().map(column).collect();
     let args = bound.args.iter().map(|arg| compile(arg, &|_| None)).collect::<Result<_>>()?;
     let types = bind::call_types(&bound.args);
-    let plan = ProcedurePlan { procedure: procedure.oid, args, types, answers: bound.answers };
+    let plan = ProcedurePlan { procedure: procedure.oid, args, types, results: bound.results };
     Ok((PlanKind::Procedure(Box::new(plan)), (!columns.is_empty()).then_some(columns)))
 }
 

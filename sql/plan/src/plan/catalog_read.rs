@@ -33,17 +33,17 @@ pub struct CatalogKey {
 
 impl CatalogRead {
     /// The access path to rows that meet predicates over `range` alone.
-    pub fn choose(relation: Oid, range: FromIndex, conditions: Vec<Expr>) -> Result<CatalogRead> {
+    pub fn choose(relation: Oid, range: FromIndex, predicates: Vec<Expr>) -> Result<CatalogRead> {
         let slots = |column| slot_of(column, range, usize::from(u16::MAX));
         let key = |e: &Expr| {
             let (position, value, listed) = equality(e, range)?;
             let value = compile(value, &|_| None);
             Some(value.map(|value| CatalogKey { position, value, listed, condition: e.clone() }))
         };
-        let keys = conditions.iter().filter_map(key).collect::<Result<_>>()?;
-        let filter = match conditions.is_empty() {
+        let keys = predicates.iter().filter_map(key).collect::<Result<_>>()?;
+        let filter = match predicates.is_empty() {
             true => None,
-            false => Some(compile(&Expr::new(ExprKind::And(conditions), TypeRef::of(Oid::BOOL)), &slots)?),
+            false => Some(compile(&Expr::new(ExprKind::And(predicates), TypeRef::of(Oid::BOOL)), &slots)?),
         };
         Ok(CatalogRead { relation, keys, filter })
     }
@@ -86,12 +86,12 @@ impl CatalogRead {
 }
 
 /// How many rows of a system catalog predicates over it alone may let through, and how many have to be looked at.
-pub(super) fn expected(relation: Oid, range: FromIndex, conditions: &[&Expr]) -> (f64, f64) {
+pub(super) fn expected(relation: Oid, range: FromIndex, predicates: &[&Expr]) -> (f64, f64) {
     let Some(table) = virtual_table_by_oid(relation) else { return (1.0, 1.0) };
     let size = table.usual_size() as f64;
     let mut looks = size;
     let mut share = 1.0;
-    for condition in conditions {
+    for condition in predicates {
         let Some((position, _, listed)) = equality(condition, range) else {
             share *= OTHER;
             continue;

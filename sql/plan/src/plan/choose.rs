@@ -8,7 +8,7 @@ use super::pull_up::pull_up;
 use super::select::plan_select;
 use super::size::{Contents, rows_of};
 use super::table_read::has_volatile;
-use super::{Access, FamilySelect, NestedSource, Plan, PlanKind, SelectPlan, TableRead, conjuncts_of};
+use super::{Access, NestedSource, PartitionTreeSelect, Plan, PlanKind, SelectPlan, TableRead, conjuncts_of};
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, EvalContext};
 use crate::ir::{Expr, Query};
@@ -20,7 +20,11 @@ use crate::{Oid, Result, SqlError};
 use txn::ReadView;
 
 pub(super) fn executor(cx: &PlanContext) -> &str {
-    match cx.info.settings.get("phantom.executor").map_or("auto", String::as_str) { "point" => "row", "relational" => "batch", name => name }
+    match cx.info.settings.get("phantom.executor").map_or("auto", String::as_str) {
+        "point" => "row",
+        "relational" => "batch",
+        name => name,
+    }
 }
 
 /// The path of a query: the row executor where it can, unless `phantom.executor` names one.
@@ -38,9 +42,9 @@ pub(super) fn plan_query(cx: &PlanContext, mut query: Query) -> Result<PlanKind>
         plan.otherwise = otherwise(&plan, query);
         return Ok(PlanKind::Select(plan));
     }
-    if let Some(mut plan) = FamilySelect::of(&query, &cx.catalog)? {
+    if let Some(mut plan) = PartitionTreeSelect::of(&query, &cx.catalog)? {
         plan.model.otherwise = otherwise(&plan.model, query);
-        return Ok(PlanKind::Family(Box::new(plan)));
+        return Ok(PlanKind::PartitionTree(Box::new(plan)));
     }
     match plan_nested(&query, &cx.catalog)? {
         Some(plan) => Ok(PlanKind::Nested(Box::new(plan))),
@@ -90,8 +94,10 @@ pub fn begins_in_batch(
             };
             Ok(gains(read, &batch.query, &contents, wanted_rows(select, eval, max_rows)))
         }
-        (PlanKind::Family(family), Some(_)) if wanted_rows(&family.model, eval, max_rows).is_none() => {
-            scans_large_members(family, &plan.catalog, store, view, eval)
+        (PlanKind::PartitionTree(partition_tree), Some(_))
+            if wanted_rows(&partition_tree.model, eval, max_rows).is_none() =>
+        {
+            scans_large_child_tables(partition_tree, &plan.catalog, store, view, eval)
         }
         _ => Ok(false),
     }
@@ -125,8 +131,8 @@ fn gains(read: &TableRead, query: &Query, contents: &Contents<'_>, wanted: Optio
     if wanted.is_some() && !contents.is_analyzed() {
         return false;
     }
-    let conditions: Vec<&Expr> = query.filter.iter().flat_map(conjuncts_of).collect();
-    let passing = (contents.rows * contents.share_passing(&conditions)).max(1.0);
+    let predicates: Vec<&Expr> = query.filter.iter().flat_map(conjuncts_of).collect();
+    let passing = (contents.rows * contents.share_passing(&predicates)).max(1.0);
     let given = wanted.map_or(passing, |wanted| wanted.min(passing));
     let scan = contents.cost_of_scan(contents.rows, Reader::Batch);
     let all = min_cost(read, contents, Reader::Batch).map_or(scan, |cost| cost.min(scan));
@@ -136,20 +142,25 @@ fn gains(read: &TableRead, query: &Query, contents: &Contents<'_>, wanted: Optio
 }
 
 /// Whether the partitions that are left are read whole, and are mostly large.
-fn scans_large_members(
-    family: &FamilySelect,
+fn scans_large_child_tables(
+    partition_tree: &PartitionTreeSelect,
     catalog: &CatalogSnapshot,
     store: &StatisticsStore,
     view: &ReadView,
     eval: &EvalContext<'_>,
 ) -> Result<bool> {
-    if !family.model.read.as_ref().is_some_and(|read| read.is_of_partitions() && read.access.is_whole()) {
+    if !partition_tree
+        .model
+        .read
+        .as_ref()
+        .is_some_and(|read| read.is_of_partitions() && read.access.is_whole())
+    {
         return Ok(false);
     }
-    let Ok(members) = family.pruning.members(eval) else { return Ok(false) };
+    let Ok(child_tables) = partition_tree.pruning.child_tables(eval) else { return Ok(false) };
     let (mut large, mut all) = (0.0, 0.0);
-    for member in members {
-        let rows = rows_of(store, view, &*TableCodec::of(catalog, member)?)?;
+    for child_table in child_tables {
+        let rows = rows_of(store, view, &*TableCodec::of(catalog, child_table)?)?;
         all += rows;
         large += if rows >= LARGE_TABLE { rows } else { 0.0 };
     }
@@ -194,11 +205,11 @@ pub fn large_reads(
             }
         }
         for table in &query.tables {
-            let NestedSource::Family(family) = &table.source else { continue };
+            let NestedSource::PartitionTree(partition_tree) = &table.source else { continue };
             let (table, stops) =
-                (family.model.codec.table.oid, stops || (query.limit.is_some() && query.is_led));
-            let is_whole = family.model.access.is_whole() && !family.pruning.narrows();
-            if is_whole && !stops && is_large_family(table, catalog, view, store)? {
+                (partition_tree.model.codec.table.oid, stops || (query.limit.is_some() && query.is_led));
+            let is_whole = partition_tree.model.access.is_whole() && !partition_tree.pruning.narrows();
+            if is_whole && !stops && is_large_partition_tree(table, catalog, view, store)? {
                 found.push(table);
             }
         }
@@ -213,15 +224,17 @@ pub fn large_reads(
     visited.map(|()| found)
 }
 
-fn is_large_family(
+fn is_large_partition_tree(
     table: Oid,
     catalog: &CatalogSnapshot,
     view: &ReadView,
     store: &StatisticsStore,
 ) -> Result<bool> {
     let mut rows = 0.0;
-    for member in catalog.family(table).into_iter().filter(|member| member.partitioned.is_none()) {
-        rows += rows_of(store, view, &*TableCodec::of(catalog, member.oid)?)?;
+    for child_table in
+        catalog.partition_tree(table).into_iter().filter(|child_table| child_table.partitioned.is_none())
+    {
+        rows += rows_of(store, view, &*TableCodec::of(catalog, child_table.oid)?)?;
         if rows > MAX_ROWS as f64 {
             return Ok(true);
         }

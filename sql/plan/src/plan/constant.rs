@@ -6,8 +6,8 @@ use crate::bind::{self, ParamTypes};
 use crate::expr::CallContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Bound, Expr, ExprKind, rewrite};
-use crate::syntax::Statement;
 use crate::registry::{Registry, Volatility};
+use crate::syntax::Statement;
 
 /// Whether a query has a constant that ends in an error. To be called when it has failed: it is planned for that.
 pub fn has_failing_constant(cx: &PlanContext, statement: &Statement) -> bool {

@@ -42,7 +42,7 @@ impl Reader {
 }
 
 /// The place of an alternative; `None`: the planned access.
-pub type Way = Option<usize>;
+pub type AccessPath = Option<usize>;
 
 impl Contents<'_> {
     /// Of reading so many rows in the order of their keys.
@@ -69,30 +69,35 @@ impl Contents<'_> {
         planned: &Access,
         rivals: impl Iterator<Item = &'a Access>,
         reader: Reader,
-    ) -> Way {
+    ) -> AccessPath {
         let (cost, named) = self.cost(planned, reader);
-        let (mut min, mut way) = (cost - WORTH, None);
+        let (mut min, mut path) = (cost - WORTH, None);
         if min <= 0.0 {
             return None;
         }
         let is_wide = named.is_known || (reader == Reader::Batch && named.rows > MAX_ASSUMED);
         // An index is read by one thread, a scan of columns by all: the batch executor needs no safety margin for an alternative.
-        let doubt = if reader == Reader::Batch { 1.0 } else { 2.0 };
+        let margin = if reader == Reader::Batch { 1.0 } else { 2.0 };
         for (at, rival) in rivals.enumerate() {
             let (cost, named) = self.cost(rival, reader);
             let is_whole = rival.is_whole() && rival.index().is_none();
-            let cost = doubt * cost + if is_whole && reader != Reader::Batch { GROWN } else { 0.0 };
+            let cost = margin * cost + if is_whole && reader != Reader::Batch { GROWN } else { 0.0 };
             if cost < min && (is_wide || (named.is_known && !is_whole && cost <= WORTH)) {
-                (min, way) = (cost, Some(at));
+                (min, path) = (cost, Some(at));
             }
         }
-        way
+        path
     }
 }
 
 impl TableRead {
     /// The access path for one execution in the row executor. Without statistics it is the planned one.
-    pub fn cheapest(&self, store: &StatisticsStore, view: &ReadView, eval: &EvalContext<'_>) -> Result<Way> {
+    pub fn cheapest(
+        &self,
+        store: &StatisticsStore,
+        view: &ReadView,
+        eval: &EvalContext<'_>,
+    ) -> Result<AccessPath> {
         if self.rivals.is_empty() {
             return Ok(None);
         }
@@ -102,7 +107,7 @@ impl TableRead {
     }
 
     /// It gives the same rows, and in the requested order if this one does.
-    pub fn by(&self, way: Way) -> &TableRead {
-        way.and_then(|at| self.rivals.get(at)).unwrap_or(self)
+    pub fn by(&self, path: AccessPath) -> &TableRead {
+        path.and_then(|at| self.rivals.get(at)).unwrap_or(self)
     }
 }

@@ -2,7 +2,7 @@
 //! CURRENT OF finds them by these.
 
 use super::choose::plan_query;
-use super::{Effort, Plan, PlanContext, PlanKind, locks_of};
+use super::{CostClass, Plan, PlanContext, PlanKind, locks_of};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::Descriptor;
 use crate::ir::{Bound, Distinct, FromIndex, FromKind, Query, ROW_KEY, Target};
@@ -28,8 +28,8 @@ pub fn prepare_cursor(
     // A cursor may read its rows again, and must find them in the same order: it stays in the row executor.
     if let PlanKind::Select(select) = &mut kind {
         (select.shows_key, select.otherwise) = (true, None);
-    } else if let PlanKind::Family(family) = &mut kind {
-        (family.model.shows_key, family.model.otherwise) = (true, None);
+    } else if let PlanKind::PartitionTree(partition_tree) = &mut kind {
+        (partition_tree.model.shows_key, partition_tree.model.otherwise) = (true, None);
     } else {
         tables.iter().for_each(|(range, _)| add_key(&mut query, *range));
         kind = plan_query(cx, query)?;
@@ -42,8 +42,8 @@ pub fn prepare_cursor(
         catalog,
         role,
         locks,
-        effort: Effort::Any,
-        portable: None,
+        cost_class: CostClass::Any,
+        follower_safe: None,
     };
     Ok(Some((Arc::new(plan), tables.into_iter().map(|(_, table)| table).collect())))
 }
@@ -64,7 +64,7 @@ fn tables_of(query: &Query) -> Vec<(FromIndex, Oid)> {
         return vec![];
     }
     let table = |(at, entry): (usize, &crate::ir::FromEntry)| match &entry.kind {
-        FromKind::Table(descriptor) | FromKind::Family(descriptor) => match &**descriptor {
+        FromKind::Table(descriptor) | FromKind::PartitionTree(descriptor) => match &**descriptor {
             Descriptor::Table(table) => Some((FromIndex(at as u32), table.oid)),
             _ => None,
         },

@@ -4,8 +4,8 @@ pub mod append;
 pub mod scan;
 
 use crate::ir::Query;
-use crate::syntax::ExplainFormat;
 use crate::plan::Plan;
+use crate::syntax::ExplainFormat;
 use std::sync::Arc;
 use std::time::Duration;
 

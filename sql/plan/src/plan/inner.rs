@@ -4,11 +4,11 @@ use crate::bind::ParamTypes;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::routine::shape_of;
 use crate::info::{PlanCacheKey, SessionInfo};
-use crate::syntax::alone::{body_may_end, may_end, runs_alone};
-use crate::syntax::{self, Body, Piece, SessionStatement, SetScope, Statement};
 use crate::plan::{self, Plan, PlanContext, PlanKind};
 use crate::quote::quote_literal;
 use crate::settings::joined;
+use crate::syntax::alone::{body_may_end, may_end, runs_alone};
+use crate::syntax::{self, Body, Fragment, SessionStatement, SetScope, Statement};
 use crate::types::RowShape;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
@@ -22,7 +22,7 @@ const MAX_PLANS: usize = 1000;
 const MAX_VIEWS: usize = 16;
 
 /// Plans of fragments by their text, each for the parameters that were in sight and the session that it was made for.
-pub type Plans = Mutex<HashMap<Piece, Vec<Arc<Planned>>>>;
+pub type Plans = Mutex<HashMap<Fragment, Vec<Arc<Planned>>>>;
 
 #[derive(Debug)]
 pub struct Planned {
@@ -56,7 +56,7 @@ impl Planned {
         let cx = PlanContext { catalog: self.plan.catalog.clone(), info: info.clone() };
         let keyed = match (&self.plan.kind, syntax::parse(text)?.pop()) {
             (
-                PlanKind::Select(_) | PlanKind::Family(_) | PlanKind::Nested(_) | PlanKind::Batch(_),
+                PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Nested(_) | PlanKind::Batch(_),
                 Some(statement),
             ) => plan::prepare_cursor(&cx, &statement, self.params.clone())?,
             _ => None,
@@ -98,7 +98,7 @@ fn needs_session(statement: &Statement) -> bool {
 /// The plan of a statement, cached or new.
 pub fn plan_inner(
     plans: &Plans,
-    text: &Piece,
+    text: &Fragment,
     params: ParamTypes,
     catalog: &Arc<CatalogSnapshot>,
     info: &Arc<SessionInfo>,
@@ -108,7 +108,7 @@ pub fn plan_inner(
 
 pub(super) fn planned(
     plans: &Plans,
-    text: &Piece,
+    text: &Fragment,
     params: ParamTypes,
     catalog: &Arc<CatalogSnapshot>,
     info: &Arc<SessionInfo>,
@@ -116,7 +116,9 @@ pub(super) fn planned(
     let plan_cache_key = PlanCacheKey::of(info, catalog);
     let known = plans.lock().get(text).and_then(|plans| {
         let fits = |known: &&Arc<Planned>| {
-            known.params == params && known.plan.fits(catalog, info.role) && known.plan_cache_key == plan_cache_key
+            known.params == params
+                && known.plan.fits(catalog, info.role)
+                && known.plan_cache_key == plan_cache_key
         };
         plans.iter().find(fits).cloned()
     });
@@ -155,7 +157,8 @@ pub(super) fn planned(
     let shape =
         plan.columns.as_ref().map(|columns| shape_of(columns.iter().map(|c| (c.name.as_str(), c.ty))));
     let only_computes = plan.locks.tables.is_empty();
-    let planned = Arc::new(Planned { params, plan_cache_key, plan, shape, only_computes, keyed: OnceLock::new() });
+    let planned =
+        Arc::new(Planned { params, plan_cache_key, plan, shape, only_computes, keyed: OnceLock::new() });
     plans.push(planned.clone());
     Ok(planned)
 }

@@ -18,7 +18,7 @@ pub fn fits<'e>(
     around: &[Vec<Cte>],
 ) -> Option<(&'e Expr, &'e Subquery, bool)> {
     comparison(conjunct).filter(|(column, subquery, list)| {
-        is_key(query, column, *list) && stands_alone(subquery, query, around)
+        is_key(query, column, *list) && is_standalone(subquery, query, around)
     })
 }
 
@@ -68,7 +68,7 @@ fn is_key(query: &Query, column: &Expr, list: bool) -> bool {
 }
 
 /// Whether a subquery reads nothing that changes from row to row, and no WITH query that others read.
-fn stands_alone(subquery: &Subquery, query: &Query, around: &[Vec<Cte>]) -> bool {
+fn is_standalone(subquery: &Subquery, query: &Query, around: &[Vec<Cte>]) -> bool {
     let mut alone = !subquery.query.is_correlated();
     subquery.query.for_each_query(0, &mut |inner, depth| {
         for entry in &inner.ranges {

@@ -2,18 +2,18 @@
 //!
 //! `first`: subqueries that name the rows to change; `listed`: joins that do the same. `by_query`: what FROM, USING, WITH and
 //! subqueries require of the batch executor. `merge`: MERGE. `default`: the values of columns that no statement gives.
-//! `family`: partitions and inheritance children of the target. `foreign_key`: the keys that a changed row may break.
+//! `partition_tree`: partitions and inheritance children of the target. `foreign_key`: the keys that a changed row may break.
 //! `trigger`: when triggers run. `row_check`: what policies and views require of rows. `effects`: which expressions wait for
 //! their row; `steps`: how they are evaluated; `stages`: those of INSERT ... SELECT.
 
 mod by_query;
 mod default;
 mod effects;
-mod family;
 mod first;
 mod foreign_key;
 mod listed;
 mod merge;
+mod partition_tree;
 mod row_check;
 mod stages;
 mod steps;
@@ -32,7 +32,7 @@ use crate::ir::{
     OutputColumn, Overriding, Query, TABLE_OID, XMAX, rewrite,
 };
 use crate::plan::BatchPlan;
-use crate::table::{Belonging, TableCodec};
+use crate::table::{PartitionConstraint, TableCodec};
 use crate::types::TypeRef;
 use crate::words::TriggerTiming;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -43,12 +43,12 @@ pub use by_query::{RowExprs, TargetQuery};
 use default::{constant_null, source_of};
 pub use default::{default_of, source_of_column};
 pub(super) use effects::Effect;
-pub use family::{FamilyPlan, Member};
 pub use first::First;
 use first::take_first;
 pub use foreign_key::ForeignKeyPlan;
 use foreign_key::{referenced_by, references};
 pub use merge::{MergeStep, MergeStepAction};
+pub use partition_tree::{ChildTable, PartitionTreePlan};
 pub use row_check::RowCheckPlan;
 pub use stages::RowStage;
 pub(super) use stages::over_cte;
@@ -92,9 +92,9 @@ pub struct ModifyPlan {
     /// The system columns that RETURNING reads and only the change of a row determines.
     pub shows: Shows,
     /// What a partition requires of its rows.
-    pub belonging: Belonging,
+    pub partition_constraint: PartitionConstraint,
     /// The tables below the target, where they take or have the rows.
-    pub family: Option<Box<FamilyPlan>>,
+    pub partition_tree: Option<Box<PartitionTreePlan>>,
 }
 
 /// Places among the values that come behind a changed row.
@@ -111,7 +111,7 @@ pub struct Shows {
 pub enum TargetRows {
     Table(TableRead),
     /// In each child table by a read of its own. This is the one that the target would have if it stored them all.
-    Members(TableRead),
+    ChildTables(TableRead),
     Query(Box<TargetQuery>),
 }
 
@@ -128,7 +128,10 @@ impl ModifyPlan {
     pub fn takes_rows_singly(&self) -> bool {
         !self.triggers.is_empty()
             || self.calls_functions
-            || self.family.as_ref().is_some_and(|family| family.roster.takes_rows_singly)
+            || self
+                .partition_tree
+                .as_ref()
+                .is_some_and(|partition_tree| partition_tree.roster.takes_rows_singly)
     }
 
     /// Whether an UPDATE gives a value to one of the columns.
@@ -145,7 +148,10 @@ impl ModifyPlan {
     pub fn runs_statements(&self) -> bool {
         self.calls_functions
             || self.triggers.iter().any(|plan| plan.trigger.timing != TriggerTiming::After)
-            || self.family.as_ref().is_some_and(|family| family.roster.takes_rows_singly)
+            || self
+                .partition_tree
+                .as_ref()
+                .is_some_and(|partition_tree| partition_tree.roster.takes_rows_singly)
     }
 }
 
@@ -226,7 +232,7 @@ impl ModifyAction {
     /// The table's own access path, if that finds the rows to change.
     pub fn read(&self) -> Option<&TableRead> {
         match self.target_rows()? {
-            TargetRows::Table(read) | TargetRows::Members(read) => Some(read),
+            TargetRows::Table(read) | TargetRows::ChildTables(read) => Some(read),
             TargetRows::Query(_) => None,
         }
     }
@@ -356,7 +362,7 @@ fn plan_filtered(
     };
     let columns = returning.is_some().then(|| super::prepare::output_columns(&modify.returning));
     let plan = compiler.plan(codec.clone(), action, returning)?;
-    Ok((ModifyPlan { shows, filter, family: FamilyPlan::of(cx, modify)?, ..plan }, columns))
+    Ok((ModifyPlan { shows, filter, partition_tree: PartitionTreePlan::of(cx, modify)?, ..plan }, columns))
 }
 
 /// What rows of a table have to pass when the action of a foreign key changes them.
@@ -364,9 +370,10 @@ pub fn plan_referential(cx: &PlanContext, table: Oid) -> Result<ModifyPlan> {
     let codec = TableCodec::of(&cx.catalog, table)?;
     let modify = nothing(cx, table)?;
     let compiler = RowCompiler::without_statement(cx, &codec, &modify);
-    let family = codec.table.partitioned.as_ref().map(|_| FamilyPlan::new(cx.catalog.clone(), table));
+    let partition_tree =
+        codec.table.partitioned.as_ref().map(|_| PartitionTreePlan::new(cx.catalog.clone(), table));
     let plan = compiler.plan(codec.clone(), ModifyAction::Referential, None)?;
-    Ok(ModifyPlan { family: family.transpose()?, ..plan })
+    Ok(ModifyPlan { partition_tree: partition_tree.transpose()?, ..plan })
 }
 
 /// What a compiler takes for its statement where there is none.
@@ -453,8 +460,8 @@ impl RowCompiler<'_> {
             triggers,
             returning,
             shows: Shows::default(),
-            belonging: Belonging::of(catalog, self.table)?,
-            family: None,
+            partition_constraint: PartitionConstraint::of(catalog, self.table)?,
+            partition_tree: None,
             first: None,
             codec,
         })
@@ -497,10 +504,10 @@ impl RowCompiler<'_> {
         }
         let mut read = choose(codec, FromIndex(0), query.filter.as_ref(), &[], false, all)?;
         if let Some(cursor) = &self.modify.current_of {
-            read.stand_at(cursor);
+            read.position_at(cursor);
         }
-        Ok(if family::reaches_below(self.modify) {
-            TargetRows::Members(read)
+        Ok(if partition_tree::reaches_below(self.modify) {
+            TargetRows::ChildTables(read)
         } else {
             TargetRows::Table(read)
         })

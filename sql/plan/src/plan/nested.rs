@@ -4,26 +4,26 @@
 //! The items of FROM are read one inside the other (a nested loop). The columns of a row that was read are constants for what
 //! comes after it: they follow the statement's parameters, item after item. So each table is read by the key or index that its
 //! predicates name, as the row executor reads it, and a subquery finds the row around it among its parameters. `order` finds
-//! the order of the items, `source` how each is read, `asked` plans subqueries, `number` window functions, `sets` functions
+//! the order of the items, `source` how each is read, `subplans` plans subqueries, `number` window functions, `sets` functions
 //! that return sets, `extremes` `min` and `max`, `union` UNION ALL, `lift` subqueries in FROM.
 //!
 //! It is not known in advance how many rows that will be. When they are too many, the statement restarts on the batch executor
 //! (`exec::row::nested`).
 
-mod asked;
 mod extremes;
 mod lift;
 mod number;
 mod order;
 mod sets;
 mod source;
+mod subplans;
 mod union;
 
-pub use asked::{AskedQuery, Question};
 pub use number::{Number, Numbering};
 pub(super) use order::{all_of, parameter};
 pub use source::NestedSource;
 pub use source::NestedTable;
+pub use subplans::{NestedSubPlan, Question};
 
 use super::access::TableRead;
 use super::order::{CallOrder, is_sortable};
@@ -32,7 +32,7 @@ use crate::expr::{Compiled, compile};
 use crate::ir::{Distinct, Expr, ExprKind, FromKind, Query, Rewrite, SortKey, TableFunction, rewrite};
 use crate::plan::BatchPlan;
 use crate::{Oid, Result, functions};
-use asked::Asking;
+use subplans::SubPlanBuilder;
 
 #[derive(Debug)]
 pub struct NestedPlan {
@@ -42,7 +42,7 @@ pub struct NestedPlan {
 }
 
 /// Expressions see no row: all that they need are parameters. A row grows from left to right: what is given, the columns of
-/// each item of FROM, the results of `asked` and `inner`, the aggregates, the numbers.
+/// each item of FROM, the results of `subplans` and `inner`, the aggregates, the numbers.
 #[derive(Debug)]
 pub struct NestedQuery {
     /// Parameters that the statement uses; in a subquery the whole row around it.
@@ -52,10 +52,10 @@ pub struct NestedQuery {
     /// Predicates that cannot be evaluated on any single item.
     pub filter: Option<Compiled>,
     /// Subqueries that `late` reads, for rows that pass `filter`.
-    pub asked: Vec<AskedQuery>,
+    pub subplans: Vec<NestedSubPlan>,
     pub late: Option<Compiled>,
     /// Subqueries that everything below reads, for rows that pass `late`.
-    pub inner: Vec<AskedQuery>,
+    pub inner: Vec<NestedSubPlan>,
     pub groups: Option<GroupPlan>,
     pub numbers: Vec<Numbering>,
     /// Empty: rows come in the requested order.
@@ -84,7 +84,7 @@ impl NestedQuery {
     /// Whether `found` holds for every read of a stored table, and everything that is read is stored.
     pub fn finds_its_rows(&self, found: &dyn Fn(&TableRead) -> bool) -> bool {
         self.tables.iter().all(|table| table.source.model().is_some_and(found))
-            && self.asked.iter().chain(&self.inner).all(|asked| asked.query.finds_its_rows(found))
+            && self.subplans.iter().chain(&self.inner).all(|subplan| subplan.query.finds_its_rows(found))
     }
 
     /// Calls `visit` for this query and all queries in it.
@@ -95,7 +95,7 @@ impl NestedQuery {
                 queries.iter().for_each(|query| query.for_each_query(visit));
             }
         }
-        self.asked.iter().chain(&self.inner).for_each(|asked| asked.query.for_each_query(visit));
+        self.subplans.iter().chain(&self.inner).for_each(|subplan| subplan.query.for_each_query(visit));
     }
 }
 
@@ -148,24 +148,25 @@ fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option
     sort_by_distinct_keys(&mut query);
     let Some(ordered) = order::order(query, catalog, given)? else { return Ok(None) };
     let order::Ordered { known, tables, mut rest, sorted } = ordered;
-    let mut asking = Asking::new(catalog, known);
-    let (filter, mut late) = rest.filter.take().map_or((None, None), asked::split);
-    let Some(asked) = asking.take(late.as_mut())? else { return Ok(None) };
+    let mut subplan_builder = SubPlanBuilder::new(catalog, known);
+    let (filter, mut late) = rest.filter.take().map_or((None, None), subplans::split);
+    let Some(subplans) = subplan_builder.take(late.as_mut())? else { return Ok(None) };
     let outputs = rest.targets.iter_mut().map(|target| &mut target.expr);
     let keys = rest.order_by.iter_mut().map(|key| &mut key.expr);
-    let Some(inner) = asking.take(outputs.chain(keys).chain(&mut rest.group_by).chain(&mut rest.having))?
+    let Some(inner) =
+        subplan_builder.take(outputs.chain(keys).chain(&mut rest.group_by).chain(&mut rest.having))?
     else {
         return Ok(None);
     };
     let groups = if rest.aggregated || !rest.group_by.is_empty() {
-        let calls = take_calls(&mut rest, asking.known())?;
+        let calls = take_calls(&mut rest, subplan_builder.known())?;
         let keys = rest.group_by.iter().map(|key| Ok((constant(key)?, key.ty.oid)));
         let keys = keys.collect::<Result<_>>()?;
         Some(GroupPlan { keys, calls, having: rest.having.as_ref().map(constant).transpose()? })
     } else {
         None
     };
-    let numbered = asking.known() + groups.as_ref().map_or(0, |groups| groups.calls.len());
+    let numbered = subplan_builder.known() + groups.as_ref().map_or(0, |groups| groups.calls.len());
     let numbers = number::take_numbers(&mut rest, numbered)?;
     let distinct = matches!(rest.distinct, Distinct::All);
     let distinct_on = match &rest.distinct {
@@ -176,8 +177,7 @@ fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option
     };
     let sorted = sorted && groups.is_none() && numbers.is_empty();
     // The rows of several child tables are sorted together.
-    let leads =
-        |table: &NestedTable| matches!(&table.source, NestedSource::Family(own) if !own.order_by.is_empty());
+    let leads = |table: &NestedTable| matches!(&table.source, NestedSource::PartitionTree(own) if !own.order_by.is_empty());
     let has_leader = tables.iter().any(leads);
     let order = if sorted && !has_leader { vec![] } else { sort_keys(&rest.order_by)? };
     let is_led = sorted && has_leader && !distinct && distinct_on.is_empty();
@@ -186,7 +186,7 @@ fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option
         given,
         tables,
         filter: filter.as_ref().map(constant).transpose()?,
-        asked,
+        subplans,
         late: late.as_ref().map(constant).transpose()?,
         inner,
         groups,

@@ -8,7 +8,7 @@ impl Plan {
     pub fn outline(&self) -> Option<String> {
         let reads: Vec<&TableRead> = match &self.kind {
             PlanKind::Select(select) => select.read.iter().collect(),
-            PlanKind::Family(family) => family.model.read.iter().collect(),
+            PlanKind::PartitionTree(partition_tree) => partition_tree.model.read.iter().collect(),
             PlanKind::Nested(nested) => {
                 let reads = nested.query.tables.iter().filter_map(|table| table.source.model());
                 return Some(self.listed("row, then batch if large", reads));

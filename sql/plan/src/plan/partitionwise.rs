@@ -33,7 +33,9 @@ struct Keys<'c> {
 impl Partitionwise {
     /// `None`: the query cannot run so, or the session has not requested it. The columns of joins are expanded.
     pub fn of(query: &Query, catalog: &CatalogSnapshot, info: &SessionInfo) -> Result<Option<Partitionwise>> {
-        if !query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Family(_))) || !is_plain(query) {
+        if !query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::PartitionTree(_)))
+            || !is_plain(query)
+        {
             return Ok(None);
         }
         let is_on = |name: &str| info.settings.get(name).is_some_and(|value| value == "on");
@@ -45,7 +47,9 @@ impl Partitionwise {
         }
         let mut keys = Keys { catalog, of: FxHashMap::default() };
         for range in ranges {
-            let FromKind::Family(table) = &query.ranges[range.0 as usize].kind else { return Ok(None) };
+            let FromKind::PartitionTree(table) = &query.ranges[range.0 as usize].kind else {
+                return Ok(None);
+            };
             if catalog.table(table.oid()).is_none_or(|table| table.partitioned.is_none()) {
                 return Ok(None);
             }
@@ -68,7 +72,7 @@ pub struct FirstRows {
 impl FirstRows {
     pub fn of(query: &Query) -> Option<FirstRows> {
         let [FromItem::Range(range)] = query.from[..] else { return None };
-        let FromKind::Family(table) = &query.ranges[range.0 as usize].kind else { return None };
+        let FromKind::PartitionTree(table) = &query.ranges[range.0 as usize].kind else { return None };
         let mut calls = vec![];
         let mut fits = is_plain(query)
             && query.group_by.is_empty()
@@ -158,13 +162,13 @@ impl Keys<'_> {
     }
 
     /// Whether predicates that hold for all joined rows keep those of some items within one partition.
-    fn link<'q>(&self, mut items: Vec<&'q FromItem>, mut conditions: Vec<&'q Expr>) -> bool {
+    fn link<'q>(&self, mut items: Vec<&'q FromItem>, mut predicates: Vec<&'q Expr>) -> bool {
         let mut apart = vec![];
         while let Some(item) = items.pop() {
             match item {
                 FromItem::Join { kind: JoinKind::Inner | JoinKind::Cross, left, right, on, .. } => {
                     items.extend([&**left, &**right]);
-                    conditions.extend(on);
+                    predicates.extend(on);
                     continue;
                 }
                 FromItem::Join { left, right, on, .. } => {
@@ -179,16 +183,16 @@ impl Keys<'_> {
             apart.push(ranges_of(item, |_| [true; 2]));
         }
         let mut joined = apart.pop().unwrap_or_default();
-        while let Some(at) = apart.iter().position(|next| self.are_joined(&joined, next, &conditions)) {
+        while let Some(at) = apart.iter().position(|next| self.are_joined(&joined, next, &predicates)) {
             joined.extend(apart.swap_remove(at));
         }
         apart.is_empty()
     }
 
     /// Whether the key of one of some ranges equals that of one of others.
-    fn are_joined(&self, some: &[FromIndex], others: &[FromIndex], conditions: &[&Expr]) -> bool {
+    fn are_joined(&self, some: &[FromIndex], others: &[FromIndex], predicates: &[&Expr]) -> bool {
         let equalities: Vec<_> =
-            conditions.iter().copied().flat_map(conjuncts_of).filter_map(sides_of_equality).collect();
+            predicates.iter().copied().flat_map(conjuncts_of).filter_map(sides_of_equality).collect();
         let are_equal = |a: FromIndex, b: FromIndex, part: usize| {
             let joins = |x: &Expr, y: &Expr| self.is(x, a, part) && self.is(y, b, part);
             equalities.iter().any(|(x, y)| joins(x, y) || joins(y, x))

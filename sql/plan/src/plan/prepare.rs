@@ -6,13 +6,13 @@ use super::explain::{ExplainPlan, Options};
 use super::modify::{Around, plan_modify};
 use super::modifying_cte::plan_parts;
 use super::pull_up::pull_up;
-use super::{Effort, Locks, Plan, PlanKind, Portable, locks_of};
+use super::{CostClass, FollowerSafe, Locks, Plan, PlanKind, locks_of};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
 use crate::ir::{Bound, OutputColumn, Target};
-use crate::syntax::{Body, Definition, Explain, ExplainFormat, Statement};
 use crate::privilege::need;
+use crate::syntax::{Body, Definition, Explain, ExplainFormat, Statement};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 use sqlparser::ast::Statement as Tree;
@@ -53,7 +53,7 @@ pub(crate) fn prepare_with(
     if let Body::Explain(explain) = &statement.body {
         return prepare_explain(cx, explain, types);
     }
-    let (mut locks, mut effort, mut portable) = (Locks::default(), Effort::default(), None);
+    let (mut locks, mut cost_class, mut follower_safe) = (Locks::default(), CostClass::default(), None);
     let (kind, columns) = match &statement.body {
         Body::Bindable(tree) if matches!(**tree, Tree::Call(_)) => {
             let Tree::Call(call) = &**tree else { return Err(SqlError::internal("not a CALL")) };
@@ -62,12 +62,12 @@ pub(crate) fn prepare_with(
         Body::Bindable(_) => {
             let bound = bind::bind(&mut cx.bind_context(&mut types), statement)?;
             locks = locks_of(&bound);
-            effort = Effort::of(&bound);
+            cost_class = CostClass::of(&bound);
             match need::check(&cx.catalog, cx.info.role, &bound) {
                 // A statement that cannot be planned may also lack privileges: the role gets that error.
                 Err(denied) => (PlanKind::Denied(denied), columns_of(&bound)),
                 Ok(()) => {
-                    portable = Portable::of(cx, &bound);
+                    follower_safe = FollowerSafe::of(cx, &bound);
                     let (kind, columns) = plan_bound(cx, bound)?;
                     locks = locks.with_references(&kind);
                     (kind, columns)
@@ -82,7 +82,16 @@ pub(crate) fn prepare_with(
         }
     };
     let (params, catalog) = (types.types().to_vec(), cx.catalog.clone());
-    Ok(Arc::new(Plan { params, columns, kind, catalog, role: cx.info.role, locks, effort, portable }))
+    Ok(Arc::new(Plan {
+        params,
+        columns,
+        kind,
+        catalog,
+        role: cx.info.role,
+        locks,
+        cost_class,
+        follower_safe,
+    }))
 }
 
 /// The columns that a statement gives, if it gives rows.
@@ -129,10 +138,10 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, mut types: ParamTypes) -
         _ => (&explain.statement, None),
     };
     let plan = prepare_with(cx, statement, types.clone())?;
-    let effort = if creation.is_some() { Effort::Any } else { plan.effort };
+    let cost_class = if creation.is_some() { CostClass::Any } else { plan.cost_class };
     let query = match (&plan.kind, &statement.body) {
         (
-            PlanKind::Select(_) | PlanKind::Family(_) | PlanKind::Nested(_) | PlanKind::Modify(_),
+            PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Nested(_) | PlanKind::Modify(_),
             Body::Bindable(_),
         ) => Some(match bind::bind(&mut cx.bind_context(&mut types), statement)? {
             Bound::Query(mut query) => {
@@ -174,8 +183,8 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, mut types: ParamTypes) -
         catalog: cx.catalog.clone(),
         role: cx.info.role,
         locks: plan.locks.clone(),
-        effort,
-        portable: None,
+        cost_class,
+        follower_safe: None,
     }))
 }
 

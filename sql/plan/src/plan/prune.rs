@@ -20,7 +20,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
 use crate::ir::{Expr, FromIndex, SortKey};
 use crate::{Oid, Result, SqlError};
-use clause::{ALWAYS, Condition, Test, Values};
+use clause::{ALWAYS, Predicate, Test, Values};
 use level::Level;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
@@ -30,7 +30,7 @@ use std::sync::Arc;
 #[derive(Debug)]
 pub struct Pruning {
     table: Oid,
-    condition: Condition,
+    predicate: Predicate,
     /// `None`: the table is not partitioned, others inherit from it.
     top: Option<Level>,
     /// Partitions that have partitions, as far as they were met.
@@ -45,28 +45,29 @@ impl Pruning {
         range: FromIndex,
         conjuncts: &[&Expr],
     ) -> Result<Pruning> {
-        let named = catalog.table(table).ok_or_else(|| SqlError::internal("a family without its table"))?;
-        let condition = Condition::new(catalog, range, conjuncts);
-        let top = named.partitioned.as_ref().map(|_| Level::new(catalog, table, table, &condition));
-        Ok(Pruning { table, top: top.transpose()?, condition, below: Mutex::default() })
+        let named =
+            catalog.table(table).ok_or_else(|| SqlError::internal("a partition tree without its root"))?;
+        let predicate = Predicate::new(catalog, range, conjuncts);
+        let top = named.partitioned.as_ref().map(|_| Level::new(catalog, table, table, &predicate));
+        Ok(Pruning { table, top: top.transpose()?, predicate, below: Mutex::default() })
     }
 
     /// The child tables that store rows and are not ruled out, in the order in which they are read.
-    pub fn members(&self, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
+    pub fn child_tables(&self, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
         self.passing(&self.test(eval, Values::All), eval)
     }
 
-    /// As `members`, by constants alone: those that PostgreSQL would make a plan for.
-    pub fn planned_members(&self, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
+    /// As `child_tables`, by constants alone: those that PostgreSQL would make a plan for.
+    pub fn planned_child_tables(&self, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
         self.passing(&self.test(eval, Values::Constant), eval)
     }
 
     /// Whether the predicate says anything of the table's partition key.
     pub(crate) fn narrows(&self) -> bool {
-        self.top.as_ref().is_some_and(Level::is_asked)
+        self.top.as_ref().is_some_and(Level::is_restricted)
     }
 
-    /// `members` in runs, for rows that are wanted in an order. The first run has those whose rows may appear anywhere. Of the
+    /// `child_tables` in runs, for rows that are wanted in an order. The first run has those whose rows may appear anywhere. Of the
     /// others, each has only rows that come after those of the one before.
     pub fn runs(&self, order: &[SortKey], eval: &EvalContext<'_>) -> Result<Vec<Vec<Oid>>> {
         let test = self.test(eval, Values::All);
@@ -84,7 +85,7 @@ impl Pruning {
         eval: &EvalContext<'_>,
         runs: &mut Vec<Vec<Oid>>,
     ) -> Result<()> {
-        let Some(descending) = level.sorts(order, &self.condition, eval.call.catalog) else {
+        let Some(descending) = level.sorts(order, &self.predicate, eval.call.catalog) else {
             let mut all = vec![];
             self.add_leaves(level, test, eval, &mut all)?;
             runs.push(all);
@@ -108,12 +109,12 @@ impl Pruning {
     fn test(&self, eval: &EvalContext<'_>, values: Values) -> Test {
         let is_off =
             eval.call.session.settings.get("enable_partition_pruning").is_some_and(|value| value == "off");
-        if is_off && self.top.is_some() { ALWAYS } else { self.condition.test(eval, values) }
+        if is_off && self.top.is_some() { ALWAYS } else { self.predicate.test(eval, values) }
     }
 
     fn passing(&self, test: &Test, eval: &EvalContext<'_>) -> Result<Vec<Oid>> {
         let Some(top) = &self.top else {
-            return checks::passing(eval, self.table, &self.condition, test);
+            return checks::passing(eval, self.table, &self.predicate, test);
         };
         let mut found = vec![];
         self.add_leaves(top, test, eval, &mut found)?;
@@ -144,7 +145,7 @@ impl Pruning {
         if let Some(known) = self.below.lock().get(&partition) {
             return Ok(Some(known.clone()));
         }
-        let level = Arc::new(Level::new(catalog, self.table, partition, &self.condition)?);
+        let level = Arc::new(Level::new(catalog, self.table, partition, &self.predicate)?);
         self.below.lock().insert(partition, level.clone());
         Ok(Some(level))
     }

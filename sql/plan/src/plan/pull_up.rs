@@ -19,7 +19,7 @@ use rustc_hash::FxHashMap;
 
 /// Where in FROM a query is located.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Place {
+enum FromPosition {
     /// Every row of the result has a row of it.
     Free,
     /// It is the side of an outer join that may have no row.
@@ -80,15 +80,15 @@ fn is_subquery(query: &Query, range: FromIndex) -> bool {
     matches!(query.ranges[range.0 as usize].kind, FromKind::Subquery { .. })
 }
 
-fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<Place> {
+fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<FromPosition> {
     let is_it = |item: &FromItem| matches!(item, FromItem::Range(own) if *own == range);
     match item {
-        FromItem::Range(_) => (free && is_it(item)).then_some(Place::Free),
+        FromItem::Range(_) => (free && is_it(item)).then_some(FromPosition::Free),
         FromItem::Join { kind, left, right, .. } => match kind {
             JoinKind::Inner | JoinKind::Cross => {
                 place_of(left, range, free).or_else(|| place_of(right, range, free))
             }
-            JoinKind::Left if is_it(right) => Some(Place::Optional),
+            JoinKind::Left if is_it(right) => Some(FromPosition::Optional),
             JoinKind::Left => place_of(left, range, free).or_else(|| place_of(right, range, false)),
             JoinKind::Right => place_of(right, range, free).or_else(|| place_of(left, range, false)),
             JoinKind::Full => None,
@@ -97,7 +97,7 @@ fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<Place> {
 }
 
 /// Whether a range is a query that can appear in the one around it.
-fn fits(query: &Query, range: FromIndex, place: Place, catalog: &CatalogSnapshot) -> bool {
+fn fits(query: &Query, range: FromIndex, place: FromPosition, catalog: &CatalogSnapshot) -> bool {
     let FromKind::Subquery { query: inner, .. } = &query.ranges[range.0 as usize].kind else { return false };
     let properties = inner.properties(None);
     let can_move = match query.lock_on(range) {
@@ -118,7 +118,7 @@ fn fits(query: &Query, range: FromIndex, place: Place, catalog: &CatalogSnapshot
     let is_column = |e: &Expr| matches!(&e.kind, ExprKind::Column(c) if c.levels_up == 0 && c.column > 0);
     let only_columns = || inner.targets.iter().all(|target| is_column(&target.expr));
     // What is computed is null where there is no row; and a grouping set leaves out a column, not its value.
-    let computes = place == Place::Free && query.grouping_sets.is_none();
+    let computes = place == FromPosition::Free && query.grouping_sets.is_none();
     // Two names of one column are two grouping keys.
     let repeats = |at: usize| inner.targets[..at].iter().any(|t| same_expr(&t.expr, &inner.targets[at].expr));
     if query.grouping_sets.is_some() && (0..inner.targets.len()).any(repeats) {
@@ -149,7 +149,7 @@ fn is_read_whole(query: &Query, range: FromIndex) -> bool {
     found
 }
 
-fn merge(query: &mut Query, range: FromIndex, place: Place) -> Result<()> {
+fn merge(query: &mut Query, range: FromIndex, place: FromPosition) -> Result<()> {
     let entry = &mut query.ranges[range.0 as usize].kind;
     let FromKind::Subquery { query: inner, .. } = std::mem::replace(entry, FromKind::Values(vec![])) else {
         return Err(SqlError::internal("a query in FROM that is none"));
@@ -203,7 +203,7 @@ fn put(
     range: FromIndex,
     new: &mut Option<FromItem>,
     filter: &mut Option<Expr>,
-    place: Place,
+    place: FromPosition,
 ) {
     match item {
         FromItem::Range(own) if *own == range => {
@@ -214,7 +214,7 @@ fn put(
         FromItem::Range(_) => {}
         FromItem::Join { left, right, on, .. } => {
             let is_right = matches!(&**right, FromItem::Range(own) if *own == range);
-            if is_right && place == Place::Optional {
+            if is_right && place == FromPosition::Optional {
                 *on = both(filter.take(), on.take());
             }
             put(left, range, new, filter, place);

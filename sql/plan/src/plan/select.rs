@@ -41,7 +41,7 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
     let constant = |e: &Option<Expr>| e.as_ref().map(|e| compile(e, &|_| None)).transpose();
     let (limit, offset) = (constant(&query.limit)?, constant(&query.offset)?);
     let sequences = sequence_calls(visible.clone())?;
-    let Source::Table(range, descriptor) = source else {
+    let SelectSource::Table(range, descriptor) = source else {
         if !query.order_by.is_empty() {
             return Ok(None);
         }
@@ -86,16 +86,16 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
     }))
 }
 
-enum Source<'q> {
+enum SelectSource<'q> {
     Nothing,
     Table(FromIndex, &'q Descriptor),
 }
 
-fn source_of(query: &Query) -> Option<Source<'_>> {
+fn source_of(query: &Query) -> Option<SelectSource<'_>> {
     match &query.from[..] {
-        [] => Some(Source::Nothing),
+        [] => Some(SelectSource::Nothing),
         [FromItem::Range(range)] => match &query.ranges.get(range.0 as usize)?.kind {
-            FromKind::Table(descriptor) => Some(Source::Table(*range, descriptor)),
+            FromKind::Table(descriptor) => Some(SelectSource::Table(*range, descriptor)),
             _ => None,
         },
         _ => None,

@@ -48,23 +48,23 @@ impl TableSize {
     }
 
     /// Adds a child table to the size of a partition tree, whose values are taken to be those of the others.
-    pub fn add_member(&mut self, member: &TableSize, named: &TableDescriptor, columns: &ColumnMap) {
-        self.all += member.all;
-        self.passing += member.passing;
+    pub fn add_child_table(&mut self, child_table: &TableSize, named: &TableDescriptor, columns: &ColumnMap) {
+        self.all += child_table.all;
+        self.passing += child_table.passing;
         for number in named.live_columns().map(|column| column.number) {
-            let Some(own) = columns.number(number).and_then(|own| member.distinct.get(&own)) else {
+            let Some(own) = columns.number(number).and_then(|own| child_table.distinct.get(&own)) else {
                 continue;
             };
             let is_key =
                 named.partitioned.iter().flat_map(|key| &key.columns).any(|part| part.column == number);
             let all = self.distinct.entry(number).or_default();
             // Not those of the partition key, nor those that hardly repeat.
-            *all = if is_key || *own > member.all / 2.0 { *all + own } else { all.max(*own) };
+            *all = if is_key || *own > child_table.all / 2.0 { *all + own } else { all.max(*own) };
         }
     }
 
     /// Ends the size of a partition tree with what is known of it as a whole.
-    pub fn settle_family(
+    pub fn settle_partition_tree(
         &mut self,
         store: &StatisticsStore,
         catalog: &CatalogSnapshot,
@@ -154,8 +154,8 @@ impl<'a> Contents<'a> {
         self.statistics.is_some()
     }
 
-    /// `conditions` are all conjuncts over the table alone.
-    pub fn size(&self, catalog: &CatalogSnapshot, conditions: &[&Expr]) -> TableSize {
+    /// `predicates` are all conjuncts over the table alone.
+    pub fn size(&self, catalog: &CatalogSnapshot, predicates: &[&Expr]) -> TableSize {
         let (table, rows) = (&self.codec.table, self.rows);
         let keys = unique_keys(catalog, table);
         let mut distinct = FxHashMap::default();
@@ -171,7 +171,7 @@ impl<'a> Contents<'a> {
         let groups = groups.flat_map(|group| group.distinct.iter().cloned()).collect();
         TableSize {
             all: rows,
-            passing: (rows * self.share_passing(conditions)).max(1.0),
+            passing: (rows * self.share_passing(predicates)).max(1.0),
             distinct,
             keys,
             groups,
@@ -206,18 +206,18 @@ impl<'a> Contents<'a> {
     }
 }
 
-/// The size of what `read` finds; `conditions` are all conjuncts over the table alone.
+/// The size of what `read` finds; `predicates` are all conjuncts over the table alone.
 pub fn table_size(
     store: &StatisticsStore,
     view: &ReadView,
     catalog: &CatalogSnapshot,
     read: &TableRead,
-    conditions: &[Expr],
+    predicates: &[Expr],
     eval: &EvalContext<'_>,
 ) -> Result<TableSize> {
     let contents = Contents::of(store, view, &read.codec, eval)?;
     Ok(match read.access {
         Access::Key(_) => TableSize { passing: 1.0, ..contents.size(catalog, &[]) },
-        _ => contents.size(catalog, &conditions.iter().collect::<Vec<_>>()),
+        _ => contents.size(catalog, &predicates.iter().collect::<Vec<_>>()),
     })
 }

@@ -328,8 +328,8 @@ impl Chooser<'_> {
             let Some(part) = free.next().filter(|part| part.is_in_order() && sorts(key, part)) else {
                 return (false, Direction::Forward);
             };
-            let Some(way) = way(key, part.order) else { return (false, Direction::Forward) };
-            if *direction.get_or_insert(way) != way {
+            let Some(path) = path(key, part.order) else { return (false, Direction::Forward) };
+            if *direction.get_or_insert(path) != path {
                 return (false, Direction::Forward);
             }
         }
@@ -341,15 +341,15 @@ impl Chooser<'_> {
 }
 
 /// In which direction an index column must be walked for a sort key; `None`: its nulls are at the other end.
-fn way(key: &SortKey, order: ColumnOrder) -> Option<Direction> {
+fn path(key: &SortKey, order: ColumnOrder) -> Option<Direction> {
     let descending = order.sort == SortOrder::Descending;
-    let way = if key.descending == descending { Direction::Forward } else { Direction::Reverse };
-    let nulls_first = match (order.nulls, way) {
-        (Nulls::NotNull, _) => return Some(way),
+    let path = if key.descending == descending { Direction::Forward } else { Direction::Reverse };
+    let nulls_first = match (order.nulls, path) {
+        (Nulls::NotNull, _) => return Some(path),
         (nulls, Direction::Forward) => nulls == Nulls::First,
         (nulls, Direction::Reverse) => nulls == Nulls::Last,
     };
-    (nulls_first == key.nulls_first).then_some(way)
+    (nulls_first == key.nulls_first).then_some(path)
 }
 
 /// Prefers more equalities, then a range with two ends, then one with one.

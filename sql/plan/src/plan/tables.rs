@@ -29,7 +29,7 @@ pub struct Locks {
     /// The strongest lock of rows that a query requests.
     pub rows: Option<LockStrength>,
     /// One of the tables represents the rows of its partitions or inheritance children, too.
-    pub names_family: bool,
+    pub names_partition_tree: bool,
     /// It calls a built-in function whose effect a second run would repeat, so it cannot restart after a wait.
     pub leaves_trace: bool,
 }
@@ -50,7 +50,7 @@ pub fn locks_of(bound: &Bound) -> Locks {
             modify.for_each_query(0, &mut |query, _| locks.add_query(query));
         }
     }
-    locks.leaves_trace = locks.names_family && bound.any_expr(&has_lasting_effect);
+    locks.leaves_trace = locks.names_partition_tree && bound.any_expr(&has_lasting_effect);
     locks.sorted()
 }
 
@@ -137,7 +137,7 @@ impl Locks {
             self.add_view(relation, TableMode::RowExclusive);
         }
         if let Some(table) = modify.table.as_table() {
-            self.names_family |= table.partitioned.is_some();
+            self.names_partition_tree |= table.partitioned.is_some();
             self.add(&table, TableMode::RowExclusive);
         }
     }
@@ -152,7 +152,7 @@ impl Locks {
             {
                 let strength = query.lock_on(FromIndex(at as u32)).map(|lock| lock.strength);
                 self.rows = self.rows.max(strength);
-                self.names_family |= matches!(entry.kind, FromKind::Family(_));
+                self.names_partition_tree |= matches!(entry.kind, FromKind::PartitionTree(_));
                 let mode = if strength.is_some() { TableMode::RowShare } else { TableMode::AccessShare };
                 self.add(table, mode);
             }

@@ -4,8 +4,8 @@ use super::table_read::{comparable, depends_on_rows, slot_of};
 use crate::Result;
 use crate::bind::same_over;
 use crate::expr::{Compiled, EvalContext, compile};
-use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
 use crate::functions::trigram;
+use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
 use crate::registry::Registry;
 use crate::table::{Class, IndexSource, Inverted, InvertedColumn, Operator, Search, Side, TableCodec};
 
@@ -14,11 +14,11 @@ use crate::table::{Class, IndexSource, Inverted, InvertedColumn, Operator, Searc
 pub struct TermSearch {
     /// Position among the table's indexes.
     pub index: usize,
-    condition: Condition,
+    predicate: Predicate,
 }
 
 #[derive(Debug)]
-enum Condition {
+enum Predicate {
     /// The operand sees no row.
     Asks {
         column: u8,
@@ -26,8 +26,8 @@ enum Condition {
         operator: Operator,
         operand: Box<Compiled>,
     },
-    All(Vec<Condition>),
-    Any(Vec<Condition>),
+    All(Vec<Predicate>),
+    Any(Vec<Predicate>),
 }
 
 impl TermSearch {
@@ -43,33 +43,33 @@ impl TermSearch {
         let matcher = Matcher { inverted, range, width: codec.width() };
         let (mut all, mut used) = (vec![], vec![]);
         for (at, conjunct) in conjuncts.iter().enumerate() {
-            if let Some(condition) = matcher.condition(conjunct)? {
-                all.push(condition);
+            if let Some(predicate) = matcher.predicate(conjunct)? {
+                all.push(predicate);
                 used.push(at);
             }
         }
-        Ok((!all.is_empty()).then_some((TermSearch { index, condition: Condition::All(all) }, used)))
+        Ok((!all.is_empty()).then_some((TermSearch { index, predicate: Predicate::All(all) }, used)))
     }
 
     /// The terms to look for, with the values of one execution.
     pub fn terms(&self, eval: &EvalContext<'_>) -> Result<Search> {
-        self.condition.terms(eval)
+        self.predicate.terms(eval)
     }
 }
 
-impl Condition {
+impl Predicate {
     fn terms(&self, eval: &EvalContext<'_>) -> Result<Search> {
         let each =
-            |parts: &[Condition]| parts.iter().map(|part| part.terms(eval)).collect::<Result<Vec<_>>>();
+            |parts: &[Predicate]| parts.iter().map(|part| part.terms(eval)).collect::<Result<Vec<_>>>();
         match self {
-            Condition::Asks { column, class, operator, operand } => {
+            Predicate::Asks { column, class, operator, operand } => {
                 let threshold = |setting: &str| trigram::threshold(&eval.call, setting);
                 // The filter decides whether its error is raised.
                 let Ok(operand) = operand.eval(eval, &[]) else { return Ok(Search::Everything) };
                 class.search(*column, *operator, &operand, &threshold)
             }
-            Condition::All(parts) => each(parts).map(Search::all),
-            Condition::Any(parts) => each(parts).map(Search::any),
+            Predicate::All(parts) => each(parts).map(Search::all),
+            Predicate::Any(parts) => each(parts).map(Search::any),
         }
     }
 }
@@ -82,14 +82,14 @@ struct Matcher<'a> {
 
 impl Matcher<'_> {
     /// What holds wherever an expression is true.
-    fn condition(&self, expr: &Expr) -> Result<Option<Condition>> {
-        let each = |parts: &[Expr]| parts.iter().map(|part| self.condition(part)).collect::<Result<Vec<_>>>();
+    fn predicate(&self, expr: &Expr) -> Result<Option<Predicate>> {
+        let each = |parts: &[Expr]| parts.iter().map(|part| self.predicate(part)).collect::<Result<Vec<_>>>();
         Ok(match &expr.kind {
             ExprKind::And(parts) => {
-                let known: Vec<Condition> = each(parts)?.into_iter().flatten().collect();
-                (!known.is_empty()).then_some(Condition::All(known))
+                let known: Vec<Predicate> = each(parts)?.into_iter().flatten().collect();
+                (!known.is_empty()).then_some(Predicate::All(known))
             }
-            ExprKind::Or(arms) => each(arms)?.into_iter().collect::<Option<Vec<_>>>().map(Condition::Any),
+            ExprKind::Or(arms) => each(arms)?.into_iter().collect::<Option<Vec<_>>>().map(Predicate::Any),
             ExprKind::Call { args, .. } => match &args[..] {
                 [left, right] if !depends_on_rows(right) => self.call(expr, (left, Side::Left), right)?,
                 [left, right] if !depends_on_rows(left) => self.call(expr, (right, Side::Right), left)?,
@@ -99,7 +99,7 @@ impl Matcher<'_> {
         })
     }
 
-    fn call(&self, call: &Expr, (indexed, side): (&Expr, Side), operand: &Expr) -> Result<Option<Condition>> {
+    fn call(&self, call: &Expr, (indexed, side): (&Expr, Side), operand: &Expr) -> Result<Option<Predicate>> {
         let ExprKind::Call { function, operator, .. } = &call.kind else { return Ok(None) };
         let registry = Registry::get();
         let Some(function) = registry.proc(*function) else { return Ok(None) };
@@ -122,7 +122,7 @@ impl Matcher<'_> {
                 continue;
             }
             let operand = Box::new(compile(operand, &|_| None)?);
-            return Ok(Some(Condition::Asks { column, class, operator, operand }));
+            return Ok(Some(Predicate::Asks { column, class, operator, operand }));
         }
         Ok(None)
     }

@@ -1,11 +1,11 @@
 //! A table's rows: values to key and row bytes, and back.
 
-use super::columnar::CopyForm;
+use super::columnar::ColumnarFormat;
 use super::current::UserTypes;
 use super::index::IndexCodec;
 use super::nested;
-use super::successor::Successor;
-use super::stats::TableUsage;
+use super::shadow_table::ShadowTable;
+use super::stats::TableCounters;
 use super::value::{any_from_key, from_key, from_row, key_round_trips, phys_kind, push_key, set_row};
 use crate::catalog::keys::key_kind_of;
 use crate::catalog::{CatalogSnapshot, Column, RowLayout, TableDescriptor, has_nested_key, storage_of};
@@ -87,8 +87,8 @@ pub struct TableCodec {
     user_types: UserTypes,
     /// Those of the table, then what its writers keep of its shadow table.
     pub indexes: Vec<IndexCodec>,
-    pub(super) stats: OnceLock<TableUsage>,
-    copy_form: OnceLock<CopyForm>,
+    pub(super) stats: OnceLock<TableCounters>,
+    columnar_format: OnceLock<ColumnarFormat>,
 }
 
 impl TableCodec {
@@ -111,7 +111,7 @@ impl TableCodec {
             .map(|number| {
                 let column = position(*number);
                 let ty = types[column].oid;
-                let kind = key_kind_of(ty, catalog).ok_or_else(|| no_key_form(ty))?;
+                let kind = key_kind_of(ty, catalog).ok_or_else(|| no_key_encoding(ty))?;
                 Ok(KeyColumn { column, kind })
             })
             .collect::<Result<Vec<_>>>()?;
@@ -121,9 +121,10 @@ impl TableCodec {
             .map(|index| IndexCodec::new(index, table, catalog))
             .collect::<Result<Vec<_>>>()?;
         // The shadow table's own codec has none.
-        let successor = catalog.successor_of(table.oid).filter(|s| s.table.storage_id != table.storage_id);
-        if let Some(successor) = successor {
-            indexes.extend(Successor::new(successor, table, catalog)?.parts());
+        let shadow_table =
+            catalog.shadow_table_of(table.oid).filter(|s| s.table.storage_id != table.storage_id);
+        if let Some(shadow_table) = shadow_table {
+            indexes.extend(ShadowTable::new(shadow_table, table, catalog)?.parts());
         }
         let missing = table.columns.iter().zip(&types).map(|(c, ty)| missing_value(c, *ty, catalog));
         Ok(Arc::new(TableCodec {
@@ -137,7 +138,7 @@ impl TableCodec {
             key,
             indexes,
             stats: OnceLock::new(),
-            copy_form: OnceLock::new(),
+            columnar_format: OnceLock::new(),
         }))
     }
 
@@ -169,8 +170,8 @@ impl TableCodec {
         prefix_span(&self.prefix)
     }
 
-    pub fn copy_form(&self) -> &CopyForm {
-        self.copy_form.get_or_init(|| CopyForm::of(self))
+    pub fn columnar_format(&self) -> &ColumnarFormat {
+        self.columnar_format.get_or_init(|| ColumnarFormat::of(self))
     }
 
     /// Rows and index entries together.
@@ -179,16 +180,16 @@ impl TableCodec {
     }
 
     /// What the table is to become.
-    pub fn successor(&self) -> Option<&Arc<Successor>> {
-        self.indexes.last()?.successor()
+    pub fn shadow_table(&self) -> Option<&Arc<ShadowTable>> {
+        self.indexes.last()?.shadow_table()
     }
 
     /// `1, x`: the values in a key of the primary key or of a secondary index, for error details.
     pub fn values_of_key(&self, index: Oid, key: &[u8], catalog: &CatalogSnapshot) -> Result<String> {
-        if let Some(successor) = self.successor()
-            && successor.holds(key)
+        if let Some(shadow_table) = self.shadow_table()
+            && shadow_table.holds(key)
         {
-            return successor.next().values_of_key(index, key, catalog);
+            return shadow_table.next().values_of_key(index, key, catalog);
         }
         let mut texts = vec![];
         let mut show = |ty: Oid, value: KeyDatum<'_>| -> Result<()> {
@@ -398,7 +399,7 @@ pub(super) fn position(number: i16) -> usize {
     usize::try_from(number - 1).expect("column numbers of descriptors start at 1")
 }
 
-pub(super) fn no_key_form(ty: Oid) -> SqlError {
+pub(super) fn no_key_encoding(ty: Oid) -> SqlError {
     SqlError::not_built(format!("an index on a column of type {}", types::format_type(ty, -1)))
 }
 

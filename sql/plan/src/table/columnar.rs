@@ -31,7 +31,7 @@ pub enum Columnar {
 }
 
 #[derive(Debug)]
-pub struct CopyForm {
+pub struct ColumnarFormat {
     pub mode: Columnar,
     pub segment_rows: usize,
     /// By position in the table.
@@ -55,11 +55,11 @@ impl Columnar {
     }
 }
 
-impl CopyForm {
+impl ColumnarFormat {
     /// The column of row keys, without the table's prefix.
     pub const KEYS: ColumnId = ColumnId { number: 0, version: 0 };
 
-    pub(super) fn of(codec: &TableCodec) -> CopyForm {
+    pub(super) fn of(codec: &TableCodec) -> ColumnarFormat {
         let id = |at: usize| {
             let ty = codec.column_type(at).oid;
             let shown = (ty >= Oid::FIRST_USER).then(|| codec.shown_version());
@@ -74,7 +74,7 @@ impl CopyForm {
         let can_have_one =
             !storage::key::is_unlogged(codec.prefix()) && !storage::engine::is_in_btree(codec.prefix());
         let mode = if can_have_one { Columnar::of(&codec.table) } else { Columnar::Off };
-        CopyForm { mode, segment_rows, columns, shape }
+        ColumnarFormat { mode, segment_rows, columns, shape }
     }
 
     /// `None`: a column of the system.

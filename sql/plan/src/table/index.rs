@@ -1,10 +1,10 @@
 //! Entries of secondary indexes.
 
-use super::codec::{no_key_form, position};
+use super::codec::{no_key_encoding, position};
 use super::exclusion::{self, Exclusion};
 use super::inverted::Inverted;
+use super::shadow_table::{Part, ShadowTable};
 use super::stale_index::is_stale;
-use super::successor::{Part, Successor};
 use super::value::push_key;
 use crate::bind::bind_stored_expr;
 use crate::catalog::keys::{entries_prefix, key_kind_of};
@@ -142,8 +142,8 @@ impl IndexCodec {
     }
 
     /// What the table is to become, if it keeps something of that.
-    pub fn successor(&self) -> Option<&Arc<Successor>> {
-        self.next.as_ref().map(Part::successor)
+    pub fn shadow_table(&self) -> Option<&Arc<ShadowTable>> {
+        self.next.as_ref().map(Part::shadow_table)
     }
 
     /// A key writer positioned after the index prefix, for building search keys.
@@ -274,7 +274,7 @@ pub(super) fn source_of(
 
 fn part(column: &IndexColumn, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<IndexPart> {
     let (source, ty) = source_of(column, table, catalog)?;
-    let kind = key_kind_of(ty.oid, catalog).ok_or_else(|| no_key_form(ty.oid))?;
+    let kind = key_kind_of(ty.oid, catalog).ok_or_else(|| no_key_encoding(ty.oid))?;
     let sort = if column.descending { SortOrder::Descending } else { SortOrder::Ascending };
     let nulls = if column.nulls_first { Nulls::First } else { Nulls::Last };
     Ok(IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls } })

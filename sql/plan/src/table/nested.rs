@@ -160,10 +160,10 @@ fn push_member(value: &Json, out: &mut Vec<u8>) -> Result<()> {
 
 /// A value that represents a key in messages, as `any_from_key`.
 pub(super) fn read_value(key: &[u8], ty: Oid, catalog: &CatalogSnapshot) -> Result<Datum> {
-    Reader { rest: key, catalog }.value(ty)
+    KeyDecoder { rest: key, catalog }.value(ty)
 }
 
-struct Reader<'k> {
+struct KeyDecoder<'k> {
     rest: &'k [u8],
     catalog: &'k CatalogSnapshot,
 }
@@ -172,7 +172,7 @@ fn malformed() -> SqlError {
     SqlError::internal("malformed key of a value with others inside")
 }
 
-impl Reader<'_> {
+impl KeyDecoder<'_> {
     fn byte(&mut self) -> Result<u8> {
         let (first, rest) = self.rest.split_first().ok_or_else(malformed)?;
         self.rest = rest;

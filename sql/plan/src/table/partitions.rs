@@ -1,12 +1,12 @@
 //! The partitions of one table, compiled to find the one that takes a row.
 //!
-//! `bounds`: their bounds as values, sorted. `belonging`: whether a row may be in a partition.
+//! `bounds`: their bounds as values, sorted. `partition_constraint`: whether a row may be in a partition.
 
-mod belonging;
 mod bounds;
+mod partition_constraint;
 
-pub use belonging::Belonging;
 pub use bounds::{Bounds, KeyRange};
+pub use partition_constraint::PartitionConstraint;
 
 use super::codec::position;
 use super::index::{IndexExpr, IndexSource};

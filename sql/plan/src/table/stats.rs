@@ -3,11 +3,11 @@
 use super::TableCodec;
 use crate::Oid;
 use crate::info::SessionInfo;
-use crate::shared::stats::{RelationCount, RelationKind, RelationCounters};
+use crate::shared::stats::{RelationCount, RelationCounters, RelationKind};
 use std::sync::Arc;
 
 #[derive(Debug)]
-pub struct TableUsage {
+pub struct TableCounters {
     pub table: Arc<RelationCounters>,
     primary_key: Option<Arc<RelationCounters>>,
     /// In the order of the codec's.
@@ -23,10 +23,10 @@ pub enum Through {
     Index(usize),
 }
 
-impl TableUsage {
-    fn find(codec: &TableCodec, session: &SessionInfo) -> Option<TableUsage> {
+impl TableCounters {
+    fn find(codec: &TableCodec, session: &SessionInfo) -> Option<TableCounters> {
         let index = |oid| session.relation_counters(oid, RelationKind::Index);
-        Some(TableUsage {
+        Some(TableCounters {
             table: session.relation_counters(codec.table.oid, RelationKind::Table)?,
             primary_key: Some(codec.table.primary_key).filter(|key| *key != Oid::NONE).and_then(index),
             indexes: codec.indexes.iter().map(|own| index(own.oid)).collect::<Option<_>>()?,
@@ -45,12 +45,12 @@ impl TableUsage {
 
 impl TableCodec {
     /// `None`: the session counts nothing.
-    pub fn stats(&self, session: &SessionInfo) -> Option<&TableUsage> {
+    pub fn stats(&self, session: &SessionInfo) -> Option<&TableCounters> {
         if !session.tracking.counts {
             return None;
         }
         self.stats.get().or_else(|| {
-            let found = TableUsage::find(self, session)?;
+            let found = TableCounters::find(self, session)?;
             Some(self.stats.get_or_init(|| found))
         })
     }

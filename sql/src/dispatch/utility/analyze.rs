@@ -56,7 +56,7 @@ pub(crate) async fn vacuum(
             complete_copy(&catalog, table, rows, cx).await?;
             let Some(stats) = stats(table) else { continue };
             // The transaction's own rows are added when it commits. A partitioned table has none that live in it.
-            let own = cx.txn.tally.growth(&stats);
+            let own = cx.txn.counters.growth(&stats);
             let stores_rows = catalog.table(table).is_some_and(|table| table.partitioned.is_none());
             stats.analyzed(if stores_rows { rows - own } else { 0 });
         }
@@ -86,7 +86,8 @@ async fn complete_copy(
 fn with_partitions(catalog: &CatalogSnapshot, tables: Vec<Oid>) -> Vec<Oid> {
     let (mut all, mut seen) = (vec![], FxHashSet::default());
     for table in tables.into_iter().filter_map(|table| catalog.table(table)) {
-        let members = if table.partitioned.is_some() { catalog.family(table.oid) } else { vec![table] };
+        let members =
+            if table.partitioned.is_some() { catalog.partition_tree(table.oid) } else { vec![table] };
         all.extend(members.into_iter().map(|member| member.oid).filter(|member| seen.insert(*member)));
     }
     all

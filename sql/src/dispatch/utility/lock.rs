@@ -3,9 +3,9 @@
 use super::relation;
 use crate::catalog::{CatalogSnapshot, Descriptor, TableDescriptor, ViewDescriptor};
 use crate::exec::access::{ExecContext, lock_relation, newest};
-use crate::syntax::LockTable;
 use crate::privilege::Object;
 use crate::privilege::object::denied;
+use crate::syntax::LockTable;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
@@ -54,7 +54,7 @@ fn relations_to_lock(
     match &*found {
         Descriptor::View(view) => beneath(catalog, role, view, mode),
         Descriptor::Table(table) if only => Ok(vec![table.clone()]),
-        table => Ok(catalog.family(table.oid()).into_iter().cloned().collect()),
+        table => Ok(catalog.partition_tree(table.oid()).into_iter().cloned().collect()),
     }
 }
 
@@ -72,7 +72,7 @@ fn beneath(
             match &**relation {
                 Descriptor::View(inner) => open.extend(seen.insert(inner.oid).then_some(inner)),
                 Descriptor::Table(table) if table.materialized.is_none() => {
-                    all.extend(catalog.family(table.oid).into_iter().cloned());
+                    all.extend(catalog.partition_tree(table.oid).into_iter().cloned());
                 }
                 _ => continue,
             }

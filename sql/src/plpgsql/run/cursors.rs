@@ -8,9 +8,9 @@ use crate::exec::access::{Cursor, ExecContext, MayEnd};
 use crate::expr::routine::Rows;
 use crate::info::objects::CursorEntry;
 use crate::ir::OutputColumn;
+use crate::plan::PlanKind;
 use crate::syntax::FetchDirection;
 use crate::syntax::plpgsql::program::{Direction, Slot, Source, Target};
-use crate::plan::PlanKind;
 use crate::types::{Datum, RowShape};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -20,7 +20,7 @@ use std::sync::Arc;
 const AHEAD: [usize; 2] = [10, 50];
 
 /// Rows that RETURN QUERY converts at once.
-const ANSWERS_AT_ONCE: usize = 1024;
+const RESULTS_AT_ONCE: usize = 1024;
 
 impl Run {
     /// Moves a cursor; returns the first row that it passes, and the row count.
@@ -138,35 +138,35 @@ impl Run {
     }
 
     /// RETURN QUERY, and the last statement of a body in SQL that returns a set.
-    pub(super) async fn all_answers(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<()> {
+    pub(super) async fn all_results(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<()> {
         let ready = self.ready(source, cx).await?;
-        let count = self.keep_answers(&ready, cx).await.map_err(|error| self.failed(error, &ready))?;
+        let count = self.keep_results(&ready, cx).await.map_err(|error| self.failed(error, &ready))?;
         ready.count(count, cx);
         self.body.machine.row_count = count;
         self.set_found();
         Ok(())
     }
 
-    async fn keep_answers(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<u64> {
+    async fn keep_results(&mut self, ready: &Ready, cx: &mut ExecContext<'_>) -> Result<u64> {
         let shape = ready.planned.shape.clone().ok_or_else(|| {
             SqlError::new(SqlState::SYNTAX_ERROR, format!("{} query does not return tuples", ready.command()))
         })?;
-        self.body.with(cx, |_, env| env.check_answers(&shape))?;
+        self.body.with(cx, |_, env| env.check_results(&shape))?;
         let (mut cursor, mut count, node) = (self.unnamed(ready, shape.clone(), cx).await?, 0, cx.node);
         loop {
-            let mut first = FirstRows { max: ANSWERS_AT_ONCE, ..FirstRows::default() };
-            let forward = FetchDirection::Forward(Some(ANSWERS_AT_ONCE as i64));
+            let mut first = FirstRows { max: RESULTS_AT_ONCE, ..FirstRows::default() };
+            let forward = FetchDirection::Forward(Some(RESULTS_AT_ONCE as i64));
             // The rows before an error stay results, if a handler catches it.
             let fetched = self.fetch_into(&mut cursor, forward, &mut first, cx).await;
             let rows = first.rows;
-            let (read, answers) = (rows.len(), &mut self.answers);
+            let (read, results) = (rows.len(), &mut self.results);
             self.body.with(cx, |_, env| {
                 rows.into_iter()
-                    .try_for_each(|row| answers.push(&node.engine, env.row_as_answer(&shape, row)?))
+                    .try_for_each(|row| results.push(&node.engine, env.row_as_result(&shape, row)?))
             })?;
             fetched?;
             count += read as u64;
-            if read < ANSWERS_AT_ONCE {
+            if read < RESULTS_AT_ONCE {
                 return Ok(count);
             }
         }

@@ -3,15 +3,15 @@
 use super::Run;
 use crate::bind::{NamedParam, ParamTypes};
 use crate::exec::access::cursor::is_query;
-use crate::exec::access::newest::{Again, follow_catalog, lock_and_learn, renew};
+use crate::exec::access::newest::{Restart, follow_catalog, lock_and_learn, renew};
 use crate::exec::access::{ExecContext, Progress, RowSink, lock};
-use crate::expr::routine::{Machine, Rows, Value, within_piece};
-use crate::syntax::plpgsql::program::{Into, FragmentId, Source, Target};
-use crate::syntax::{self, Piece};
+use crate::expr::routine::{Machine, Rows, Value, within_fragment};
 use crate::plan::{PlanKind, Planned};
 use crate::quote::quote_identifier;
 use crate::settings::Track;
 use crate::shared::stats::micros_between;
+use crate::syntax::plpgsql::program::{FragmentId, Into, Source, Target};
+use crate::syntax::{self, Fragment};
 use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -20,9 +20,9 @@ use std::sync::Arc;
 pub(super) struct Ready {
     pub(super) planned: Arc<Planned>,
     pub(super) params: Vec<Datum>,
-    pub(super) text: Piece,
+    pub(super) text: Fragment,
     /// `None`: EXECUTE has brought it.
-    piece: Option<FragmentId>,
+    fragment: Option<FragmentId>,
     /// When it was planned, if `pg_stat_statements.track = all` counts it.
     began: Option<i64>,
 }
@@ -90,9 +90,13 @@ impl Run {
         if self.body.routine.signature.is_volatile && follow_catalog(cx) {
             self.body.follow(cx)?;
         }
-        let Source::Query(piece) = source else { return self.executed(cx).await };
-        let ready = self.of_piece(piece, cx)?;
-        if self.is_outdated(&ready, cx).await? { self.of_piece(piece, cx).map(Some) } else { Ok(Some(ready)) }
+        let Source::Query(fragment) = source else { return self.executed(cx).await };
+        let ready = self.of_fragment(fragment, cx)?;
+        if self.is_outdated(&ready, cx).await? {
+            self.of_fragment(fragment, cx).map(Some)
+        } else {
+            Ok(Some(ready))
+        }
     }
 
     /// Whether a statement has to be replanned, since catalog entries have changed by the time it has its locks.
@@ -106,28 +110,29 @@ impl Run {
         Ok(learned)
     }
 
-    fn of_piece(&mut self, piece: FragmentId, cx: &mut ExecContext<'_>) -> Result<Ready> {
-        let bound = self.body.with(cx, |machine, env| Ok(machine.frame.bound(env, piece)?.into_owned()))?;
+    fn of_fragment(&mut self, fragment: FragmentId, cx: &mut ExecContext<'_>) -> Result<Ready> {
+        let bound =
+            self.body.with(cx, |machine, env| Ok(machine.frame.bound(env, fragment)?.into_owned()))?;
         let (body, bodies) = (&self.body, &cx.node.functions);
-        let (sql, function) = (&body.routine.program.pieces[piece], body.routine.signature.function);
+        let (sql, function) = (&body.routine.program.fragments[fragment], body.routine.signature.function);
         let (text, planned) = match &sql.current_of {
             None => (
                 sql.text.clone(),
-                bodies.of_piece(function, (&sql.text, &bound), &body.catalog, &body.session),
+                bodies.of_fragment(function, (&sql.text, &bound), &body.catalog, &body.session),
             ),
             Some((place, cursor)) => {
                 let name = self.cursor_name(*cursor)?;
                 let (before, behind) = (&sql.text[..place.start], &sql.text[place.end..]);
-                let text = Piece::from(format!("{before}{}{behind}", quote_identifier(&name)));
+                let text = Fragment::from(format!("{before}{}{behind}", quote_identifier(&name)));
                 (
                     text.clone(),
                     bodies.of_text(function, (&text, bound.params.clone()), &body.catalog, &body.session),
                 )
             }
         };
-        let planned = planned.map_err(|error| self.within(error, Some(piece), &text))?;
+        let planned = planned.map_err(|error| self.within(error, Some(fragment), &text))?;
         let (params, began) = (body.machine.frame.arguments(&bound), began(cx));
-        Ok(Ready { planned, params, text, piece: Some(piece), began })
+        Ok(Ready { planned, params, text, fragment: Some(fragment), began })
     }
 
     /// EXECUTE, whose text and values are the operands. It sees no variables, but the tables of a trigger.
@@ -170,7 +175,7 @@ impl Run {
 
     fn of_text(
         &self,
-        text: Piece,
+        text: Fragment,
         types: ParamTypes,
         params: Vec<Datum>,
         cx: &ExecContext<'_>,
@@ -179,15 +184,15 @@ impl Run {
         let function = body.routine.signature.function;
         let planned = cx.node.functions.of_text(function, (&text, types), &body.catalog, &body.session);
         let planned = planned.map_err(|error| self.within(error, None, &text))?;
-        Ok(Ready { planned, params, text, piece: None, began })
+        Ok(Ready { planned, params, text, fragment: None, began })
     }
 
     /// An error with the statement that it came from.
-    fn within(&self, error: SqlError, piece: Option<FragmentId>, text: &str) -> SqlError {
+    fn within(&self, error: SqlError, fragment: Option<FragmentId>, text: &str) -> SqlError {
         let program = &self.body.routine.program;
-        match piece {
+        match fragment {
             _ if program.is_sql => error,
-            Some(piece) => within_piece(error, &program.pieces[piece]),
+            Some(fragment) => within_fragment(error, &program.fragments[fragment]),
             None => error.within_text("SQL statement", text),
         }
     }
@@ -197,7 +202,7 @@ impl Run {
         let program = &self.body.routine.program;
         let computes = program.code[self.body.machine.at].value.is_some() && ready.planned.only_computes;
         let error = error.past_replanning();
-        if computes { error } else { self.within(error, ready.piece, &ready.text) }
+        if computes { error } else { self.within(error, ready.fragment, &ready.text) }
     }
 
     /// Locks the tables of a statement. In a volatile function it gets a snapshot of its own; in others it has that of the
@@ -238,7 +243,7 @@ impl Run {
             self.body.follow(cx)?;
             let (types, params) = (ready.planned.params.clone(), std::mem::take(&mut ready.params));
             *ready = Ready {
-                piece: ready.piece,
+                fragment: ready.fragment,
                 began: ready.began,
                 ..self.of_text(ready.text.clone(), types, params, cx)?
             };
@@ -269,32 +274,32 @@ impl Run {
             return (Err(error), false);
         }
         let plan = &ready.planned.plan;
-        let may_repeat = plan.locks.names_family && self.body.routine.signature.is_volatile;
+        let may_repeat = plan.locks.names_partition_tree && self.body.routine.signature.is_volatile;
         if may_repeat {
-            inner.txn.again = Again::at_start(plan, inner.txn.options().isolation);
+            inner.txn.restart = Restart::at_start(plan, inner.txn.options().isolation);
         }
         let params = if may_repeat { ready.params.clone() } else { std::mem::take(&mut ready.params) };
         let limit = max.filter(|_| is_query(plan)).map(|max| max as u64);
         let mut running = inner.runner.start(plan, params);
         let progress = running.go_on(inner, limit, first).await;
-        let has_waited = inner.txn.again.end() && progress.as_ref().is_err_and(SqlError::needs_new_plan);
+        let has_waited = inner.txn.restart.end() && progress.as_ref().is_err_and(SqlError::needs_new_plan);
         (progress, has_waited)
     }
 
     /// The value of an expression that takes a statement. ROW_COUNT does not report it.
-    pub(super) async fn value(&mut self, piece: FragmentId, cx: &mut ExecContext<'_>) -> Result<()> {
+    pub(super) async fn value(&mut self, fragment: FragmentId, cx: &mut ExecContext<'_>) -> Result<()> {
         let (mut ready, count) = (
-            Ready { began: None, ..self.ready(Source::Query(piece), cx).await? },
+            Ready { began: None, ..self.ready(Source::Query(fragment), cx).await? },
             self.body.machine.row_count,
         );
         let first = self.run(&mut ready, Some(2), cx).await?;
         let rows = ready.rows(first).ok_or_else(|| SqlError::internal("an expression without a value"))?;
         self.body.machine.row_count = count;
-        self.body.machine.take_value(&self.body.routine.program.pieces[piece], rows)
+        self.body.machine.take_value(&self.body.routine.program.fragments[fragment], rows)
     }
 
-    pub(super) async fn perform(&mut self, piece: FragmentId, cx: &mut ExecContext<'_>) -> Result<()> {
-        let mut ready = self.ready(Source::Query(piece), cx).await?;
+    pub(super) async fn perform(&mut self, fragment: FragmentId, cx: &mut ExecContext<'_>) -> Result<()> {
+        let mut ready = self.ready(Source::Query(fragment), cx).await?;
         self.run(&mut ready, None, cx).await?;
         self.set_found();
         Ok(())
@@ -321,14 +326,14 @@ impl Run {
         };
         let max = into.map(|into| self.body.with(cx, |_, env| Ok(env.rows_wanted(into)))).transpose()?;
         let first = self.run(&mut ready, max, cx).await?;
-        if ready.piece.is_some() && !matches!(ready.planned.plan.kind, PlanKind::Ddl(_)) {
+        if ready.fragment.is_some() && !matches!(ready.planned.plan.kind, PlanKind::Ddl(_)) {
             self.set_found();
         }
         let wrong = |message: &str| SqlError::new(SqlState::SYNTAX_ERROR, message);
-        match (into, ready.rows(first), ready.piece) {
-            (Some(into), Some(rows), piece) => self.body.with(cx, |machine, env| {
-                let given = |machine: &Machine| match piece {
-                    Some(piece) => machine.variables_of(env, &env.routine.program.pieces[piece]),
+        match (into, ready.rows(first), ready.fragment) {
+            (Some(into), Some(rows), fragment) => self.body.with(cx, |machine, env| {
+                let given = |machine: &Machine| match fragment {
+                    Some(fragment) => machine.variables_of(env, &env.routine.program.fragments[fragment]),
                     None => using.clone(),
                 };
                 machine.take_into(env, into, rows, &given)
@@ -344,31 +349,35 @@ impl Run {
     }
 
     /// The result of a body in SQL.
-    pub(super) async fn last_statement(&mut self, piece: FragmentId, cx: &mut ExecContext<'_>) -> Result<Datum> {
-        let mut ready = self.ready(Source::Query(piece), cx).await?;
+    pub(super) async fn last_statement(
+        &mut self,
+        fragment: FragmentId,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<Datum> {
+        let mut ready = self.ready(Source::Query(fragment), cx).await?;
         let first = self.run(&mut ready, Some(1), cx).await?;
         ready
             .rows(first)
-            .map_or(Ok(Datum::Null), |rows| self.body.with(cx, |_, env| env.first_as_answer(rows)))
+            .map_or(Ok(Datum::Null), |rows| self.body.with(cx, |_, env| env.first_as_result(rows)))
     }
 
     /// Runs a procedure; what it returns goes into the variables that were given for it.
     pub(super) async fn call(
         &mut self,
-        piece: FragmentId,
+        fragment: FragmentId,
         args: &[Option<Target>],
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
-        let mut ready = self.ready(Source::Query(piece), cx).await?;
+        let mut ready = self.ready(Source::Query(fragment), cx).await?;
         let (plan, mut targets) = (ready.planned.plan.clone(), vec![]);
         if let PlanKind::Procedure(procedure) = &plan.kind {
-            for (at, column) in procedure.answers.iter().zip(plan.columns.iter().flatten()) {
+            for (at, column) in procedure.results.iter().zip(plan.columns.iter().flatten()) {
                 targets.push(self.written(at.and_then(|at| args.get(at)?.as_ref()), &column.name)?);
             }
         }
         let first = self.run(&mut ready, Some(1), cx).await?;
         let Some(rows) = ready.rows(first) else { return Ok(()) };
-        self.body.with(cx, |machine, env| machine.put_answers(env, &targets, rows))
+        self.body.with(cx, |machine, env| machine.put_results(env, &targets, rows))
     }
 
     /// The variable that was given for an OUT argument.
@@ -397,8 +406,8 @@ fn began(cx: &ExecContext<'_>) -> Option<i64> {
 }
 
 /// The statements of a text, if it has several.
-fn separate(text: &str) -> Vec<Piece> {
+fn separate(text: &str) -> Vec<Fragment> {
     let statements = if text.contains(';') { syntax::parse(text).unwrap_or_default() } else { vec![] };
     let several = statements.iter().filter(|_| statements.len() > 1);
-    several.map(|statement| Piece::from(&statement.text[statement.range.clone()])).collect()
+    several.map(|statement| Fragment::from(&statement.text[statement.range.clone()])).collect()
 }

@@ -1,11 +1,11 @@
 //! BEGIN, COMMIT, ROLLBACK, savepoints and the modes of a transaction.
 
 use super::{Outcome, done};
-use crate::syntax::{Isolation, TransactionModes};
 use crate::session::lifecycle::Session;
 use crate::session::run;
 use crate::session::transaction::NamedSavepoint;
 use crate::shared::Phase;
+use crate::syntax::{Isolation, TransactionModes};
 use crate::{Result, SqlError, SqlState};
 
 impl Session {

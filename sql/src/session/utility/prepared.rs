@@ -5,13 +5,13 @@ use crate::bind::Names;
 use crate::exec::access::{Progress, RowSink};
 use crate::expr::CallContext;
 use crate::info::SessionInfo;
-use crate::syntax::lexer::{end_of, offset_of, tokens};
-use crate::syntax::{self, Body, Definition, Explain, SessionStatement, Statement};
 use crate::plan::prepare::resolve_type;
 use crate::quote::quote_literal;
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::{run, statements};
+use crate::syntax::lexer::{end_of, offset_of, tokens};
+use crate::syntax::{self, Body, Definition, Explain, SessionStatement, Statement};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use sqlparser::tokenizer::Token;
@@ -43,7 +43,7 @@ impl Session {
         name: &str,
         args: &[sqlparser::ast::Expr],
     ) -> Result<Outcome> {
-        let prepared = self.statement_again(name)?;
+        let prepared = self.replanned_statement(name)?;
         if prepared.plan.is_none() {
             return Err(SqlError::not_built("EXECUTE of this kind of statement"));
         }
@@ -92,7 +92,7 @@ impl Session {
         let inner = match &**session {
             SessionStatement::Declare { statement, .. } => Statement::clone(statement),
             SessionStatement::Execute { name, args } => {
-                let prepared = self.statement_again(name)?;
+                let prepared = self.replanned_statement(name)?;
                 check_count(name, args.len(), prepared.params.len())?;
                 let Some(statement) = &prepared.statement else { return Ok(None) };
                 let values = args.iter().zip(&prepared.params).map(|(arg, ty)| value_text(arg, *ty, info));
@@ -115,7 +115,7 @@ impl Session {
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, "syntax error at or near \"EXECUTE\"")
                 .at(create.query.range.start));
         }
-        let prepared = self.statement_again(name)?;
+        let prepared = self.replanned_statement(name)?;
         check_count(name, args.len(), prepared.params.len())?;
         let is_query = |query: &&Statement| matches!(&query.body, Body::Bindable(tree) if matches!(**tree, sqlparser::ast::Statement::Query(_)));
         let (Some(query), Some(columns)) = (prepared.statement.as_ref().filter(is_query), &prepared.columns)

@@ -1,11 +1,11 @@
 //! SET, RESET, SHOW: settings, and those that are state of the transaction or the role.
 
 use super::{Outcome, done};
-use crate::syntax::{Isolation, SetScope, TransactionModes};
 use crate::privilege::disclosure::{may_examine, require_examine};
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::settings::{self, joined};
+use crate::syntax::{Isolation, SetScope, TransactionModes};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 

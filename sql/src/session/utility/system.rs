@@ -2,10 +2,10 @@
 
 use super::{Outcome, done};
 use crate::log::audit::{self, Audit, Entry};
-use crate::syntax::{AlterSystem, RequiredPrivilege, Statement};
 use crate::session::lifecycle::Session;
 use crate::settings::{self, Defaults, joined};
 use crate::shared::system::Alteration;
+use crate::syntax::{AlterSystem, RequiredPrivilege, Statement};
 use crate::{Result, SqlError, SqlState};
 
 const TAG: &str = "ALTER SYSTEM";

@@ -1,7 +1,7 @@
 //! Blocks: their labels, declarations and handlers.
 
 use super::compiler::Compiler;
-use super::pieces::{near, take_assignment, take_mark, token};
+use super::fragments::{near, take_assignment, take_mark, token};
 use super::program::{Address, Condition, Declared, Op, Part, Place, Reading, Slot, Target};
 use super::{state_of, wrong};
 use sql_types::{Oid, Result, SqlError, SqlState};

@@ -1,10 +1,10 @@
 //! The program so far, and the names that are in sight at the place which is being read.
 
 use super::cursors::BoundCursor;
-use super::pieces::{self, near};
+use super::fragments::{self, near};
 use super::program::{
-    Address, Declared, ReturnKind, Header, Instruction, Op, Part, FragmentId, Place, Program, Reading, SELECT, Slot,
-    Sql, SqlKind, Target, Variable, qualified,
+    Address, Declared, FragmentId, Header, Instruction, Op, Part, Place, Program, Reading, ReturnKind,
+    SELECT, Slot, Sql, SqlKind, Target, Variable, qualified,
 };
 use super::wrong;
 use crate::Cursor;
@@ -203,19 +203,19 @@ impl<'a> Compiler<'a> {
         if text.is_empty() {
             return Err(near(&self.c, "missing SQL statement"));
         }
-        self.piece(text, SqlKind::Statement)
+        self.fragment(text, SqlKind::Statement)
     }
 
     pub(super) fn expression(&mut self, text: &str, kind: SqlKind) -> Result<FragmentId> {
         if text.trim().is_empty() {
             return Err(near(&self.c, "missing expression"));
         }
-        self.piece(&format!("{SELECT}{text}"), kind)
+        self.fragment(&format!("{SELECT}{text}"), kind)
     }
 
     /// Reads an expression up to one of the words or the semicolon.
     pub(super) fn value(&mut self, ends: &[&str]) -> Result<FragmentId> {
-        let text = pieces::whole(&mut self.c, ends)?;
+        let text = fragments::whole(&mut self.c, ends)?;
         self.expression(text, SqlKind::Expression)
     }
 
@@ -228,11 +228,11 @@ impl<'a> Compiler<'a> {
 
     /// Reads an operand up to a comma, one of the words or the semicolon.
     pub(super) fn operand(&mut self, ends: &[&str]) -> Result<()> {
-        let text = pieces::item(&mut self.c, ends)?;
+        let text = fragments::item(&mut self.c, ends)?;
         self.push(text)
     }
 
-    fn piece(&mut self, text: &str, kind: SqlKind) -> Result<FragmentId> {
+    fn fragment(&mut self, text: &str, kind: SqlKind) -> Result<FragmentId> {
         let tokens = tokens(text)?;
         let token = |at: usize| tokens.get(at).map(|t| &t.token);
         let name = |at: usize| match token(at) {
@@ -257,8 +257,8 @@ impl<'a> Compiler<'a> {
         }
         sql.names.sort_by(|a, b| (a.1, &a.0).cmp(&(b.1, &b.0)));
         sql.names.dedup();
-        self.program.pieces.push(sql);
-        Ok(self.program.pieces.len() - 1)
+        self.program.fragments.push(sql);
+        Ok(self.program.fragments.len() - 1)
     }
 }
 

@@ -1,8 +1,8 @@
 //! Control flow: IF, CASE, loops, EXIT, CONTINUE and RETURN.
 
 use super::compiler::Compiler;
-use super::pieces::{find, outside, token, whole, word};
-use super::program::{Command, Declared, Failure, ReturnKind, Op, Reading, SqlKind, Target};
+use super::fragments::{find, outside, token, whole, word};
+use super::program::{Command, Declared, Failure, Op, Reading, ReturnKind, SqlKind, Target};
 use super::wrong;
 use crate::lexer::offset_of;
 use sql_types::{Oid, Result, SqlError, SqlState};
@@ -236,9 +236,13 @@ impl Compiler<'_> {
             (ReturnKind::Set | ReturnKind::SetOfOuts, false) => {
                 return Err(rejected("function returning set").with_hint("Use RETURN NEXT or RETURN QUERY."));
             }
-            (ReturnKind::Outs | ReturnKind::SetOfOuts, _) => return Err(rejected("function with OUT parameters")),
+            (ReturnKind::Outs | ReturnKind::SetOfOuts, _) => {
+                return Err(rejected("function with OUT parameters"));
+            }
             (ReturnKind::Void, _) => return Err(rejected("function returning void")),
-            (ReturnKind::Procedure, _) => return Err(wrong("RETURN cannot have a parameter in a procedure", at)),
+            (ReturnKind::Procedure, _) => {
+                return Err(wrong("RETURN cannot have a parameter in a procedure", at));
+            }
         };
         self.emit_with(value, if is_next { Op::Next } else { Op::Return });
         Ok(())

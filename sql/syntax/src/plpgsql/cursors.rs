@@ -1,8 +1,8 @@
 //! Cursors: their declarations, OPEN, FETCH, MOVE, and loops over them.
 
 use super::compiler::Compiler;
-use super::pieces::{between, closing, listed, token, whole, word};
-use super::program::{Command, Declared, Direction, Op, FragmentId, Slot, Source, SqlKind};
+use super::fragments::{between, closing, listed, token, whole, word};
+use super::program::{Command, Declared, Direction, FragmentId, Op, Slot, Source, SqlKind};
 use super::wrong;
 use crate::FetchDirection;
 use sql_types::{Result, SqlError, SqlState};

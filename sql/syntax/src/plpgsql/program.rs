@@ -11,12 +11,12 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// An SQL fragment.
-pub type Piece = Arc<str>;
+pub type Fragment = Arc<str>;
 
 /// A place in `Program::variables`.
 pub type Slot = usize;
 
-/// A place in `Program::pieces`.
+/// A place in `Program::fragments`.
 pub type FragmentId = usize;
 
 /// A place in `Program::code`.
@@ -62,7 +62,7 @@ pub enum ReturnKind {
 #[derive(Debug, Default)]
 pub struct Program {
     pub code: Vec<Instruction>,
-    pub pieces: Vec<Sql>,
+    pub fragments: Vec<Sql>,
     pub variables: Vec<Variable>,
     /// As in `Header`.
     pub numbered: usize,
@@ -104,7 +104,7 @@ pub enum Declared {
 /// A statement, or an expression as the query that computes it.
 #[derive(Debug)]
 pub struct Sql {
-    pub text: Piece,
+    pub text: Fragment,
     pub kind: SqlKind,
     /// The variables that its words may mean; see `qualified` for those behind a label.
     pub names: Vec<(String, Slot)>,
@@ -223,7 +223,7 @@ pub enum Command {
     ReturnRows(Source),
     /// CALL, with the variable that each of its values is, where it is one.
     Call {
-        piece: FragmentId,
+        fragment: FragmentId,
         args: Vec<Option<Target>>,
     },
     /// A region over the rows of a statement.

@@ -1,7 +1,7 @@
 //! Statements: which one appears here, and those that neither branch nor have to do with cursors.
 
 use super::compiler::Compiler;
-use super::pieces::{
+use super::fragments::{
     between, closing, find, item, listed, near, outside, take_assignment, token, whole, word,
 };
 use super::program::{
@@ -246,8 +246,8 @@ impl Compiler<'_> {
     fn perform(&mut self) -> Result<()> {
         self.is_at("PERFORM");
         let query = whole(&mut self.c, &[])?;
-        let piece = self.statement(&format!("{SELECT}{query}"))?;
-        self.command(Command::Perform(piece))
+        let fragment = self.statement(&format!("{SELECT}{query}"))?;
+        self.command(Command::Perform(fragment))
     }
 
     fn execute(&mut self) -> Result<()> {
@@ -297,8 +297,8 @@ impl Compiler<'_> {
         let items = open.map(|open| listed(&self.c, open + 1, end - 1)).unwrap_or_default();
         let args = items.into_iter().map(|(from, to)| self.given_variable(from, to)).collect();
         self.c.at = end;
-        let piece = self.statement(between(&self.c, start, end))?;
-        self.command(Command::Call { piece, args })
+        let fragment = self.statement(between(&self.c, start, end))?;
+        self.command(Command::Call { fragment, args })
     }
 
     /// The variable that the tokens of `[name =>] value` are.

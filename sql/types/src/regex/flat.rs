@@ -4,7 +4,7 @@
 //! That holds while no group has two parts of open length: a group as a whole is preferred before its first part.
 
 use super::Span;
-use super::tree::{Node, Assertion, Set, Greediness};
+use super::tree::{Assertion, Greediness, Node, Set};
 
 /// Bounds the depth of recursion.
 const MAX_STEPS: usize = 64;

@@ -5,7 +5,7 @@
 //! a part that can match a span of text always can be taken apart over it, so nothing is tried twice.
 
 use super::Span;
-use super::tree::{Node, Greediness};
+use super::tree::{Greediness, Node};
 use rustc_hash::FxHashSet;
 
 /// The match that begins at `start`: the whole, then each group.

@@ -1,6 +1,6 @@
 //! Reads a pattern. The rules and the words of the errors are those of PostgreSQL 15's manual, section 9.7.3.
 
-use super::tree::{Node, Assertion, Set, Greediness};
+use super::tree::{Assertion, Greediness, Node, Set};
 use super::{Flags, invalid};
 use crate::Result;
 
@@ -148,11 +148,17 @@ impl Parser<'_> {
             '{' if !basic && self.peek().is_some_and(|c| c.is_ascii_digit()) => {
                 Err(invalid("quantifier operand invalid"))
             }
-            '^' if !basic || first => {
-                Ok(Node::Assertion(if self.flags.line_anchors { Assertion::LineStart } else { Assertion::TextStart }))
-            }
+            '^' if !basic || first => Ok(Node::Assertion(if self.flags.line_anchors {
+                Assertion::LineStart
+            } else {
+                Assertion::TextStart
+            })),
             '$' if !basic || self.rest.is_empty() || self.rest.starts_with("\\)") => {
-                Ok(Node::Assertion(if self.flags.line_anchors { Assertion::LineEnd } else { Assertion::TextEnd }))
+                Ok(Node::Assertion(if self.flags.line_anchors {
+                    Assertion::LineEnd
+                } else {
+                    Assertion::TextEnd
+                }))
             }
             '(' if !basic => self.group(),
             '[' => self.bracket(),

@@ -245,10 +245,7 @@ impl Node {
             Node::Repeat { node, min, max, greediness } => {
                 out.push_str("(?:");
                 node.write(out);
-                out.push_str(&format!(
-                    "){{{min},{}}}",
-                    max.map_or(String::new(), |max| max.to_string())
-                ));
+                out.push_str(&format!("){{{min},{}}}", max.map_or(String::new(), |max| max.to_string())));
                 out.push_str(if *greediness == Greediness::Lazy { "?" } else { "" });
             }
             Node::Group(_, node) => {

@@ -115,7 +115,8 @@ fn reject_long(letters: usize, end: usize) -> Result<()> {
     if letters <= MAX_LABEL_LENGTH {
         return Ok(());
     }
-    let detail = format!("Label length is {letters}, must be at most {MAX_LABEL_LENGTH}, at character {end}.");
+    let detail =
+        format!("Label length is {letters}, must be at most {MAX_LABEL_LENGTH}, at character {end}.");
     Err(SqlError::new(SqlState::NAME_TOO_LONG, "label string is too long").with_detail(detail))
 }
 

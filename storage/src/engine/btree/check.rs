@@ -35,8 +35,11 @@ struct Check<'c> {
 /// For who holds the writer's lock.
 pub(super) fn check(view: &View, allocator: &Allocator) -> Result<TreeStats> {
     let pages = &*view.pages;
-    let stats =
-        TreeStats { dirty_bytes: view.dirty(), cached_bytes: pages.cache.bytes() as u64, ..TreeStats::default() };
+    let stats = TreeStats {
+        dirty_bytes: view.dirty(),
+        cached_bytes: pages.cache.bytes() as u64,
+        ..TreeStats::default()
+    };
     let mut check = Check { pages, stats, used: vec![] };
     for root in &view.roots {
         check.subtree(root, None, &[], None)?;

@@ -8,8 +8,8 @@
 //! Every parent knows from which safe point on there is garbage below each child. So each iteration of the log can go straight
 //! to leaves that nobody touches any more, like the used up head of a queue, and looks at nothing when there is none.
 
-use super::cursor::Cursor;
 use super::builder::TreeBuilder;
+use super::cursor::Cursor;
 use super::node::Summary;
 use crate::engine::{Direction, Space, Span, versioned};
 use crate::{Result, Ts, mvcc};

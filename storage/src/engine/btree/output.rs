@@ -51,7 +51,8 @@ impl<'o> Output<'o> {
     fn write_children(&mut self, children: &mut [Child]) -> Result<bool> {
         let is_part = children.iter().map(|child| child.summary.dirty).sum::<u64>() > self.wanted;
         let rotation = (self.number + self.placed.len() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
-        let (front, back) = children.split_at_mut(if is_part { rotation as usize % children.len() } else { 0 });
+        let (front, back) =
+            children.split_at_mut(if is_part { rotation as usize % children.len() } else { 0 });
         for child in back.iter_mut().chain(front) {
             if !self.write_child(child)? {
                 return Ok(false);

@@ -14,15 +14,15 @@
 //! Locks, in order: the engine's `writer`, the directory, the delta keys of a segment or builder.
 
 mod directory;
-mod segment_builder;
 mod record;
 mod segment;
+mod segment_builder;
 
 use std::sync::Arc;
 
 pub(super) use directory::Directory;
-pub use segment_builder::SegmentBuilder;
 pub use segment::{Delta, Segment, Settled};
+pub use segment_builder::SegmentBuilder;
 
 use super::super::{Engine as _, ReadMode, Span};
 use super::LsmEngine;
@@ -71,7 +71,13 @@ impl Copies<'_> {
     /// Makes a segment of all rows that a builder has shown, in the place of those that it meets. It reaches to `hi`, or to the
     /// next row if the builder has more. `shape` is the caller's name for the set of columns. `false`: so much has changed
     /// meanwhile that it would be of no use.
-    pub fn publish(&self, segment_builder: SegmentBuilder, hi: &[u8], shape: u64, columns: &[NewColumn]) -> Result<bool> {
+    pub fn publish(
+        &self,
+        segment_builder: SegmentBuilder,
+        hi: &[u8],
+        shape: u64,
+        columns: &[NewColumn],
+    ) -> Result<bool> {
         let (span, newest, watch) = segment_builder.end(hi)?;
         let (id, path) = self.0.copies.new_file()?;
         let contents = file::write(&RealVfs, &path, columns)?;

@@ -18,7 +18,10 @@ pub(super) struct Purges<'t> {
 }
 
 impl<'t> Purges<'t> {
-    pub(super) fn of(engine: &'t LsmEngine, iteration: &'t [(RangeId, &'t WriteBatch, ApplyState)]) -> Purges<'t> {
+    pub(super) fn of(
+        engine: &'t LsmEngine,
+        iteration: &'t [(RangeId, &'t WriteBatch, ApplyState)],
+    ) -> Purges<'t> {
         Purges { engine, iteration, puts: OnceCell::new() }
     }
 
@@ -40,7 +43,8 @@ impl<'t> Purges<'t> {
             Op::Put { space: Space::Data, key, .. } => Some(key),
             _ => None,
         };
-        self.puts
-            .get_or_init(|| self.iteration.iter().flat_map(|(_, batch, _)| batch.iter()).filter_map(put).collect())
+        self.puts.get_or_init(|| {
+            self.iteration.iter().flat_map(|(_, batch, _)| batch.iter()).filter_map(put).collect()
+        })
     }
 }

@@ -147,7 +147,9 @@ impl Snapshot for LsmSnapshot {
 
     fn state(&self, range: RangeId) -> Result<Option<ApplyState>> {
         let key = store::range_key(range);
-        let Some(value) = self.view.get(ColumnFamilyId::Meta, &key, ReadMode::Block)? else { return Ok(None) };
+        let Some(value) = self.view.get(ColumnFamilyId::Meta, &key, ReadMode::Block)? else {
+            return Ok(None);
+        };
         store::decode_entry(self.view.snapshot.store(), &key, &value).map(|(_, state)| Some(state))
     }
 }

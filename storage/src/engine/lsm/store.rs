@@ -37,7 +37,8 @@ pub(super) enum ColumnFamilyId {
 }
 
 impl ColumnFamilyId {
-    const ALL: [ColumnFamilyId; 4] = [ColumnFamilyId::Data, ColumnFamilyId::Intent, ColumnFamilyId::Meta, ColumnFamilyId::Delta];
+    const ALL: [ColumnFamilyId; 4] =
+        [ColumnFamilyId::Data, ColumnFamilyId::Intent, ColumnFamilyId::Meta, ColumnFamilyId::Delta];
 
     fn name(self) -> &'static str {
         match self {

@@ -62,7 +62,7 @@ impl<'q> DomainTrace<'q> {
             );
         }
         match &query.ranges.get(column.range.0 as usize)?.kind {
-            FromKind::Table(table) | FromKind::Family(table) => {
+            FromKind::Table(table) | FromKind::PartitionTree(table) => {
                 let Descriptor::Table(table) = &**table else { return None };
                 Some(table.columns.get(at)?.ty.oid)
             }

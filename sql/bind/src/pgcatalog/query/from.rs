@@ -97,7 +97,7 @@ impl<'a> Printer<'a> {
             self.text("ONLY ");
         }
         let own_name = match &range.kind {
-            FromKind::Table(table) | FromKind::Family(table) => self.relation(table.oid()),
+            FromKind::Table(table) | FromKind::PartitionTree(table) => self.relation(table.oid()),
             FromKind::Virtual(oid) => self.relation(*oid),
             FromKind::Subquery { query: inner, lateral } => match &inner.view {
                 Some(view) => self.relation(view.oid()),

@@ -39,7 +39,8 @@ pub enum JobKind {
     #[default]
     Index,
     /// The rows of a table as an ALTER TABLE wants them, and all its indexes.
-    Successor,
+    #[serde(rename = "Successor")]
+    ShadowTable,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

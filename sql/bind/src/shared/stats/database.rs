@@ -1,6 +1,6 @@
 //! The counters of one database, and those of its relations.
 
-use super::relation::{RelationCount, RelationKind, RelationCounters};
+use super::relation::{RelationCount, RelationCounters, RelationKind};
 use super::striped::Sums;
 use crate::Oid;
 use crate::types::now;

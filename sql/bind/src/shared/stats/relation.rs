@@ -126,7 +126,8 @@ impl RelationCounters {
     pub(super) fn reset(&self) {
         let mut maintenance = self.maintenance.lock();
         self.sums.clear_all();
-        *maintenance = Maintenance { rows: Some(0), restarts: maintenance.restarts + 1, ..Maintenance::default() };
+        *maintenance =
+            Maintenance { rows: Some(0), restarts: maintenance.restarts + 1, ..Maintenance::default() };
     }
 }
 

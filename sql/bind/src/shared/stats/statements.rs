@@ -90,8 +90,7 @@ impl Times {
         let mean = total as f64 / count as f64;
         let deviation = (squares / count as f64 - mean * mean).max(0.0).sqrt();
         let [total, min, max, mean, deviation] =
-            [total as f64, min.min(max) as f64, max as f64, mean, deviation]
-                .map(|micros| micros / 1000.0);
+            [total as f64, min.min(max) as f64, max as f64, mean, deviation].map(|micros| micros / 1000.0);
         Times { count, total, min, max, mean, deviation }
     }
 }

@@ -92,7 +92,11 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
 }
 
 /// Short-circuit evaluation: each item is evaluated only if the earlier ones have not decided the result.
-fn in_order(items: &mut [Expr], goes_on: BoolTest, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
+fn in_order(
+    items: &mut [Expr],
+    goes_on: BoolTest,
+    conditions: &mut Vec<Expr>,
+) -> Option<(Subquery, TypeRef)> {
     for item in items {
         if let Some(found) = take(item, conditions) {
             return Some(found);

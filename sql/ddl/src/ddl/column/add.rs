@@ -5,8 +5,8 @@ use super::definition::{Definition, handed_down, push, settle_generated};
 use super::neutral_text;
 use crate::catalog::{Column, Descriptor, SequenceDescriptor, TableDescriptor};
 use crate::ddl::binding::bind_default;
-use crate::ddl::family::{self, rejected, unfit};
 use crate::ddl::names::fold;
+use crate::ddl::partition_tree::{self, rejected, unfit};
 use crate::ddl::table::set_layout;
 use crate::ddl::{change, composite, constraint, inherit, rewrite};
 use crate::exec::access::ExecContext;
@@ -41,7 +41,7 @@ pub(in crate::ddl) async fn add(
     definition.add_column(column, cx).await?;
     let Definition { mut table, constraints, sequences, .. } = definition;
     settle_generated(&mut table, at, cx)?;
-    match family::has_children(cx, oid) {
+    match partition_tree::has_children(cx, oid) {
         true if only => return Err(rejected("column must be added to child tables too")),
         true if table.columns[at].identity.is_some() => {
             return Err(rejected("cannot recursively add identity column to table that has child tables"));
@@ -56,9 +56,9 @@ pub(in crate::ddl) async fn add(
 
 /// Gives the tables below one its new column, unless they have one of that name.
 async fn hand_down(cx: &mut ExecContext<'_>, parent: Oid, column: &Column) -> Result<()> {
-    let mut open: Vec<Oid> = family::children(cx, parent).into_iter().rev().collect();
+    let mut open: Vec<Oid> = partition_tree::children(cx, parent).into_iter().rev().collect();
     while let Some(child) = open.pop() {
-        let mut table = family::take(cx, child).await?;
+        let mut table = partition_tree::take(cx, child).await?;
         if let Some(own) = table.column_named(&column.name) {
             inherit::require_same_type(cx, &table, own, column.ty)?;
             let message =
@@ -72,7 +72,7 @@ async fn hand_down(cx: &mut ExecContext<'_>, parent: Oid, column: &Column) -> Re
         composite::reject_member(cx.txn.catalog().snapshot(), &column.name, column.ty, own_row)?;
         push(&mut table, column.clone())?;
         fill(cx, table, vec![]).await?;
-        open.extend(family::children(cx, child).into_iter().rev());
+        open.extend(partition_tree::children(cx, child).into_iter().rev());
     }
     Ok(())
 }

@@ -4,14 +4,14 @@ use super::identity::require_integer;
 use crate::bind::system_column_number;
 use crate::catalog::sequences::Purpose;
 use crate::catalog::{Column, ColumnHints, Identity, Persistence, SequenceDescriptor, TableDescriptor};
-use crate::ddl::binding::{self, Place, bind_text, check_place, usable_type};
+use crate::ddl::binding::{self, ExprSite, bind_text, check_place, usable_type};
 use crate::ddl::names::{fold, made_up};
 use crate::ddl::stored::{self, StoredText, for_children};
 use crate::ddl::{composite, constraint, sequence, volatility};
 use crate::exec::access::ExecContext;
+use crate::pgcatalog::expression::columns_read;
 use crate::syntax::definition::SequenceOption;
 use crate::syntax::sequence_name;
-use crate::pgcatalog::expression::columns_read;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, ColumnOptionDef, DataType, GeneratedAs, TableConstraint};
@@ -94,11 +94,11 @@ impl Definition {
         reject_contradictions(&self.table, given, false)?;
         for option in &given.options {
             let what = match source_of(&option.option) {
-                Some(Source::Identity) => "identity",
-                Some(Source::Generation) => "generated",
+                Some(ValueSource::Identity) => "identity",
+                Some(ValueSource::Generation) => "generated",
                 // Its texts sort as they do where it comes from.
                 _ if matches!(option.option, ColumnOption::Collation(_)) => continue,
-                Some(Source::Default) if self.column(number).generated.is_some() => {
+                Some(ValueSource::Default) if self.column(number).generated.is_some() => {
                     let message =
                         format!("column \"{name}\" inherits from generated column but specifies default");
                     return Err(SqlError::new(SqlState::INVALID_COLUMN_DEFINITION, message));
@@ -225,19 +225,19 @@ pub(in crate::ddl) fn reject_system_name(name: &str) -> Result<()> {
 
 /// Where a value comes from that no statement gives.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Source {
+enum ValueSource {
     Default,
     Identity,
     Generation,
 }
 
-fn source_of(option: &ColumnOption) -> Option<Source> {
+fn source_of(option: &ColumnOption) -> Option<ValueSource> {
     match option {
-        ColumnOption::Default(_) => Some(Source::Default),
+        ColumnOption::Default(_) => Some(ValueSource::Default),
         ColumnOption::Generated { generation_expr: Some(_), sequence_options: None, .. } => {
-            Some(Source::Generation)
+            Some(ValueSource::Generation)
         }
-        ColumnOption::Generated { .. } => Some(Source::Identity),
+        ColumnOption::Generated { .. } => Some(ValueSource::Identity),
         _ => None,
     }
 }
@@ -245,19 +245,21 @@ fn source_of(option: &ColumnOption) -> Option<Source> {
 /// 42601 for options of a column that exclude each other.
 fn reject_contradictions(table: &TableDescriptor, given: &ColumnDef, is_serial: bool) -> Result<()> {
     let options = || given.options.iter().map(|given| &given.option);
-    let mut sources: Vec<Source> =
-        options().filter_map(source_of).chain(is_serial.then_some(Source::Default)).collect();
+    let mut sources: Vec<ValueSource> =
+        options().filter_map(source_of).chain(is_serial.then_some(ValueSource::Default)).collect();
     sources.sort_unstable();
     let not_null = is_serial
-        || sources.contains(&Source::Identity)
+        || sources.contains(&ValueSource::Identity)
         || options().any(|it| matches!(it, ColumnOption::NotNull));
     let fault = match sources[..] {
-        [Source::Default, Source::Default, ..] => "multiple default values specified",
-        [Source::Default, Source::Identity, ..] => "both default and identity specified",
-        [Source::Default, Source::Generation, ..] => "both default and generation expression specified",
-        [Source::Identity, Source::Identity, ..] => "multiple identity specifications",
-        [Source::Identity, _, ..] => "both identity and generation expression specified",
-        [Source::Generation, _, ..] => "multiple generation clauses specified",
+        [ValueSource::Default, ValueSource::Default, ..] => "multiple default values specified",
+        [ValueSource::Default, ValueSource::Identity, ..] => "both default and identity specified",
+        [ValueSource::Default, ValueSource::Generation, ..] => {
+            "both default and generation expression specified"
+        }
+        [ValueSource::Identity, ValueSource::Identity, ..] => "multiple identity specifications",
+        [ValueSource::Identity, _, ..] => "both identity and generation expression specified",
+        [ValueSource::Generation, _, ..] => "multiple generation clauses specified",
         _ if not_null && options().any(|it| matches!(it, ColumnOption::Null)) => {
             "conflicting NULL/NOT NULL declarations"
         }
@@ -274,8 +276,8 @@ pub(in crate::ddl) fn settle_generated(
     cx: &ExecContext<'_>,
 ) -> Result<()> {
     let Some(text) = table.columns[at].generated.clone() else { return Ok(()) };
-    let text = stored::kept_value(cx, text, Some(&*table), table.columns[at].ty)?;
-    let read = columns_read(&check_place(cx, Place::Generated, &text, Some(&*table))?);
+    let text = stored::stored_value_text(cx, text, Some(&*table), table.columns[at].ty)?;
+    let read = columns_read(&check_place(cx, ExprSite::Generated, &text, Some(&*table))?);
     let rejected = |message: &str| SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message);
     if read.contains(&0) {
         return Err(rejected("cannot use whole-row variable in column generation expression")
@@ -291,7 +293,7 @@ pub(in crate::ddl) fn settle_generated(
         );
     }
     let expr = bind_text(cx, &text, Some(&*table), table.columns[at].ty)?;
-    if volatility::kept_may_change(cx, table, &text, &expr)? {
+    if volatility::stored_may_change(cx, table, &text, &expr)? {
         return Err(rejected("generation expression is not immutable"));
     }
     table.columns[at].generated =

@@ -1,8 +1,8 @@
 //! Dependents whose stored query or expression is bound to an object or to a column.
 
-use super::{Bond, Object, stored_queries, tables};
+use super::{DependencyKind, Object, stored_queries, tables};
 use crate::Oid;
-use crate::bind::{TextKind, bind_view_neutrally, stored_mentions, keys_relied_on};
+use crate::bind::{TextKind, bind_view_neutrally, keys_relied_on, stored_mentions};
 use crate::catalog::{
     Bindings, CatalogSnapshot, ExpressionOwner, IndexDescriptor, PolicyPredicate, StoredRowType,
 };
@@ -33,27 +33,27 @@ pub(super) fn holders(catalog: &CatalogSnapshot, test: impl Fn(&str) -> bool) ->
 }
 
 /// What names an object, its row type or its array type.
-pub(super) fn of_object(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+pub(super) fn of_object(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let names = |objects: &[(String, Oid)]| objects.iter().any(|(_, it)| catalog.defining_object(*it) == oid);
     let views =
         stored_queries(catalog).filter(|(_, query)| names(&query.types)).map(|(view, _)| Object::Whole(view));
     views
         .chain(holders(catalog, |text| names(&Bindings::of(text).objects)))
-        .for_each(|user| add(user, Bond::Use));
+        .for_each(|user| add(user, DependencyKind::Use));
 }
 
 /// The views that group by a primary key and show other columns of its table.
 pub(super) fn of_primary_key(
     catalog: &CatalogSnapshot,
     key: &IndexDescriptor,
-    add: &mut dyn FnMut(Object, Bond),
+    add: &mut dyn FnMut(Object, DependencyKind),
 ) {
     for (view, query) in stored_queries(catalog) {
         if query.relations.iter().any(|relation| relation.oid == key.table)
             && bind_view_neutrally(catalog, query)
                 .is_ok_and(|bound| keys_relied_on(&bound).contains(&key.oid))
         {
-            add(Object::Whole(view), Bond::Use);
+            add(Object::Whole(view), DependencyKind::Use);
         }
     }
 }

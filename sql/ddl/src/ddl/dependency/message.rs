@@ -1,6 +1,6 @@
 //! What DROP says of objects and their dependents.
 
-use super::{Bond, Dependent, Object, column_type, through_array};
+use super::{DependencyKind, Dependent, Object, column_type, through_array};
 use crate::bind::{Names, function_shown};
 use crate::catalog::Descriptor;
 use crate::exec::access::ExecContext;
@@ -104,7 +104,7 @@ pub(in crate::ddl) fn required_by(part: Oid, whole: Oid, cx: &ExecContext<'_>) -
 pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
     match descriptor {
         Descriptor::Table(table) if table.materialized.is_some() => "materialized view",
-        Descriptor::Table(_) | Descriptor::Successor(_) => "table",
+        Descriptor::Table(_) | Descriptor::ShadowTable(_) => "table",
         Descriptor::Sequence(_) => "sequence",
         Descriptor::View(_) => "view",
         Descriptor::Index(_) => "index",
@@ -128,7 +128,7 @@ pub(in crate::ddl) fn confirm(
 ) -> crate::Result<()> {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     // PostgreSQL reports what was found last first.
-    let users = all.iter().rev().filter(|d| d.bond == Bond::Use && d.on.is_some());
+    let users = all.iter().rev().filter(|d| d.dependency_kind == DependencyKind::Use && d.on.is_some());
     let whole: HashSet<Oid> = all.iter().filter_map(|d| d.object.whole()).collect();
     // What is part of an object that goes is not worth a word.
     let is_told = |object: Object| match object {

@@ -1,7 +1,7 @@
 //! Dependents whose stored text names an object: found by binding the text, if need be also without the object.
 
 use super::bound::{holder, holders};
-use super::{Bond, Object, stored_queries};
+use super::{DependencyKind, Object, stored_queries};
 use crate::bind::{
     TextKind, bind_policy, bind_stored_expr, bind_trigger_condition, bind_view_neutrally, stored_mentions,
 };
@@ -17,19 +17,19 @@ use crate::{Oid, Result, SqlError};
 use std::borrow::Cow;
 
 /// What keeps a query or an expression that means nothing without an extension.
-pub(super) fn of_extension(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+pub(super) fn of_extension(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let mut without = catalog.clone();
     without.remove(oid);
     for (view, query) in stored_queries(catalog) {
         if bind_view_neutrally(&without, query).is_err() && bind_view_neutrally(catalog, query).is_ok() {
-            add(Object::Whole(view), Bond::Use);
+            add(Object::Whole(view), DependencyKind::Use);
         }
     }
     of_name(catalog, oid, add);
 }
 
 /// What is sorted under a collation.
-pub(super) fn of_collation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+pub(super) fn of_collation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let is_under = |ty: TypeRef| ty.collation == oid;
     for object in catalog.objects() {
         let whole = object.oid();
@@ -38,21 +38,21 @@ pub(super) fn of_collation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn Fn
                 let columns = catalog.row_columns(derived::row_type(whole)).unwrap_or_default().iter();
                 columns
                     .filter(|c| !c.dropped && is_under(c.ty))
-                    .for_each(|c| add(Object::Column(whole, c.number), Bond::Use));
+                    .for_each(|c| add(Object::Column(whole, c.number), DependencyKind::Use));
                 false
             }
             Descriptor::Index(index) => index.columns.iter().any(|column| column.collation == oid),
             _ => catalog.domain(whole).is_some_and(|domain| is_under(domain.base)),
         };
         if uses {
-            add(Object::Whole(whole), Bond::Use);
+            add(Object::Whole(whole), DependencyKind::Use);
         }
     }
     of_name(catalog, oid, add);
 }
 
 /// The views that were made with a cast, and the stored expressions that mean something else without it.
-pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(Object, Bond)) {
+pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     super::bound::of_object(catalog, cast, add);
     let Some(Descriptor::Database(mut database)) =
         catalog.get(catalog.database).map(|found| (**found).clone())
@@ -69,7 +69,7 @@ pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(
 }
 
 /// What keeps an expression that calls a function.
-pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn FnMut(Object, Bond)) {
+pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let kept = function_oid_name(function);
     let calls = |text: &str, kind: TextKind<'_>| {
         // Older builds stored the name in the condition of a trigger.
@@ -85,7 +85,7 @@ pub(super) fn of_type_name(
     catalog: &CatalogSnapshot,
     owner: Oid,
     ty: Oid,
-    add: &mut dyn FnMut(Object, Bond),
+    add: &mut dyn FnMut(Object, DependencyKind),
 ) {
     let meant = [Some(ty), catalog.user_array_of(ty)];
     let names = |text: &str, kind: TextKind<'_>| {
@@ -127,13 +127,15 @@ fn conversions(mut expr: Expr) -> Vec<(CastKind, Oid)> {
 }
 
 /// The defaults that are the next value of a sequence.
-pub(super) fn of_sequence(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+pub(super) fn of_sequence(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let call = StoredText::nextval(oid);
-    holders(catalog, |text| text.contains(&*call)).into_iter().for_each(|user| add(user, Bond::Use));
+    holders(catalog, |text| text.contains(&*call))
+        .into_iter()
+        .for_each(|user| add(user, DependencyKind::Use));
 }
 
 /// What keeps an expression that means nothing without an object. The bodies of its functions do not count.
-fn of_name(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond)) {
+fn of_name(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let mut without = catalog.clone();
     without.remove(oid);
     let binds = |catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>| {
@@ -146,7 +148,7 @@ fn of_name(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Bond
 type Test<'t> = &'t dyn Fn(&str, TextKind<'_>) -> bool;
 
 /// What keeps an expression that a test takes.
-fn of_texts(catalog: &CatalogSnapshot, test: Test<'_>, add: &mut dyn FnMut(Object, Bond)) {
+fn of_texts(catalog: &CatalogSnapshot, test: Test<'_>, add: &mut dyn FnMut(Object, DependencyKind)) {
     for object in catalog.objects().filter(|object| object.any_expression(|_| true)) {
         let table = match &**object {
             Descriptor::Index(index) => catalog.table(index.table).map(Cow::Borrowed),
@@ -165,7 +167,7 @@ fn of_texts(catalog: &CatalogSnapshot, test: Test<'_>, add: &mut dyn FnMut(Objec
                 (_, table) => test(text, TextKind::Value(table, None)),
             };
             if passes {
-                add(holder(object.oid(), owner), Bond::Use);
+                add(holder(object.oid(), owner), DependencyKind::Use);
             }
         });
     }

@@ -1,6 +1,6 @@
 //! What ALTER TABLE does to a foreign key that exists: when it is checked, and whether at all.
 
-use super::partitioned::write_again;
+use super::partitioned::rewrite_descriptors;
 use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor};
 use crate::ddl::index::current;
 use crate::ddl::{change, constraint};
@@ -29,7 +29,7 @@ pub(in crate::ddl) async fn set_deferral(
     })
     .await?;
     let referenced = current(cx, referenced)?;
-    write_again(cx, &referenced).await
+    rewrite_descriptors(cx, &referenced).await
 }
 
 /// Changes a key and its copies.
@@ -127,7 +127,7 @@ pub(in crate::ddl) async fn switch(cx: &mut ExecContext<'_>, oid: Oid, on: bool,
         table.foreign_keys.iter_mut().for_each(|key| key.unchecked = !on);
         return change::replace(cx, Descriptor::Table(table)).await;
     }
-    write_again(cx, &table).await?;
+    rewrite_descriptors(cx, &table).await?;
     for key in &table.foreign_keys {
         change_copies(cx, oid, key.oid, |key| key.unchecked = !on).await?;
     }

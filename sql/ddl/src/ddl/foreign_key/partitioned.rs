@@ -43,7 +43,7 @@ pub(in crate::ddl) async fn adopt(
         change::replace(cx, Descriptor::Table(referenced.clone())).await?;
         let made = give_all(cx, vec![(parent, key, child)]).await?;
         if has_rows && !made.is_empty() {
-            write_again(cx, &referenced).await?;
+            rewrite_descriptors(cx, &referenced).await?;
             validate_all(cx, made).await?;
         }
     }
@@ -62,7 +62,7 @@ pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child
         // The check compares the keys of both tables, and its error shows one.
         require_on_columns(cx, &referencing, &key.columns, Privileges::SELECT)?;
         require_on_columns(cx, &leaving, &referenced, Privileges::SELECT)?;
-        write_again(cx, &referencing).await?;
+        rewrite_descriptors(cx, &referencing).await?;
         let plan = plan_of(cx, table, key)?;
         reject_leaving(&plan, child, cx).await?;
     }
@@ -85,7 +85,7 @@ pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child
     // Their writers have one more key to follow.
     for table in referenced {
         let table = current(cx, table)?;
-        write_again(cx, &table).await?;
+        rewrite_descriptors(cx, &table).await?;
     }
     Ok(())
 }
@@ -93,13 +93,16 @@ pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child
 /// A table, and its partitions at all levels.
 fn members(cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<TableDescriptor> {
     match table.partitioned {
-        Some(_) => cx.txn.catalog().snapshot().family(table.oid).into_iter().cloned().collect(),
+        Some(_) => cx.txn.catalog().snapshot().partition_tree(table.oid).into_iter().cloned().collect(),
         None => vec![table.clone()],
     }
 }
 
 /// Writes a table and its partitions as they are: their writers are waited for, and plans of theirs go stale.
-pub(in crate::ddl) async fn write_again(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
+pub(in crate::ddl) async fn rewrite_descriptors(
+    cx: &mut ExecContext<'_>,
+    table: &TableDescriptor,
+) -> Result<()> {
     for member in members(cx, table) {
         change::replace(cx, Descriptor::Table(member)).await?;
     }
@@ -163,7 +166,7 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<(Oid, ForeignKey, Oid)
             parent: key.oid,
             ..key
         };
-        if let Some(own) = partition.foreign_keys.iter_mut().find(|own| may_stand_for(own, &copy)) {
+        if let Some(own) = partition.foreign_keys.iter_mut().find(|own| may_represent(own, &copy)) {
             own.parent = copy.parent;
         } else {
             copy.oid = cx.node.next_oid().await?;
@@ -180,7 +183,7 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<(Oid, ForeignKey, Oid)
     Ok(made)
 }
 
-fn may_stand_for(own: &ForeignKey, copy: &ForeignKey) -> bool {
+fn may_represent(own: &ForeignKey, copy: &ForeignKey) -> bool {
     own.parent == Oid::NONE
         && !own.not_valid
         && (own.referenced_table, &own.referenced_columns)

@@ -192,15 +192,15 @@ pub(in crate::ddl) async fn attach(
     // The indexes above may become valid too. From the top down, as every statement about a whole partition tree locks.
     let above: Vec<_> = cx.txn.catalog().snapshot().partitioned_above(&table).cloned().collect();
     for table in above.iter().rev() {
-        change::exclude_definitions(cx, table).await?;
+        change::exclude_ddl(cx, table).await?;
     }
-    change::exclude_definitions(cx, &table).await?;
+    change::exclude_ddl(cx, &table).await?;
     // Written as it is, so that of two who attach its last parts the second knows of the first.
     change::replace(cx, Descriptor::Index(index.clone())).await?;
     if part.parent != index.oid {
         let partition = current(cx, part.table)?;
         reject_part(cx, (index, &table), (part, &partition))?;
-        change::keep_definition(cx, &partition).await?;
+        change::pin_table_schema(cx, &partition).await?;
         change::replace(cx, Descriptor::Index(IndexDescriptor { parent: index.oid, ..part.clone() })).await?;
     }
     validate(cx, index.oid).await
@@ -237,7 +237,7 @@ async fn validate(cx: &mut ExecContext<'_>, mut oid: Oid) -> Result<()> {
     while oid != Oid::NONE {
         let mut index = index_now(cx, oid)?;
         let table = current(cx, index.table)?;
-        change::exclude_definitions(cx, &table).await?;
+        change::exclude_ddl(cx, &table).await?;
         let catalog = cx.txn.catalog().snapshot();
         let has_part = |partition: &TableDescriptor| {
             catalog.index_part(oid, partition.oid).is_some_and(IndexDescriptor::is_valid)

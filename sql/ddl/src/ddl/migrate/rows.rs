@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use txn::{KvBlock, ReadView};
 
 /// Between two lines of the log about one table.
-const TELL_EVERY: Duration = Duration::from_secs(10);
+const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The partition of a row; `separate` has seen to it that there is one.
 pub(in crate::ddl) fn partition_of(
@@ -132,7 +132,7 @@ impl Spreader<'_> {
             }
             rows += block.len() as u64;
             self.filler.write_if_full(cx).await?;
-            self.tell("rows", rows);
+            self.report("rows", rows);
         }
         Ok(rows)
     }
@@ -163,7 +163,7 @@ impl Spreader<'_> {
             }
             entries += block.len() as u64;
             self.filler.write_if_full(cx).await?;
-            self.tell(&index.name, entries);
+            self.report(&index.name, entries);
         }
         Ok(())
     }
@@ -177,8 +177,8 @@ impl Spreader<'_> {
         self.filler.push(first + number, &self.key, value, false);
     }
 
-    fn tell(&mut self, part: &str, done: u64) {
-        if self.told.elapsed() >= TELL_EVERY {
+    fn report(&mut self, part: &str, done: u64) {
+        if self.told.elapsed() >= REPORT_INTERVAL {
             self.told = Instant::now();
             tracing::info!(table = &*self.codec.table.name, part, done, "the migration of a table goes on");
         }

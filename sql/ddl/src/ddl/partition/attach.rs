@@ -4,14 +4,14 @@ use super::{bound, default_of, invalid, keys, narrow_default, reject_lifetime, r
 use crate::bind::bind_stored_expr;
 use crate::catalog::{CheckConstraint, Descriptor, Partition, PartitionBound, TableDescriptor};
 use crate::ddl::constraint::has_constraint;
-use crate::ddl::family::{self, unfit};
 use crate::ddl::names::{find, made_up, no_relation};
+use crate::ddl::partition_tree::{self, unfit};
 use crate::ddl::stored::spelling;
 use crate::ddl::{change, index, inherit};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::{Detaching, ForValues};
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::partition::condition_text;
+use crate::syntax::definition::{Detaching, ForValues};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use txn::TableMode;
@@ -26,7 +26,7 @@ pub(in crate::ddl) async fn attach(
     change::note_children(cx, parent).await?;
     let bound = bound::read(cx, parent, given)?;
     let found = find(name, cx)?.ok_or_else(|| no_relation(name, cx))?;
-    let mut child = family::plain_table(&found, "ATTACH PARTITION")?;
+    let mut child = partition_tree::plain_table(&found, "ATTACH PARTITION")?;
     change::require_owner(cx, "table", &child.name, child.owner)?;
     change::reject_waiting(cx, &child, "ALTER TABLE")?;
     change::exclude_writers(cx, &child).await?;
@@ -62,12 +62,12 @@ fn reject_table(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDes
     let kinds = [
         (child.of_type != Oid::NONE, "a typed table"),
         (!child.inherits.is_empty(), "inheritance child"),
-        (child.partitioned.is_none() && family::has_children(cx, child.oid), "inheritance parent"),
+        (child.partitioned.is_none() && partition_tree::has_children(cx, child.oid), "inheritance parent"),
     ];
     if let Some((_, kind)) = kinds.iter().find(|(is, _)| *is) {
         return Err(unfit(format!("cannot attach {kind} as partition")));
     }
-    family::reject_circle(cx, parent, child)?;
+    partition_tree::reject_circle(cx, parent, child)?;
     reject_lifetime(cx, parent, child, "attach")?;
     if let Some(extra) = child.live_columns().find(|column| parent.column_named(&column.name).is_none()) {
         let message = format!(
@@ -77,7 +77,7 @@ fn reject_table(cx: &ExecContext<'_>, parent: &TableDescriptor, child: &TableDes
         return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message)
             .with_detail("The new partition may contain only the columns present in parent."));
     }
-    family::reject_transitions(child, "a partition", "on partitions")
+    partition_tree::reject_transitions(child, "a partition", "on partitions")
 }
 
 pub(in crate::ddl) async fn detach(
@@ -89,7 +89,7 @@ pub(in crate::ddl) async fn detach(
     require_partitioned(parent)?;
     change::note_children(cx, parent).await?;
     let child = partition_named(cx, parent, name, how)?;
-    for member in family::members(cx, child, false) {
+    for member in partition_tree::members(cx, child, false) {
         let table = index::current(cx, member)?;
         change::reject_waiting(cx, &table, "ALTER TABLE")?;
         match how {
@@ -103,9 +103,9 @@ pub(in crate::ddl) async fn detach(
         keep_bounds(cx, &mut table).await?;
     }
     table.partition = None;
-    family::keep_orphans(cx, &mut table);
+    partition_tree::keep_orphans(cx, &mut table);
     change::replace(cx, Descriptor::Table(table)).await?;
-    change::renew_family(cx, child).await
+    change::renew_partition_tree(cx, child).await
 }
 
 /// The partition that can be detached in that way.
@@ -154,11 +154,11 @@ async fn keep_bounds(cx: &mut ExecContext<'_>, table: &mut TableDescriptor) -> R
         [only] => table.column(only).map(|column| column.name.as_str()),
         _ => None,
     };
-    let members = catalog.family(table.oid);
+    let members = catalog.partition_tree(table.oid);
     let taken = |name: &str| members.iter().any(|member| has_constraint(cx, member, name));
     let name = made_up(catalog, table.schema, &table.name, column.as_slice(), "check", taken);
     let check = CheckConstraint { name, expr, ..Default::default() };
-    for member in family::members(cx, table.oid, false).into_iter().skip(1) {
+    for member in partition_tree::members(cx, table.oid, false).into_iter().skip(1) {
         let mut below = index::current(cx, member)?;
         below.checks.push(CheckConstraint {
             oid: cx.node.next_oid().await?,

@@ -3,15 +3,15 @@
 use super::invalid;
 use crate::bind::Names;
 use crate::catalog::{IndexColumn, PartitionBound, PartitionStrategy, RangeEdge, TableDescriptor};
-use crate::ddl::binding::{Place, bind_text, check_place};
+use crate::ddl::binding::{ExprSite, bind_text, check_place};
 use crate::ddl::column::neutral_text;
-use crate::ddl::family::rejected;
 use crate::ddl::names::fold;
+use crate::ddl::partition_tree::rejected;
 use crate::ddl::stored::{granted_text, spelling};
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
-use crate::syntax::definition::{BoundValues, ForValues, Placed};
 use crate::pgcatalog::partition::range_end;
+use crate::syntax::definition::{BoundValues, ForValues, Placed};
 use crate::table::{Bounds, KeyRange, Partitions};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -101,7 +101,7 @@ fn constant(
     let ty = part.type_in(parent).ok_or_else(|| SqlError::internal("a partition key without type"))?;
     let here = |error: SqlError| error.unplaced().at(value.at);
     let text = granted_text(cx, value.expr.to_string(), None)?;
-    check_place(cx, Place::Bound, &text, None).map_err(here)?;
+    check_place(cx, ExprSite::Bound, &text, None).map_err(here)?;
     let expr = bind_text(cx, &text, None, ty).map_err(|error| {
         if error.code() != SqlState::DATATYPE_MISMATCH {
             return here(error);

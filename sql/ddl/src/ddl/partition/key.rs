@@ -6,16 +6,16 @@ use crate::catalog::builtin::all_rows;
 use crate::catalog::{
     AccessMethod, CatalogSnapshot, IndexColumn, PartitionKey, PartitionStrategy, TableDescriptor,
 };
-use crate::ddl::binding::{self, Place, check_place};
-use crate::ddl::family::rejected;
+use crate::ddl::binding::{self, ExprSite, check_place};
 use crate::ddl::names::{fold, parts};
+use crate::ddl::partition_tree::rejected;
 use crate::ddl::stored::{StoredText, granted_text};
-use crate::ddl::volatility::kept_may_change;
+use crate::ddl::volatility::stored_may_change;
 use crate::exec::access::ExecContext;
 use crate::functions::is_hashable;
-use crate::syntax::definition::{KeyElement, PartitionBy};
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::{class_for, class_of};
+use crate::syntax::definition::{KeyElement, PartitionBy};
 use crate::table::storable;
 use crate::types::{Datum, TypeRef, format_type};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -80,7 +80,7 @@ fn key_part(
     let collation = if under.is_some() { part.collation } else { base.collation };
     match strategy {
         PartitionStrategy::Range if bind::with_language(collation).is_some() => {
-            Err(SqlError::not_built("ranges of texts that are sorted by language")
+            Err(SqlError::not_built("ranges of texts that are sorted by a linguistic collation")
                 .with_hint("Write COLLATE \"C\" behind the column of the key."))
         }
         PartitionStrategy::Hash if !is_hashable(base.oid) => {
@@ -123,7 +123,7 @@ fn expression(
 ) -> Result<IndexColumn> {
     let catalog = cx.txn.catalog().snapshot();
     let text = granted_text(cx, expr.to_string(), Some(table))?;
-    let read = columns_read(&check_place(cx, Place::Key, &text, Some(table))?);
+    let read = columns_read(&check_place(cx, ExprSite::Key, &text, Some(table))?);
     let bound = bind_stored_expr(catalog, &text, Some(table), None)?;
     let is_untyped =
         matches!(expr, Expr::Value(ValueWithSpan { value: Value::SingleQuotedString(_) | Value::Null, .. }));
@@ -142,7 +142,7 @@ fn expression(
     if read.contains(&0) {
         return Err(SqlError::not_built("a whole row in a partition key").with_hint("Name its columns."));
     }
-    if kept_may_change(cx, table, &text, &bound)? {
+    if stored_may_change(cx, table, &text, &bound)? {
         return Err(invalid("functions in partition key expression must be marked IMMUTABLE"));
     }
     if read.is_empty() {

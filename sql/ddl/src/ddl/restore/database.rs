@@ -3,7 +3,7 @@
 use super::oids::Renumbering;
 use super::roles::Roles;
 use super::rows::{Translation, has_user_types};
-use super::source::Source;
+use super::source::RestoreSource;
 use crate::catalog::feature::LARGE_OBJECTS_FEATURE;
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{CatalogSnapshot, DatabaseDescriptor, Descriptor};
@@ -16,7 +16,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use storage::engine::Span;
 use txn::KvBlock;
 
-pub(super) async fn restore(source: &Source, name: &str, cx: &mut ExecContext<'_>) -> Result<()> {
+pub(super) async fn restore(source: &RestoreSource, name: &str, cx: &mut ExecContext<'_>) -> Result<()> {
     let then = &source.catalog;
     let objects = lasting(then);
     // The newest of them, whatever the transaction's snapshot is.
@@ -54,7 +54,7 @@ pub(super) async fn restore(source: &Source, name: &str, cx: &mut ExecContext<'_
     translation.fill(&tables, |table| !oids.is_empty() && has_user_types(table), cx).await?;
     add_large_objects(source, database, &mut roles, cx).await?;
     source.unfinished.iter().for_each(|(_, notice)| cx.notice(notice.clone()));
-    roles.tell(cx);
+    roles.report(cx);
     if sagas.is_some() {
         cx.warning(about_sagas(name, keeps_sagas));
     }
@@ -90,7 +90,7 @@ async fn add_database(
 }
 
 async fn add_large_objects(
-    source: &Source,
+    source: &RestoreSource,
     database: Oid,
     roles: &mut Roles<'_>,
     cx: &mut ExecContext<'_>,
@@ -106,7 +106,7 @@ async fn add_large_objects(
 
 /// The rows that say who may do what with each large object.
 async fn add_owners(
-    source: &Source,
+    source: &RestoreSource,
     from: &Span,
     to: &Span,
     roles: &mut Roles<'_>,

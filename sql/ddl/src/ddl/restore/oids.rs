@@ -90,7 +90,7 @@ impl Visitor<'_> {
                 self.columns(&mut it.columns);
             }
             // Neither is restored.
-            Descriptor::Role(_) | Descriptor::Successor(_) => {}
+            Descriptor::Role(_) | Descriptor::ShadowTable(_) => {}
         }
     }
 

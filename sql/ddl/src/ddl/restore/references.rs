@@ -2,7 +2,7 @@
 
 use super::notice;
 use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor, schema_name};
-use crate::ddl::foreign_key::partitioned::{spread, validate_all, write_again};
+use crate::ddl::foreign_key::partitioned::{rewrite_descriptors, spread, validate_all};
 use crate::ddl::foreign_key::{reject_other_types, unique_index};
 use crate::ddl::{change, index};
 use crate::exec::access::ExecContext;
@@ -26,7 +26,7 @@ pub(super) async fn add(
     };
     key.oid = cx.node.next_oid().await?;
     // So that plans which do not look for these children go stale. Its writers wait from here on.
-    write_again(cx, &parent).await?;
+    rewrite_descriptors(cx, &parent).await?;
     child.foreign_keys.push(key.clone());
     change::replace(cx, Descriptor::Table(child)).await?;
     let mut all = vec![(table, key.clone())];
@@ -38,7 +38,7 @@ pub(super) async fn add(
         Err(broken) if broken.code() == SqlState::FOREIGN_KEY_VIOLATION => {
             let (name, detail) = (&key.name, broken.fields().detail.clone().unwrap_or_default());
             let hint = format!(
-                "Mend the rows, then use ALTER TABLE … VALIDATE CONSTRAINT {}.",
+                "Fix the rows, then use ALTER TABLE … VALIDATE CONSTRAINT {}.",
                 quote_identifier(name)
             );
             let message = format!("foreign key \"{name}\" comes back as NOT VALID");

@@ -130,7 +130,7 @@ impl<'s> Roles<'s> {
     }
 
     /// Reports the changes to the client.
-    pub(super) fn tell(self, cx: &mut ExecContext<'_>) {
+    pub(super) fn report(self, cx: &mut ExecContext<'_>) {
         for role in &self.gone {
             let message = format!("role \"{}\" of the backup does not exist", self.name(*role));
             cx.notice(notice(message).with_detail("Its privileges are left out."));

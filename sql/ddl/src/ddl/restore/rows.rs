@@ -3,7 +3,7 @@
 //! are made from the new values then.
 
 use super::oids::Renumbering;
-use super::source::Source;
+use super::source::RestoreSource;
 use crate::catalog::{CatalogSnapshot, TableDescriptor};
 use crate::ddl::duplicate::copy_rows;
 use crate::ddl::fill::Filler;
@@ -24,7 +24,7 @@ pub(super) fn has_user_types(table: &TableDescriptor) -> bool {
 
 /// From the types of one catalog to those of another.
 pub(super) struct Translation<'t> {
-    pub(super) source: &'t Source,
+    pub(super) source: &'t RestoreSource,
     /// With the new tables and their indexes.
     pub(super) here: &'t CatalogSnapshot,
     pub(super) oids: &'t Renumbering,

@@ -12,10 +12,10 @@ use crate::ddl::migrate::separate;
 use crate::ddl::names::no_database;
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store::spans as large_objects;
-use crate::syntax::backup::{Restore, Restored};
 use crate::shared::SequenceState;
 use crate::shared::backup_words::ts_of;
-use crate::shared::backups::{BackupSnapshot, Backups, DatabaseScope, DataSnapshot, RestoreTarget};
+use crate::shared::backups::{BackupSnapshot, Backups, DataSnapshot, DatabaseScope, RestoreTarget};
+use crate::syntax::backup::{Restore, Restored};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::{HashMap, HashSet};
@@ -23,7 +23,7 @@ use storage::engine::Span;
 use storage::key::prefix_span;
 use txn::{KvBlock, ReadView};
 
-pub(super) struct Source {
+pub(super) struct RestoreSource {
     pub(super) image: Box<dyn DataSnapshot>,
     /// Without what jobs were still building.
     pub(super) catalog: CatalogSnapshot,
@@ -35,14 +35,14 @@ pub(super) struct Source {
     holders: HashSet<Oid>,
 }
 
-impl Source {
+impl RestoreSource {
     /// Afterwards this cluster gives out no OID and no row id that the backup has.
     pub(super) async fn open(
         backups: &dyn Backups,
         restore: &Restore,
         database: &str,
         cx: &mut ExecContext<'_>,
-    ) -> Result<Source> {
+    ) -> Result<RestoreSource> {
         let time = |text: &str| match cx.call().io().input(TypeRef::of(Oid::TIMESTAMPTZ), text)? {
             Datum::Timestamp(micros) => Ok(ts_of(micros)),
             _ => Err(SqlError::internal("a time that is none")),
@@ -50,7 +50,7 @@ impl Source {
         let at = restore.at.as_deref().map(time).transpose()?;
         let moment = RestoreTarget { at, backup: restore.backup.clone(), database: database.to_owned() };
         let mut image = backups.open((&restore.from).into(), moment).await?;
-        let catalog = checked_definitions(&mut *image, &restore.what, database, cx).await;
+        let catalog = checked_catalog(&mut *image, &restore.what, database, cx).await;
         cx.notices.extend(image.notices());
         let mut catalog = catalog?;
         let unfinished = take_unfinished(&mut catalog);
@@ -61,7 +61,7 @@ impl Source {
         }
         let count = |key: &[u8], value: &[u8]| Ok((key.to_vec(), SequenceState::decode(value)?));
         let counts = read(&*image, sequences_span(), count).await?.into_iter().collect();
-        Ok(Source { image, catalog, unfinished, counts, holders: HashSet::new() })
+        Ok(RestoreSource { image, catalog, unfinished, counts, holders: HashSet::new() })
     }
 
     /// Gives the partitions of a table the catalog entries of today, if an older build has stored it.
@@ -90,7 +90,7 @@ impl Source {
 }
 
 /// The catalog of a database. Afterwards `image` is one that needs no fallback while `what` is read.
-async fn checked_definitions(
+async fn checked_catalog(
     image: &mut dyn BackupSnapshot,
     what: &Restored,
     database: &str,
@@ -110,7 +110,7 @@ async fn checked_definitions(
                 let table = super::table::find(&catalog, name, cx)?;
                 // In a backup of version 0.1 the table above a partition holds its rows.
                 catalog
-                    .family(table.oid)
+                    .partition_tree(table.oid)
                     .into_iter()
                     .chain(catalog.partitioned_above(table))
                     .map(storage_of)
@@ -175,7 +175,7 @@ fn take_unfinished(catalog: &mut CatalogSnapshot) -> Vec<(Oid, SqlError)> {
             let message = format!("index \"{}\" is left out: it was still being built", index.name);
             Some((index.oid, index.table, message))
         }
-        Descriptor::Successor(next) => {
+        Descriptor::ShadowTable(next) => {
             let name = &next.table.name;
             let message = format!("table \"{name}\" is as it was before an ALTER TABLE that was not done");
             Some((next.oid, next.table.oid, message))

@@ -5,7 +5,7 @@ use super::counterpart::Counterparts;
 use super::oids::{Renumbering, mentioned};
 use super::roles::Roles;
 use super::rows::{Translation, has_user_types};
-use super::source::Source;
+use super::source::RestoreSource;
 use super::{notice, references, texts};
 use crate::catalog::{CatalogSnapshot, Descriptor, IndexDescriptor, TableDescriptor, schema_name};
 use crate::ddl::duplicate::{count_from, lasting};
@@ -18,7 +18,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
 
 pub(super) async fn restore(
-    source: &Source,
+    source: &RestoreSource,
     table: Oid,
     new_name: Option<&TableName>,
     cx: &mut ExecContext<'_>,
@@ -27,7 +27,7 @@ pub(super) async fn restore(
     let old = then.table(table).ok_or_else(|| SqlError::internal("the table has left the backup"))?;
     let (schema, name) = target(then, old, new_name, cx)?;
     let tables: Vec<&TableDescriptor> =
-        if old.partitioned.is_some() { then.family(table) } else { vec![old] };
+        if old.partitioned.is_some() { then.partition_tree(table) } else { vec![old] };
     let own: BTreeSet<Oid> = tables.iter().map(|table| table.oid).collect();
     let parts = parts(then, old.oid, &own);
     let oids = renumbering(then, &parts, (schema, old.owner), cx).await?;
@@ -63,7 +63,7 @@ pub(super) async fn restore(
             references::add(then, key, oids.of(table.oid), cx).await?;
         }
     }
-    roles.tell(cx);
+    roles.report(cx);
     left_out(source, &own).into_iter().for_each(|notice| cx.notice(notice));
     Ok(())
 }
@@ -133,7 +133,7 @@ fn parts(then: &CatalogSnapshot, table: Oid, own: &BTreeSet<Oid>) -> Vec<Descrip
     let mut parts: Vec<Descriptor> = lasting(then).into_iter().filter(belongs).cloned().collect();
     parts.sort_by_key(|part| part.oid() != table);
     for part in &mut parts {
-        stand_alone(part, table);
+        make_standalone(part, table);
         let Descriptor::Table(table) = part else { continue };
         table.foreign_keys.retain(|key| own.contains(&key.referenced_table));
         // Of a dropped column only the format counts in which old rows have it.
@@ -147,7 +147,7 @@ fn parts(then: &CatalogSnapshot, table: Oid, own: &BTreeSet<Oid>) -> Vec<Descrip
 }
 
 /// Takes from `table` and its indexes what tied them to tables above. What it had from them is its own.
-fn stand_alone(part: &mut Descriptor, table: Oid) {
+fn make_standalone(part: &mut Descriptor, table: Oid) {
     match part {
         Descriptor::Index(index) if index.table == table => index.parent = Oid::NONE,
         Descriptor::Table(own) if own.oid == table => {
@@ -238,7 +238,7 @@ fn is_computed(index: &IndexDescriptor) -> bool {
 }
 
 /// Notices of what was not finished, and of what other objects had to do with the table.
-fn left_out(source: &Source, own: &BTreeSet<Oid>) -> Vec<SqlError> {
+fn left_out(source: &RestoreSource, own: &BTreeSet<Oid>) -> Vec<SqlError> {
     let unfinished = source.unfinished.iter().filter(|(table, _)| own.contains(table));
     let mut notices: Vec<SqlError> = unfinished.map(|(_, notice)| notice.clone()).collect();
     let mut others = vec![];

@@ -90,7 +90,7 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<Lacking>, or_replace: 
     while let Some((table, trigger, partition)) = open.pop() {
         cx.cancel.check()?;
         let (table, mut partition) = (current(cx, table)?, current(cx, partition)?);
-        require_rights(cx, &partition, &trigger)?;
+        require_privileges(cx, &partition, &trigger)?;
         let columns = partition.numbers_of(&table, &trigger.columns);
         let mut copy = Trigger {
             oid: cx.node.next_oid().await?,
@@ -119,7 +119,7 @@ async fn give_all(cx: &mut ExecContext<'_>, mut open: Vec<Lacking>, or_replace: 
 }
 
 /// A copy takes the privileges that a trigger of the partition's own would.
-fn require_rights(cx: &ExecContext<'_>, partition: &TableDescriptor, trigger: &Trigger) -> Result<()> {
+fn require_privileges(cx: &ExecContext<'_>, partition: &TableDescriptor, trigger: &Trigger) -> Result<()> {
     let (catalog, role) = (cx.txn.catalog().snapshot(), cx.info.role);
     privilege::Object::table(partition).require(catalog, role, Privileges::TRIGGER, &partition.name)?;
     let Some(function) = catalog.function(trigger.function) else { return Ok(()) };

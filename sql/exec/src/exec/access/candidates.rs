@@ -28,7 +28,7 @@ const COMMON: usize = 128;
 /// Candidates that are looked up singly. Further ones may lie so close that a scan beside them is faster.
 const SINGLES: usize = 1024;
 /// The number of term seeks after which the task yields and checks for cancellation.
-const TURN: usize = 8192;
+const YIELD_EVERY: usize = 8192;
 
 pub(super) struct Candidates {
     view: ReadView,
@@ -125,7 +125,7 @@ impl Candidates {
             }
             earliest.clone_into(&mut self.place);
             self.seeks += self.terms.len();
-            if self.seeks >= TURN {
+            if self.seeks >= YIELD_EVERY {
                 self.seeks = 0;
                 tokio::task::yield_now().await;
             }

@@ -7,8 +7,8 @@ use super::{ExecContext, Progress, RowSink, Running};
 use crate::info::objects::SessionObjects;
 use crate::info::opened::{CursorState, cannot_run};
 use crate::node::SqlNode;
-use crate::syntax::FetchDirection;
 use crate::plan::{Plan, PlanKind};
+use crate::syntax::FetchDirection;
 use crate::types::{Datum, RowShape};
 use crate::{Oid, Result, SqlError};
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub struct Cursor {
     params: Vec<Datum>,
     /// Tables whose rows' keys follow the columns of each row.
     tables: Vec<Oid>,
-    state: State,
+    state: CursorExecution,
     /// `None` once no row will be read any more.
     snapshot: Option<OuterStatement>,
     back: Back,
@@ -32,7 +32,7 @@ pub struct Cursor {
     rows: CursorRows,
 }
 
-enum State {
+enum CursorExecution {
     Running(Box<dyn Running>),
     Done,
     Failed,
@@ -45,7 +45,7 @@ pub enum Back {
     /// It keeps them.
     Buffered,
     /// It reads them again, and keeps them from then on.
-    Again,
+    Restart,
 }
 
 impl Back {
@@ -56,7 +56,7 @@ impl Back {
             (Some(true), _) => Back::Buffered,
             (Some(false), _) => Back::Never,
             _ if !only_reads(plan) => Back::Never,
-            (None, PlanKind::Select(_) | PlanKind::Family(_)) => Back::Again,
+            (None, PlanKind::Select(_) | PlanKind::PartitionTree(_)) => Back::Restart,
             (None, _) => otherwise,
         }
     }
@@ -72,7 +72,7 @@ pub fn is_query(plan: &Plan) -> bool {
     matches!(
         plan.kind,
         PlanKind::Select(_)
-            | PlanKind::Family(_)
+            | PlanKind::PartitionTree(_)
             | PlanKind::Nested(_)
             | PlanKind::Batch(_)
             | PlanKind::Call(_)
@@ -92,7 +92,7 @@ impl Cursor {
         let cursor = Cursor {
             name: name.to_owned(),
             shape,
-            state: State::Running(cx.runner.start(&plan, params.clone())),
+            state: CursorExecution::Running(cx.runner.start(&plan, params.clone())),
             plan,
             params,
             tables,
@@ -150,7 +150,7 @@ impl Cursor {
         max: Option<u64>,
         sink: Option<&mut dyn RowSink>,
     ) -> Result<(u64, Progress)> {
-        let was_behind = matches!(self.state, State::Done) && self.rows.is_behind;
+        let was_behind = matches!(self.state, CursorExecution::Done) && self.rows.is_behind;
         let mut passed = Passed { sink, rows: 0, keys: self.tables.len(), last: vec![] };
         let progress = self.read(cx, max, &mut passed).await?;
         let is_behind = matches!(progress, Progress::Done(_)) && max.is_none_or(|max| passed.rows < max);
@@ -168,8 +168,8 @@ impl Cursor {
         cx: &mut ExecContext<'_>,
         direction: FetchDirection,
     ) -> Result<Vec<Vec<Datum>>> {
-        if !self.keeps && !matches!(self.state, State::Failed) {
-            self.state = State::Running(cx.runner.start(&self.plan, self.params.clone()));
+        if !self.keeps && !matches!(self.state, CursorExecution::Failed) {
+            self.state = CursorExecution::Running(cx.runner.start(&self.plan, self.params.clone()));
             self.keeps = true;
         }
         self.fill(cx, self.rows.needed(direction).max(self.rows.position)).await?;
@@ -223,11 +223,11 @@ impl Cursor {
         max: Option<u64>,
         sink: &mut dyn RowSink,
     ) -> Result<Progress> {
-        let mut running = match std::mem::replace(&mut self.state, State::Failed) {
-            State::Running(running) => running,
-            State::Failed => return Err(cannot_run(&self.name)),
-            State::Done => {
-                self.state = State::Done;
+        let mut running = match std::mem::replace(&mut self.state, CursorExecution::Failed) {
+            CursorExecution::Running(running) => running,
+            CursorExecution::Failed => return Err(cannot_run(&self.name)),
+            CursorExecution::Done => {
+                self.state = CursorExecution::Done;
                 return Ok(Progress::Done(String::new()));
             }
         };
@@ -238,10 +238,10 @@ impl Cursor {
         let progress = running.go_on(cx, max, sink).await;
         let is_done = matches!(progress, Ok(Progress::Done(_)));
         self.snapshot =
-            (!is_done || self.back == Back::Again && !self.keeps).then(|| cx.txn.outer_statement());
+            (!is_done || self.back == Back::Restart && !self.keeps).then(|| cx.txn.outer_statement());
         cx.txn.resume(around);
         if progress.is_ok() {
-            self.state = if is_done { State::Done } else { State::Running(running) };
+            self.state = if is_done { CursorExecution::Done } else { CursorExecution::Running(running) };
         }
         progress
     }

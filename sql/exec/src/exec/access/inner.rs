@@ -1,18 +1,18 @@
 //! Runs statements inside a statement: those of functions, and those that the server runs for itself.
 
-use super::newest::Again;
+use super::newest::Restart;
 use super::sink::AllRows;
 use super::{ExecContext, lock};
 use crate::bind::ParamTypes;
 use crate::ir::OutputColumn;
-use crate::syntax::Piece;
 use crate::plan::{Plans, plan_inner};
+use crate::syntax::Fragment;
 use crate::types::Datum;
 use crate::{Result, SqlError};
 use txn::{Access, TxnOptions};
 
 /// What a statement gave.
-pub struct Answered {
+pub struct StatementResult {
     /// `None`: it is none that gives rows.
     pub columns: Option<Vec<OutputColumn>>,
     pub rows: Vec<Vec<Datum>>,
@@ -23,20 +23,20 @@ pub struct Answered {
 /// Runs one statement in the transaction of `cx`, with a snapshot of its own under READ COMMITTED.
 pub async fn run_inner(
     plans: &Plans,
-    text: &Piece,
+    text: &Fragment,
     params: ParamTypes,
     values: Vec<Datum>,
     cx: &mut ExecContext<'_>,
-) -> Result<Answered> {
+) -> Result<StatementResult> {
     let plan = plan_inner(plans, text, params, cx.txn.catalog().shared(), cx.info)?;
-    cx.txn.again = Again::Impossible;
+    cx.txn.restart = Restart::Impossible;
     lock::lock_tables(cx, &plan).await?;
     cx.txn.start_statement();
     let mut rows = AllRows::default();
     let tag = cx.runner.run_plan(&plan, values, cx, &mut rows).await.map_err(SqlError::past_replanning)?;
     // Tags of statements with rows end in their number.
     let count = tag.rsplit(' ').next().and_then(|n| n.parse().ok()).unwrap_or(0);
-    Ok(Answered { columns: plan.columns.clone(), rows: rows.0, count })
+    Ok(StatementResult { columns: plan.columns.clone(), rows: rows.0, count })
 }
 
 /// The rows of a query that a function got as text, each a record. It may change nothing.

@@ -110,7 +110,7 @@ pub async fn lock_relation(
             {
                 cx.txn.note_lock(cx.node, Oid(table), mode);
             }
-            await_definition(cx, object).await
+            await_table_schema(cx, object).await
         }
         Err(txn::Error::LockNotAvailable { .. }) => {
             let message = format!("could not obtain lock on relation \"{table}\"");
@@ -139,7 +139,7 @@ pub async fn wait_for_tables(cx: &mut ExecContext<'_>, plan: &Plan) -> Result<()
 }
 
 /// Catalog entries are published a moment after the commit that made them, whose locks may not conflict with the caller's.
-pub(super) async fn await_definition(cx: &mut ExecContext<'_>, object: LockObject) -> Result<()> {
+pub(super) async fn await_table_schema(cx: &mut ExecContext<'_>, object: LockObject) -> Result<()> {
     let LockObject::Table { database, table } = object else { return Ok(()) };
     // A table that joins or leaves a partition tree rewrites the name of its parent, not the descriptor.
     let name = cx.txn.catalog().snapshot().get(Oid(table)).map(|table| name_key(table)).transpose()?;

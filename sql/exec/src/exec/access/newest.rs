@@ -4,7 +4,7 @@
 //! tree may need them while it runs: its rows may be in a child table that has come since.
 
 use super::ExecContext;
-use super::lock::{await_definition, lock_tables};
+use super::lock::{await_table_schema, lock_tables};
 use crate::catalog::CatalogSnapshot;
 use crate::node::SqlNode;
 use crate::plan::Plan;
@@ -15,58 +15,58 @@ use txn::Isolation;
 
 /// Whether the running statement can restart, with a new snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Again {
+pub enum Restart {
     /// It has changed a row or run a function, or its transaction keeps its snapshot.
     Impossible,
     Possible,
     /// It is about to.
-    Asked,
+    Requested,
 }
 
-impl Again {
+impl Restart {
     /// Of a statement that has done nothing yet.
-    pub fn at_start(plan: &Plan, isolation: Isolation) -> Again {
+    pub fn at_start(plan: &Plan, isolation: Isolation) -> Restart {
         if isolation.keeps_snapshot() || plan.locks.leaves_trace {
-            Again::Impossible
+            Restart::Impossible
         } else {
-            Again::Possible
+            Restart::Possible
         }
     }
 
     /// When its first call has ended: whether it wants to restart.
     pub fn end(&mut self) -> bool {
-        std::mem::replace(self, Again::Impossible) == Again::Asked
+        std::mem::replace(self, Restart::Impossible) == Restart::Requested
     }
 
     /// The statement has waited for a child table, after it took its snapshot. It restarts if it can, with the lock, to see
     /// what it has waited for.
     pub(crate) fn after_waiting(&mut self) -> Result<()> {
-        if *self != Again::Possible {
+        if *self != Restart::Possible {
             return Ok(());
         }
-        *self = Again::Asked;
+        *self = Restart::Requested;
         Err(SqlError::schema_changed())
     }
 
     /// An error of a statement that has begun, as the session is to see it.
     pub fn passed_on(self, error: SqlError) -> SqlError {
-        if self == Again::Asked { error } else { error.past_replanning() }
+        if self == Restart::Requested { error } else { error.past_replanning() }
     }
 }
 
 /// Whether the partition trees that a plan names may have other child tables by now.
-pub fn may_miss_members(plan: &Plan, node: &SqlNode) -> bool {
-    plan.locks.names_family && !node.catalog.is_unchanged_since(plan.catalog.version)
+pub fn may_miss_child_tables(plan: &Plan, node: &SqlNode) -> bool {
+    plan.locks.names_partition_tree && !node.catalog.is_unchanged_since(plan.catalog.version)
 }
 
 /// Gives the transaction a catalog with all child tables of the partition trees that a plan names and has locked; `true`: it is
 /// newer than the plan's.
-pub async fn learn_members(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
+pub async fn learn_child_tables(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
     if cx.txn.options().isolation.keeps_snapshot() {
         return Ok(false);
     }
     for table in &plan.locks.tables {
-        await_definition(cx, table.object()).await?;
+        await_table_schema(cx, table.object()).await?;
     }
     Ok(newer_than(plan.catalog.version, cx).is_some())
 }
@@ -74,7 +74,11 @@ pub async fn learn_members(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool
 /// Locks the tables of a statement inside another; `true`: the transaction has a newer catalog than the plan then.
 pub async fn lock_and_learn(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
     lock_tables(cx, plan).await?;
-    if may_miss_members(plan, cx.node) { learn_members(plan, cx).await } else { Ok(follow_catalog(cx)) }
+    if may_miss_child_tables(plan, cx.node) {
+        learn_child_tables(plan, cx).await
+    } else {
+        Ok(follow_catalog(cx))
+    }
 }
 
 /// Gives a READ COMMITTED transaction the catalog entries that others have committed; `false`: there are none.

@@ -3,7 +3,7 @@
 use super::candidates::Candidates;
 use crate::expr::EvalContext;
 use crate::plan::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
-use crate::resources::aside::let_others_go;
+use crate::resources::blocking_task::yield_on_network_thread;
 use crate::table::{IndexCodec, TableCodec, Through, push_key};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
@@ -20,7 +20,7 @@ const MIN_ROWS: usize = 32;
 /// Walks the rows that a `TableRead` names, over one view.
 pub struct Cursor {
     view: ReadView,
-    source: Source,
+    source: ReadSource,
     block: KvBlock,
     /// Next row of the block.
     at: usize,
@@ -34,7 +34,7 @@ pub struct Cursor {
     counted: Option<Through>,
 }
 
-enum Source {
+enum ReadSource {
     /// Rows are in the block already, or there are none.
     Nothing,
     Keys(std::vec::IntoIter<Key>),
@@ -61,7 +61,7 @@ impl Cursor {
         }
         let mut cursor = Cursor {
             view,
-            source: Source::Nothing,
+            source: ReadSource::Nothing,
             block: KvBlock::default(),
             at: 0,
             more: false,
@@ -86,8 +86,9 @@ impl Cursor {
             Access::List(list) => {
                 let keys = listed(codec, list, eval)?;
                 if list.whole {
-                    cursor
-                        .start(Source::Keys(keys.into_iter().map(Key::from).collect::<Vec<_>>().into_iter()));
+                    cursor.start(ReadSource::Keys(
+                        keys.into_iter().map(Key::from).collect::<Vec<_>>().into_iter(),
+                    ));
                 } else {
                     let span = |key: Vec<u8>| Span { hi: prefix_end(&key), lo: key };
                     cursor.start_spans(list.index, keys.into_iter().map(span).collect());
@@ -102,7 +103,7 @@ impl Cursor {
                 cursor.start_spans(Some(*index), span.into_iter().collect());
             }
             Access::Terms(_) => match candidates {
-                Some(candidates) => cursor.start(Source::Terms(candidates)),
+                Some(candidates) => cursor.start(ReadSource::Terms(candidates)),
                 None => cursor.start_spans(None, vec![codec.span()]),
             },
         }
@@ -115,7 +116,7 @@ impl Cursor {
         self.ahead = ahead.clamp(MIN_ROWS, BLOCK_ROWS);
     }
 
-    fn start(&mut self, source: Source) {
+    fn start(&mut self, source: ReadSource) {
         self.source = source;
         self.more = true;
     }
@@ -126,14 +127,16 @@ impl Cursor {
         let Some(first) = self.later.next() else { return };
         let scan = self.view.scan(first, self.direction);
         self.start(match index {
-            None => Source::Rows(scan),
-            Some(index) => Source::Index { scan, index, entries: KvBlock::default() },
+            None => ReadSource::Rows(scan),
+            Some(index) => ReadSource::Index { scan, index, entries: KvBlock::default() },
         });
     }
 
     /// Goes on with the next span; `false` when there is none.
     fn next_span(&mut self) -> bool {
-        let (Source::Rows(scan) | Source::Index { scan, .. }) = &mut self.source else { return false };
+        let (ReadSource::Rows(scan) | ReadSource::Index { scan, .. }) = &mut self.source else {
+            return false;
+        };
         let Some(span) = self.later.next() else { return false };
         *scan = self.view.scan(span, self.direction);
         true
@@ -162,25 +165,25 @@ impl Cursor {
     /// Fetches the next block; `false` when there are no more rows.
     pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
         if !self.block.is_empty() {
-            let_others_go().await;
+            yield_on_network_thread().await;
         }
         while self.more {
             self.block.clear();
             self.at = 0;
             let rows = std::mem::replace(&mut self.ahead, BLOCK_ROWS);
             self.more = match &mut self.source {
-                Source::Nothing => false,
-                Source::Keys(keys) => fill_by_keys(&self.view, keys, &mut self.block).await?,
-                Source::Rows(scan) => {
+                ReadSource::Nothing => false,
+                ReadSource::Keys(keys) => fill_by_keys(&self.view, keys, &mut self.block).await?,
+                ReadSource::Rows(scan) => {
                     scan.next_block(rows, BLOCK_BYTES, &mut self.block).await.map_err(txn_error)?
                 }
-                Source::Index { scan, index, entries } => {
+                ReadSource::Index { scan, index, entries } => {
                     entries.clear();
                     let more = scan.next_block(rows, BLOCK_BYTES, entries).await.map_err(txn_error)?;
                     fetch_rows(&self.view, codec, &codec.indexes[*index], entries, &mut self.block).await?;
                     more
                 }
-                Source::Terms(candidates) => {
+                ReadSource::Terms(candidates) => {
                     Box::pin(candidates.fill(codec, (rows, BLOCK_BYTES), &mut self.block)).await?
                 }
             };
@@ -424,7 +427,7 @@ pub(crate) fn table_cursor(view: ReadView, span: Span) -> Cursor {
     let scan = view.scan(span, Direction::Forward);
     Cursor {
         view,
-        source: Source::Rows(scan),
+        source: ReadSource::Rows(scan),
         block: KvBlock::default(),
         at: 0,
         more: true,

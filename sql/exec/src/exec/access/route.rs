@@ -10,7 +10,9 @@ const LARGE: f64 = 50_000.0;
 
 /// Whether a query that is about to begin is one for a follower.
 pub fn is_for_follower(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
-    let Some(portable) = plan.portable.as_ref().filter(|portable| portable.binds_alike(cx.info)) else {
+    let Some(follower_safe) =
+        plan.follower_safe.as_ref().filter(|follower_safe| follower_safe.binds_alike(cx.info))
+    else {
         return Ok(false);
     };
     // The transaction's own writes and DDL, and historical catalogs, exist only in this process.
@@ -29,7 +31,7 @@ pub fn is_for_follower(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
             Ok(false)
         }
         (ReadFrom::Any, PlanKind::Nested(_) | PlanKind::Batch(_)) => {
-            let rows = portable.tables.iter().map(|table| rows_of(statistics, &view, table));
+            let rows = follower_safe.tables.iter().map(|table| rows_of(statistics, &view, table));
             Ok(rows.sum::<Result<f64>>()? >= LARGE)
         }
         (ReadFrom::Any | ReadFrom::Leader, _) => Ok(false),

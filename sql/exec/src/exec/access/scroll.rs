@@ -1,8 +1,8 @@
 //! Rows that a cursor keeps, and its position among them.
 
 use crate::Result;
-use crate::syntax::FetchDirection;
 use crate::resources::HeldRows;
+use crate::syntax::FetchDirection;
 use crate::types::Datum;
 use crate::{SqlError, SqlState};
 

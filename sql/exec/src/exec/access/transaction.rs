@@ -1,10 +1,10 @@
 //! One transaction of a session as executors see it: its snapshots, savepoints and commit.
 
 use super::Caller;
+use super::counters::{Lasting, TxnCounters};
 use super::deferred::ConstraintState;
 use super::large_object::{OpenObjects, Since};
-use super::newest::Again;
-use super::tally::{Lasting, Tally};
+use super::newest::Restart;
 use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{CatalogSnapshot, TxnCatalog};
 use crate::info::locks::SessionLocks;
@@ -17,7 +17,7 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 use std::sync::Arc;
 use storage::Ts;
-use txn::{Access, Lookup, ReadView, SavepointId, TableMode, Uncancellable, Transaction, TxnOptions};
+use txn::{Access, Lookup, ReadView, SavepointId, TableMode, Transaction, TxnOptions, Uncancellable};
 
 /// Bytes of writes that commit quickly.
 const FEW_WRITES: usize = 256 << 10;
@@ -57,8 +57,8 @@ pub struct TxnHandle {
     pub steps: Steps,
     pub(crate) large_objects: OpenObjects,
     pub audit: Audit,
-    pub tally: Tally,
-    pub again: Again,
+    pub counters: TxnCounters,
+    pub restart: Restart,
     /// The bodies around the running statement, the outermost first.
     pub callers: Vec<Caller>,
     /// The tables of the modifications that are in progress, the innermost last. Their triggers may not redefine them.
@@ -77,7 +77,7 @@ pub struct Savepoint {
     locks: usize,
     large_objects: Since,
     audit: usize,
-    tally: Vec<Lasting>,
+    counters: Vec<Lasting>,
     changing: usize,
 }
 
@@ -106,8 +106,8 @@ impl TxnHandle {
             steps: Steps::One,
             large_objects: OpenObjects::default(),
             audit: Audit::default(),
-            tally: Tally::default(),
-            again: Again::Impossible,
+            counters: TxnCounters::default(),
+            restart: Restart::Impossible,
             callers: Vec::new(),
             changing: SmallVec::new(),
         }
@@ -268,7 +268,8 @@ impl TxnHandle {
             txn.require(descriptor_key(table.database, table.table).into(), seen);
             // A table that joins a partition tree brings rows, and rewrites the name of its parent.
             let is_read = matches!(table.mode, TableMode::AccessShare | TableMode::RowShare);
-            let head = catalog.table(table.table).filter(|head| is_read && catalog.heads_family(head));
+            let head =
+                catalog.table(table.table).filter(|head| is_read && catalog.heads_partition_tree(head));
             if let Some(Ok(name)) = head.and_then(|head| catalog.get(head.oid)).map(|head| name_key(head)) {
                 txn.require(name.into(), seen);
             }
@@ -342,7 +343,7 @@ impl TxnHandle {
             .iter()
             .filter(|(_, mode, _)| *mode == TableMode::AccessShare)
             .map(|(table, ..)| *table);
-        read.chain(known.with_successors())
+        read.chain(known.with_shadow_tables())
             .filter_map(|table| known.table(table).zip(newer.table(table)))
             .any(|(old, new)| old.storage_id != new.storage_id)
     }
@@ -369,7 +370,7 @@ impl TxnHandle {
             locks: self.locks.mark(),
             large_objects: self.large_objects.now(),
             audit: self.audit.mark(),
-            tally: self.tally.mark(),
+            counters: self.counters.mark(),
             changing: self.changing.len(),
         }
     }
@@ -393,7 +394,7 @@ impl TxnHandle {
         self.locks.rollback_to(savepoint.locks);
         self.large_objects.rollback_to(savepoint.large_objects);
         self.audit.rollback_to(savepoint.audit);
-        self.tally.rollback_to(&savepoint.tally);
+        self.counters.rollback_to(&savepoint.counters);
         self.changing.truncate(savepoint.changing);
         match &mut self.open {
             Some(txn) => txn.rollback_to(savepoint.id).map_err(crate::txn_error),
@@ -467,7 +468,7 @@ impl TxnHandle {
             let committed = committed.map_err(|e| node.commit_error(e, self.catalog.snapshot(), role));
             self.audit.settle(Outcome::of_commit(&committed));
             committed?;
-            self.tally.commit();
+            self.counters.commit();
             // The locks are released before the commit is acknowledged.
             drop(self);
             Ok(then())
@@ -491,7 +492,7 @@ impl TxnHandle {
     /// The store's transaction alone, with its number if it has one. Its rows count as committed.
     pub fn into_transaction(mut self, node: &SqlNode) -> (Transaction, Option<RunningXid>) {
         self.begin(node);
-        self.tally.commit();
+        self.counters.commit();
         (*self.open.take().expect("begun above"), self.locks.identity.take_xid())
     }
 

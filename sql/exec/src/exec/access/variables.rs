@@ -1,8 +1,8 @@
 //! What goes into the body of a function and comes out, and who has called it.
 
 use crate::Oid;
-use crate::syntax::plpgsql::program::{Address, Program};
 use crate::resources::Spool;
+use crate::syntax::plpgsql::program::{Address, Program};
 use crate::types::{self, Datum, TypeRef};
 use smol_str::SmolStr;
 use std::sync::Arc;

@@ -42,7 +42,7 @@ const UUID: i32 = 16;
 
 /// How values of a type lie in a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum ColumnFormat {
     Bool,
     Int2,
     Int4,
@@ -59,17 +59,17 @@ enum Form {
     Opaque,
 }
 
-fn form(ty: Oid) -> Form {
+fn format(ty: Oid) -> ColumnFormat {
     match ty {
-        Oid::BOOL => Form::Bool,
-        Oid::INT2 => Form::Int2,
-        Oid::INT4 => Form::Int4,
-        Oid::INT8 => Form::Int8,
-        Oid::FLOAT4 => Form::Float4,
-        Oid::FLOAT8 => Form::Float8,
-        Oid::DATE => Form::Date,
-        Oid::TIME => Form::Time,
-        Oid::TIMESTAMP | Oid::TIMESTAMPTZ => Form::Timestamp,
+        Oid::BOOL => ColumnFormat::Bool,
+        Oid::INT2 => ColumnFormat::Int2,
+        Oid::INT4 => ColumnFormat::Int4,
+        Oid::INT8 => ColumnFormat::Int8,
+        Oid::FLOAT4 => ColumnFormat::Float4,
+        Oid::FLOAT8 => ColumnFormat::Float8,
+        Oid::DATE => ColumnFormat::Date,
+        Oid::TIME => ColumnFormat::Time,
+        Oid::TIMESTAMP | Oid::TIMESTAMPTZ => ColumnFormat::Timestamp,
         Oid::TEXT
         | Oid::VARCHAR
         | Oid::BPCHAR
@@ -78,27 +78,27 @@ fn form(ty: Oid) -> Form {
         | Oid::CHAR
         | Oid::UNKNOWN
         | Oid::JSON
-        | Oid::XML => Form::Text,
-        Oid::BYTEA | Oid::JSONB => Form::Bytes,
-        Oid::UUID => Form::Uuid,
-        ty if is_oid_like(ty) => Form::Oid,
-        _ => Form::Opaque,
+        | Oid::XML => ColumnFormat::Text,
+        Oid::BYTEA | Oid::JSONB => ColumnFormat::Bytes,
+        Oid::UUID => ColumnFormat::Uuid,
+        ty if is_oid_like(ty) => ColumnFormat::Oid,
+        _ => ColumnFormat::Opaque,
     }
 }
 
 /// The Arrow type of a column of type `ty`.
 pub(crate) fn arrow_type(ty: Oid) -> DataType {
-    match form(ty) {
-        Form::Bool => DataType::Boolean,
-        Form::Int2 => DataType::Int16,
-        Form::Int4 | Form::Date => DataType::Int32,
-        Form::Int8 | Form::Time | Form::Timestamp => DataType::Int64,
-        Form::Float4 => DataType::Float32,
-        Form::Float8 => DataType::Float64,
-        Form::Oid => DataType::UInt32,
-        Form::Text => DataType::Utf8View,
-        Form::Uuid => DataType::FixedSizeBinary(UUID),
-        Form::Bytes | Form::Opaque => DataType::BinaryView,
+    match format(ty) {
+        ColumnFormat::Bool => DataType::Boolean,
+        ColumnFormat::Int2 => DataType::Int16,
+        ColumnFormat::Int4 | ColumnFormat::Date => DataType::Int32,
+        ColumnFormat::Int8 | ColumnFormat::Time | ColumnFormat::Timestamp => DataType::Int64,
+        ColumnFormat::Float4 => DataType::Float32,
+        ColumnFormat::Float8 => DataType::Float64,
+        ColumnFormat::Oid => DataType::UInt32,
+        ColumnFormat::Text => DataType::Utf8View,
+        ColumnFormat::Uuid => DataType::FixedSizeBinary(UUID),
+        ColumnFormat::Bytes | ColumnFormat::Opaque => DataType::BinaryView,
     }
 }
 
@@ -119,24 +119,26 @@ pub(super) enum ColumnBuilder {
 
 impl ColumnBuilder {
     pub(super) fn new(ty: Oid, rows: usize) -> ColumnBuilder {
-        match form(ty) {
-            Form::Bool => ColumnBuilder::Bool(BooleanBuilder::with_capacity(rows)),
-            Form::Int2 => ColumnBuilder::Int2(PrimitiveBuilder::with_capacity(rows)),
-            Form::Int4 | Form::Date => ColumnBuilder::Int4(PrimitiveBuilder::with_capacity(rows)),
-            Form::Int8 | Form::Time | Form::Timestamp => {
+        match format(ty) {
+            ColumnFormat::Bool => ColumnBuilder::Bool(BooleanBuilder::with_capacity(rows)),
+            ColumnFormat::Int2 => ColumnBuilder::Int2(PrimitiveBuilder::with_capacity(rows)),
+            ColumnFormat::Int4 | ColumnFormat::Date => {
+                ColumnBuilder::Int4(PrimitiveBuilder::with_capacity(rows))
+            }
+            ColumnFormat::Int8 | ColumnFormat::Time | ColumnFormat::Timestamp => {
                 ColumnBuilder::Int8(PrimitiveBuilder::with_capacity(rows))
             }
-            Form::Float4 => ColumnBuilder::Float4(PrimitiveBuilder::with_capacity(rows)),
-            Form::Float8 => ColumnBuilder::Float8(PrimitiveBuilder::with_capacity(rows)),
-            Form::Oid => ColumnBuilder::Oid(PrimitiveBuilder::with_capacity(rows)),
-            Form::Text => {
+            ColumnFormat::Float4 => ColumnBuilder::Float4(PrimitiveBuilder::with_capacity(rows)),
+            ColumnFormat::Float8 => ColumnBuilder::Float8(PrimitiveBuilder::with_capacity(rows)),
+            ColumnFormat::Oid => ColumnBuilder::Oid(PrimitiveBuilder::with_capacity(rows)),
+            ColumnFormat::Text => {
                 ColumnBuilder::Text(StringViewBuilder::with_capacity(rows).with_fixed_block_size(LONG_BYTES))
             }
-            Form::Bytes => {
+            ColumnFormat::Bytes => {
                 ColumnBuilder::Bytes(BinaryViewBuilder::with_capacity(rows).with_fixed_block_size(LONG_BYTES))
             }
-            Form::Uuid => ColumnBuilder::Uuid(FixedSizeBinaryBuilder::with_capacity(rows, UUID)),
-            Form::Opaque => ColumnBuilder::Opaque(
+            ColumnFormat::Uuid => ColumnBuilder::Uuid(FixedSizeBinaryBuilder::with_capacity(rows, UUID)),
+            ColumnFormat::Opaque => ColumnBuilder::Opaque(
                 BinaryViewBuilder::with_capacity(rows).with_fixed_block_size(LONG_BYTES),
                 vec![],
             ),
@@ -221,21 +223,21 @@ pub(super) enum ColumnReader<'a> {
 impl<'a> ColumnReader<'a> {
     /// Fails when the array is not of the type's Arrow type.
     pub(super) fn new(array: &'a dyn Array, ty: Oid) -> Result<ColumnReader<'a>> {
-        let reader = match form(ty) {
-            Form::Bool => array.as_boolean_opt().map(ColumnReader::Bool),
-            Form::Int2 => primitive(array).map(ColumnReader::Int2),
-            Form::Int4 => primitive(array).map(ColumnReader::Int4),
-            Form::Date => primitive(array).map(ColumnReader::Date),
-            Form::Int8 => primitive(array).map(ColumnReader::Int8),
-            Form::Time => primitive(array).map(ColumnReader::Time),
-            Form::Timestamp => primitive(array).map(ColumnReader::Timestamp),
-            Form::Float4 => primitive(array).map(ColumnReader::Float4),
-            Form::Float8 => primitive(array).map(ColumnReader::Float8),
-            Form::Oid => primitive(array).map(ColumnReader::Oid),
-            Form::Text => array.as_string_view_opt().map(ColumnReader::Text),
-            Form::Bytes => array.as_binary_view_opt().map(ColumnReader::Bytes),
-            Form::Uuid => array.as_fixed_size_binary_opt().map(ColumnReader::Uuid),
-            Form::Opaque => array.as_binary_view_opt().map(ColumnReader::Opaque),
+        let reader = match format(ty) {
+            ColumnFormat::Bool => array.as_boolean_opt().map(ColumnReader::Bool),
+            ColumnFormat::Int2 => primitive(array).map(ColumnReader::Int2),
+            ColumnFormat::Int4 => primitive(array).map(ColumnReader::Int4),
+            ColumnFormat::Date => primitive(array).map(ColumnReader::Date),
+            ColumnFormat::Int8 => primitive(array).map(ColumnReader::Int8),
+            ColumnFormat::Time => primitive(array).map(ColumnReader::Time),
+            ColumnFormat::Timestamp => primitive(array).map(ColumnReader::Timestamp),
+            ColumnFormat::Float4 => primitive(array).map(ColumnReader::Float4),
+            ColumnFormat::Float8 => primitive(array).map(ColumnReader::Float8),
+            ColumnFormat::Oid => primitive(array).map(ColumnReader::Oid),
+            ColumnFormat::Text => array.as_string_view_opt().map(ColumnReader::Text),
+            ColumnFormat::Bytes => array.as_binary_view_opt().map(ColumnReader::Bytes),
+            ColumnFormat::Uuid => array.as_fixed_size_binary_opt().map(ColumnReader::Uuid),
+            ColumnFormat::Opaque => array.as_binary_view_opt().map(ColumnReader::Opaque),
         };
         reader.ok_or_else(|| {
             SqlError::internal(format!("column of type {ty} came as Arrow type {}", array.data_type()))

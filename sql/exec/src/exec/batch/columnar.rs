@@ -15,12 +15,12 @@ use crate::catalog::Descriptor;
 use crate::node::SqlNode;
 use crate::table::{Columnar, TableCodec};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
-use due::{Care, Stretch};
+use due::{KeyRange, RebuildScope};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 /// Between two looks at the tables that have a parameter.
-const TURN: Duration = Duration::from_secs(1);
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// After a table that had work: one that changes all the time must not take a CPU for itself.
 const REST: Duration = Duration::from_millis(200);
 /// After an error, which is a full disk most of the time.
@@ -35,12 +35,12 @@ const WORTH_FLUSH: usize = 8;
 /// Runs rounds until the node stops.
 pub fn start(node: &Arc<SqlNode>) -> Result<()> {
     let weak = Arc::downgrade(node);
-    let turns = async move {
+    let rounds = async move {
         let mut looked = Instant::now();
         loop {
-            tokio::time::sleep(TURN).await;
+            tokio::time::sleep(ROUND_INTERVAL).await;
             let Some(node) = weak.upgrade() else { return };
-            let mut done = turn(&node);
+            let mut done = round(&node);
             if looked.elapsed() >= UNUSED {
                 (done, looked) = (done.and(node.drop_unused_copies()), Instant::now());
             }
@@ -49,10 +49,10 @@ pub fn start(node: &Arc<SqlNode>) -> Result<()> {
             }
         }
     };
-    node.engine.spawn_low(turns).map(drop)
+    node.engine.spawn_low(rounds).map(drop)
 }
 
-fn turn(node: &Arc<SqlNode>) -> Result<()> {
+fn round(node: &Arc<SqlNode>) -> Result<()> {
     let Some(copies) = node.db.copies() else { return Ok(()) };
     for catalog in node.catalog.all() {
         for object in catalog.objects() {
@@ -99,8 +99,8 @@ async fn tend(node: &Arc<SqlNode>, wished: &Arc<TableCodec>) -> Result<usize> {
     if node.db.is_resolving(&codec.span()) {
         return Ok(0);
     }
-    let stretches = due::stretches(&node.db, &codec, Care::Enough)?;
-    let work = node.engine.spawn_low(work(node.clone(), codec, stretches, CancelToken::default()))?;
+    let key_ranges = due::key_ranges(&node.db, &codec, RebuildScope::Enough)?;
+    let work = node.engine.spawn_low(work(node.clone(), codec, key_ranges, CancelToken::default()))?;
     finish(node, work.await.map_err(ended_early)??)
 }
 
@@ -113,7 +113,7 @@ pub async fn complete(
     cancel: &CancelToken,
 ) -> Result<()> {
     let Some(codec) = codec_now(node, database, table)? else { return Ok(()) };
-    if !codec.copy_form().is_wanted(rows) {
+    if !codec.columnar_format().is_wanted(rows) {
         return Ok(());
     }
     let (own, cancel) = (node.clone(), cancel.clone());
@@ -133,7 +133,7 @@ async fn complete_here(node: &Arc<SqlNode>, codec: &Arc<TableCodec>, cancel: &Ca
         tokio::time::sleep(POLL).await;
     };
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
-    let shares = due::shares(&node.db, due::stretches(&node.db, codec, Care::All)?, threads)?;
+    let shares = due::shares(&node.db, due::key_ranges(&node.db, codec, RebuildScope::All)?, threads)?;
     let start = |share| node.engine.spawn(work(node.clone(), codec.clone(), share, cancel.clone()));
     let mut built = 0;
     for share in shares.into_iter().map(start).collect::<Result<Vec<_>>>()? {
@@ -145,12 +145,12 @@ async fn complete_here(node: &Arc<SqlNode>, codec: &Arc<TableCodec>, cancel: &Ca
 async fn work(
     node: Arc<SqlNode>,
     codec: Arc<TableCodec>,
-    stretches: Vec<Stretch>,
+    key_ranges: Vec<KeyRange>,
     cancel: CancelToken,
 ) -> Result<usize> {
     let mut built = 0;
-    for mut stretch in stretches {
-        while build::next_segment(&node, &codec, &mut stretch)? {
+    for mut key_range in key_ranges {
+        while build::next_segment(&node, &codec, &mut key_range)? {
             built += 1;
             cancel.check()?;
             // Here the node's end can stop it.

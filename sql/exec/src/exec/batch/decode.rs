@@ -68,7 +68,7 @@ impl RowDecoder {
                 }
                 match place.and_then(|place| place.get(*column).copied().flatten()) {
                     Some(slot) => {
-                        let from = Source { codec, column: *column, slot };
+                        let from = ColumnSource { codec, column: *column, slot };
                         push_slot(builder, *ty, &readers, from)?;
                     }
                     None => {
@@ -123,7 +123,7 @@ fn push_system(
 
 /// Where a column's values are located.
 #[derive(Clone, Copy)]
-struct Source<'c> {
+struct ColumnSource<'c> {
     codec: &'c TableCodec,
     column: usize,
     slot: usize,
@@ -134,7 +134,7 @@ fn push_slot(
     builder: &mut ColumnBuilder,
     ty: TypeRef,
     rows: &[RowReader<'_>],
-    from: Source<'_>,
+    from: ColumnSource<'_>,
 ) -> Result<()> {
     let slot = from.slot;
     match builder {
@@ -193,7 +193,7 @@ fn push_text(builder: &mut StringViewBuilder, bytes: &[u8]) -> Result<()> {
     Ok(())
 }
 
-fn push_value(builder: &mut ColumnBuilder, row: &RowReader<'_>, from: Source<'_>) -> Result<()> {
+fn push_value(builder: &mut ColumnBuilder, row: &RowReader<'_>, from: ColumnSource<'_>) -> Result<()> {
     match row.is_null(from.slot) {
         true => builder.push(&Datum::Null),
         false => builder.push(&from.codec.value(row, from.slot, from.column)?),

@@ -4,12 +4,12 @@
 //! DataFusion's projections, exchanges between threads and the two halves of an aggregate have no line of their own. Its names
 //! of columns (`c17`) are unique in a plan, so one table says what each represents.
 
-mod family;
 mod names;
+mod partition_tree;
 
 use super::apply::ApplyExec;
 use super::env::{GivenRows, QueryEnv};
-use super::init_plan::answer_first;
+use super::init_plan::run_init_plans;
 use super::lower::Lowerer;
 use super::physical::Planned;
 use super::requests::serving;
@@ -18,7 +18,7 @@ use super::spill::Spill;
 use super::unary::UnaryExec;
 use super::wrap::{self, WrapExec};
 use crate::Result;
-use crate::exec::access::{ExecContext, members};
+use crate::exec::access::{ExecContext, child_tables};
 use crate::ir::GivenSlot;
 use crate::plan::explain::{Actual, Detail, Estimate, Node, OPERATOR_COST, Options, ROW_COST};
 use crate::plan::{BatchPlan, Plan, PlanKind, Shown, scan};
@@ -51,7 +51,7 @@ pub struct Explained {
 /// Plans a query as a run would, and runs it when it is to be analyzed.
 pub async fn explain(
     plan: &Plan,
-    relational: &BatchPlan,
+    batch_plan: &BatchPlan,
     params: &[Datum],
     options: &Options,
     cx: &mut ExecContext<'_>,
@@ -69,16 +69,16 @@ pub async fn explain(
     let (env, mut locks, _guard) = super::run::environment(plan, params, given, cx);
     let node = cx.node;
     let engine = &node.engine;
-    let (mut query, mut hides_rows) = (relational.query.clone(), false);
+    let (mut query, mut hides_rows) = (batch_plan.query.clone(), false);
     query.for_each_query(0, &mut |query, _| hides_rows |= query.secured);
     if options.analyze {
-        serving(answer_first(&mut query, &env, engine), &mut locks, cx).await?;
+        serving(run_init_plans(&mut query, &env, engine), &mut locks, cx).await?;
     }
     let mut lowerer = Lowerer::new(env.clone());
     let lowered = lowerer.query(&query)?;
-    let read = std::mem::take(&mut *env.session.members.lock());
-    members::enter(cx, &plan.catalog, &read).await?;
-    let threads = lowerer.effort().threads();
+    let read = std::mem::take(&mut *env.session.child_tables.lock());
+    child_tables::enter(cx, &plan.catalog, &read).await?;
+    let threads = lowerer.cost_class().threads();
     let planned = Planned::new(engine, &lowered.plan, threads).await?;
     let planning = begun.elapsed();
     let mut execution = None;
@@ -169,8 +169,8 @@ impl Printer<'_> {
 
     fn scan(&self, plan: &Arc<dyn ExecutionPlan>, exec: &ScanExec) -> Node {
         let details = exec.plan();
-        if let Some(family) = &details.family {
-            return self.family(plan, exec, family);
+        if let Some(partition_tree) = &details.partition_tree {
+            return self.partition_tree(plan, exec, partition_tree);
         }
         let shown = Shown {
             read: &details.read,
@@ -364,10 +364,10 @@ fn joined(kind: &str, join: JoinType) -> Node {
     node
 }
 
-fn all(conditions: Vec<String>) -> String {
-    match &conditions[..] {
+fn all(predicates: Vec<String>) -> String {
+    match &predicates[..] {
         [only] => only.clone(),
-        _ => format!("({})", conditions.join(" AND ")),
+        _ => format!("({})", predicates.join(" AND ")),
     }
 }
 

@@ -8,8 +8,8 @@ use crate::exec::access::read::{Cursor, whole_key};
 use crate::expr::routine::{BoundSql, Rows};
 use crate::expr::{Compiled, EvalContext, UserFunctions};
 use crate::functions::set::Rows as Values;
-use crate::syntax::Piece;
 use crate::plan::{Access, Plan, PlanKind, SelectPlan, TableRead};
+use crate::syntax::Fragment;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use futures::FutureExt;
@@ -29,13 +29,13 @@ impl UserFunctions for QueryEnv {
     fn read(
         &self,
         function: Oid,
-        text: &Piece,
+        text: &Fragment,
         bound: &BoundSql,
         params: &[Datum],
         max: usize,
     ) -> Result<Option<Rows>> {
         let bodies = &self.session.node.functions;
-        let planned = bodies.of_piece(Some(function), (text, bound), &self.catalog, &self.info)?;
+        let planned = bodies.of_fragment(Some(function), (text, bound), &self.catalog, &self.info)?;
         let (PlanKind::Select(select), Some(shape)) = (&planned.plan.kind, &planned.shape) else {
             return Ok(None);
         };

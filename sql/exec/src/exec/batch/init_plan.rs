@@ -15,7 +15,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// Runs such subqueries of a query and puts their results in their places.
-pub(super) async fn answer_first(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
+pub(super) async fn run_init_plans(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
     let mut around = vec![];
     let mut query = query;
     loop {
@@ -100,16 +100,11 @@ async fn answer(
     Ok(answered)
 }
 
-async fn first_column(
-    query: &Query,
-    max: usize,
-    env: &Arc<QueryEnv>,
-    engine: &Engine,
-) -> Result<Vec<Datum>> {
+async fn first_column(query: &Query, max: usize, env: &Arc<QueryEnv>, engine: &Engine) -> Result<Vec<Datum>> {
     let mut lowerer = Lowerer::new(env.clone());
     let lowered = lowerer.query(query)?;
     let ty = lowered.columns.first().map_or(Oid::UNKNOWN, |c| c.ty.oid);
-    let planned = Planned::new(engine, &lowered.plan, lowerer.effort().threads()).await?;
+    let planned = Planned::new(engine, &lowered.plan, lowerer.cost_class().threads()).await?;
     let mut batches = planned.start(env)?;
     let mut values = vec![];
     while let Some(batch) = batches.next().await? {

@@ -3,7 +3,7 @@
 
 use super::column::{ColumnBuilder, arrow_type};
 use super::env::QueryEnv;
-use super::scan::{Family, ScanExec, ScanPlan};
+use super::scan::{PartitionTree, ScanExec, ScanPlan};
 use super::shared::{Shared, SharedPlan, WorkTable};
 use super::virtual_table::VirtualRead;
 use crate::expr::set_function::SideBySide;
@@ -72,7 +72,7 @@ pub(super) enum Source {
 pub(super) struct TableSource {
     pub(super) read: Arc<TableRead>,
     /// The tables that are read in its place.
-    pub(super) family: Option<Arc<Family>>,
+    pub(super) partition_tree: Option<Arc<PartitionTree>>,
     /// Positions in the table's row, one per column.
     pub(super) positions: Vec<usize>,
     /// Predicates over the columns, evaluated in their order.
@@ -112,7 +112,7 @@ impl TableSource {
         });
         let plan = ScanPlan {
             read: self.read.clone(),
-            family: self.family.clone(),
+            partition_tree: self.partition_tree.clone(),
             positions: decoded.iter().map(|at| self.positions[*at]).collect(),
             filters: filters.collect::<DfResult<_>>()?,
             output: kept.iter().map(place).collect(),

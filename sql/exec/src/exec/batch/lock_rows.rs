@@ -57,7 +57,7 @@ impl LockRows {
         for (at, source) in self.sources.iter().enumerate() {
             pins.insert(source.range, self.part(env, source, &values, changed.remove(&at)).await?);
         }
-        self.ask_again(env, pins).await
+        self.recheck_row(env, pins).await
     }
 
     /// What one FROM item gave to a row.
@@ -99,7 +99,7 @@ impl LockRows {
         Ok(Some(part))
     }
 
-    async fn ask_again(&self, env: &Arc<QueryEnv>, pins: Pins) -> Result<Option<Vec<Datum>>> {
+    async fn recheck_row(&self, env: &Arc<QueryEnv>, pins: Pins) -> Result<Option<Vec<Datum>>> {
         let lowered = self.requery.lower(env.clone(), pins)?;
         let engine = &env.session.node.engine;
         let planned = Planned::new(engine, &lowered.plan, Threads::One).await?;
@@ -129,7 +129,7 @@ fn stored_in(
     values: &[Datum],
 ) -> Result<Arc<TableCodec>> {
     match source.columns.get(1).map(|(_, at)| &values[*at]) {
-        Some(Datum::Oid(member)) => TableCodec::of(&env.catalog, *member),
+        Some(Datum::Oid(child_table)) => TableCodec::of(&env.catalog, *child_table),
         _ => Ok(named.clone()),
     }
 }

@@ -1,8 +1,8 @@
 //! From the typed tree to a plan of DataFusion: columns named by id, every cast explicit.
 //!
-//! - `expr`: scalar expressions; `columnwise`: those of them that can fail. `from`: FROM and WHERE; `family`: partitions; `lateral`: items that read others. `group`: aggregates
+//! - `expr`: scalar expressions; `columnwise`: those of them that can fail. `from`: FROM and WHERE; `partition_tree`: partitions; `lateral`: items that read others. `group`: aggregates
 //!   and GROUP BY; `simpler_groups`: the same results from less work for each row.
-//! - `order`: the order of joins, by `statistics`. `fold`: constants. `effort`: whether several threads are worth it.
+//! - `order`: the order of joins, by `statistics`. `fold`: constants. `cost_class`: whether several threads are worth it.
 //! - `nullable`: what an outer join may leave null. `locking`: row locks. `window`: window functions. `set`: UNION, INTERSECT, EXCEPT. `unnest`: subqueries as joins, `subquery`: as
 //!   Apply.
 //! - `input_order`: sorted subqueries whose order shows in the result.
@@ -13,11 +13,10 @@
 //! the call in the expression.
 
 mod columnwise;
+mod cost_class;
 mod cte;
 mod effects;
-mod effort;
 mod expr;
-mod family;
 mod fold;
 mod from;
 mod group;
@@ -27,6 +26,7 @@ mod lateral;
 mod locking;
 mod order;
 mod output;
+mod partition_tree;
 mod row_program;
 mod sample;
 mod set;
@@ -36,8 +36,8 @@ mod unnest;
 mod virtual_table;
 mod window;
 
+pub(super) use cost_class::CostClass;
 pub(super) use cte::reads_outer_cte;
-pub(super) use effort::Effort;
 
 use super::env::QueryEnv;
 use super::leaf::PlanColumn;
@@ -129,7 +129,7 @@ pub(super) struct Lowerer {
     frames: Vec<Vec<Option<Cte>>>,
     /// Shared by everything of one statement, so that no name appears twice.
     next: Arc<std::sync::atomic::AtomicU32>,
-    effort: Arc<Effort>,
+    cost_class: Arc<CostClass>,
     depth: Cell<u32>,
     /// Rows that represent FROM items of the query that is planned next.
     pins: Pins,
@@ -153,7 +153,7 @@ impl Lowerer {
             env,
             frames: vec![],
             next: Arc::default(),
-            effort: Arc::default(),
+            cost_class: Arc::default(),
             depth: Cell::new(0),
             pins: Pins::default(),
             order_is_seen: true,
@@ -163,8 +163,8 @@ impl Lowerer {
     }
 
     /// What the planned query takes, for the choice of threads.
-    pub(super) fn effort(&self) -> Arc<Effort> {
-        self.effort.clone()
+    pub(super) fn cost_class(&self) -> Arc<CostClass> {
+        self.cost_class.clone()
     }
 
     fn is_root(&self) -> bool {
@@ -194,7 +194,7 @@ impl Lowerer {
         if self.depth.get() == 0 {
             self.statement = self.query_properties(query);
             if !self.statement.allows(Rewrite::Prefetch) {
-                self.effort.stay_single();
+                self.cost_class.stay_single();
             }
         }
         self.depth.set(self.depth.get() + 1);

@@ -1,13 +1,13 @@
 //! From a plan of DataFusion to operators that can run, ours among them.
 
 use super::apply::ApplyNode;
+use super::barrier::physical_rules;
 use super::demand::{Demand, gathered, without_prefetch};
-use super::doubt::physical_rules;
 use super::env::QueryEnv;
 use super::in_order::{in_written_order, without_reordering};
 use super::once::without_second_tries;
 use super::recursive::RecursiveNode;
-use super::scan::{lead_scans, max_rows};
+use super::scan::{max_rows, push_top_k};
 use super::sort::without_large_heaps;
 use super::spill::with_spilling_joins;
 use super::unary::UnaryNode;
@@ -43,7 +43,7 @@ impl Planned {
             Threads::Short | Threads::One => plan.and_then(in_written_order),
             Threads::All => plan,
         };
-        Ok(Planned { plan: plan.inspect(lead_scans).map_err(from_df)?, threads })
+        Ok(Planned { plan: plan.inspect(push_top_k).map_err(from_df)?, threads })
     }
 
     pub(super) fn start(&self, env: &QueryEnv) -> Result<Batches> {

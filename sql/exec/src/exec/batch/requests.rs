@@ -4,8 +4,8 @@
 use crate::exec::access::ExecContext;
 use crate::exec::access::lock::{Taken, lock_tables, take_definition, take_selected};
 use crate::exec::access::sequence::store_set;
-use crate::ir::RowLock;
 use crate::functions::set::Rows as Values;
+use crate::ir::RowLock;
 use crate::node::SqlNode;
 use crate::plan::{Plan, TableUse};
 use crate::table::TableCodec;
@@ -27,7 +27,7 @@ pub(super) struct SessionRequests {
     /// Others may wait for its transaction, so it does not yield to them.
     pub(super) holds_locks: Arc<AtomicBool>,
     /// Child tables that the query was planned to read, and that the driver has not locked yet.
-    pub(super) members: Arc<Mutex<Vec<TableUse>>>,
+    pub(super) child_tables: Arc<Mutex<Vec<TableUse>>>,
     /// The driver's task: it cannot wait for itself.
     driver: Option<task::Id>,
     /// Tables that have been locked for its functions.
@@ -61,7 +61,7 @@ impl SessionRequests {
                 requests,
                 writable,
                 holds_locks: Arc::default(),
-                members: Arc::default(),
+                child_tables: Arc::default(),
                 driver: task::try_id(),
                 locked: Arc::default(),
             },
@@ -116,8 +116,8 @@ impl Request {
                 let _ = answer.send(locked);
             }
             Request::Call { function, types, args, answer } => {
-                let answers = cx.runner.call_function(function, &types, args, cx).await;
-                let _ = answer.send(answers);
+                let results = cx.runner.call_function(function, &types, args, cx).await;
+                let _ = answer.send(results);
             }
         }
     }

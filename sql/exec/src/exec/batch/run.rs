@@ -4,14 +4,14 @@
 use super::column::ColumnReader;
 use super::demand::Demand;
 use super::env::{GivenRows, QueryEnv};
-use super::init_plan::answer_first;
+use super::init_plan::run_init_plans;
 use super::leaf::PlanColumn;
 use super::lower::Lowerer;
 use super::physical::Planned;
 use super::requests::{Request, SessionRequests, serving};
 use crate::Result;
 use crate::cancel::QueryGuard;
-use crate::exec::access::{ExecContext, Progress, RowSink, members};
+use crate::exec::access::{ExecContext, Progress, RowSink, child_tables};
 use crate::plan::{BatchPlan, Plan};
 use crate::resources::engine::Batches;
 use crate::types::Datum;
@@ -61,14 +61,14 @@ struct Running {
 pub async fn run(
     state: &mut BatchState,
     plan: &Plan,
-    relational: &BatchPlan,
+    batch_plan: &BatchPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
     max_rows: Option<u64>,
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
     if state.running.is_none() {
-        state.running = Some(open(plan, relational, params, state.given.clone(), cx).await?);
+        state.running = Some(open(plan, batch_plan, params, state.given.clone(), cx).await?);
     }
     let Some(running) = &mut state.running else { return Ok(Progress::Done("SELECT 0".into())) };
     let mut now = 0;
@@ -90,7 +90,7 @@ pub async fn run(
 
 async fn open(
     plan: &Plan,
-    relational: &BatchPlan,
+    batch_plan: &BatchPlan,
     params: &[Datum],
     given: GivenRows,
     cx: &mut ExecContext<'_>,
@@ -98,15 +98,15 @@ async fn open(
     let (env, mut requests, guard) = environment(plan, params, given, cx);
     let node = cx.node;
     let engine = &node.engine;
-    let mut query = relational.query.clone();
-    serving(answer_first(&mut query, &env, engine), &mut requests, cx).await?;
+    let mut query = batch_plan.query.clone();
+    serving(run_init_plans(&mut query, &env, engine), &mut requests, cx).await?;
     let mut lowerer = Lowerer::new(env.clone());
     let lowered = lowerer.query(&query)?;
-    let read = std::mem::take(&mut *env.session.members.lock());
-    members::enter(cx, &plan.catalog, &read).await?;
+    let read = std::mem::take(&mut *env.session.child_tables.lock());
+    child_tables::enter(cx, &plan.catalog, &read).await?;
     // The query around a function may have the last slot that there is.
-    let effort = lowerer.effort();
-    let threads = if cx.depth == 0 { effort.threads() } else { effort.single_thread() };
+    let cost_class = lowerer.cost_class();
+    let threads = if cx.depth == 0 { cost_class.threads() } else { cost_class.single_thread() };
     let demand = Arc::new(Demand::default());
     let planned = Planned::new(engine, &lowered.plan, threads).await?.for_client(demand.clone())?;
     let batches = planned.start(&env)?;

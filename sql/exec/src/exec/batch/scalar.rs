@@ -45,7 +45,7 @@ struct RowExpression {
 struct Memo {
     /// The parameters it holds for; an Apply changes them.
     params: Option<Arc<[Datum]>>,
-    answers: FxHashMap<i64, Datum>,
+    results: FxHashMap<i64, Datum>,
 }
 
 /// The maximum number of results that an expression caches.
@@ -146,7 +146,7 @@ impl RowExpression {
 impl Memo {
     fn hold_for(&mut self, params: &Arc<[Datum]>) {
         if !self.params.as_ref().is_some_and(|held| Arc::ptr_eq(held, params)) {
-            self.answers.clear();
+            self.results.clear();
             self.params = Some(params.clone());
         }
     }
@@ -159,12 +159,12 @@ impl Memo {
     ) -> Result<Datum> {
         let value = reader.get(row)?;
         let Some(key) = reader.integer(row).filter(|_| !value.is_null()) else { return compute(value) };
-        if let Some(answer) = self.answers.get(&key) {
+        if let Some(answer) = self.results.get(&key) {
             return Ok(answer.clone());
         }
         let answer = compute(value)?;
-        if self.answers.len() < MEMO {
-            self.answers.insert(key, answer.clone());
+        if self.results.len() < MEMO {
+            self.results.insert(key, answer.clone());
         }
         Ok(answer)
     }

@@ -1,21 +1,21 @@
 //! Reads a table into columns, by several threads when it is large.
 //!
-//! `input` goes through the tables: one scan reads all child tables of a `family`. A large one is `cut` into `pieces`, each a
-//! `segment` of its columnar copy, which its `zone`s may rule out, or a `piece` of rows (`decode`). Columns of both stay in
-//! memory (`resources::columns`), and updated rows `overlay` a segment's. All pass the `sieve`, and `run` gathers what is left
-//! into full batches. A top-k query reads the segments with the best bounds first (`lead`).
+//! `input` goes through the tables: one scan reads all child tables of a `partition_tree`. A large one is `cut` into `morsels`, each a
+//! `segment` of its columnar copy, which its `zone`s may rule out, or a `morsel` of rows (`decode`). Columns of both stay in
+//! memory (`resources::columns`), and updated rows `overlay` a segment's. All pass the `scan_filter`, and `run` gathers what is left
+//! into full batches. A top-k query reads the segments with the best bounds first (`top_k`).
 
 mod cut;
-mod family;
 mod input;
-mod lead;
+mod morsel;
+mod morsels;
 mod overlay;
-mod piece;
-mod pieces;
+mod partition_tree;
 mod run;
+mod scan_filter;
 mod segment;
-mod sieve;
 mod step;
+mod top_k;
 mod zone;
 
 use super::decode::shows_writers;
@@ -39,16 +39,16 @@ use datafusion::physical_plan::filter_pushdown::{
 use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
 use futures::stream;
-use input::{Input, Manner, Shared};
-use lead::Wanted;
+use input::{Input, ScanMode, Shared};
 use run::Running;
-use sieve::Sieve;
+use scan_filter::ScanFilter;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
+use top_k::Wanted;
 
-pub(super) use family::{Counts, Family, Member};
-pub(super) use lead::lead_scans;
+pub(super) use partition_tree::{ChildTable, Counts, PartitionTree};
 pub(super) use run::COUNTS;
+pub(super) use top_k::push_top_k;
 
 /// Rows below which one partition reads a table, whatever the rest of the query does.
 const ONE_PARTITION: f64 = 50_000.0;
@@ -58,7 +58,7 @@ const ONE_PARTITION: f64 = 50_000.0;
 pub(super) struct ScanPlan {
     pub(super) read: Arc<TableRead>,
     /// The tables that are read in its place.
-    pub(super) family: Option<Arc<Family>>,
+    pub(super) partition_tree: Option<Arc<PartitionTree>>,
     /// Columns to decode, and their positions in the table.
     pub(super) columns: Vec<PlanColumn>,
     pub(super) positions: Vec<usize>,
@@ -74,7 +74,7 @@ pub(super) struct ScanPlan {
 
 impl ScanPlan {
     fn rows(&self) -> f64 {
-        self.family.as_ref().map_or(self.size.all, |family| family.scanned)
+        self.partition_tree.as_ref().map_or(self.size.all, |partition_tree| partition_tree.scanned)
     }
 }
 
@@ -125,13 +125,13 @@ impl ScanExec {
         self.partitions > 1
     }
 
-    fn manner(&self) -> Manner {
-        Manner { large: self.large, parallel: self.is_parallel() }
+    fn manner(&self) -> ScanMode {
+        ScanMode { large: self.large, parallel: self.is_parallel() }
     }
 
     /// Whether it reads the columnar copy of its table, or of a child table.
-    pub(super) fn reads_copy(&self, member: Option<&Member>) -> bool {
-        self.manner().reads_copy(&self.plan, member, &self.env)
+    pub(super) fn reads_copy(&self, child_table: Option<&ChildTable>) -> bool {
+        self.manner().reads_copy(&self.plan, child_table, &self.env)
     }
 
     /// The same scan with nothing run yet.
@@ -201,8 +201,8 @@ impl ExecutionPlan for ScanExec {
         let memory = context.memory_pool().clone();
         let shared = if self.is_parallel() { self.shared.clone() } else { Arc::default() };
         let wanted = self.wanted.get().cloned().unwrap_or_default();
-        let sieve = Sieve::new(&self.plan, self.schema(), wanted, shared.best.clone());
-        let input = Input::new(&self.plan, &self.env, self.manner(), shared, sieve, memory);
+        let scan_filter = ScanFilter::new(&self.plan, self.schema(), wanted, shared.best.clone());
+        let input = Input::new(&self.plan, &self.env, self.manner(), shared, scan_filter, memory);
         let (rows, batch) = (self.schema(), context.session_config().batch_size());
         let running = Running::new(self.env.clone(), input, rows, batch, &self.metrics, partition);
         let next = |running: Running| async move { running.next().await.map_err(to_df) };

@@ -8,7 +8,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-use super::doubt::has_own_constants;
+use super::barrier::has_own_constants;
 use super::leaf::adapt_df;
 use super::wrap::{Plan, WrapExec, Wrapping};
 use datafusion::common::runtime::SpawnedTask;
@@ -57,7 +57,7 @@ fn spilling(plan: Plan, splits: u64) -> DfResult<Plan> {
     Ok(replaced?.data)
 }
 
-/// Parts give their rows in partitions that only a hash can restore. Nobody counts on their order (`doubt`).
+/// Parts give their rows in partitions that only a hash can restore. Nobody counts on their order (`barrier`).
 fn can_split(join: &HashJoinExec) -> bool {
     let properties = join.properties();
     !join.null_aware

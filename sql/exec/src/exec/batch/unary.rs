@@ -9,9 +9,9 @@ use super::env::QueryEnv;
 use super::leaf::{PlanColumn, adapt_df, properties_of, schema_of};
 use super::limit::LimitWork;
 use super::lock_rows::{LockRows, LockRun};
+use super::rounds::PartitionRounds;
 use super::row_program::{ProgramRun, RowProgram};
 use super::subplan::{Runner, SubPlan};
-use super::turns::Turns;
 use super::window::WindowWork;
 use crate::expr::SetFunction;
 use crate::ir::{Properties, Rewrite};
@@ -68,7 +68,7 @@ pub(super) enum Work {
     /// Locks rows of tables that the input's rows were made of.
     LockRows(LockRows),
     /// Runs the input once for each partition.
-    Turns(Arc<Turns>),
+    PartitionRounds(Arc<PartitionRounds>),
 }
 
 impl Work {
@@ -76,7 +76,7 @@ impl Work {
     fn properties(&self) -> Properties {
         let none = Properties::default();
         match self {
-            Work::Turns(_) => none,
+            Work::PartitionRounds(_) => none,
             Work::KeepOrder | Work::Number => Properties { is_ordered: true, ..none },
             Work::RowProgram(program) => {
                 Properties { is_volatile: true, has_side_effects: program.is_lazy, ..none }
@@ -222,7 +222,7 @@ impl UserDefinedLogicalNodeCore for UnaryNode {
         let width = self.input.schema().fields().len();
         matches!(
             *self.work,
-            Work::KeepOrder | Work::Barrier | Work::Turns(_) | Work::RowProgram(_) | Work::Number
+            Work::KeepOrder | Work::Barrier | Work::PartitionRounds(_) | Work::RowProgram(_) | Work::Number
         )
         .then(|| vec![outputs.iter().copied().filter(|at| *at < width).collect()])
     }
@@ -254,7 +254,7 @@ fn name_of(work: &Work) -> &'static str {
         Work::Number => "Ordinality",
         Work::Window(_) => "WindowAgg",
         Work::LockRows(_) => "LockRows",
-        Work::Turns(_) => "Partitionwise",
+        Work::PartitionRounds(_) => "Partitionwise",
     }
 }
 
@@ -363,8 +363,8 @@ impl ExecutionPlan for UnaryExec {
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
-        if let Work::Turns(turns) = &*self.recipe.work {
-            return Ok(turns.clone().run(self.input.clone(), context));
+        if let Work::PartitionRounds(rounds) = &*self.recipe.work {
+            return Ok(rounds.clone().run(self.input.clone(), context));
         }
         let input = self.input.execute(partition, context.clone())?;
         if let Work::RowProgram(program) = &*self.recipe.work {

@@ -7,8 +7,8 @@ pub(super) use frame::{Bound, FrameSpec, RangeLimits};
 
 use super::column::ColumnReader;
 use super::env::QueryEnv;
-use crate::ir::{FrameExclude, FrameMode};
 use crate::functions::AggregateKernel;
+use crate::ir::{FrameExclude, FrameMode};
 use crate::plan::{CallOrder, compare_keys};
 use crate::resources::error::from_df;
 use crate::types::{self, Datum};

@@ -1,17 +1,17 @@
 //! Queries over a few rows (`plan::nested`): a nested loop, then groups, order and projection. `source` reads the items of
-//! FROM, `family` those with child tables, `asked` evaluates subqueries, `group` collects aggregates, `number` numbers rows.
+//! FROM, `partition_tree` those with child tables, `subplans` evaluates subqueries, `group` collects aggregates, `number` numbers rows.
 //!
 //! All rows are found before the first goes out. Once more than `MAX_ROWS`, `MAX_BYTES` or `MAX_LOOKS` had to be read
 //! nothing has happened that the batch executor could not do again, and it takes over.
 
-mod asked;
-mod family;
 mod group;
 mod number;
+mod partition_tree;
 mod source;
+mod subplans;
 
 use super::select::row_count;
-use crate::exec::access::{ExecContext, Progress, RowSink, members};
+use crate::exec::access::{ExecContext, Progress, RowSink, child_tables};
 use crate::expr::{CallContext, Compiled, EvalContext};
 use crate::pgcatalog::CatalogRows;
 use crate::plan::choose::{MAX_ROWS, large_reads};
@@ -19,11 +19,11 @@ use crate::plan::{NestedPlan, NestedQuery, Plan, TableUse, compare_keys, row_key
 use crate::statistics::Size;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
-use asked::Memory;
 use group::Groups;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::pin::Pin;
 use std::sync::Arc;
+use subplans::Memory;
 use txn::ReadView;
 
 /// Their bytes. The batch executor has all rows of a query in sight of one limit for memory.
@@ -84,17 +84,17 @@ pub async fn run(
             looks: 0,
             memory: Memory::default(),
             catalogs: FxHashMap::default(),
-            members: vec![],
+            child_tables: vec![],
         };
         let mut first = params.to_vec();
         first.resize(nested.query.given, Datum::Null);
         match search.answer(&nested.query, first, u64::MAX).await {
             Ok(rows) => {
                 store.tries.report(&doubtful, Size::Small);
-                let mut read = search.members;
-                read.sort_unstable_by_key(|member| member.table);
+                let mut read = search.child_tables;
+                read.sort_unstable_by_key(|child_table| child_table.table);
                 read.dedup();
-                members::enter(cx, &plan.catalog, &read).await?;
+                child_tables::enter(cx, &plan.catalog, &read).await?;
                 state.rows = Some(rows.into_iter());
             }
             Err(Stop::TooMany) => {
@@ -139,7 +139,7 @@ struct Search<'s, 'c> {
     /// System catalogs that were read.
     catalogs: FxHashMap<Oid, Arc<CatalogRows>>,
     /// Child tables that were read.
-    members: Vec<TableUse>,
+    child_tables: Vec<TableUse>,
 }
 
 impl<'s> Search<'s, '_> {
@@ -165,7 +165,7 @@ impl<'s> Search<'s, '_> {
             let max = limit.min(max);
             let enough = if query.is_plain() || query.is_led { max.saturating_add(skip) } else { u64::MAX };
             let mut rows = self.join(query, first.clone(), enough).await?;
-            self.ask(&query.inner, &mut rows).await?;
+            self.eval_subplans(&query.inner, &mut rows).await?;
             if let Some(plan) = &query.groups {
                 let mut groups = Groups::new(plan);
                 for row in &rows {
@@ -204,9 +204,9 @@ impl<'s> Search<'s, '_> {
     /// The row that represents none, in a group without rows.
     async fn no_row(&mut self, query: &NestedQuery, mut first: Row) -> Found<Row> {
         let columns: usize = query.tables.iter().map(|table| table.wanted.len()).sum();
-        first.resize(first.len() + columns + query.asked.len(), Datum::Null);
+        first.resize(first.len() + columns + query.subplans.len(), Datum::Null);
         let mut rows = vec![first];
-        self.ask(&query.inner, &mut rows).await?;
+        self.eval_subplans(&query.inner, &mut rows).await?;
         Ok(rows.pop().unwrap_or_default())
     }
 

@@ -5,7 +5,7 @@ use crate::exec::access::read::{Cursor, whole_key};
 use crate::exec::access::sequence::fetch_for_row;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::expr::{CallContext, Compiled, EvalContext};
-use crate::plan::{Access, Bound, Plan, SelectPlan, TableRead, Way};
+use crate::plan::{Access, AccessPath, Bound, Plan, SelectPlan, TableRead};
 use crate::statistics::StatisticsStore;
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
@@ -27,7 +27,7 @@ pub enum SelectState {
 pub struct Running {
     cursor: Option<Cursor>,
     /// The one that the cursor takes.
-    way: Way,
+    path: AccessPath,
     /// The table's row, then the output row: reused from row to row.
     values: Vec<Datum>,
     output: Vec<Datum>,
@@ -178,7 +178,7 @@ impl Running {
         let left = row_count(select.limit.as_ref(), eval, "LIMIT")?;
         let skip = row_count(select.offset.as_ref(), eval, "OFFSET")?.unwrap_or(0);
         let output = Vec::with_capacity(select.targets.len());
-        Ok(Running { cursor: None, way: None, values: vec![], output, skip, left, sent: 0 })
+        Ok(Running { cursor: None, path: None, values: vec![], output, skip, left, sent: 0 })
     }
 
     /// The next rows come from a table.
@@ -189,8 +189,8 @@ impl Running {
         view: ReadView,
         eval: &EvalContext<'_>,
     ) -> Result<()> {
-        self.way = read.cheapest(store, &view, eval)?;
-        let cursor = self.cursor.insert(Cursor::open(read.by(self.way), view, eval).await?);
+        self.path = read.cheapest(store, &view, eval)?;
+        let cursor = self.cursor.insert(Cursor::open(read.by(self.path), view, eval).await?);
         if let Some(left) = self.left {
             cursor.expect_rows(left.saturating_add(self.skip));
         }
@@ -251,7 +251,7 @@ pub(super) async fn scan(
     max_rows: Option<u64>,
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
-    let read = read.by(running.way);
+    let read = read.by(running.path);
     let Running { cursor: Some(cursor), values, output, skip, left, sent, .. } = running else {
         return Err(SqlError::internal("select without cursor"));
     };

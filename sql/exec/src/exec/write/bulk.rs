@@ -52,7 +52,7 @@ impl BulkRows {
     }
 
     /// Makes a table the one that `gather` gives rows to.
-    pub fn turn_to(&mut self, db: &TxnDb, modify: &ModifyPlan) {
+    pub fn switch_to(&mut self, db: &TxnDb, modify: &ModifyPlan) {
         let table = modify.codec.table.oid;
         if self.tables.get(self.last).is_some_and(|last| last.codec.table.oid == table) {
             return;

@@ -5,7 +5,7 @@ use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, schema_name};
 use crate::exec::access::ExecContext;
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
-use crate::plan::{Member, ModifyPlan, Plan};
+use crate::plan::{ChildTable, ModifyPlan, Plan};
 use crate::privilege::disclosure::{VisibleColumns, visible_columns};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
@@ -64,8 +64,8 @@ fn reject_other_indexes(
     // Their numbers say where the entries are.
     let all = |catalog: &CatalogSnapshot| -> SmallVec<[(Oid, u32); 8]> {
         let indexes = catalog.indexes_of(table.oid).map(|index| (index.oid, index.number));
-        let successor = catalog.successor_of(table.oid).map(|successor| (successor.oid, 0));
-        indexes.chain(successor).filter(|(oid, _)| others(oid)).collect()
+        let shadow_table = catalog.shadow_table_of(table.oid).map(|shadow_table| (shadow_table.oid, 0));
+        indexes.chain(shadow_table).filter(|(oid, _)| others(oid)).collect()
     };
     if all(planned) == all(&newest) { Ok(()) } else { Err(SqlError::schema_changed()) }
 }
@@ -74,25 +74,25 @@ fn reject_other_indexes(
 #[derive(Clone, Copy)]
 pub struct Written<'p> {
     pub statement: &'p ModifyPlan,
-    pub member: Option<&'p Member>,
+    pub child_table: Option<&'p ChildTable>,
 }
 
 impl<'p> From<&'p ModifyPlan> for Written<'p> {
     fn from(statement: &'p ModifyPlan) -> Written<'p> {
-        Written { statement, member: None }
+        Written { statement, child_table: None }
     }
 }
 
 impl<'p> Written<'p> {
     /// That of the table that stores the row.
     pub fn plan(self) -> &'p ModifyPlan {
-        self.member.map_or(self.statement, |member| &member.plan)
+        self.child_table.map_or(self.statement, |child_table| &child_table.plan)
     }
 
     /// The row as the table that the statement names shows it.
     pub(super) fn as_named(self, row: &[Datum]) -> Cow<'_, [Datum]> {
-        match self.member.filter(|member| !member.columns.is_same()) {
-            Some(member) => Cow::Owned(member.columns.up(row)),
+        match self.child_table.filter(|child_table| !child_table.columns.is_same()) {
+            Some(child_table) => Cow::Owned(child_table.columns.up(row)),
             None => Cow::Borrowed(row),
         }
     }
@@ -127,8 +127,8 @@ pub(crate) fn complete_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut
 pub fn complete_new_row(to: Written<'_>, eval: &EvalContext<'_>, values: &mut [Datum]) -> Result<()> {
     complete_row(to, eval, values)?;
     let modify = to.plan();
-    let was_sent_here = to.member.is_some() && modify.triggers.is_empty() && modify.generated.is_empty();
-    match was_sent_here || modify.belonging.holds(eval, values)? {
+    let was_sent_here = to.child_table.is_some() && modify.triggers.is_empty() && modify.generated.is_empty();
+    match was_sent_here || modify.partition_constraint.holds(eval, values)? {
         true => Ok(()),
         false => Err(partition_violation(to, eval, values)),
     }
@@ -145,7 +145,8 @@ pub(super) fn with_row(
     let text = |columns: &mut dyn Iterator<Item = &Column>| {
         row_text(columns.map(|c| (c.ty.oid, values[c.number as usize - 1].clone())), eval)
     };
-    match visible_columns(call.catalog, call.session.role, table, |column| to.statement.action.gives(column)) {
+    match visible_columns(call.catalog, call.session.role, table, |column| to.statement.action.gives(column))
+    {
         VisibleColumns::Nothing => error,
         VisibleColumns::All => {
             let row = text(&mut table.live_columns());

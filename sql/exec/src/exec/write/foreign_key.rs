@@ -279,8 +279,8 @@ fn leaves_of(catalog: &CatalogSnapshot, codec: &TableCodec) -> Vec<Oid> {
     if codec.table.partitioned.is_none() {
         return vec![codec.table.oid];
     }
-    let family = catalog.family(codec.table.oid).into_iter();
-    family.filter(|member| member.partitioned.is_none()).map(|leaf| leaf.oid).collect()
+    let partition_tree = catalog.partition_tree(codec.table.oid).into_iter();
+    partition_tree.filter(|child_table| child_table.partitioned.is_none()).map(|leaf| leaf.oid).collect()
 }
 
 /// 23503 when a row refers to one in a partition that is to leave the referenced table. The referencing table has no

@@ -41,11 +41,11 @@ pub(super) struct Leaf {
 
 impl Leaf {
     /// What represents a side in a child table.
-    pub(super) fn new(catalog: &CatalogSnapshot, side: Side<'_>, member: Oid) -> Result<Leaf> {
-        if side.codec.table.oid == member {
+    pub(super) fn new(catalog: &CatalogSnapshot, side: Side<'_>, child_table: Oid) -> Result<Leaf> {
+        if side.codec.table.oid == child_table {
             return Ok(Leaf { codec: side.codec.clone(), columns: side.columns.into() });
         }
-        let codec = TableCodec::of(catalog, member)?;
+        let codec = TableCodec::of(catalog, child_table)?;
         let position = |at: &usize| {
             let column = codec.table.column_named(&side.codec.table.columns[*at].name);
             column.map(|column| column.number as usize - 1).ok_or_else(SqlError::schema_changed)

@@ -7,12 +7,13 @@
 //! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer.
 //! - `first`: subqueries that run before. `targets`: the rows to change; `claim`: their locks and newest versions.
 //! - `conflict`: ON CONFLICT. `part`: a modification in a statement with data-modifying CTEs; `pipe`: two that alternate.
-//! - `merge`: MERGE, which does all three. `members`: partitions and inheritance children, and rows that move between partitions.
+//! - `merge`: MERGE, which does all three. `child_tables`: partitions and inheritance children, and rows that move between partitions.
 //! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views require of rows.
 //! - `deferrable`: constraints that are checked when all rows have changed, or later.
 //! - `copied`: rows of a COPY that triggers want to hear of.
 //! - `expressions`: SET, RETURNING and the like; `steps`: those with subqueries or side effects.
 
+mod child_tables;
 mod claim;
 mod conflict;
 mod copied;
@@ -21,7 +22,6 @@ mod expressions;
 mod first;
 mod insert;
 mod instead;
-mod members;
 mod merge;
 mod part;
 mod pipe;
@@ -31,8 +31,8 @@ mod store;
 mod targets;
 mod update;
 
+pub(super) use child_tables::hold_child_tables;
 pub use copied::CopiedRows;
-pub(super) use members::hold_members;
 pub(super) use part::PartsContext;
 
 use super::after::AfterQueue;
@@ -41,7 +41,7 @@ use crate::exec::access::{ExecContext, Progress, RowChange, RowSink};
 use crate::exec::batch::GivenRows;
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::SubqueryId;
-use crate::plan::{Member, ModifyAction, ModifyPlan, Plan, RowExprs};
+use crate::plan::{ChildTable, ModifyAction, ModifyPlan, Plan, RowExprs};
 use crate::resources::HeldRows;
 use crate::table::TableCodec;
 use crate::types::Datum;
@@ -66,13 +66,13 @@ pub struct ModifyState {
 }
 
 /// Everything one modification carries through its functions.
-pub(super) struct Change<'e, 'c> {
+pub(super) struct ModifyExecutor<'e, 'c> {
     pub(super) plan: &'e Plan,
     /// That of the table that the statement names.
     pub(super) statement: &'e ModifyPlan,
-    /// That of the current table: the same, or `member`'s.
+    /// That of the current table: the same, or `child_table`'s.
     pub(super) modify: &'e ModifyPlan,
-    pub(super) member: Option<&'e Member>,
+    pub(super) child_table: Option<&'e ChildTable>,
     router: Router,
     /// The child tables that may have rows to change.
     to_search: Vec<Oid>,
@@ -118,18 +118,18 @@ pub async fn run(
         let params = answered.as_deref().unwrap_or(params);
         let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
         let mut after = AfterQueue::new(&cx.txn.constraints);
-        let mut change = Change::new(plan, modify, eval, cx, &mut after);
-        if modify.family.as_ref().is_some_and(|family| family.pruning.is_some()) {
+        let mut change = ModifyExecutor::new(plan, modify, eval, cx, &mut after);
+        if modify.partition_tree.as_ref().is_some_and(|partition_tree| partition_tree.pruning.is_some()) {
             Box::pin(change.hold_searched()).await?;
         }
         change.cx.txn.changing.push(modify.codec.table.oid);
-        let made = match change.make().await {
+        let made = match change.execute().await {
             Ok(()) => change.after.fire(plan, change.eval, change.cx).await,
             failed => failed,
         };
         change.cx.txn.changing.pop();
-        made.map_err(|error| change.cx.txn.again.passed_on(error))?;
-        let Change { affected, returning, held, .. } = change;
+        made.map_err(|error| change.cx.txn.restart.passed_on(error))?;
+        let ModifyExecutor { affected, returning, held, .. } = change;
         state.done = Some(affected);
         state.returning = returning;
         state.held = held;
@@ -199,19 +199,19 @@ impl RowSink for Collected {
     }
 }
 
-impl<'e, 'c> Change<'e, 'c> {
+impl<'e, 'c> ModifyExecutor<'e, 'c> {
     pub(super) fn new(
         plan: &'e Plan,
         modify: &'e ModifyPlan,
         eval: EvalContext<'e>,
         cx: &'e mut ExecContext<'c>,
         after: &'e mut AfterQueue,
-    ) -> Change<'e, 'c> {
-        Change {
+    ) -> ModifyExecutor<'e, 'c> {
+        ModifyExecutor {
             plan,
             statement: modify,
             modify,
-            member: None,
+            child_table: None,
             router: Router::default(),
             to_search: vec![],
             eval,
@@ -234,12 +234,12 @@ impl<'e, 'c> Change<'e, 'c> {
     }
 }
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     fn codec(&self) -> &TableCodec {
         &self.modify.codec
     }
 
-    async fn make(&mut self) -> Result<()> {
+    async fn execute(&mut self) -> Result<()> {
         let modify = self.modify;
         self.begin_commands().await?;
         match &modify.action {
@@ -259,7 +259,7 @@ impl Change<'_, '_> {
     /// Counts a row and computes its RETURNING row, `elsewhere` being what came with it from other
     /// tables; a buffer that grew too large goes to the range.
     async fn changed(&mut self, change: RowChange, values: &[Datum], elsewhere: &[Datum]) -> Result<()> {
-        self.cx.txn.tally.add(&self.modify.codec, self.cx.info, change);
+        self.cx.txn.counters.add(&self.modify.codec, self.cx.info, change);
         self.count(values, elsewhere).await
     }
 

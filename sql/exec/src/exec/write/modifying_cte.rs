@@ -3,7 +3,7 @@
 
 use super::modify::{self, PartsContext};
 use crate::exec::access::{AllRows, ExecContext, Progress, RowSink};
-use crate::exec::batch::{self as relational, BatchState};
+use crate::exec::batch::{self as batch_exec, BatchState};
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::GivenSlot;
 use crate::plan::{Part, PartsPlan, Plan, PlanKind};
@@ -58,7 +58,7 @@ async fn run_parts(
     // One snapshot for all: the transaction opens before the first of them reads.
     cx.txn.write(cx.node, parts.command())?;
     for modify in parts.modifications() {
-        modify::hold_members(plan, modify, params, cx).await?;
+        modify::hold_child_tables(plan, modify, params, cx).await?;
     }
     let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
     let around = cx.txn.changing.len();
@@ -106,7 +106,7 @@ async fn run_part(
         _ => return Err(SqlError::internal("a part of a statement that is no query")),
     };
     let (mut state, mut rows) = (BatchState::over(shared.given.clone()), AllRows::default());
-    let run = relational::run(&mut state, shared.plan, query, shared.eval.params, cx, None, &mut rows);
+    let run = batch_exec::run(&mut state, shared.plan, query, shared.eval.params, cx, None, &mut rows);
     match Box::pin(run).await? {
         Progress::Done(tag) => Ok(vec![(tag, rows.0)]),
         _ => Err(SqlError::internal("a part of a statement that did not end")),

@@ -6,7 +6,7 @@ use super::after::Firing;
 use super::children::{has_children, keep_out_new, referring};
 use super::key_side::{Leaf, Side, enter_referencing};
 use super::key_value::assigned;
-use super::modify::Change;
+use super::modify::ModifyExecutor;
 use super::{constraint, foreign_key};
 use crate::catalog::{CatalogSnapshot, ReferentialAction as Action, TableDescriptor};
 use crate::exec::access::deferred::keys::{Cause, Missing};
@@ -61,7 +61,7 @@ pub(super) struct Rule {
 /// The tables whose rows actions have changed, compiled once per statement.
 pub(super) type Rules = HashMap<Oid, Rule>;
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// The foreign keys to the current partition itself: a row that moves to another one is deleted for them.
     pub(super) fn keys_to_partition(&self) -> Result<Vec<Arc<ForeignKeyPlan>>> {
         let (target, catalog) = (&self.statement.codec.table, self.eval.call.catalog);
@@ -106,7 +106,7 @@ impl Change<'_, '_> {
     ) -> Result<()> {
         let side = Side::referencing(&changed.reference);
         self.begin_commands().await?;
-        if self.statement.family.is_none() {
+        if self.statement.partition_tree.is_none() {
             self.change_side(side, &changed.old, set).await?;
         }
         for &table in leaves {
@@ -164,13 +164,17 @@ impl Firing<'_, '_> {
             let (columns, values): (Vec<_>, Vec<_>) = set.into_iter().unzip();
             (columns, RowExprs::Compiled(values))
         });
-        let catalog = rule.plan.family.as_ref().map_or(&self.plan.catalog, |family| &family.catalog);
+        let catalog = rule
+            .plan
+            .partition_tree
+            .as_ref()
+            .map_or(&self.plan.catalog, |partition_tree| &partition_tree.catalog);
         let eval = EvalContext { call: CallContext::new(&rule.owner, catalog), ..self.eval };
         let mut cx = self.cx.with_info(&rule.owner);
         // As a statement of its own, it may change rows that the statement or another action has changed.
         let outer = cx.txn.outer_statement();
         cx.txn.start_statement();
-        let mut change = Change::new(self.plan, &rule.plan, eval, &mut cx, self.queue);
+        let mut change = ModifyExecutor::new(self.plan, &rule.plan, eval, &mut cx, self.queue);
         change.sees_latest = true;
         change.action_sets = set.as_ref().map(|(columns, _)| &columns[..]);
         let done = change.change_children(changed, &leaves, set.as_ref()).await;
@@ -202,8 +206,9 @@ impl Firing<'_, '_> {
         // The partitions are those that have just been looked for.
         let catalog =
             child.partitioned.as_ref().map_or(&self.plan.catalog, |_| self.cx.txn.catalog().shared());
-        let fits =
-            |rule: &&Rule| rule.plan.family.as_ref().is_none_or(|it| it.catalog.version == catalog.version);
+        let fits = |rule: &&Rule| {
+            rule.plan.partition_tree.as_ref().is_none_or(|it| it.catalog.version == catalog.version)
+        };
         if let Some(rule) = self.rules.get(&table).filter(fits) {
             return Ok(rule.clone());
         }

@@ -10,7 +10,7 @@ use crate::exec::access::newest::catch_up;
 use crate::exec::access::{ExecContext, lock_relation};
 use crate::exec::row::select::row_text;
 use crate::expr::EvalContext;
-use crate::plan::{FamilyPlan, Member, ModifyPlan, Plan, PlanKind, TableUse};
+use crate::plan::{ChildTable, ModifyPlan, PartitionTreePlan, Plan, PlanKind, TableUse};
 use crate::privilege::disclosure::may_know;
 use crate::quote::quote_identifier;
 use crate::table::Partitions;
@@ -30,8 +30,10 @@ pub struct Router {
 
 impl Router {
     /// The partition tree as the statement knows it by now.
-    pub fn family<'p>(&self, statement: &'p ModifyPlan) -> Result<&'p FamilyPlan> {
-        let mut all = std::iter::successors(statement.family.as_deref(), |family| family.newer());
+    pub fn partition_tree<'p>(&self, statement: &'p ModifyPlan) -> Result<&'p PartitionTreePlan> {
+        let mut all = std::iter::successors(statement.partition_tree.as_deref(), |partition_tree| {
+            partition_tree.newer()
+        });
         all.nth(self.renewals).ok_or_else(|| SqlError::internal("a change of one table looks for others"))
     }
 
@@ -39,7 +41,7 @@ impl Router {
     pub fn catalog<'p>(&self, plan: &'p Plan) -> &'p CatalogSnapshot {
         match &plan.kind {
             PlanKind::Modify(modify) if self.renewals > 0 => {
-                self.family(modify).map_or(&plan.catalog, |family| &family.catalog)
+                self.partition_tree(modify).map_or(&plan.catalog, |partition_tree| &partition_tree.catalog)
             }
             _ => &plan.catalog,
         }
@@ -52,71 +54,84 @@ impl Router {
         eval: &mut EvalContext<'p>,
         row: &[Datum],
         cx: &mut ExecContext<'_>,
-    ) -> Result<&'p Member> {
-        if !statement.belonging.holds(eval, row)? {
+    ) -> Result<&'p ChildTable> {
+        if !statement.partition_constraint.holds(eval, row)? {
             return Err(partition_violation(statement.into(), eval, row));
         }
         loop {
-            let family = self.family(statement)?;
-            eval.call.catalog = &family.catalog;
-            let member = match descend(statement, family, eval, row, cx) {
-                Err(none) if none.code() == SqlState::CHECK_VIOLATION && has_grown(statement, family, cx) => {
+            let partition_tree = self.partition_tree(statement)?;
+            eval.call.catalog = &partition_tree.catalog;
+            let child_table = match descend(statement, partition_tree, eval, row, cx) {
+                Err(none)
+                    if none.code() == SqlState::CHECK_VIOLATION
+                        && has_grown(statement, partition_tree, cx) =>
+                {
                     Box::pin(self.renew(statement, cx)).await?;
                     continue;
                 }
                 found => found?,
             };
             // The tables above the target may have got other partitions, too.
-            if self.renewals > 0 && !member.plan.belonging.holds(eval, &member.columns.down(row.to_vec()))? {
+            if self.renewals > 0
+                && !child_table
+                    .plan
+                    .partition_constraint
+                    .holds(eval, &child_table.columns.down(row.to_vec()))?
+            {
                 return Err(partition_violation(statement.into(), eval, row));
             }
-            if self.held.contains(&member.plan.codec.table.oid) {
-                return Ok(member);
+            if self.held.contains(&child_table.plan.codec.table.oid) {
+                return Ok(child_table);
             }
-            lock(member, cx).await?;
-            match self.pin(family, member, cx).await {
+            lock(child_table, cx).await?;
+            match self.pin(partition_tree, child_table, cx).await {
                 Err(changed) if changed.needs_new_plan() => Box::pin(self.renew(statement, cx)).await?,
-                held => return held.map(|()| member),
+                held => return held.map(|()| child_table),
             }
         }
     }
 
     /// A child table in which rows are found, held. It has to be as the statement's snapshot knows it.
-    pub async fn member<'p>(
+    pub async fn child_table<'p>(
         &mut self,
         statement: &'p ModifyPlan,
         table: Oid,
         cx: &mut ExecContext<'_>,
-    ) -> Result<&'p Member> {
-        let family = self.family(statement)?;
-        let member = family.member(statement, table, cx.info)?;
+    ) -> Result<&'p ChildTable> {
+        let partition_tree = self.partition_tree(statement)?;
+        let child_table = partition_tree.child_table(statement, table, cx.info)?;
         if !self.held.contains(&table) {
-            if lock(member, cx).await? {
-                cx.txn.again.after_waiting()?;
+            if lock(child_table, cx).await? {
+                cx.txn.restart.after_waiting()?;
             }
-            self.pin(family, member, cx).await?;
+            self.pin(partition_tree, child_table, cx).await?;
         }
-        Ok(member)
+        Ok(child_table)
     }
 
-    async fn pin(&mut self, family: &FamilyPlan, member: &Member, cx: &mut ExecContext<'_>) -> Result<()> {
-        let table = &member.plan.codec.table;
-        pin_table(&family.catalog, table, cx).await?;
+    async fn pin(
+        &mut self,
+        partition_tree: &PartitionTreePlan,
+        child_table: &ChildTable,
+        cx: &mut ExecContext<'_>,
+    ) -> Result<()> {
+        let table = &child_table.plan.codec.table;
+        pin_table(&partition_tree.catalog, table, cx).await?;
         self.held.insert(table.oid);
         Ok(())
     }
 
     async fn renew(&mut self, statement: &ModifyPlan, cx: &mut ExecContext<'_>) -> Result<()> {
-        let family = self.family(statement)?;
-        family.renew(statement, catch_up(family.catalog.version, cx).await?)?;
+        let partition_tree = self.partition_tree(statement)?;
+        partition_tree.renew(statement, catch_up(partition_tree.catalog.version, cx).await?)?;
         self.renewals += 1;
         Ok(())
     }
 }
 
 /// Locks a child table, and the tables that it refers to; `true`: it had to wait.
-async fn lock(member: &Member, cx: &mut ExecContext<'_>) -> Result<bool> {
-    let (table, mut has_waited) = (&member.plan.codec.table, false);
+async fn lock(child_table: &ChildTable, cx: &mut ExecContext<'_>) -> Result<bool> {
+    let (table, mut has_waited) = (&child_table.plan.codec.table, false);
     let referenced = table.foreign_keys.iter().map(|key| (key.referenced_table, TableMode::RowShare));
     for (oid, mode) in std::iter::once((table.oid, TableMode::RowExclusive)).chain(referenced) {
         let wanted = TableUse { database: table.database, table: oid, mode };
@@ -130,35 +145,40 @@ async fn lock(member: &Member, cx: &mut ExecContext<'_>) -> Result<bool> {
 }
 
 /// Whether the target has got partitions that the statement does not know.
-fn has_grown(statement: &ModifyPlan, family: &FamilyPlan, cx: &ExecContext<'_>) -> bool {
-    let newest = cx.node.catalog.snapshot(family.catalog.database);
-    newest.filter(|newest| newest.version > family.catalog.version).is_some_and(|newest| {
-        let is_new = |member: &&TableDescriptor| !family.roster.has(member.oid);
+fn has_grown(statement: &ModifyPlan, partition_tree: &PartitionTreePlan, cx: &ExecContext<'_>) -> bool {
+    let newest = cx.node.catalog.snapshot(partition_tree.catalog.database);
+    newest.filter(|newest| newest.version > partition_tree.catalog.version).is_some_and(|newest| {
+        let is_new = |child_table: &&TableDescriptor| !partition_tree.roster.has(child_table.oid);
         // What the transaction has detached itself is still a partition for all others.
-        let is_own =
-            |member: &&TableDescriptor| cx.txn.catalog().changes().iter().any(|own| own.oid() == member.oid);
-        newest.family(statement.codec.table.oid).iter().any(|member| is_new(member) && !is_own(member))
+        let is_own = |child_table: &&TableDescriptor| {
+            cx.txn.catalog().changes().iter().any(|own| own.oid() == child_table.oid)
+        };
+        newest
+            .partition_tree(statement.codec.table.oid)
+            .iter()
+            .any(|child_table| is_new(child_table) && !is_own(child_table))
     })
 }
 
 /// From the target down to the partition that has none of its own.
 fn descend<'p>(
     statement: &'p ModifyPlan,
-    family: &'p FamilyPlan,
+    partition_tree: &'p PartitionTreePlan,
     eval: &EvalContext<'_>,
     row: &[Datum],
     cx: &ExecContext<'_>,
-) -> Result<&'p Member> {
-    let partitions = family.partitions.as_ref();
-    let partitions = partitions.ok_or_else(|| SqlError::internal("a row is routed among heirs"))?;
+) -> Result<&'p ChildTable> {
+    let partitions = partition_tree.partitions.as_ref();
+    let partitions =
+        partitions.ok_or_else(|| SqlError::internal("a row is routed among inheritance children"))?;
     let mut next = step(&statement.codec.table, partitions, eval, row)?;
     loop {
-        let member = family.member(statement, next, cx.info)?;
-        let Some(partitions) = &member.partitions else { return Ok(member) };
-        let table = &member.plan.codec.table;
-        next = match member.columns.is_same() {
+        let child_table = partition_tree.child_table(statement, next, cx.info)?;
+        let Some(partitions) = &child_table.partitions else { return Ok(child_table) };
+        let table = &child_table.plan.codec.table;
+        next = match child_table.columns.is_same() {
             true => step(table, partitions, eval, row)?,
-            false => step(table, partitions, eval, &member.columns.down(row.to_vec()))?,
+            false => step(table, partitions, eval, &child_table.columns.down(row.to_vec()))?,
         };
     }
 }

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use txn::{Key, LockMode, WaitPolicy};
 
 /// What is under a unique key.
-enum Place {
+enum KeyOccupant {
     Free,
     Taken,
     /// Somebody else is about to write it.
@@ -20,15 +20,15 @@ enum Place {
 }
 
 /// Locks a key. The newest state counts at any isolation level.
-async fn look(cx: &mut ExecContext<'_>, key: &Key, wait: WaitPolicy) -> Result<Place> {
+async fn look(cx: &mut ExecContext<'_>, key: &Key, wait: WaitPolicy) -> Result<KeyOccupant> {
     let txn = cx.txn.open(cx.node);
     match txn.lock_row(key, LockMode::Update, wait).await {
-        Ok(locked) if locked.skipped => return Ok(Place::Held),
+        Ok(locked) if locked.skipped => return Ok(KeyOccupant::Held),
         Ok(_) | Err(txn::Error::WriteConflict { .. }) => {}
         Err(error) => return Err(txn_error(error)),
     }
     let newest = txn.get_latest(key).await.map_err(txn_error)?;
-    Ok(if newest.is_some() { Place::Taken } else { Place::Free })
+    Ok(if newest.is_some() { KeyOccupant::Taken } else { KeyOccupant::Free })
 }
 
 fn waiting(cx: &ExecContext<'_>) -> WaitPolicy {
@@ -43,7 +43,7 @@ pub(super) async fn write(
     entry: Entry,
 ) -> Result<()> {
     let (own, row) = (Key::from(entry.key), Bytes::from(entry.value));
-    if let Place::Free = look(cx, &own, WaitPolicy::Skip).await? {
+    if let KeyOccupant::Free = look(cx, &own, WaitPolicy::Skip).await? {
         cx.txn.open(cx.node).insert(own, row, index.oid.0);
         return Ok(());
     }
@@ -90,7 +90,7 @@ pub(super) async fn settle(cx: &mut ExecContext<'_>, since: u64, all: bool) -> R
     for (beside, Shared { own, row, index, .. }) in shared {
         cx.cancel.check()?;
         let wait = waiting(cx);
-        if !matches!(look(cx, &own, wait).await?, Place::Free) {
+        if !matches!(look(cx, &own, wait).await?, KeyOccupant::Free) {
             let error = duplicate_key(cx.txn.catalog().snapshot(), cx.info.role, index, &own);
             return Err(error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index")));
         }

@@ -1,6 +1,6 @@
 //! Triggers: user-defined functions that run before or after rows change, or once per statement.
 
-use super::modify::Change;
+use super::modify::ModifyExecutor;
 use crate::bind::Names;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, Trigger, schema_name};
 use crate::exec::access::deferred::triggers::WaitingTrigger;
@@ -13,7 +13,7 @@ use crate::words::{TriggerEvent as Event, TriggerTiming as Timing};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// BEFORE ROW triggers; the row to write, or `None`: the row is left out.
     pub(super) async fn before_row(
         &mut self,
@@ -59,9 +59,9 @@ impl Change<'_, '_> {
 
     /// A trigger of a partitioned table runs when the partition is chosen: the row has to stay there.
     fn reject_moved(&self, trigger: &Trigger, row: &[Datum]) -> Result<()> {
-        if self.member.is_none()
+        if self.child_table.is_none()
             || trigger.parent == Oid::NONE
-            || self.modify.belonging.holds(&self.eval, row)?
+            || self.modify.partition_constraint.holds(&self.eval, row)?
         {
             return Ok(());
         }

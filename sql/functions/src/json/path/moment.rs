@@ -65,7 +65,12 @@ pub(super) fn shown(cx: &KernelContext<'_>, moment: DateTimeValue) -> String {
 }
 
 /// `None`: only one of them has a date.
-pub(super) fn compare(cx: &KernelContext<'_>, rule: Zone, a: DateTimeValue, b: DateTimeValue) -> Result<Option<Ordering>> {
+pub(super) fn compare(
+    cx: &KernelContext<'_>,
+    rule: Zone,
+    a: DateTimeValue,
+    b: DateTimeValue,
+) -> Result<Option<Ordering>> {
     if a.date.is_some() != b.date.is_some() {
         return Ok(None);
     }

@@ -18,10 +18,8 @@ impl Headline<'_> {
         let mut shown = 0;
         while shown < self.options.fragments {
             // The most words of the query, then the shortest.
-            let free =
-                extents.iter().enumerate().filter(|(_, extent)| !extent.taken && extent.wanted > 0);
-            let best =
-                free.min_by_key(|(at, extent)| (std::cmp::Reverse(extent.wanted), extent.words, *at));
+            let free = extents.iter().enumerate().filter(|(_, extent)| !extent.taken && extent.wanted > 0);
+            let best = free.min_by_key(|(at, extent)| (std::cmp::Reverse(extent.wanted), extent.words, *at));
             let Some(best) = best.map(|(at, _)| at) else { break };
             let (first, last) = self.widened(&extents[best]);
             self.show(first, last);

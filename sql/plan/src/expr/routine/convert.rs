@@ -4,8 +4,8 @@ use super::{Env, Typed, Value};
 use crate::bind::bind_assignment;
 use crate::expr::{DomainRules, EvalContext, compile, special};
 use crate::ir::{ARRAY_STORE, CastKind, Expr, ExprKind, JSONB_STORE};
-use crate::syntax::plpgsql::program::Part;
 use crate::registry::Registry;
+use crate::syntax::plpgsql::program::Part;
 use crate::types::{self, ArrayValue, Coercion, Datum, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState, functions};
 

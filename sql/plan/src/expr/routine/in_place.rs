@@ -3,24 +3,24 @@
 //! A body goes as far as it computes and, if neither it nor a caller is volatile, reads single tables at the query's snapshot.
 //! At anything else the outermost call is given up, with the notices that it had, and the session restarts it.
 
-use super::machine::TURNS_AT_ONCE;
-use super::piece::Way;
-use super::{Env, Machine, Routine, Rows, Site, Stop, within_piece};
+use super::fragment::EvalMode;
+use super::machine::ITERATIONS_AT_ONCE;
+use super::{Env, Machine, Routine, Rows, Site, Stop, within_fragment};
 use crate::cancel::CancelToken;
 use crate::error::Notice;
 use crate::expr::CallContext;
 use crate::expr::call::stack_address;
-use crate::syntax::plpgsql::program::{Command, Op, FragmentId, Source};
+use crate::syntax::plpgsql::program::{Command, FragmentId, Op, Source};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 
 /// Iterations of loops and calls that one call may take in place, about a tenth of a second: timers wait for the thread.
-const MAX_TURNS: u32 = 1 << 21;
+const MAX_ITERATIONS: u32 = 1 << 21;
 
 /// What a query or a handled error counts as.
-const TURNS_OF_MUCH: u32 = 16;
+const ITERATIONS_OF_MUCH: u32 = 16;
 
 /// Bytes of stack that calls inside each other may take. `resources::STACK` leaves as much beside the deepest expression.
 const MAX_STACK: usize = 4 << 20;
@@ -32,11 +32,11 @@ const MAX_ROWS: usize = 1024;
 #[derive(Debug)]
 pub struct Calls<'a> {
     /// That of the outermost routine, and so of all.
-    pub(super) shelf: u64,
+    pub(super) cache_entry: u64,
     cancel: Option<&'a CancelToken>,
     /// The address of the stack at the outermost call.
     stack: usize,
-    turns: AtomicU32,
+    iterations: AtomicU32,
     is_given_up: AtomicBool,
     notices: Mutex<Vec<Notice>>,
 }
@@ -44,10 +44,10 @@ pub struct Calls<'a> {
 impl<'a> Calls<'a> {
     pub fn new(routine: &Routine, cancel: Option<&'a CancelToken>) -> Calls<'a> {
         Calls {
-            shelf: routine.shelf,
+            cache_entry: routine.cache_entry,
             cancel,
             stack: stack_address(),
-            turns: AtomicU32::new(0),
+            iterations: AtomicU32::new(0),
             is_given_up: AtomicBool::new(false),
             notices: Mutex::default(),
         }
@@ -79,10 +79,10 @@ impl<'a> Calls<'a> {
         SqlError::not_built("a function that runs statements, or for long, in this place")
     }
 
-    fn spend(&self, turns: u32) -> Result<()> {
-        let spent = self.turns.load(Relaxed).saturating_add(turns);
-        self.turns.store(spent, Relaxed);
-        if spent > MAX_TURNS {
+    fn spend(&self, iterations: u32) -> Result<()> {
+        let spent = self.iterations.load(Relaxed).saturating_add(iterations);
+        self.iterations.store(spent, Relaxed);
+        if spent > MAX_ITERATIONS {
             return Err(self.give_up());
         }
         self.cancel.map_or(Ok(()), CancelToken::check)
@@ -114,7 +114,7 @@ pub(in crate::expr) fn call(
             return answer;
         }
     }
-    Ok(cx.answers(function, types, args)?.next().transpose()?.unwrap_or(Datum::Null))
+    Ok(cx.results(function, types, args)?.next().transpose()?.unwrap_or(Datum::Null))
 }
 
 fn run(routine: &Routine, args: &[Datum], cx: &CallContext<'_>, calls: &Calls<'_>) -> Result<Datum> {
@@ -128,7 +128,7 @@ fn run(routine: &Routine, args: &[Datum], cx: &CallContext<'_>, calls: &Calls<'_
     let mut machine = Machine::new(routine, args);
     loop {
         let served = match machine.run(&env) {
-            Ok(Stop::Done(value)) => return calls.spend(machine.turns + 1).map(|()| value),
+            Ok(Stop::Done(value)) => return calls.spend(machine.iterations + 1).map(|()| value),
             Ok(stop) => serve(&mut machine, &env, stop),
             Err(error) => Err(error),
         };
@@ -139,7 +139,7 @@ fn run(routine: &Routine, args: &[Datum], cx: &CallContext<'_>, calls: &Calls<'_
             Err(error) => {
                 machine.recover(&env, error)?;
                 // Handlers may call again without end, and never return.
-                calls.spend(TURNS_OF_MUCH)?;
+                calls.spend(ITERATIONS_OF_MUCH)?;
             }
         }
     }
@@ -149,28 +149,29 @@ fn run(routine: &Routine, args: &[Datum], cx: &CallContext<'_>, calls: &Calls<'_
 fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datum>> {
     let program = &env.routine.program;
     match (stop, &program.code[machine.at].op) {
-        (Stop::Pause, _) => env.calls.spend(TURNS_AT_ONCE)?,
-        (Stop::Value(piece), _) => {
-            let rows = read(machine, env, piece, 2)?;
-            machine.take_value(&program.pieces[piece], rows)?;
+        (Stop::Pause, _) => env.calls.spend(ITERATIONS_AT_ONCE)?,
+        (Stop::Value(fragment), _) => {
+            let rows = read(machine, env, fragment, 2)?;
+            machine.take_value(&program.fragments[fragment], rows)?;
         }
-        (Stop::Command, Op::Command(Command::Run { source: Source::Query(piece), into: Some(into) })) => {
-            let rows = read(machine, env, *piece, env.rows_wanted(into))?;
+        (Stop::Command, Op::Command(Command::Run { source: Source::Query(fragment), into: Some(into) })) => {
+            let rows = read(machine, env, *fragment, env.rows_wanted(into))?;
             machine.row_count = rows.rows.len() as u64;
             machine.set_found(env.routine, !rows.rows.is_empty());
-            machine
-                .take_into(env, into, rows, &|machine| machine.variables_of(env, &program.pieces[*piece]))?;
+            machine.take_into(env, into, rows, &|machine| {
+                machine.variables_of(env, &program.fragments[*fragment])
+            })?;
         }
-        (Stop::Command, Op::Command(Command::Perform(piece))) => {
-            machine.row_count = read(machine, env, *piece, MAX_ROWS)?.rows.len() as u64;
+        (Stop::Command, Op::Command(Command::Perform(fragment))) => {
+            machine.row_count = read(machine, env, *fragment, MAX_ROWS)?.rows.len() as u64;
             machine.set_found(env.routine, machine.row_count > 0);
         }
-        (Stop::Command, Op::Command(Command::Rows(Source::Query(piece)))) => {
-            let rows = read(machine, env, *piece, MAX_ROWS)?;
+        (Stop::Command, Op::Command(Command::Rows(Source::Query(fragment)))) => {
+            let rows = read(machine, env, *fragment, MAX_ROWS)?;
             machine.begin_rows(rows, false);
         }
-        (Stop::Command, Op::Command(Command::ReturnRow(piece))) => {
-            return env.first_as_answer(read(machine, env, *piece, 1)?).map(Some);
+        (Stop::Command, Op::Command(Command::ReturnRow(fragment))) => {
+            return env.first_as_result(read(machine, env, *fragment, 1)?).map(Some);
         }
         _ => return Err(env.calls.give_up()),
     }
@@ -178,18 +179,18 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
 }
 
 /// The first rows of a query. `MAX_ROWS` represents all.
-fn read(machine: &Machine, env: &Env<'_>, piece: FragmentId, max: usize) -> Result<Rows> {
-    let (bound, program) = (machine.frame.bound(env, piece)?, &env.routine.program);
-    let sql = &program.pieces[piece];
-    let rows = match (&bound.way, env.call.users, env.routine.signature.function) {
+fn read(machine: &Machine, env: &Env<'_>, fragment: FragmentId, max: usize) -> Result<Rows> {
+    let (bound, program) = (machine.frame.bound(env, fragment)?, &env.routine.program);
+    let sql = &program.fragments[fragment];
+    let rows = match (&bound.eval_mode, env.call.users, env.routine.signature.function) {
         _ if env.calls.is_given_up() => Ok(None),
-        (Way::Rejected(error), ..) => Err(error.clone()),
-        (Way::Computed { shape, .. }, ..) => {
+        (EvalMode::Rejected(error), ..) => Err(error.clone()),
+        (EvalMode::Computed { shape, .. }, ..) => {
             let row = |(value, _)| Rows { shape: shape.clone(), rows: vec![vec![value]] };
-            machine.computed(env, piece).map(|value| value.map(row))
+            machine.computed(env, fragment).map(|value| value.map(row))
         }
-        (Way::Reads, Some(users), Some(function)) => {
-            env.calls.spend(TURNS_OF_MUCH)?;
+        (EvalMode::Reads, Some(users), Some(function)) => {
+            env.calls.spend(ITERATIONS_OF_MUCH)?;
             users.read(function, &sql.text, &bound, &machine.frame.arguments(&bound), max)
         }
         _ => Ok(None),
@@ -198,6 +199,6 @@ fn read(machine: &Machine, env: &Env<'_>, piece: FragmentId, max: usize) -> Resu
         Ok(Some(rows)) if rows.rows.len() < MAX_ROWS => Ok(rows),
         Ok(_) => Err(env.calls.give_up()),
         Err(error) if program.is_sql => Err(error),
-        Err(error) => Err(within_piece(error, sql)),
+        Err(error) => Err(within_fragment(error, sql)),
     }
 }

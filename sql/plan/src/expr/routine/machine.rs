@@ -1,16 +1,16 @@
 //! A running body: its instructions one after the other, until one needs what only a driver has.
 
+use super::fragment::EvalMode;
 use super::frame::Frame;
-use super::piece::Way;
 use super::regions::Region;
 use super::{Calls, Routine, Typed, Value};
 use crate::expr::{CallContext, EvalContext};
-use crate::syntax::plpgsql::program::{Address, Failure, Op, FragmentId, Slot};
+use crate::syntax::plpgsql::program::{Address, Failure, FragmentId, Op, Slot};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// Iterations of loops after which the driver looks whether the body may go on.
-pub(super) const TURNS_AT_ONCE: u32 = 1024;
+pub(super) const ITERATIONS_AT_ONCE: u32 = 1024;
 
 /// What a machine works with. It is rebuilt whenever a statement may have changed it.
 pub struct Env<'a> {
@@ -35,7 +35,7 @@ pub struct Machine {
     /// Rows of the last statement.
     pub row_count: u64,
     /// Since the last `Stop::Pause`.
-    pub(super) turns: u32,
+    pub(super) iterations: u32,
     /// The propagating error already has the context line of this body.
     pub(super) is_placed: bool,
 }
@@ -85,7 +85,7 @@ impl Machine {
             watched: 0,
             given: None,
             row_count: 0,
-            turns: 0,
+            iterations: 0,
             is_placed: false,
         }
     }
@@ -98,8 +98,8 @@ impl Machine {
             let value = match instruction.value {
                 None => None,
                 Some(_) if self.given.is_some() => self.given.take(),
-                Some(piece) => match self.computed(env, piece)? {
-                    None => return Ok(Stop::Value(piece)),
+                Some(fragment) => match self.computed(env, fragment)? {
+                    None => return Ok(Stop::Value(fragment)),
                     value => value,
                 },
             };
@@ -112,9 +112,9 @@ impl Machine {
 
     /// The value of an expression; `None`: it, or a function in it, needs a statement.
     #[inline]
-    pub(super) fn computed(&self, env: &Env<'_>, piece: FragmentId) -> Result<Option<Value>> {
-        let bound = self.frame.bound(env, piece)?;
-        let Way::Computed { value, ty, calls, .. } = &bound.way else { return Ok(None) };
+    pub(super) fn computed(&self, env: &Env<'_>, fragment: FragmentId) -> Result<Option<Value>> {
+        let bound = self.frame.bound(env, fragment)?;
+        let EvalMode::Computed { value, ty, calls, .. } = &bound.eval_mode else { return Ok(None) };
         let told = if *calls { env.calls.told() } else { 0 };
         match value.eval(&EvalContext { call: env.call, params: &self.frame.values }, &[]) {
             Ok(value) => Ok(Some((value, *ty))),
@@ -146,10 +146,10 @@ impl Machine {
                 }
             }
             (Op::Repeat(to), _) => {
-                (self.next, self.turns) = (*to, (self.turns + 1) % TURNS_AT_ONCE);
-                return Ok((self.turns == 0).then_some(Stop::Pause));
+                (self.next, self.iterations) = (*to, (self.iterations + 1) % ITERATIONS_AT_ONCE);
+                return Ok((self.iterations == 0).then_some(Stop::Pause));
             }
-            (Op::Iterate { targets, end }, _) => return self.turn(env, targets, *end),
+            (Op::Iterate { targets, end }, _) => return self.iterate(env, targets, *end),
             (Op::Declare(slot), value) => self.frame.declare(env, *slot, value)?,
             (Op::Push, Some(value)) => self.operands.push(value),
             (Op::Subject(slot), Some((value, ty))) => {
@@ -160,7 +160,7 @@ impl Machine {
             (Op::Elements { slice, first }, Some(value)) => self.elements(env, value, *slice, first)?,
             (Op::Try { .. }, _) => self.regions.push(Region::Try(self.at)),
             (Op::Return, value) => return self.give_back(env, value).map(|value| Some(Stop::Done(value))),
-            (Op::Next, value) => return self.next_answer(env, value).map(|value| Some(Stop::Next(value))),
+            (Op::Next, value) => return self.next_result(env, value).map(|value| Some(Stop::Next(value))),
             (Op::Raise(raise), _) => self.raise(env, raise)?,
             (Op::Asserting(to), _) => {
                 if env.is_set("plpgsql.check_asserts") == Some(false) {

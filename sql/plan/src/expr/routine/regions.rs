@@ -114,9 +114,14 @@ impl Machine {
 
     /// Gives the targets the next value of the innermost loop, or goes to its end.
     #[inline]
-    pub(super) fn turn(&mut self, env: &Env<'_>, targets: &[Target], end: Address) -> Result<Option<Stop>> {
+    pub(super) fn iterate(
+        &mut self,
+        env: &Env<'_>,
+        targets: &[Target],
+        end: Address,
+    ) -> Result<Option<Stop>> {
         let Some(Region::Loop { over, has_turned }) = self.regions.last_mut() else {
-            return Err(SqlError::internal("a turn outside of its loop"));
+            return Err(SqlError::internal("an iteration outside its loop"));
         };
         match over {
             Over::Numbers { next, last, step } if (*last - *next) * step.signum() >= 0 => {

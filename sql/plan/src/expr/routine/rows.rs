@@ -2,7 +2,7 @@
 
 use super::{Env, Machine, Typed, Value, shown_place};
 use crate::expr::CallContext;
-use crate::syntax::plpgsql::program::{ReturnKind, Into, Place, Sql, Target};
+use crate::syntax::plpgsql::program::{Into, Place, ReturnKind, Sql, Target};
 use crate::types::{Datum, RowField, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
@@ -143,7 +143,7 @@ impl Machine {
     }
 
     /// Puts what a procedure has returned into the variables that were given for it.
-    pub fn put_answers(&mut self, env: &Env<'_>, targets: &[&Target], rows: Rows) -> Result<()> {
+    pub fn put_results(&mut self, env: &Env<'_>, targets: &[&Target], rows: Rows) -> Result<()> {
         let values = typed_values(&rows.shape, rows.rows.into_iter().next().unwrap_or_default());
         targets.iter().zip(values).try_for_each(|(target, value)| self.frame.assign(env, target, &[], value))
     }
@@ -151,7 +151,7 @@ impl Machine {
     /// RETURN. No handler takes what is wrong with its value.
     #[inline]
     pub(super) fn give_back(&mut self, env: &Env<'_>, value: Option<Value>) -> Result<Datum> {
-        let Some(value) = value else { return Ok(self.own_answer(env)) };
+        let Some(value) = value else { return Ok(self.own_result(env)) };
         env.answer(value, "returned record type does not match expected record type").map_err(|error| {
             self.regions.clear();
             self.is_placed = true;
@@ -161,15 +161,15 @@ impl Machine {
     }
 
     /// RETURN NEXT.
-    pub(super) fn next_answer(&self, env: &Env<'_>, value: Option<Value>) -> Result<Datum> {
+    pub(super) fn next_result(&self, env: &Env<'_>, value: Option<Value>) -> Result<Datum> {
         match value {
             Some(value) => env.answer(value, "wrong record type supplied in RETURN NEXT"),
-            None => Ok(self.own_answer(env)),
+            None => Ok(self.own_result(env)),
         }
     }
 
     /// The result that the variables make.
-    fn own_answer(&self, env: &Env<'_>) -> Datum {
+    fn own_result(&self, env: &Env<'_>) -> Datum {
         let answer = &env.routine.signature.answer;
         let value = |slot: &usize| self.frame.values[*slot].clone();
         match (&answer.variables[..], &answer.typed.row) {
@@ -208,10 +208,10 @@ impl Env<'_> {
     }
 
     /// Rejects a query whose rows cannot be results. In SQL the values are converted.
-    pub fn check_answers(&self, shape: &RowShape) -> Result<()> {
+    pub fn check_results(&self, shape: &RowShape) -> Result<()> {
         let typed = &self.routine.signature.answer.typed;
         let wanted = match &typed.row {
-            _ if typed.is_record || self.is_whole_answer(shape) => return Ok(()),
+            _ if typed.is_record || self.is_whole_result(shape) => return Ok(()),
             Some(own) => types_of(own),
             None => vec![typed.ty.oid],
         };
@@ -227,16 +227,16 @@ impl Env<'_> {
     }
 
     /// Whether the only column of a body in SQL is the row that it returns.
-    fn is_whole_answer(&self, shape: &RowShape) -> bool {
+    fn is_whole_result(&self, shape: &RowShape) -> bool {
         let typed = &self.routine.signature.answer.typed;
         let is_one = |ty: Oid| ty == typed.ty.oid || ty == Oid::RECORD && typed.is_row();
         self.routine.program.is_sql && matches!(&shape.fields[..], [only] if is_one(only.base.oid))
     }
 
-    /// A row of a query as a result, after `check_answers`.
-    pub fn row_as_answer(&self, shape: &RowShape, row: Vec<Datum>) -> Result<Datum> {
+    /// A row of a query as a result, after `check_results`.
+    pub fn row_as_result(&self, shape: &RowShape, row: Vec<Datum>) -> Result<Datum> {
         let typed = &self.routine.signature.answer.typed;
-        match (&typed.row, self.is_whole_answer(shape)) {
+        match (&typed.row, self.is_whole_result(shape)) {
             (Some(own), false) => {
                 let row = self.row(own, typed_values(shape, row))?;
                 self.check_domain(typed.domain, &row).map(|()| row)
@@ -247,9 +247,9 @@ impl Env<'_> {
     }
 
     /// The first row of the last statement of a body in SQL as its result.
-    pub fn first_as_answer(&self, Rows { shape, rows }: Rows) -> Result<Datum> {
-        self.check_answers(&shape)?;
-        rows.into_iter().next().map_or(Ok(Datum::Null), |row| self.row_as_answer(&shape, row))
+    pub fn first_as_result(&self, Rows { shape, rows }: Rows) -> Result<Datum> {
+        self.check_results(&shape)?;
+        rows.into_iter().next().map_or(Ok(Datum::Null), |row| self.row_as_result(&shape, row))
     }
 }
 

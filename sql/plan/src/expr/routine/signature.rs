@@ -5,7 +5,7 @@ use crate::bind::body::{gives, parameters};
 use crate::bind::{concrete_function, is_polymorphic};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::syntax::parse_function;
-use crate::syntax::plpgsql::program::{Declared, ReturnKind, Header, Program, Reading, Slot};
+use crate::syntax::plpgsql::program::{Declared, Header, Program, Reading, ReturnKind, Slot};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
@@ -99,8 +99,11 @@ impl Signature {
             reading: Reading::ToCheck,
         };
         let program = parse_function(FunctionLanguage::PlPgSql, body, &header)?;
-        let answer =
-            Answer { typed: Typed::plain(TypeRef::of(Oid::VOID)), variables: vec![], gives: ReturnKind::Void };
+        let answer = Answer {
+            typed: Typed::plain(TypeRef::of(Oid::VOID)),
+            variables: vec![],
+            gives: ReturnKind::Void,
+        };
         let signature = Signature {
             function: None,
             strict: false,

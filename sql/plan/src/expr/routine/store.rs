@@ -6,9 +6,9 @@ use crate::bind::body::program_of;
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::expr::{CallContext, Compiled};
 use crate::info::PlanCacheKey;
+use crate::settings::SettingsSnapshot;
 use crate::syntax::plpgsql::program::Program;
 use crate::syntax::plpgsql::program::Reading;
-use crate::settings::SettingsSnapshot;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result};
 use parking_lot::Mutex;
@@ -18,37 +18,37 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 /// Plan cache keys on one snapshot whose routines are cached; a new one beyond them ends the oldest.
-const MAX_OUTLOOKS: usize = 64;
+const MAX_CACHE_ENTRIES: usize = 64;
 
 /// The maximum number of cached specializations: of a function for its argument types, of a fragment for its variable types.
-const MAX_FORMS: usize = 64;
+const MAX_SPECIALIZATIONS: usize = 64;
 
 #[derive(Debug)]
 pub struct Routine {
     pub program: Arc<Program>,
     pub signature: Arc<Signature>,
-    /// The number of the `Shelf` whose plan cache key it is bound with.
-    pub(super) shelf: u64,
-    pub(super) pieces: Box<[Forms<BoundSql>]>,
+    /// The number of the `CacheEntry` whose plan cache key it is bound with.
+    pub(super) cache_entry: u64,
+    pub(super) fragments: Box<[Specializations<BoundSql>]>,
     /// The types that declarations name.
     pub(super) declared: Box<[OnceLock<Typed>]>,
     /// From a type to a type.
-    pub(super) casts: Forms<(Oid, Oid, Compiled)>,
+    pub(super) casts: Specializations<(Oid, Oid, Compiled)>,
 }
 
 /// A list that only grows, and is read without a lock.
 #[derive(Debug)]
-pub(super) struct Forms<T>(OnceLock<Box<(Arc<T>, Forms<T>)>>);
+pub(super) struct Specializations<T>(OnceLock<Box<(Arc<T>, Specializations<T>)>>);
 
 /// The routines of one plan cache key.
-struct Shelf {
+struct CacheEntry {
     number: u64,
     plan_cache_key: PlanCacheKey,
     routines: Mutex<FxHashMap<Oid, Vec<(Vec<Oid>, Arc<Routine>)>>>,
 }
 
 #[derive(Default)]
-struct Shelves(Mutex<Vec<Arc<Shelf>>>);
+struct CacheEntries(Mutex<Vec<Arc<CacheEntry>>>);
 
 /// What a call in an expression has found.
 #[derive(Clone, Debug, Default)]
@@ -68,9 +68,9 @@ struct Caller {
     settings: Arc<SettingsSnapshot>,
 }
 
-impl<T> Forms<T> {
-    fn new() -> Forms<T> {
-        Forms(OnceLock::new())
+impl<T> Specializations<T> {
+    fn new() -> Specializations<T> {
+        Specializations(OnceLock::new())
     }
 
     /// The first one that fits, or a new one.
@@ -88,54 +88,64 @@ impl<T> Forms<T> {
             (last, count) = (&link.1, count + 1);
         }
         let made = Arc::new(make()?);
-        if count < MAX_FORMS {
+        if count < MAX_SPECIALIZATIONS {
             // Of two threads that come here at once, one keeps its own to itself.
-            let _ = last.0.set(Box::new((made.clone(), Forms::new())));
+            let _ = last.0.set(Box::new((made.clone(), Specializations::new())));
         }
         Ok(Cow::Owned(made))
     }
 }
 
-fn shelf(cx: &CallContext<'_>) -> Result<Arc<Shelf>> {
+fn cache_entry(cx: &CallContext<'_>) -> Result<Arc<CacheEntry>> {
     static NEXT: AtomicU64 = AtomicU64::new(0);
-    let shelves: Arc<Shelves> = cx.catalog.compiled.get_or_make(Oid::NONE, || Ok(Arc::default()))?;
+    let cache_entries: Arc<CacheEntries> =
+        cx.catalog.compiled.get_or_make(Oid::NONE, || Ok(Arc::default()))?;
     let plan_cache_key = PlanCacheKey::of(cx.session, cx.catalog);
-    let mut shelves = shelves.0.lock();
-    if let Some(shelf) = shelves.iter().find(|shelf| shelf.plan_cache_key == plan_cache_key) {
-        return Ok(shelf.clone());
+    let mut cache_entries = cache_entries.0.lock();
+    if let Some(cache_entry) =
+        cache_entries.iter().find(|cache_entry| cache_entry.plan_cache_key == plan_cache_key)
+    {
+        return Ok(cache_entry.clone());
     }
-    if shelves.len() >= MAX_OUTLOOKS {
-        shelves.remove(0);
+    if cache_entries.len() >= MAX_CACHE_ENTRIES {
+        cache_entries.remove(0);
     }
     let number = NEXT.fetch_add(1, Ordering::Relaxed);
-    let shelf = Arc::new(Shelf { number, plan_cache_key, routines: Mutex::default() });
-    shelves.push(shelf.clone());
-    Ok(shelf)
+    let cache_entry = Arc::new(CacheEntry { number, plan_cache_key, routines: Mutex::default() });
+    cache_entries.push(cache_entry.clone());
+    Ok(cache_entry)
 }
 
 impl Routine {
-    fn new(program: Arc<Program>, signature: Arc<Signature>, shelf: u64) -> Arc<Routine> {
-        let pieces = program.pieces.iter().map(|_| Forms::new()).collect();
+    fn new(program: Arc<Program>, signature: Arc<Signature>, cache_entry: u64) -> Arc<Routine> {
+        let fragments = program.fragments.iter().map(|_| Specializations::new()).collect();
         let declared = program.variables.iter().map(|_| OnceLock::new()).collect();
-        Arc::new(Routine { program, signature, shelf, pieces, declared, casts: Forms::new() })
+        Arc::new(Routine {
+            program,
+            signature,
+            cache_entry,
+            fragments,
+            declared,
+            casts: Specializations::new(),
+        })
     }
 
     /// That of a function which is called with values of these types.
     pub fn of(function: &FunctionDescriptor, types: &[Oid], cx: &CallContext<'_>) -> Result<Arc<Routine>> {
-        let shelf = shelf(cx)?;
-        let kept = shelf.routines.lock().get(&function.oid).and_then(|forms| {
-            forms.iter().find(|(known, _)| known == types).map(|(_, routine)| routine.clone())
+        let cache_entry = cache_entry(cx)?;
+        let cached = cache_entry.routines.lock().get(&function.oid).and_then(|specializations| {
+            specializations.iter().find(|(known, _)| known == types).map(|(_, routine)| routine.clone())
         });
-        if let Some(routine) = kept {
+        if let Some(routine) = cached {
             return Ok(routine);
         }
         let program = program_of(function, Reading::ToRun)?;
         let signature = Signature::of(function, types, &program, cx.catalog)?;
-        let routine = Routine::new(Arc::new(program), Arc::new(signature), shelf.number);
-        let mut routines = shelf.routines.lock();
-        let forms = routines.entry(function.oid).or_default();
-        if forms.len() < MAX_FORMS {
-            forms.push((types.to_vec(), routine.clone()));
+        let routine = Routine::new(Arc::new(program), Arc::new(signature), cache_entry.number);
+        let mut routines = cache_entry.routines.lock();
+        let specializations = routines.entry(function.oid).or_default();
+        if specializations.len() < MAX_SPECIALIZATIONS {
+            specializations.push((types.to_vec(), routine.clone()));
         }
         Ok(routine)
     }
@@ -143,13 +153,13 @@ impl Routine {
     /// That of a DO.
     pub fn of_block(body: &str, cx: &CallContext<'_>) -> Result<Arc<Routine>> {
         let (program, signature) = Signature::of_block(body)?;
-        Ok(Routine::new(Arc::new(program), Arc::new(signature), shelf(cx)?.number))
+        Ok(Routine::new(Arc::new(program), Arc::new(signature), cache_entry(cx)?.number))
     }
 
     /// The same program, to go on with after one of its statements has changed the catalog or the session.
-    pub fn anew(self: &Arc<Routine>, cx: &CallContext<'_>) -> Result<Arc<Routine>> {
-        Ok(match shelf(cx)?.number {
-            number if number == self.shelf => self.clone(),
+    pub fn rebound(self: &Arc<Routine>, cx: &CallContext<'_>) -> Result<Arc<Routine>> {
+        Ok(match cache_entry(cx)?.number {
+            number if number == self.cache_entry => self.clone(),
             number => Routine::new(self.program.clone(), self.signature.clone(), number),
         })
     }
@@ -193,7 +203,7 @@ impl Site {
         let known = match cx.around {
             Some(calls) => {
                 let routine = self.inner.get().and_then(Weak::upgrade);
-                routine.filter(|routine| routine.shelf == calls.shelf).map(Cow::Owned)
+                routine.filter(|routine| routine.cache_entry == calls.cache_entry).map(Cow::Owned)
             }
             None => self.outer.get().filter(|(caller, _)| caller.is(cx)).map(|(_, it)| Cow::Borrowed(it)),
         };

@@ -45,8 +45,8 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
         name: table.name.clone(),
         alias: shown.alias.to_owned(),
     });
-    for (name, conditions) in [("Index Cond", shown.bounds), ("Filter", shown.rest)] {
-        if let Some(all) = all_of(conditions) {
+    for (name, predicates) in [("Index Cond", shown.bounds), ("Filter", shown.rest)] {
+        if let Some(all) = all_of(predicates) {
             node.details
                 .push((name.to_owned(), Detail::Text(condition(catalog, session, table, &all, prefix))));
         }
@@ -59,8 +59,8 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
     node
 }
 
-fn all_of(conditions: &[Expr]) -> Option<Expr> {
-    match conditions {
+fn all_of(predicates: &[Expr]) -> Option<Expr> {
+    match predicates {
         [] => None,
         [only] => Some(only.clone()),
         all => Some(Expr::new(ExprKind::And(all.to_vec()), TypeRef::of(Oid::BOOL))),

@@ -193,7 +193,7 @@ pub(super) fn expanded(modify: &Modify, exprs: Vec<Expr>) -> Result<Vec<Expr>> {
     };
     expand_ranges(&mut query)?;
     let mut exprs: Vec<Expr> = query.targets.into_iter().map(|t| t.expr).collect();
-    if !super::family::reaches_below(modify) {
+    if !super::partition_tree::reaches_below(modify) {
         let table = || Expr::constant(Datum::Oid(modify.table.oid()), TypeRef::of(Oid::OID));
         replace_system(&mut exprs, TABLE_OID, &table)?;
     }

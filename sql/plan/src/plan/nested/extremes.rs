@@ -54,7 +54,9 @@ fn table_of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Arc<Table
         return Ok(None);
     };
     match &entry.kind {
-        FromKind::Table(table) | FromKind::Family(table) if matches!(**table, Descriptor::Table(_)) => {
+        FromKind::Table(table) | FromKind::PartitionTree(table)
+            if matches!(**table, Descriptor::Table(_)) =>
+        {
             TableCodec::of(catalog, table.oid()).map(Some)
         }
         _ => Ok(None),
@@ -70,14 +72,15 @@ fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Op
     };
     let ([value], None) = (&call.args[..], &call.filter) else { return Ok(None) };
     let Some(slot) = column_of(value, codec.width()) else { return Ok(None) };
-    let mut conditions: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
+    let mut predicates: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
     // A table that inherits may have given up its parent's NOT NULL.
-    let has_children = matches!(query.ranges[0].kind, FromKind::Family(_)) && codec.table.partitioned.is_none();
+    let has_children =
+        matches!(query.ranges[0].kind, FromKind::PartitionTree(_)) && codec.table.partitioned.is_none();
     if has_children || codec.table.columns.get(slot).is_none_or(|column| !column.not_null) {
         let arg = Box::new(value.clone());
-        conditions.push(Expr::new(ExprKind::IsNull { arg, negated: true }, TypeRef::of(Oid::BOOL)));
+        predicates.push(Expr::new(ExprKind::IsNull { arg, negated: true }, TypeRef::of(Oid::BOOL)));
     }
-    let filter = all_of(conditions);
+    let filter = all_of(predicates);
     // Nulls are left out: it does not matter where the index has them.
     for nulls_first in [descending, !descending] {
         let order_by = vec![SortKey { expr: value.clone(), descending, nulls_first }];

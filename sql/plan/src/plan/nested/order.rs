@@ -29,7 +29,7 @@ const MAX_TRIED: usize = 3;
 
 /// A query whose items are read, one after the other.
 #[derive(Clone)]
-struct State<'c> {
+struct JoinOrderState<'c> {
     catalog: &'c CatalogSnapshot,
     /// What is still to be done: predicates, targets, sort keys. Columns of items that were read are parameters.
     rest: Query,
@@ -90,7 +90,7 @@ pub(super) fn order(mut rest: Query, catalog: &CatalogSnapshot, given: usize) ->
     };
     let leader =
         open.first().map(|open| open.range).filter(|range| rest.order_by.is_empty() && is_ordered(range));
-    let state = State {
+    let state = JoinOrderState {
         catalog,
         leader,
         rest,
@@ -103,7 +103,9 @@ pub(super) fn order(mut rest: Query, catalog: &CatalogSnapshot, given: usize) ->
         rows: 1.0,
         cost: 0.0,
     };
-    let Some(State { mut rest, steps, known, sorted, .. }) = state.finish()? else { return Ok(None) };
+    let Some(JoinOrderState { mut rest, steps, known, sorted, .. }) = state.finish()? else {
+        return Ok(None);
+    };
     // The steps have them: what is left is computed for the rows that they give.
     rest.ranges.clear();
     let mut tables = vec![];
@@ -115,7 +117,7 @@ pub(super) fn order(mut rest: Query, catalog: &CatalogSnapshot, given: usize) ->
     Ok(Some(Ordered { known, tables, rest, sorted }))
 }
 
-impl State<'_> {
+impl JoinOrderState<'_> {
     /// Reads all items that are left.
     fn finish(mut self) -> Result<Option<Self>> {
         while let Some(at) = self.best()? {
@@ -149,7 +151,7 @@ impl State<'_> {
     }
 
     /// Predicates over an item alone; `None`: it waits for another one.
-    fn conditions<'a>(&'a self, open: &'a Open) -> Result<Option<Vec<&'a Expr>>> {
+    fn predicates<'a>(&'a self, open: &'a Open) -> Result<Option<Vec<&'a Expr>>> {
         if waits(entry(&self.rest, open.range)?)? {
             return Ok(None);
         }
@@ -160,18 +162,18 @@ impl State<'_> {
                 let rest: Vec<&Expr> = self.rest.filter.iter().flat_map(conjuncts_of).collect();
                 // What is known before the item is read may guard a predicate of its own: it is evaluated here too.
                 let guarded = rest.iter().rposition(|e| is_own(e, open.range) && may_fail(e)).unwrap_or(0);
-                let is_asked = |(at, e): &(usize, &Expr)| {
+                let is_restricted = |(at, e): &(usize, &Expr)| {
                     is_own(e, open.range) || (*at < guarded && is_constant(e) && !may_fail(e))
                 };
-                Some(rest.into_iter().enumerate().filter(is_asked).map(|(_, e)| e).collect())
+                Some(rest.into_iter().enumerate().filter(is_restricted).map(|(_, e)| e).collect())
             }
         })
     }
 
     /// See `source::rank`.
     fn rank(&self, open: &Open) -> Result<Option<(Rank, f64, f64)>> {
-        let Some(conditions) = self.conditions(open)? else { return Ok(None) };
-        rank(entry(&self.rest, open.range)?, open.range, &conditions, self.catalog).map(Some)
+        let Some(predicates) = self.predicates(open)? else { return Ok(None) };
+        rank(entry(&self.rest, open.range)?, open.range, &predicates, self.catalog).map(Some)
     }
 
     /// The item that what is known names best.
@@ -225,8 +227,8 @@ impl State<'_> {
     /// one.
     fn step(&self, open: &Open) -> Result<Option<Step>> {
         let range = open.range;
-        let Some(conditions) = self.conditions(open)? else { return Ok(None) };
-        let filter = all_of(conditions.into_iter().cloned().collect());
+        let Some(predicates) = self.predicates(open)? else { return Ok(None) };
+        let filter = all_of(predicates.into_iter().cloned().collect());
         let numbers = self.wanted.get(&range).into_iter().flatten();
         let wanted = numbers.filter_map(|number| usize::try_from(number - 1).ok()).collect();
         let keys = self.rest.order_by.iter().filter(|key| !is_constant(&key.expr));
@@ -270,30 +272,30 @@ pub(in crate::plan) fn parameter(before: usize) -> Result<ExprKind> {
 
 /// The items of FROM, if it has inner and left joins only. Predicates of inner joins become a part of the filter.
 fn flatten(query: &mut Query) -> Option<Vec<Open>> {
-    fn collect(item: &FromItem, tables: &mut Vec<Open>, conditions: &mut Vec<Expr>) -> bool {
+    fn collect(item: &FromItem, tables: &mut Vec<Open>, predicates: &mut Vec<Expr>) -> bool {
         match item {
             FromItem::Range(range) => {
                 tables.push(Open { range: *range, optional: None });
                 true
             }
             FromItem::Join { kind: JoinKind::Inner | JoinKind::Cross, left, right, on, .. } => {
-                conditions.extend(on.iter().flat_map(conjuncts_of).cloned());
-                collect(left, tables, conditions) && collect(right, tables, conditions)
+                predicates.extend(on.iter().flat_map(conjuncts_of).cloned());
+                collect(left, tables, predicates) && collect(right, tables, predicates)
             }
             FromItem::Join { kind: JoinKind::Left, left, right, on, .. } => {
                 let FromItem::Range(range) = **right else { return false };
                 let on = on.iter().flat_map(conjuncts_of).cloned().collect();
-                let left = collect(left, tables, conditions);
+                let left = collect(left, tables, predicates);
                 tables.push(Open { range, optional: Some(on) });
                 left
             }
             FromItem::Join { .. } => false,
         }
     }
-    let (mut tables, mut conditions) = (vec![], vec![]);
-    let all_fit = query.from.iter().all(|item| collect(item, &mut tables, &mut conditions));
+    let (mut tables, mut predicates) = (vec![], vec![]);
+    let all_fit = query.from.iter().all(|item| collect(item, &mut tables, &mut predicates));
     let is_read_here = |open: &Open| match query.ranges.get(open.range.0 as usize).map(|entry| &entry.kind) {
-        Some(FromKind::Table(descriptor) | FromKind::Family(descriptor)) => {
+        Some(FromKind::Table(descriptor) | FromKind::PartitionTree(descriptor)) => {
             matches!(**descriptor, Descriptor::Table(_))
         }
         Some(
@@ -308,8 +310,8 @@ fn flatten(query: &mut Query) -> Option<Vec<Open>> {
         return None;
     }
     query.from.clear();
-    conditions.extend(query.filter.iter().flat_map(conjuncts_of).cloned());
-    query.filter = all_of(conditions);
+    predicates.extend(query.filter.iter().flat_map(conjuncts_of).cloned());
+    query.filter = all_of(predicates);
     Some(tables)
 }
 
@@ -322,12 +324,12 @@ fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>) -> Result<()> {
         }
     }
     // A value that rules out partitions is needed before they are read.
-    if query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Family(_))) {
-        let mut conditions: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
-        for condition in conditions.iter_mut().filter(|condition| names_partitions(query, condition)) {
+    if query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::PartitionTree(_))) {
+        let mut predicates: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
+        for condition in predicates.iter_mut().filter(|condition| names_partitions(query, condition)) {
             lift(condition, None, &mut known, &mut items)?;
         }
-        query.filter = all_of(conditions);
+        query.filter = all_of(predicates);
     }
     for entry in &mut query.ranges {
         if let FromKind::Functions { calls, .. } = &mut entry.kind {
@@ -347,7 +349,7 @@ fn names_partitions(query: &Query, condition: &Expr) -> bool {
     let Some((Expr { kind: ExprKind::Column(key), .. }, _, false)) = key_subquery(query, condition) else {
         return false;
     };
-    entry(query, key.range).is_ok_and(|entry| matches!(entry.kind, FromKind::Family(_)))
+    entry(query, key.range).is_ok_and(|entry| matches!(entry.kind, FromKind::PartitionTree(_)))
 }
 
 /// Whether no subquery is left in what items evaluate.
@@ -437,10 +439,10 @@ fn wanted(query: &Query, open: &[Open]) -> Result<FxHashMap<FromIndex, Vec<i16>>
     Ok(wanted)
 }
 
-pub(in crate::plan) fn all_of(mut conditions: Vec<Expr>) -> Option<Expr> {
-    match conditions.len() {
-        0 | 1 => conditions.pop(),
-        _ => Some(Expr::new(ExprKind::And(conditions), TypeRef::of(Oid::BOOL))),
+pub(in crate::plan) fn all_of(mut predicates: Vec<Expr>) -> Option<Expr> {
+    match predicates.len() {
+        0 | 1 => predicates.pop(),
+        _ => Some(Expr::new(ExprKind::And(predicates), TypeRef::of(Oid::BOOL))),
     }
 }
 

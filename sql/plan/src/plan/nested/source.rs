@@ -1,7 +1,7 @@
 //! How a nested loop reads one item of FROM.
 
-use super::asked::reads_of;
 use super::order::all_of;
+use super::subplans::reads_of;
 use super::{NestedQuery, constant, plan, union};
 use crate::catalog::CatalogSnapshot;
 use crate::expr::{Compiled, SetFunction, compile, table_function};
@@ -9,7 +9,7 @@ use crate::ir::{Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, SortKey, 
 use crate::plan::access::{Access, TableRead};
 use crate::plan::catalog_read::{CatalogRead, expected, is_key};
 use crate::plan::table_read::{Indexes, choose, reach, slot_of};
-use crate::plan::{FamilyRead, conjuncts_of};
+use crate::plan::{PartitionTreeRead, conjuncts_of};
 use crate::table::TableCodec;
 use crate::{Result, SqlError};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub struct NestedTable {
 #[derive(Debug)]
 pub enum NestedSource {
     Stored(TableRead),
-    Family(Box<FamilyRead>),
+    PartitionTree(Box<PartitionTreeRead>),
     Catalog(CatalogRead),
     Functions {
         calls: Vec<SetFunction>,
@@ -60,7 +60,9 @@ impl NestedSource {
     /// As `stored`, or the access that those of all partitions are like.
     pub fn model(&self) -> Option<&TableRead> {
         match self {
-            NestedSource::Family(family) => Some(&family.model).filter(|model| model.is_of_partitions()),
+            NestedSource::PartitionTree(partition_tree) => {
+                Some(&partition_tree.model).filter(|model| model.is_of_partitions())
+            }
             _ => self.stored(),
         }
     }
@@ -101,10 +103,10 @@ impl Step {
     }
 
     fn catalog(&self, relation: crate::Oid) -> Result<CatalogRead> {
-        CatalogRead::choose(relation, FromIndex(0), self.conditions())
+        CatalogRead::choose(relation, FromIndex(0), self.predicates())
     }
 
-    fn conditions(&self) -> Vec<Expr> {
+    fn predicates(&self) -> Vec<Expr> {
         self.query.filter.iter().flat_map(conjuncts_of).cloned().collect()
     }
 
@@ -113,7 +115,7 @@ impl Step {
         let table = match &self.entry()?.kind {
             FromKind::Table(table) => table,
             // See `NestedQuery::is_led`.
-            FromKind::Family(_) => return Ok(Some((true, false))),
+            FromKind::PartitionTree(_) => return Ok(Some((true, false))),
             _ => return Ok(None),
         };
         let read = self.stored(&TableCodec::of(catalog, table.oid())?)?;
@@ -128,16 +130,17 @@ impl Step {
     /// The access path to its rows, for a row that has `known` values. `None`: a query in it needs the batch executor.
     pub(super) fn source(&self, catalog: &CatalogSnapshot, known: usize) -> Result<Option<NestedSource>> {
         let slots = |column| slot_of(column, FromIndex(0), usize::from(u16::MAX));
-        let filter = || all_of(self.conditions()).map(|e| compile(&e, &slots)).transpose();
+        let filter = || all_of(self.predicates()).map(|e| compile(&e, &slots)).transpose();
         Ok(Some(match &self.entry()?.kind {
             FromKind::Table(table) => {
                 NestedSource::Stored(self.stored(&TableCodec::of(catalog, table.oid())?)?)
             }
-            FromKind::Family(table) => {
+            FromKind::PartitionTree(table) => {
                 let Query { filter, order_by, .. } = &self.query;
                 let model = self.stored(&TableCodec::of(catalog, table.oid())?)?;
-                let family = FamilyRead::new(model, filter.as_ref(), order_by, self.limited, catalog)?;
-                NestedSource::Family(Box::new(family))
+                let partition_tree =
+                    PartitionTreeRead::new(model, filter.as_ref(), order_by, self.limited, catalog)?;
+                NestedSource::PartitionTree(Box::new(partition_tree))
             }
             FromKind::Virtual(relation) => NestedSource::Catalog(self.catalog(*relation)?),
             FromKind::Functions { calls, ordinality } => NestedSource::Functions {
@@ -166,7 +169,7 @@ impl Step {
 pub(super) fn rank(
     entry: &FromEntry,
     range: FromIndex,
-    conditions: &[&Expr],
+    predicates: &[&Expr],
     catalog: &CatalogSnapshot,
 ) -> Result<(Rank, f64, f64)> {
     /// Of a function or a query in FROM; of a table that is read whole; with one value of a key or index.
@@ -174,9 +177,9 @@ pub(super) fn rank(
     const TABLE: f64 = 1000.0;
     const FEW: f64 = 8.0;
     Ok(match &entry.kind {
-        FromKind::Table(table) | FromKind::Family(table) => {
-            let conditions: Vec<Expr> = conditions.iter().copied().cloned().collect();
-            match reach(&TableCodec::of(catalog, table.oid())?, range, &conditions, Indexes::All)?.read.access
+        FromKind::Table(table) | FromKind::PartitionTree(table) => {
+            let predicates: Vec<Expr> = predicates.iter().copied().cloned().collect();
+            match reach(&TableCodec::of(catalog, table.oid())?, range, &predicates, Indexes::All)?.read.access
             {
                 Access::Key(_) => (Rank::Key, 1.0, 1.0),
                 Access::List(list) if list.whole => (Rank::List, FEW, FEW),
@@ -189,10 +192,10 @@ pub(super) fn rank(
             }
         }
         FromKind::Virtual(relation) => {
-            let (looks, found) = expected(*relation, range, conditions);
+            let (looks, found) = expected(*relation, range, predicates);
             let rank = match looks {
                 1.0 => Rank::Key,
-                _ if conditions.iter().any(|e| is_key(e, range)) => Rank::Columns(1),
+                _ if predicates.iter().any(|e| is_key(e, range)) => Rank::Columns(1),
                 _ => Rank::Memory,
             };
             (rank, looks, found)

@@ -1,6 +1,6 @@
 //! Tables that inherit, ruled out by their CHECK constraints: where these compare a column with constants.
 
-use super::clause::{Condition, Op, Operand, Test, Values};
+use super::clause::{Op, Operand, Predicate, Test, Values};
 use super::scale::{Scaled, is_same_order, scaled};
 use crate::bind::bind_stored_expr;
 use crate::catalog::TableDescriptor;
@@ -24,20 +24,21 @@ type Compared = (String, Oid);
 pub(super) fn passing(
     eval: &EvalContext<'_>,
     table: Oid,
-    condition: &Condition,
+    predicate: &Predicate,
     test: &Test,
 ) -> Result<Vec<Oid>> {
-    let family = eval.call.catalog.family(table);
-    let Some(named) = family.first() else { return Ok(vec![]) };
-    let columns = columns_of(&condition.operands, named);
+    let partition_tree = eval.call.catalog.partition_tree(table);
+    let Some(named) = partition_tree.first() else { return Ok(vec![]) };
+    let columns = columns_of(&predicate.operands, named);
     let mut found = vec![];
-    let is_seen =
-        |member: &&&TableDescriptor| !eval.call.session.is_others_schema(member.schema, eval.call.catalog);
-    for member in family.iter().filter(is_seen) {
-        let checked = Checked::of(member, eval)?;
+    let is_seen = |child_table: &&&TableDescriptor| {
+        !eval.call.session.is_others_schema(child_table.schema, eval.call.catalog)
+    };
+    for child_table in partition_tree.iter().filter(is_seen) {
+        let checked = Checked::of(child_table, eval)?;
         let both = Both { asked: &columns, checked: &checked.columns, eval };
         if !both.exclude(test, &checked.test) {
-            found.push(member.oid);
+            found.push(child_table.oid);
         }
     }
     Ok(found)
@@ -53,9 +54,9 @@ impl Checked {
             let bound: Vec<Expr> = valid
                 .filter_map(|check| bind_stored_expr(catalog, &check.expr, Some(table), None).ok())
                 .collect();
-            let condition = Condition::new(catalog, FromIndex(0), &bound.iter().collect::<Vec<_>>());
-            let columns = columns_of(&condition.operands, table);
-            Ok(Arc::new(Checked { test: condition.test(eval, Values::OfCheck), columns }))
+            let predicate = Predicate::new(catalog, FromIndex(0), &bound.iter().collect::<Vec<_>>());
+            let columns = columns_of(&predicate.operands, table);
+            Ok(Arc::new(Checked { test: predicate.test(eval, Values::OfCheck), columns }))
         })
     }
 }

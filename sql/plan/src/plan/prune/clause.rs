@@ -11,7 +11,7 @@ use std::cmp::Ordering;
 
 /// A predicate over one range, before its values are known.
 #[derive(Debug)]
-pub(super) struct Condition {
+pub(super) struct Predicate {
     pub(super) range: FromIndex,
     /// What it compares; tests name them by their positions.
     pub(super) operands: Vec<Operand>,
@@ -148,11 +148,11 @@ impl Op {
     }
 }
 
-impl Condition {
-    pub(super) fn new(catalog: &CatalogSnapshot, range: FromIndex, conjuncts: &[&Expr]) -> Condition {
-        let mut reader = Reader { catalog, range, operands: vec![] };
+impl Predicate {
+    pub(super) fn new(catalog: &CatalogSnapshot, range: FromIndex, conjuncts: &[&Expr]) -> Predicate {
+        let mut reader = ClauseBuilder { catalog, range, operands: vec![] };
         let clause = Clause::All(conjuncts.iter().map(|e| reader.clause(e, true)).collect());
-        Condition { range, operands: reader.operands, clause }
+        Predicate { range, operands: reader.operands, clause }
     }
 
     pub(super) fn test(&self, eval: &EvalContext<'_>, values: Values) -> Test {
@@ -201,13 +201,13 @@ impl Value {
 }
 
 /// Makes clauses of expressions.
-struct Reader<'c> {
+struct ClauseBuilder<'c> {
     catalog: &'c CatalogSnapshot,
     range: FromIndex,
     operands: Vec<Operand>,
 }
 
-impl Reader<'_> {
+impl ClauseBuilder<'_> {
     /// What holds where a boolean is `wanted`.
     fn clause(&mut self, e: &Expr, wanted: bool) -> Clause {
         if let Some(value) = self.value(e) {

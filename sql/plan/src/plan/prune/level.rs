@@ -1,13 +1,13 @@
 //! The partitions of one table in which a test may hold.
 
-use super::clause::{Condition, Op, Test, bare};
+use super::clause::{Op, Predicate, Test, bare};
 use super::scale::{Scaled, is_same_order, scaled};
 use super::slots::{Side, SlotSet, Slots};
 use crate::bind::same_over;
 use crate::catalog::{CatalogSnapshot, ColumnMap};
 use crate::expr::EvalContext;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, SortKey};
-use crate::plan::family_read::in_member;
+use crate::plan::partition_tree_read::in_child_table;
 use crate::table::{Bounds, IndexSource, KeyPart, KeyValues};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
@@ -38,20 +38,21 @@ impl Level {
         catalog: &CatalogSnapshot,
         named: Oid,
         table: Oid,
-        condition: &Condition,
+        predicate: &Predicate,
     ) -> Result<Level> {
-        let find = |oid| catalog.table(oid).ok_or_else(|| SqlError::internal("a member that is not there"));
+        let find =
+            |oid| catalog.table(oid).ok_or_else(|| SqlError::internal("a child table that is not there"));
         let columns = ColumnMap::between(find(named)?, find(table)?)?;
         let mut level = Level { slots: Slots::of(catalog, table)?, columns, parts: vec![] };
-        let parts = condition.operands.iter().map(|operand| {
-            level.key().iter().position(|part| level.is(&operand.expr, operand.ty, condition.range, part))
+        let parts = predicate.operands.iter().map(|operand| {
+            level.key().iter().position(|part| level.is(&operand.expr, operand.ty, predicate.range, part))
         });
         level.parts = parts.collect();
         Ok(level)
     }
 
     /// Whether the predicate says anything of the key.
-    pub(super) fn is_asked(&self) -> bool {
+    pub(super) fn is_restricted(&self) -> bool {
         self.parts.iter().any(Option::is_some)
     }
 
@@ -63,13 +64,13 @@ impl Level {
     pub(super) fn sorts(
         &self,
         order: &[SortKey],
-        condition: &Condition,
+        predicate: &Predicate,
         catalog: &CatalogSnapshot,
     ) -> Option<bool> {
         let descending = order.first()?.descending;
         let fits = |(key, part): (&SortKey, &KeyPart)| {
             let ty = catalog.base_type(key.expr.ty).oid;
-            key.descending == descending && self.is(bare(&key.expr), ty, condition.range, part)
+            key.descending == descending && self.is(bare(&key.expr), ty, predicate.range, part)
         };
         let has_ranges = matches!(self.slots.partitions.bounds, Bounds::Range(_));
         (has_ranges && order.iter().zip(self.key()).all(fits)).then_some(descending)
@@ -94,7 +95,7 @@ impl Level {
                     ExprKind::Column(ColumnRef { levels_up: 0, range: own, column }),
                 ) => *own == range && self.columns.number(*column) == Some(*at as i16 + 1),
                 (IndexSource::Column(_), _) => false,
-                (IndexSource::Expression(stored), _) => in_member(expr, range, &self.columns)
+                (IndexSource::Expression(stored), _) => in_child_table(expr, range, &self.columns)
                     .is_ok_and(|own| same_over(&own, bare(&stored.bound), range)),
             }
     }

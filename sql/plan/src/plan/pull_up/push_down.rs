@@ -1,7 +1,7 @@
 //! Subqueries in FROM that hide rows, lock rows or meet side effects, and could not be merged, get the predicates on them:
 //! to choose their keys by, and to do nothing for a row that a predicate rejects.
 
-use super::{Place, both, place_of};
+use super::{FromPosition, both, place_of};
 use crate::Result;
 use crate::bind::{conjuncts_of, runs_statements, same_expr};
 use crate::catalog::CatalogSnapshot;
@@ -14,7 +14,8 @@ use crate::plan::nested::all_of;
 pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     for (entry, range) in query.ranges.iter_mut().zip((0..).map(FromIndex)) {
         let FromKind::Subquery { query: inner, .. } = &mut entry.kind else { continue };
-        let is_free = query.from.iter().find_map(|item| place_of(item, range, true)) == Some(Place::Free);
+        let is_free =
+            query.from.iter().find_map(|item| place_of(item, range, true)) == Some(FromPosition::Free);
         let properties = inner.properties(Some(catalog));
         if !is_free
             || !properties.allows(Rewrite::PushLeakproof)

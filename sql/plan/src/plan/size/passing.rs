@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 
 /// What predicates say of one column's values.
-struct Asked<'e> {
+struct ColumnRestrictions<'e> {
     /// The share of its narrowest equality.
     equal: Option<f64>,
     lower: Bound<Datum>,
@@ -22,78 +22,90 @@ struct Asked<'e> {
 }
 
 impl Contents<'_> {
-    /// `conditions` are over the table alone. Those of one column are estimated together; columns count as independent, but for
+    /// `predicates` are over the table alone. Those of one column are estimated together; columns count as independent, but for
     /// what CREATE STATISTICS has found.
-    pub(crate) fn share_passing(&self, conditions: &[&Expr]) -> f64 {
+    pub(crate) fn share_passing(&self, predicates: &[&Expr]) -> f64 {
         let (mut by_column, mut share) = (BTreeMap::<i16, Vec<&Expr>>::new(), 1.0);
-        for condition in conditions.iter().copied() {
-            match only_column(condition).filter(|column| self.column(*column).is_some()) {
-                Some(column) if !has_volatile(condition) => {
-                    by_column.entry(column).or_default().push(condition)
+        for predicate in predicates.iter().copied() {
+            match only_column(predicate).filter(|column| self.column(*column).is_some()) {
+                Some(column) if !has_volatile(predicate) => {
+                    by_column.entry(column).or_default().push(predicate)
                 }
-                _ => share *= self.share_by_form(condition),
+                _ => share *= self.share_by_form(predicate),
             }
         }
         let mut equal = vec![];
-        for (column, conditions) in by_column {
+        for (column, predicates) in by_column {
             let Some(known) = self.column(column) else { continue };
-            let asked = self.asked(known, column, &conditions);
-            match asked.equal {
+            let restrictions = self.restrictions(known, column, &predicates);
+            match restrictions.equal {
                 Some(own) => equal.push((column, own)),
-                None => share *= self.share_of_column(known, &asked),
+                None => share *= self.share_of_column(known, &restrictions),
             }
         }
         share * self.share_together(&equal)
     }
 
-    fn asked<'e>(&self, known: &ColumnStatistics, column: i16, conditions: &[&'e Expr]) -> Asked<'e> {
-        let mut asked =
-            Asked { equal: None, lower: Bound::Unbounded, upper: Bound::Unbounded, others: vec![] };
+    fn restrictions<'e>(
+        &self,
+        known: &ColumnStatistics,
+        column: i16,
+        predicates: &[&'e Expr],
+    ) -> ColumnRestrictions<'e> {
+        let mut restrictions = ColumnRestrictions {
+            equal: None,
+            lower: Bound::Unbounded,
+            upper: Bound::Unbounded,
+            others: vec![],
+        };
         let ty = self.codec.column_type(column as usize - 1).oid;
-        for condition in conditions.iter().copied() {
-            let mut is_equal =
-                |share: f64| asked.equal = Some(asked.equal.map_or(share, |own| own.min(share)));
-            let has_lower = !matches!(asked.lower, Bound::Unbounded);
-            let has_upper = !matches!(asked.upper, Bound::Unbounded);
-            match comparison(condition, ty).map(|(op, value)| (op, self.value_of(value))) {
+        for predicate in predicates.iter().copied() {
+            let mut is_equal = |share: f64| {
+                restrictions.equal = Some(restrictions.equal.map_or(share, |own| own.min(share)))
+            };
+            let has_lower = !matches!(restrictions.lower, Bound::Unbounded);
+            let has_upper = !matches!(restrictions.upper, Bound::Unbounded);
+            match comparison(predicate, ty).map(|(op, value)| (op, self.value_of(value))) {
                 Some(("=", value)) => is_equal(known.share_equal(value.as_ref(), self.rows)),
                 Some(("in", list)) => is_equal(self.share_listed(known, list.as_ref())),
-                Some((">", Some(value))) if !has_lower => asked.lower = Bound::Excluded(value),
-                Some((">=", Some(value))) if !has_lower => asked.lower = Bound::Included(value),
-                Some(("<", Some(value))) if !has_upper => asked.upper = Bound::Excluded(value),
-                Some(("<=", Some(value))) if !has_upper => asked.upper = Bound::Included(value),
-                _ => asked.others.push(condition),
+                Some((">", Some(value))) if !has_lower => restrictions.lower = Bound::Excluded(value),
+                Some((">=", Some(value))) if !has_lower => restrictions.lower = Bound::Included(value),
+                Some(("<", Some(value))) if !has_upper => restrictions.upper = Bound::Excluded(value),
+                Some(("<=", Some(value))) if !has_upper => restrictions.upper = Bound::Included(value),
+                _ => restrictions.others.push(predicate),
             }
         }
-        asked
+        restrictions
     }
 
-    fn share_of_column(&self, known: &ColumnStatistics, asked: &Asked<'_>) -> f64 {
-        let between = match (asked.lower.as_ref(), asked.upper.as_ref()) {
+    fn share_of_column(&self, known: &ColumnStatistics, restrictions: &ColumnRestrictions<'_>) -> f64 {
+        let between = match (restrictions.lower.as_ref(), restrictions.upper.as_ref()) {
             (Bound::Unbounded, Bound::Unbounded) => 1.0,
             (lower, upper) => known.share_between(lower, upper, self.rows).unwrap_or(UNEQUAL),
         };
-        if asked.others.is_empty() {
+        if restrictions.others.is_empty() {
             return between;
         }
-        let equal_to = asked.others.iter().filter_map(|e| self.single_values(e)).min();
-        let compiled = asked.others.iter().map(|e| compile(e, &|_| Some(0)).ok()).collect::<Option<Vec<_>>>();
+        let equal_to = restrictions.others.iter().filter_map(|e| self.single_values(e)).min();
+        let compiled =
+            restrictions.others.iter().map(|e| compile(e, &|_| Some(0)).ok()).collect::<Option<Vec<_>>>();
         let tested = compiled.and_then(|all| {
             known.share_passing(self.rows, equal_to, |value| {
                 let row = std::slice::from_ref(value);
                 all.iter().try_fold(true, |passes, next| Ok(passes && next.passes(self.eval, row)?))
             })
         });
-        between * tested.unwrap_or_else(|| asked.others.iter().map(|e| self.share_by_form(e)).product())
+        between
+            * tested.unwrap_or_else(|| restrictions.others.iter().map(|e| self.share_by_form(e)).product())
     }
 
-    fn share_by_form(&self, condition: &Expr) -> f64 {
+    fn share_by_form(&self, predicate: &Expr) -> f64 {
         let of = |part: &Expr| self.share_passing(&conjuncts_of(part));
-        if let Some(values) = self.single_values(condition) {
+        if let Some(values) = self.single_values(predicate) {
             return (EQUAL * values as f64).min(1.0);
         }
-        match &condition.kind {
-            ExprKind::And(_) => of(condition),
+        match &predicate.kind {
+            ExprKind::And(_) => of(predicate),
             ExprKind::Or(any) => 1.0 - any.iter().map(|arm| 1.0 - of(arm)).product::<f64>(),
             ExprKind::Not(inner) => 1.0 - of(inner),
             ExprKind::Call { operator, .. } => match operator_name(*operator) {
@@ -133,20 +145,20 @@ fn operator_name(operator: Oid) -> &'static str {
 }
 
 /// The column of the table that a predicate reads, if it reads no other.
-fn only_column(condition: &Expr) -> Option<i16> {
+fn only_column(predicate: &Expr) -> Option<i16> {
     let mut first = None;
-    condition.walk(&mut |e| {
+    predicate.walk(&mut |e| {
         if let ExprKind::Column(column) = &e.kind {
             first = first.or(Some(column.column));
         }
     });
     let is_other = |e: &Expr| matches!(&e.kind, ExprKind::Column(column) if Some(column.column) != first);
-    first.filter(|_| !rewrite::any(condition, &is_other))
+    first.filter(|_| !rewrite::any(predicate, &is_other))
 }
 
 /// `column op value` with a value that compares as those of the column's type `ty`; the op of `= ANY` is "in".
-fn comparison(condition: &Expr, ty: Oid) -> Option<(&'static str, &Expr)> {
-    let (op, value, of_value) = match &condition.kind {
+fn comparison(predicate: &Expr, ty: Oid) -> Option<(&'static str, &Expr)> {
+    let (op, value, of_value) = match &predicate.kind {
         ExprKind::Call { operator, args, .. } => match (&args[..], operator_name(*operator)) {
             ([left, right], op) if is_column(left) => (op, right, right.ty.oid),
             ([left, right], op) if is_column(right) => {

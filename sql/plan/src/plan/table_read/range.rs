@@ -112,7 +112,8 @@ impl Chooser<'_> {
                     consumed.push(c.conjunct);
                 }
             }
-            for (conjunct, _) in self.conjuncts.iter().enumerate().filter(|(_, e)| self.asks_a_value(e, part))
+            for (conjunct, _) in
+                self.conjuncts.iter().enumerate().filter(|(_, e)| self.restricts_to_value(e, part))
             {
                 range.present = Some(part.order);
                 consumed.push(conjunct);
@@ -123,7 +124,7 @@ impl Chooser<'_> {
     }
 
     /// Whether a conjunct is `column IS NOT NULL`; a composite value has a meaning of its own for that.
-    fn asks_a_value(&self, conjunct: &Expr, part: &Part<'_>) -> bool {
+    fn restricts_to_value(&self, conjunct: &Expr, part: &Part<'_>) -> bool {
         let ExprKind::IsNull { arg, negated: true } = &conjunct.kind else { return false };
         let plain = Registry::get().type_by_oid(part.ty).is_some_and(|row| row.kind == TypeKind::Base);
         plain && !part.never_null && self.is(arg, part)

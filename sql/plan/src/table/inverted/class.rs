@@ -17,7 +17,7 @@ const GIN_TRGM_OPS: Oid = Oid(15_854);
 const GIN_INT_OPS: Oid = Oid(16_008);
 
 /// Terms of an operand that are worth looking up.
-const MAX_ASKED: usize = 4096;
+const MAX_SEARCH_TERMS: usize = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Class {
@@ -154,7 +154,7 @@ impl Class {
         if operand.is_null() {
             return Ok(Search::nothing());
         }
-        let mut terms = Terms::at_most(MAX_ASKED);
+        let mut terms = Terms::at_most(MAX_SEARCH_TERMS);
         match (operator, self) {
             (Operator::Matches, _) => {
                 let query = query::of(operand)?;

@@ -15,7 +15,7 @@ use smallvec::SmallVec;
 pub(crate) type Term = SmallVec<[u8; 24]>;
 
 /// Bytes of a lexeme that are in its term.
-pub(super) const KEPT_OF_LEXEME: usize = 16;
+pub(super) const LEXEME_PREFIX_BYTES: usize = 16;
 
 /// What a part of a term is. The numbers are on disk.
 #[derive(Clone, Copy)]
@@ -56,8 +56,8 @@ pub(super) fn of_key(key: &str) -> Term {
 
 pub(super) fn of_lexeme(word: &str) -> Term {
     let word = word.as_bytes();
-    let mut term = Term::from_slice(&word[..word.len().min(KEPT_OF_LEXEME)]);
-    if word.len() > KEPT_OF_LEXEME {
+    let mut term = Term::from_slice(&word[..word.len().min(LEXEME_PREFIX_BYTES)]);
+    if word.len() > LEXEME_PREFIX_BYTES {
         term.extend_from_slice(&Hashed::EMPTY.and(Tag::Text, word).term());
     }
     term

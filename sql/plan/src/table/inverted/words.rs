@@ -1,7 +1,7 @@
 //! What text search and trigram operators require of the terms of a text.
 
 use super::Search;
-use super::term::{KEPT_OF_LEXEME, Term, of_lexeme};
+use super::term::{LEXEME_PREFIX_BYTES, Term, of_lexeme};
 use crate::functions::trigram::{self, Trigram};
 use crate::types::textsearch::Query;
 
@@ -10,7 +10,7 @@ pub(super) fn matching(column: u8, query: &Query) -> Search {
     match query {
         Query::Word { word, prefix: false, .. } => Search::Term(column, of_lexeme(word)),
         Query::Word { word, prefix: true, .. } => {
-            Search::Prefix(column, word.bytes().take(KEPT_OF_LEXEME).collect())
+            Search::Prefix(column, word.bytes().take(LEXEME_PREFIX_BYTES).collect())
         }
         Query::Not(_) => Search::Everything,
         Query::And(a, b) | Query::Phrase(a, b, _) => Search::all([matching(column, a), matching(column, b)]),

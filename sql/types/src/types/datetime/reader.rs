@@ -7,7 +7,7 @@ use super::abbreviation::{self, Meaning};
 use super::calendar::{self, Civil, MICROS_PER_DAY, MICROS_PER_SECOND, days_in_month};
 use super::field::{Field, split};
 use super::unit::Unit;
-use super::word::{Era, Meridiem, Label, SpecialTime, Word};
+use super::word::{Era, Label, Meridiem, SpecialTime, Word};
 use super::zone;
 use crate::types::format::DateOrder;
 use crate::types::io::Io;

@@ -13,11 +13,11 @@ use parking_lot::{Mutex, RwLock};
 
 use super::super::read::Shared;
 use super::super::store::Store;
-use super::segment_builder::Watch;
 use super::record::{self, Record};
+use super::segment_builder::Watch;
 use super::{CopyTotals, Segment};
 use crate::engine::{ApplyState, Op, RangeId, ReadMode, Space, Span, versioned};
-use crate::vfs::{RealVfs, DiskSpace, Vfs};
+use crate::vfs::{DiskSpace, RealVfs, Vfs};
 use crate::{Error, Result};
 
 /// The directory of the files, inside of the database's.
@@ -124,7 +124,8 @@ impl Directory {
             return Ok(false);
         };
         if state.segments.is_empty() {
-            unwritten.extend(states()?.into_iter().map(|(range, state)| Record::apply_state_copy(range, state)));
+            unwritten
+                .extend(states()?.into_iter().map(|(range, state)| Record::apply_state_copy(range, state)));
         }
         state.end_within(&segment.span, &mut unwritten);
         state.segments.insert(segment.span.lo.clone(), segment.clone());
@@ -155,7 +156,10 @@ impl Directory {
             match op {
                 Op::Put { space: Space::Data, key, .. } | Op::Delete { space: Space::Data, key } => {
                     let Some((key, _)) = versioned(key) else { continue };
-                    builders.iter().filter(|segment_builder| segment_builder.span.contains(key)).for_each(|segment_builder| segment_builder.note(key));
+                    builders
+                        .iter()
+                        .filter(|segment_builder| segment_builder.span.contains(key))
+                        .for_each(|segment_builder| segment_builder.note(key));
                     self.add_delta_key(&mut state, key, &mut unwritten);
                 }
                 Op::DeleteRange { space: Space::Data, lo, hi } => {
@@ -233,7 +237,10 @@ impl DirectoryState {
 
     /// Nothing that was read of a span holds any more.
     fn outdate(&mut self, span: &Span, unwritten: &mut Vec<Record>) {
-        self.builders().iter().filter(|segment_builder| segment_builder.span.meets(span)).for_each(|segment_builder| segment_builder.spoil());
+        self.builders()
+            .iter()
+            .filter(|segment_builder| segment_builder.span.meets(span))
+            .for_each(|segment_builder| segment_builder.spoil());
         self.end_within(span, unwritten);
     }
 

@@ -82,7 +82,10 @@ pub(super) fn read(
         match *kind {
             APPLY_STATE => apply_state_copies.push(store::decode_entry(store, id, &value)?),
             SEGMENT if user_key.is_empty() => {
-                segments.insert(number, entry(number, &value, path(number)).filter(|_| apply_state_copies == states));
+                segments.insert(
+                    number,
+                    entry(number, &value, path(number)).filter(|_| apply_state_copies == states),
+                );
             }
             SEGMENT => {
                 if let Some(segment) = segments.entry(number).or_default() {

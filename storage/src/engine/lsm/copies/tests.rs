@@ -52,8 +52,9 @@ fn put(engine: &LsmEngine, numbers: impl IntoIterator<Item = u16>, ts: u64, row:
 /// Makes a segment of at most so many rows, which holds their keys and bytes; `meanwhile` runs before it is published.
 fn build(engine: &LsmEngine, span: &Span, max: usize, meanwhile: impl FnOnce()) -> bool {
     let (mut segment_builder, mut rows) = (Copies(engine).segment_builder(span).unwrap(), Rows::new());
-    while rows.len() < max && segment_builder.next(|key, row| drop(rows.insert(key.to_vec(), row.to_vec()))).unwrap() {
-    }
+    while rows.len() < max
+        && segment_builder.next(|key, row| drop(rows.insert(key.to_vec(), row.to_vec()))).unwrap()
+    {}
     meanwhile();
     let column = |number, values: BinaryViewArray| {
         let batches: Vec<ArrayRef> = vec![Arc::new(values)];
@@ -201,7 +202,11 @@ fn a_start_trusts_no_entry_without_file_and_none_that_an_older_build_has_written
     let engine = open(dir.path());
     assert_eq!((segments(&engine).len(), files(dir.path())), (1, 1));
     let (mut older, state) = (rocksdb::WriteBatch::default(), ApplyState { applied: 2, term: 1 });
-    older.put_cf(engine.store.family(ColumnFamilyId::Meta), store::range_key(RANGE), store::encode_state(state));
+    older.put_cf(
+        engine.store.family(ColumnFamilyId::Meta),
+        store::range_key(RANGE),
+        store::encode_state(state),
+    );
     engine.store.write(older, ReadMode::Block).unwrap();
     drop(engine);
     assert_eq!((segments(&open(dir.path())).len(), files(dir.path())), (0, 0));

@@ -224,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_tell_their_numbers_and_stand_in_their_spans() {
+    fn keys_decode_to_their_numbers_and_lie_in_their_spans() {
         let (database, object) = (Oid(5), Oid(70_000));
         let key = page_key(database, object, 300);
         assert_eq!(numbers_of(&key).unwrap(), (object, 300));

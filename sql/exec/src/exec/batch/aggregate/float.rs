@@ -118,10 +118,10 @@ impl GroupsAccumulator for Floats {
 
     fn evaluate(&mut self, emit_to: EmitTo) -> DfResult<ArrayRef> {
         let taken = emit_to.take_needed(&mut self.groups);
-        let answers = taken.iter().map(|moments| self.work.finish(moments));
+        let results = taken.iter().map(|moments| self.work.finish(moments));
         Ok(match self.single {
-            true => Arc::new(Float32Array::from_iter(answers.map(|answer| answer.map(|v| v as f32)))),
-            false => Arc::new(Float64Array::from_iter(answers)),
+            true => Arc::new(Float32Array::from_iter(results.map(|answer| answer.map(|v| v as f32)))),
+            false => Arc::new(Float64Array::from_iter(results)),
         })
     }
 

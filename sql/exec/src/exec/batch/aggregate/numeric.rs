@@ -19,7 +19,7 @@ use rustc_hash::FxHashMap;
 use std::cmp::Ordering;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-enum Kind {
+enum NumericAggregateKind {
     Sum,
     Min,
     Max,
@@ -28,9 +28,9 @@ enum Kind {
 /// The function of that name, if it is one of these.
 pub(in crate::exec::batch) fn numeric_aggregate(name: &str) -> Option<AggregateUDF> {
     let kind = match name {
-        "sum" => Kind::Sum,
-        "min" => Kind::Min,
-        "max" => Kind::Max,
+        "sum" => NumericAggregateKind::Sum,
+        "min" => NumericAggregateKind::Min,
+        "max" => NumericAggregateKind::Max,
         _ => return None,
     };
     let signature = Signature::any(1, Volatility::Immutable);
@@ -39,16 +39,16 @@ pub(in crate::exec::batch) fn numeric_aggregate(name: &str) -> Option<AggregateU
 
 #[derive(Debug, PartialEq, Eq, Hash)]
 struct NumericAggregate {
-    kind: Kind,
+    kind: NumericAggregateKind,
     signature: Signature,
 }
 
 impl AggregateUDFImpl for NumericAggregate {
     fn name(&self) -> &str {
         match self.kind {
-            Kind::Sum => "numeric_sum",
-            Kind::Min => "numeric_min",
-            Kind::Max => "numeric_max",
+            NumericAggregateKind::Sum => "numeric_sum",
+            NumericAggregateKind::Min => "numeric_min",
+            NumericAggregateKind::Max => "numeric_max",
         }
     }
 
@@ -62,8 +62,10 @@ impl AggregateUDFImpl for NumericAggregate {
 
     fn accumulator(&self, _: AccumulatorArgs<'_>) -> DfResult<Box<dyn Accumulator>> {
         Ok(match self.kind {
-            Kind::Sum => Box::new(OneGroup::new(Sums::default())),
-            Kind::Min | Kind::Max => Box::new(OneGroup::new(Extremes::new(self.kind))),
+            NumericAggregateKind::Sum => Box::new(OneGroup::new(Sums::default())),
+            NumericAggregateKind::Min | NumericAggregateKind::Max => {
+                Box::new(OneGroup::new(Extremes::new(self.kind)))
+            }
         })
     }
 
@@ -73,8 +75,8 @@ impl AggregateUDFImpl for NumericAggregate {
 
     fn create_groups_accumulator(&self, _: AccumulatorArgs<'_>) -> DfResult<Box<dyn GroupsAccumulator>> {
         Ok(match self.kind {
-            Kind::Sum => Box::new(Sums::default()),
-            Kind::Min | Kind::Max => Box::new(Extremes::new(self.kind)),
+            NumericAggregateKind::Sum => Box::new(Sums::default()),
+            NumericAggregateKind::Min | NumericAggregateKind::Max => Box::new(Extremes::new(self.kind)),
         })
     }
 }
@@ -277,19 +279,19 @@ impl Extreme {
 }
 
 struct Extremes {
-    kind: Kind,
+    kind: NumericAggregateKind,
     groups: Vec<Option<Extreme>>,
 }
 
 impl Extremes {
-    fn new(kind: Kind) -> Extremes {
+    fn new(kind: NumericAggregateKind) -> Extremes {
         Extremes { kind, groups: vec![] }
     }
 
     fn add(&mut self, array: &ArrayRef, groups: &[usize], filter: Option<&BooleanArray>) -> Result<()> {
         let values = Numerics::new(array, false)?;
         let nulls = kept(array.nulls(), filter);
-        let keeps = if self.kind == Kind::Max { Ordering::Greater } else { Ordering::Less };
+        let keeps = if self.kind == NumericAggregateKind::Max { Ordering::Greater } else { Ordering::Less };
         for (row, group) in groups.iter().enumerate() {
             if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {
                 continue;

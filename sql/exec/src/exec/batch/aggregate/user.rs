@@ -3,8 +3,8 @@
 use crate::bind::{BindContext, ParamTypes, aggregate_steps};
 use crate::exec::batch::env::QueryEnv;
 use crate::expr::{Compiled, compile};
-use crate::ir::Expr;
 use crate::functions::{self, AggregateKernel, AggregateState, KernelContext};
+use crate::ir::Expr;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 use std::sync::Arc;

@@ -1,12 +1,12 @@
 //! Rows to a segment.
 
-use super::due::Stretch;
+use super::due::KeyRange;
 use super::stored;
 use crate::Result;
 use crate::exec::batch::decode::RowDecoder;
 use crate::exec::batch::leaf::BATCH_ROWS;
 use crate::node::SqlNode;
-use crate::table::{CopyForm, TableCodec};
+use crate::table::{ColumnarFormat, TableCodec};
 use datafusion::arrow::array::{Array, ArrayRef, BinaryViewArray};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -30,26 +30,26 @@ struct Gathered {
 }
 
 /// Makes the first segment of a key range, and leaves the rest of it. `false`: no more can be made.
-pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, stretch: &mut Stretch) -> Result<bool> {
-    let Some(copies) = node.db.copies().filter(|_| stretch.span.lo < stretch.span.hi) else {
+pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, key_range: &mut KeyRange) -> Result<bool> {
+    let Some(copies) = node.db.copies().filter(|_| key_range.span.lo < key_range.span.hi) else {
         return Ok(false);
     };
-    let (form, old) = (codec.copy_form(), std::mem::take(&mut stretch.old));
+    let (form, old) = (codec.columnar_format(), std::mem::take(&mut key_range.old));
     // What has grown a little stays in one piece.
     let had: usize = old.iter().map(|segment| segment.contents.rows).sum();
     let is_one =
-        old.last().is_some_and(|last| last.span.hi == stretch.span.hi) && had <= form.segment_rows / 4 * 5;
+        old.last().is_some_and(|last| last.span.hi == key_range.span.hi) && had <= form.segment_rows / 4 * 5;
     let max = if is_one { form.segment_rows / 2 * 3 } else { form.segment_rows };
-    let mut segment_builder = copies.segment_builder(&stretch.span)?;
+    let mut segment_builder = copies.segment_builder(&key_range.span)?;
     let gathered = gather(&mut segment_builder, codec, max)?;
     if gathered.rows == 0 {
         copies.discard(&old)?;
         return Ok(false);
     }
     // Rows that are added at the table's end change no segment.
-    let is_last = stretch.span.hi == codec.span().hi;
-    let hi = if is_last { [&gathered.last_key[..], &[0]].concat() } else { stretch.span.hi.clone() };
-    stretch.span.lo = segment_builder.peek()?.map_or_else(|| stretch.span.hi.clone(), <[u8]>::to_vec);
+    let is_last = key_range.span.hi == codec.span().hi;
+    let hi = if is_last { [&gathered.last_key[..], &[0]].concat() } else { key_range.span.hi.clone() };
+    key_range.span.lo = segment_builder.peek()?.map_or_else(|| key_range.span.hi.clone(), <[u8]>::to_vec);
     let is_taken = copies.publish(segment_builder, &hi, form.shape, &gathered.into_columns(codec))?;
     node.columnar.segments_built.fetch_add(u64::from(is_taken), Ordering::Relaxed);
     Ok(is_taken)
@@ -83,11 +83,11 @@ fn gather(segment_builder: &mut SegmentBuilder, codec: &TableCodec, max: usize) 
 impl Gathered {
     fn into_columns(self, codec: &TableCodec) -> Vec<NewColumn> {
         let mut columns =
-            vec![NewColumn { id: CopyForm::KEYS, format: 0, ascending: true, batches: self.keys }];
+            vec![NewColumn { id: ColumnarFormat::KEYS, format: 0, ascending: true, batches: self.keys }];
         for (at, batches) in codec.live_columns().iter().zip(self.columns) {
             let bytes: usize = batches.iter().map(|batch| batch.get_buffer_memory_size()).sum();
             let is_wide = bytes > BLOCK_BYTES.max(self.rows * WIDE_BYTES);
-            if let Some(id) = codec.copy_form().column(*at).filter(|_| !is_wide) {
+            if let Some(id) = codec.columnar_format().column(*at).filter(|_| !is_wide) {
                 let (format, batches) = stored::to_file(codec.column_type(*at).oid, batches);
                 columns.push(NewColumn { id, format, ascending: false, batches });
             }

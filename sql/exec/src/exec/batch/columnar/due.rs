@@ -1,6 +1,6 @@
 //! Which key ranges of a table want new segments.
 
-use crate::table::{Columnar, CopyForm, TableCodec};
+use crate::table::{Columnar, ColumnarFormat, TableCodec};
 use crate::{Result, txn_error};
 use std::sync::Arc;
 use storage::engine::Span;
@@ -19,14 +19,14 @@ const MANY_BYTES: u64 = 32 << 20;
 
 /// How much is put right.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Care {
+pub(super) enum RebuildScope {
     /// What readers feel.
     Enough,
     All,
 }
 
 /// Rows that become segments together.
-pub(super) struct Stretch {
+pub(super) struct KeyRange {
     pub(super) span: Span,
     /// The segments that it has now.
     pub(super) old: Vec<Arc<Segment>>,
@@ -39,14 +39,14 @@ pub(in crate::exec::batch) fn is_worn(segment: &Segment) -> bool {
 }
 
 /// Rows between segments from which on they are due.
-pub(in crate::exec::batch) fn min_rows(form: &CopyForm) -> usize {
+pub(in crate::exec::batch) fn min_rows(form: &ColumnarFormat) -> usize {
     FEW_ROWS.min(form.segment_rows / 2)
 }
 
 /// Ascending. The segments of a table that wants none are given up.
-pub(super) fn stretches(db: &TxnDb, codec: &TableCodec, care: Care) -> Result<Vec<Stretch>> {
+pub(super) fn key_ranges(db: &TxnDb, codec: &TableCodec, care: RebuildScope) -> Result<Vec<KeyRange>> {
     let Some(copies) = db.copies() else { return Ok(vec![]) };
-    let (form, whole) = (codec.copy_form(), codec.span());
+    let (form, whole) = (codec.columnar_format(), codec.span());
     let segments = copies.segments(&whole);
     if form.mode == Columnar::Off {
         if !segments.is_empty() {
@@ -54,22 +54,24 @@ pub(super) fn stretches(db: &TxnDb, codec: &TableCodec, care: Care) -> Result<Ve
         }
         return Ok(vec![]);
     }
-    let min = if care == Care::All || segments.is_empty() { 1 } else { min_rows(form) };
+    let min = if care == RebuildScope::All || segments.is_empty() { 1 } else { min_rows(form) };
     let (mut due, mut from) = (vec![], whole.lo.clone());
     // A small segment goes into the key range behind it.
-    let mut small: Option<Stretch> = None;
+    let mut small: Option<KeyRange> = None;
     for segment in segments.iter().map(Some).chain([None]) {
         let gap = Span { lo: from.clone(), hi: segment.map_or(&whole.hi, |next| &next.span.lo).clone() };
         if gap.lo < gap.hi {
             let before = small.take();
             if has_rows(copies, &gap, min)? {
-                due.push(joined(before, Stretch { span: gap, old: vec![] }));
+                due.push(joined(before, KeyRange { span: gap, old: vec![] }));
             }
         }
         let Some(segment) = segment else { break };
         let (before, own) =
-            (small.take(), Stretch { span: segment.span.clone(), old: vec![segment.clone()] });
-        if segment.shape != form.shape || is_worn(segment) || care == Care::All && segment.changed().is_some()
+            (small.take(), KeyRange { span: segment.span.clone(), old: vec![segment.clone()] });
+        if segment.shape != form.shape
+            || is_worn(segment)
+            || care == RebuildScope::All && segment.changed().is_some()
         {
             due.push(joined(before, own));
         } else if segment.contents.rows < form.segment_rows / 2 {
@@ -80,9 +82,9 @@ pub(super) fn stretches(db: &TxnDb, codec: &TableCodec, care: Care) -> Result<Ve
     Ok(due)
 }
 
-fn joined(before: Option<Stretch>, own: Stretch) -> Stretch {
+fn joined(before: Option<KeyRange>, own: KeyRange) -> KeyRange {
     let Some(before) = before else { return own };
-    Stretch { span: Span { lo: before.span.lo, hi: own.span.hi }, old: [before.old, own.old].concat() }
+    KeyRange { span: Span { lo: before.span.lo, hi: own.span.hi }, old: [before.old, own.old].concat() }
 }
 
 fn has_rows(copies: Copies<'_>, span: &Span, min: usize) -> Result<bool> {
@@ -96,18 +98,22 @@ fn has_rows(copies: Copies<'_>, span: &Span, min: usize) -> Result<bool> {
 }
 
 /// Deals key ranges out to threads; long ones are cut for it.
-pub(super) fn shares(db: &Arc<TxnDb>, stretches: Vec<Stretch>, threads: usize) -> Result<Vec<Vec<Stretch>>> {
+pub(super) fn shares(
+    db: &Arc<TxnDb>,
+    key_ranges: Vec<KeyRange>,
+    threads: usize,
+) -> Result<Vec<Vec<KeyRange>>> {
     let view = db.view(db.snapshot_ts());
     let mut all = vec![];
-    for stretch in stretches {
-        if !stretch.old.is_empty() || view.approx_bytes(&stretch.span).map_err(txn_error)? < MANY_BYTES {
-            all.push(stretch);
+    for key_range in key_ranges {
+        if !key_range.old.is_empty() || view.approx_bytes(&key_range.span).map_err(txn_error)? < MANY_BYTES {
+            all.push(key_range);
             continue;
         }
-        let pieces = view.split_span(&stretch.span, threads).map_err(txn_error)?;
-        all.extend(pieces.into_iter().map(|span| Stretch { span, old: vec![] }));
+        let pieces = view.split_span(&key_range.span, threads).map_err(txn_error)?;
+        all.extend(pieces.into_iter().map(|span| KeyRange { span, old: vec![] }));
     }
-    let mut shares: Vec<Vec<Stretch>> = (0..threads.min(all.len())).map(|_| vec![]).collect();
-    all.into_iter().enumerate().for_each(|(at, stretch)| shares[at % threads].push(stretch));
+    let mut shares: Vec<Vec<KeyRange>> = (0..threads.min(all.len())).map(|_| vec![]).collect();
+    all.into_iter().enumerate().for_each(|(at, key_range)| shares[at % threads].push(key_range));
     Ok(shares)
 }

@@ -90,7 +90,7 @@ impl Lowerer {
                     let mut rel = self.leaf(range, Source::Shared(shared), self.renamed(&columns), query)?;
                     rel.scope.is_ordered = properties.is_ordered && self.order_is_seen;
                     if rel.scope.is_ordered {
-                        self.effort.stay_single();
+                        self.cost_class.stay_single();
                     }
                     (rel, properties)
                 }

@@ -3,16 +3,16 @@
 
 use super::effects::{is_lazy, is_prelude};
 use super::expr::{is_volatile, ranges};
-use super::family::Families;
 use super::lateral::{inner_items, is_lateral, lateral_order, ranges_of};
 use super::locking::{Pins, column_type};
 use super::order::Sizes;
+use super::partition_tree::PartitionTrees;
 use super::row_program::may_wait;
 use super::{Lowered, Lowerer, Rel, Scope};
 use crate::catalog::Descriptor;
 use crate::exec::batch::decode::system_type;
 use crate::exec::batch::leaf::{BATCH_ROWS, Leaf, PlanColumn, ROW_KEY_SLOT, ShownScan, Source, TableSource};
-use crate::exec::batch::turns::Turns;
+use crate::exec::batch::rounds::PartitionRounds;
 use crate::expr::{compile, table_function};
 use crate::ir::{
     Expr, ExprKind, FromIndex, FromItem, FromKind, GivenSlot, JoinKind, Query, ROW_KEY, Rewrite, TABLE_OID,
@@ -41,7 +41,7 @@ pub(super) struct FromCx {
     sizes: Sizes,
     /// Rows that represent FROM items.
     pins: Pins,
-    families: Families,
+    partition_trees: PartitionTrees,
     /// The items whose order the joined rows keep, if one of them is sorted. Empty where nothing is joined.
     leaders: Vec<FromIndex>,
     /// The key that restores that order.
@@ -54,25 +54,26 @@ impl Lowerer {
         &mut self,
         query: &mut Query,
         pins: Pins,
-        turns: Option<Arc<Turns>>,
+        rounds: Option<Arc<PartitionRounds>>,
     ) -> Result<Rel> {
-        let (sizes, families) = (Sizes::default(), Families { turns, ..Families::default() });
+        let (sizes, partition_trees) =
+            (Sizes::default(), PartitionTrees { rounds, ..PartitionTrees::default() });
         let mut cx = FromCx {
             wanted: wanted_columns(query)?,
             conjuncts: vec![],
             sizes,
             pins,
-            families,
+            partition_trees,
             leaders: leaders(query),
             ordinal: None,
         };
         let filter = query.filter.take();
         cx.conjuncts.extend(filter.iter().flat_map(conjuncts_of).cloned());
         for item in &mut query.from {
-            take_inner_conditions(item, &mut cx.conjuncts);
+            take_inner_predicates(item, &mut cx.conjuncts);
         }
-        if query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Family(_))) {
-            cx.families.of_all_rows.clone_from(&cx.conjuncts);
+        if query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::PartitionTree(_))) {
+            cx.partition_trees.of_all_rows.clone_from(&cx.conjuncts);
         }
         let from = std::mem::take(&mut query.from);
         let rel = match free_items(&from, query)? {
@@ -212,9 +213,11 @@ impl Lowerer {
         let filterable_right = filterable && !matches!(kind, JoinKind::Left | JoinKind::Full);
         let right = match item {
             FromItem::Range(range) => {
-                let is_family = matches!(query.ranges[range.0 as usize].kind, FromKind::Family(_));
-                cx.families.on =
-                    on.filter(|_| is_family && !matches!(kind, JoinKind::Right | JoinKind::Full)).cloned();
+                let is_partition_tree =
+                    matches!(query.ranges[range.0 as usize].kind, FromKind::PartitionTree(_));
+                cx.partition_trees.on = on
+                    .filter(|_| is_partition_tree && !matches!(kind, JoinKind::Right | JoinKind::Full))
+                    .cloned();
                 let mut rel = self.range(*range, filterable_right, query, cx)?;
                 if rel.scope.is_ordered && cx.ordinal.is_none() && cx.leaders.contains(range) {
                     let (plan, ordinal) = self.numbered(rel.plan)?;
@@ -232,7 +235,7 @@ impl Lowerer {
         let is_inner = matches!(kind, JoinKind::Inner | JoinKind::Cross);
         // Predicates of WHERE come down to the join later.
         let conjuncts = on.map(conjuncts_of).unwrap_or_default().into_iter().chain(&cx.conjuncts);
-        match is_inner && self.effort.is_short() && looks_up(conjuncts, &left, &right) {
+        match is_inner && self.cost_class.is_short() && looks_up(conjuncts, &left, &right) {
             true => self.join(right, left, kind, on),
             false => self.join(left, right, kind, on),
         }
@@ -254,7 +257,7 @@ impl Lowerer {
         let (mut left, mut right) = (left.plan, right.plan);
         // The rows of a short query keep the order of what is written first: that side is looked through, and the other
         // one looked up in.
-        let kind = if kind == JoinKind::Left && self.effort.is_short() && !is_prelude(&left) {
+        let kind = if kind == JoinKind::Left && self.cost_class.is_short() && !is_prelude(&left) {
             std::mem::swap(&mut left, &mut right);
             JoinKind::Right
         } else {
@@ -291,7 +294,7 @@ impl Lowerer {
         let all: Vec<PlanColumn> =
             entry.columns.iter().map(|c| PlanColumn { name: self.name("c"), ty: c.ty }).collect();
         match &entry.kind {
-            FromKind::Table(descriptor) | FromKind::Family(descriptor) => {
+            FromKind::Table(descriptor) | FromKind::PartitionTree(descriptor) => {
                 let Some(sample) = query.samples.iter().find(|s| s.range == range) else {
                     return self.table(range, descriptor, filterable, query, cx);
                 };
@@ -424,9 +427,9 @@ impl Lowerer {
         let wanted = cx.wanted.get(&range).cloned().unwrap_or_default();
         let width = codec.width();
         let positions = wanted.iter().map(|n| slot(*n, width)).collect::<Result<Vec<_>>>()?;
-        let is_family = matches!(query.ranges[range.0 as usize].kind, FromKind::Family(_));
+        let is_partition_tree = matches!(query.ranges[range.0 as usize].kind, FromKind::PartitionTree(_));
         // Each child table has an access of its own: all predicates are evaluated on what these give.
-        let Reached { read, bounds, mut rest } = match is_family {
+        let Reached { read, bounds, mut rest } = match is_partition_tree {
             true => Reached { rest: taken.clone(), ..reach(&codec, range, &[], Indexes::Primary)? },
             false => self.reach(&codec, range, &taken)?,
         };
@@ -446,21 +449,21 @@ impl Lowerer {
         }
         let (env, client) = (&self.env, self.client.clone());
         let eval = env.eval(&client);
-        let (family, size) = match is_family {
+        let (partition_tree, size) = match is_partition_tree {
             true => self
-                .family(&codec, range, &taken, query, &cx.families)
-                .map(|(family, size)| (Some(family), size))?,
+                .partition_tree(&codec, range, &taken, query, &cx.partition_trees)
+                .map(|(partition_tree, size)| (Some(partition_tree), size))?,
             false => {
                 let store = &env.session.node.statistics;
                 (None, table_size(store, &env.view, &env.catalog, &read, &taken, &eval)?)
             }
         };
-        if !is_family && matches!(read.access, Access::Rows(_)) {
-            self.effort.scans(size.all as u64);
+        if !is_partition_tree && matches!(read.access, Access::Rows(_)) {
+            self.cost_class.scans(size.all as u64);
         }
         let source = Source::Table(TableSource {
             read: Arc::new(read),
-            family,
+            partition_tree,
             positions,
             shown: Arc::new(ShownScan {
                 alias: query.ranges[range.0 as usize].alias.clone(),
@@ -480,11 +483,11 @@ impl Lowerer {
         &self,
         codec: &Arc<TableCodec>,
         range: FromIndex,
-        conditions: &[Expr],
+        predicates: &[Expr],
     ) -> Result<Reached> {
         let (env, eval) = (&self.env, self.env.eval(&self.client));
         let contents = Contents::of(&env.session.node.statistics, &env.view, codec, &eval)?;
-        reach_cheapest(codec, range, conditions, &contents, Reader::of_batches(&env.view))
+        reach_cheapest(codec, range, predicates, &contents, Reader::of_batches(&env.view))
     }
 
     /// Predicates of a scan in their order: those that cannot fail pass over whole columns; from the first other one on they
@@ -581,18 +584,18 @@ fn looks_up<'e>(mut conjuncts: impl Iterator<Item = &'e Expr>, left: &Rel, right
 }
 
 /// Predicates of inner joins are predicates of WHERE, as long as no outer join is above them.
-pub(super) fn take_inner_conditions(item: &mut FromItem, out: &mut Vec<Expr>) {
+pub(super) fn take_inner_predicates(item: &mut FromItem, out: &mut Vec<Expr>) {
     let FromItem::Join { kind, left, right, on, .. } = item else { return };
     match kind {
         JoinKind::Inner | JoinKind::Cross => {
             if let Some(on) = on.take() {
                 out.extend(conjuncts_of(&on).into_iter().cloned());
             }
-            take_inner_conditions(left, out);
-            take_inner_conditions(right, out);
+            take_inner_predicates(left, out);
+            take_inner_predicates(right, out);
         }
-        JoinKind::Left => take_inner_conditions(left, out),
-        JoinKind::Right => take_inner_conditions(right, out),
+        JoinKind::Left => take_inner_predicates(left, out),
+        JoinKind::Right => take_inner_predicates(right, out),
         JoinKind::Full => {}
     }
 }

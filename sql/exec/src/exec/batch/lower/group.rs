@@ -171,7 +171,7 @@ impl Lowerer {
             outputs.push(native(&count_udaf(), vec![lit(1i64)], false, None).alias(self.name("x")));
         }
         // Distinct values of many rows are groups: all threads gather them, in files where memory does not do.
-        if let Some((value, count)) = distinct_count(&outputs).filter(|_| !self.effort.is_short()) {
+        if let Some((value, count)) = distinct_count(&outputs).filter(|_| !self.cost_class.is_short()) {
             let finer = group.iter().cloned().chain([value]);
             builder = builder.aggregate(finer, Vec::<DfExpr>::new()).map_err(from_df)?;
             outputs = vec![count];
@@ -220,7 +220,7 @@ impl Lowerer {
         if exprs.is_empty() {
             exprs.push(lit(true));
         }
-        self.effort.stay_single();
+        self.cost_class.stay_single();
         let function = aggregate_function(Call {
             compute,
             args: if types.is_empty() { vec![Oid::BOOL] } else { types },

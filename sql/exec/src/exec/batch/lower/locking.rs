@@ -71,7 +71,7 @@ impl Lowerer {
                 kind.table().map(|table| TableCodec::of(&self.env.catalog, table.oid())).transpose()?;
             let numbers = match kind {
                 FromKind::Table(_) => vec![ROW_KEY],
-                FromKind::Family(_) => vec![ROW_KEY, TABLE_OID],
+                FromKind::PartitionTree(_) => vec![ROW_KEY, TABLE_OID],
                 _ => wanted.remove(&range).unwrap_or_default(),
             };
             let mut columns = vec![];
@@ -119,7 +119,7 @@ impl Requery {
             params: self.params,
             frames: self.frames.clone(),
             next: self.next.clone(),
-            effort: Arc::default(),
+            cost_class: Arc::default(),
             order_is_seen: false,
             statement: Properties::default(),
             root: 1,

@@ -143,7 +143,7 @@ impl Lowerer {
             && !query.group_by.is_empty()
             && !query.order_by.is_empty()
             && matches!(query.distinct, Distinct::No)
-            && !self.effort.is_short()
+            && !self.cost_class.is_short()
             && self.max_rows(query)?.is_some_and(|max| max <= ONE_BATCH);
         Ok(postpone(list, |at, _| are_few && means.get(at) == Some(&true)))
     }
@@ -202,7 +202,7 @@ impl Lowerer {
                 list.visible.iter().chain(sorted).map(|at| out.columns[*at].clone()).collect();
             out.rows = self.distinct(out.rows, &kept)?;
             if out.scope.is_ordered && list.order.is_empty() {
-                self.effort.stay_single();
+                self.cost_class.stay_single();
             }
         }
         if list.order.is_empty() {

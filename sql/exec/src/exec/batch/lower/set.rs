@@ -28,7 +28,7 @@ impl Lowerer {
         let sides: Vec<Lowered> = sides.collect::<Result<_>>()?;
         let is_ordered = (kind, all) == (SetOpKind::Union, true) && sides.iter().any(|side| side.is_ordered);
         if is_ordered {
-            self.effort.stay_single();
+            self.cost_class.stay_single();
         }
         let builder = match (kind, all) {
             (SetOpKind::Union, true) => union(sides, &columns, None)?,

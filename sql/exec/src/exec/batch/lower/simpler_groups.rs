@@ -38,17 +38,15 @@ fn is_plain(e: &Expr) -> bool {
 }
 
 fn drop_dependent_keys(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
-    let mut asks_for_sets = query.grouping_sets.is_some();
-    query.for_each_expr(&mut |e| {
-        asks_for_sets |= rewrite::any(e, &|e| matches!(e.kind, ExprKind::Grouping(_)))
-    });
+    let mut needs_sets = query.grouping_sets.is_some();
+    query.for_each_expr(&mut |e| needs_sets |= rewrite::any(e, &|e| matches!(e.kind, ExprKind::Grouping(_))));
     // Values that are equal without being the same, as 1.0 and 1.00, may give different results.
     let identical = |key: &Expr| match key.kind {
         ExprKind::Column(column) if group_class(key.ty, catalog) == Ok(KeyClass::Native) => Some(column),
         _ => None,
     };
     let columns: Vec<ColumnRef> = query.group_by.iter().filter_map(identical).collect();
-    if asks_for_sets || columns.is_empty() || columns.len() == query.group_by.len() {
+    if needs_sets || columns.is_empty() || columns.len() == query.group_by.len() {
         return Ok(());
     }
     // A key's error is still due if every group computes it for the select list.

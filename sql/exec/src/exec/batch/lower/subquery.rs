@@ -225,7 +225,7 @@ impl Lowerer {
             params: max,
             frames: self.frames.clone(),
             next: self.next.clone(),
-            effort: self.effort.clone(),
+            cost_class: self.cost_class.clone(),
             order_is_seen,
             statement: self.statement,
             root: self.depth.get() + 1,

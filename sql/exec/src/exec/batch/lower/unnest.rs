@@ -5,7 +5,7 @@
 //! condition, over the columns that the subquery then has to hand out.
 
 use super::expr::is_volatile;
-use super::from::{has_subquery, take_inner_conditions};
+use super::from::{has_subquery, take_inner_predicates};
 use super::{Lowerer, Rel, column};
 use crate::catalog::Descriptor;
 use crate::ir::{
@@ -117,7 +117,7 @@ impl Lowerer {
             conjuncts.extend(conjuncts_of(&filter).into_iter().cloned());
         }
         for item in &mut query.from {
-            take_inner_conditions(item, &mut conjuncts);
+            take_inner_predicates(item, &mut conjuncts);
         }
         let ties = |e: &Expr| {
             let outer = |e: &Expr| matches!(&e.kind, ExprKind::Column(c) if c.levels_up == 1);
@@ -162,13 +162,13 @@ impl Lowerer {
         for ((c, ty), place) in inner.iter().zip(places) {
             made.push((*c, self.made(&lowered.columns[place].name, *ty, &mut scope)));
         }
-        let mut conditions = vec![];
+        let mut predicates = vec![];
         for mut tie in ties {
             lower_tie(&mut tie, &made)?;
-            conditions.push(self.expr(&tie, &scope)?);
+            predicates.push(self.expr(&tie, &scope)?);
         }
         let kind = if kept { JoinType::LeftSemi } else { JoinType::LeftAnti };
-        let joined = LogicalPlanBuilder::from(rel.plan.clone()).join_on(lowered.plan, kind, conditions);
+        let joined = LogicalPlanBuilder::from(rel.plan.clone()).join_on(lowered.plan, kind, predicates);
         let plan = joined.and_then(LogicalPlanBuilder::build).map_err(from_df)?;
         Ok(Some(Rel { plan, scope: rel.scope.clone() }))
     }
@@ -204,7 +204,7 @@ impl Lowerer {
         }
         let lowered = self.query(&query)?;
         let mut scope = rel.scope.clone();
-        let mut conditions = vec![];
+        let mut predicates = vec![];
         for (at, (tie, (_, inner))) in ties.iter().zip(&keys).enumerate() {
             let key = self.made(&lowered.columns[at + 1].name, inner.ty, &mut scope);
             let mut tie = tie.clone();
@@ -214,12 +214,12 @@ impl Lowerer {
                 &mut |e| Ok((rewrite::fingerprint(e)? == print).then(|| key.clone())),
             )?;
             lower_tie(&mut tie, &[])?;
-            conditions.push(self.expr(&tie, &scope)?);
+            predicates.push(self.expr(&tie, &scope)?);
         }
         let kept: Vec<DfExpr> = rel.plan.schema().columns().into_iter().map(DfExpr::Column).collect();
         let value = &lowered.columns[0].name;
         let plan = LogicalPlanBuilder::from(rel.plan.clone())
-            .join_on(lowered.plan, JoinType::Left, conditions)
+            .join_on(lowered.plan, JoinType::Left, predicates)
             .and_then(|joined| joined.project(kept.into_iter().chain([column(value)])))
             .and_then(LogicalPlanBuilder::build);
         rel.plan = plan.map_err(from_df)?;

@@ -14,24 +14,24 @@ use storage::engine::lsm::Segment;
 use txn::ReadView;
 
 /// Rows that a morsel should have, and the most morsels of a span.
-const PIECE_ROWS: f64 = 65_536.0;
-const MAX_PIECES: f64 = 4096.0;
+const MORSEL_ROWS: f64 = 65_536.0;
+const MAX_MORSELS: f64 = 4096.0;
 /// Bytes in the store that make a morsel, where rows are not counted.
-const PIECE_BYTES: f64 = 4e6;
+const MORSEL_BYTES: f64 = 4e6;
 
 pub(super) struct Cut {
     /// Pinned: morsels are opened one after the other.
     pub(super) view: ReadView,
     /// What is read; segments may reach beyond it.
     pub(super) span: Span,
-    pub(super) pieces: Vec<Piece>,
+    pub(super) morsels: Vec<Morsel>,
     /// Where columns stay for later scans.
-    pub(super) kept: Option<Arc<Table>>,
+    pub(super) cached: Option<Arc<Table>>,
     /// Rows between the segments of a copy are read.
     pub(super) has_copy: bool,
 }
 
-pub(super) enum Piece {
+pub(super) enum Morsel {
     Rows(Span),
     /// Rows under a stamp, by their place among the cached table's spans.
     Stamped(usize),
@@ -50,7 +50,7 @@ pub(super) fn copy_of(codec: &TableCodec, env: &QueryEnv) -> Vec<Arc<Segment>> {
 
 /// Whether a segment has the columns at `positions`.
 pub(super) fn serves(segment: &Segment, codec: &TableCodec, positions: &[usize]) -> bool {
-    let form = codec.copy_form();
+    let form = codec.columnar_format();
     let has = |at: &usize| form.column(*at).is_some_and(|id| segment.contents.chunk(id).is_some());
     form.mode != Columnar::Off && positions.iter().all(has)
 }
@@ -61,12 +61,12 @@ pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Re
     let params = env.params();
     let span = row_span(&part.read, &env.eval(&params))?.filter(|span| span.lo < span.hi);
     let view = env.view.clone().pinned();
-    let mut cut = Cut { view, span: codec.span(), pieces: vec![], kept: None, has_copy: false };
+    let mut cut = Cut { view, span: codec.span(), morsels: vec![], cached: None, has_copy: false };
     let Some(span) = span else { return Ok(cut) };
     cut.span = span;
     // Columns of the system are in no segment, and have no place that stays when the table gets another column.
     if !is_allowed(env) || part.positions.iter().any(|at| *at >= codec.width()) {
-        cut.pieces = cut.by_rows(part)?.into_iter().map(Piece::Rows).collect();
+        cut.morsels = cut.by_rows(part)?.into_iter().map(Morsel::Rows).collect();
         return Ok(cut);
     }
     let copy = copy_of(codec, env);
@@ -85,7 +85,7 @@ pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Re
 
 /// One scan does not make a copy worth its space.
 fn wants_work(part: &Part, copy: &[Arc<Segment>], env: &QueryEnv) -> bool {
-    let (codec, form) = (&part.read.codec, part.read.codec.copy_form());
+    let (codec, form) = (&part.read.codec, part.read.codec.columnar_format());
     match copy {
         [] => form.is_wanted(part.rows) && env.session.node.columnar.is_scanned_again(codec),
         _ => form.mode == Columnar::Off || copy.iter().any(|segment| segment.shape != form.shape),
@@ -94,11 +94,11 @@ fn wants_work(part: &Part, copy: &[Arc<Segment>], env: &QueryEnv) -> bool {
 
 impl Cut {
     fn by_rows(&self, part: &Part) -> Result<Vec<Span>> {
-        self.spans(&self.span, part.rows / PIECE_ROWS)
+        self.spans(&self.span, part.rows / MORSEL_ROWS)
     }
 
-    fn spans(&self, span: &Span, pieces: f64) -> Result<Vec<Span>> {
-        self.view.split_span(span, pieces.clamp(1.0, MAX_PIECES) as usize + 1).map_err(txn_error)
+    fn spans(&self, span: &Span, morsels: f64) -> Result<Vec<Span>> {
+        self.view.split_span(span, morsels.clamp(1.0, MAX_MORSELS) as usize + 1).map_err(txn_error)
     }
 
     /// The morsels of an earlier scan, if the table's rows are the same.
@@ -106,14 +106,14 @@ impl Cut {
         let codec = &part.read.codec;
         let stamp = if self.span == codec.span() { self.view.stamp(&self.span).await } else { None };
         let Some(stamp) = stamp else {
-            self.pieces = self.by_rows(part)?.into_iter().map(Piece::Rows).collect();
+            self.morsels = self.by_rows(part)?.into_iter().map(Morsel::Rows).collect();
             return Ok(());
         };
-        let (contents, slots) = (Contents::Rows(stamp, codec.copy_form().shape), slots(part));
+        let (contents, slots) = (Contents::Rows(stamp, codec.columnar_format().shape), slots(part));
         let (table, freed) = memory.columns.table(codec.prefix(), contents, slots, || self.by_rows(part))?;
         memory.give_up(freed);
-        self.pieces = (0..table.spans.len()).map(Piece::Stamped).collect();
-        self.kept = Some(table);
+        self.morsels = (0..table.spans.len()).map(Morsel::Stamped).collect();
+        self.cached = Some(table);
         Ok(())
     }
 
@@ -122,12 +122,12 @@ impl Cut {
         let (slots, none) = (slots(part).chain([Slot::Keys, Slot::Patch]), || -> Result<_> { Ok(vec![]) });
         let (table, freed) = memory.columns.table(codec.prefix(), Contents::Segments, slots, none)?;
         memory.give_up(freed + table.forget_but(copy.iter().map(|segment| segment.id).collect()));
-        (self.kept, self.has_copy) = (Some(table), true);
+        (self.cached, self.has_copy) = (Some(table), true);
         let (mut from, segments) = (self.span.lo.clone(), self.view.segments(&self.span).await);
         for segment in segments.into_iter().filter(|segment| serves(segment, codec, &part.positions)) {
             self.add_rows(&from, &segment.span.lo)?;
             from.clone_from(&segment.span.hi);
-            self.pieces.push(Piece::Segment(segment));
+            self.morsels.push(Morsel::Segment(segment));
         }
         self.add_rows(&from, &self.span.hi.clone())
     }
@@ -137,9 +137,9 @@ impl Cut {
             return Ok(());
         }
         let span = Span { lo: lo.to_vec(), hi: hi.to_vec() };
-        let pieces = self.view.approx_bytes(&span).map_err(txn_error)? as f64 / PIECE_BYTES;
-        let spans = if pieces < 1.0 { vec![span] } else { self.spans(&span, pieces)? };
-        self.pieces.extend(spans.into_iter().map(Piece::Rows));
+        let morsels = self.view.approx_bytes(&span).map_err(txn_error)? as f64 / MORSEL_BYTES;
+        let spans = if morsels < 1.0 { vec![span] } else { self.spans(&span, morsels)? };
+        self.morsels.extend(spans.into_iter().map(Morsel::Rows));
         Ok(())
     }
 

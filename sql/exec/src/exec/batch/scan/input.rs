@@ -1,13 +1,13 @@
 //! Where a scan's columns come from.
 //!
 //! Small reads, and reads by key or index, go through a `Cursor`, block by block. A large table, and one that requests a
-//! columnar copy, is read in `pieces`. The child tables are read so one after the other.
+//! columnar copy, is read in `morsels`. The child tables are read so one after the other.
 
 use super::cut::{copy_of, is_allowed, serves};
-use super::lead::Best;
-use super::pieces::{Pieces, Taker};
-use super::sieve::Sieve;
-use super::{Member, ONE_PARTITION, ScanPlan};
+use super::morsels::{Morsels, Taker};
+use super::scan_filter::ScanFilter;
+use super::top_k::Best;
+use super::{ChildTable, ONE_PARTITION, ScanPlan};
 use crate::Result;
 use crate::exec::access::read::Cursor;
 use crate::exec::batch::decode::{RowDecoder, shows_writers};
@@ -23,7 +23,7 @@ use storage::segment::{Chunk, Contents};
 use tokio::sync::OnceCell;
 
 /// What is left of some rows behind the filter.
-pub(super) struct Sifted {
+pub(super) struct Filtered {
     pub(super) batches: Vec<RecordBatch>,
     /// How many were looked at.
     pub(super) rows: usize,
@@ -33,46 +33,56 @@ pub(super) struct Sifted {
 pub(super) enum Origin {
     Rows,
     /// Columns that an earlier scan has made of rows.
-    KeptRows,
+    CachedRows,
     Segment,
     /// A segment whose file was not needed.
-    KeptSegment,
+    CachedSegment,
     /// The changed rows of a segment that has none to give itself.
     Skipped,
 }
 
-impl Sifted {
-    pub(super) fn none(origin: Origin) -> Sifted {
-        Sifted { batches: vec![], rows: 0, origin }
+impl Filtered {
+    pub(super) fn none(origin: Origin) -> Filtered {
+        Filtered { batches: vec![], rows: 0, origin }
     }
 
-    pub(super) fn of(sieve: &Sieve, columns: &[ArrayRef], rows: usize, origin: Origin) -> Result<Sifted> {
-        Ok(Sifted { batches: sieve.sift_all(columns, rows)?.into_iter().collect(), rows, origin })
+    pub(super) fn of(
+        scan_filter: &ScanFilter,
+        columns: &[ArrayRef],
+        rows: usize,
+        origin: Origin,
+    ) -> Result<Filtered> {
+        Ok(Filtered { batches: scan_filter.sift_all(columns, rows)?.into_iter().collect(), rows, origin })
     }
 }
 
 /// How a scan is run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Manner {
+pub(super) struct ScanMode {
     /// It is of many rows; it has several partitions.
     pub(super) large: bool,
     pub(super) parallel: bool,
 }
 
-impl Manner {
-    fn by_pieces(self, Part { read, positions, rows, .. }: &Part) -> bool {
-        let asks =
-            read.codec.copy_form().mode == Columnar::On && !shows_writers(positions, read.codec.width());
+impl ScanMode {
+    fn by_morsels(self, Part { read, positions, rows, .. }: &Part) -> bool {
+        let asks = read.codec.columnar_format().mode == Columnar::On
+            && !shows_writers(positions, read.codec.width());
         // A part of a table may be a few rows, read repeatedly by one thread.
         let is_long = self.large && ((self.parallel && *rows >= ONE_PARTITION) || read.access.is_whole());
         matches!(read.access, Access::Rows(_)) && (is_long || asks)
     }
 
     /// Whether a scan that began now would read segments of the table, or of a child table.
-    pub(super) fn reads_copy(self, plan: &ScanPlan, member: Option<&Member>, env: &QueryEnv) -> bool {
-        Part::of(plan, 0, member).is_ok_and(|part| {
+    pub(super) fn reads_copy(
+        self,
+        plan: &ScanPlan,
+        child_table: Option<&ChildTable>,
+        env: &QueryEnv,
+    ) -> bool {
+        Part::of(plan, 0, child_table).is_ok_and(|part| {
             let codec = &part.read.codec;
-            self.by_pieces(&part)
+            self.by_morsels(&part)
                 && is_allowed(env)
                 && copy_of(codec, env).iter().any(|segment| serves(segment, codec, &part.positions))
         })
@@ -91,9 +101,9 @@ pub(super) struct Shared {
 #[derive(Debug)]
 struct Share {
     /// Its position in the partition tree, if there is one.
-    member: usize,
+    child_table: usize,
     is_begun: AtomicBool,
-    pieces: Arc<Pieces>,
+    morsels: Arc<Morsels>,
 }
 
 /// One partition's input.
@@ -101,17 +111,17 @@ pub(super) struct Input {
     plan: Arc<ScanPlan>,
     env: Arc<QueryEnv>,
     memory: Arc<dyn MemoryPool>,
-    manner: Manner,
-    sieve: Sieve,
+    manner: ScanMode,
+    scan_filter: ScanFilter,
     shared: Arc<Shared>,
     /// Position of the next table among those of the run.
     next: usize,
-    reading: Option<(Part, Source)>,
+    reading: Option<(Part, InputSource)>,
 }
 
 /// A table with the columns that are read of it.
 pub(super) struct Part {
-    member: usize,
+    child_table: usize,
     pub(super) read: Arc<TableRead>,
     pub(super) positions: Vec<usize>,
     pub(super) rows: f64,
@@ -119,63 +129,74 @@ pub(super) struct Part {
 
 impl Part {
     /// The scan's table, or the child table at that place of its partition tree.
-    fn of(plan: &ScanPlan, place: usize, member: Option<&Member>) -> Result<Part> {
-        let (read, rows) = member.map_or((&plan.read, plan.size.all), |own| (&own.read, own.size.all));
-        let positions = match member {
-            Some(member) => member.positions(&plan.positions, plan.read.codec.width())?,
+    fn of(plan: &ScanPlan, place: usize, child_table: Option<&ChildTable>) -> Result<Part> {
+        let (read, rows) = child_table.map_or((&plan.read, plan.size.all), |own| (&own.read, own.size.all));
+        let positions = match child_table {
+            Some(child_table) => child_table.positions(&plan.positions, plan.read.codec.width())?,
             None => plan.positions.clone(),
         };
-        Ok(Part { member: place, read: read.clone(), positions, rows })
+        Ok(Part { child_table: place, read: read.clone(), positions, rows })
     }
 
     /// The decoded column of that number in a segment.
     pub(super) fn chunk<'c>(&self, contents: &'c Contents, column: usize) -> Option<&'c Chunk> {
-        contents.chunk(self.read.codec.copy_form().column(self.positions[column])?)
+        contents.chunk(self.read.codec.columnar_format().column(self.positions[column])?)
     }
 }
 
-enum Source {
+enum InputSource {
     /// A read by one partition; opened by the first call. `true`: the cursor's block is new.
     Rows {
         cursor: Option<(Cursor, bool)>,
         decoder: RowDecoder,
     },
-    Pieces(Taker),
+    Morsels(Taker),
 }
 
 impl Input {
     pub(super) fn new(
         plan: &Arc<ScanPlan>,
         env: &Arc<QueryEnv>,
-        manner: Manner,
+        manner: ScanMode,
         shared: Arc<Shared>,
-        sieve: Sieve,
+        scan_filter: ScanFilter,
         memory: Arc<dyn MemoryPool>,
     ) -> Input {
-        Input { plan: plan.clone(), env: env.clone(), memory, manner, sieve, shared, next: 0, reading: None }
+        Input {
+            plan: plan.clone(),
+            env: env.clone(),
+            memory,
+            manner,
+            scan_filter,
+            shared,
+            next: 0,
+            reading: None,
+        }
     }
 
     /// Whether rows that go out early spare reading others.
     pub(super) fn is_urgent(&self) -> bool {
-        self.sieve.has_first_rows()
+        self.scan_filter.has_first_rows()
     }
 
     /// The child table that what came last is of.
-    pub(super) fn member(&self) -> Option<&Member> {
-        self.plan.family.as_ref()?.members.get(self.reading.as_ref()?.0.member)
+    pub(super) fn child_table(&self) -> Option<&ChildTable> {
+        self.plan.partition_tree.as_ref()?.child_tables.get(self.reading.as_ref()?.0.child_table)
     }
 
-    pub(super) async fn next(&mut self) -> Result<Option<Sifted>> {
+    pub(super) async fn next(&mut self) -> Result<Option<Filtered>> {
         loop {
             let sifted = match &mut self.reading {
                 None => None,
-                Some((part, Source::Rows { cursor, decoder })) => {
+                Some((part, InputSource::Rows { cursor, decoder })) => {
                     let batch = next_rows(part, &self.env, cursor, decoder).await?;
                     batch
-                        .map(|(columns, rows)| Sifted::of(&self.sieve, &columns, rows, Origin::Rows))
+                        .map(|(columns, rows)| Filtered::of(&self.scan_filter, &columns, rows, Origin::Rows))
                         .transpose()?
                 }
-                Some((part, Source::Pieces(taker))) => taker.next(part, &self.env, &self.sieve).await?,
+                Some((part, InputSource::Morsels(taker))) => {
+                    taker.next(part, &self.env, &self.scan_filter).await?
+                }
             };
             if sifted.is_some() {
                 return Ok(sifted);
@@ -188,27 +209,31 @@ impl Input {
     }
 
     /// The next table that has work for this partition. One of few rows is read by the first that comes to it.
-    async fn next_table(&mut self) -> Result<Option<(Part, Source)>> {
+    async fn next_table(&mut self) -> Result<Option<(Part, InputSource)>> {
         let shared = self.shared.clone();
         let shares =
             shared.tables.get_or_try_init(|| std::future::ready(shares(&self.plan, &self.env))).await?;
         while let Some(share) = shares.get(self.next) {
             self.next += 1;
             self.env.cancel.check()?;
-            let member = self.plan.family.as_ref().map(|family| &family.members[share.member]);
-            let part = Part::of(&self.plan, share.member, member)?;
-            let by_pieces = self.manner.by_pieces(&part);
+            let child_table = self
+                .plan
+                .partition_tree
+                .as_ref()
+                .map(|partition_tree| &partition_tree.child_tables[share.child_table]);
+            let part = Part::of(&self.plan, share.child_table, child_table)?;
+            let by_morsels = self.manner.by_morsels(&part);
             let is_first = !share.is_begun.swap(true, Ordering::Relaxed);
-            if !(is_first || (by_pieces && part.rows >= ONE_PARTITION)) {
+            if !(is_first || (by_morsels && part.rows >= ONE_PARTITION)) {
                 continue;
             }
-            if let Some(member) = member {
-                member.counts.runs.fetch_add(u64::from(is_first), Ordering::Relaxed);
+            if let Some(child_table) = child_table {
+                child_table.counts.runs.fetch_add(u64::from(is_first), Ordering::Relaxed);
             }
-            let room = if member.is_some() { BATCH_ROWS.min(part.rows as usize) } else { BATCH_ROWS };
-            let source = match by_pieces {
-                true => Source::Pieces(Taker::new(&share.pieces, &self.memory, self.manner.parallel)),
-                false => Source::Rows {
+            let room = if child_table.is_some() { BATCH_ROWS.min(part.rows as usize) } else { BATCH_ROWS };
+            let source = match by_morsels {
+                true => InputSource::Morsels(Taker::new(&share.morsels, &self.memory, self.manner.parallel)),
+                false => InputSource::Rows {
                     cursor: None,
                     decoder: RowDecoder::new(&part.read.codec, &part.positions, room),
                 },
@@ -220,12 +245,13 @@ impl Input {
 }
 
 fn shares(plan: &ScanPlan, env: &QueryEnv) -> Result<Vec<Share>> {
-    let members = match &plan.family {
-        Some(family) => family.of_run(&env.eval(&env.params()))?,
+    let child_tables = match &plan.partition_tree {
+        Some(partition_tree) => partition_tree.of_run(&env.eval(&env.params()))?,
         None => vec![0],
     };
-    let share = |member| Share { member, is_begun: AtomicBool::new(false), pieces: Arc::default() };
-    Ok(members.into_iter().map(share).collect())
+    let share =
+        |child_table| Share { child_table, is_begun: AtomicBool::new(false), morsels: Arc::default() };
+    Ok(child_tables.into_iter().map(share).collect())
 }
 
 async fn next_rows(

@@ -1,6 +1,6 @@
 //! Updated rows in their places among a segment's. An update leaves most columns as they were, and those are not copied.
 
-use super::sieve::of_arrow;
+use super::scan_filter::of_arrow;
 use crate::Result;
 use crate::exec::batch::leaf::BATCH_ROWS;
 use datafusion::arrow::array::{Array, ArrayRef};

@@ -1,7 +1,7 @@
 //! A running scan: what has passed the filter goes out in full batches, and is counted.
 
-use super::input::{Input, Origin, Sifted};
-use super::sieve::of_arrow;
+use super::input::{Filtered, Input, Origin};
+use super::scan_filter::of_arrow;
 use crate::Result;
 use crate::exec::batch::env::QueryEnv;
 use datafusion::arrow::array::RecordBatch;
@@ -69,10 +69,10 @@ impl Running {
         }
     }
 
-    fn take(&mut self, sifted: Sifted) -> Result<()> {
+    fn take(&mut self, sifted: Filtered) -> Result<()> {
         self.count(&sifted);
         // The rows of a segment have no order that anybody knows of.
-        let may_pass_others = matches!(sifted.origin, Origin::Segment | Origin::KeptSegment);
+        let may_pass_others = matches!(sifted.origin, Origin::Segment | Origin::CachedSegment);
         for batch in sifted.batches {
             match may_pass_others && batch.num_rows() >= self.batch_rows / 2 {
                 true => self.ready.push_back(batch),
@@ -85,18 +85,18 @@ impl Running {
         Ok(())
     }
 
-    fn count(&self, Sifted { batches, rows, origin }: &Sifted) {
+    fn count(&self, Filtered { batches, rows, origin }: &Filtered) {
         let passed: usize = batches.iter().map(RecordBatch::num_rows).sum();
         let [removed, kept, read, skipped] = &self.counts;
         removed.add(rows - passed);
-        if matches!(origin, Origin::KeptRows | Origin::KeptSegment) {
+        if matches!(origin, Origin::CachedRows | Origin::CachedSegment) {
             kept.add(*rows);
         }
-        read.add(usize::from(matches!(origin, Origin::Segment | Origin::KeptSegment)));
+        read.add(usize::from(matches!(origin, Origin::Segment | Origin::CachedSegment)));
         skipped.add(usize::from(matches!(origin, Origin::Skipped)));
-        if let Some(member) = self.input.as_ref().and_then(Input::member) {
-            member.counts.passed.fetch_add(passed as u64, Ordering::Relaxed);
-            member.counts.removed.fetch_add((rows - passed) as u64, Ordering::Relaxed);
+        if let Some(child_table) = self.input.as_ref().and_then(Input::child_table) {
+            child_table.counts.passed.fetch_add(passed as u64, Ordering::Relaxed);
+            child_table.counts.removed.fetch_add((rows - passed) as u64, Ordering::Relaxed);
         }
     }
 }

@@ -4,17 +4,17 @@
 //! still be read from the rows.
 
 use super::cut::Cut;
-use super::input::{Origin, Part, Sifted};
+use super::input::{Filtered, Origin, Part};
 use super::overlay::overlay;
-use super::sieve::Sieve;
+use super::scan_filter::ScanFilter;
 use crate::exec::batch::columnar::{self, stored};
 use crate::exec::batch::decode::RowDecoder;
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::leaf::BATCH_ROWS;
-use crate::resources::columns::{Kept, Slot};
+use crate::resources::columns::{Cached, Slot};
 use crate::resources::memory::QueryMemory;
 use crate::resources::patch::Patch;
-use crate::table::CopyForm;
+use crate::table::ColumnarFormat;
 use crate::{Oid, Result, SqlError, txn_error};
 use datafusion::arrow::array::{Array, ArrayRef, AsArray, BooleanBufferBuilder};
 use datafusion::arrow::buffer::BooleanBuffer;
@@ -53,11 +53,11 @@ impl<'r> SegmentRead<'r> {
     }
 
     /// On a thread that may wait for the disk. `None`: the file cannot be read, and the segment has been given up.
-    pub(super) fn run(mut self, sieve: &Sieve) -> Result<Option<Sifted>> {
-        let sifted = self.sift(sieve);
+    pub(super) fn run(mut self, scan_filter: &ScanFilter) -> Result<Option<Filtered>> {
+        let sifted = self.sift(scan_filter);
         let Some(error) = self.damage else { return sifted.map(Some) };
         let (node, codec) = (&self.env.session.node, &self.part.read.codec);
-        tracing::warn!(%error, table = codec.table.name, "a segment of a columnar copy is made again from the rows");
+        tracing::warn!(%error, table = codec.table.name, "a segment of a columnar copy is rebuilt from the rows");
         node.columnar.segments_damaged.fetch_add(1, Ordering::Relaxed);
         if let Some(Err(error)) =
             node.db.copies().map(|copies| copies.discard(std::slice::from_ref(self.segment)))
@@ -68,23 +68,23 @@ impl<'r> SegmentRead<'r> {
         Ok(None)
     }
 
-    fn sift(&mut self, sieve: &Sieve) -> Result<Sifted> {
+    fn sift(&mut self, scan_filter: &ScanFilter) -> Result<Filtered> {
         self.cut.view.check().map_err(txn_error)?;
         let (part, contents, patch) = (self.part, &self.segment.contents, self.patch()?);
-        let (mut sifted, work) = (Sifted::none(Origin::Skipped), &self.env.session.node.columnar);
-        if sieve.excludes(contents.rows, &|at| part.chunk(contents, at)) {
+        let (mut sifted, work) = (Filtered::none(Origin::Skipped), &self.env.session.node.columnar);
+        if scan_filter.excludes(contents.rows, &|at| part.chunk(contents, at)) {
             work.segments_skipped.fetch_add(1, Ordering::Relaxed);
-            self.sift_rows(sieve, &patch.replacing, &mut sifted)?;
+            self.sift_rows(scan_filter, &patch.replacing, &mut sifted)?;
         } else {
-            self.sift_file(sieve, &patch, &mut sifted)?;
-            sifted.origin = if self.is_read { Origin::Segment } else { Origin::KeptSegment };
+            self.sift_file(scan_filter, &patch, &mut sifted)?;
+            sifted.origin = if self.is_read { Origin::Segment } else { Origin::CachedSegment };
             work.segments_read.fetch_add(1, Ordering::Relaxed);
         }
-        self.sift_rows(sieve, &patch.added, &mut sifted)?;
+        self.sift_rows(scan_filter, &patch.added, &mut sifted)?;
         Ok(sifted)
     }
 
-    fn sift_file(&mut self, sieve: &Sieve, patch: &Patch, sifted: &mut Sifted) -> Result<()> {
+    fn sift_file(&mut self, scan_filter: &ScanFilter, patch: &Patch, sifted: &mut Filtered) -> Result<()> {
         let (wanted, positions) = (self.wanted()?, &self.part.positions);
         let replacing = match patch.places.len() {
             0 => vec![],
@@ -109,19 +109,19 @@ impl<'r> SegmentRead<'r> {
                     .filter(|batch| batch.len() == rows.len())
                     .ok_or_else(|| SqlError::internal("a segment of other rows"))
             };
-            sifted.batches.extend(sieve.sift(chosen, &mut fetch)?);
+            sifted.batches.extend(scan_filter.sift(chosen, &mut fetch)?);
         }
         Ok(())
     }
 
     /// Those in the span of the scan.
-    fn sift_rows(&self, sieve: &Sieve, block: &KvBlock, sifted: &mut Sifted) -> Result<()> {
+    fn sift_rows(&self, scan_filter: &ScanFilter, block: &KvBlock, sifted: &mut Filtered) -> Result<()> {
         let below = |bound: &[u8]| partition_point(block.len(), |row| block.key(row) < bound);
         let (from, to) = (below(&self.cut.span.lo), below(&self.cut.span.hi));
         for start in (from..to).step_by(BATCH_ROWS) {
             let rows = start..to.min(start + BATCH_ROWS);
             sifted.rows += rows.len();
-            sifted.batches.extend(sieve.sift_all(&self.decoded(block, rows.clone())?, rows.len())?);
+            sifted.batches.extend(scan_filter.sift_all(&self.decoded(block, rows.clone())?, rows.len())?);
         }
         Ok(())
     }
@@ -156,16 +156,18 @@ impl<'r> SegmentRead<'r> {
 
     fn patch(&mut self) -> Result<Arc<Patch>> {
         let Some(changed) = self.segment.changed() else { return Ok(Arc::default()) };
-        let kept = match self.cut.kept.as_ref().and_then(|table| table.get(Slot::Patch, self.segment.id)) {
-            Some(Kept::Patch(patch)) => patch,
+        let cached = match self.cut.cached.as_ref().and_then(|table| table.get(Slot::Patch, self.segment.id))
+        {
+            Some(Cached::Patch(patch)) => patch,
             _ => Arc::default(),
         };
-        let mut patch = if kept.settled.since <= self.cut.view.ts() { kept.clone() } else { Arc::default() };
+        let mut patch =
+            if cached.settled.since <= self.cut.view.ts() { cached.clone() } else { Arc::default() };
         if patch.settled.through < changed {
             patch = Arc::new(self.caught_up(&patch)?);
         }
-        if patch.settled.through > kept.settled.through {
-            self.keep(Slot::Patch, Kept::Patch(patch.clone()), patch.bytes());
+        if patch.settled.through > cached.settled.through {
+            self.keep(Slot::Patch, Cached::Patch(patch.clone()), patch.bytes());
         }
         self.segment.pay(LOOK_TOLL + patch.rows() as u64 / 2);
         if columnar::is_worn(self.segment) {
@@ -184,15 +186,15 @@ impl<'r> SegmentRead<'r> {
 
     /// A column, from memory or from the file.
     fn batches(&mut self, slot: Slot) -> Result<Arc<[ArrayRef]>> {
-        let kept = self.cut.kept.as_ref().and_then(|table| table.batches(slot, self.segment.id));
-        kept.map_or_else(|| self.read(slot), Ok)
+        let cached = self.cut.cached.as_ref().and_then(|table| table.batches(slot, self.segment.id));
+        cached.map_or_else(|| self.read(slot), Ok)
     }
 
     fn read(&mut self, slot: Slot) -> Result<Arc<[ArrayRef]>> {
         let codec = &self.part.read.codec;
         let (id, ty) = match slot {
-            Slot::Column(at) => (codec.copy_form().column(at), codec.column_type(at).oid),
-            _ => (Some(CopyForm::KEYS), Oid::BYTEA),
+            Slot::Column(at) => (codec.columnar_format().column(at), codec.column_type(at).oid),
+            _ => (Some(ColumnarFormat::KEYS), Oid::BYTEA),
         };
         let chunk = id.and_then(|id| self.segment.contents.chunk(id));
         let chunk = chunk.ok_or_else(|| SqlError::internal("a segment without a column that is read"))?;
@@ -203,16 +205,16 @@ impl<'r> SegmentRead<'r> {
         })?;
         let batches = batches.into_iter().map(|batch| stored::from_file(ty, chunk.format, batch));
         let batches: Arc<[ArrayRef]> = batches.collect::<Result<_>>()?;
-        self.keep(slot, Kept::Batches(batches.clone()), memory_of(&batches));
+        self.keep(slot, Cached::Batches(batches.clone()), memory_of(&batches));
         Ok(batches)
     }
 
     /// As far as there is memory for it.
-    fn keep(&self, slot: Slot, kept: Kept, bytes: usize) {
-        if let Some(table) = &self.cut.kept
+    fn keep(&self, slot: Slot, cached: Cached, bytes: usize) {
+        if let Some(table) = &self.cut.cached
             && self.memory.keep(bytes, table.wanted_before(slot))
         {
-            self.memory.give_up(table.keep(slot, self.segment.id, kept, bytes));
+            self.memory.give_up(table.keep(slot, self.segment.id, cached, bytes));
         }
     }
 }

@@ -3,7 +3,7 @@
 //! It sees only the rows that those before it have let through, unless it cannot fail and costs less than gathering them.
 //! So the operands of an AND are steps of their own: DataFusion's AND would gather every column for the second one.
 
-use super::sieve::{Fetch, batch, gathered, gatherer};
+use super::scan_filter::{Fetch, batch, gathered, gatherer};
 use super::zone;
 use crate::resources::error::from_df;
 use crate::{Result, SqlError};
@@ -32,7 +32,7 @@ const WORTH_PART: usize = 4;
 const REST: u8 = 15;
 
 pub(super) struct Step {
-    condition: Expr,
+    predicate: Expr,
     /// By the predicate's numbers of columns: the decoded column, where it reads one.
     inputs: Vec<Option<usize>>,
     schema: SchemaRef,
@@ -42,14 +42,14 @@ pub(super) struct Step {
 
 impl Step {
     /// The predicate's columns are those of `schema`, and lie at `decoded` among the scan's.
-    pub(super) fn all_of(condition: &Expr, schema: &Schema, decoded: &[usize]) -> Vec<Step> {
+    pub(super) fn all_of(predicate: &Expr, schema: &Schema, decoded: &[usize]) -> Vec<Step> {
         let step =
             |part: &Expr| Step::new(as_comparisons(part).unwrap_or_else(|| part.clone()), schema, decoded);
-        split_conjunction(condition).into_iter().map(step).collect()
+        split_conjunction(predicate).into_iter().map(step).collect()
     }
 
-    fn new(condition: Expr, schema: &Schema, decoded: &[usize]) -> Step {
-        let read: Vec<usize> = collect_columns(&condition).iter().map(Column::index).collect();
+    fn new(predicate: Expr, schema: &Schema, decoded: &[usize]) -> Step {
+        let read: Vec<usize> = collect_columns(&predicate).iter().map(Column::index).collect();
         let width = read.iter().max().map_or(0, |last| last + 1);
         let field = |at: usize| match read.contains(&at) {
             true => schema.field(at).clone(),
@@ -59,19 +59,19 @@ impl Step {
             inputs: (0..width).map(|at| read.contains(&at).then(|| decoded[at])).collect(),
             schema: Arc::new(Schema::new((0..width).map(field).collect::<Vec<_>>())),
             rests: Mutex::default(),
-            condition,
+            predicate,
         }
     }
 
     /// Whether no row of a segment can pass. `chunk` describes the decoded column of that number.
     pub(super) fn excludes<'c>(&self, rows: usize, chunk: &dyn Fn(usize) -> Option<&'c Chunk>) -> bool {
-        !zone::may_pass(&self.condition, rows, &|at| chunk((*self.inputs.get(at)?)?))
+        !zone::may_pass(&self.predicate, rows, &|at| chunk((*self.inputs.get(at)?)?))
     }
 
     /// Takes rows out of `chosen` for which the predicate is not true: all of them, unless it is a dynamic filter.
     pub(super) fn narrow(&self, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
-        let Some(now) = zone::current(&self.condition) else {
-            return self.ask(&self.condition, chosen, fetch);
+        let Some(now) = zone::current(&self.predicate) else {
+            return self.ask(&self.predicate, chosen, fetch);
         };
         if zone::truth(&now) == Some(true) {
             return Ok(());
@@ -92,23 +92,23 @@ impl Step {
         Ok(())
     }
 
-    fn ask(&self, condition: &Expr, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
+    fn ask(&self, predicate: &Expr, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
         let (all, left) = (chosen.rows.len(), chosen.count);
         if left == 0 {
             return Ok(());
         }
-        *chosen = Chosen::new(if left == all || left >= all / FEW_PART && is_harmless(condition) {
-            &self.truths(condition, all, None, fetch)? & &chosen.rows
+        *chosen = Chosen::new(if left == all || left >= all / FEW_PART && is_harmless(predicate) {
+            &self.truths(predicate, all, None, fetch)? & &chosen.rows
         } else {
             let gather = gatherer(&chosen.rows, self.inputs.iter().flatten().count());
-            scattered(&self.truths(condition, left, Some(&gather), fetch)?, &chosen.rows)
+            scattered(&self.truths(predicate, left, Some(&gather), fetch)?, &chosen.rows)
         });
         Ok(())
     }
 
     fn truths(
         &self,
-        condition: &Expr,
+        predicate: &Expr,
         rows: usize,
         gather: Option<&FilterPredicate>,
         fetch: Fetch<'_>,
@@ -119,11 +119,11 @@ impl Step {
             None => Ok(unread.clone()),
         });
         let batch = batch(&self.schema, columns.collect::<Result<_>>()?, rows)?;
-        let answers =
-            condition.evaluate(&batch).and_then(|answers| answers.into_array(rows)).map_err(from_df)?;
-        let answers = answers.as_boolean_opt();
-        let answers = answers.ok_or_else(|| SqlError::internal("condition of a scan that is no boolean"))?;
-        Ok(answers.nulls().map_or_else(|| answers.values().clone(), |known| answers.values() & known.inner()))
+        let results =
+            predicate.evaluate(&batch).and_then(|results| results.into_array(rows)).map_err(from_df)?;
+        let results = results.as_boolean_opt();
+        let results = results.ok_or_else(|| SqlError::internal("a scan predicate is not boolean"))?;
+        Ok(results.nulls().map_or_else(|| results.values().clone(), |known| results.values() & known.inner()))
     }
 }
 
@@ -140,8 +140,8 @@ impl Chosen {
 }
 
 /// A column in a short list of constants, as equalities.
-fn as_comparisons(condition: &Expr) -> Option<Expr> {
-    let list = condition.downcast_ref::<InListExpr>().filter(|list| {
+fn as_comparisons(predicate: &Expr) -> Option<Expr> {
+    let list = predicate.downcast_ref::<InListExpr>().filter(|list| {
         let is_plain = list.expr().is::<Column>() && list.list().iter().all(|item| item.is::<Literal>());
         is_plain && !list.negated() && list.list().len() <= SHORT_LIST
     })?;

@@ -20,13 +20,13 @@ type Expr = Arc<dyn PhysicalExpr>;
 /// Describes a predicate's column of that number.
 type Chunks<'f, 'c> = &'f dyn Fn(usize) -> Option<&'c Chunk>;
 
-pub(super) fn may_pass(condition: &Expr, rows: usize, chunks: Chunks<'_, '_>) -> bool {
+pub(super) fn may_pass(predicate: &Expr, rows: usize, chunks: Chunks<'_, '_>) -> bool {
     let part = |part: &Expr| may_pass(part, rows, chunks);
     let compares = |column: &Expr, op: Operator, value: &Expr| {
         let (chunk, value) = (chunk_of(column, chunks)?, value.downcast_ref::<Literal>()?.value());
         Some(chunk.nulls < rows && may_compare(chunk, op, value))
     };
-    if let Some(binary) = condition.downcast_ref::<BinaryExpr>() {
+    if let Some(binary) = predicate.downcast_ref::<BinaryExpr>() {
         let (left, right) = (binary.left(), binary.right());
         return match *binary.op() {
             Operator::And => part(left) && part(right),
@@ -42,28 +42,28 @@ pub(super) fn may_pass(condition: &Expr, rows: usize, chunks: Chunks<'_, '_>) ->
             _ => true,
         };
     }
-    if let Some(list) = condition.downcast_ref::<InListExpr>().filter(|list| !list.negated()) {
+    if let Some(list) = predicate.downcast_ref::<InListExpr>().filter(|list| !list.negated()) {
         return list.list().iter().any(|item| compares(list.expr(), Operator::Eq, item).unwrap_or(true));
     }
-    if let Some(test) = condition.downcast_ref::<IsNullExpr>() {
+    if let Some(test) = predicate.downcast_ref::<IsNullExpr>() {
         return chunk_of(test.arg(), chunks).is_none_or(|chunk| chunk.nulls > 0);
     }
-    if let Some(test) = condition.downcast_ref::<IsNotNullExpr>() {
+    if let Some(test) = predicate.downcast_ref::<IsNotNullExpr>() {
         return chunk_of(test.arg(), chunks).is_none_or(|chunk| chunk.nulls < rows);
     }
-    match current(condition) {
+    match current(predicate) {
         Some(now) => part(&now),
-        None => truth(condition) != Some(false),
+        None => truth(predicate) != Some(false),
     }
 }
 
 /// What the filter of an operator above wants now; `None`: it is no such filter.
-pub(super) fn current(condition: &Expr) -> Option<Expr> {
-    condition.downcast_ref::<DynamicFilterPhysicalExpr>()?.current().ok()
+pub(super) fn current(predicate: &Expr) -> Option<Expr> {
+    predicate.downcast_ref::<DynamicFilterPhysicalExpr>()?.current().ok()
 }
 
-pub(super) fn truth(condition: &Expr) -> Option<bool> {
-    match condition.downcast_ref::<Literal>()?.value() {
+pub(super) fn truth(predicate: &Expr) -> Option<bool> {
+    match predicate.downcast_ref::<Literal>()?.value() {
         ScalarValue::Boolean(truth) => *truth,
         _ => None,
     }

@@ -95,7 +95,7 @@ impl Running {
                 }
                 (Work::Number, Some(batch)) => Some(self.number(&batch)?),
                 (Work::ProjectSet(calls), Some(batch)) => Some(self.project_set(calls, &batch)?),
-                (Work::LockRows(_) | Work::Turns(_) | Work::RowProgram(_), Some(_)) => {
+                (Work::LockRows(_) | Work::PartitionRounds(_) | Work::RowProgram(_), Some(_)) => {
                     return Err(SqlError::internal("this operator has a run of its own"));
                 }
             };

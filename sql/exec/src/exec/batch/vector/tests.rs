@@ -117,7 +117,7 @@ fn every_line_names_a_function() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(8192))]
     #[test]
-    fn columns_answer_as_rows_do(
+    fn vectorized_results_match_scalar_results(
         (function, mut rows) in proptest::sample::select(functions()).prop_flat_map(|row| {
             let args: Vec<_> = (0..row.args.len()).map(|at| value(row, at)).collect();
             (Just(row.oid), prop::collection::vec(args, 1..6))

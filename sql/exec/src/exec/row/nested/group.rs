@@ -18,10 +18,10 @@ pub(super) struct Groups<'p> {
 struct Group {
     /// What expressions beside the aggregates read.
     first: Vec<Datum>,
-    calls: Vec<State>,
+    calls: Vec<GroupState>,
 }
 
-struct State {
+struct GroupState {
     state: Box<dyn AggregateState>,
     /// Of a call with ORDER BY: sort keys and arguments.
     sorted: Vec<(Vec<Datum>, Vec<Datum>)>,
@@ -81,13 +81,13 @@ impl Group {
         let state = |call: &GroupCall| {
             let kernel = functions::aggregate(call.function);
             let kernel = kernel.ok_or_else(|| SqlError::internal("an aggregate without a kernel"))?;
-            Ok(State { state: kernel.start(), sorted: vec![], seen: FxHashSet::default() })
+            Ok(GroupState { state: kernel.start(), sorted: vec![], seen: FxHashSet::default() })
         };
         Ok(Group { first, calls: calls.iter().map(state).collect::<Result<_>>()? })
     }
 }
 
-impl State {
+impl GroupState {
     fn add(&mut self, call: &GroupCall, eval: &EvalContext<'_>) -> Result<()> {
         if !call.filter.as_ref().map_or(Ok(true), |filter| filter.passes(eval, &[]))? {
             return Ok(());

@@ -25,8 +25,8 @@ impl Search<'_, '_> {
         let (Some(row), Some((many, others))) = (rows.first(), others.split_first()) else {
             return self.passing(query, rows).await;
         };
-        if let NestedSource::Family(family) = &many.source {
-            return Box::pin(self.led_by(query, (many, family), row, others, enough)).await;
+        if let NestedSource::PartitionTree(partition_tree) = &many.source {
+            return Box::pin(self.led_by(query, (many, partition_tree), row, others, enough)).await;
         }
         let Some(read) = many.source.stored() else {
             let rows = self.through(rows, std::slice::from_ref(many)).await?;
@@ -77,7 +77,9 @@ impl Search<'_, '_> {
     async fn matches(&mut self, table: &NestedTable, row: &Row, joined: &mut Vec<Row>) -> Found<()> {
         match &table.source {
             NestedSource::Stored(read) => self.stored(table, read, row, joined).await,
-            NestedSource::Family(family) => Box::pin(self.family(table, family, row, joined)).await,
+            NestedSource::PartitionTree(partition_tree) => {
+                Box::pin(self.partition_tree(table, partition_tree, row, joined)).await
+            }
             NestedSource::Catalog(read) => self.catalog(table, read, row, joined).await,
             NestedSource::Functions { calls, ordinality, filter } => {
                 for found in side_by_side(calls, *ordinality, &self.over(row), &[])? {
@@ -227,7 +229,7 @@ impl Search<'_, '_> {
         if let Some(filter) = &query.filter {
             self.keep(filter, &mut rows)?;
         }
-        self.ask(&query.asked, &mut rows).await?;
+        self.eval_subplans(&query.subplans, &mut rows).await?;
         if let Some(late) = &query.late {
             self.keep(late, &mut rows)?;
         }

@@ -5,7 +5,7 @@ use super::{AfterEvent, RowTriggers};
 use crate::Result;
 use crate::exec::access::Timing;
 use crate::exec::write::foreign_key::{new_reference, referenced_row_exists};
-use crate::exec::write::modify::Change;
+use crate::exec::write::modify::ModifyExecutor;
 use crate::exec::write::referential::KeyChange;
 use crate::plan::{ForeignKeyPlan, TriggerPlan};
 use crate::types::Datum;
@@ -18,7 +18,7 @@ const KEY_TRIGGERS: &str = "RI_ConstraintTrigger_";
 /// A row before and after its change.
 type OldAndNew<'r> = [Option<&'r [Datum]>; 2];
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// Fires the BEFORE statement triggers, unless another part of the statement has.
     pub(in crate::exec::write) async fn begin_commands(&mut self) -> Result<()> {
         if self.statement.triggers.is_empty() {

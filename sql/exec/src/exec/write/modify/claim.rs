@@ -6,7 +6,7 @@
 //! | the statement itself | the first change stays; MERGE fails with 21000 |
 //! | a trigger or function of the statement | 27000 |
 
-use super::Change;
+use super::ModifyExecutor;
 use super::targets::Found;
 use crate::exec::access::lock::follow;
 use crate::exec::access::shown_writer;
@@ -42,7 +42,7 @@ pub(super) enum Claimed {
     Gone,
 }
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// The locked row that an UPDATE or DELETE changes, with its table being processed; `None`: the row is left alone.
     pub(super) async fn claim(
         &mut self,
@@ -103,7 +103,7 @@ impl Change<'_, '_> {
         newest.extend_from_slice(&row[self.codec().width()..]);
         let fits = match rows {
             TargetRows::Table(read) => read.fits(&self.eval, &newest)?,
-            TargetRows::Members(read) => read.fits(&self.eval, &self.as_named(&newest))?,
+            TargetRows::ChildTables(read) => read.fits(&self.eval, &self.as_named(&newest))?,
             TargetRows::Query(query) => self.recheck_joined(query, &key, &mut newest).await?,
         };
         Ok(if fits { Claimed::Newer(key, newest) } else { Claimed::Gone })

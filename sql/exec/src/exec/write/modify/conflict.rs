@@ -1,6 +1,6 @@
 //! ON CONFLICT: finding the conflicting row, and updating it.
 
-use super::Change;
+use super::ModifyExecutor;
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
 use crate::exec::write::exclusion::Candidate;
@@ -32,7 +32,7 @@ impl UniqueKey {
     }
 }
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// The row that conflicts with a new one, if ON CONFLICT handles it: key and values.
     pub(super) async fn find_conflict(
         &mut self,
@@ -134,7 +134,7 @@ impl Change<'_, '_> {
 
     /// The index that represents one of the target's in the current table.
     fn arbiter_here(&self, arbiter: Oid) -> Result<Oid> {
-        if self.member.is_none() {
+        if self.child_table.is_none() {
             return Ok(arbiter);
         }
         let own = self.eval.call.catalog.index_within(arbiter, self.codec().table.oid);

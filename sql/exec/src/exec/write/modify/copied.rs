@@ -1,6 +1,6 @@
 //! Rows of a COPY into a table with triggers: each is inserted by itself, as one statement.
 
-use super::Change;
+use super::ModifyExecutor;
 use crate::Result;
 use crate::exec::access::ExecContext;
 use crate::exec::write::Router;
@@ -31,7 +31,7 @@ impl CopiedRows {
         let before = self.affected;
         let mut change = self.change(plan, modify, *eval, cx).await?;
         let done = change.insert_values(values, None).await;
-        let Change { affected, router, .. } = change;
+        let ModifyExecutor { affected, router, .. } = change;
         (self.affected, self.router) = (affected, router);
         // COPY counts every row that it has handed to the triggers of a view.
         done.map(|()| self.affected > before || modify.is_instead())
@@ -48,7 +48,7 @@ impl CopiedRows {
     ) -> Result<Datum> {
         let mut change = self.change(plan, modify, *eval, cx).await?;
         let value = change.source_value(source, &[]).await;
-        let Change { router, .. } = change;
+        let ModifyExecutor { router, .. } = change;
         self.router = router;
         value
     }
@@ -72,10 +72,10 @@ impl CopiedRows {
         modify: &'e ModifyPlan,
         eval: EvalContext<'e>,
         cx: &'e mut ExecContext<'c>,
-    ) -> Result<Change<'e, 'c>> {
+    ) -> Result<ModifyExecutor<'e, 'c>> {
         let is_first = self.after.is_none();
         let after = self.after.get_or_insert_with(|| AfterQueue::new(&cx.txn.constraints));
-        let mut change = Change::new(plan, modify, eval, cx, after);
+        let mut change = ModifyExecutor::new(plan, modify, eval, cx, after);
         change.affected = self.affected;
         change.router = std::mem::take(&mut self.router);
         if is_first {

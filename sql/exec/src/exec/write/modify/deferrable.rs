@@ -1,6 +1,6 @@
 //! Constraints that look at rows beside the one that changes: exclusion constraints, and whatever is deferrable.
 
-use super::Change;
+use super::ModifyExecutor;
 use crate::Result;
 use crate::exec::access::Timing;
 use crate::exec::write::exclusion;
@@ -8,7 +8,7 @@ use crate::table::IndexCodec;
 use crate::types::Datum;
 use txn::Key;
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// Whether rows may have keys of others until the transaction ends.
     pub(super) fn shares_keys(&self) -> bool {
         let constraints = &self.cx.txn.constraints;

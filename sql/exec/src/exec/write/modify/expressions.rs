@@ -1,15 +1,15 @@
 //! Expressions over changed rows, and queries that a modification runs for itself.
 
-use super::Change;
+use super::ModifyExecutor;
 use crate::exec::access::AllRows;
-use crate::exec::batch::{self as relational, BatchState, GivenRows};
+use crate::exec::batch::{self as batch_exec, BatchState, GivenRows};
 use crate::ir::GivenSlot;
 use crate::plan::{BatchPlan, RowExprs};
 use crate::types::Datum;
 use crate::{Result, SqlError};
 use futures::future::BoxFuture;
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// All rows of a query, over what is handed to it. The future's type is erased: with the batch executor's inside it, those
     /// of the callers would be nested deeper than the compiler follows.
     pub(super) fn query_rows<'q>(
@@ -19,7 +19,7 @@ impl Change<'_, '_> {
     ) -> BoxFuture<'q, Result<Vec<Vec<Datum>>>> {
         Box::pin(async move {
             let (mut state, mut rows) = (BatchState::over(given), AllRows::default());
-            relational::run(&mut state, self.plan, plan, self.eval.params, self.cx, None, &mut rows).await?;
+            batch_exec::run(&mut state, self.plan, plan, self.eval.params, self.cx, None, &mut rows).await?;
             Ok(rows.0)
         })
     }

@@ -1,9 +1,9 @@
 //! INSERT: new rows from values or a query, one by one or in bulk.
 
-use super::{Change, Collected};
-use crate::exec::access::newest::Again;
+use super::{Collected, ModifyExecutor};
+use crate::exec::access::newest::Restart;
 use crate::exec::access::{Progress, RowChange};
-use crate::exec::batch::{self as relational, BatchState};
+use crate::exec::batch::{self as batch_exec, BatchState};
 use crate::exec::row::select::{self, SelectState};
 use crate::exec::write::after::AfterEvent;
 use crate::exec::write::source::column_value;
@@ -18,7 +18,7 @@ use txn::Key;
 /// Rows of an INSERT ... SELECT that are written one by one; those behind them go in bulk.
 const FEW_ROWS: u64 = 10_000;
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     pub(super) async fn insert(
         &mut self,
         rows: &InsertRows,
@@ -62,7 +62,7 @@ impl Change<'_, '_> {
                     let mut batch = Collected::default();
                     let params = self.eval.params;
                     let run =
-                        relational::run(&mut state, self.plan, query, params, self.cx, fetch, &mut batch);
+                        batch_exec::run(&mut state, self.plan, query, params, self.cx, fetch, &mut batch);
                     let progress = Box::pin(run).await?;
                     Box::pin(self.insert_batch(batch, stages, columns, on_conflict)).await?;
                     if matches!(progress, Progress::Done(_)) {
@@ -173,7 +173,7 @@ impl Change<'_, '_> {
         mut values: Vec<Datum>,
         on_conflict: Option<&ConflictPlan>,
     ) -> Result<()> {
-        self.cx.txn.again = Again::Impossible;
+        self.cx.txn.restart = Restart::Impossible;
         if !self.modify.triggers.is_empty() && self.modify.is_instead() {
             return Box::pin(self.instead(TriggerEvent::Insert, None, Some(values), &[])).await;
         }
@@ -216,10 +216,10 @@ impl Change<'_, '_> {
         let row_id = self.new_row_id().await?;
         if let Some(bulk) = &mut self.bulk {
             self.affected += 1;
-            self.cx.txn.tally.add(&self.modify.codec, self.cx.info, RowChange::Insert);
+            self.cx.txn.counters.add(&self.modify.codec, self.cx.info, RowChange::Insert);
             let mut row = self.modify.codec.encoder()?;
             row.set_all(&values);
-            bulk.turn_to(&self.cx.node.db, self.modify);
+            bulk.switch_to(&self.cx.node.db, self.modify);
             return bulk.gather(&self.eval, &values, &mut row, row_id, self.affected);
         }
         let key = Key::from(self.codec().row_key(&values, row_id)?);

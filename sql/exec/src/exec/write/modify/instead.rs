@@ -1,12 +1,12 @@
 //! Changes of a view with triggers INSTEAD OF them: the rows are found and computed as for a table, and nothing is written.
 
-use super::Change;
+use super::ModifyExecutor;
 use crate::Result;
 use crate::ir::CheckedRow;
 use crate::types::Datum;
 use crate::words::{TriggerEvent, TriggerTiming};
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// Runs the triggers for one row. It counts as changed unless one of them returns null; RETURNING sees the last result, or
     /// the row that was to be deleted.
     pub(super) async fn instead(

@@ -1,6 +1,6 @@
 //! MERGE: the first step that fits each row of the source.
 
-use super::Change;
+use super::ModifyExecutor;
 use super::claim::Claimed;
 use super::targets::{Found, Targets};
 use crate::ir::CheckedRow;
@@ -9,7 +9,7 @@ use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 use txn::{Key, LockMode};
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     pub(super) async fn merge(&mut self, rows: &TargetRows, steps: &[MergeStep]) -> Result<()> {
         let mut targets = Targets::open(self, rows).await?;
         while let Some(batch) = targets.next(self, rows, LockMode::NoKeyUpdate).await? {
@@ -49,8 +49,8 @@ impl Change<'_, '_> {
             Claimed::Unchanged => {}
             Claimed::Gone => return Ok(Some(self.as_named(&row).into_owned())),
             Claimed::Newer(now, newest) => {
-                let Some(again) = self.change_for(steps, &newest).await? else { return Ok(None) };
-                (key, row, action) = (now, newest, again);
+                let Some(restart) = self.change_for(steps, &newest).await? else { return Ok(None) };
+                (key, row, action) = (now, newest, restart);
                 if deletes(action) {
                     self.lock_key_of(&key).await?;
                 }

@@ -2,7 +2,7 @@
 
 use super::claim::ChangedKeys;
 use super::pipe::PipedInsert;
-use super::{Change, prepare};
+use super::{ModifyExecutor, prepare};
 use crate::exec::access::ExecContext;
 use crate::exec::batch::GivenRows;
 use crate::exec::write::after::AfterQueue;
@@ -45,7 +45,7 @@ impl<'e> PartsContext<'e> {
         modify: &ModifyPlan,
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
-        Change::new(self.plan, modify, self.eval, cx, &mut self.after).begin_commands().await
+        ModifyExecutor::new(self.plan, modify, self.eval, cx, &mut self.after).begin_commands().await
     }
 
     /// Changes the rows of a part and of those that it is `piped` through; the command tag and the RETURNING rows of each.
@@ -65,12 +65,12 @@ impl<'e> PartsContext<'e> {
             reader = Some(PipedInsert::new(insert, stage, self.eval, reader));
         }
         let eval = EvalContext { params: answered.as_deref().unwrap_or(self.eval.params), ..self.eval };
-        let mut change = Change::new(self.plan, modify, eval, cx, &mut self.after);
+        let mut change = ModifyExecutor::new(self.plan, modify, eval, cx, &mut self.after);
         (change.is_part, change.reader) = (true, reader);
         change.given = self.given.clone();
         change.changed_keys = self.changed_keys.take();
         change.hold_searched().await?;
-        change.make().await?;
+        change.execute().await?;
         let mut results = vec![];
         loop {
             results

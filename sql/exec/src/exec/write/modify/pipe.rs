@@ -1,7 +1,7 @@
 //! `WITH moved AS (DELETE … RETURNING *) INSERT … SELECT * FROM moved`: each returned row is inserted before the next one is
-//! changed. The two parts alternate in one `Change`.
+//! changed. The two parts alternate in one `ModifyExecutor`.
 
-use super::Change;
+use super::ModifyExecutor;
 use crate::exec::write::Router;
 use crate::expr::EvalContext;
 use crate::plan::{ModifyAction, ModifyPlan, RowStage};
@@ -11,7 +11,7 @@ use futures::future::BoxFuture;
 use std::collections::VecDeque;
 use std::mem::swap;
 
-/// An INSERT that waits for the next row: its source, and the fields of `Change` that each part has for itself.
+/// An INSERT that waits for the next row: its source, and the fields of `ModifyExecutor` that each part has for itself.
 pub(super) struct PipedInsert<'e> {
     stage: &'e RowStage,
     statement: &'e ModifyPlan,
@@ -35,7 +35,7 @@ impl<'e> PipedInsert<'e> {
     }
 }
 
-impl<'e> Change<'e, '_> {
+impl<'e> ModifyExecutor<'e, '_> {
     /// Lets the reader insert a returned row.
     pub(super) fn pipe(
         &mut self,
@@ -44,14 +44,14 @@ impl<'e> Change<'e, '_> {
     ) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let (insert, stages, in_hand) =
-                (reader.statement, std::slice::from_ref(reader.stage), (self.modify, self.member));
+                (reader.statement, std::slice::from_ref(reader.stage), (self.modify, self.child_table));
             let ModifyAction::Insert { columns, on_conflict, .. } = &insert.action else {
                 return Err(SqlError::internal("rows are piped into what is no INSERT"));
             };
             self.switch(&mut reader);
             self.insert_staged(row, stages, columns, on_conflict.as_ref()).await?;
             self.switch(&mut reader);
-            (self.modify, self.member) = in_hand;
+            (self.modify, self.child_table) = in_hand;
             self.reader = Some(reader);
             Ok(())
         })

@@ -1,13 +1,13 @@
 //! What policies and the check options of views require of a row.
 
-use super::Change;
+use super::ModifyExecutor;
 use crate::exec::write::constraint::{generate, with_row};
 use crate::ir::CheckedRow;
 use crate::plan::RowCheckPlan;
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// Whether a view wants to see each row when it has been written.
     pub(super) fn checks_written(&self) -> bool {
         self.statement.row_checks.iter().any(|check| check.row == CheckedRow::Written)

@@ -1,19 +1,19 @@
 //! Evaluates `plan::modify::steps` for one row. The session runs the calls itself, between two rows of the modification,
 //! so a volatile function sees the rows before and none after.
 
-use super::Change;
+use super::ModifyExecutor;
 use crate::cancel::CancelToken;
 use crate::exec::access::sequence::{fetch_for_row, store_set};
 use crate::expr::routine::{BoundSql, Rows};
 use crate::expr::{CallContext, Compiled, EvalContext, UserFunctions};
 use crate::functions::set::Rows as Values;
-use crate::syntax::Piece;
 use crate::plan::{RowSteps, StepWork};
+use crate::syntax::Fragment;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 use parking_lot::Mutex;
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     pub(super) async fn run_steps(&mut self, steps: &RowSteps, row: &[Datum]) -> Result<Vec<Datum>> {
         self.cx.cancel.check()?;
         let mut slots = Vec::with_capacity(steps.width + steps.steps.len());
@@ -82,7 +82,7 @@ impl UserFunctions for PendingCall<'_> {
         Err(SqlError::internal("a call that the session has not made"))
     }
 
-    fn read(&self, _: Oid, _: &Piece, _: &BoundSql, _: &[Datum], _: usize) -> Result<Option<Rows>> {
+    fn read(&self, _: Oid, _: &Fragment, _: &BoundSql, _: &[Datum], _: usize) -> Result<Option<Rows>> {
         Ok(None)
     }
 

@@ -1,6 +1,6 @@
 //! Rows and index entries of the current table in the transaction's buffer, and their locks.
 
-use super::Change;
+use super::ModifyExecutor;
 use crate::exec::access::lock::{Known, lock_target};
 use crate::exec::write::shared_key;
 use crate::table::{Entries, Entry, duplicate_key};
@@ -9,7 +9,7 @@ use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
 use txn::{Key, LockMode, WaitPolicy};
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// Writes a new row and its index entries; 23505 when a unique key is taken.
     pub(super) async fn write_new(&mut self, key: &Key, values: &[Datum]) -> Result<()> {
         let mut row = vec![];

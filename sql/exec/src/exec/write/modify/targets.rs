@@ -1,11 +1,11 @@
 //! The rows that an UPDATE, DELETE or MERGE finds, in batches.
 
-use super::{BATCH, Change, Collected};
+use super::{BATCH, Collected, ModifyExecutor};
 use crate::exec::access::Progress;
 use crate::exec::access::read::{Cursor, lookup, whole_key};
-use crate::exec::batch::{self as relational, BatchState};
+use crate::exec::batch::{self as batch_exec, BatchState};
 use crate::exec::row::select::passes;
-use crate::plan::{Access, TableRead, TargetQuery, TargetRows, Way};
+use crate::plan::{Access, AccessPath, TableRead, TargetQuery, TargetRows};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 use txn::{Key, LockMode, Lookup, ReadView};
@@ -14,13 +14,13 @@ use txn::{Key, LockMode, Lookup, ReadView};
 pub(super) enum Targets {
     /// One row by its key.
     Key(Option<Key>),
-    Cursor(Box<Cursor>, Way),
+    Cursor(Box<Cursor>, AccessPath),
     Query {
         state: Box<BatchState>,
         ended: bool,
     },
     /// In one child table after the other: those that are left, and the current one.
-    Members(std::vec::IntoIter<Oid>, Option<(Oid, Box<Targets>)>),
+    ChildTables(std::vec::IntoIter<Oid>, Option<(Oid, Box<Targets>)>),
 }
 
 /// A row's values, then what the query found with it elsewhere.
@@ -36,11 +36,11 @@ pub(super) enum Found {
 type Batch = Vec<Found>;
 
 impl Targets {
-    pub(super) async fn open(change: &mut Change<'_, '_>, rows: &TargetRows) -> Result<Targets> {
+    pub(super) async fn open(change: &mut ModifyExecutor<'_, '_>, rows: &TargetRows) -> Result<Targets> {
         let read = match rows {
             TargetRows::Table(read) => read,
-            TargetRows::Members(_) => {
-                return Ok(Targets::Members(std::mem::take(&mut change.to_search).into_iter(), None));
+            TargetRows::ChildTables(_) => {
+                return Ok(Targets::ChildTables(std::mem::take(&mut change.to_search).into_iter(), None));
             }
             TargetRows::Query(_) => {
                 // A join may find a row several times: only its first match counts.
@@ -54,7 +54,7 @@ impl Targets {
         Targets::of_read(change, read).await
     }
 
-    async fn of_read(change: &mut Change<'_, '_>, read: &TableRead) -> Result<Targets> {
+    async fn of_read(change: &mut ModifyExecutor<'_, '_>, read: &TableRead) -> Result<Targets> {
         if let Access::Key(bounds) = &read.access {
             return Ok(Targets::Key(whole_key(&read.codec, bounds, &change.eval)?));
         }
@@ -67,14 +67,14 @@ impl Targets {
             true => change.latest_view(),
             false => change.cx.txn.view(change.cx.node),
         };
-        let way = read.cheapest(&change.cx.node.statistics, &view, &change.eval)?;
-        Ok(Targets::Cursor(Box::new(Cursor::open(read.by(way), view, &change.eval).await?), way))
+        let path = read.cheapest(&change.cx.node.statistics, &view, &change.eval)?;
+        Ok(Targets::Cursor(Box::new(Cursor::open(read.by(path), view, &change.eval).await?), path))
     }
 
     /// The next rows to change; `None` at the end.
     pub(super) async fn next(
         &mut self,
-        change: &mut Change<'_, '_>,
+        change: &mut ModifyExecutor<'_, '_>,
         rows: &TargetRows,
         mode: LockMode,
     ) -> Result<Option<Batch>> {
@@ -83,24 +83,24 @@ impl Targets {
             (Targets::Query { state, ended }, TargetRows::Query(query)) => {
                 Box::pin(change.found(state, query, ended)).await.map(Some)
             }
-            (Targets::Members(left, in_work), _) => {
-                Box::pin(Targets::next_of_members(change, left, in_work, mode)).await
+            (Targets::ChildTables(left, in_work), _) => {
+                Box::pin(Targets::next_of_child_tables(change, left, in_work, mode)).await
             }
             (found, TargetRows::Table(read)) => found.next_read(change, read, mode).await,
             _ => Err(SqlError::internal("targets of another kind than planned")),
         }
     }
 
-    async fn next_of_members(
-        change: &mut Change<'_, '_>,
+    async fn next_of_child_tables(
+        change: &mut ModifyExecutor<'_, '_>,
         left: &mut std::vec::IntoIter<Oid>,
         in_work: &mut Option<(Oid, Box<Targets>)>,
         mode: LockMode,
     ) -> Result<Option<Batch>> {
         while let Some(table) = in_work.as_ref().map(|(table, _)| *table).or_else(|| left.next()) {
             change.enter_table(table).await?;
-            let read = change.member.and_then(|member| member.read.as_ref());
-            let (read, _) = read.ok_or_else(|| SqlError::internal("a member without its read"))?;
+            let read = change.child_table.and_then(|child_table| child_table.read.as_ref());
+            let (read, _) = read.ok_or_else(|| SqlError::internal("a child table without its read"))?;
             let mut targets = match in_work.take() {
                 Some((_, targets)) => targets,
                 None => Box::new(Targets::of_read(change, read).await?),
@@ -115,20 +115,20 @@ impl Targets {
 
     async fn next_read(
         &mut self,
-        change: &mut Change<'_, '_>,
+        change: &mut ModifyExecutor<'_, '_>,
         read: &TableRead,
         mode: LockMode,
     ) -> Result<Option<Batch>> {
         match self {
-            Targets::Query { .. } | Targets::Members(..) => {
+            Targets::Query { .. } | Targets::ChildTables(..) => {
                 Err(SqlError::internal("targets of another kind than planned"))
             }
             Targets::Key(key) => {
                 let Some(key) = key.take() else { return Ok(None) };
                 Ok(change.found_by_key(read, key, mode).await?.map(|found| vec![found]))
             }
-            Targets::Cursor(cursor, way) => {
-                let read = read.by(*way);
+            Targets::Cursor(cursor, path) => {
+                let read = read.by(*path);
                 let mut batch = vec![];
                 loop {
                     while let Some((key, row)) = cursor.next_in_block() {
@@ -151,7 +151,7 @@ impl Targets {
     }
 }
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     /// Shows the rows as they are now.
     fn latest_view(&mut self) -> ReadView {
         let view = self.cx.txn.open(self.cx.node).fresh_view();
@@ -184,7 +184,7 @@ impl Change<'_, '_> {
     ) -> Result<Batch> {
         let mut batch = Collected::default();
         let (params, fetch) = (self.eval.params, self.statement.fetch_size());
-        let run = relational::run(state, self.plan, &query.rows, params, self.cx, fetch, &mut batch);
+        let run = batch_exec::run(state, self.plan, &query.rows, params, self.cx, fetch, &mut batch);
         *ended = matches!(Box::pin(run).await?, Progress::Done(_));
         let mut found = Vec::with_capacity(batch.rows.len());
         for row in batch.rows {
@@ -243,10 +243,12 @@ impl Change<'_, '_> {
     /// A found row as one of the current table, over its `stored` values; then what came with it.
     fn as_stored(&self, found: &[Datum], stored: Option<Vec<Datum>>) -> Vec<Datum> {
         let mut row = self.whole(found);
-        let Some(member) = self.member.filter(|member| !member.columns.is_same()) else { return row };
+        let Some(child_table) = self.child_table.filter(|child_table| !child_table.columns.is_same()) else {
+            return row;
+        };
         let elsewhere = row.split_off(self.statement.codec.width());
         let mut own = stored.unwrap_or_else(|| vec![Datum::Null; self.codec().width()]);
-        member.columns.set(row, &mut own);
+        child_table.columns.set(row, &mut own);
         own.extend(elsewhere);
         own
     }

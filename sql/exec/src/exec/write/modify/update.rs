@@ -1,10 +1,10 @@
 //! UPDATE and DELETE of the rows that `targets` has found.
 
-use super::Change;
+use super::ModifyExecutor;
 use super::targets::Targets;
 use crate::Result;
 use crate::exec::access::RowChange;
-use crate::exec::access::newest::Again;
+use crate::exec::access::newest::Restart;
 use crate::exec::write::constraint;
 use crate::ir::CheckedRow;
 use crate::plan::{RowExprs, TargetRows};
@@ -13,7 +13,7 @@ use crate::types::Datum;
 use crate::words::TriggerEvent;
 use txn::{Key, LockMode};
 
-impl Change<'_, '_> {
+impl ModifyExecutor<'_, '_> {
     pub(in crate::exec::write) async fn update(
         &mut self,
         rows: &TargetRows,
@@ -58,7 +58,7 @@ impl Change<'_, '_> {
 
     /// Deletes a locked row: its values, then what was found with it elsewhere.
     pub(super) async fn remove(&mut self, key: &Key, mut row: Vec<Datum>) -> Result<()> {
-        self.cx.txn.again = Again::Impossible;
+        self.cx.txn.restart = Restart::Impossible;
         let elsewhere = row.split_off(self.codec().width());
         if !self.modify.triggers.is_empty() {
             if self.modify.is_instead() {
@@ -96,7 +96,7 @@ impl Change<'_, '_> {
         mut values: Vec<Datum>,
         elsewhere: &[Datum],
     ) -> Result<()> {
-        self.cx.txn.again = Again::Impossible;
+        self.cx.txn.restart = Restart::Impossible;
         if !self.modify.triggers.is_empty() {
             if self.modify.is_instead() {
                 return Box::pin(self.instead(TriggerEvent::Update, Some(old), Some(values), elsewhere))

@@ -4,7 +4,7 @@ use super::{Edge, Sizes, UNKNOWN_ROWS, edge, selectivity};
 use crate::Result;
 use crate::exec::batch::lower::Lowerer;
 use crate::exec::batch::lower::expr::ranges;
-use crate::exec::batch::lower::from::{has_subquery, take_inner_conditions};
+use crate::exec::batch::lower::from::{has_subquery, take_inner_predicates};
 use crate::exec::batch::lower::lateral::ranges_of;
 use crate::ir::{
     ColumnRef, CteBody, Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, SetOpKind,
@@ -36,10 +36,12 @@ impl Lowerer {
                 let codec = TableCodec::of(&env.catalog, table.oid())?;
                 return Ok(Some(Contents::of(store, &env.view, &codec, &eval)?.size(&env.catalog, &own)));
             }
-            FromKind::Family(table) => {
+            FromKind::PartitionTree(table) => {
                 let mut rows = 0.0;
-                for member in env.catalog.family(table.oid()).iter().filter(|it| it.partitioned.is_none()) {
-                    rows += rows_of(store, &env.view, &*TableCodec::of(&env.catalog, member.oid)?)?;
+                for child_table in
+                    env.catalog.partition_tree(table.oid()).iter().filter(|it| it.partitioned.is_none())
+                {
+                    rows += rows_of(store, &env.view, &*TableCodec::of(&env.catalog, child_table.oid)?)?;
                 }
                 Some(of_rows(rows))
             }
@@ -73,9 +75,7 @@ impl Lowerer {
             _ => None,
         };
         Ok(match (size, max) {
-            (Some(size), Some(max)) if max < size.all => {
-                Some(TableSize { all: max, passing: max, ..size })
-            }
+            (Some(size), Some(max)) if max < size.all => Some(TableSize { all: max, passing: max, ..size }),
             (None, Some(max)) => Some(of_rows(max)),
             (size, _) => size,
         })
@@ -89,7 +89,7 @@ impl Lowerer {
         let mut conjuncts: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
         let (mut items, mut sizes) = (vec![], Sizes::default());
         for item in &mut from {
-            take_inner_conditions(item, &mut conjuncts);
+            take_inner_predicates(item, &mut conjuncts);
             ranges_of(item, &mut items);
         }
         for range in items {

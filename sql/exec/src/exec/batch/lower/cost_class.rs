@@ -1,0 +1,44 @@
+//! Whether a query is worth several threads.
+
+use crate::resources::engine::Threads;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+
+/// Rows of one table below which threads cost more than they give.
+const WORTH_THREADS: u64 = 50_000;
+
+/// Gathered while a statement is planned, its subqueries included.
+#[derive(Debug, Default)]
+pub(crate) struct CostClass {
+    /// Rows that the largest scan is expected to read.
+    rows: AtomicU64,
+    /// Something in the plan works in one partition only.
+    single: AtomicBool,
+}
+
+impl CostClass {
+    pub(in crate::exec::batch) fn threads(&self) -> Threads {
+        if self.worth_threads() { Threads::All } else { self.single_thread() }
+    }
+
+    /// As `threads`, without more than one.
+    pub(in crate::exec::batch) fn single_thread(&self) -> Threads {
+        if self.is_short() { Threads::Short } else { Threads::One }
+    }
+
+    pub(in crate::exec::batch) fn scans(&self, rows: u64) {
+        self.rows.fetch_max(rows, Ordering::Relaxed);
+    }
+
+    pub(in crate::exec::batch) fn stay_single(&self) {
+        self.single.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether every scan is short.
+    pub(in crate::exec::batch) fn is_short(&self) -> bool {
+        self.rows.load(Ordering::Relaxed) < WORTH_THREADS
+    }
+
+    pub(in crate::exec::batch) fn worth_threads(&self) -> bool {
+        !self.is_short() && !self.single.load(Ordering::Relaxed)
+    }
+}

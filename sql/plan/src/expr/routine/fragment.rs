@@ -1,0 +1,236 @@
+//! A SQL fragment for the types that its variables have: its parameters, and whether it is computed without a statement.
+
+use super::frame::Frame;
+use super::{Env, shape_of};
+use crate::bind::{self, BindContext, NamedParam, ParamTypes};
+use crate::expr::{Compiled, compile};
+use crate::ir::{Bound, Distinct, Expr, ExprKind, Query, Target, rewrite};
+use crate::privilege::need;
+use crate::registry::Registry;
+use crate::syntax::plpgsql::program::{FragmentId, SELECT, Slot, Sql, SqlKind};
+use crate::syntax::{self, Body};
+use crate::types::{Datum, RowShape, TypeRef};
+use crate::{Oid, Result, SqlError, SqlState};
+use parking_lot::Mutex;
+use std::any::Any;
+use std::borrow::Cow;
+use std::sync::{Arc, Weak};
+
+#[derive(Debug)]
+pub struct BoundSql {
+    /// The variables that it holds for: their types, and their fields.
+    guards: Vec<(Slot, Oid, Option<Arc<RowShape>>)>,
+    tables: Vec<(String, Slot)>,
+    pub params: ParamTypes,
+    /// What each parameter is: a variable, or a field of one. `None`: a `$n` that the text does not have.
+    sources: Vec<Option<(Slot, Option<usize>)>>,
+    pub(super) eval_mode: EvalMode,
+    /// Its plan, as long as the layer that makes plans keeps it.
+    pub plan: Mutex<Option<Weak<dyn Any + Send + Sync>>>,
+}
+
+#[derive(Debug)]
+pub(super) enum EvalMode {
+    /// An expression whose parameters are the frame's values. `calls`: it has user-defined functions.
+    Computed {
+        value: Compiled,
+        ty: TypeRef,
+        calls: bool,
+        /// Of the row that it is as a query.
+        shape: Arc<RowShape>,
+    },
+    /// A query that leaves no trace, in a function that is not volatile.
+    Reads,
+    Statement,
+    /// It cannot be bound, or the role may not run it.
+    Rejected(SqlError),
+}
+
+fn is_same(one: Option<&Arc<RowShape>>, other: Option<&Arc<RowShape>>) -> bool {
+    match (one, other) {
+        (None, None) => true,
+        (Some(one), Some(other)) => {
+            Arc::ptr_eq(one, other)
+                || one.names == other.names
+                    && one
+                        .fields
+                        .iter()
+                        .zip(&other.fields)
+                        .all(|(a, b)| (a.ty.oid, a.base.collation) == (b.ty.oid, b.base.collation))
+        }
+        _ => false,
+    }
+}
+
+impl Frame {
+    /// A fragment for the variables as they are.
+    #[inline]
+    pub fn bound<'r>(&self, env: &Env<'r>, fragment: FragmentId) -> Result<Cow<'r, Arc<BoundSql>>> {
+        let fits = |bound: &BoundSql| {
+            bound.tables == self.tables
+                && bound.guards.iter().all(|(slot, ty, row)| {
+                    let typed = &self.types[*slot];
+                    typed.ty.oid == *ty && is_same(typed.row.as_ref(), row.as_ref())
+                })
+        };
+        let routine = env.routine;
+        routine.fragments[fragment].get(fits, || self.bind(env, &routine.program.fragments[fragment]))
+    }
+
+    #[cold]
+    fn bind(&self, env: &Env<'_>, sql: &Sql) -> Result<BoundSql> {
+        let mut bound = self.parameters(env, sql);
+        let first = sql.text.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_empty());
+        let is_select = first.is_some_and(|word| word.eq_ignore_ascii_case("select"));
+        if let Some(n) = sql.numbers.iter().find(|n| **n > env.routine.program.numbered).filter(|_| is_select)
+        {
+            let error = SqlError::new(SqlState::UNDEFINED_PARAMETER, format!("there is no parameter ${n}"));
+            return Err(error);
+        }
+        if is_select {
+            bound.eval_mode = bound.eval_mode(env, sql).unwrap_or_else(EvalMode::Rejected);
+        }
+        Ok(bound)
+    }
+
+    /// First what `$n` means, then the variables that have names, then the fields of all.
+    fn parameters(&self, env: &Env<'_>, sql: &Sql) -> BoundSql {
+        let program = &env.routine.program;
+        let count = sql.numbers.iter().max().map_or(0, |max| program.numbered.min(*max));
+        // A name and a number are one parameter: GROUP BY has to see that they are the same.
+        let own = |slot: Slot| sql.names.iter().position(|(_, of)| *of == slot).filter(|_| slot < count);
+        let numbered = (0..count).map(|slot| match own(slot) {
+            Some(at) => (sql.names[at].0.as_str(), Some(slot)),
+            None => ("", sql.numbers.contains(&(slot + 1)).then_some(slot)),
+        });
+        let others = sql.names.iter().enumerate().filter(|(at, (_, slot))| own(*slot) != Some(*at));
+        let named =
+            others.map(|(_, name)| name).chain(&self.tables).map(|(name, slot)| (name.as_str(), Some(*slot)));
+        let variables: Vec<(&str, Option<Slot>)> = numbered.chain(named).collect();
+        let (mut params, mut sources, mut guards) = (vec![], vec![], vec![]);
+        let (mut collations, mut domains) = (vec![], vec![]);
+        for (of, (name, slot)) in (0..).zip(&variables) {
+            let ty = slot.map_or(Oid::TEXT, |slot| self.types[slot].ty.oid);
+            params.push(NamedParam { name: (*name).to_owned(), field: None, of, ty });
+            sources.push(slot.map(|slot| (slot, None)));
+            let own = slot.map_or(Oid::NONE, |slot| self.types[slot].ty.collation);
+            collations.push(env.routine.signature.collation.unwrap_or(own));
+            domains.push(slot.and_then(|slot| self.types[slot].domain).unwrap_or(ty));
+            guards.extend(slot.map(|slot| (slot, ty, self.types[slot].row.clone())));
+        }
+        for (of, (name, slot)) in (0..).zip(&variables) {
+            let Some(shape) = slot.and_then(|slot| self.types[slot].row.as_ref()) else { continue };
+            for (at, (field, own)) in shape.names.iter().zip(&shape.fields).enumerate() {
+                let (name, field) = ((*name).to_owned(), Some(field.to_string()));
+                params.push(NamedParam { name, field, of, ty: own.base.oid });
+                sources.push(slot.map(|slot| (slot, Some(at))));
+                collations.push(own.base.collation);
+                domains.push(own.ty.oid);
+            }
+        }
+        let set = env.call.session.settings.get("plpgsql.variable_conflict");
+        let params = ParamTypes::named(params).with_collations(collations).with_domains(domains);
+        let params = match (params, program.conflict.as_ref().or(set).map(String::as_str)) {
+            (params, conflict) if program.is_sql || conflict == Some("use_column") => params.behind_columns(),
+            (params, Some("use_variable")) => params.before_columns(),
+            (params, _) => params,
+        };
+        let tables = self.tables.clone();
+        BoundSql { guards, tables, params, sources, eval_mode: EvalMode::Statement, plan: Mutex::default() }
+    }
+
+    /// The values of a fragment's parameters.
+    pub fn arguments(&self, bound: &BoundSql) -> Vec<Datum> {
+        let value = |source: &Option<(Slot, Option<usize>)>| {
+            let (slot, field) = (*source)?;
+            match (&self.values[slot], field) {
+                (value, None) => Some(value.clone()),
+                (Datum::Record(row), Some(at)) => row.get(at).map(|(_, value)| value.clone()),
+                _ => None,
+            }
+        };
+        bound.sources.iter().map(|source| value(source).unwrap_or(Datum::Null)).collect()
+    }
+}
+
+impl BoundSql {
+    fn eval_mode(&self, env: &Env<'_>, sql: &Sql) -> Result<EvalMode> {
+        let (catalog, session, mut params) = (env.call.catalog, env.call.session, self.params.clone());
+        let statement = syntax::parse(&sql.text)?.pop().filter(|it| matches!(it.body, Body::Bindable(_)));
+        let Some(statement) = statement else { return Ok(EvalMode::Statement) };
+        let cx =
+            &mut BindContext { catalog, search_path: &session.search_path, session, params: &mut params };
+        let bound = bind::bind(cx, &statement)?;
+        // What a table keeps is computed for whoever changes it.
+        if session.role != Oid::NONE {
+            need::check(catalog, session.role, &bound)?;
+        }
+        let Bound::Query(query) = bound else { return Ok(EvalMode::Statement) };
+        let mut leaves_trace = false;
+        query.for_each_query(0, &mut |query, _| {
+            query.for_each_expr(&mut |expr| leaves_trace |= rewrite::any(expr, &is_call_with_trace));
+        });
+        if leaves_trace {
+            return Ok(EvalMode::Statement);
+        }
+        let otherwise = if env.routine.signature.is_volatile { EvalMode::Statement } else { EvalMode::Reads };
+        Ok(only_value(&query).and_then(|target| self.computed(target)).unwrap_or(otherwise))
+    }
+
+    fn computed(&self, target: &Target) -> Option<EvalMode> {
+        let (mut value, ty) = (target.expr.clone(), bind::output_type(&target.expr));
+        let shape = shape_of(std::iter::once((target.name.as_str(), ty)));
+        let calls = bind::runs_statements(&value);
+        let unreachable = || SqlError::internal("a parameter that is no variable");
+        let mut to_slot = |e: &mut Expr, _: u16| -> Result<()> {
+            let ExprKind::Param(n) = e.kind else { return Ok(()) };
+            let (slot, field) =
+                self.sources.get(usize::from(n) - 1).copied().flatten().ok_or_else(unreachable)?;
+            let variable = ExprKind::Param(u16::try_from(slot + 1).map_err(|_| unreachable())?);
+            e.kind = match field {
+                None => variable,
+                Some(at) => ExprKind::Field {
+                    arg: Box::new(Expr::new(variable, TypeRef::of(Oid::RECORD))),
+                    field: (at + 1).try_into().map_err(|_| unreachable())?,
+                },
+            };
+            Ok(())
+        };
+        rewrite::expr(&mut value, 0, &mut to_slot).ok()?;
+        Some(EvalMode::Computed { value: compile(&value, &|_| None).ok()?, ty, calls, shape })
+    }
+}
+
+/// Whether a built-in function needs its statement. For user-defined functions this is decided at run time.
+fn is_call_with_trace(expr: &Expr) -> bool {
+    let (ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. }) = &expr.kind else {
+        return false;
+    };
+    Registry::get().proc(*function).is_some_and(bind::body::leaves_trace)
+}
+
+/// The expression of a query that is nothing else.
+fn only_value(query: &Query) -> Option<&Target> {
+    let is_plain = query.ranges.is_empty()
+        && query.ctes.is_empty()
+        && query.set_op.is_none()
+        && query.group_by.is_empty()
+        && !query.aggregated
+        && matches!(query.distinct, Distinct::No)
+        && [&query.filter, &query.having, &query.limit, &query.offset].iter().all(|part| part.is_none());
+    match &query.targets[..] {
+        [only] if is_plain => Some(only),
+        _ => None,
+    }
+}
+
+/// An error with the fragment whose statement has failed.
+pub fn within_fragment(error: SqlError, sql: &Sql) -> SqlError {
+    let value = sql.text.get(SELECT.len()..).unwrap_or_default();
+    let (what, shown) = match &sql.kind {
+        SqlKind::Statement => return error.within_text("SQL statement", &sql.text),
+        SqlKind::Expression => ("SQL expression", value.to_owned()),
+        SqlKind::Assignment(target) => ("PL/pgSQL assignment", format!("{target} := {value}")),
+    };
+    error.moved(|at| (at + shown.len()).saturating_sub(sql.text.len())).within_text(what, &shown)
+}

@@ -1,0 +1,159 @@
+//! Subqueries in expressions: their results are parameters behind the columns of the outer row.
+
+use super::order::parameter;
+use super::{NestedQuery, constant, has_subquery, plan};
+use crate::bind::conjuncts_of;
+use crate::catalog::CatalogSnapshot;
+use crate::expr::{Compiled, row_comparison};
+use crate::ir::rewrite::{self, GuardedSubquery};
+use crate::ir::{Expr, ExprKind, Query, SubqueryId, SubqueryKind};
+use crate::registry::Registry;
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError};
+
+/// A subquery that is evaluated per row.
+#[derive(Debug)]
+pub struct NestedSubPlan {
+    pub question: Question,
+    /// Only where this is true; NULL elsewhere.
+    pub guard: Option<Compiled>,
+    pub query: NestedQuery,
+    /// Places in the row that it reads: the result is the same where they are.
+    pub reads: Vec<usize>,
+}
+
+#[derive(Debug)]
+pub enum Question {
+    /// The value of its only row; null without a row.
+    Scalar,
+    Exists,
+    /// All values, as an array of elements of that type; `nested`: they are arrays.
+    Array {
+        element: Oid,
+        nested: bool,
+    },
+    /// `left op ANY/ALL (rows)`: the comparison of slots (left values, then the row's).
+    Compared {
+        all: bool,
+        negated: bool,
+        left: Vec<Compiled>,
+        comparison: Compiled,
+    },
+}
+
+/// Takes subqueries out of expressions, one after the other.
+pub(super) struct SubPlanBuilder<'c> {
+    catalog: &'c CatalogSnapshot,
+    /// Values of a row so far.
+    known: usize,
+    /// Copies of one subquery are one value, where it was requested.
+    results: Vec<(SubqueryId, Option<String>, ExprKind)>,
+}
+
+impl SubPlanBuilder<'_> {
+    pub(super) fn new(catalog: &CatalogSnapshot, known: usize) -> SubPlanBuilder<'_> {
+        SubPlanBuilder { catalog, known, results: vec![] }
+    }
+
+    pub(super) fn known(&self) -> usize {
+        self.known
+    }
+
+    /// Puts parameters in the places of subqueries. `None`: one of them needs the batch executor.
+    pub(super) fn take<'e>(
+        &mut self,
+        exprs: impl IntoIterator<Item = &'e mut Expr>,
+    ) -> Result<Option<Vec<NestedSubPlan>>> {
+        let mut taken = vec![];
+        for e in exprs {
+            while let Some(asked) = rewrite::take_subquery(e) {
+                let Some(answer) = self.answer(asked, &mut taken)? else { return Ok(None) };
+                rewrite::replace(e, &mut |e| {
+                    let is_place = matches!(e.kind, ExprKind::Default);
+                    Ok(is_place.then(|| Expr { kind: answer.clone(), ..e.clone() }))
+                })?;
+            }
+        }
+        Ok(Some(taken))
+    }
+
+    fn answer(&mut self, asked: GuardedSubquery, taken: &mut Vec<NestedSubPlan>) -> Result<Option<ExprKind>> {
+        let GuardedSubquery { subquery, ty, guard } = asked;
+        let print = guard.as_ref().map(rewrite::fingerprint).transpose()?;
+        let same = |of: &&(SubqueryId, Option<String>, ExprKind)| {
+            of.0 == subquery.id && (of.1.is_none() || of.1 == print)
+        };
+        if let Some((.., answer)) = self.results.iter().find(same) {
+            return Ok(Some(answer.clone()));
+        }
+        // The rows of a group are not known before its aggregates are.
+        let of_group = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Aggregate(_)));
+        if guard.as_ref().is_some_and(of_group) {
+            return Ok(None);
+        }
+        let Some(question) = self.question(subquery.kind, &subquery.query, ty, taken)? else {
+            return Ok(None);
+        };
+        let Some(query) = plan(&subquery.query, self.catalog, self.known)? else { return Ok(None) };
+        let reads = reads_of(&subquery.query, self.known)?;
+        let guard = guard.as_ref().map(constant).transpose()?;
+        taken.push(NestedSubPlan { question, guard, query, reads });
+        let answer = parameter(self.known)?;
+        self.known += 1;
+        self.results.push((subquery.id, print, answer.clone()));
+        Ok(Some(answer))
+    }
+
+    fn question(
+        &mut self,
+        kind: SubqueryKind,
+        query: &Query,
+        ty: TypeRef,
+        taken: &mut Vec<NestedSubPlan>,
+    ) -> Result<Option<Question>> {
+        let outputs: Vec<TypeRef> = query.targets.iter().filter(|t| !t.junk).map(|t| t.expr.ty).collect();
+        Ok(Some(match kind {
+            SubqueryKind::Scalar => Question::Scalar,
+            SubqueryKind::Exists => Question::Exists,
+            SubqueryKind::Array => {
+                let element = Registry::get().type_by_oid(ty.oid).map(|row| row.elem);
+                let Some(element) = element else { return Ok(None) };
+                let nested =
+                    outputs.first().is_some_and(|ty| Registry::get().array_element(ty.oid).is_some());
+                Question::Array { element, nested }
+            }
+            SubqueryKind::Quantified { all, mut left, op, functions, negated } => {
+                let Some(first) = self.take(&mut left)? else { return Ok(None) };
+                taken.extend(first);
+                let types: Vec<TypeRef> = left.iter().map(|e| e.ty).collect();
+                if types.len() != outputs.len() {
+                    return Err(SqlError::internal("a comparison with rows of another width"));
+                }
+                let comparison = row_comparison(&types, &outputs, op, &functions)?;
+                let left = left.iter().map(constant).collect::<Result<_>>()?;
+                Question::Compared { all, negated, left, comparison }
+            }
+        }))
+    }
+}
+
+/// The parameters of the row around it that a query reads.
+pub(super) fn reads_of(query: &Query, known: usize) -> Result<Vec<usize>> {
+    let mut reads = vec![];
+    rewrite::query(&mut query.clone(), 0, &mut |e, _| {
+        if let ExprKind::Param(number) = e.kind {
+            let place = usize::from(number) - 1;
+            if place < known && !reads.contains(&place) {
+                reads.push(place);
+            }
+        }
+        Ok(())
+    })?;
+    Ok(reads)
+}
+
+/// A predicate as one without subqueries, and what is left.
+pub(super) fn split(filter: Expr) -> (Option<Expr>, Option<Expr>) {
+    let (late, plain) = conjuncts_of(&filter).into_iter().cloned().partition(has_subquery);
+    (super::order::all_of(plain), super::order::all_of(late))
+}

@@ -1,0 +1,80 @@
+//! A partition tree in the row executor's plans: the child tables that are read, under Append.
+
+use super::row::{limited, table};
+use crate::exec::access::ExecContext;
+use crate::expr::{CallContext, EvalContext};
+use crate::ir::{FromEntry, Query};
+use crate::plan::explain::append::{append, child_table_alias};
+use crate::plan::explain::{ExplainPlan, Node};
+use crate::plan::{PartitionTreeRead, PartitionTreeSelect, Pruning};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError};
+
+pub(super) fn select(
+    explain: &ExplainPlan,
+    partition_tree: &PartitionTreeSelect,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let catalog = &explain.plan.catalog;
+    let node = child_tables(
+        explain,
+        &partition_tree.pruning,
+        partition_tree.alias(),
+        params,
+        cx,
+        |child_table, alias, cx| {
+            let (select, query) = (
+                partition_tree.child_table(child_table, catalog)?,
+                partition_tree.query_of(child_table, catalog)?,
+            );
+            let read =
+                select.read.as_ref().ok_or_else(|| SqlError::internal("a child table that is not read"))?;
+            table(explain, read, Some(&named(query, alias)), params, cx)
+        },
+    )?;
+    limited(explain, (&partition_tree.model.limit, &partition_tree.model.offset), node, params, cx)
+}
+
+/// An item of a nested loop; `step` is the item alone. `row` begins with the statement's parameters.
+pub(super) fn item(
+    explain: &ExplainPlan,
+    partition_tree: &PartitionTreeRead,
+    step: &Query,
+    row: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
+    let alias = step.ranges.first().map_or("", |entry| &entry.alias);
+    let params = &row[..explain.plan.params.len().min(row.len())];
+    child_tables(explain, &partition_tree.pruning, alias, params, cx, |child_table, alias, cx| {
+        let child_table = partition_tree.child_table(child_table, &explain.plan.catalog)?;
+        let query =
+            Query { filter: child_table.filter.clone(), ranges: step.ranges.clone(), ..Query::default() };
+        table(explain, &child_table.read, Some(&named(query, alias)), row, cx)
+    })
+}
+
+/// `read` gives the step of a child table under an alias.
+fn child_tables(
+    explain: &ExplainPlan,
+    pruning: &Pruning,
+    alias: &str,
+    params: &[Datum],
+    cx: &mut ExecContext<'_>,
+    mut read: impl FnMut(Oid, String, &mut ExecContext<'_>) -> Result<Node>,
+) -> Result<Node> {
+    let eval = EvalContext { call: CallContext::new(cx.info, &explain.plan.catalog), params };
+    let (planned, found) = (pruning.planned_child_tables(&eval)?.len(), pruning.child_tables(&eval)?);
+    let steps = found
+        .iter()
+        .enumerate()
+        .map(|(at, child_table)| read(*child_table, child_table_alias(alias, at, planned), cx));
+    Ok(append(steps.collect::<Result<_>>()?, planned.saturating_sub(found.len())))
+}
+
+fn named(mut query: Query, alias: String) -> Query {
+    if let Some(FromEntry { alias: own, .. }) = query.ranges.first_mut() {
+        *own = alias;
+    }
+    query
+}

@@ -1,0 +1,188 @@
+//! One statement on a follower: bound as the leader has bound it, run at the leader's snapshot, its rows as messages.
+
+use super::reader::Shared;
+use super::request::{Context, Request};
+use super::wire::{self, broken};
+use crate::cancel::CancelToken;
+use crate::error::Notice;
+use crate::exec::access::{Progress, RowSink, TxnHandle};
+use crate::info::SessionInfo;
+use crate::info::effects::Effect;
+use crate::node::SqlNode;
+use crate::plan::{self, Plan, PlanContext};
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, SqlState, dispatch, syntax};
+use rustc_hash::FxHashMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use tokio::sync::mpsc;
+use txn::{Access, ClosedTimestamp, Isolation, TxnOptions};
+
+/// Bytes of rows in one message, but for its last row.
+const MESSAGE_BYTES: usize = 64 << 10;
+/// The maximum number of plans that one stream caches; beyond it the cache is cleared.
+const MAX_PLANS: usize = 64;
+/// The longest text whose plan is worth caching.
+const MAX_CACHED_LENGTH: usize = 4096;
+
+/// Errors of these classes are specific to this node: the query may still succeed on the leader.
+const OF_NODE: [SqlState; 7] = [
+    SqlState::CONNECTION_FAILURE,
+    SqlState::SERIALIZATION_FAILURE,
+    SqlState::INSUFFICIENT_RESOURCES,
+    SqlState::ADMIN_SHUTDOWN,
+    SqlState::SYSTEM_ERROR,
+    SqlState::SNAPSHOT_TOO_OLD,
+    SqlState::INTERNAL_ERROR,
+];
+
+/// What a stream caches for as long as its statements come with the same context.
+pub(super) struct Remembered {
+    context: Context,
+    session: SessionInfo,
+    plans: FxHashMap<(String, Vec<Oid>), Arc<Plan>>,
+}
+
+pub(super) struct QueryExecution {
+    pub(super) shared: Arc<Shared>,
+    pub(super) node: Arc<SqlNode>,
+    pub(super) request: Request,
+    pub(super) closed_ts: ClosedTimestamp,
+    /// What the replica said before the closed timestamp was waited for.
+    pub(super) replacements: u64,
+    pub(super) cancel: CancelToken,
+    /// Takes all messages but the last ones.
+    pub(super) out: mpsc::Sender<Vec<u8>>,
+}
+
+/// A statement that has its result, be that an error.
+pub(super) struct Ended {
+    pub(super) messages: Vec<u8>,
+    pub(super) remembered: Remembered,
+}
+
+impl QueryExecution {
+    /// An error is this node's, not the statement's.
+    pub(super) async fn give(self, params: Vec<Datum>, remembered: Option<Remembered>) -> Result<Ended> {
+        let QueryExecution { shared, node, request, closed_ts, .. } = &self;
+        let catalog = shared.catalog_cache.of(node, request, closed_ts, || self.check_sound()).await?;
+        let mut remembered = match remembered.filter(|known| known.context == request.context) {
+            Some(known) => known,
+            None => {
+                let (context, session) = (request.context.clone(), request.context.info(catalog)?);
+                Remembered { context, session, plans: FxHashMap::default() }
+            }
+        };
+        let info = Arc::new(request.transaction.info(&remembered.session));
+        let plan = remembered.plan(request, &info)?;
+        shared.statements.fetch_add(1, Ordering::Relaxed);
+        Ok(Ended { messages: self.run(&plan, params, &info).await?, remembered })
+    }
+
+    /// Whether what has been read so far is what the snapshot holds.
+    fn check_sound(&self) -> Result<()> {
+        match self.shared.replica.replacements() == self.replacements {
+            true => Ok(()),
+            false => Err(broken("the follower's data has been replaced")),
+        }
+    }
+
+    /// Returns the last messages.
+    async fn run(&self, plan: &Arc<Plan>, params: Vec<Datum>, info: &Arc<SessionInfo>) -> Result<Vec<u8>> {
+        let options = TxnOptions { isolation: Isolation::RepeatableRead, access: Access::ReadOnly };
+        let mut txn = TxnHandle::new(options, plan.catalog.clone(), info.locks.clone());
+        txn.read_at(&self.node, self.closed_ts.ts)?;
+        let mut execution = dispatch::start(plan, params);
+        loop {
+            let (mut rows, mut notices) = (Rows::default(), vec![]);
+            let mut cx = dispatch::context(&self.node, &mut txn, info, &self.cancel, &mut notices);
+            let progress = execution.run(&mut cx, None, &mut rows).await;
+            self.check_sound()?;
+            let mut messages = rows.messages(notices, info)?;
+            match progress {
+                Ok(Progress::Paused | Progress::Suspended) => {
+                    self.out.send(messages).await.map_err(broken)?
+                }
+                Ok(Progress::Done(_)) => {
+                    return wire::put(&mut messages, wire::COMPLETE, &[]).map(|()| messages);
+                }
+                Err(error) if is_of_node(&error) => return Err(error),
+                Err(error) => {
+                    return wire::put_report(&mut messages, wire::ERROR, "ERROR", &error).map(|()| messages);
+                }
+            }
+        }
+    }
+}
+
+fn is_of_node(error: &SqlError) -> bool {
+    OF_NODE.iter().any(|state| state.class() == error.code().class())
+}
+
+impl Remembered {
+    /// Fails unless the text is here what it was on the leader: a query that may go elsewhere, that the role may run,
+    /// with those columns.
+    fn plan(&mut self, request: &Request, info: &Arc<SessionInfo>) -> Result<Arc<Plan>> {
+        let key = (request.text.clone(), request.params.clone());
+        let is_good = |plan: &Plan| {
+            let columns = plan.columns.iter().flatten().map(|column| column.ty.oid);
+            plan.follower_safe.as_ref().is_some_and(|follower_safe| follower_safe.binds_alike(info))
+                && plan.params == request.params
+                && columns.eq(request.columns.iter().copied())
+        };
+        if let Some(known) = self.plans.get(&key).filter(|known| is_good(known)) {
+            return Ok(known.clone());
+        }
+        let statement = syntax::parse(&request.text)?.pop().ok_or_else(|| broken("an empty query"))?;
+        let cx = PlanContext { catalog: info.catalog.clone(), info: info.clone() };
+        let plan = plan::prepare(&cx, &statement, &request.params)?;
+        if !is_good(&plan) {
+            return Err(broken("the query means something else on the follower"));
+        }
+        if self.plans.len() >= MAX_PLANS {
+            self.plans.clear();
+        }
+        if request.text.len() <= MAX_CACHED_LENGTH {
+            self.plans.insert(key, plan.clone());
+        }
+        Ok(plan)
+    }
+}
+
+/// The rows of one message.
+#[derive(Default)]
+struct Rows {
+    count: u32,
+    values: Vec<u8>,
+}
+
+impl Rows {
+    /// Behind the notices that came with them.
+    fn messages(self, mut notices: Vec<Notice>, info: &SessionInfo) -> Result<Vec<u8>> {
+        for effect in info.effects.take() {
+            let Effect::Warning(error) = effect else { return Err(broken("the query changes its session")) };
+            notices.push(Notice { severity: "WARNING", error });
+        }
+        let mut out = vec![];
+        for notice in &notices {
+            wire::put_report(&mut out, wire::NOTICE, notice.severity, &notice.error)?;
+        }
+        if self.count > 0 {
+            wire::put(&mut out, wire::ROWS, &[&self.count.to_be_bytes(), &self.values])?;
+        }
+        Ok(out)
+    }
+}
+
+impl RowSink for Rows {
+    fn row(&mut self, row: &[Datum]) -> Result<()> {
+        row.iter().for_each(|value| wire::put_value(&mut self.values, value));
+        self.count += 1;
+        Ok(())
+    }
+
+    /// Rows without columns count too.
+    fn is_full(&self) -> bool {
+        self.values.len() + self.count as usize >= MESSAGE_BYTES
+    }
+}
