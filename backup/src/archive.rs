@@ -1,14 +1,14 @@
-//! The archive: every committed version, in segments. All that a reader must know of them is in their names.
+//! The archive stores every committed version in segments. File names carry all the metadata that a reader needs.
 //!
 //! `archive/<start>-<parent>-<from>-<base>/<to>-<from>-<n>[-last]`, timestamps in 16 hexadecimal digits, 0 for none.
 //!
-//! The directory is an archive epoch: what one leader has written. It continues from its parent, the epoch that the cluster
-//! remembered, at the `from` up to which it remembered that one to be complete. What the parent has beyond that counts only for
-//! a restore that follows the parent. So a data directory that was copied, or set back, continues its own history and spoils no
-//! other.
+//! Each directory is an archive epoch: the output of one leader. An epoch continues its parent, the epoch recorded in the
+//! cluster's state, at the timestamp `from` up to which the parent was recorded as complete. Later segments of the parent are
+//! used only by a restore that follows the parent. A data directory that was copied or rolled back therefore continues its own
+//! history and corrupts no other.
 //!
-//! A segment has the versions above its `from` and up to its `to`, in sorted export files that are numbered from 0. It
-//! counts when its last file is there. Segments may overlap: `compact` merges small ones, and `read` follows that.
+//! A segment has the versions above its `from` and up to its `to`, in sorted export files that are numbered from 0. A segment
+//! is complete once its last file exists. Segments may overlap: `compact` merges small ones, and `read` follows that.
 
 pub(crate) mod compact;
 pub(crate) mod read;
@@ -22,10 +22,10 @@ use crate::{Repository, Result, Work};
 pub(crate) const ARCHIVE: &str = "archive";
 const LAST: &str = "-last";
 
-/// See the module.
+/// See the module documentation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct ArchiveEpoch {
-    /// It is above all that its ancestors have written, and names the epoch.
+    /// Identifies the epoch. Greater than every timestamp that its ancestors wrote.
     pub(crate) start: Ts,
     pub(crate) parent: Option<Ts>,
     pub(crate) from: Ts,

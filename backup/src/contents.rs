@@ -11,7 +11,7 @@ use crate::owner::Owner;
 use crate::store::Listed;
 use crate::{BackupId, ClusterId, Error, Manifest, Repository, Result, Work};
 
-/// See the module.
+/// See the module documentation.
 #[derive(Default)]
 pub struct Contents {
     /// Oldest first.
@@ -109,7 +109,7 @@ impl Contents {
         self.owner().is_none() && !self.clusters().is_sorted_by(|one, next| one == next)
     }
 
-    /// Leaves out of plans the backup whose file the error is about. Any other error is given back.
+    /// Excludes from plans the backup whose file caused the error. Returns any other error.
     pub(crate) fn mark_damaged(&mut self, repository: &Repository, error: Error) -> Result<()> {
         let has_file = |id: &&BackupId| {
             error.lost_file().is_some_and(|file| file.starts_with(&repository.store.show(&id.directory())))
@@ -129,7 +129,7 @@ impl Contents {
         self.backups.iter().find(|backup| backup.id == *id)
     }
 
-    /// A backup with all that it is laid over, the full one first.
+    /// A backup and its ancestors, the full backup first.
     pub(crate) fn chain(&self, backup: &Manifest) -> Result<Vec<Manifest>> {
         let mut chain = vec![backup.clone()];
         while let Some(Manifest { parent: Some(id), ts, .. }) = chain.last() {

@@ -10,7 +10,7 @@
 //! | body | | with a cipher encrypted, its tag behind it; the tag also covers all before the body, then the file's name |
 //! | checksum | 16 | XXH3-128 of all before, seeded with the XXH3-64 of the file's name |
 //!
-//! So a file holds only under its own name, and damage is distinguished from a wrong key.
+//! So a file is valid only under its own name, and damage is distinguished from a wrong key.
 
 use std::num::NonZeroU32;
 
@@ -30,9 +30,9 @@ pub(crate) struct Key([u8; 32]);
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     Damaged(&'static str),
-    /// It has this, which a later version knows.
+    /// The file uses this feature of a later version.
     Newer(String),
-    /// It is whole, and not of this key.
+    /// The file is intact, but was encrypted with another key.
     OtherKey,
 }
 

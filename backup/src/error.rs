@@ -7,7 +7,7 @@ pub enum Error {
     /// The request is invalid: a bad location, a wrong passphrase, or a point in time that no file covers.
     #[error("{0}")]
     Wrong(String),
-    /// A schedule's name or location is another one's.
+    /// Another schedule has the same name or location.
     #[error("{0}")]
     Taken(String),
     /// Another cluster owns the location.
@@ -22,7 +22,7 @@ pub enum Error {
     Damaged { file: String, what: String },
     #[error("backup file \"{file}\" was written by a newer version of phantomdb: it has {what}")]
     Newer { file: String, what: String },
-    /// Nobody waits for the work any more.
+    /// The work was cancelled.
     #[error("the backup was given up")]
     Cancelled,
     #[error(transparent)]

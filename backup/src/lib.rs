@@ -11,11 +11,11 @@
 //! Restore, on any machine:
 //! 1. `contents` lists what a repository has, and `plan` chooses the files for one point in time.
 //! 2. A `snapshot` merges them into the rows of that point in time.
-//! 3. A `restore` does both, and again with an older backup if one turns out to be damaged.
+//! 3. A `restore` does both, and retries with an older backup if one turns out to be damaged.
 //!
 //! `verify` reads and merges everything; `prune` removes what no point in time of the last days needs.
 //!
-//! All but `service` blocks, and runs on threads that may (`work`).
+//! All modules except `service` block, and run on blocking threads (`work`).
 
 mod archive;
 mod contents;

@@ -1,4 +1,4 @@
-//! Plans a point-in-time restore by choosing its files: a chain of backups, and the segments that lead on from the last of them.
+//! Plans a point-in-time restore by choosing its files: a chain of backups, and the segments that follow the last of them.
 //!
 //! A history is an epoch with its ancestors (`archive`). A backup belongs to it if it was taken in one of these epochs and the
 //! next one remembered it, or a later backup. Nothing here reads a file.
@@ -64,7 +64,7 @@ impl<'c> History<'c> {
             })
     }
 
-    /// The epochs that lead on from `ts` without a gap, each with the span `(from, to]` that counts.
+    /// The epochs that continue from `ts` without a gap, each with the span `(from, to]` to use.
     fn from(&self, mut ts: Ts) -> Vec<(&'c Written, Ts, Ts)> {
         let mut route = vec![];
         for (own, next) in self.steps() {
@@ -150,7 +150,7 @@ impl Contents {
         }
     }
 
-    /// If the newest backup is damaged: the newest state that a whole one leads to.
+    /// If the newest backup is damaged: the newest state reachable from an intact one.
     fn before_damage(&self, backups: &[&Manifest]) -> Option<Plan> {
         if self.unreadable.is_empty() && self.chain(backups.last()?).is_ok() {
             return None;
@@ -260,7 +260,7 @@ impl Contents {
         }
     }
 
-    /// With what there is instead.
+    /// The error lists what can be restored instead.
     fn nothing(&self, what: &str) -> Error {
         let spans = self.restorable();
         let described = spans.iter().rev().take(MAX_REPORTED).map(|(from, to)| match from == to {

@@ -1,7 +1,7 @@
-//! Removing what no point in time since a horizon needs. The newest whole backup always stays, of the cluster and of each
-//! database: nothing is removed before the backup that replaces it has been read.
+//! Removes the files that no restore after the retention horizon needs. The newest intact backup of the cluster and of each
+//! database is always retained: a file is removed only after the backup that replaces it has been read.
 //!
-//! Manifests go first, the newest first: whenever it is interrupted, what is listed can be restored.
+//! Manifests are removed first, newest first, so every listed backup is still restorable after an interruption.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::take::check_files;
 use crate::verify::read_part;
 use crate::{BackupId, Contents, Error, Manifest, Repository, RestoreTarget, Result, Work};
 
-/// Parts without a manifest are a backup that was broken off, when none has been added for this long.
+/// Parts without a manifest belong to an aborted backup if none has been added for this long.
 const LEFT_OVER: Duration = Duration::from_secs(3600);
 
 /// What has been removed.

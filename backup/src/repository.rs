@@ -6,7 +6,7 @@
 //! | `OWNER` | the cluster that may write here (`owner`) |
 //! | `manifests/<id>` | a complete backup (`manifest`) |
 //! | `backups/<id>/rows-<n>`, `chunks-<n>` | its parts (`take`) |
-//! | `archive/<stint>/<segment>` | commits (`archive`) |
+//! | `archive/<epoch>/<segment>` | commits (`archive`) |
 //!
 //! No file but `OWNER` changes once it is there.
 
@@ -43,7 +43,7 @@ pub struct RepositoryConfig {
     pub passphrase_file: Option<String>,
 }
 
-/// What rows may hold that not every build can read.
+/// Format features of the rows that not every build can read.
 pub trait Features: Send + Sync {
     fn in_use(&self) -> Vec<String>;
     fn is_known(&self, name: &str) -> bool;
@@ -63,7 +63,7 @@ struct Encryption {
     probe: Hex,
 }
 
-/// See the module.
+/// See the module documentation.
 pub struct Repository {
     pub(crate) store: Store,
     pub(crate) id: Hex,
@@ -97,7 +97,7 @@ impl Repository {
         Ok(Repository { store, id: marker.id, key, features, features_read: Mutex::default() })
     }
 
-    /// Begins one, unless the location has one.
+    /// Creates a repository, unless the location has one.
     pub(crate) fn create(work: &Work, place: &RepositoryConfig) -> Result<()> {
         let store = Store::open(&Location::parse(&place.location)?)?;
         if marker(work, &store)?.is_some() {
@@ -210,7 +210,7 @@ fn error_of(fault: Fault, file: String) -> Error {
 /// The file's bytes without the line end.
 fn passphrase(file: &str) -> Result<Vec<u8>> {
     let (mut bytes, shown) = (vec![], file.escape_debug());
-    // Opening a pipe would wait for good.
+    // Opening a pipe would block forever.
     let read = std::fs::metadata(file).and_then(|metadata| match metadata.is_file() {
         true => std::fs::File::open(file)?.take(MAX_PASSPHRASE_LENGTH + 1).read_to_end(&mut bytes),
         false => Ok(0),

@@ -11,7 +11,7 @@ use crate::{
     time,
 };
 
-/// See the module.
+/// See the module documentation.
 pub struct Restore {
     repository: Arc<Repository>,
     contents: Contents,

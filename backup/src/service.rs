@@ -25,7 +25,7 @@ use crate::{
 /// Each archive copies all commits.
 const MAX_SCHEDULES: usize = 8;
 
-/// See the module.
+/// See the module documentation.
 pub struct Service {
     db: Arc<TxnDb>,
     features: Arc<dyn Features>,
@@ -72,7 +72,7 @@ pub struct ScheduleStatus {
 }
 
 impl Service {
-    /// To be called before garbage collection first runs: from here on it waits for the archives.
+    /// Must be called before garbage collection first runs: from here on it waits for the archives.
     pub async fn open(db: Arc<TxnDb>, features: Arc<dyn Features>) -> Result<Arc<Service>> {
         let state = Remembered::load(&db).await?;
         let (runs, target_locks, running, stopping) = Default::default();

@@ -21,15 +21,15 @@ use stored::Stored;
 /// Bytes of one file of the engine that `load` writes.
 const LOAD_BYTES: usize = 128 << 20;
 
-/// The records by which the layer above gives a span of keys up. The span is erased later, which leaves no version in the
-/// archive: what it held then is no part of a snapshot.
+/// The records by which the layer above drops a span of keys. The span is erased later, which leaves no version in the archive,
+/// so a snapshot excludes the span's contents at that time.
 pub struct DroppedSpans {
     pub records: Span,
     /// The span that a key and its row name.
     pub read: fn(&[u8], &[u8]) -> storage::Result<Span>,
 }
 
-/// See the module.
+/// See the module documentation.
 pub struct RestoreSnapshot {
     ts: Ts,
     backups: Vec<Arc<Stored>>,

@@ -6,8 +6,8 @@
 //! | 1 | `ClusterId`, from the first backup on |
 //! | 2 | `Origin`, in a cluster that was restored |
 //!
-//! They are in no backup. So a restored cluster writes nowhere until it is instructed to, and begins with a full backup. And a
-//! parent is always a backup of the cluster's own past, also in a data directory that was copied.
+//! Backups exclude these rows. So a restored cluster writes nowhere until it is instructed to, and begins with a full backup.
+//! And a parent is always a backup of the cluster's own history, also in a data directory that was copied.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,7 +78,7 @@ pub(crate) struct Archived {
     pub(crate) begun: Ts,
 }
 
-/// Where backups of what go.
+/// The location and scope of backups.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub(crate) struct Target {
     pub(crate) location: String,
@@ -152,7 +152,7 @@ impl Remembered {
         self.cluster.get().copied()
     }
 
-    /// The first call commits the cluster's id, whoever has stopped waiting.
+    /// The first call commits the cluster's id, even if the caller is cancelled.
     pub(crate) fn writer(self: &Arc<Self>) -> Uncancellable<Result<Writer>> {
         let own = self.clone();
         Uncancellable::new(async move {
@@ -163,7 +163,7 @@ impl Remembered {
         })
     }
 
-    /// Commits a change, whoever has stopped waiting.
+    /// Commits a change, even if the caller is cancelled.
     pub(crate) fn change<T: Send + 'static>(
         self: &Arc<Self>,
         change: impl FnOnce(&mut BackupState) -> Result<T> + Send + 'static,

@@ -1,4 +1,4 @@
-//! Files by name at a `location`: in a `directory`, or in an object store. A file is there whole or not at all.
+//! Files by name at a `location`: in a `directory`, or in an object store. Files are written atomically.
 
 mod directory;
 mod location;
@@ -21,7 +21,7 @@ use crate::{Error, Result, Work};
 const MAX_CONFLICT_RETRIES: u32 = 6;
 const CONFLICT_BACKOFF: Duration = Duration::from_millis(50);
 
-/// See the module.
+/// See the module documentation.
 pub(crate) struct Store {
     name: String,
     kind: StoreKind,

@@ -29,7 +29,7 @@ use parts::{CHUNK_BYTES, Parts};
 
 /// A chunk of the parent that has grown to this is written whole without a look at its end.
 const MAX_UNDECIDED: usize = 32 * CHUNK_BYTES;
-/// Rows between two looks up from the work.
+/// Rows processed between two periodic checks.
 const LOOK_UP_EVERY: u64 = 128;
 
 /// How far a backup has come.

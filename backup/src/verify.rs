@@ -1,4 +1,4 @@
-//! Reading all of a repository, to learn before the bad day whether it can be restored.
+//! Reads a whole repository to verify that it can be restored.
 
 use std::path::Path;
 use std::sync::Arc;

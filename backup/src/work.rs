@@ -5,7 +5,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{Error, Result};
 
-/// See the module.
+/// See the module documentation.
 pub struct Work {
     runtime: Handle,
     cancelled: CancellationToken,

@@ -4,7 +4,7 @@
 //! `node` is the shipped node (raft included, one loop thread). The others are the same parts without raft, so that they differ
 //! in their threads alone: `one` syncs and applies on one thread, `apply` hands synced batches to a thread that applies and
 //! replies, `three` has a thread before these two that only gathers and encodes.
-#![expect(clippy::print_stdout, reason = "a measurement prints its figures")]
+#![expect(clippy::print_stdout, reason = "a measurement prints its results")]
 
 use std::path::Path;
 use std::sync::Arc;

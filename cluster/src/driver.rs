@@ -1,21 +1,21 @@
-//! The loop of a node as a machine: fed with events, advanced step by step, no thread of its own.
+//! The node's event loop as a state machine: the caller feeds it events and advances it step by step. It has no thread.
 //!
-//! One iteration: events are stepped into their groups, what the groups want written is appended to the log (`append`), made
-//! durable by one sync for all groups, reported back; what became committed is applied to the engine as one batch (`apply`),
-//! and the waiters get their replies. `split` makes two ranges of one, `cut` lets old entries go, sooner when the `disk` fills
-//! up. `open` brings a node back: engine, log and groups are compared and the log replayed.
+//! In one iteration the driver steps events into their groups, appends their new entries to the log (`append`), syncs once for
+//! all groups and notifies them. It then applies the committed entries to the engine as one batch (`apply`) and replies to the
+//! waiters. `split` splits a range. `cut` truncates the log, earlier when the `disk` fills up. `open` restarts a node: it
+//! compares engine, log and groups, and replays the log.
 //!
-//! With other nodes: `elect` wins the meta group and then all others, `lease_state` begins and ends the lease. The leader looks
-//! after its followers (`follow_up`, `catch_up`) and who they are (`replicas`), and gives up when its entries do not reach them
-//! (`stall_check`); they take snapshots in (`install`). While nothing happens no timer looks at a range (`quiesce`). `recover` is
-//! for when most nodes are lost.
+//! In a cluster, `elect` wins the meta group and then all others, and `lease_state` begins and ends the lease. The leader
+//! tracks its followers (`follow_up`, `catch_up`), changes membership (`replicas`), and steps down when replication stalls
+//! (`stall_check`). Followers install snapshots (`install`). Timers skip idle ranges (`quiesce`). `recover` handles the loss of
+//! a majority.
 //!
 //! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler notified ->
-//! proposer acknowledged; and for dropping log entries: engine durable -> log cut. An error of `advance` leaves memory and disk
-//! at odds: the caller ends the process and starts again from the disk. The one exception is a full device under the engine
-//! (see [`Driver::advance`]).
+//! proposer acknowledged; and for dropping log entries: engine durable -> log truncated. An error of `advance` leaves memory
+//! and disk inconsistent: the caller ends the process and restarts from the disk. The one exception is a full device under the
+//! engine (see [`Driver::advance`]).
 //!
-//! The threads of a node (`crate::Node`) and the simulator both run this very machine.
+//! The threads of a node (`crate::Node`) and the simulator both run this state machine.
 
 mod append;
 mod apply;
@@ -59,7 +59,7 @@ pub use install::covers;
 use lease_state::LeaseState;
 pub use recover::Recovery;
 
-/// What happens to a driver from outside. `W` identifies a waiter.
+/// An input of the driver. `W` identifies a waiter.
 pub enum Event<W> {
     /// `term` names the lease under which the batch was validated.
     Propose {
@@ -128,12 +128,12 @@ pub enum Step {
     Idle,
 }
 
-/// Faults put in on purpose, to show that the tests see them.
+/// Injected bugs, which the tests must detect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum InjectedBug {
     /// The applied index reaches the engine in a batch of its own, ahead of the data.
     IndexApartFromData,
-    /// The log is cut to what is applied instead of what the engine holds durably.
+    /// The log is truncated to what is applied instead of what the engine holds durably.
     CutToApplied,
     /// Proposers are acknowledged when their entry is appended.
     ReplyBeforeSync,
@@ -179,11 +179,11 @@ pub struct Parts {
 pub struct Network {
     pub transport: Arc<dyn Transport>,
     pub inbox: Inbox,
-    /// A voter that has been silent for so long loses its vote to a spare node.
+    /// A voter that has been silent for this long loses its vote to a spare node.
     pub replace_after: Duration,
 }
 
-/// What the loop lets everybody see.
+/// The state that the loop publishes to other threads.
 pub struct Shared {
     pub ranges: Ranges,
     pub members: Members,
@@ -206,7 +206,7 @@ impl Shared {
     }
 }
 
-/// See the module.
+/// See the module documentation.
 pub struct Driver<W> {
     node: NodeId,
     engine: Arc<AnyEngine>,
@@ -434,12 +434,12 @@ impl<W> Driver<W> {
         }
     }
 
-    /// The ranges whose groups are like this.
+    /// The ranges whose groups satisfy the predicate.
     fn ranges_where(&self, like: impl Fn(&Group<W>) -> bool) -> Vec<RangeId> {
         self.groups.iter().filter(|(_, group)| like(group)).map(|(range, _)| *range).collect()
     }
 
-    /// Whether no other node holds anything: nobody else can come to lead.
+    /// Whether no other node holds anything: no other node can become leader.
     fn is_alone(&self) -> bool {
         self.groups.contains_key(&META) && self.groups.values().all(Group::is_alone)
     }

@@ -1,4 +1,4 @@
-//! The clock: the one door through which this crate sees time.
+//! The clock: this crate's only source of time.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 

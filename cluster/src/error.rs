@@ -4,7 +4,7 @@ use storage::engine::RangeId;
 
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
-/// Why a node does not start, or a timestamp is not given out.
+/// Why a node does not start, or a timestamp is not issued.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
@@ -58,7 +58,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the same call can succeed later without anyone acting.
+    /// Whether the same call can succeed later without intervention.
     pub fn retry(&self) -> bool {
         match self {
             Error::NotReady | Error::TimestampsExhausted => true,
@@ -85,7 +85,7 @@ pub enum ProposeError {
     /// The node has not come as far as somebody waits for.
     #[error("this node is behind")]
     Behind,
-    /// The range has split, or is about to, since the proposer looked up its keys: look again.
+    /// The range has split, or is about to, since the proposer looked up its keys: repeat the lookup.
     #[error("the range has other bounds now")]
     RangeChanged,
     /// More than [`MAX_QUEUED_BYTES`](crate::limits::MAX_QUEUED_BYTES) wait to be written.
@@ -105,7 +105,7 @@ pub enum ProposeError {
 }
 
 impl ProposeError {
-    /// Whether the same proposal can succeed later without anyone acting.
+    /// Whether the same proposal can succeed later without intervention.
     pub fn retry(self) -> bool {
         matches!(self, ProposeError::NotLeader | ProposeError::RangeChanged | ProposeError::Overloaded)
     }

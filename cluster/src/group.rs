@@ -1,4 +1,4 @@
-//! One raft group on this node: the raft state machine, and who waits for its entries.
+//! One raft group on this node: the raft state machine, and the waiters of its entries.
 //!
 //! A group is a pure machine. Proposals, messages and `campaign` step it; `collect` moves what it wants done (entries to write,
 //! hard state, committed entries, messages) into the driver's task; `persisted` and `applied` notify it that the driver has
@@ -40,7 +40,7 @@ pub(crate) enum Origin<W> {
     TsoLimit(Ts),
     /// The loop itself gives a range its first descriptor.
     Descriptor,
-    /// The loop itself begins a lease: every timestamp below `stored` may have been given out, `limit` is the new bound.
+    /// The loop itself begins a lease: every timestamp below `stored` may have been issued, `limit` is the new bound.
     Opening { stored: Ts, limit: Ts },
 }
 
@@ -73,7 +73,7 @@ pub(crate) struct Group<W> {
     /// The driver has the group on its list of those with something to do.
     pub(crate) queued: bool,
     raw: RawNode<GroupLog>,
-    /// A split is in flight: whoever names keys has to look again where they are.
+    /// A split is in flight: proposers must look up the range of their keys again.
     splitting: bool,
     waiting: VecDeque<Waiting<W>>,
     /// Newest ready that is written and not yet reported as persisted, and its term.
@@ -224,8 +224,7 @@ impl<W> Group<W> {
         }
     }
 
-    /// Who waits for `entry`, if it was proposed here. Whoever waits for an entry that can no longer
-    /// come (another term took its place) comes out in `lost`.
+    /// The waiter of `entry`, if it was proposed here. Waiters of entries that another term has replaced are added to `lost`.
     pub(crate) fn waiting_for(&mut self, entry: &Entry, lost: &mut Vec<Origin<W>>) -> Option<Waiting<W>> {
         while let Some(first) = self.waiting.front() {
             if first.index > entry.index {

@@ -14,7 +14,7 @@ pub trait RangeHandler: Send + Sync + 'static {
     fn replaced(&self) {}
 }
 
-/// Hears nothing: for tools and tests that only replicate.
+/// Ignores all calls: for tools and tests that only replicate.
 #[derive(Debug, Default)]
 pub struct NoHandler;
 

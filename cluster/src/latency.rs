@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
-/// The longest time of each bucket: from a read by key to a report, or a disk that hangs.
+/// The upper bound of each bucket: from a read by key to a report, or a disk that hangs.
 pub const BOUNDS: [Duration; 19] = [
     Duration::from_micros(25),
     Duration::from_micros(50),
@@ -31,7 +31,7 @@ pub fn bucket(time: Duration) -> usize {
     BOUNDS.iter().take_while(|bound| **bound < time).count()
 }
 
-/// See the module.
+/// See the module documentation.
 #[derive(Debug, Default)]
 pub struct Histogram {
     counts: [AtomicU64; BOUNDS.len() + 1],

@@ -13,10 +13,10 @@ use crate::{Env, NodeId};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Term(pub u64);
 
-/// Who serves, as far as this node knows.
+/// The leaseholder, as far as this node knows.
 #[derive(Clone, Debug, Default)]
 pub enum Leaseholder {
-    /// Nobody, or nobody who can be heard.
+    /// No node holds the lease, or the holder is unreachable.
     #[default]
     Vacant,
     Here(Arc<Lease>),

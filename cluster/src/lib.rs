@@ -9,9 +9,9 @@
 //!    make this iteration's entries of all groups durable (`driver::append`). Meanwhile they travel (`transport`, `net`) to the
 //!    other nodes, whose loops do the same and acknowledge after their sync.
 //! 4. What a majority holds is applied to the engine as one batch, together with the applied index
-//!    (`driver::apply`); then the [`RangeHandler`] hears of it; then the proposer wakes.
-//! 5. The checkpoint thread (`node::checkpoint`) makes the engine durable now and then; only up to
-//!    there is the log cut. A node that lacks what was cut gets a `snapshot`. A `reserve` keeps room for all that.
+//!    (`driver::apply`); then the [`RangeHandler`] is notified of it; then the proposer wakes.
+//! 5. The checkpoint thread (`node::checkpoint`) makes the engine durable periodically; only up to
+//!    there is the log truncated. A node that lacks what was cut gets a `snapshot`. A `reserve` keeps room for all that.
 //!
 //! Every node holds every range, and one node leads them all under one `lease`, which depends on the acknowledgements of the
 //! others (`liveness`). `members` are the nodes, `placement` says which of them vote.

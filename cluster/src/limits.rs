@@ -41,7 +41,7 @@ pub const LOW_DISK_TRANSFER_DELAY: Duration = Duration::from_secs(1);
 /// How long it keeps log for a live follower that has fallen behind: above the 5 s that RocksDB stops for when a compaction has
 /// filled the disk briefly.
 pub const LOW_DISK_KEEP_LOG_FOR: Duration = Duration::from_secs(15);
-/// A full disk is logged so often at most.
+/// Minimum interval between log messages about a full disk.
 pub const DISK_FULL_LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Quiet time after which the last record of the log is sealed.
 pub const SEAL_AFTER: Duration = Duration::from_millis(20);
@@ -54,24 +54,24 @@ pub const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 pub const LEASE_ACK_DURATION: Duration = Duration::from_millis(500);
 /// How long the leader relies on that: seven eighths, for clocks that differ in rate.
 pub const LEASE_DURATION: Duration = Duration::from_micros(437_500);
-/// A leader whose lease has not been valid for so long gives up. Until then its clients wait.
+/// A leader whose lease has not been valid for this long steps down. Until then its clients wait.
 pub const LAPSE: Duration = Duration::from_secs(1);
-/// A leader whose disk has not responded for so long stops sending heartbeats.
+/// A leader whose disk has not responded for this long stops sending heartbeats.
 pub const SYNC_STALL: Duration = Duration::from_millis(250);
-/// A node whose loop has been in one iteration for so long counts as dead: above what the engine stalls under load.
+/// A node whose loop has been in one iteration for this long counts as dead: above what the engine stalls under load.
 pub const ITERATION_STALL: Duration = Duration::from_secs(10);
-/// A node that has not been heard for so long is not live.
+/// A node that has not been heard for this long is not live.
 pub const SILENCE: Duration = Duration::from_secs(1);
-/// A connection that has shown no sign of carrying what is sent for so long is recreated.
+/// A connection that has shown no sign of carrying what is sent for this long is recreated.
 pub const LINK_TIMEOUT: Duration = Duration::from_secs(2);
 /// The same for one that carries clients, whose transactions end with it.
 pub const CLIENT_LINK_TIMEOUT: Duration = Duration::from_secs(8);
-/// A leader gives up when voters that it needs have acknowledged its heartbeats and taken none of its entries for so long:
+/// A leader steps down when voters that it needs have acknowledged its heartbeats and taken none of its entries for this long:
 /// above `LINK_TIMEOUT`, since a new connection may help.
 pub const REPLICATION_STALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// It waits a second longer for each so many bytes that are not committed: a slow link is not a broken one.
 pub const SLOWEST_LINK_BYTES: usize = 1 << 20;
-/// A disk counts as full for so long after it has rejected something: above the pauses before it is retried.
+/// A disk counts as full for this long after it has rejected something: above the pauses before it is retried.
 pub const FULL_FOR: Duration = Duration::from_secs(1);
 /// Time between the candidacies of two ranks: above what an election takes.
 pub const RANK_DELAY: Duration = Duration::from_millis(80);
@@ -79,23 +79,23 @@ pub const RANK_DELAY: Duration = Duration::from_millis(80);
 pub const PRE_VOTE_RETRY_INTERVAL: Duration = Duration::from_millis(40);
 /// How long a node that has voted leaves the election alone; doubled with each that fails, up to three times.
 pub const ELECTION: Duration = Duration::from_millis(250);
-/// How much later a node campaigns that had better not lead: it drains, or has just given up.
+/// Extra campaign delay of a node that should not lead: it is draining, or has just stepped down.
 pub const RELUCTANCE: Duration = Duration::from_millis(600);
-/// For how long a node that has given up is reluctant.
+/// How long that delay applies after a node has stepped down.
 pub const RELUCTANT_FOR: Duration = Duration::from_secs(5);
-/// The leader of the meta group gives up when it has not won all ranges by then.
+/// The leader of the meta group steps down when it has not won all ranges by then.
 pub const GATHER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a leader that hands over waits for a follower to hold all of its log.
 pub const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Pause between two snapshots for one node.
 pub const SNAPSHOT_PAUSE: Duration = Duration::from_millis(500);
-/// Bytes of one piece of a snapshot, in memory and on the wire.
+/// Bytes of one chunk of a snapshot, in memory and on the wire.
 pub const SNAPSHOT_CHUNK_BYTES: usize = 1 << 20;
 /// Timeout of a wait for a node to reach given applied indexes.
 pub const REACH_TIMEOUT: Duration = Duration::from_secs(2);
 /// A follower is in sync while it holds what was committed so many heartbeats ago: about what a commit would wait for it.
 pub const IN_SYNC_HEARTBEATS: usize = 3;
-/// A follower counts as caught up for so long after it was last in sync: one large commit or slow fsync changes nothing.
+/// A follower counts as caught up for this long after it was last in sync: one large commit or slow fsync changes nothing.
 pub const CAUGHT_UP_FOR: Duration = Duration::from_secs(1);
 /// Entries travel in messages of about this size, so that a follower on a slow link keeps acknowledging them.
 pub const APPEND_MESSAGE_BYTES: usize = 256 << 10;
@@ -105,5 +105,5 @@ pub const MAX_RETAINED_BYTES: u64 = 4 << 30;
 pub const MAX_FRAME_QUEUE_BYTES: usize = 3 * MAX_BATCH_BYTES;
 /// Nodes of a cluster, without the removed ones.
 pub const MAX_MEMBERS: usize = 32;
-/// A voter that has not been heard for so long loses its vote to a spare node, unless the node is configured otherwise.
+/// A voter that has not been heard for this long loses its vote to a spare node, unless the node is configured otherwise.
 pub const REPLACE_AFTER: Duration = Duration::from_secs(60);

@@ -40,7 +40,7 @@ const TROUBLE_FOR: Duration = HEARTBEAT_INTERVAL.saturating_mul(5);
 /// A heartbeat that comes sooner after a start may speak of a time before it, when the node had missed nothing yet.
 const IN_SYNC_DELAY: Duration = HEARTBEAT_INTERVAL.saturating_mul(IN_SYNC_HEARTBEATS as u32 + 2);
 
-/// See the module.
+/// See the module documentation.
 pub struct Liveness {
     node: NodeId,
     started_at: Duration,
@@ -65,7 +65,7 @@ struct LivenessState {
     /// This node holds no range yet.
     is_blank: bool,
     heard: BTreeMap<NodeId, Heard>,
-    /// What other nodes have complained of last, and until when that counts.
+    /// The last trouble report of each other node, and its expiry.
     troubles: BTreeMap<NodeId, (Trouble, Duration)>,
     /// This node's disk counts as full until then.
     full_until: Duration,
@@ -136,7 +136,7 @@ impl Liveness {
         }
     }
 
-    /// Follows who serves.
+    /// Subscribes to changes of the leaseholder.
     pub fn leaseholder(&self) -> watch::Receiver<Leaseholder> {
         self.leaseholder.subscribe()
     }
@@ -166,7 +166,7 @@ impl Liveness {
             || self.env.mono() < state.caught_up_until
     }
 
-    /// Sends heartbeats and handles expired timers. To be called every [`TICK`](crate::limits::TICK).
+    /// Sends heartbeats and handles expired timers. Must be called every [`TICK`](crate::limits::TICK).
     pub fn tick(&self) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
         self.send_heartbeats(&mut state, now);

@@ -63,7 +63,7 @@ pub enum MemberState {
     Draining,
     /// As draining; its vote goes to another node, then it leaves all ranges.
     Decommissioning,
-    /// For ever: its id is not given again.
+    /// Permanent: the id is never reused.
     Removed,
 }
 
@@ -83,7 +83,7 @@ impl MemberState {
     }
 }
 
-/// What fails together. Empty: not configured.
+/// The failure domain. Empty: not configured.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Locality {

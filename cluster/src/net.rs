@@ -45,7 +45,7 @@ pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
 pub use request::{Operator, Status};
 
-/// Why something did not happen between two nodes.
+/// An error of communication between nodes.
 #[derive(Debug, thiserror::Error)]
 pub enum NetError {
     #[error(transparent)]
@@ -58,7 +58,7 @@ pub enum NetError {
 
 /// What the layer above does with connections that are for it. Called on a thread of the network: it must not wait.
 pub trait Host: Send + Sync + 'static {
-    /// Another node hands a client on.
+    /// Another node forwards a client.
     fn client(&self, link: Link);
     /// The leader has statements to run here.
     fn query(&self, link: Link);

@@ -41,7 +41,7 @@ pub use status::NodeStatus;
 #[derive(Clone)]
 pub struct NodeOptions {
     pub node_id: NodeId,
-    /// Applied bytes after which the engine is checkpointed and the log cut.
+    /// Applied bytes after which the engine is checkpointed and the log truncated.
     pub checkpoint_bytes: u64,
     /// `None`: it is alone.
     pub network: Option<Network>,
@@ -140,12 +140,12 @@ impl Node {
         Some(Leader { node: self.clone(), lease })
     }
 
-    /// Follows who serves.
+    /// Subscribes to changes of the leaseholder.
     pub fn leaseholder(&self) -> watch::Receiver<Leaseholder> {
         self.shared.liveness.leaseholder()
     }
 
-    /// Hears of every batch that is applied from now on, in the place of the handler before.
+    /// Replaces the handler that is notified of every applied batch.
     pub fn set_handler(&self, handler: Arc<dyn RangeHandler>) {
         self.handler.0.store(Arc::new(handler));
     }
@@ -155,7 +155,7 @@ impl Node {
         self.mailbox.post(Event::HandOver);
     }
 
-    /// Waits until this node has applied what another one had, and the handler has heard of it; for two seconds at most.
+    /// Waits until this node has applied what another one had, and the handler has been notified of it; for two seconds at most.
     pub fn reach(&self, applied_indexes: AppliedIndexes) -> Proposal {
         self.submit(|waiter| Event::Reach { applied_indexes, waiter })
     }

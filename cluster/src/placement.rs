@@ -1,4 +1,4 @@
-//! Voter placement. Pure: a picture of the cluster goes in, a set of nodes comes out; `driver::replicas` gets there.
+//! Voter placement: a pure function from the cluster's state to a set of nodes. `driver::replicas` applies the result.
 //!
 //! Every node holds every range. Of one or two nodes one votes, of three or four three, of more five: an even number
 //! survives no more failures than the odd one below it. The others are spare.
@@ -11,7 +11,7 @@ use crate::members::Locality;
 
 const MAX_VOTERS: usize = 5;
 
-/// How a node is, as its leader sees it.
+/// A node's health, as its leader sees it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Health {
     /// Responds, and holds nearly all of the log.

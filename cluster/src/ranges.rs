@@ -47,7 +47,7 @@ impl Table {
     }
 }
 
-/// See the module.
+/// See the module documentation.
 #[derive(Default)]
 pub struct Ranges(ArcSwap<Table>);
 

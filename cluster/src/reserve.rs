@@ -12,7 +12,7 @@ use storage::{Error, Result};
 
 const NAME: &str = "RESERVE";
 
-/// See the module.
+/// See the module documentation.
 #[derive(Clone)]
 pub struct ReserveOptions {
     pub vfs: Arc<dyn Vfs>,

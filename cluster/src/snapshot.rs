@@ -1,8 +1,8 @@
-//! The whole engine of one node in transit to another: for a node that is new, or too far behind for the log.
+//! Raft snapshots transfer a node's whole engine to a node that is new, or too far behind for the log.
 //!
-//! All ranges travel together, from one snapshot of the engine, so that splits need no care: the spans tile the keys on
-//! both sides. The leader reads chunks (`Export`), the other node writes them to sorted export files in its [`Inbox`]
-//! (`Import`); its loop then puts them in the place of what its engine holds (`driver::install`).
+//! All ranges travel together, from one snapshot of the engine, so that splits need no care: the spans tile the keys on both
+//! sides. The leader reads chunks (`Export`), the other node writes them to sorted export files in its [`Inbox`] (`Import`);
+//! its loop then puts them in place of what its engine holds (`driver::install`).
 //!
 //! | file in the inbox | content |
 //! |---|---|
@@ -124,7 +124,7 @@ impl Inbox {
         if self.decided()?.is_none() { self.clear() } else { Ok(()) }
     }
 
-    /// From here on there is no way back.
+    /// After this call the installation cannot be aborted.
     pub(crate) fn decide(&self, applied_indexes: &AppliedIndexes) -> Result<()> {
         let mut bytes = encode_applied_indexes(applied_indexes);
         bytes.extend_from_slice(&crc32c::crc32c(&bytes).to_le_bytes());
@@ -151,7 +151,7 @@ impl Inbox {
         ))
     }
 
-    /// Makes the engine hold the snapshot and nothing else, durably. Doing it twice changes nothing.
+    /// Makes the engine hold the snapshot and nothing else, durably. Idempotent.
     pub(crate) fn load(&self, engine: &AnyEngine, applied_indexes: &AppliedIndexes) -> Result<()> {
         for (space, name) in SPACES {
             let file = KvfReader::open(&*self.vfs, &self.dir.join(name))?;

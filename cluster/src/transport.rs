@@ -11,7 +11,7 @@ use crate::{NodeId, Term};
 /// How far a leader had applied each range at one instant of its lease.
 pub type TruncationPoint = Vec<(RangeId, u64)>;
 
-/// What one loop says to another.
+/// A message between the loops of two nodes.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Frame {
     Raft {
@@ -23,7 +23,7 @@ pub enum Frame {
     /// The leader of the meta group cannot win this range, because the receiver has the longer log: the receiver shall win
     /// it, and hand it over.
     Campaign(RangeId),
-    /// From a leader: logs may be cut along it.
+    /// From a leader: logs may be truncated up to this point.
     TruncationPoint(TruncationPoint),
 }
 
@@ -83,7 +83,7 @@ impl Trouble {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Full;
 
-/// Never waits. Anything may be lost, repeated or overtaken.
+/// Never blocks. Messages may be lost, duplicated or reordered.
 pub trait Transport: Send + Sync + 'static {
     fn heartbeat(&self, to: NodeId, heartbeat: HeartbeatMessage);
     /// All that one iteration has for a node.

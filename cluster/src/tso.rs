@@ -1,9 +1,8 @@
 //! The timestamp oracle of this node: one atomic below a replicated limit.
 //!
-//! A timestamp is given out only below a limit that the meta group has stored; a restart begins at
-//! the stored limit, so that no value is ever given twice or out of order, whatever the clocks say.
-//! The wall clock only moves the physical part along while the limit leaves room. When little room
-//! is left the oracle asks the loop once for a higher limit; at the limit callers wait.
+//! A timestamp is issued only below a limit that the meta group has stored; a restart begins at the stored limit, so that no
+//! value is ever given twice or out of order, whatever the clocks say. The wall clock only moves the physical part along while
+//! the limit leaves room. When little room is left the oracle asks the loop once for a higher limit; at the limit callers wait.
 //!
 //! An idle node stores no limits: after a pause the first values follow the last one given (the physical part lags) until the
 //! limit that they request is stored, shortly afterwards.
@@ -18,13 +17,13 @@ use storage::Ts;
 use crate::limits::{TSO_AHEAD, TSO_ROOM, TSO_TIMEOUT};
 use crate::{Env, Error, Result};
 
-/// How often a waiting caller looks again by itself.
+/// Polling interval of a waiting caller.
 const RECHECK: Duration = Duration::from_millis(20);
 
 /// Gives out strictly increasing timestamps.
 pub struct Tso {
     env: Arc<dyn Env>,
-    /// Newest value given out.
+    /// Newest value issued.
     last: AtomicU64,
     /// Values stay below it; zero while this node may give out none.
     limit: AtomicU64,
@@ -49,7 +48,7 @@ impl Tso {
         }
     }
 
-    /// The newest timestamp given out: at or above every commit that has been acknowledged.
+    /// The newest timestamp issued: at or above every commit that has been acknowledged.
     pub fn current(&self) -> Ts {
         Ts(self.last.load(SeqCst))
     }
@@ -59,8 +58,8 @@ impl Tso {
         Ts::from_millis(self.env.wall_millis())
     }
 
-    /// A timestamp above every one given out before. Waits (on the calling thread) only when the limit is reached, which takes
-    /// a log that has not responded for about two seconds.
+    /// A timestamp above every one issued before. Waits (on the calling thread) only when the limit is reached, which takes a
+    /// log that has not responded for about two seconds.
     pub fn next(&self) -> Result<Ts> {
         if let Some(ts) = self.try_next()? {
             return Ok(ts);
@@ -100,9 +99,9 @@ impl Tso {
         }
     }
 
-    /// The limit to store next: ahead of the clock, and with some room above what was given out. The room is small, so that
+    /// The limit to store next: ahead of the clock, and with some room above what was issued. The room is small, so that
     /// restarts in a row do not drive the physical part away from the clock. Never below the limit that is in force, or a
-    /// restart would begin below what was given out: the clock may have gone back since the limit was requested.
+    /// restart would begin below what was issued: the clock may have gone back since the limit was requested.
     pub fn wanted_limit(&self) -> Ts {
         self.limit_above(self.last.load(SeqCst)).max(Ts(self.limit.load(SeqCst)))
     }
@@ -117,7 +116,7 @@ impl Tso {
         Ts(clock.max(given.saturating_add(span(TSO_ROOM))))
     }
 
-    /// Begins after a restart or a leader change: every value below `stored` may have been given out.
+    /// Begins after a restart or a leader change: every value below `stored` may have been issued.
     pub(crate) fn open(&self, stored: Ts, limit: Ts) {
         self.last.fetch_max(stored.prev().0, SeqCst);
         self.raise(limit);
@@ -204,13 +203,13 @@ mod tests {
 
         env.0.store(2_500, SeqCst);
         let first = tso.next().unwrap();
-        assert_eq!((first.millis(), requested.load(SeqCst)), (2_500, 1), "it follows while it asks");
+        assert_eq!((first.millis(), requested.load(SeqCst)), (2_500, 1), "the oracle follows the clock while a request is pending");
 
         env.0.store(60_000, SeqCst);
         let after_pause = tso.next().unwrap();
         assert_eq!(after_pause, first.next().unwrap(), "a clock beyond the limit moves nothing");
         assert!(tso.next().unwrap() > after_pause);
-        assert_eq!(requested.load(SeqCst), 1, "asked once, not per call");
+        assert_eq!(requested.load(SeqCst), 1, "requested once, not per call");
 
         let limit = tso.wanted_limit();
         assert_eq!(limit.millis(), 62_000);

@@ -1,8 +1,8 @@
 //! Several nodes of PhantomDB on one machine, each with its own directory and with ports that stay the same over
 //! restarts: on loopback, or each in a namespace of a [`Network`].
 //!
-//! Nodes are named by their place in the order of the first start, from 0. People count from 1, and so do the
-//! directories (`node1`), what the nodes print (`node1.out`) and all messages.
+//! Nodes are indexed from 0 in the order of their first start. Directories (`node1`), output files (`node1.out`) and messages
+//! count from 1.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
@@ -25,7 +25,7 @@ const HEALTHY_TIMEOUT: Duration = Duration::from_secs(120);
 const STOP_TIMEOUT: Duration = Duration::from_secs(60);
 /// How often nodes are polled while somebody waits for them; each request costs them time.
 const POLL: Duration = Duration::from_millis(50);
-/// A follower has caught up when it lacks no more entries than a load keeps on their way.
+/// A follower has caught up when it lacks no more entries than a load keeps in flight.
 const CAUGHT_UP_ENTRIES: f64 = 200.0;
 
 /// The nodes, running or not. Dropping it kills them.
@@ -177,7 +177,7 @@ impl Cluster {
         (at + 1) % self.members.len()
     }
 
-    /// Waits until every node is ready, has the vote that is its due and has caught up; returns the leader.
+    /// Waits until every node is ready, is a voter if it should be, and has caught up; returns the leader.
     pub fn wait_healthy(&mut self) -> Result<usize, LaunchError> {
         self.wait(Cluster::check_healthy)
     }

@@ -22,7 +22,7 @@ pub struct ServerOptions {
     /// With a password (SCRAM) and TLS instead of trust.
     #[arg(long)]
     secure: bool,
-    /// A cluster of so many nodes.
+    /// A cluster of this many nodes.
     #[arg(long, requires = "binary", value_parser = clap::value_parser!(u8).range(2..=9))]
     nodes: Option<u8>,
     /// The node whose address the client gets: `leader`, `follower`, or its number from 1.

@@ -18,7 +18,7 @@ pub struct Server {
     log: NamedTempFile,
     pub sql: SocketAddr,
     pub http: SocketAddr,
-    /// What it printed when it was up.
+    /// The status block that the server printed at startup.
     pub told: String,
 }
 
@@ -33,7 +33,7 @@ impl Server {
         Server::start_by(Command::new(binary()), dir, options)
     }
 
-    /// As the last words of `command`.
+    /// Appends the server's arguments to `command` and runs it.
     pub fn start_by(mut command: Command, dir: &Path, options: &[&str]) -> Server {
         command.args(start_words(options));
         let log = NamedTempFile::new().unwrap();
@@ -70,7 +70,7 @@ impl Server {
         assert_eq!(unsafe { libc::kill(self.child.id() as i32, signal) }, 0);
     }
 
-    /// Waits for an end that comes by itself.
+    /// Waits for the process to exit by itself.
     pub fn ends(&mut self) -> ExitStatus {
         self.child.wait().unwrap()
     }

@@ -1,4 +1,4 @@
-//! A network that can be cut: a namespace for each node, all on one bridge in a further namespace, the clients'.
+//! A network that can be partitioned: a namespace for each node, all on one bridge in a further namespace, the clients'.
 //!
 //! The machine's own network is not touched. The namespaces have names only while they are wired; after that they are
 //! held by descriptors and by the processes in them, so that they go with these however a run ends.
@@ -74,7 +74,7 @@ impl Network {
         self.route("add", links)
     }
 
-    /// Takes a cut back.
+    /// Heals a partition.
     pub fn heal(&self, links: &[Link]) -> Result<(), LaunchError> {
         self.route("del", links)
     }

@@ -1,4 +1,4 @@
-//! A server that is restarted repeatedly on the same data: PhantomDB, or PostgreSQL 15 to validate a harness itself.
+//! A server that is started many times on the same data: PhantomDB, or PostgreSQL 15 to validate a harness itself.
 
 use std::path::Path;
 use std::time::Duration;

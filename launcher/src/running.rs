@@ -13,7 +13,7 @@ use crate::{LaunchError, Server};
 /// How long a start or a clean shutdown may take.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// A node and the process that it is at present. Its ports change with every start.
+/// A node and its current process. Its ports change with every start.
 pub struct Running {
     node: Phantomdb,
     server: Server,

@@ -123,7 +123,7 @@ impl Wire {
         self.stream.set_read_timeout(Some(timeout))
     }
 
-    /// Reads one message. A read that times out loses nothing: the next call goes on where it stopped.
+    /// Reads one message. A read that times out loses nothing: the next call continues where it stopped.
     pub fn receive(&mut self) -> Result<Message, WireError> {
         loop {
             if let Some(message) = self.take_message()? {

@@ -1,11 +1,11 @@
 //! Client access control (`docs/access.md`): rules in the format of PostgreSQL's `pg_hba.conf`. Nothing here talks to a client;
 //! that is `pgwire::auth`.
 //!
-//! `file` reads the rules: `fields` cuts the text into lines and words, `parse` makes a `rule` of each line. The node that takes
-//! a connection picks the rules that may be the client's, and hands them to the leader with it. The leader, which knows the
-//! members of roles, takes the first that fits. So a node's port is guarded by that node's file, whoever leads.
+//! `file` reads the rules: `fields` splits the text into lines and words, and `parse` turns each line into a `rule`. The node
+//! that accepts a connection selects the candidate rules and forwards them to the leader, which knows the role memberships and
+//! applies the first match. Each node's port is therefore guarded by that node's file, whichever node leads.
 //!
-//! `pause` slows down those who guess passwords.
+//! `pause` throttles password guessing.
 
 mod fields;
 mod file;

@@ -1,7 +1,7 @@
-//! `phantomdb node` and `phantomdb cluster`: an operator's questions and orders, through the rpc port of any node.
+//! `phantomdb node` and `phantomdb cluster`: admin commands, sent through the rpc port of any node.
 //!
-//! A request is a state in the cluster's records. The command waits for what follows from it, but need not: interrupted, the
-//! cluster goes on, and the same command waits again.
+//! A request is stored as a state in the cluster's records. The command waits for its effect. If the command is interrupted,
+//! the cluster continues, and repeating the command resumes the wait.
 
 use crate::cli::{ClusterCommand, NodeCommand, OneNode, Show, Target};
 use crate::config::{rpc_address, security};
@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a request waits for a leader, and for a node that responds.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// When a command says what it is waiting for.
+/// The delay after which a command reports what it is waiting for.
 const REPORT_AFTER: Duration = Duration::from_secs(10);
 
 pub async fn node(command: NodeCommand) -> Result<(), StartError> {

@@ -1,5 +1,5 @@
-//! Backups as SQL requests them, done by the crate `backup`; RESTORE reads a `snapshot`. The command line: `commands` looks after
-//! a location, `client` asks a server for a backup, `restore` makes a data directory.
+//! Backups as SQL requests them, done by the crate `backup`; RESTORE reads a `snapshot`. The command line: `commands` manages a
+//! location, `client` requests a backup from a server, `restore` makes a data directory.
 
 mod client;
 pub mod commands;

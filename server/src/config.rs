@@ -170,7 +170,7 @@ pub struct Config {
     /// HTTP headers for saga calls, by target.
     pub saga_headers_file: Option<PathBuf>,
     pub max_connections: usize,
-    /// Of them, those that only superusers get.
+    /// How many of the connections are reserved for superusers.
     pub reserved_connections: usize,
     /// Time that a client has to log in.
     pub authentication_timeout: Duration,
@@ -181,7 +181,7 @@ pub struct Config {
     pub tls_files: Option<(PathBuf, PathBuf)>,
     /// The authorities of clients' certificates.
     pub tls_client_ca: Option<PathBuf>,
-    /// The rules of who may come in.
+    /// The file of access rules.
     pub hba_file: Option<PathBuf>,
     pub log_format: LogFormat,
     pub log: String,

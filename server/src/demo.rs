@@ -13,7 +13,7 @@ use std::fmt::Write;
 
 const CUSTOMERS: usize = 60;
 const ORDERS: usize = 200;
-/// Most lines of an order.
+/// The maximum number of lines in an order.
 const MAX_LINES: usize = 4;
 
 const TABLES: [&str; 4] = [

@@ -1,5 +1,5 @@
-//! How the open files that the process may have are shared out: among clients, those that are logging in, the row engine
-//! and the rest. Nobody may take what another one needs: an engine that cannot open its file ends the node.
+//! Divides the file descriptor limit among sessions, logins, the row engine and the rest. No consumer may use another's share,
+//! because the node stops if the engine cannot open a file.
 
 /// Connections that have not logged in, beside all sessions.
 pub(crate) const LOGINS: usize = 64;
@@ -17,7 +17,7 @@ pub(crate) struct Shares {
 }
 
 impl Shares {
-    /// The shares of a process that may have `limit` open files and is configured for so many sessions.
+    /// The shares of a process that may have `limit` open files and is configured for this many sessions.
     pub(crate) fn of(limit: usize, sessions: usize) -> Shares {
         // Where everything is scarce, half of it is for the clients.
         let left = limit.saturating_sub(LOGINS + OTHERS + MIN_ENGINE).max(limit / 2);

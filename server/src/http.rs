@@ -1,4 +1,4 @@
-//! The HTTP port: is the process alive, does it serve, what does it measure. `port`: its connections.
+//! The HTTP endpoints for liveness, readiness and metrics. `port` manages the connections.
 
 mod port;
 
@@ -40,7 +40,7 @@ fn why_not_ready(role: &Role) -> Option<&'static str> {
     let (node, serving) = (&role.node.cluster, role.serving().borrow().clone());
     let takes_clients =
         matches!(serving, Serving::Here(_) | Serving::At(..)) && !role.is_closing() && !role.is_draining();
-    // A node that leads on a full disk has found no better one: it is the place to read from, and to make room.
+    // A leader with a full disk has found no better node, so clients must still reach it to read and to free space.
     if node.has_full_disk() && !matches!(serving, Serving::Here(_)) {
         Some("not ready: the disk is full\n")
     } else if takes_clients && !node.is_caught_up() {

@@ -1,8 +1,8 @@
-//! The outside of PhantomDB: the PostgreSQL wire protocol, HTTP, the command line, configuration.
+//! The external interfaces of PhantomDB: the PostgreSQL wire protocol, HTTP, the command line, configuration.
 //!
-//! - `access`: the rules of who may come in.
-//! - `backups`: what SQL and the command line ask of the crate `backup`.
-//! - `http_client`: what steps of sagas say to other systems.
+//! - `access`: client access rules.
+//! - `backups`: connects SQL and the command line to the crate `backup`.
+//! - `http_client`: calls from saga steps to external systems.
 //! - `cli`: the command line, `manual`: its completions and man pages.
 //! - `program`: runs a command; `main` calls it.
 //! - `config`: flags over environment over a TOML file over defaults, as one checked value.
@@ -12,10 +12,10 @@
 //!   as it leads. `password`: the one of `postgres` on the first start.
 //! - `admin`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
 //! - `store`: which builds may open a data directory.
-//! - `pgwire`: a task a connection: startup, authentication, the session loop, rows to bytes.
+//! - `pgwire`: one task per connection: startup, authentication, the session loop, rows to bytes.
 //! - `proxy`: forwards clients to the leader and migrates their sessions.
 //! - `tls`: certificates made or read, the acceptor; `http`: health, readiness, and the page of `metrics`.
-//! - `start`: everything together, the status block, the drain at the end. `reload`: the configuration changes meanwhile.
+//! - `start`: startup, the status block, shutdown. `reload`: configuration reloads.
 
 mod access;
 pub mod admin;

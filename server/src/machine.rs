@@ -28,8 +28,8 @@ fn bytes_in(text: &str, key: &str) -> Option<u64> {
     Some(kib * 1024)
 }
 
-/// The smallest limit of the process's control group and those around it, of either version (cgroups(7)). `groups` and
-/// `mounts` are `/proc/self/cgroup` and `/proc/self/mountinfo`; the files are looked for below `root`.
+/// The smallest limit of the process's control group and those around it, of either version (cgroups(7)). `groups` and `mounts`
+/// are `/proc/self/cgroup` and `/proc/self/mountinfo`; the files are looked up below `root`.
 fn cgroup_memory(groups: &str, mounts: &str, root: &Path) -> Option<u64> {
     let mounts = || mounts.lines().filter_map(Mount::read);
     let limits = groups.lines().filter_map(|line| {
@@ -45,7 +45,7 @@ fn cgroup_memory(groups: &str, mounts: &str, root: &Path) -> Option<u64> {
             ),
         };
         let top = root.join(mount.place.trim_start_matches('/'));
-        // From inside a container the way to the group may not be seen: then the mount shows the group itself.
+        // From inside a container the group's path may be hidden: then the mount shows the group itself.
         let group_path =
             Path::new(group).strip_prefix(mount.shows).map_or_else(|_| PathBuf::new(), Path::to_path_buf);
         let own = top.join(group_path);
@@ -117,7 +117,7 @@ fn file_limits() -> io::Result<libc::rlimit> {
     Err(io::Error::last_os_error())
 }
 
-/// What the process makes from now on is for its owner alone.
+/// Makes the files that the process creates from now on private to its owner.
 pub fn keep_files_private() {
     // SAFETY: it cannot fail, and concerns no memory.
     unsafe { libc::umask(0o077) };

@@ -33,7 +33,7 @@ use txn::Limits;
 /// More than this in one write buffer makes nothing faster.
 const MAX_OF_ONE_TRANSACTION: usize = 64 << 20;
 const LOG: &str = "log";
-/// The reserve on the disk has room for a checkpoint, which writes the memtables; of a small disk it takes this part at most.
+/// The disk reserve has room for a checkpoint, which flushes the memtables. It takes at most this fraction of a small disk.
 const RESERVE_BYTES: RangeInclusive<usize> = 64 << 20..=256 << 20;
 const MAX_RESERVE_PART: u64 = 10;
 
@@ -48,14 +48,14 @@ pub(crate) struct Node {
     lock: parking_lot::Mutex<Option<DirLock>>,
 }
 
-/// The ports that a node of a cluster advertises.
+/// The ports that a cluster node advertises.
 pub(crate) struct Ports<'p> {
     pub(crate) rpc: &'p TcpListener,
     pub(crate) sql: SocketAddr,
 }
 
 impl Node {
-    /// Opens the data directory, finds the cluster if there is a port for it, and replays the log. The row engine keeps so
+    /// Opens the data directory, finds the cluster if there is a port for it, and replays the log. The row engine keeps this
     /// many files open.
     pub(crate) async fn open(
         config: &Config,
@@ -153,7 +153,7 @@ pub(crate) fn open_storage(dir: &Path, engine: &HybridOptions) -> Result<(Arc<An
 /// The node's memory: the engine's part, and one that all others share. Nothing else of size is held: what does not fit spills
 /// to the disk or is rejected with 53200.
 pub(crate) struct Budget {
-    /// Running queries, the columns that they keep, the rows that were read or written last, and open transactions.
+    /// Running queries, the column cache, the row cache, and open transactions.
     pub(crate) shared: usize,
     pub(crate) all: usize,
     pub(crate) txn: Limits,

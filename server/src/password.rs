@@ -1,4 +1,4 @@
-//! The password of `postgres`, given to or made by the first start that asks clients for one.
+//! The password of `postgres`, supplied or generated at the first start that requires passwords.
 
 use crate::config::Config;
 use crate::internal_sql::InternalSession;
@@ -15,9 +15,9 @@ const ALPHABET: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
 const LENGTH: usize = 24;
 const FILE: &str = "postgres-password";
 
-/// Sets a password when no superuser has one, so that nobody could manage the server: on the first start, after one that
-/// was interrupted, after a time without passwords. Returns it if it was not given but made: then it is in its file before it
-/// holds, so a crash cannot lose it.
+/// Sets a password if no superuser has one, since nobody could manage the server otherwise: on the first start, after an
+/// interrupted start, or after running without passwords. Returns the password if it was generated. It is then written to its
+/// file before it takes effect, so a crash cannot lose it.
 pub(crate) async fn ensure(
     node: &Arc<SqlNode>,
     sessions: &Arc<Sessions>,
@@ -54,7 +54,7 @@ fn make() -> String {
     random.iter().map(|b| char::from(ALPHABET[usize::from(b % 32)])).collect()
 }
 
-/// Removes the file of one that an earlier start has made, and that does not hold.
+/// Removes the file of a previously generated password that is not in effect.
 fn forget(data_dir: &Path) -> Result<(), String> {
     let file = data_dir.join(FILE);
     match fs::remove_file(&file) {
@@ -65,7 +65,7 @@ fn forget(data_dir: &Path) -> Result<(), String> {
     }
 }
 
-/// Puts it into its file, durably and at once.
+/// Writes the password file durably and atomically.
 fn keep(data_dir: &Path, password: &str) -> Result<(), String> {
     let (file, new) = (data_dir.join(FILE), data_dir.join("postgres-password.new"));
     write_private(&new, format!("{password}\n").as_bytes())

@@ -13,7 +13,7 @@
 //! In a cluster, `crate::proxy` forwards clients to the leader, and `cancel` finds the statement that a cancel request names.
 //!
 //! Of the `pgwire` crate we use the messages that are rare (`encode`). Our own are:
-//! - the loop: the crate's handlers answer each message with a write of its own, five a statement, and
+//! - the loop: the crate's handlers respond to each message with a write of its own, five per statement, and
 //!   hold a whole result in memory before its first row goes out;
 //! - `decode`: it checks every count before it allocates, and words its errors as PostgreSQL does;
 //! - `scram`: the crate requests the password's verifier through its own traits, which know nothing of roles

@@ -8,8 +8,8 @@ use std::path::Path;
 /// What other accounts may do with a file.
 const OTHERS: u32 = 0o077;
 
-/// Makes the directory if there is none, and takes from other accounts what an earlier start may have left to them. New
-/// files are private by the process's umask.
+/// Creates the directory if needed, and removes any permissions that an earlier start left to other accounts. New files are
+/// private by the process's umask.
 pub(crate) fn make_private(dir: &Path) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
     if let Err(error) = close(dir).and_then(|()| close_below(dir)) {

@@ -1,4 +1,4 @@
-//! `phantomdb recover`: the directory of a stopped node becomes a cluster of its own, when a majority is lost for good.
+//! `phantomdb recover`: the directory of a stopped node becomes a cluster of its own, when a majority is lost permanently.
 
 use crate::cli::Recover;
 use crate::node::{inbox, open_storage};
@@ -17,7 +17,7 @@ use storage::vfs::{RealVfs, Vfs};
 /// Enough to replay a log.
 const ENGINE_BYTES: usize = 256 << 20;
 
-/// A driver that is never stepped says nothing.
+/// A driver that is never stepped sends no messages.
 struct Offline;
 
 impl Transport for Offline {

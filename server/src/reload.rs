@@ -1,8 +1,8 @@
-//! The configuration while the server runs: SIGHUP and `pg_reload_conf()` read it again.
+//! Reloads the configuration on SIGHUP and `pg_reload_conf()`.
 //!
-//! `log`, `set`, `authentication-timeout`, `hba-file`, the options of TLS and sagas and the files that they name take effect for what comes after;
-//! everything else needs a new start. A configuration with a fault changes nothing. What ALTER SYSTEM has stored is in
-//! no file, and takes effect all the same.
+//! `log`, `set`, `authentication-timeout`, `hba-file`, the options of TLS and sagas and the files that they name take effect
+//! for what comes after; everything else needs a new start. A configuration with a fault changes nothing. What ALTER SYSTEM has
+//! stored is in no file, and takes effect nevertheless.
 
 use crate::config::{Authentication, Config, ConfigError, Options};
 use crate::http_client::SagaTargets;
@@ -58,7 +58,7 @@ impl Server {
     }
 }
 
-/// How clients are received.
+/// Builds the configuration for logins.
 pub(crate) fn welcome(config: &Config) -> Result<Welcome, ConfigError> {
     let tls = match config.authentication {
         Authentication::Trust => None,
@@ -72,7 +72,7 @@ pub(crate) fn rules(config: &Config) -> Result<Option<Vec<access::Rule>>, Config
     config.hba_file.as_deref().map(load).transpose()
 }
 
-/// What sessions show of it.
+/// The part of the configuration that sessions show.
 pub(crate) fn shown(config: &Config) -> Configured {
     let settings = vec![
         ("max_connections", config.max_connections.to_string()),

@@ -1,9 +1,9 @@
-//! What runs on top of a node, by who has the lease: the leader services (`leading`), or a reader for the node that has it
-//! (`following`). One task watches the leaseholder, makes the one and drops the other, and publishes where clients are served.
-//! `view` is what SQL sees of the cluster.
+//! A node runs the leader services (`leading`) while it holds the lease, and the follower services (`following`) otherwise. One
+//! task watches the leaseholder, switches between them, and publishes where clients are served. `view` exposes the cluster to
+//! SQL.
 //!
-//! A leader that is to go, because it drains or its process ends, first lets its sessions become idle and migrate, and then
-//! transfers the lease (`drain`). `resumption` says which sessions the next leader takes.
+//! A leader that steps down, because it drains or its process ends, first lets its sessions become idle and migrate, and then
+//! transfers the lease (`drain`). `resumption` decides which sessions the next leader accepts.
 
 mod drain;
 mod following;
@@ -34,7 +34,7 @@ const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Where sessions run.
 #[derive(Clone)]
 pub(crate) enum Serving {
-    /// No leader can be heard.
+    /// No leader is reachable.
     Nobody,
     /// This node has the lease, and takes no sessions yet or any more.
     Soon,
@@ -55,7 +55,7 @@ pub(crate) struct Role {
     sessions: RwLock<Weak<Sessions>>,
     /// The process is to end.
     closing: watch::Sender<bool>,
-    /// Rings when a session wants the configuration to be read again.
+    /// Signaled when a session requests a configuration reload.
     pub(crate) reload: Notify,
     /// The password of `postgres`, when this process has made it.
     pub(crate) password: Mutex<Option<String>>,
@@ -129,13 +129,13 @@ impl Role {
         drop(self.closing.subscribe().wait_for(|closing| *closing).await);
     }
 
-    /// Whether an operator has told this node to take no clients and not to lead.
+    /// Whether an operator has instructed this node to take no clients and not to lead.
     pub(crate) fn is_draining(&self) -> bool {
         let cluster = &self.node.cluster;
         cluster.members().all().get(&cluster.id()).is_some_and(|member| member.state != MemberState::Active)
     }
 
-    /// Watches the leaseholder until the process is to end. The error says why the node cannot go on.
+    /// Watches the leaseholder until the process is to end. The error says why the node cannot continue.
     pub(crate) async fn run(self: Arc<Role>) -> Result<(), String> {
         while !self.is_closing() {
             match self.node.cluster.leader() {
@@ -260,7 +260,7 @@ fn has_successor(leader: &Leader) -> bool {
         .any(|(id, follower)| follower.is_sound() && voters.contains(id) && is_active(*id))
 }
 
-/// Whether this node is rid of the lease. When it is, its successor is named, or no longer waited for.
+/// Returns whether this node has given up the lease. If so, the next leader is known or the wait for it has timed out.
 async fn hand_over(leader: &Leader) -> bool {
     leader.hand_over();
     let mut leaseholder = leader.leaseholder();

@@ -1,4 +1,4 @@
-//! `phantomdb start`: the node, its ports, the status block, word to the service manager, and the drain at the end.
+//! `phantomdb start`: the node, its ports, the status block, service manager notifications, and the drain at the end.
 
 use crate::access::Pauses;
 use crate::config::{Authentication, Config, Options};
@@ -25,7 +25,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinHandle;
 use tokio_util::task::AbortOnDropHandle;
 
-/// Time that clients get to hear that their node ends, when no session is left on it.
+/// The time allowed for notifying clients of the shutdown, after the last session has ended.
 const LAST_WORDS: Duration = Duration::from_millis(250);
 
 /// Why the server did not start or ended badly, in one line.
@@ -46,7 +46,7 @@ pub struct Server {
     pub(crate) shared: Arc<Shared>,
     /// In effect.
     pub(crate) config: Config,
-    /// As it was read last: some of it waits for the next start.
+    /// The configuration as last read; parts of it take effect only after a restart.
     pub(crate) read: Config,
     /// Follows the lease; `None` when it has ended by itself.
     running: Option<JoinHandle<Result<(), String>>>,
@@ -115,7 +115,7 @@ impl Server {
         })
     }
 
-    /// Waits until the node cannot go on, and says why.
+    /// Waits until the node cannot continue, and says why.
     async fn failure(&mut self) -> StartError {
         let expelled = async {
             match &self.shared.role.node.net {
@@ -132,7 +132,7 @@ impl Server {
         ended.map_or_else(failed, |ended| failed(ended.err().unwrap_or_default()))
     }
 
-    /// Lets no one in any more, hands the lease over, ends the sessions of its clients with 57P01 and closes the node.
+    /// Stops accepting clients, hands the lease over, ends the sessions of its clients with 57P01 and closes the node.
     pub async fn shutdown(self) -> Result<(), StartError> {
         let Server { shared, running, listener, accepting, socket_file, serving, .. } = self;
         shared.role.close();
@@ -201,7 +201,7 @@ async fn run_role(role: &Arc<Role>) -> Result<JoinHandle<Result<(), String>>, St
     }
 }
 
-/// Takes what other nodes bring to the rpc port for the layers above the cluster.
+/// Handles the rpc connections that are meant for the layers above the cluster.
 struct RpcHost(Weak<Listener>);
 
 impl Host for RpcHost {
@@ -233,7 +233,7 @@ async fn serve_http(port: TcpListener, status: Arc<Status>) {
 /// The configuration with as many clients as there are descriptors for.
 fn with_descriptors(config: &Config) -> Result<(Config, Shares), StartError> {
     let limit = machine::file_limit().map_err(failed)?;
-    // A client that is handed on takes two.
+    // A relayed client needs two descriptors.
     let (each, wanted) = (if config.cluster.is_some() { 2 } else { 1 }, config.max_connections);
     let shares = Shares::of(limit, wanted.saturating_mul(each));
     let shares = Shares { sessions: shares.sessions / each, ..shares };

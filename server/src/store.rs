@@ -20,7 +20,7 @@ use storage::vfs::{RealVfs, Vfs, read_file, replace_file};
 
 const WORD: &str = "phantomdb-store";
 const VERSION: &str = env!("CARGO_PKG_VERSION");
-/// The directory is a member's. A build that does not know that would take it for the whole database.
+/// The directory belongs to a cluster node. A build that does not know that would take it for the whole database.
 pub(crate) const CLUSTER: &str = "cluster";
 pub(crate) const RESTORING: &str = "RESTORING";
 
@@ -102,7 +102,7 @@ impl Store {
         Ok(())
     }
 
-    /// The directory has become a member's, whose data may come without a first start.
+    /// The directory now belongs to a cluster node, which may receive its data without a first start.
     pub(crate) fn joins(&self) -> storage::Result<()> {
         self.name(CLUSTER).and_then(|()| self.complete())
     }
@@ -190,7 +190,7 @@ mod tests {
         store.require(&FEATURES[0]).unwrap();
         let first = format!("{} {VERSION}\n", FEATURES[0].name);
         assert_eq!((file("STORE"), file("FEATURES")), ("phantomdb-store 2\n".into(), first.clone()));
-        // Who named it first stays there.
+        // The version that first recorded the feature is preserved.
         fs::write(dir.path().join("FEATURES"), first.replace(VERSION, "0.0.1")).unwrap();
         let store = Store::open(dir.path()).unwrap();
         store.require(&FEATURES[0]).unwrap();

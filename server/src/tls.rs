@@ -1,5 +1,5 @@
 //! TLS of the SQL port: the user's certificate, or one made at the first start, and the check of clients' certificates.
-//! `binding`: what logins are bound to.
+//! `binding`: channel binding.
 
 mod binding;
 
@@ -81,7 +81,7 @@ pub(crate) fn certificates(file: &Path) -> Result<Vec<CertificateDer<'static>>, 
     if all.is_empty() { Err(fault(file, "no certificate in it")) } else { Ok(all) }
 }
 
-/// A certificate that does not hold ends the handshake. Whether a client may come without any is up to its rule.
+/// An invalid certificate fails the handshake. The client's rule decides whether a certificate is required.
 fn client_verifier(
     file: &Path,
     provider: Arc<CryptoProvider>,

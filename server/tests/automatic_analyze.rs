@@ -1,4 +1,4 @@
-//! Statistics that come by themselves, and how near the estimates from them are.
+//! Automatic ANALYZE, and the accuracy of the resulting estimates.
 
 use crate::support::{self, one, query_rows};
 use std::time::{Duration, Instant};

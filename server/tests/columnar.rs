@@ -69,7 +69,7 @@ async fn until_read(client: &Client, is_right: impl Fn(usize) -> bool) {
     }
 }
 
-/// Twice from the copy: the second time from what the first one has kept.
+/// Twice from the copy: the second time from what the first one has cached.
 async fn rows_and_columns_agree(client: &Client) {
     for question in QUERIES {
         run(client, "set phantom.columnar = off").await;

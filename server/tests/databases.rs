@@ -1,4 +1,4 @@
-//! What one session, role or database leaves behind does no harm to the others.
+//! State left by one session, role or database does not affect the others.
 
 use crate::support::{connect, connect_to, one, options, query_rows, start};
 

@@ -1,4 +1,4 @@
-//! What waits for the end of a transaction has its place in the node's memory, or is rejected.
+//! Work deferred to the end of a transaction counts against the node's memory, and is rejected if it does not fit.
 
 use crate::support;
 use server::config::Options;

@@ -35,7 +35,7 @@ async fn rows_of_temporary_tables_wait_for_no_disk() {
     let rows = client.query_one("select count(*), min(n) from own", &[]).await.unwrap();
     assert_eq!((rows.get::<_, i64>(0), rows.get::<_, i32>(1)), (300, -299));
     assert_eq!(client.query("select from work", &[]).await.unwrap().len(), 0);
-    // The node's own work goes on beside it: its safe point, blocks of numbers.
+    // The node's own work continues beside it: its safe point, blocks of numbers.
     assert!(syncs < 100, "{syncs} syncs for 900 transactions");
     drop(client);
     server.shutdown().await.unwrap();
@@ -48,7 +48,7 @@ async fn a_dropped_table_is_erased_once() {
     for n in 1..=4 {
         // Without a key: a primary key gives the storage up that the table had before.
         client.batch_execute("create table t (id int); drop table t").await.unwrap();
-        // What was dropped before stays in sight of the snapshots that are kept, and must be left alone.
+        // What was dropped before stays visible to retained snapshots, and must be left alone.
         while counter(&server, "phantomdb_gc_spans_erased_total").await < n {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }

@@ -173,7 +173,7 @@ async fn what_a_superuser_says_of_a_role_does_not_lock_it_out() {
     let denied = "ERROR 42501 permission denied to set parameter \"log_statement\"";
     assert_eq!(app.query_rows("set log_statement = 'none'").await, denied);
     assert_eq!(app.query_rows("alter role app reset log_statement").await, denied);
-    // It takes back what it could have said itself.
+    // The role resets only the settings that it may set itself.
     assert_eq!(app.query_rows("alter role app reset all").await, "");
     let kept = "select setconfig from pg_db_role_setting";
     assert_eq!(app.query_rows(kept).await, "{log_statement=all}");

@@ -26,7 +26,7 @@ async fn run(client: &Client, sql: &str) -> String {
     query_rows(client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}")).join(" ")
 }
 
-/// The rows that an index has named since the counters were reset.
+/// The rows that an index has returned since the counters were reset.
 async fn named_by(client: &Client, index: &str) -> usize {
     let tree = format!("select '{index}'::regclass union select relid from pg_partition_tree('{index}')");
     let sum = format!("select sum(idx_tup_read) from pg_stat_user_indexes where indexrelid in ({tree})");
@@ -48,7 +48,7 @@ async fn compare(client: &Client, made_up: &mut MadeUp, each: usize) {
     }
 }
 
-/// As `compare`, and every index has named rows.
+/// As `compare`, and every index has returned rows.
 async fn compare_and_count(client: &Client, made_up: &mut MadeUp) {
     run(client, "select pg_stat_reset()").await;
     compare(client, made_up, 12).await;
@@ -104,7 +104,7 @@ async fn create_indexes(client: &Client, how: &str) {
     }
 }
 
-/// Changes in transactions that read their own writes, and take back some of them.
+/// Changes in transactions that read their own writes, and roll back some of them.
 async fn change_and_compare(client: &Client, made_up: &mut MadeUp) {
     for end in ["commit", "rollback to half; commit", "rollback", "commit"] {
         run(client, "begin").await;

@@ -1,5 +1,5 @@
-//! Data directories of earlier builds, kept in `older/` with what those builds returned (`make.sh` shows how). This one opens
-//! them whole and returns the same. So it does with their backups (`make-backup.sh`).
+//! Data directories of earlier builds, stored in `older/` with what those builds returned (`make.sh` shows how). This one opens
+//! them whole and returns the same. The same holds for their backups (`make-backup.sh`).
 
 mod bindings;
 mod gin;
@@ -45,7 +45,7 @@ fn unpack(name: &str, into: &Path) {
     assert!(status.success());
 }
 
-/// Of the kept files with an ending; at least one.
+/// The names of the fixtures with a suffix; at least one.
 fn names(ending: &str) -> Vec<String> {
     let files = fs::read_dir(kept()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let names: Vec<String> = files.filter_map(|name| Some(name.strip_suffix(ending)?.to_owned())).collect();
@@ -53,7 +53,7 @@ fn names(ending: &str) -> Vec<String> {
     names
 }
 
-/// A kept file has the questions, one a line.
+/// Runs the queries of a fixture file, one per line.
 async fn results_of(questions: &str, client: &Client) -> String {
     let mut answers = String::new();
     for question in fs::read_to_string(kept().join(questions)).unwrap().lines() {
@@ -99,7 +99,7 @@ async fn directories_of_earlier_builds_return_the_same_results() {
         let server = Server::start(&options(dir.path()).load().unwrap()).await.unwrap();
         let client = connect(&server).await;
         assert_results(&name, &client).await;
-        // What the catalog has had at the start is named now, and builds of that time stay out.
+        // The catalog's features are recorded now, so the older builds can no longer open the directory.
         let file = |name| fs::read_to_string(dir.path().join(name)).unwrap();
         assert_eq!(file("STORE"), "phantomdb-store 2\n");
         let features = file("FEATURES");

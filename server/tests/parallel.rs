@@ -1,4 +1,4 @@
-//! Queries over tables that are large enough for several threads, where DataFusion takes short cuts of its own.
+//! Queries over tables that are large enough for several threads, where DataFusion takes shortcuts of its own.
 
 use crate::support::{self, one, query_rows};
 use server::config::Options;

@@ -74,7 +74,7 @@ async fn aggregates_of_large_tables_read_cached_columns_on_all_threads() {
     // An aggregate that one thread computes reads the rows once, too.
     for aggregate in ["sum(d)", "array_agg(ok)"] {
         let again = format!("explain (analyze, costs off) select g, {aggregate} from m group by g");
-        // Nothing is kept until the rows of a large INSERT have moved to their places, which happens behind its commit.
+        // Nothing is cached until the intents of a large INSERT are resolved, which happens after its commit.
         let end = Instant::now() + TIMEOUT;
         loop {
             let plan = lines(&client, &again).await;

@@ -1,4 +1,4 @@
-//! Sagas against a far side on loopback: their ends, what persons can do, and kill -9 in the middle.
+//! Sagas against an external system on loopback: outcomes, operator commands, and recovery from kill -9.
 
 mod privileges;
 
@@ -19,7 +19,7 @@ use tokio_postgres::{Client, NoTls};
 /// Longer than any saga here takes.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Another system: it does what it is told once for each key, however often it hears it.
+/// An external system that executes a request once per idempotency key, however often it is sent.
 #[derive(Default)]
 struct FarSide {
     /// Deliveries by path and key.
@@ -254,7 +254,7 @@ async fn who_has_lost_a_saga_writes_nothing_more() {
         .unwrap();
     let saga = one(&client, "select saga_start('wait')").await;
     becomes(&client, "select count(*) from pg_saga_steps where state = 'calling'", "1").await;
-    // As if another node had taken it up.
+    // As if another node had claimed it.
     client.batch_execute("update pg_saga.saga set owner = owner + 1000 where name = 'wait'").await.unwrap();
     while far.answered.load(Ordering::Relaxed) == 0 {
         tokio::time::sleep(Duration::from_millis(5)).await;
@@ -352,7 +352,7 @@ async fn sagas_outlive_kill_9() {
         query_rows(&client, entries).await.unwrap(),
         [format!("give|{rest}|{rest}"), format!("take|{all}|{all}"), format!("untake|{third}|{third}")]
     );
-    // Whatever was said twice had the same key.
+    // Every repeated request had the same key.
     assert_eq!((far.done("slow").0, far.done("unslow").0, far.done("paid").0), (all, third, rest));
     drop((process, client));
 }

@@ -44,7 +44,7 @@ async fn statements_are_planned_again_when_their_table_changes() {
     server.shutdown().await.unwrap();
 }
 
-/// A change of table `t` that goes on as a job, since somebody is writing it: `writer`, whose end it waits for.
+/// A change of table `t` that continues as a job, since somebody is writing it: `writer`, whose end it waits for.
 struct Change<'s> {
     server: &'s Server,
     writer: Client,
@@ -65,7 +65,7 @@ impl<'s> Change<'s> {
         Change { server, writer, change }
     }
 
-    /// Lets it go on; its error's code and message.
+    /// Lets it continue; its error's code and message.
     async fn end(self) -> Option<(String, String)> {
         self.writer.batch_execute("commit").await.unwrap();
         let ended = self.change.await.unwrap();
@@ -200,7 +200,7 @@ async fn nothing_else_changes_a_table_whose_column_does() {
     server.shutdown().await.unwrap();
 }
 
-/// A row's referencing rows are looked for in the table as long as the index for that has not all of them.
+/// A row's referencing rows are looked up in the table as long as the index for that has not all of them.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_index_that_is_being_built_serves_no_foreign_key() {
     let dir = tempfile::tempdir().unwrap();

@@ -1,5 +1,5 @@
-//! Hands a plan to what runs it. `start` makes an `Execution`; `Execution::run` goes on until the sink is full, `max_rows` are out,
-//! or the statement is done.
+//! Dispatches a plan to its executor. `start` makes an `Execution`; `Execution::run` continues until the sink is full,
+//! `max_rows` are out, or the statement is done.
 //!
 //! - `function`, `procedure`: calls of user-defined functions, and CALL. `definition`: statements without a plan.
 //! - `utility`: those of the session that functions can run too.
@@ -86,7 +86,7 @@ pub fn run_now(
 }
 
 impl ExecutionState {
-    /// Whether nothing is done that a second run would do again; to be called after the first call.
+    /// Whether the statement can restart without repeating a side effect; to be called after the first call.
     fn is_untouched(&self) -> bool {
         match self {
             ExecutionState::Select(state) => state.sent() == 0,
@@ -110,8 +110,8 @@ impl Execution {
         self.params
     }
 
-    /// Goes on for at most `max_rows` rows (`None`: all), counted from this call. After `Paused` the
-    /// caller passes what is left of its number.
+    /// Continues for at most `max_rows` rows (`None`: all), counted from this call. After `Paused` the caller passes what is
+    /// left of its number.
     pub async fn run(
         &mut self,
         cx: &mut ExecContext<'_>,

@@ -1,12 +1,12 @@
-//! Sagas: work in several transactions and systems that happens as a whole, or is taken back.
+//! Sagas: work across several transactions and systems that either completes or is compensated.
 //!
 //! The path of a saga:
-//! 1. CREATE SAGA (`define`) reads and plans the statements of its steps (`definition`) and keeps them in the tables of
+//! 1. CREATE SAGA (`define`) reads and plans the statements of its steps (`definition`) and stores them in the tables of
 //!    `store`. Its schema, owner and privileges are in the catalog (`ddl::saga`).
-//! 2. `saga_start` (`functions`) adds a row in its caller's transaction; the commit rings the bell.
-//! 3. `saga_runner` takes up what is due, as far as its `pool` has sessions for it.
+//! 2. `saga_start` (`functions`) adds a row in its caller's transaction; the commit wakes the runner.
+//! 3. `saga_runner` claims the due sagas, as far as its `pool` has sessions for them.
 //! 4. `machine` decides what comes next, from the saga's `log` alone; `drive` carries it out, step by step.
-//! 5. `saga_runner::site` is where that happens: a step in SQL commits together with its line in the log. A `call` of another system
+//! 5. `saga_runner::site` is where that happens: a step in SQL commits together with its line in the log. A `call` of an external system
 //!    has a line before and one after it, and the same key at every attempt.
 //!
 //! `export` writes definitions as SQL. `upgrade` converts the tables of older builds.

@@ -1,7 +1,7 @@
-//! Drives the sagas of a node: takes up those that are due, each in a task of its own, until they end or have to wait.
+//! Drives the sagas of a node: claims those that are due and runs each in a task of its own, until they end or have to wait.
 //!
-//! Nothing is stored here that the tables do not have. A saga belongs to the node's start that took it up (`owner`); a new
-//! start frees those of the starts before it. The bell rings when a transaction that started sagas has committed.
+//! All state is in the tables. A saga belongs to the node incarnation that claimed it (`owner`); a new incarnation releases the
+//! sagas of earlier ones. The runner is woken when a transaction that started sagas commits.
 
 mod pool;
 mod site;
@@ -32,16 +32,16 @@ use tokio::time::Instant;
 
 /// Sagas that are driven at once; the others wait in their table.
 const MAX_DRIVEN: usize = 10_000;
-/// Sagas taken up by one transaction.
+/// Sagas claimed by one transaction.
 const BATCH: usize = 256;
 /// Calls of other systems at once: each has a socket.
 const MAX_CALLS: usize = 256;
-/// Somebody may have started a saga without ringing: a prepared transaction that has committed.
+/// Polling finds sagas that were started without a wakeup, by COMMIT PREPARED.
 const LOOK_EVERY: Duration = Duration::from_secs(5);
 const COUNT_EVERY: Duration = Duration::from_secs(10);
-/// A saga that waits longer is left to whoever takes it up then.
+/// A saga that waits longer is released, and claimed again when it is due.
 const SHORT: Duration = Duration::from_secs(1);
-/// After trouble with the database itself.
+/// The backoff after a database error.
 const PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Runner {
@@ -54,7 +54,7 @@ pub(super) struct Runner {
     calls: Semaphore,
 }
 
-/// From now on the sagas of the node go on. Their sessions are among `sessions`.
+/// Starts running the node's sagas. Their sessions are among `sessions`.
 pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, caller: Arc<dyn Caller>) {
     let (node, sessions) = (node.clone(), sessions.clone());
     tokio::spawn(async move {
@@ -126,7 +126,7 @@ impl Runner {
         self.node.catalog.snapshot(database).is_some_and(|catalog| catalog.schema(SAGA_SCHEMA).is_some())
     }
 
-    /// Takes up what is due in a database; when there is more.
+    /// Claims the due sagas of a database. Returns when the next one is due.
     async fn look(self: &Arc<Runner>, database: Oid, freed: &mut HashSet<Oid>) -> Result<Option<Timestamp>> {
         if !freed.contains(&database) {
             self.ask(database, RunnerQuery::FreeOrphans).await?;
@@ -135,7 +135,7 @@ impl Runner {
         loop {
             let max = self.driven.available_permits().min(BATCH);
             if max == 0 {
-                // Who ends then rings.
+                // The next saga to finish wakes the runner.
                 return Ok(None);
             }
             let QueryResult::Claimed(sagas, due) = self.ask(database, RunnerQuery::Claim(max)).await? else {
@@ -172,7 +172,7 @@ impl Runner {
         while !self.sagas.is_closing() {
             let driven = AssertUnwindSafe(self.drive(database, saga)).catch_unwind().await;
             let driven = driven.unwrap_or_else(|_| {
-                // Nobody else would take it up before the next start.
+                // No other runner would claim the saga before a restart.
                 tracing::error!(saga, "the driver of a saga failed");
                 Err(Lost)
             });
@@ -184,7 +184,7 @@ impl Runner {
                             self.sagas.ring();
                             break;
                         }
-                        // A person has stepped in: the log shows what is due now.
+                        // An operator has intervened: the log shows what is due now.
                         Ok(false) => continue,
                         Err(error) => {
                             tracing::warn!(%error, saga, "a saga was not left");
@@ -232,7 +232,7 @@ impl Runner {
         Ok(matches!(turned, QueryResult::Done))
     }
 
-    /// Calls another system; a place among the calls is not waited for at the cost of its time.
+    /// Calls an external system. The wait for a call slot does not count toward the timeout.
     pub(super) async fn call(&self, request: Request, limit: Duration) -> Result<Response, CallError> {
         let _place = self.calls.acquire().await;
         let called = tokio::time::timeout(limit, self.caller.post(request)).await;
@@ -287,7 +287,7 @@ fn done(is_ours: bool) -> QueryResult {
 /// The runner's queries on the tables.
 enum RunnerQuery {
     FreeOrphans,
-    /// So many that are due.
+    /// Claims up to this many due sagas.
     Claim(usize),
     Count(State),
     Read(i64),

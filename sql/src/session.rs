@@ -1,4 +1,4 @@
-//! What one connection keeps: settings, transaction, portals, prepared statements.
+//! The state of one connection: settings, transaction, portals, prepared statements.
 //!
 //! The front end (the server's pgwire loop) calls a `Session` and writes what it returns:
 //! - simple query: `batch` splits the text, then per statement `open` → `run` until done → `finish`;
@@ -11,12 +11,12 @@
 //!
 //! Files:
 //! - `lifecycle`: the session itself; `role`: who it acts as; `alone`: transactions of the server itself;
-//!   `serialize`: what moves to another node.
+//!   `serialize`: the state for session migration.
 //! - `simple`, `extended`, `call`, `copy`: the protocols. `statements`, `portals`: what they keep by name.
 //! - `execute`: from a statement to its rows, with `plan_cache`, `tables` (their locks) and `job`; `run`: values on the wire.
 //!   `shipping`: the same on a follower.
 //! - `retry`: runs a statement to its commit, with every kind of retry.
-//! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: what commits bring about;
+//! - `transaction`: the state machine; `ending`: commit, rollback, failure; `deferred`: actions at commit;
 //!   `serializable`: failing before the commit.
 //! - `logged`: which statements go to the log; `watch`: long transactions and long waits for locks. `counters`: what is counted.
 //! - `utility`: statements that the session executes itself, with `databases` and `as_of` (older snapshots).

@@ -13,7 +13,7 @@ use futures::future::BoxFuture;
 use std::sync::Arc;
 use txn::TxnDb;
 
-/// Opens the SQL layer over a store, and lets the jobs go on that were in progress when the node stopped.
+/// Opens the SQL layer over a store, and lets the jobs continue that were in progress when the node stopped.
 pub fn start(db: Arc<TxnDb>, options: SqlOptions) -> BoxFuture<'static, Result<Arc<SqlNode>>> {
     Box::pin(async move {
         let engine = Engine::new(options.memory_bytes, batch::with_planner)?;

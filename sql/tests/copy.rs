@@ -1,5 +1,5 @@
-//! COPY both ways over a node in memory: what comes in goes out again, errors name their line, and
-//! how fast rows come in (printed; run with `--nocapture`).
+//! COPY FROM and COPY TO on an in-memory node: round trips, line numbers in errors, and the load rate (printed with
+//! `--nocapture`).
 
 use crate::support::start;
 use sql::cancel::CancelToken;

@@ -1,5 +1,5 @@
-//! Commits whose waiters go away: each is dropped after one wake-up, after two, and so on, until one is done in time.
-//! What it changes on the disk it changes in memory all the same.
+//! Commits whose waiters go away: each is dropped after one wake-up, after two, and so on, until one is done in time. What it
+//! changes on the disk it changes in memory nevertheless.
 
 use crate::support::{comes, start};
 use sql::Oid;

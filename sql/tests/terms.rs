@@ -11,7 +11,7 @@ use storage::engine::mem::MemEngine;
 use storage::vfs::SimVfs;
 use txn::{Limits, TxnDb};
 
-/// Another system that never responds.
+/// An external system that never responds.
 struct Silent;
 
 impl Caller for Silent {

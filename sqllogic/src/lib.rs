@@ -6,7 +6,7 @@
 //!
 //! The path of a record: [`suite`] finds the files and gives each a schema of its own, [`runner`] turns a record into a
 //! statement and its result into text, [`launcher::wire`] is a small blocking frontend of PostgreSQL's protocol that shows what
-//! drivers hide (type OIDs, command tags, every field of an error). [`sessions`] runs scripts of several sessions side by side.
+//! drivers hide (type OIDs, command tags, every field of an error). [`sessions`] runs scripts of several sessions concurrently.
 
 pub mod kernels;
 pub mod runner;

@@ -68,7 +68,7 @@ impl DB for Client {
         Ok(DBOutput::Rows { types: columns.iter().map(TypeLetter::of).collect(), rows })
     }
 
-    /// `skipif phantomdb` marks what fails with 0A000 here and is checked on PostgreSQL all the same.
+    /// `skipif phantomdb` marks what fails with 0A000 here and is checked on PostgreSQL nevertheless.
     fn engine_name(&self) -> &str {
         self.engine
     }

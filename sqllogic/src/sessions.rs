@@ -17,12 +17,12 @@
 //! - `name> SQL` sends a statement on the session of that name. The lines below are everything that
 //!   happens until nobody moves any more: rows, command tag or error; `waits` for a statement that is
 //!   blocked; `name:` in front of what a session returns that was blocked before.
-//! - `name+> SQL` goes on only when the statement has finished: for waits that end by themselves.
+//! - `name+> SQL` continues only when the statement has finished: for waits that end by themselves.
 //! - Lines with `~` are what PhantomDB returns in place of the others: each such place has its reason in
 //!   a comment and in `docs/isolation.md`.
 //!
 //! Nothing here is timed: the server is polled for blocked sessions (`pg_blocking_pids`). [`script`] reads and writes the
-//! files, [`client`] holds the sessions, [`answer`] turns what comes into lines.
+//! files, [`client`] holds the sessions, [`answer`] formats responses as lines.
 
 pub mod answer;
 pub mod client;

@@ -7,11 +7,11 @@
 //!    what a crash right now would leave, and gates the truncation of the raft log.
 //! 4. Readers never block the writer; a snapshot is consistent over both spaces and the apply state.
 //!
-//! Much data goes in by files (`stage`, then a batch that names them), bypassing memory and log. Such a file is in the engine
-//! for good when its batch is applied, ahead of what rule 2 speaks of: after a crash its entries may be there before its batch
-//! is applied again, which adds the same entries once more. So the engine keeps a staged file until the apply state behind it
-//! is durable. A snapshot from before may show them, too, rule 4 notwithstanding: whoever loads keeps them out of sight by what
-//! the entries say themselves, a version's timestamp or the transaction that a key belongs to.
+//! Bulk data is ingested as files (`stage`, then a batch that names them), bypassing memory and log. Such a file is durable
+//! once its batch is applied, which is an exception to rule 2: after a crash its entries may be present before the batch is
+//! replayed, and the replay adds them again. The engine therefore retains a staged file until the apply state after it is
+//! durable. As an exception to rule 4, an older snapshot may show the entries too: the caller hides them by their contents,
+//! such as a version's timestamp or the transaction that a key belongs to.
 
 pub mod any;
 pub mod batch;
@@ -107,10 +107,10 @@ pub trait Engine: Send + Sync + 'static {
 
     /// Ranges that survived the restart.
     fn ranges(&self) -> Result<Vec<(RangeId, ApplyState)>>;
-    /// Applies the batches of one iteration of the apply loop as one atom: every range's effects and its new apply state.
+    /// Applies the batches of one iteration of the apply loop atomically: every range's effects and its new apply state.
     fn apply(&self, iteration: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()>;
-    /// Applies a batch that no log holds: after a crash it may be there or not, whatever came after it. For what means nothing
-    /// then. Nothing has happened when `ReadMode::CacheOnly` made it return `Error::WouldBlock`.
+    /// Applies a batch that no log holds: after a crash it may be there or not, whatever came after it. For data that a crash
+    /// invalidates. Nothing has happened when `ReadMode::CacheOnly` made it return `Error::WouldBlock`.
     fn apply_unlogged(&self, batch: &WriteBatch, mode: ReadMode) -> Result<()>;
     /// A view of everything applied so far. Cheap; hold it for seconds at most.
     fn snapshot(&self) -> Self::Snap;
@@ -145,7 +145,7 @@ pub trait Engine: Send + Sync + 'static {
     fn collected(&self) -> Collected;
     /// Bytes applied and not yet durable.
     fn dirty_bytes(&self) -> u64;
-    /// Breaks off what the engine does by itself. Only reads may follow: for the end of the process.
+    /// Cancels the engine's background work. Only reads may follow: for the end of the process.
     fn end_background_work(&self);
     /// The columnar copies of its tables, if it keeps any.
     fn copies(&self) -> Option<lsm::Copies<'_>> {

@@ -1,4 +1,4 @@
-//! What can go wrong below: the variant says who has to act.
+//! Storage errors: the variant says who has to act.
 
 use std::path::PathBuf;
 
@@ -41,7 +41,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the same call can succeed later without anyone acting.
+    /// Whether the same call can succeed later without intervention.
     pub fn retry(&self) -> bool {
         matches!(self, Error::WouldBlock)
     }

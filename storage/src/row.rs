@@ -9,10 +9,9 @@
 //! | end offsets | u16 (wide: u32) a variable column | where its bytes end in the variable area; a null has no bytes |
 //! | variable area | | bytes of the variable columns in column order |
 //!
-//! All integers are little-endian. A layout never changes: adding or dropping a column makes a new
-//! one, and old rows keep theirs. A column behind the last one of a row's layout reads as
-//! `Presence::Missing`; its value is the caller's business. `layout` computes the offsets once,
-//! `writer` and `reader` are the two directions.
+//! All integers are little-endian. A layout never changes: adding or dropping a column makes a new one, and old rows keep
+//! theirs. A column behind the last one of a row's layout reads as `Presence::Missing`; its value is the caller's
+//! responsibility. `layout` computes the offsets once, `writer` and `reader` are the two directions.
 
 mod layout;
 mod reader;

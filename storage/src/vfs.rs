@@ -1,4 +1,4 @@
-//! The door to files: everything but RocksDB's own access goes through [`Vfs`].
+//! The file system interface: everything but RocksDB's own access goes through [`Vfs`].
 //!
 //! `real` is the operating system; `sim` keeps files in memory and loses, tears and rejects what a real disk may lose, tear and
 //! reject, repeatable from a seed. `memory` is one file in transit to or from elsewhere. `room` is what a disk has left.
@@ -97,8 +97,8 @@ pub fn read_file(vfs: &dyn Vfs, path: &Path) -> Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Puts a file with these bytes in the place of `path`: after a crash it is the old one or the new one, and durable when
-/// this returns.
+/// Puts a file with these bytes in place of `path`: after a crash it is the old one or the new one, and durable when this
+/// returns.
 pub fn replace_file(vfs: &dyn Vfs, path: &Path, bytes: &[u8]) -> Result<()> {
     let temporary = path.with_extension("tmp");
     let file = vfs.create(&temporary)?;

@@ -64,7 +64,7 @@ fn expected(i: u64) -> [Contents; 2] {
                 Op::Delete { space, key } => {
                     spaces[space as usize].remove(key);
                 }
-                _ => unreachable!("turns only put and delete"),
+                _ => unreachable!("iterations only put and delete"),
             }
         }
     }
@@ -133,9 +133,9 @@ fn a_killed_process_leaves_a_prefix<E: Engine>(child: &str, open: fn(&Path) -> E
         let persisted = run_and_kill(child, dir.path(), rng.random_range(1..60));
         let engine = open(dir.path());
         let i = applied(&engine);
-        assert!(i >= persisted, "round {round}: turn {persisted} was durable, {i} is left");
+        assert!(i >= persisted, "round {round}: iteration {persisted} was durable, {i} is left");
         for space in [Space::Data, Space::Intent] {
-            assert!(contents(&engine, space) == expected(i)[space as usize], "round {round}, turn {i}");
+            assert!(contents(&engine, space) == expected(i)[space as usize], "round {round}, iteration {i}");
         }
         assert_eq!(engine.persisted(RANGE).unwrap().map_or(0, |state| state.applied), i);
     }

@@ -270,7 +270,7 @@ fn crash_case(seed: u64, point: u64, coverage: &mut Coverage) {
     vfs.set_faults(Faults { crash_at: Some(point), ..Faults::default() });
     let mut run = Run::new(Model::new());
     let _ = script(seed, &vfs, &mut run);
-    // The last operation may be the deletion of a dead segment, which the log need not notice.
+    // The last operation may be the deletion of an obsolete segment, which the log need not notice.
     assert!(vfs.crashed(), "seed {seed} has a crash point {point}");
     let mut disk = vfs.power_cut();
     // One case in four loses the power again while it recovers.
@@ -360,7 +360,7 @@ fn flip_cases(seed: u64, flips: u64, coverage: &mut Coverage) {
     assert_eq!(before_seal.newest_segment, after_seal.newest_segment);
     drop(log);
     let disk = vfs.power_cut();
-    // Dead segments whose removal the power cut undid go with the first open.
+    // Obsolete segments whose removal the power cut undid go with the first open.
     drop(RaftLog::open(Arc::new(disk.clone()), Path::new(DIR), OPTIONS).unwrap());
     let names = disk.list(Path::new(DIR)).unwrap();
     for _ in 0..flips {
@@ -392,7 +392,7 @@ fn flip_cases(seed: u64, flips: u64, coverage: &mut Coverage) {
         coverage.cases += 1;
     }
     let log = RaftLog::open(Arc::new(disk.clone()), Path::new(DIR), OPTIONS).unwrap();
-    assert_eq!(&read_model(&log).unwrap(), run.newest(), "a refused open changed the log, seed {seed}");
+    assert_eq!(&read_model(&log).unwrap(), run.newest(), "a rejected open changed the log, seed {seed}");
     coverage.flip_seeds += 1;
 }
 

@@ -19,7 +19,7 @@ use crate::{Error, Result};
 /// How long a full queue, or a range that is changing, is given before a batch is retried.
 pub(crate) const QUEUE_PAUSE: Duration = Duration::from_millis(2);
 
-/// How a proposal ended badly.
+/// Why a proposal failed.
 #[derive(Debug)]
 pub(crate) enum Rejected {
     /// Too much is queued: the batch has not been taken, and may be retried shortly.
@@ -36,7 +36,7 @@ pub(crate) enum Rejected {
 pub(crate) type Proposed = BoxFuture<'static, Result<(), Rejected>>;
 
 pub(crate) trait Backend: Send + Sync + 'static {
-    /// A timestamp above every one given out before.
+    /// A timestamp above every one issued before.
     fn next_ts(&self) -> Result<Ts>;
     /// The time that timestamps follow; zero if they follow none.
     fn clock(&self) -> Ts {

@@ -5,7 +5,7 @@
 //! Others may want the same keys: `Load::bulk_lock` keeps them off before the look for duplicates. For everybody, the transaction
 //! itself included, these are the same spilled writes as those of a buffer that ran over (`large`).
 //!
-//! A transaction that is given up while a run is being written: the run checks under `Large::loading` whether its spill area
+//! A transaction that is aborted while a run is being written: the run checks under `Large::loading` whether its spill area
 //! still counts, and proposes its files before it lets go. The removal of the spill area is proposed after that.
 
 use std::ops::Range;
@@ -33,7 +33,7 @@ const FEW_BYTES: usize = 4 << 20;
 /// early, and input without order still gives few files.
 const FIRST_RUN: usize = 8 << 20;
 
-/// Bytes that a run grows by before the account of open transactions hears of it.
+/// Bytes that a run grows by before the account of open transactions is notified of it.
 const STEP: usize = 64 << 10;
 
 /// Indexes of a run that is taken for one table's.

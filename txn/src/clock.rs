@@ -33,7 +33,7 @@ impl TxnDb {
         Err(Error::Cluster(Box::new(cluster::Error::TimestampsExhausted)))
     }
 
-    /// A sealed timestamp above every one given out before, which follows the wall clock. May wait for the log.
+    /// A sealed timestamp above every one issued before, which follows the wall clock. May wait for the log.
     pub async fn now(&self) -> Result<Ts> {
         self.keep_time().await;
         self.backend.next_ts()

@@ -101,7 +101,7 @@ async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
     let (slot, latches) = loop {
         let slot = CommitSlot::new();
         let latches = Latches::acquire(&db.participant.inflight, slot.clone(), latched).await;
-        // Latched first, then looked: a large transaction fences first and looks for latches then.
+        // Latch first, then check for fences: a large transaction fences first, then checks for latches.
         let Some(large) = large::commit::fenced(db, &work.keys)? else { break (slot, latches) };
         drop(latches);
         large.slot.ended().await;
@@ -412,7 +412,7 @@ impl Proposed {
 
     async fn finish(mut self) -> Result<()> {
         loop {
-            let outcome = self.proposed.as_mut().expect("set before every turn").await;
+            let outcome = self.proposed.as_mut().expect("set before every iteration").await;
             self.proposed = None;
             match outcome {
                 Ok(()) => {

@@ -58,7 +58,7 @@ impl TxnDb {
         // Every batch of the log is applied: files that none has named are nobody's.
         db.backend.engine().unstage(None)?;
         db.restore_safe_point()?;
-        // In this order: a commit that is taken back leaves what was there before, also what a large one wrote.
+        // In this order: a commit that is rolled back leaves what was there before, also what a large one wrote.
         resolve::recover(&db)?;
         parallel_commit::recover(&db)?;
         Ok(db)
@@ -106,7 +106,7 @@ impl TxnDb {
     pub async fn last_change(self: &Arc<Self>, span: Span) -> Result<Ts> {
         let db = self.clone();
         off_thread(move || {
-            // The list before the snapshot: what is resolved in between is in the data space.
+            // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
             let unresolved = db.participant.large.unresolved(Ts::MAX);
             let touching = unresolved.iter().filter(|large| large.touches(&span));
             let mut last = touching.filter_map(|large| large.committed()).max().unwrap_or(Ts::ZERO);
@@ -254,7 +254,7 @@ impl TxnDb {
     /// Reads the engine, and remembers the key's newest version.
     pub(crate) fn read_engine(&self, hash: u64, key: &[u8], ts: Ts, mode: ReadMode) -> Result<Newest> {
         let ticket = self.participant.cache.ticket(hash);
-        // The list before the snapshot: what is resolved in between is in the data space.
+        // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
         let mut unresolved = self.participant.large.unresolved(Ts::MAX);
         unresolved.retain(|_| !self.participant.injected.has(Bug::LargeUnseen));
         let snapshot = self.backend.snapshot();

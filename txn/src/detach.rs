@@ -1,4 +1,4 @@
-//! Work that has to end although nobody waits for it any more.
+//! Work that must complete even if its caller is cancelled.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -15,10 +15,10 @@ pub(crate) fn detach(rest: impl Future<Output = ()> + Send + 'static) {
     }
 }
 
-/// A future that goes on by itself when it is dropped before its end. For a commit and whatever has to happen in
-/// memory because of it: both are one piece of work, which a cancel or a client that has left cannot end half-way.
+/// A future that continues in the background when it is dropped early. It wraps a commit together with its in-memory effects,
+/// so that a cancellation or a disconnect cannot separate them.
 ///
-/// It begins when it is polled first, and what it holds is held until its end, whoever has gone.
+/// The work starts at the first poll and holds its resources until it completes.
 #[must_use = "nothing happens before it is awaited"]
 pub struct Uncancellable<T: Send + 'static>(Option<BoxFuture<'static, T>>);
 

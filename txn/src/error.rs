@@ -1,4 +1,4 @@
-//! What can go wrong in a transaction: the variant says who has to act.
+//! Transaction errors: the variant says who has to act.
 
 use crate::{Key, TableMode};
 
@@ -19,10 +19,10 @@ pub struct DeadlockEdge {
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// Another transaction committed a version that this one did not see. Run the transaction again.
+    /// Another transaction committed a version that this one did not see. Retry the transaction.
     #[error("concurrent change of a row")]
     WriteConflict { key: Key },
-    /// What a SERIALIZABLE transaction read has changed since. Run the transaction again.
+    /// What a SERIALIZABLE transaction read has changed since. Retry the transaction.
     #[error("concurrent change of what was read")]
     ReadConflict { key: Key },
     /// A key that had to be new exists. `constraint` is the tag that `Transaction::insert` was given.
@@ -52,10 +52,10 @@ pub enum Error {
     /// The node stopped, or lost leadership, while the commit was in flight: it may have happened.
     #[error("outcome of the commit is unknown")]
     OutcomeUnknown,
-    /// The node has lost leadership; nothing of the transaction has happened. Run it again.
+    /// The node has lost leadership; nothing of the transaction has happened. Retry it.
     #[error("this node has lost leadership")]
     LeadershipLost,
-    /// The stored serialized state of a detached transaction cannot be read.
+    /// The serialized state of a detached transaction cannot be read.
     #[error("damaged state of a prepared transaction")]
     DamagedSerializedState,
     #[error("disk full")]
@@ -70,7 +70,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the same transaction, run again, can succeed without anyone acting.
+    /// Whether a retry of the transaction can succeed without intervention.
     pub fn retry(&self) -> bool {
         match self {
             Error::WriteConflict { .. }

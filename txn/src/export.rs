@@ -1,4 +1,4 @@
-//! Versions as they are stored (`storage::mvcc`), on their way out of the store and into a new one.
+//! Exports versions in their stored format (`storage::mvcc`), and imports them into a new store.
 
 use std::sync::Arc;
 use std::time::Duration;

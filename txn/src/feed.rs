@@ -1,13 +1,13 @@
-//! Every version that commits write, window after window of timestamps.
+//! The change feed: every committed version, in consecutive windows of timestamps.
 //!
-//! The engine is the truth: it keeps all versions above the safe point, and a feed holds that back. To search it for the
-//! last second's would cost as much as reading everything, so a tap copies what is applied. Where the copy is not to be
-//! had, the window says so and reads those spans from the engine:
+//! The engine is authoritative: it keeps all versions above the safe point, and a feed holds that back. To search it for the
+//! last second's would cost as much as reading everything, so a tap copies what is applied. Where the copy is unavailable, the
+//! window says so and reads those spans from the engine:
 //! - commits from before the feed was opened, which may be anywhere;
 //! - large transactions, whose versions come by files;
 //! - what has not fitted into `MAX_BYTES`, because nobody took the windows.
 //!
-//! A commit that is taken back (`parallel_commit`) is written over or deleted before its slot ends, and a window waits for that.
+//! A commit that is rolled back (`parallel_commit`) is written over or deleted before its slot ends, and a window waits for that.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ struct Tap {
 #[derive(Default)]
 struct Unseen(BTreeMap<Vec<u8>, (Span, Ts)>);
 
-/// See the module.
+/// See the module documentation.
 pub struct Feed {
     db: Arc<TxnDb>,
     tap: Arc<Mutex<Tap>>,
@@ -224,7 +224,7 @@ impl Window {
     }
 }
 
-/// The engine key of a version that is written, with its value, or that is taken back.
+/// The engine key of a version that is written, with its value, or that is rolled back.
 fn version(op: Op<'_>) -> Option<(&[u8], Option<&[u8]>)> {
     match op {
         Op::Put { space: Space::Data, key, value } => Some((key, Some(value))),

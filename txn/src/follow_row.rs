@@ -1,9 +1,9 @@
 //! Follows the key-change chain from the key under which a snapshot saw a row to its current key.
 //!
-//! Rows whose key changes, and those that make place for another one, leave word in the version that ends them (`key_changes`).
-//! So a statement that has waited for a row finds it under its new key, and does not take another row for it. It follows the
-//! key-change chain only if the row has changed since its snapshot, and something of the kind has happened in the index
-//! (`Participant::breaks`).
+//! Rows whose key changes, and those that are replaced by another row, record that in the version that ends them
+//! (`key_changes`). So a statement that has waited for a row finds it under its new key, and does not take another row for it.
+//! It follows the key-change chain only if the row has changed since its snapshot, and something of the kind has happened in
+//! the index (`Participant::breaks`).
 
 use std::sync::Arc;
 
@@ -40,7 +40,7 @@ impl Transaction {
 }
 
 fn follow(db: &TxnDb, mut key: Key, mut since: Ts) -> Result<Option<Key>> {
-    // The list before the snapshot: what is resolved in between is in the data space.
+    // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
     let unresolved = db.participant.large.unresolved(Ts::MAX);
     let snapshot = db.backend.snapshot();
     let steps = |key: &Key, since| steps_after(&unresolved, &snapshot, key, since);

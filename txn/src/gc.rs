@@ -114,7 +114,7 @@ fn merge(into: &mut BTreeMap<Vec<u8>, Covered>, from: BTreeMap<Vec<u8>, Covered>
 }
 
 impl TxnDb {
-    /// Moves the safe point on, if time and readers let it; `now` is the time of a monotonic clock. To be called many times
+    /// Moves the safe point on, if time and readers let it; `now` is the time of a monotonic clock. Must be called many times
     /// within `Limits::gc_ttl`, by one caller. Returns the safe point.
     pub async fn advance_gc(self: &Arc<Self>, now: Duration) -> Result<Ts> {
         let covered = self.participant.covered.take(|index| !is_in_btree(index));

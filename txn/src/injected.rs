@@ -2,7 +2,7 @@
 //! them at a time and demands that random transactions show it, `testing::rules` that a script does; those of a cluster are
 //! listed in docs/debugging.md. Outside of the tests none of them exists: there `InjectedBug::has` is `false`, always.
 
-/// One thing that the code then does not do. In the order of a transaction's way.
+/// Each variant disables one safeguard, in the order in which a transaction meets them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Bug {
     /// A transaction does not see what it wrote itself.
@@ -21,7 +21,7 @@ pub(crate) enum Bug {
     SavepointsKeepWrites,
     /// What a transaction has read since a savepoint is forgotten with it.
     RollbackForgetsReads,
-    /// An index is built before those have ended who do not know it.
+    /// An index is built before the transactions that do not know it have ended.
     WritersNotAwaited,
     /// Two commits of a key that is not their first one do not exclude each other.
     OneLatch,

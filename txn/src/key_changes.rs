@@ -3,7 +3,7 @@
 //!
 //! A list is its entries one behind the other, numbers little endian:
 //!
-//! | part | form |
+//! | part | format |
 //! |---|---|
 //! | when | the write's position in its transaction, u64 |
 //! | where to | length u32, the new key; no bytes: the row was deleted |

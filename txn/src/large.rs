@@ -10,7 +10,7 @@
 //! 1. Spilled intents lie in a spill area of their own: nobody but their transaction sees them, whatever
 //!    happens to it. A spill area without a record is removed when the node starts.
 //! 2. Until the end of its transaction a spill area is also its row locks: whoever locks one of these rows waits for the
-//!    transaction (`crate::transaction`). So the locks in memory are given back. A load, whose keys were never
+//!    transaction (`crate::transaction`). So the locks in memory are released. A load, whose keys were never
 //!    locked one by one, bulk-locks them before they go to the spill area (`bulk_locks`).
 //! 3. Commit (`commit`): fence writers off the keys, validate them, take a timestamp, propose the
 //!    record. When it is applied, all the writes are committed at that timestamp, at once.
@@ -55,7 +55,7 @@ pub(crate) struct Large {
     pub(crate) id: u64,
     pub(crate) owner: TxnId,
     pub(crate) tag: TxnTag,
-    /// Ends when the transaction is committed or given up.
+    /// Ends when the transaction is committed or aborted.
     pub(crate) slot: Arc<CommitSlot>,
     /// Writers of its keys have to stay off.
     fenced: AtomicBool,
@@ -70,7 +70,7 @@ pub(crate) struct Large {
     lock_indexes: RwLock<BTreeSet<Vec<u8>>>,
     /// Indexes that have writes from elsewhere than a load (`crate::bulk`), whose keys are new ones.
     mixed_indexes: RwLock<BTreeSet<Vec<u8>>>,
-    /// Held while files for the spill area are proposed, and while it is given up.
+    /// Held while files for the spill area are proposed, and while it is aborted.
     pub(crate) loading: Mutex<()>,
     /// Entries of the spill area may lie below this position.
     reached: AtomicU64,

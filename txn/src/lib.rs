@@ -22,9 +22,9 @@
 //! `replica`. AS OF reads need timestamps that follow the wall clock (`clock`). Backups take versions out and put them in as
 //! they are stored (`export`), and follow the commits by a `feed`.
 //!
-//! Rules that hold everywhere: locks are hints, validation is truth; timestamps come from the oracle and nowhere else; a reader
-//! raises the high-water mark, then looks at the commits in progress, then reads; a writer publishes its keys, then takes a
-//! timestamp above the mark.
+//! Rules that hold everywhere: locks are hints, validation is authoritative; timestamps come from the oracle and nowhere else;
+//! a reader raises the high-water mark, then looks at the commits in progress, then reads; a writer publishes its keys, then
+//! takes a timestamp above the mark.
 
 mod backend;
 mod block;

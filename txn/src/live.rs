@@ -1,5 +1,5 @@
-//! The rows of a span that one snapshot sees. Deleted keys are stepped over, and counted; where many of them lie in a
-//! row, nobody after this reader does it again (`participant::tombstones`).
+//! The rows of a span that one snapshot sees. Deleted keys are stepped over, and counted; long runs of them are recorded so
+//! that later readers skip them (`participant::tombstones`).
 //!
 //! Once a run of deleted keys is long enough to be remembered, the reader announces itself and crosses it again from
 //! its beginning, on a new engine snapshot: only that shows it what was applied before the announcement.
@@ -26,7 +26,7 @@ pub(crate) struct ScanTarget {
     pub(crate) mode: ReadMode,
 }
 
-/// See the module. Nothing moves before `settle`.
+/// See the module documentation. Nothing moves before `settle`.
 pub(crate) struct Live {
     cursor: Cursor,
     db: Arc<TxnDb>,
@@ -83,7 +83,7 @@ impl Live {
         Ok(Live { cursor, db, place, passed, run: Some(run) })
     }
 
-    /// Moves to the next row if the last one has been passed. To be called before `current` and `key`.
+    /// Moves to the next row if the last one has been passed. Must be called before `current` and `key`.
     pub(crate) fn settle(&mut self) -> Result<()> {
         if std::mem::take(&mut self.passed) {
             self.cursor.advance()?;
@@ -137,7 +137,7 @@ impl Live {
     fn announce(&mut self, run: &mut Run) -> Result<bool> {
         let watch =
             Watch::begin(&self.db.participant, &run.prefix, self.place.rest(&run.from), self.place.direction);
-        // The list before the snapshot: what is resolved in between is in the data space.
+        // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
         let unresolved = self.db.participant.large.unresolved(Ts::MAX);
         if unresolved.iter().any(|large| large.touches(&self.place.span)) {
             return Ok(false);

@@ -1,5 +1,4 @@
-//! Locks. Those of rows are hints that make writers wait instead of failing: validation at commit is the
-//! truth.
+//! Locks. Row locks are hints that make writers wait instead of failing: validation at commit is authoritative.
 //!
 //! `queue` is the lock of one key as a plain state machine: holders with their modes and a
 //! queue; a released lock is granted to the next waiters, not merely signalled. `table`

@@ -19,7 +19,7 @@ pub(crate) struct Memory {
     max_of_one: usize,
 }
 
-/// What one holder has in the account; given back when dropped.
+/// What one holder has in the account; released when dropped.
 #[derive(Debug)]
 pub(crate) struct Share {
     memory: Arc<Memory>,
@@ -71,7 +71,7 @@ mod tests {
         assert!(!a.set(4 << 20));
         assert!(a.set((4 << 20) + 1));
         assert!(!a.set(3 << 20) && !b.set(3 << 20));
-        assert!(b.set((3 << 20) + 1) && a.set(3 << 20), "whoever asks");
+        assert!(b.set((3 << 20) + 1) && a.set(3 << 20), "for any holder");
         assert!(!small.set(1000));
         drop(a);
         assert!(!b.set(3 << 20));

@@ -64,6 +64,6 @@ counters! {
     spilled_bytes,
     /// Large transactions committed by their record.
     large_commits,
-    /// Spans of dropped storage that were given back.
+    /// Spans of dropped storage that were released.
     erased_spans,
 }

@@ -28,7 +28,7 @@ impl OrderedReads {
         Ok(OrderedReads { iter, valid, ts, seek: vec![] })
     }
 
-    /// Whether the span has no version at all. To be called first.
+    /// Whether the span has no version at all. Must be called first.
     pub(crate) fn is_empty(&self) -> bool {
         !self.valid
     }

@@ -17,7 +17,7 @@
 //! 2. When the last one is applied the commit is acknowledged, without a second round trip.
 //! 3. Later, many commits together (`resolve`): records become "committed", then the locks go, then the
 //!    records. In this order, or a crash would find a staged record without its intents.
-//! 4. If a part cannot be had, the others are taken back. The record goes last: only it names the primary's keys, and
+//! 4. If a part cannot be had, the others are rolled back. The record goes last: only it names the primary's keys, and
 //!    without the intent that is missing it says all the time that nothing has happened.
 //! 5. After a restart whoever serves the ranges goes by the rule: `recover` takes back what commits that have not
 //!    happened have written, before anybody can read it.
@@ -51,7 +51,7 @@ use crate::{Error, Key, Result, TxnDb};
 pub(crate) use recover::recover;
 pub(crate) use resolve::Resolver;
 
-/// Pause after a full disk, before a commit is tried to be taken back again.
+/// Pause after a full disk, before the rollback of a commit is retried.
 const TAKE_BACK_PAUSE: std::time::Duration = std::time::Duration::from_millis(200);
 
 /// The positions of a commit's keys, by range.
@@ -66,7 +66,7 @@ struct CommitMetadata {
     intents: Vec<Key>,
 }
 
-/// Commits what is valid and has its timestamp. Dropping the future gives nothing up.
+/// Commits what is valid and has its timestamp. Dropping the future does not cancel the commit.
 pub(crate) async fn commit(commit: Stamped, parts: Parts) -> Result<()> {
     commit.db.participant.metrics.range_spanning_commits.add(1);
     Uncancellable::new(run(commit, parts)).await
@@ -95,7 +95,7 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
                 take_back_later(commit, metadata, pin);
                 return Err(error);
             }
-            // The next one to serve the ranges goes by what it finds.
+            // The next leaseholder recovers the commit from its record and intents.
             Err(Rejected::Unknown(error)) => {
                 abandon(&commit);
                 return Err(error);
@@ -176,7 +176,7 @@ fn publish(commit: &Stamped) {
     commit.release();
 }
 
-/// Undoes what a commit that has not happened has written. Doing it twice changes nothing.
+/// Undoes what a commit that has not happened has written. Idempotent.
 async fn take_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, keys: &[Key]) -> Result<()> {
     if db.participant.injected.has(Bug::RecordGoesFirst) {
         remove_record(db, metadata).await?;
@@ -198,7 +198,7 @@ async fn take_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, keys: &[Key]) -> 
     remove_record(db, metadata).await
 }
 
-/// A write that is taken back, and what was there before it; nothing, if the write has not arrived.
+/// A write that is rolled back, and what was there before it; nothing, if the write has not arrived.
 ///
 /// To delete the version is not enough: the engine may drop an older one for it as soon as the safe point allows, and
 /// need not have noticed the deletion by then. So the row that was there is written in its place.
@@ -209,7 +209,7 @@ struct Undone {
 
 impl Undone {
     fn read(db: &TxnDb, key: Key, ts: Ts) -> Result<Undone> {
-        // The list before the snapshot: what is resolved in between is in the data space.
+        // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
         let unresolved = db.participant.large.unresolved(ts);
         let snapshot = db.backend.snapshot();
         let written = snapshot.get_le_ts(&key, ts, ReadMode::Block)?;

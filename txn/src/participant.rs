@@ -258,7 +258,7 @@ struct Noted {
 }
 
 impl Noted {
-    /// To be called before the key leaves the in-flight map.
+    /// Must be called before the key leaves the in-flight map.
     fn add(&mut self, changes: &Changes, key: &[u8], ts: Ts) {
         let prefix = key::index_prefix(key);
         if self.prefix != prefix || self.ts != ts {

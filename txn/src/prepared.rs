@@ -7,7 +7,7 @@
 //!
 //! The serialized state; numbers are little endian, `bytes` are a length u32 and so many bytes:
 //!
-//! | part | form |
+//! | part | format |
 //! |---|---|
 //! | version | u8: 1, or 2 with reserved reads |
 //! | writes | count u32, each: key bytes, expectation, row |
@@ -185,7 +185,7 @@ impl Transaction {
 }
 
 impl TxnDb {
-    /// Brings a detached transaction back from its serialized state. To be called before sessions begin: its locks are taken
+    /// Brings a detached transaction back from its serialized state. Must be called before sessions begin: its locks are taken
     /// without waiting.
     pub fn restore(self: &Arc<Self>, serialized: &[u8]) -> Result<Transaction> {
         let mut serialized = SerializedState::read(serialized)?;

@@ -2,11 +2,11 @@
 //!
 //! 1. The leader makes a `ClosedTimestamp` (`closed_ts`): nothing commits at or below its snapshot any more, and all that has lies
 //!    within its applied indexes. It pins the snapshot for as long as the follower reads.
-//! 2. The follower waits until it has applied its logs up to the applied indexes, and `Replica::applied` has heard of it.
+//! 2. The follower waits until it has applied its logs up to the applied indexes, and `Replica::applied` has been notified of it.
 //! 3. `Replica::admit`, then reads through `Replica::db` as anywhere else. None of them waits: there are no commits under
 //!    way here. What is half applied lies above the snapshot.
 //!
-//! Nothing is recovered, collected or proposed (`backend`): what looks left over may be the leader's work in hand.
+//! Nothing is recovered, collected or proposed (`backend`): what looks left over may be the leader's work in progress.
 
 mod backend;
 mod closed_ts;
@@ -82,7 +82,7 @@ impl Replica {
         }
     }
 
-    /// The contents of the engine are replaced. To be called before the first change and again after the last one; in between
+    /// The contents of the engine are replaced. Must be called before the first change and again after the last one; in between
     /// no closed timestamp counts as reached.
     pub fn replaced(&self) {
         self.replacements.fetch_add(1, SeqCst);

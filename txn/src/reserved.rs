@@ -1,5 +1,5 @@
-//! What prepared SERIALIZABLE transactions have read. Such a transaction has promised to commit, and takes its place in
-//! the serial order only then: until it ends, another SERIALIZABLE transaction that would change what it read fails.
+//! The read sets of prepared SERIALIZABLE transactions. Such a transaction must be able to commit, and takes its place in the
+//! serial order only then: until it ends, another SERIALIZABLE transaction that would change what it read fails.
 //!
 //! A commit takes its timestamp and then looks here; a transaction that prepares enters here and then validates its reads
 //! at a new timestamp. So one of the two sees the other.

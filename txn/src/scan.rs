@@ -223,7 +223,7 @@ impl Core {
         if let Some(own) = &mut self.own {
             own.generation = own.overlay.buffer.read().generation();
         }
-        // The list before the snapshot: what is resolved in between is in the data space.
+        // List the large transactions before taking the snapshot: one that is resolved in between is then in the data space.
         let mut sources: Vec<(Arc<Large>, VersionSource)> = Vec::new();
         for large in self.db.participant.large.unresolved(ts) {
             let at = large.committed().expect("unresolved ones are committed");

@@ -85,8 +85,8 @@ impl LockSession {
         granted
     }
 
-    /// Waits until everybody has ended who holds the object now in a mode that conflicts with `mode`. Unlike a lock it keeps
-    /// nobody out: whoever comes meanwhile goes on.
+    /// Waits for the end of all current holders of the object whose mode conflicts with `mode`. Unlike a lock request, this
+    /// does not block new holders.
     pub async fn await_holders(
         &self,
         object: LockObject,

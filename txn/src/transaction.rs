@@ -397,7 +397,7 @@ impl Transaction {
         self.buffer.write().forget(span);
     }
 
-    /// Gives everything up.
+    /// Rolls the transaction back.
     pub fn rollback(self) {}
 
     /// Bytes of the write buffer.
@@ -449,7 +449,7 @@ impl Transaction {
         }
     }
 
-    /// From now on nothing goes that happened after `ts`.
+    /// Protects versions newer than `ts` from garbage collection.
     pub(crate) fn gc_pin_at(&mut self, ts: Ts) {
         self.gc_pin = Some(self.db.pins.pin(ts));
     }

@@ -14,7 +14,7 @@ use crate::db::off_thread;
 /// Bytes of a batch that the thread of the session applies by itself: well below a millisecond.
 const AT_ONCE: usize = 64 << 10;
 
-/// Applies what is valid and has its timestamp. Dropping the future gives nothing up.
+/// Applies what is valid and has its timestamp. Dropping the future does not cancel the commit.
 pub(crate) async fn commit(commit: Stamped) -> Result<()> {
     let batch = commit.batch(0..commit.work.keys.len());
     commit.db.participant.metrics.unlogged_commits.add(1);

@@ -31,7 +31,7 @@ impl Changes {
     }
 }
 
-/// Shows each file, or else the segment that it was merged into. A version may then be shown twice.
+/// Visits each file, or the segment that it was merged into. A version may therefore be visited twice.
 pub(crate) fn read(
     work: &Work,
     repository: &Repository,

@@ -1,7 +1,7 @@
-//! Writes a schedule's archive, a segment a second.
+//! Writes a schedule's archive, one segment per second.
 //!
-//! Now and then it commits how far it has come. Garbage collection waits there, so that the next leader finds all versions
-//! behind that in its engine, and goes on without a gap.
+//! The archiver periodically commits its progress. Garbage collection stops at that timestamp, so the next leader finds all
+//! later versions in its engine and continues without a gap.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,7 +37,7 @@ struct Archiver {
     run: Arc<Run>,
     epoch: ArchiveEpoch,
     begun: Ts,
-    /// Away while a segment is written.
+    /// `None` while a segment is written.
     feed: Option<Feed>,
     /// One that has failed. It is retried as it is, under the same names, so that tries leave no files behind.
     window: Option<Window>,
@@ -54,7 +54,7 @@ impl Run {
         self.now.lock().epoch
     }
 
-    /// Has the archive go on to a timestamp, also if nothing was committed. Waits for that, but not for long.
+    /// Advances the archive to a timestamp, even if nothing was committed, and waits for that with a timeout.
     pub(super) async fn catch_up(&self, wanted: Ts) {
         self.want(wanted);
         let began = Instant::now();

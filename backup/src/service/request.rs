@@ -1,4 +1,4 @@
-//! One backup, from its order to the cluster's memory of it.
+//! Runs one backup, from the request to its record in the cluster's state.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -64,7 +64,7 @@ pub(super) struct Watched {
 }
 
 impl Service {
-    /// Dropping the future gives the backup up.
+    /// Dropping the future cancels the backup.
     pub async fn take(self: &Arc<Self>, request: TakeRequest) -> Result<Manifest> {
         let location = Location::parse(&request.place.location)?;
         let target = Target {

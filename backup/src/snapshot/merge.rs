@@ -1,4 +1,4 @@
-//! Sorted versions laid over each other.
+//! Merges layers of sorted versions.
 
 use std::cmp::Ordering;
 

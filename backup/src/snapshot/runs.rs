@@ -18,7 +18,7 @@ const RUN_BYTES: usize = 64 << 20;
 /// So many runs of one size become one: each takes an open file.
 const MERGED_AT: usize = 32;
 
-/// See the module. Their files have no names: they go with the process, however it ends.
+/// See the module documentation. Their files have no names: they go with the process, however it ends.
 #[derive(Default)]
 pub(super) struct Runs {
     /// By how often they have been merged.

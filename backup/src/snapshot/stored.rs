@@ -1,4 +1,4 @@
-//! One backup as a layer: its parts are fetched as the keys come to them.
+//! One backup as a layer: its parts are fetched as the scan reaches them.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -91,7 +91,7 @@ fn cached<T>(
 
 impl BackupReader {
     fn cursor(&self) -> &KvfCursor<Arc<KvfReader>> {
-        self.cursor.as_ref().expect("it stands on a version")
+        self.cursor.as_ref().expect("the cursor is positioned at a version")
     }
 
     fn is_within(&self, key: &[u8]) -> bool {

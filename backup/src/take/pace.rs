@@ -46,7 +46,7 @@ impl Pace {
         Pace { allowed: cores as f64 * SHARE, worked: now, rested: now }
     }
 
-    /// To be called often.
+    /// Must be called often.
     pub(super) fn rest(&mut self) {
         if self.rested.wall.elapsed() < SLICE {
             return;

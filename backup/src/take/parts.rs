@@ -29,7 +29,7 @@ impl FileBuilder {
         FileBuilder { writer: KvfWriter::over(file.clone(), Path::new("")), file }
     }
 
-    /// Writes it, and is empty again. Returns its entries and bytes.
+    /// Writes the file and clears the buffer. Returns its entries and bytes.
     pub(crate) fn put(&mut self, work: &Work, repository: &Repository, name: &str) -> Result<(u64, u64)> {
         let FileBuilder { file, writer } = std::mem::replace(self, FileBuilder::new());
         Ok((writer.finish()?.entries, repository.put(work, name, &file.take())?))
@@ -42,7 +42,7 @@ pub(super) struct Parts<'b> {
     id: &'b BackupId,
     pub(super) written: Vec<Part>,
     rows: FileBuilder,
-    /// Those of the part in work.
+    /// Those of the part being written.
     chunks: Vec<Chunk>,
     /// Bytes of the rows of the last one, written or not.
     chunk_bytes: usize,

@@ -1,5 +1,5 @@
-//! From the groups to the log and to other nodes: what they want written, in one record and one sync for all, and what
-//! they have to say, in one frame for each node before the sync and one after it.
+//! Writes the entries of all groups with one log record and one sync, and sends their messages: one frame per node before the
+//! sync and one after it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +14,8 @@ use crate::metrics::Counters;
 use crate::transport::Frame;
 use crate::{Applied, NodeId, ProposeError, Result};
 
-/// What is to be written and sent for the groups. A moved commit index alone waits here for the next record:
-/// losing it costs nothing, since whoever leads commits those entries again.
+/// What is to be written and sent for the groups. A moved commit index alone waits here for the next record: losing it costs
+/// nothing, since the next leader commits those entries again.
 #[derive(Default)]
 pub(super) struct Task {
     entries: Vec<(RangeId, Vec<LogEntry>)>,
@@ -85,8 +85,8 @@ impl Task {
 }
 
 impl<W> Driver<W> {
-    /// Moves what the dirty groups want done into the task and the commits; a group with more than
-    /// one helping of commits stays dirty.
+    /// Moves what the dirty groups want done into the task and the commits; a group with more than one batch of commits stays
+    /// dirty.
     pub(super) fn collect(&mut self) {
         for range in std::mem::take(&mut self.work.dirty) {
             let Some(group) = self.groups.get_mut(&range) else { continue };
@@ -145,7 +145,7 @@ impl<W> Driver<W> {
         Ok(())
     }
 
-    /// Waits for the log's disk, under the eyes of the liveness.
+    /// Syncs the log while the liveness watches for a stalled disk.
     pub(super) fn on_disk<T>(&self, wait: impl FnOnce(&mut storage::log::RaftLog) -> T) -> T {
         self.shared.liveness.waits_for_disk(Some(self.env.mono()));
         let outcome = wait(&mut self.log.lock());
@@ -177,7 +177,7 @@ impl<W> Driver<W> {
         }
     }
 
-    /// Writes what waits only for company: the commit indexes at shutdown.
+    /// Writes the commit indexes that were waiting for the next record; used at shutdown.
     pub fn flush(&mut self) -> Result<()> {
         if !self.work.task.hard_states.is_empty() {
             self.append()?;
@@ -191,14 +191,14 @@ impl<W> Driver<W> {
         self.log.lock().wants_seal()
     }
 
-    /// Marks the end of the log, so that damage to its last record is distinguished from a torn write. To be called when the
+    /// Marks the end of the log, so that damage to its last record is distinguished from a torn write. Must be called when the
     /// node has been idle for a short time, and at a clean end.
     pub fn seal(&mut self) -> Result<()> {
         Ok(self.on_disk(|log| log.seal())?)
     }
 
-    /// Nothing of the task is in the log, and nothing of it has left the node: its groups go back to what the log holds.
-    /// A node that is alone keeps its lease and leads them again after a pause; any other makes way for one with room.
+    /// Nothing of the task is in the log, and nothing of it has left the node: its groups go back to what the log holds. A node
+    /// that is alone keeps its lease and leads them again after a pause; any other steps down for a node with free space.
     fn reject(&mut self, task: Task) -> Result<()> {
         self.full_until = Some(self.env.mono() + LOG_FULL_PAUSE);
         self.note_full_disk();

@@ -1,4 +1,4 @@
-//! From the log to the engine: committed entries as one batch, then the handler, then the replies.
+//! Applies committed entries to the engine as one batch, then notifies the handler, then replies to the proposers.
 
 use raft::eraftpb::{ConfChangeV2, Entry};
 use storage::engine::{ApplyState, Engine as _, Op, RangeId, WriteBatch};

@@ -33,7 +33,7 @@ impl CatchUp {
 }
 
 impl<W> Driver<W> {
-    /// To be called once for each heartbeat, with the followers that acknowledge them.
+    /// Must be called once for each heartbeat, with the followers that acknowledge them.
     pub(super) fn track_catch_up(&mut self, live: &[NodeId]) {
         if self.lease().is_none() {
             return;

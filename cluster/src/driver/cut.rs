@@ -1,5 +1,5 @@
 //! Log truncation. The engine must hold the entries durably. Beyond that they are retained for replicas that lack them, so that
-//! a node that was away for a while needs no snapshot: by followers too, who may come to lead.
+//! a node that was away for a while needs no snapshot: followers retain them too, since they may become leader.
 //!
 //! Two nodes may each lack the newest entries of another range. If both had truncated what the other lacks, neither would take
 //! the other's snapshot, and no leader could serve without a third. So what a replica lacks goes only up to a *truncation
@@ -88,7 +88,7 @@ impl<W> Driver<W> {
     pub(super) fn draw_line(&mut self) {
         let Some((point, network)) = self.take_own_line().zip(self.network.as_ref()) else { return };
         for (node, _) in self.shared.followers.load().iter().filter(|(_, follower)| follower.is_live) {
-            // The next one says more.
+            // The next truncation point supersedes a lost one.
             let _ = network.transport.send(*node, vec![Frame::TruncationPoint(point.clone())]);
         }
     }
@@ -106,7 +106,7 @@ impl<W> Driver<W> {
         Some(point)
     }
 
-    /// Notes the next line as reached, if it is.
+    /// Notes the next truncation point as reached, if it is.
     fn pass_line(&mut self) {
         let has = |(range, index): &(RangeId, u64)| {
             self.groups.get(range).is_some_and(|group| *index <= group.applied_index())

@@ -38,7 +38,7 @@ impl<W> Driver<W> {
     pub(super) fn tick(&mut self) {
         let now = self.env.mono();
         if self.timers.ticked_at.replace(now).is_some_and(|before| before + ELECTION < now) {
-            // This node has stood still, and its leader may have, too.
+            // This node was paused, and its leader may have been, too.
             self.with_group(META, |meta| meta.hold_back(now + HEARTBEAT_INTERVAL));
         }
         self.watch_disk();
@@ -89,7 +89,7 @@ impl<W> Driver<W> {
         self.yield_leadership();
     }
 
-    /// Whether some range has withstood this node for too long. A snapshot may be what it takes: one that is in flight is
+    /// Whether this node has failed to win some range for too long. A snapshot may be what it takes: one that is in flight is
     /// waited for, and one that has arrived earns more time.
     pub(super) fn is_overdue(&self, now: Duration) -> bool {
         self.timers.gathers_since.is_some_and(|since| since + GATHER_TIMEOUT < now)
@@ -185,7 +185,7 @@ impl<W> Driver<W> {
         }
     }
 
-    /// Gives the groups that this node has won for its leader to that one.
+    /// Transfers to the leader the groups that this node has won on its behalf.
     pub(super) fn pass_on_leads(&mut self) {
         if !matches!(self.lease_state, LeaseState::Following) {
             return;

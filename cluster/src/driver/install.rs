@@ -1,7 +1,7 @@
-//! A snapshot takes the place of what the engine holds.
+//! Replaces the engine's contents with a snapshot.
 //!
-//! In this order: the decision is durable, then the engine, then the log; then the decision goes. A start that finds it
-//! does all of it again (`open`), so that nobody ever sees half of it.
+//! The decision is made durable first, then the engine, then the log; finally the decision is removed. A restart that finds the
+//! decision repeats the installation (`open`), so a partial one is never visible.
 
 use storage::engine::{ApplyState, Engine as _, RangeId};
 use storage::log::{HardState, LogBatch, RaftLog};
@@ -36,7 +36,7 @@ impl<W> Driver<W> {
     /// Nothing may be appended and not synced, or half applied.
     pub(super) fn install(&mut self) -> Result<()> {
         let inbox = self.network.as_ref().map(|network| network.inbox.clone());
-        let install = self.work.install.as_mut().expect("asked for by the caller");
+        let install = self.work.install.as_mut().expect("checked by the caller");
         let is_welcome = install.is_decided
             || matches!(self.lease_state, LeaseState::Following)
                 && covers(&install.applied_indexes, &self.engine.ranges()?);
@@ -53,7 +53,7 @@ impl<W> Driver<W> {
     }
 
     fn replace_engine(&mut self, inbox: &Inbox, applied_indexes: &AppliedIndexes) -> Result<Applied> {
-        // What the groups have not written yet, they have not spoken of.
+        // The groups have sent no message about state that they have not written yet.
         self.groups.clear();
         let (install, reaches) = (self.work.install.take(), std::mem::take(&mut self.work.reaches));
         self.work = Work { install, reaches, ..Work::default() };
@@ -68,7 +68,7 @@ impl<W> Driver<W> {
         Ok(Applied { range: META, index: self.groups.get(&META).map_or(0, |meta| meta.applied_index()) })
     }
 
-    /// Engine, then log. Doing it twice changes nothing.
+    /// Engine, then log. Idempotent.
     pub(super) fn finish_install(&self, inbox: &Inbox, applied_indexes: &AppliedIndexes) -> Result<()> {
         inbox.load(&self.engine, applied_indexes)?;
         let (mut log, mut batch) = (self.log.lock(), LogBatch::new());

@@ -6,7 +6,7 @@
 //!    shows that nobody has been elected since, so nobody has served since the groups were begun.
 //! 3. It *serves*, with a timestamp taken after that as floor.
 //!
-//! Whatever it loses, it *resigns* from everything. So each lease has a new raft term in every group, whose first entry comes
+//! A node that loses any group *resigns* from all. So each lease has a new raft term in every group, whose first entry comes
 //! after all that older leases have proposed.
 
 use std::sync::Arc;
@@ -189,7 +189,7 @@ impl<W> Driver<W> {
         live.into_iter()
     }
 
-    /// To lead: zero for a node that is active.
+    /// Reluctance to become leader: zero for a node that is active.
     pub(super) fn unwillingness(&self, node: NodeId) -> u8 {
         match self.shared.members.all().get(&node).map(|member| member.state) {
             None | Some(MemberState::Active) => 0,

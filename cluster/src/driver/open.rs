@@ -1,5 +1,5 @@
-//! Bringing a node back: engine and log are compared, what the engine has lost is replayed from the
-//! log, and only then is a group opened, so that raft never sees an engine behind its commit index.
+//! Node startup: engine and log are compared, what the engine has lost is replayed from the log, and only then is a group
+//! opened, so that raft never sees an engine behind its commit index.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -10,13 +10,13 @@ use crate::transport::Trouble;
 
 #[derive(Default)]
 pub(super) struct Quiescence {
-    /// Looks that have found nothing since a group was last touched.
+    /// Checks that have found nothing since a group was last touched.
     quiet_checks: u8,
     /// At the last of them.
     peer_views: Vec<PeerView>,
 }
 
-/// All that a look goes by and that changes without a group being touched.
+/// The inputs of a check that can change without a group being touched.
 #[derive(PartialEq, Eq)]
 pub(super) struct PeerView {
     node: NodeId,
@@ -26,7 +26,7 @@ pub(super) struct PeerView {
     trouble: Option<Trouble>,
 }
 
-/// The first look may be the one that has touched a group.
+/// The first check may be the one that has touched a group.
 const QUIET_CHECKS: u8 = 2;
 
 impl Quiescence {
@@ -60,7 +60,7 @@ impl<W> Driver<W> {
         members.keys().copied().filter(|node| *node != self.node).map(peer_views).collect()
     }
 
-    /// At the end of a look, which has begun in this `peer_views`.
+    /// Called at the end of a check that began with these `peer_views`.
     pub(super) fn rest_if_quiet(&mut self, peer_views: Vec<PeerView>) {
         let has_its_part = |group: &Group<W>| match self.lease_state {
             LeaseState::Following => !group.leads(),

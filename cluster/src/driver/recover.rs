@@ -1,4 +1,4 @@
-//! When a majority is lost for good: one node's disk becomes a cluster of its own.
+//! When a majority is lost permanently: one node's disk becomes a cluster of its own.
 //!
 //! Every entry of its log counts as committed, since any of them may have been acknowledged. What only the others had is
 //! lost. The others are removed, and the caller gives the cluster a new name (`Identity::secede`).

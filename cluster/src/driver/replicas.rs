@@ -1,11 +1,12 @@
 //! Brings the replicas of every range in line with the members and with `placement`, one change at a time.
 //!
-//! A node comes as a learner and leaves as one. Voters change by joint consensus, which the leader leaves explicitly:
-//! raft may forget to by itself. No step is remembered: whoever leads looks at what there is, and takes the next one.
+//! A node comes as a learner and leaves as one. Voters change by joint consensus, which the leader leaves explicitly: raft may
+//! forget to by itself. No step is remembered: the leader derives the next step from the current configuration.
 //!
-//! Who can win the meta group must be able to win the others. So the other ranges enter the joint configuration first, and
-//! leave it when the meta group has. Every range thus has the old voters, the new ones, or both as two sets: nodes that are a
-//! majority of each can always commit. One set of all of them would need more, as three of four when a dead voter is replaced.
+//! A node that can win the meta group must be able to win the others. So the other ranges enter the joint configuration first,
+//! and leave it when the meta group has. Every range thus has the old voters, the new ones, or both as two sets: nodes that are
+//! a majority of each can always commit. One set of all of them would need more, as three of four when a dead voter is
+//! replaced.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! One range becomes two. No data moves: the new range begins with the keys that lie where they lay.
+//! Splits a range in two. No data moves: the new range's keys stay in place.
 //!
 //! 1. While the split is on its way through the log, proposals that name keys are rejected: a later entry of
 //!    the old range could touch a key that is no longer its own (`Driver::is_current`).
@@ -47,7 +47,7 @@ impl<W> Driver<W> {
         Ok(Halves { birth: child.stored(), parent, child })
     }
 
-    /// Gives the new range its group in the log. Doing it twice changes nothing.
+    /// Gives the new range its group in the log. Idempotent.
     pub(super) fn make_group(&self, halves: &Halves) -> Result<()> {
         let child = halves.child.range;
         let mut log = self.log.lock();

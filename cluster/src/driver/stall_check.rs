@@ -22,7 +22,7 @@ pub(super) struct Stall {
 }
 
 impl<W> Driver<W> {
-    /// To be called every [`HEARTBEAT_INTERVAL`].
+    /// Must be called every [`HEARTBEAT_INTERVAL`].
     pub(super) fn yield_if_stalled(&mut self) {
         if matches!(self.lease_state, LeaseState::Following) {
             return self.stalled_voters.clear();

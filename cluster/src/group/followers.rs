@@ -103,7 +103,7 @@ impl<W> Group<W> {
         self.raw.raft.has_pending_conf()
     }
 
-    /// Nobody waits for it: whoever leads looks again at what there is.
+    /// The change has no waiter: the leader rechecks the configuration later.
     pub(crate) fn propose_change(&mut self, change: ConfChangeV2) {
         if let Err(error) = self.raw.propose_conf_change(vec![], change) {
             tracing::debug!(range = self.range.0, %error, "a change of the replicas was not taken");

@@ -80,7 +80,7 @@ impl<W> Group<W> {
                 .any(differs)
     }
 
-    /// Whether it lacks entries that its leader has let go: it cannot win before it has had a snapshot.
+    /// Whether it lacks entries that its leader has truncated: it cannot win before it has had a snapshot.
     pub(crate) fn is_left_behind(&self) -> bool {
         self.last_index() < self.candidacy.cut
     }
@@ -117,7 +117,7 @@ impl<W> Group<W> {
         }
     }
 
-    /// Leaves the election alone until then.
+    /// Suppresses campaigns until that time.
     pub(crate) fn hold_back(&mut self, until: Duration) {
         self.candidacy.not_before = until;
     }
@@ -133,7 +133,7 @@ impl<W> Group<W> {
         Some(node)
     }
 
-    /// Leads no more, and is no candidate.
+    /// Steps down as leader or candidate.
     pub(crate) fn step_down(&mut self) {
         let raft = &mut self.raw.raft;
         if raft.state != StateRole::Follower {

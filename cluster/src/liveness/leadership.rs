@@ -17,7 +17,7 @@ use crate::{Lease, NodeId};
 pub(crate) struct Quorum(pub(crate) [Vec<NodeId>; 2]);
 
 impl Quorum {
-    /// Whether the nodes that are like this are a majority of each set.
+    /// Whether the nodes that satisfy the predicate are a majority of each set.
     pub(crate) fn is_met(&self, like: impl Fn(NodeId) -> bool) -> bool {
         let mut sets = self.0.iter().filter(|voters| !voters.is_empty());
         sets.all(|voters| voters.iter().filter(|node| like(**node)).count() > voters.len() / 2)

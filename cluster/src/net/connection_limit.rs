@@ -1,8 +1,8 @@
 //! The connection limit of a port. Connections count from their first byte on: each has a file descriptor, also one that never
-//! says who it is.
+//! authenticates.
 //!
-//! Whoever comes when all places are taken gets that of the connection that has waited longest without being known. So
-//! there is always a way in, if those that are known have a lower limit of their own, as sessions do.
+//! When all slots are taken, a new connection evicts the oldest unauthenticated one. A client can therefore always connect,
+//! provided that authenticated connections have a lower limit of their own, as sessions do.
 
 use futures::task::AtomicWaker;
 use parking_lot::Mutex;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
-/// See the module.
+/// See the module documentation.
 pub struct ConnectionLimit {
     max: usize,
     state: Mutex<LimitState>,
@@ -21,7 +21,7 @@ pub struct ConnectionLimit {
 struct LimitState {
     open: usize,
     next: u64,
-    /// Those that are not known, the oldest first.
+    /// Unauthenticated connections, oldest first.
     waiting: BTreeMap<u64, Arc<Eviction>>,
 }
 
@@ -32,7 +32,7 @@ struct Eviction {
     waker: AtomicWaker,
 }
 
-/// A connection's place, until dropped.
+/// A connection's slot, until dropped.
 pub struct ConnectionPermit {
     connection_limit: Arc<ConnectionLimit>,
     number: u64,
@@ -61,12 +61,12 @@ impl ConnectionLimit {
 }
 
 impl ConnectionPermit {
-    /// It is known who this is: nobody takes the place any more.
+    /// Marks the connection as authenticated, which exempts it from eviction.
     pub fn is_known(&self) {
         self.connection_limit.state.lock().waiting.remove(&self.number);
     }
 
-    /// Ready when somebody else needs the place.
+    /// Completes when the connection is evicted.
     pub fn poll_turned_out(&self, cx: &mut Context<'_>) -> Poll<()> {
         self.eviction.waker.register(cx.waker());
         if self.eviction.was_made.load(Ordering::Acquire) { Poll::Ready(()) } else { Poll::Pending }

@@ -24,7 +24,8 @@ pub enum FeatureGateError {
 }
 
 impl Net {
-    /// To be called before a format feature is written. Blocks for one commit the first time; not for the threads of the network.
+    /// Must be called before a format feature is written. Blocks for one commit the first time; not for the threads of the
+    /// network.
     pub fn require(self: &Arc<Net>, leader: &Leader, feature: &'static str) -> Result<(), FeatureGateError> {
         if leader.members().features().contains(feature) {
             return Ok(());

@@ -102,8 +102,8 @@ impl Identity {
         Ok(Record::read(dir)?.map(|record| record.id))
     }
 
-    /// The member of this directory is from now on in a cluster of its own, with its own certificates: it and its former peers
-    /// are strangers, who believe nothing that the other says.
+    /// Moves this directory's node into a new cluster with new certificates. The node and its former peers then reject each
+    /// other.
     pub fn secede(dir: &Path) -> io::Result<ClusterId> {
         let mut record = Record::read(dir)?.ok_or(io::ErrorKind::NotFound)?;
         record.cluster = ClusterId::draw();

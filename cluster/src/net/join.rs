@@ -1,4 +1,4 @@
-//! How a node comes to its cluster: it has been a member, bootstraps one, or joins.
+//! Cluster discovery: a node restarts as a member, bootstraps a cluster, or joins one.
 //!
 //! Several nodes may all start with the same list of addresses. The first of the list bootstraps the cluster, and only when
 //! every other one has replied that it is in none: the first node that has lost its disk must not begin a second cluster.
@@ -28,7 +28,7 @@ const REPORT_AFTER: Duration = Duration::from_secs(3);
 /// What a node that starts knows of itself and of others.
 pub struct JoinOptions {
     pub dir: PathBuf,
-    /// The directory holds a database: it can found a cluster, but not join one.
+    /// The directory holds a database: it can bootstrap a cluster, but not join one.
     pub has_data: bool,
     pub profile: Profile,
     pub join: Vec<String>,

@@ -1,4 +1,4 @@
-//! One connection to a node's rpc port, and how it begins.
+//! One connection to a node's rpc port, and its handshake.
 //!
 //! 1. Both ends send a preamble: `PHANTOM` · protocol u8 · secure u8 · cluster id u64 BE, zero for who is in none. It
 //!    proves nothing, and only serves to explain in plain words why two do not fit.
@@ -86,10 +86,10 @@ pub enum Rejection {
     Stale { node: NodeId },
     #[error("the cluster's data has {lacks}, which PhantomDB {version} does not know")]
     TooOld { lacks: String, version: String },
-    /// May pass.
+    /// May be transient.
     #[error("the leader cannot reach this node at {address:?} (--advertise-addr): {why}")]
     Unreachable { address: String, why: String },
-    /// May pass.
+    /// May be transient.
     #[error("{0}")]
     Later(String),
     #[error("{0}")]
@@ -138,7 +138,7 @@ impl Preamble {
     }
 }
 
-/// See the module.
+/// See the module documentation.
 pub enum Link {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
@@ -235,8 +235,8 @@ impl Link {
         Ok(())
     }
 
-    /// Closes the connection when what was sent stays unacknowledged for so long: TCP would wait for minutes, and longer
-    /// and longer between its attempts.
+    /// Closes the connection when what was sent stays unacknowledged for this long: TCP would wait for minutes, and longer and
+    /// longer between its attempts.
     pub(super) fn give_up_after(&self, silence: Duration) -> io::Result<()> {
         let millis = libc::c_int::try_from(silence.as_millis()).unwrap_or(libc::c_int::MAX);
         set(self.tcp(), libc::IPPROTO_TCP, libc::TCP_USER_TIMEOUT, millis)

@@ -1,4 +1,4 @@
-//! What goes to other nodes: for each a queue of heartbeats and one of frames, each with a task that keeps a connection open
+//! Outgoing messages. Each peer has a queue of heartbeats and one of frames, each with a task that keeps a connection open
 //! while there is something to send. What cannot be sent is dropped.
 
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ struct Queue {
 }
 
 impl Queue {
-    /// Anything is let into an empty one.
+    /// An empty queue accepts a message of any size.
     fn push(&self, messages: Vec<u8>) -> Result<(), Full> {
         let (length, before) = (messages.len(), self.bytes.fetch_add(messages.len(), Relaxed));
         if (before == 0 || before + length <= MAX_FRAME_QUEUE_BYTES) && self.sender.try_send(messages).is_ok()
@@ -58,7 +58,7 @@ impl Transport for Net {
     fn heartbeat(&self, to: NodeId, heartbeat: HeartbeatMessage) {
         let mut message = vec![];
         wire::put_message(&mut message, |out| wire::put_heartbeat(out, heartbeat));
-        // The next one says as much.
+        // The next heartbeat supersedes a dropped one.
         let _ = self.peer(to).map(|peer| peer.heartbeats.push(message));
     }
 

@@ -1,4 +1,4 @@
-//! The rpc port: finds out who has come, and takes each connection to what it is for.
+//! The rpc port: authenticates each connection and dispatches it by its purpose.
 
 use std::future::poll_fn;
 use std::net::SocketAddr;

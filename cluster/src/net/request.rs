@@ -1,4 +1,4 @@
-//! Questions to a cluster, one a connection. Any node takes them, and passes them on to its leader.
+//! Requests to a cluster, one per connection. Any node accepts them and forwards them to its leader.
 
 use std::io;
 use std::path::Path;

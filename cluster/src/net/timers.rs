@@ -18,7 +18,7 @@ const CLOCKS_EVERY: u32 = 600;
 pub(super) const SEARCH_INTERVAL: Duration = ROUND.saturating_mul(SEARCH_EVERY);
 /// The round of the first look at the clocks: a node that has started has heard its leader by then.
 const CLOCKS_ROUND: u32 = 20;
-/// A member that the leader cannot reach at its new address for so long ends: names take their time to resolve.
+/// A member exits if the leader cannot reach its new address for this long, which allows for slow name resolution.
 const UNREACHABLE_FOR: Duration = Duration::from_secs(60);
 
 pub(super) async fn tick(net: Arc<Net>) {
@@ -91,7 +91,8 @@ fn search(net: &Arc<Net>, node: &Node) {
     }
 }
 
-/// A member does not need the addresses that it was configured to join. If they are strangers, somebody should know.
+/// A member does not need the addresses that it was configured to join. The operator should still learn if they belong to
+/// another cluster.
 async fn check_hints(net: Arc<Net>) {
     for address in net.hints.iter().filter(|address| *address != net.address()) {
         if let Err(NetError::Rejected(rejection @ Rejection::Cluster(_))) =

@@ -1,8 +1,8 @@
 //! TLS authentication between the nodes of a secure cluster.
 //!
-//! The first node makes an authority, which signs a certificate for each node: its only name is `node-<id>.phantomdb`. Every
-//! member has the authority's key, since any may come to lead and admit others. Certificates do not expire; a removed node is
-//! rejected by its id.
+//! The first node creates a certificate authority, which signs a certificate for each node: its only name is
+//! `node-<id>.phantomdb`. Every member has the authority's key, since any may become leader and admit others. Certificates do
+//! not expire; a removed node is rejected by its id.
 //!
 //! Guests, which are joining nodes and operators, have no certificate and can check none. They and their host each prove
 //! that they know the join token, by an HMAC of keys of that very TLS session: of no use to anybody in between.
@@ -108,7 +108,7 @@ pub(super) fn is_node<S>(stream: &TlsStream<S>, node: NodeId) -> bool {
     named.is_some_and(|(certificate, name)| rustls::client::verify_server_name(&certificate, &name).is_ok())
 }
 
-/// Who proves that he knows the token: one's proof is not the other's.
+/// The side that proves knowledge of the token: the two proofs differ.
 #[derive(Clone, Copy)]
 pub(super) enum Prover {
     Guest,

@@ -14,7 +14,7 @@ use crate::NodeId;
 use crate::driver::covers;
 use crate::snapshot::{AppliedIndexes, Export, decode_applied_indexes, encode_applied_indexes};
 
-/// A transfer of which no chunk passes for so long has failed. Installing may take any time, while the connection is open.
+/// A transfer of which no chunk passes for this long has failed. Installing may take any time, while the connection is open.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause after a failure: a full disk, say, would be filled again at once.
 const AFTER_FAILURE: Duration = Duration::from_secs(1);

@@ -1,14 +1,14 @@
-//! The bytes between two nodes, after the first ones (`link`).
+//! The wire format between nodes, after the handshake (`link`).
 //!
 //! Everything travels in messages: `length u32 LE · crc32c u32 LE · payload`. Numbers in a payload are LEB128 varints.
 //!
 //! | payload | first number | then |
 //! |---|---|---|
-//! | frames, until its end | 0 raft | range, kept, type, to, from, term, log term, index, commit, commit term, reject, reject hint, context (length, bytes), entries: how many, then of each type, term, index, data (length, bytes) |
+//! | frames, until its end | 0 raft | range, index that all replicas hold, type, to, from, term, log term, index, commit, commit term, reject, reject hint, context (length, bytes), entries: how many, then of each type, term, index, data (length, bytes) |
 //! | | 1 campaign | range |
-//! | | 2 line | how many, then of each range, index |
+//! | | 2 truncation point | how many, then of each range, index |
 //! | one heartbeat message | 0 heartbeat | term, nanoseconds sent, term served or 0, wall clock, spare, in sync (1 if it is missing) |
-//! | | 1 support | term, nanoseconds sent, blank, wall clock |
+//! | | 1 lease acknowledgement | term, nanoseconds sent, blank, wall clock |
 //! | | 2 release | term, successor or 0 |
 //! | | 3 trouble | 0 busy, 1 disk full; whether the reserve still takes entries (0 if it is missing) |
 //!

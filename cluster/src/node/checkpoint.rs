@@ -1,4 +1,4 @@
-//! The checkpoint thread: makes the engine durable so that the log can be cut.
+//! The checkpoint thread: makes the engine durable so that the log can be truncated.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! A node under one lease: all that may be proposed. What was decided under this lease is taken under no other.
+//! The proposal interface of a node under one lease. A batch validated under this lease is accepted under no other.
 
 use std::ops::{Deref, Range};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use crate::driver::Event;
 use crate::metrics::Counters;
 use crate::{Error, Lease, ProposeError, Result, Route, keys, split};
 
-/// See the module. When the lease is over everything is rejected with `LeadershipLost`.
+/// See the module documentation. When the lease is over everything is rejected with `LeadershipLost`.
 #[derive(Clone)]
 pub struct Leader {
     pub(super) node: Arc<Node>,
@@ -33,7 +33,7 @@ impl Leader {
         &self.lease
     }
 
-    /// A timestamp above every one that any node has given out before.
+    /// A timestamp above every one that any node has issued before.
     pub fn next_ts(&self) -> Result<Ts> {
         let next = self.tso.next();
         if self.lease.is_over() { Err(ProposeError::LeadershipLost.into()) } else { next }
@@ -45,7 +45,8 @@ impl Leader {
     }
 
     /// Replicates `batch` in a range: when the proposal returns `Ok`, the batch is durable in the logs of a majority, applied
-    /// to the engine, and the handler has heard of it. Never blocks; dropping the proposal does not take the batch back.
+    /// to the engine, and the handler has been notified of it. Never blocks; dropping the proposal does not take the batch
+    /// back.
     pub fn propose(&self, route: impl Into<Route>, batch: WriteBatch) -> Proposal {
         let (event, proposal) = self.admit(route.into(), batch);
         event.into_iter().for_each(|event| self.mailbox.post(event));
@@ -96,8 +97,8 @@ impl Leader {
         Ok(child)
     }
 
-    /// Splits every range of tables that holds more than `max` bytes, in the middle; returns how many. To be called now and
-    /// then; reads the engine.
+    /// Splits every range of tables that holds more than `max` bytes, in the middle; returns how many. Must be called
+    /// periodically; reads the engine.
     pub async fn split_large(&self, max: u64) -> Result<usize> {
         let mut count = 0;
         for descriptor in self.ranges().all().into_values().filter(|d| d.range != keys::META) {

@@ -1,4 +1,4 @@
-//! The queue towards the loop thread, and its bell.
+//! The event queue of the loop thread, and its wakeup.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 
@@ -37,8 +37,8 @@ struct Inner {
     asleep: bool,
 }
 
-/// See the module. Bytes are counted from `admit` until the reply, so that the queue, the log record and the engine batch
-/// together stay within the budget.
+/// See the module documentation. Bytes are counted from `admit` until the reply, so that the queue, the log record and the
+/// engine batch together stay within the budget.
 #[derive(Default)]
 pub(super) struct Mailbox {
     inner: Mutex<Inner>,
@@ -49,7 +49,7 @@ pub(super) struct Mailbox {
 }
 
 impl Mailbox {
-    /// Takes `bytes` of the budget, given back by `release`.
+    /// Takes `bytes` of the budget, released by `release`.
     pub(super) fn admit(&self, bytes: usize) -> Result<usize, ProposeError> {
         if self.closed.load(SeqCst) {
             return Err(ProposeError::ShuttingDown);

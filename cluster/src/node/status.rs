@@ -1,4 +1,4 @@
-//! The members and how they are, as far as this node knows: all of it if it leads.
+//! The status of the members as this node knows it. Only the leader's view is complete.
 
 use std::sync::Arc;
 

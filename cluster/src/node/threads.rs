@@ -214,7 +214,7 @@ impl Loop {
         std::thread::sleep(ENGINE_FULL_PAUSE);
     }
 
-    /// A clean end: engine durable, log cut to it and sealed.
+    /// A clean end: engine durable, log truncated to it and sealed.
     fn finish(mut self) -> Result<()> {
         self.driver.leave();
         self.reply();

@@ -91,7 +91,7 @@ impl World {
         self.run_for(micros)
     }
 
-    /// Ends every fault. Clocks go on drifting, and nodes that are gone for good stay so.
+    /// Ends every fault. Clocks go on drifting, and nodes that are gone permanently stay so.
     pub(crate) fn heal(&mut self) {
         self.log_event(format_args!("all heals"));
         self.net.cut.clear();
@@ -125,7 +125,7 @@ impl World {
         Ok(())
     }
 
-    /// Those that are not gone for good.
+    /// Those that are not gone permanently.
     pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.hosts.iter().filter(|(_, host)| host.down_until != u64::MAX).map(|(node, _)| *node).collect()
     }

@@ -19,7 +19,7 @@ use crate::net::Wire;
 use crate::report::Counter;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
-/// Small, so that logs are cut and followers need snapshots.
+/// Small, so that logs are truncated and followers need snapshots.
 const LOG: LogOptions = LogOptions { segment_bytes: 8 << 10, cache_bytes: 4 << 10, max_bytes: 32 << 10 };
 pub(crate) const RESERVE_BYTES: u64 = LOG.segment_bytes;
 /// A disk that has room for the reserve and two segments, and not for all the log that a node would like to keep.
@@ -139,7 +139,7 @@ impl Host {
         self.applied_indexes().into_iter().map(|(range, state)| (range, state.applied)).collect()
     }
 
-    /// Whether a fault that was put in explains an error.
+    /// Whether a fault that was injected explains an error.
     fn excuses(&self, error: &Error) -> bool {
         let is_full = matches!(error, Error::Storage(storage::Error::DiskFull { .. }));
         self.vfs.crashed() || self.faults.read_eio_at.is_some() || is_full && self.faults.space.is_some()
@@ -228,7 +228,7 @@ impl World {
         })
     }
 
-    /// The process ends over an error that was put in; any other is a fault of the machine.
+    /// The process ends over an error that was injected; any other is a fault of the machine.
     pub(crate) fn fail(&mut self, node: NodeId, error: &Error) -> Verdict {
         if !self.host(node).excuses(error) {
             return Err(format!("node {} stopped without a fault: {error}", node.0));

@@ -91,7 +91,7 @@ impl World {
 
     /// One step of the driver; returns how long the loop waits after it.
     fn advance(&mut self, pid: Pid) -> Verdict<Option<u64>> {
-        let process = self.process(pid).expect("a turn has begun");
+        let process = self.process(pid).expect("an iteration has begun");
         let step = process.driver.advance();
         let (liveness, mono) = (&process.driver.shared().liveness, process.clock.mono());
         match step {
@@ -166,7 +166,7 @@ impl World {
         if let Some(lease) = process.driver.lease().filter(is_new).cloned() {
             self.load.terms.push(lease.term());
             self.log_event(format_args!("node {} has the {lease:?}", pid.node.0));
-            self.process(pid).expect("it lives").lease = Some(lease);
+            self.process(pid).expect("the process is running").lease = Some(lease);
         }
         self.check_leases()?;
         for (range, index, batch) in applied {

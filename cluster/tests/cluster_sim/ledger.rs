@@ -43,7 +43,7 @@ pub(crate) struct Ledger {
     pub(crate) splits: BTreeMap<(RangeId, u64), (u64, RangeId)>,
     /// The floors of the leases that have been valid.
     pub(crate) floors: BTreeMap<Term, Ts>,
-    /// The newest timestamp given out under each lease.
+    /// The newest timestamp issued under each lease.
     given: BTreeMap<Term, Ts>,
     leaders: BTreeMap<(RangeId, u64), NodeId>,
     /// Hashes by range and index: of the batch there, and of the state behind it.
@@ -58,7 +58,7 @@ pub(crate) fn key(range: RangeId, number: u64) -> Vec<u8> {
 }
 
 pub(crate) fn id_of(marker: &[u8]) -> u64 {
-    u64::from_be_bytes(*marker.last_chunk().expect("a receipt ends with an id"))
+    u64::from_be_bytes(*marker.last_chunk().expect("a marker ends with an id"))
 }
 
 impl Ledger {
@@ -103,7 +103,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// A handler has heard of a batch.
+    /// A handler has been notified of a batch.
     pub(crate) fn applied(&mut self, range: RangeId, index: u64, batch: &WriteBatch) -> Verdict {
         let hash = crc32c::crc32c(batch.as_bytes());
         if *self.batches.entry((range, index)).or_insert(hash) != hash {
@@ -119,7 +119,7 @@ impl Ledger {
         let command = &mut self.commands[id as usize];
         match command.fate {
             CommandState::Rejected(why) => {
-                return Err(format!("I3: command {id} is applied, and was refused: {why}"));
+                return Err(format!("I3: command {id} is applied, and was rejected: {why}"));
             }
             CommandState::Overtaken => {
                 return Err(format!("I6: command {id} is applied after a later lease began"));
@@ -144,7 +144,7 @@ impl Ledger {
     pub(crate) fn rejected(&mut self, id: u64, why: ProposeError) -> Verdict {
         match std::mem::replace(&mut self.commands[id as usize].fate, CommandState::Rejected(why)) {
             CommandState::Open | CommandState::Overtaken => Ok(()),
-            _ => Err(format!("I3: command {id} was applied, and is refused: {why}")),
+            _ => Err(format!("I3: command {id} was applied, and is rejected: {why}")),
         }
     }
 

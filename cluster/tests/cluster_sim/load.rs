@@ -1,4 +1,4 @@
-//! What the layers above ask of the nodes, also of those that only believe that they lead.
+//! The workload: requests of the upper layers to the nodes, including stale leaders.
 
 use std::sync::Arc;
 

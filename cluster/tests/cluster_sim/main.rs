@@ -18,8 +18,8 @@
 //! | I14 | A follower that has reached applied indexes holds all that they name. |
 //! | L1 | While a majority of the voters runs and is connected, every range commits within 10 s. |
 //!
-//! After each storm every range commits again, often with one node still away; in the end all members hold the same and
-//! the votes are where they belong. No node stops but by a fault that was put in.
+//! After each storm every range commits again, often with one node still away; in the end all members hold the same and the
+//! votes are where they belong. No node stops but by a fault that was injected.
 //!
 //! `PHANTOM_SEEDS=1000 cargo test --release --workspace --test cluster_sim -- --nocapture` prints what the runs have met;
 //! `PHANTOM_SEED=n` runs one (or is the first of many), and with `PHANTOM_TRACE=1` prints every fault and message.
@@ -245,7 +245,7 @@ fn a_lease_ack_forgotten_in_a_restart_is_caught() {
 
 #[test]
 fn an_entry_that_is_sent_and_rejected_is_caught() {
-    caught(InjectedBug::SentBeforeRejected, &["refused"]);
+    caught(InjectedBug::SentBeforeRejected, &["rejected"]);
 }
 
 #[test]

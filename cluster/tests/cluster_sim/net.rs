@@ -96,7 +96,7 @@ impl World {
         let said = std::mem::take(&mut *process.wire.said.lock());
         let snapshots = std::mem::take(&mut *process.wire.snapshots.lock());
         if !said.is_empty() && self.chance(self.net.network_faults.dropped / 4) {
-            self.process(pid).expect("it lives").wire.is_full.store(true, SeqCst);
+            self.process(pid).expect("the process is running").wire.is_full.store(true, SeqCst);
             self.count(Counter::QueueFull);
         }
         said.into_iter().for_each(|(to, payload)| self.send(Packet { from: pid.node, to, payload }));

@@ -1,4 +1,4 @@
-//! Who the members are: what an operator requests, and what the leader's timers make of it (`cluster::net`).
+//! Membership changes: what an operator requests, and what the leader's timers make of it (`cluster::net`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub(crate) struct Operator {
     has_zones: bool,
     /// Members change one at a time under each lease.
     changing: Vec<(Pid, Term)>,
-    /// A voter that is gone for good, until it has lost its vote.
+    /// A voter that is gone permanently, until it has lost its vote.
     dead_voter: Option<NodeId>,
     /// A member that is to be decommissioned, once its replacement has joined.
     pub(crate) leaver: Option<NodeId>,
@@ -171,7 +171,7 @@ impl World {
         is_whole && shared.ranges.get(META).is_some() && shared.ranges.all().values().all(is_wide)
     }
 
-    /// A voter dies for good, and a spare node is there or joins.
+    /// A voter dies permanently, and a spare node is there or joins.
     pub(crate) fn lose_voter(&mut self) -> Verdict {
         let Some(leader) = self.leader().filter(|_| self.can_spare_one()) else { return Ok(()) };
         let voters = leader.driver.shared().ranges.all()[&META].voters();

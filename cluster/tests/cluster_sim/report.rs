@@ -75,7 +75,7 @@ impl fmt::Display for Times {
         let [min, median, p90, p99, max] = [0, 50, 90, 99, 100].map(|p| self.percentile(p) / 1000);
         write!(
             f,
-            "{} times, ms: least {min}, median {median}, p90 {p90}, p99 {p99}, most {max}",
+            "{} times, ms: min {min}, median {median}, p90 {p90}, p99 {p99}, max {max}",
             self.0.len()
         )
     }

@@ -104,7 +104,7 @@ fn empty_nodes_do_not_bootstrap_beside_a_member_that_dials_any_of_them() {
 }
 
 fn require(all: &[Machine]) -> Result<(), FeatureGateError> {
-    comes("an answer", || {
+    comes("a reply", || {
         let (at, leader) = leader(all);
         Some(all[at].net().require(&leader, "novelty"))
             .filter(|reply| !matches!(reply, Err(FeatureGateError::Propose(_))))
@@ -118,7 +118,7 @@ fn a_new_feature_waits_for_the_last_old_node_which_cannot_come_back_under_any_le
     all[2].stop();
     assert_eq!(require(&all), Err(FeatureGateError::Unknown(NodeId(3))), "it may come back as it is");
     all[2].start(NEW, None).unwrap();
-    comes("the form", || require(&all).ok());
+    comes("the format feature", || require(&all).ok());
 
     // The format feature was never requested from the next leader.
     let (at, _) = leader(&all);

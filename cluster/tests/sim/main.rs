@@ -7,8 +7,8 @@
 //! 1. No acknowledged command is lost; what the engine holds after a crash is exactly the effect of a
 //!    prefix of the accepted commands, and no rejected command is in it.
 //! 2. Timestamps strictly increase, across crashes and clocks that jump.
-//! 3. A reply comes after the handler has heard of the batch, and a lease begins above every
-//!    timestamp given out before.
+//! 3. A reply comes after the handler has been notified of the batch, and a lease begins above every
+//!    timestamp issued before.
 //! 4. Acknowledged ranges stay, and all together tile the keys.
 //! 5. Nothing follows a load in its iteration: a full disk there would have it repeated when its files may be gone.
 //!

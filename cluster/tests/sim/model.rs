@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use storage::Ts;
 use storage::engine::{AnyEngine, Engine, RangeId, ReadMode, Snapshot, Space, WriteBatch};
 
-/// Keys a command may write besides the mark.
+/// Keys a command may write besides the marker.
 pub(crate) const KEYS: u64 = 12;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -40,7 +40,7 @@ fn mark(range: RangeId) -> Vec<u8> {
 }
 
 impl Model {
-    /// A command that writes its id under the range's mark, and writes or deletes one key.
+    /// A command that writes its id under the range's marker key, and writes or deletes one key.
     pub(crate) fn propose(
         &mut self,
         range: RangeId,
@@ -79,7 +79,7 @@ impl Model {
         }
     }
 
-    /// A timestamp was given out.
+    /// A timestamp was issued.
     pub(crate) fn timestamp(&mut self, ts: Ts) -> Result<(), String> {
         if ts <= self.newest {
             return Err(format!("timestamp {ts} after {}", self.newest));
@@ -94,19 +94,19 @@ impl Model {
     }
 
     /// Compares the engine after a recovery and returns how many commands had no reply. Those behind what the engine holds are
-    /// lost for good; the others have become durable and must stay.
+    /// lost permanently; the others have become durable and must stay.
     pub(crate) fn recovered(&mut self, engine: &AnyEngine) -> Result<u64, String> {
         let mut unknown = 0;
         for (&range, commands) in &mut self.commands {
             let held = read_id(engine, &mark(range))?.unwrap_or(0);
             if let Some(lost) = commands.iter().find(|c| c.id > held && c.fate == Fate::Acknowledged) {
                 return Err(format!(
-                    "range {}: answered command {} is lost, engine holds {held}",
+                    "range {}: acknowledged command {} is lost, engine holds {held}",
                     range.0, lost.id
                 ));
             }
             if commands.iter().any(|c| c.id == held && c.fate == Fate::Rejected) {
-                return Err(format!("range {}: refused command {held} was applied", range.0));
+                return Err(format!("range {}: rejected command {held} was applied", range.0));
             }
             unknown += commands.iter().filter(|c| c.fate == Fate::Open).count() as u64;
             commands.retain(|c| c.id <= held && c.fate != Fate::Rejected);

@@ -160,7 +160,7 @@ pub(crate) fn run_to_crash(seed: u64, point: Option<u64>) -> Result<Option<u64>,
     for _ in 0..CALM_ACTIONS {
         life = world.act_calmly(life)?;
     }
-    // The last operation may be the deletion of a dead segment, which nobody need notice.
+    // The last operation may be the deletion of an obsolete segment, which nobody need notice.
     let (cut, ops) = (world.report.cuts > 0 || world.vfs.crashed(), world.vfs.ops());
     world.set_faults(Faults::default());
     world.crash(true);
@@ -292,7 +292,7 @@ impl World {
             life.handler.loads.lock().clear();
             let step = life.driver.advance();
             if life.handler.loads.lock().iter().rev().skip(1).any(|is_load| *is_load) {
-                return Err("a turn went on behind a load".to_owned());
+                return Err("an iteration continued after a load".to_owned());
             }
             self.take_replies(&mut life)?;
             match step {
@@ -311,7 +311,7 @@ impl World {
         }
     }
 
-    /// The process ends over an error that was put in; any other is a fault of the machine.
+    /// The process ends over an error that was injected; any other is a fault of the machine.
     fn fail(&mut self, life: Life, error: &Error) -> Result<Life, String> {
         drop(life);
         self.excuse(error)?;
@@ -341,13 +341,13 @@ impl World {
                 Ok(applied) => {
                     let heard = life.handler.heard.lock().contains(&(range, applied.index));
                     if !heard && self.injected.is_none() {
-                        return Err(format!("command {id} answered before the handler heard of it"));
+                        return Err(format!("command {id} acknowledged before the handler was notified"));
                     }
                     self.model.acknowledged(range, id);
                     self.report.commits += 1;
                     self.trace(&[id, applied.index]);
                 }
-                Err(ProposeError::Unknown) => return Err("a one-voter group lost its lead".to_owned()),
+                Err(ProposeError::Unknown) => return Err("a one-voter group lost leadership".to_owned()),
                 Err(_) => {
                     self.model.rejected(range, id);
                     self.report.rejected += 1;

@@ -1,4 +1,4 @@
-//! The file of `--hba-file`: as the rules in effect, which are all of its lines or none, and as `pg_hba_file_rules`.
+//! Loads `--hba-file`, both as the effective rules (all of its lines or none) and as the rows of `pg_hba_file_rules`.
 
 use super::rule::{ClientCert, ConnectionType, Name, Rule};
 use super::{fields, parse};
@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-/// Some 15,000 rules. Those that a client may fit travel to the leader in one message.
+/// About 15,000 rules. A client's candidate rules are sent to the leader in one message.
 const MAX_BYTES: u64 = 1 << 20;
 
 type Line = (i32, Result<Rule, String>);

@@ -1,4 +1,4 @@
-//! The fields of a line as a rule. Errors are worded as PostgreSQL 15's; what it knows and this server does not is one too.
+//! Parses the fields of a line into a rule. Errors are worded as in PostgreSQL 15. Unsupported options are errors too.
 
 use super::fields::{Field, Word};
 use super::rule::{ClientCert, ConnectionType, Meaning, Method, Name, Network, Rule};
@@ -42,7 +42,7 @@ fn kind(text: &str) -> Result<ConnectionType, String> {
 
 fn names(field: Field, meaning: fn(&str) -> Meaning) -> Result<Vec<Name>, String> {
     let name = |Word { text, is_quoted }| {
-        // As of PostgreSQL 16. Taken for a name, it would make a rule that rejects nobody.
+        // As of PostgreSQL 16. Treated as a name, it would make a rule that rejects nobody.
         if text.starts_with('/') {
             return Err(format!("regular expressions are not supported: \"{text}\""));
         }

@@ -1,8 +1,8 @@
-//! The pause after wrong passwords, by source and by the name of the role, whether there is such a role or not.
+//! Throttles logins after wrong passwords, by source and role name, whether or not the role exists.
 //!
-//! It lies before the next password is looked at, right or wrong, and not before the response to a wrong one: so a client
-//! learns nothing by hanging up, and connections side by side are checked one after the other. A right password takes nothing
-//! back, or an application that logs in often would clear the way for whoever guesses from its address.
+//! The delay precedes the next password check, not the response to a wrong password. A client therefore gains nothing by
+//! disconnecting, and concurrent connections are checked serially. A correct password does not reset the count: otherwise an
+//! application that logs in often would lift the delay for an attacker at the same address.
 
 use parking_lot::Mutex;
 use std::collections::HashMap;
@@ -10,7 +10,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::{Duration, Instant};
 
-/// Wrong passwords that no pause follows: people mistype, and libpq retries without TLS.
+/// Wrong passwords allowed without a delay: people mistype, and libpq retries without TLS.
 const FREE: u32 = 4;
 /// Each pause is twice the one before.
 const FIRST: Duration = Duration::from_millis(250);
@@ -18,11 +18,11 @@ const FIRST: Duration = Duration::from_millis(250);
 const MAX_PAUSE: Duration = Duration::from_secs(16);
 /// After so long without a wrong password the count restarts.
 const FORGOTTEN: Duration = Duration::from_secs(600);
-/// Beyond so many the source that has failed longest ago is forgotten. With `MAX_ROLES` that is about 5 MB.
+/// Beyond this number the least recently failed source is evicted. With `MAX_ROLES` that is about 5 MB.
 const MAX_SOURCES: usize = 4096;
 /// Further roles of a source share one count: trying other names must not push out a name's own.
 const MAX_ROLES: usize = 16;
-/// Clients that wait for their password check: half of the places for logging in, and a quarter of that from one source.
+/// Clients that wait for their password check: half of the login slots, and a quarter of that from one source.
 const MAX_WAITING: usize = crate::descriptors::LOGINS / 2;
 const MAX_WAITING_OF_ONE: usize = MAX_WAITING / 4;
 
@@ -44,7 +44,7 @@ impl LoginSource {
     }
 }
 
-/// Too many wait already: the password was not looked at.
+/// Too many clients are waiting; the password was not checked.
 pub(crate) struct TooManyWaiters;
 
 #[derive(Default)]
@@ -67,11 +67,11 @@ struct Failures {
     last: Instant,
 }
 
-/// A client's place among those that wait, until dropped.
+/// A client's slot among the waiters, released on drop.
 struct Waiting<'p>(&'p Pauses, &'p LoginSource);
 
 impl Pauses {
-    /// Runs `check` when it is the client's turn, and counts what `is_wrong`. It runs under a lock: no other check comes between.
+    /// Runs `check` after the client's delay, and counts a failure if `is_wrong`. A lock serializes the checks.
     pub(crate) async fn in_turn<T>(
         &self,
         source: &LoginSource,
@@ -102,7 +102,7 @@ impl Pauses {
 }
 
 impl ThrottleState {
-    /// When the next password may be looked at, if there were wrong ones.
+    /// When the next password may be checked, if there were wrong ones.
     fn slot(&self, source: &LoginSource, role: u64) -> Option<Instant> {
         let all = self.failures.get(source)?;
         let of = |role| all.iter().find(|failures| failures.role == role);

@@ -1,4 +1,4 @@
-//! A rule, and whom it fits.
+//! An access rule, and how it matches clients.
 
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -43,7 +43,7 @@ pub(super) enum Meaning {
     Replication,
 }
 
-/// Both are of one family.
+/// Address and mask have the same address family.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Network {
     pub(super) address: IpAddr,
@@ -70,7 +70,7 @@ pub(crate) enum ClientCert {
     VerifyFull,
 }
 
-/// How a client has come.
+/// How a client is connected.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Transport {
     Local,
@@ -86,7 +86,7 @@ pub(crate) struct ClientIdentity<'a> {
     pub(crate) role: &'a str,
 }
 
-/// The rules of which the first that fits is the client's, whichever roles it turns out to be a member of.
+/// The rules that may match the client, depending on its role memberships. The first match applies.
 pub(crate) fn candidates(rules: &[Rule], identity: ClientIdentity<'_>) -> Vec<Rule> {
     let mut found = Vec::new();
     for rule in rules.iter().filter(|rule| rule.fits(identity, |_| true)) {

@@ -87,7 +87,7 @@ async fn encrypted(
     Ok(connector.connect(ServerName::try_from(host.to_owned())?, socket).await?)
 }
 
-/// The driver's own words say little without their cause.
+/// The driver's message is of little use without its source error.
 fn describe(error: &(dyn Error + 'static)) -> String {
     error.source().map_or_else(|| error.to_string(), ToString::to_string)
 }

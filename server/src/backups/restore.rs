@@ -1,7 +1,7 @@
 //! `phantomdb restore`: a new data directory of one node, with the state of a cluster at one point in time.
 //!
-//! The file `RESTORING` is there from before the first other file until all are durable. No node starts in such a directory,
-//! and another restore starts over.
+//! The file `RESTORING` is created first, and removed when all other files are durable. No node starts in such a directory, and
+//! another restore starts over.
 
 use super::commands::{here, open, size};
 use super::dropped_spans;
@@ -74,7 +74,7 @@ pub async fn run(options: Restore) -> Result<(), StartError> {
 
 fn parse_timestamp(text: &str) -> Result<Ts, StartError> {
     let in_utc = |_| TimeZone::UTC.to_timestamp(text.parse::<DateTime>()?);
-    // A zone that is only named would be dropped without a word.
+    // A time zone given by name would be silently ignored.
     let read = text.parse::<Timestamp>().or_else(in_utc).ok().filter(|_| !text.contains('['));
     let millis = read.and_then(|at| u64::try_from(at.as_millisecond()).ok());
     let bad = || {
@@ -129,7 +129,7 @@ fn clear(dir: &Path) -> storage::Result<()> {
         .try_for_each(|path| RealVfs.remove(path))
 }
 
-/// Through a node of its own, which nobody can reach. Durable on return.
+/// Uses a private node that opens no ports. The data is durable on return.
 fn load(
     work: &Work,
     restore: &backup::Restore,

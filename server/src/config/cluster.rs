@@ -1,4 +1,4 @@
-//! The options of a node that is one of several, and of the commands that speak to one.
+//! The options of a cluster node, and of the commands that connect to one.
 
 use super::{ConfigError, Options, address, time, wrong};
 use cluster::limits::REPLACE_AFTER;
@@ -9,10 +9,10 @@ use std::path::Path;
 use std::time::Duration;
 
 const RPC_PORT: u16 = 7432;
-/// Whoever can pass for a member may try tokens at leisure.
+/// An attacker who impersonates a node can try tokens without a rate limit.
 const SHORTEST_TOKEN: usize = 16;
 
-/// How a node comes to its cluster.
+/// How a node finds its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterConfig {
     pub rpc_addr: SocketAddr,
@@ -122,7 +122,7 @@ fn with_port(name: &str, text: &str, usual: u16) -> Result<String, ConfigError> 
     }
 }
 
-/// Above the time that a node needs to be missed.
+/// Longer than the time to detect that a node is down.
 fn replace_after(text: &str) -> Result<Duration, ConfigError> {
     let after = time("replace-after", text)?;
     if after < Duration::from_secs(2) { wrong("replace-after: at least 2s are needed") } else { Ok(after) }

@@ -1,4 +1,4 @@
-//! `--set NAME=VALUE`: what the settings of clients' sessions begin as.
+//! `--set NAME=VALUE`: the default settings of client sessions.
 
 use super::{ConfigError, wrong};
 use sql::settings::{Settings, Source, find};

@@ -97,11 +97,11 @@ impl Demo {
                 _ => print(&self.nodes().await),
             }
         }
-        // Nobody types: only a signal ends it.
+        // Without input, only a signal ends the demo.
         std::future::pending().await
     }
 
-    /// The first node's database is made alone, as anybody's is who adds nodes later.
+    /// The first node initializes its database standalone, as in a deployment that adds nodes later.
     async fn fill_first(&self, with_data: bool) -> Result<(Option<String>, String), StartError> {
         let (first, any) = (&self.members[0], SocketAddr::from(([127, 0, 0, 1], 0)));
         let config = Config {
@@ -224,7 +224,7 @@ impl Demo {
     }
 }
 
-/// The demo's options for one of so many nodes, which share its memory.
+/// The demo's options for one of this many nodes, which share its memory.
 fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
     const MIN_MEMORY: u64 = 64 << 20;
     let urls = config.saga_urls.iter().map(|(name, url)| format!("{name}={url}"));

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use tokio_postgres::{Client, NoTls};
 
 const ORDER_EVERY: Duration = Duration::from_millis(20);
-/// A longer time between two orders is worth a line.
+/// A longer gap between two orders is reported.
 const NOTICED: Duration = Duration::from_millis(300);
 const ORDER: &str = "INSERT INTO orders (customer_id, ordered_at, status) VALUES (1, localtimestamp, 'open')";
 

@@ -1,4 +1,4 @@
-//! The HTTP port's connections: few, and the oldest makes room for the next one, so that `/health` always responds.
+//! Limits the HTTP port's connections. A new connection evicts the oldest, so that `/health` always responds.
 
 use cluster::net::{ConnectionLimit, ConnectionPermit};
 use std::io;
@@ -49,7 +49,7 @@ impl axum::serve::Listener for Port {
     }
 }
 
-/// A connection; it reads as closed when its place is needed.
+/// A connection; it reads as closed when it is evicted.
 pub(crate) struct HttpConnection {
     socket: TcpStream,
     pass: ConnectionPermit,

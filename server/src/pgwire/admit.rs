@@ -1,4 +1,4 @@
-//! Whether a client may come in: the rule that is its own (`access`), and the proof that this requires.
+//! Client admission: finds the matching rule (`access`) and runs the authentication that it requires.
 
 use super::auth::{self, Rejection};
 use super::listener::Shared;
@@ -12,7 +12,7 @@ use sql::session::run::{self, Login};
 use sql::{SqlError, SqlState};
 use std::io;
 
-/// What a client has to show.
+/// The credentials that a client must present.
 #[derive(Clone, Copy)]
 struct AuthRequirement {
     method: Method,
@@ -21,7 +21,7 @@ struct AuthRequirement {
     line: Option<i32>,
 }
 
-/// The role and database of a client and how it has proved to be that role, or why it may not come in.
+/// Returns the client's role, database and authentication method, or the reason for its rejection.
 pub(super) async fn admit(
     client_conn: &mut ClientConnection,
     shared: &Shared,

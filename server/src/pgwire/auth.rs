@@ -1,4 +1,4 @@
-//! The password: SCRAM-SHA-256 against the role's stored verifier. And how a client is rejected.
+//! Password authentication (SCRAM-SHA-256 against the role's stored verifier), and the rejection of clients.
 
 use super::connection_log::Trace;
 use super::encode;
@@ -20,10 +20,10 @@ use tokio::io::AsyncWriteExt;
 const PLAIN: &str = "SCRAM-SHA-256";
 const PLUS: &str = "SCRAM-SHA-256-PLUS";
 
-/// Why a client may not come in.
+/// Why a client is rejected.
 pub(crate) struct Rejection {
     pub(super) error: SqlError,
-    /// For the log alone: a stranger must not learn which roles there are.
+    /// Only logged: an unauthenticated client must not learn which roles exist.
     pub(super) reason: Option<&'static str>,
     /// For the log too: the line of the rule that it has failed.
     pub(super) rule: Option<i32>,
@@ -141,7 +141,7 @@ fn sasl_initial(body: &[u8]) -> Option<(&str, &str)> {
     (length == data.len()).then_some((mechanism, std::str::from_utf8(data).ok()?))
 }
 
-/// The next message, which must be of the password family; `None`: the client left.
+/// The next message, which must be a password message; `None`: the client left.
 async fn password_message(socket: &mut Socket, input: &mut Input) -> io::Result<io::Result<Option<Vec<u8>>>> {
     loop {
         match input.frame() {

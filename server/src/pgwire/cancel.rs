@@ -1,14 +1,14 @@
-//! Cancel requests in a cluster. One goes to the leader like any client, but the statement that it means may not be there.
+//! Cancel requests in a cluster. A request is forwarded to the leader like any client, but its target statement may be elsewhere.
 //!
 //! - It runs on a leader that is leaving and takes no clients: every node notifies the last sessions that it had.
-//! - It waits, with its session, for the next leader: its node keeps the requests that it hears meanwhile, and they arrive with
+//! - It waits, with its session, for the next leader: its node queues the requests received meanwhile, and they arrive with
 //!   the session. Only the leader knows which key is whose.
 
 use serde::{Deserialize, Serialize};
 use sql::shared::SessionHandle;
 use tokio::sync::broadcast::{Receiver, Sender, error::TryRecvError};
 
-/// Requests that are kept for a session that waits; older ones are lost.
+/// The maximum number of requests queued for a waiting session; older ones are dropped.
 const MAX_QUEUED: usize = 64;
 
 /// What a cancel request names.

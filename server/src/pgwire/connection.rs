@@ -34,7 +34,7 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
-/// A longer message takes its time, whatever it requests.
+/// A longer message counts as slow, whatever it requests.
 const SHORT_MESSAGE: usize = 64 << 10;
 
 /// One connection after its authentication.
@@ -51,7 +51,7 @@ pub(crate) struct Connection {
     pub(crate) ending: bool,
     /// Counts how often responses went out.
     pub(super) sent: u64,
-    /// The statement that the next Sync commits, if it may run again.
+    /// The statement that the next Sync commits, if it may be retried.
     pub(super) pending_commit: Option<PendingCommit>,
     /// When `statement_timeout` ends what the client has begun.
     pub(super) deadline: Option<Instant>,
@@ -64,11 +64,11 @@ pub(crate) struct Connection {
     pub(crate) rest: IdleState,
 }
 
-/// Why the thread of the network has done with a connection.
+/// Why the message loop on the network thread has returned.
 enum Next {
     /// A message may take long.
     Apart(Frame, Left),
-    /// The session goes on at the next leader.
+    /// The session continues at the next leader.
     Moves(ClientRequest),
     Ends,
 }
@@ -76,22 +76,22 @@ enum Next {
 /// Which thread a connection has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ThreadKind {
-    /// One of the network's, with others.
+    /// A network thread, shared with other connections.
     Network,
-    /// One for work that may take long.
+    /// A thread for long-running work.
     Apart,
 }
 
 pub(super) type Sql<T> = Result<T, SqlError>;
 
-/// An error and the text its position counts in.
+/// An error and the text that its position refers to.
 pub(super) type Failed = (SqlError, Option<Arc<str>>);
 
 pub(super) fn bare(error: SqlError) -> Failed {
     (error, None)
 }
 
-/// What a message has still to wait for.
+/// The part of a message's handling that has to wait.
 pub(super) enum Left {
     /// Everything it requests.
     Message,
@@ -220,14 +220,14 @@ impl Connection {
         send(&mut self.socket, &mut self.out, self.session.handle()).await
     }
 
-    /// Sends a new client what it has to know, and that it may begin.
+    /// Sends a new client its startup messages and ReadyForQuery.
     pub(super) async fn greet(&mut self) -> io::Result<()> {
         self.introduce();
         self.ready();
         self.flush_due().await
     }
 
-    /// The client has been greeted by another leader, and is to notice nothing.
+    /// Another leader has sent the startup messages; the migration must be invisible to the client.
     pub(super) async fn go_on(&mut self) -> io::Result<()> {
         self.session.idle();
         self.rest();
@@ -316,7 +316,7 @@ impl Connection {
     }
 
     fn fatal_in(&mut self, error: &SqlError, statement: Option<&str>) {
-        // Statements and jobs know one way for a session to be ended, 57P01; the client is told which it was.
+        // Statements and jobs report every termination as 57P01; the client receives the specific reason.
         let timed_out =
             SqlError::new(SqlState::TRANSACTION_TIMEOUT, "terminating connection due to transaction timeout");
         let error = if self.session.handle().has_timed_out() { &timed_out } else { error };
@@ -325,7 +325,7 @@ impl Connection {
         self.ending = true;
     }
 
-    /// An error of a statement; the text is what its position counts in.
+    /// Reports a statement's error, whose position refers to the text.
     pub(super) fn error(&mut self, error: &SqlError, text: Option<&str>) {
         self.fail(error, text, text);
     }
@@ -346,7 +346,7 @@ impl Connection {
             let trace = connection_log::failed(&self.session, ErrorLevel::Error, error, statement);
             encode::error(&mut self.out, ErrorLevel::Error, error, text, trace);
         }
-        // Only now: the settings of the transaction have said what to log.
+        // Not earlier, because the transaction's settings determine what is logged.
         self.session.fail();
     }
 
@@ -395,7 +395,7 @@ impl Connection {
         }
     }
 
-    /// The time begins that a statement may take, unless it has.
+    /// Starts the statement timeout, unless it is already running.
     pub(super) fn begin_time(&mut self) {
         if let Some(after) = self.session.settings().live().statement_timeout
             && self.deadline.is_none()
@@ -443,7 +443,7 @@ impl Connection {
                 let is_short = message.is_ok_and(|(name, _)| portals.get(name).is_ok_and(Portal::is_short));
                 is_short && self.session.ends_soon()
             }
-            // Sync, or something that nobody has looked at yet.
+            // Sync, or a message that has not been examined yet.
             Left::Message => frame.kind == b'S' && self.session.ends_soon(),
         }
     }

@@ -12,7 +12,7 @@ use sql::{SqlError, SqlState, session_line};
 use std::borrow::Cow;
 use std::{fmt, io};
 
-/// What an error's line and its message to the client have in common. Random, so that nodes need not agree on it.
+/// The id that links an error's log line to its message to the client. Random, so that nodes need not agree on it.
 #[derive(Clone, Copy)]
 pub(crate) struct Trace(u64);
 
@@ -43,7 +43,7 @@ pub(crate) fn stranger(handshake: &Handshake) -> LogContext {
     }
 }
 
-/// A client is not let in, or is sent away because its node or the leader goes.
+/// Logs a client that is rejected, or disconnected because its node or the leader stops.
 pub(crate) fn rejected(who: &LogContext, Rejection { error, reason, rule }: &Rejection) -> Trace {
     let (trace, sqlstate, error) = (Trace::of(error), error.code().code(), &*bounded(error.message()));
     let what =

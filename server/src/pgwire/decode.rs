@@ -81,7 +81,7 @@ impl<'a> Reader<'a> {
         Ok(formats)
     }
 
-    /// A length and so many bytes; `None` is NULL.
+    /// A length and this many bytes; `None` is NULL.
     fn value(&mut self) -> Result<Option<&'a [u8]>> {
         match self.i32()? {
             -1 => Ok(None),
@@ -194,7 +194,7 @@ pub(super) fn target<'a>(body: &'a [u8], message: &str) -> Result<Target<'a>> {
     }
 }
 
-/// Execute: the portal and the most rows to return (`None`: all).
+/// Execute: the portal and the maximum number of rows to return (`None`: all).
 pub(super) fn execute(body: &[u8]) -> Result<(&str, Option<u64>)> {
     let mut reader = Reader::new(body);
     let name = reader.string()?;

@@ -14,7 +14,7 @@ use sql::{Oid, SqlError, SqlState};
 use std::io;
 use std::sync::Arc;
 
-/// What a message has come to. `None`: it may take long, and nothing has happened yet.
+/// The outcome of a message on the fast path. `None`: it may take long, and nothing has happened yet.
 type Now = Option<Result<(), Failed>>;
 
 impl Connection {

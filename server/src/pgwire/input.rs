@@ -13,9 +13,9 @@ const MAX_MESSAGE: usize = 0x3fff_ffff;
 const MAX_STARTUP: usize = 10_000;
 /// Messages without user data stay small; PostgreSQL has the same two classes.
 const MAX_SMALL_MESSAGE: usize = 10_000;
-/// Room that is read into at once.
+/// The buffer space reserved for one read.
 const READ_ROOM: usize = 16 * 1024;
-/// A buffer that grew beyond this is given back once it is empty.
+/// A buffer that grew beyond this is released once it is empty.
 const KEEP_ROOM: usize = 1024 * 1024;
 
 /// A message in the buffer.
@@ -52,7 +52,7 @@ impl Input {
         self.before + self.start as u64
     }
 
-    /// Gives up what has not been handed out.
+    /// Returns the unconsumed bytes.
     pub(crate) fn take_unread(&mut self) -> Vec<u8> {
         self.compact();
         std::mem::take(&mut self.bytes)
@@ -109,7 +109,7 @@ impl Input {
 
     fn reserve(&mut self, message: usize) {
         self.compact();
-        // Room grows with what really arrives: a length alone must not make the server allocate it.
+        // The buffer grows with the bytes received: a length alone must not make the server allocate it.
         let known = self.bytes.len();
         let wanted = message.saturating_sub(known).min(known.max(READ_ROOM));
         self.bytes.reserve(wanted);

@@ -1,4 +1,4 @@
-//! The TCP connection below the messages: how the operating system finds out that the client is gone, and whether it has.
+//! TCP keepalive settings, and the detection of disconnected clients.
 
 use super::socket::Socket;
 use libc::{
@@ -83,7 +83,7 @@ fn get(socket: &TcpStream, option: c_int) -> io::Result<c_int> {
     if done == 0 { Ok(value) } else { Err(io::Error::last_os_error()) }
 }
 
-/// Looks for the client while its statement runs, until dropped: `client_connection_check_interval`.
+/// Polls the client's connection while its statement runs, until dropped: `client_connection_check_interval`.
 pub(super) struct Watch(AbortHandle);
 
 impl Watch {

@@ -1,5 +1,4 @@
-//! Accepts connections, of clients and of nodes that hand theirs on, and takes each one from its first byte to the thread
-//! where it is served.
+//! Accepts connections from clients and relaying nodes, and handles each until it moves to the thread that serves it.
 
 use super::cancel::Cancels;
 use super::connection::Connection;
@@ -32,7 +31,7 @@ use tokio::runtime::Handle;
 
 /// Pause after an accept that failed, for want of file descriptors say.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// How long a client of another node waits here for a lease that is about to be served; then that node looks again.
+/// How long a relayed client waits for the leader services to start, before its node looks up the leader again.
 const SOON: Duration = Duration::from_secs(1);
 
 /// What every connection uses.
@@ -47,7 +46,7 @@ pub(crate) struct Shared {
     pub(crate) cancels: Cancels,
 }
 
-/// How clients are received. New connections take what is newest.
+/// The configuration for logins. New connections use the latest version.
 pub(crate) struct Welcome {
     pub(crate) tls: Option<Tls>,
     /// `None`: there is no file of them.
@@ -57,7 +56,7 @@ pub(crate) struct Welcome {
 }
 
 impl Shared {
-    /// Runs a step of a login, unless its time is over or others need its place.
+    /// Runs a step of a login, unless it times out or is evicted from its slot.
     pub(super) async fn while_unknown<T>(
         &self,
         pass: &ConnectionPermit,
@@ -73,7 +72,7 @@ impl Shared {
     }
 }
 
-/// Where clients come in.
+/// Accepts client connections.
 #[derive(Clone)]
 pub(crate) struct Listener {
     pub(crate) shared: Arc<Shared>,
@@ -105,14 +104,14 @@ impl Accepted {
     }
 }
 
-/// How far the door has brought a client.
+/// The state of a client after the accept phase.
 enum Received {
     Session(Connection),
     ClientConnection(ClientConnection),
 }
 
 impl Listener {
-    /// Accepts on the SQL port and the Unix socket until dropped, on the network's door.
+    /// Accepts on the SQL port and the Unix socket until dropped, on the accept runtime.
     pub(crate) async fn run(self, port: TcpListener, unix: Option<UnixListener>) {
         loop {
             let accepted = tokio::select! {
@@ -138,7 +137,7 @@ impl Listener {
         }
     }
 
-    /// Takes a link over which another node hands clients on. Their sessions run on its thread.
+    /// Accepts a link over which another node relays clients. Their sessions run on its thread.
     pub(crate) fn take(self: &Arc<Listener>, mut link: Link) {
         // The thread must not keep itself alive.
         let (listener, thread_handle) = (Arc::downgrade(self), self.threads.freest());
@@ -164,7 +163,7 @@ impl Listener {
         });
     }
 
-    /// From the first byte to the first ReadyForQuery, if the session is to run here; `None`: there is none to be.
+    /// From the first byte to the first ReadyForQuery, if the session is to run here; `None`: no session starts.
     async fn receive(&self, accepted: Accepted, pass: &ConnectionPermit) -> io::Result<Option<Received>> {
         let (welcome, role) = (self.shared.welcome.read().clone(), &self.shared.role);
         let (socket, mut origin) = accepted.open()?;
@@ -232,7 +231,7 @@ impl Listener {
         {
             return Ok(None);
         }
-        // The others hear of a lease before its leader services have started.
+        // Other nodes learn of a lease before its leader services have started.
         let mut serving = self.shared.role.serving();
         drop(
             tokio::time::timeout(
@@ -253,7 +252,7 @@ impl Listener {
         Ok(login::in_time(client_conn, &self.shared, &leading, pass).await?.map(Received::Session))
     }
 
-    /// Gives a client to a thread of the network.
+    /// Gives a client to a network thread.
     fn assign(
         &self,
         thread_handle: &ThreadHandle,

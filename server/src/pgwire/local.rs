@@ -21,7 +21,7 @@ pub(crate) struct SocketFile {
 struct Made(PathBuf);
 
 impl SocketFile {
-    /// Takes the place of a server that has died, and of none that runs.
+    /// Replaces the files of a dead server, but never those of a running one.
     pub(crate) fn bind(dir: &Path, port: u16) -> Result<(SocketFile, UnixListener), String> {
         let path = dir.join(format!(".s.PGSQL.{port}"));
         let bind = || {

@@ -1,4 +1,4 @@
-//! A client connection gets its session on this node: a new one, after its password, or the one that it had elsewhere.
+//! Creates a client's session on this node: a new one after authentication, or one that migrates from another node.
 
 use super::auth::Rejection;
 use super::connection::Connection;
@@ -109,7 +109,7 @@ fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -
     Ok(session)
 }
 
-/// Whatever keeps it from going on, the client has to connect again.
+/// Resumes a session. After any failure the client has to reconnect.
 fn resume(leading: &Leading, origin: &Origin, image: &str) -> Result<Session, SqlError> {
     let lost = |error: SqlError| {
         SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")

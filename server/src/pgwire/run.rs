@@ -83,11 +83,11 @@ impl Drop for Alarm {
     }
 }
 
-/// Interrupts the session when its time is over, and waits for what it makes of that.
+/// Interrupts the session at the deadline, and waits for the statement's outcome.
 async fn within<F: Future>(limit: Option<Limit>, mut running: Pin<&mut F>) -> F::Output {
     let Some(limit) = limit else { return running.await };
     if limit.place == ThreadKind::Apart {
-        // It may compute without a pause: nobody would look at a timer beside it.
+        // The statement may compute without yielding, so a timer in the same task would not be polled.
         let _alarm = limit.alarm();
         return running.await;
     }

@@ -1,5 +1,5 @@
-//! SCRAM-SHA-256 (RFC 5802, RFC 7677), the server's half, against a stored verifier
-//! `SCRAM-SHA-256$iterations:salt$stored_key:server_key` (base64), PostgreSQL's `rolpassword` form.
+//! SCRAM-SHA-256 (RFC 5802, RFC 7677), the server side, against a stored verifier
+//! `SCRAM-SHA-256$iterations:salt$stored_key:server_key` (base64), PostgreSQL's `rolpassword` format.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -108,7 +108,7 @@ impl Exchange {
         match (flag, plus, binding) {
             ("p=tls-server-end-point", true, Binding::Certificate(hash)) => channel.extend_from_slice(hash),
             ("n", false, _) | ("y", false, Binding::None) => {}
-            // The client thinks that we cannot bind, yet we offered to: somebody is in between.
+            // The client thinks that we cannot bind, yet we offered to: this indicates a man in the middle.
             ("y", false, Binding::Certificate(_)) => {
                 return Err(Failure::Malformed("SCRAM channel binding negotiation error"));
             }

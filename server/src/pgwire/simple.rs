@@ -77,7 +77,7 @@ impl Connection {
         for (at, statement) in statements.into_iter().enumerate() {
             let (text, range, before) = (statement.text.clone(), statement.range.clone(), self.position());
             self.session.begin_command();
-            // Each has the time that is set when it begins; the first one's began with the message.
+            // Each statement uses the timeout in effect when it begins; the first one's started with the message.
             self.begin_time();
             let prepared = match self.session.analyse_simple(statement) {
                 Ok(prepared) => lock_tables(self, prepared).await?,
@@ -103,8 +103,8 @@ impl Connection {
         decode::text(self.input.body(frame)).unwrap_or_default().to_owned()
     }
 
-    /// Takes back the description of rows that a failed query never had, if PostgreSQL would not have come as far: it
-    /// computes constants before.
+    /// Discards the RowDescription of a failed query if PostgreSQL would have failed before sending it, during constant
+    /// folding.
     fn take_description_back(
         &mut self,
         before: OutputPosition,

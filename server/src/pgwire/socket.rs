@@ -15,7 +15,7 @@ use tokio_rustls::TlsAcceptor;
 
 pub(crate) struct Socket {
     transport: Transport,
-    /// While a session writes here: nothing of it leaves unless this is valid.
+    /// Set while a session writes to the socket: output is sent only while this lease is valid.
     pub(crate) lease: Option<Arc<Lease>>,
 }
 
@@ -38,7 +38,7 @@ impl Socket {
         Socket { transport: Transport::Relayed(stream), lease: None }
     }
 
-    /// The handshake of TLS, unless that has been.
+    /// Performs the TLS handshake, unless it is done already.
     pub(super) async fn encrypted(self, acceptor: &TlsAcceptor) -> io::Result<Socket> {
         let Transport::Direct(Link::Plain(plain)) = self.transport else { return Ok(self) };
         Ok(Socket {

@@ -13,7 +13,7 @@ use sql::syntax::secrets::shown_text;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// A message whose time is being taken.
+/// A message whose duration is being measured.
 pub(super) struct Timed {
     began: Instant,
     step: &'static str,

@@ -1,7 +1,7 @@
-//! The threads of the network, none of which a client's work may hold up.
+//! The network threads, which a client's work must never block.
 //!
 //! - The acceptor (`door`): accepts, logs in, cancels and serves HTTP. It has a runtime of its own, where no statement runs.
-//! - One thread a core for the connections, each with a runtime of its own. A connection stays on its thread, so that a
+//! - One thread per core for the connections, each with a runtime of its own. A connection stays on its thread, so that a
 //!   message wakes no other thread (docs/decisions/003-network-threads.md). What may take long runs elsewhere: see
 //!   `connection`.
 
@@ -23,7 +23,7 @@ pub struct NetworkThreads {
 
 struct Thread {
     thread_handle: ThreadHandle,
-    /// The thread ends when this goes.
+    /// The thread ends when this is dropped.
     _stop: oneshot::Sender<()>,
 }
 
@@ -47,7 +47,7 @@ impl NetworkThreads {
         Ok(NetworkThreads { door: Some(door), connections })
     }
 
-    /// Where clients come in. Nothing that runs here computes for long.
+    /// The runtime that accepts clients. Nothing that runs here computes for long.
     pub fn door(&self) -> &Handle {
         self.door.as_ref().expect("there until the drop").handle()
     }
@@ -57,7 +57,7 @@ impl NetworkThreads {
         self.connections.iter().map(|thread| thread.thread_handle.connections.load(Relaxed)).sum()
     }
 
-    /// The thread that has the least to do.
+    /// The least loaded thread.
     pub(super) fn freest(&self) -> ThreadHandle {
         let handles = self.connections.iter().map(|thread| &thread.thread_handle);
         let min = handles.min_by_key(|thread_handle| {

@@ -1,5 +1,5 @@
-//! A client from leader to leader: its session runs here (`login`, `connection`) or elsewhere (`relay`), and moves when the
-//! lease does, if it is idle then. In between the client waits.
+//! A client connection across leadership changes. Its session runs locally (`login`, `connection`) or on another node
+//! (`relay`), and migrates with the lease if it is idle. The client waits during the migration.
 
 use super::relay::{Relay, RelayOutcome, Stop};
 use super::tunnel::{ClientRequest, Handshake};
@@ -23,9 +23,9 @@ use tokio::io::AsyncReadExt;
 use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// How long a client that has requested something waits while no leader can be heard: several elections.
+/// How long a client that has requested something waits while no leader is reachable: several elections.
 const WITHOUT_LEADER: Duration = Duration::from_secs(3);
-/// How long it waits for one that can be heard and takes no sessions: far above a handover and the start of a lease.
+/// How long it waits for a reachable leader that accepts no sessions: far above a handover and the start of a lease.
 const UNSERVED: Duration = Duration::from_secs(15);
 /// Pause before the same leader is retried.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
@@ -35,9 +35,9 @@ pub(crate) const LAST_WORD: Duration = Duration::from_secs(1);
 /// A connection that has no session on this node.
 pub(crate) struct ClientConnection {
     pub(crate) socket: Socket,
-    /// What the client has sent and nobody has touched.
+    /// Client input that has not been processed.
     pub(crate) input: Input,
-    /// What it has yet to get.
+    /// Output that has not been sent to the client.
     pub(crate) out: Vec<u8>,
     pub(crate) handshake: Handshake,
     /// While no leader has the session.
@@ -61,7 +61,7 @@ impl ClientConnection {
         ClientConnection { socket, input, out, handshake, heard: None }
     }
 
-    /// Serves the client until it leaves or is sent away, on a thread of the network.
+    /// Serves the client until it leaves or is sent away, on a network thread.
     pub(crate) async fn stay(
         mut self,
         shared: &Shared,
@@ -109,7 +109,7 @@ impl ClientConnection {
         }
     }
 
-    /// They can mean only a statement that the client has sent already.
+    /// The cancel requests can only target a statement that the client has already sent.
     fn take_cancels_along(&mut self) {
         let Some(heard) = &mut self.heard else { return };
         heard.add_to(&mut self.handshake.cancels);
@@ -140,7 +140,7 @@ impl ClientConnection {
             () = &mut replaced => return None,
         }
         if matches!(self.handshake.want, ClientRequest::Cancel(_)) {
-            // The client takes the end of its connection for the response.
+            // The client treats the closing of its connection as the response.
             drop(tokio::time::timeout(LAST_WORD, stream.read_u8()).await);
             return Some(RelayOutcome::Over);
         }
@@ -189,7 +189,7 @@ impl ClientConnection {
     }
 }
 
-/// Ends when another term has begun, or no leader has been heard for long.
+/// Ends when another term has begun, or no leader has been reachable for too long.
 async fn replaced(shared: &Shared, term: Term) {
     let mut serving = shared.role.serving();
     loop {

@@ -1,14 +1,14 @@
-//! Takes the leader's own messages (`tunnel`) out of what it sends, however the bytes are cut. Those for the client pass as
-//! they come: a large row is never held whole.
+//! Extracts control messages (`tunnel`) from the leader's byte stream, at any chunk boundaries. Messages for the client are
+//! streamed through, so a large row is never buffered whole.
 
 use super::tunnel::{ControlMessage, MAX_LENGTH};
 use std::io;
 
 const HEADER: usize = 5;
-/// How the body of an error begins that ends the session.
+/// The prefix of the body of a FATAL error.
 const FATAL: &[u8] = b"SFATAL";
 
-/// What has gone through.
+/// An event in the demultiplexed stream.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Demultiplexed {
     /// The beginning of a message for the client.
@@ -74,7 +74,7 @@ impl Demultiplexer {
         }
     }
 
-    /// Whether so many bytes are held now.
+    /// Whether this many bytes are held now.
     fn hold(&mut self, bytes: &mut &[u8], wanted: usize) -> bool {
         let more = wanted.saturating_sub(self.held.len()).min(bytes.len());
         self.held.extend_from_slice(bytes.split_off(..more).unwrap_or_default());

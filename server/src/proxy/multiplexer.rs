@@ -25,18 +25,18 @@ use std::time::Duration;
 pub(crate) use stream::Stream;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// Room that is read into at once.
+/// The buffer space reserved for one read.
 const READ_BYTES: usize = 64 << 10;
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
-/// After so many heartbeats of silence the leader ends the link, and with it transactions that hold locks. TCP would wait for a
-/// dead machine for a quarter of an hour, and for a stopped process for ever. Counted, not timed: its own thread may have stood
-/// still.
+/// After this many heartbeats of silence the leader ends the link, and with it transactions that hold locks. TCP would wait for
+/// a dead machine for a quarter of an hour, and for a stopped process for ever. Counted, not timed: its own thread may have
+/// stalled.
 const MAX_SILENT_HEARTBEATS: u32 = 8;
 
-/// Which node has an end.
+/// Which end of the link a node is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum End {
-    /// It bears any silence that TCP bears: a statement may hold the leader's thread for long.
+    /// This end has no timeout beyond TCP's: a statement may hold the leader's thread for long.
     Relay,
     Leader,
 }

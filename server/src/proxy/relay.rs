@@ -1,8 +1,8 @@
 //! A client whose session runs on another node: its bytes go to the leader and back (`tunnel`).
 //!
-//! The relay keeps the session's serialized state, and the client's last bytes. When the leader is lost while the session is
-//! idle, or says that it goes, the client gets nothing to see: the session goes on at the next leader, with the bytes that the
-//! last one did not touch. Otherwise nobody knows what has become of them, and the connection ends.
+//! The relay holds the session's serialized state and the client's most recent bytes. If the leader fails while the session is
+//! idle, or announces that it steps down, the session resumes transparently on the next leader, which receives the unprocessed
+//! bytes. Otherwise the outcome of those bytes is unknown, and the connection is closed.
 
 use super::client_connection::ClientConnection;
 use super::demultiplexer::{Demultiplexed, Demultiplexer};
@@ -18,7 +18,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Bytes that are read at once.
 const READ_BYTES: usize = 32 << 10;
-/// Bytes that are kept after they were sent, at least: more than a client sends while a leader says that it goes.
+/// The minimum of sent bytes retained for replay: more than a client sends while a leader announces that it steps down.
 const REPLAY_BUFFER_BYTES: usize = 256 << 10;
 /// The message with which a client leaves.
 const TERMINATE: &[u8] = b"X\0\0\0\x04";
@@ -27,7 +27,7 @@ const TERMINATE: &[u8] = b"X\0\0\0\x04";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stop {
     ClientGone,
-    /// It has closed the connection, or cannot be heard.
+    /// The leader has closed the connection or is unreachable.
     LeaderGone,
     /// The session is idle, and this node is to end.
     Idle,
@@ -35,7 +35,7 @@ pub(super) enum Stop {
 
 /// What is to become of the client.
 pub(super) enum RelayOutcome {
-    /// Its session goes on at the next leader.
+    /// Its session continues at the next leader.
     GoesOn,
     /// The client must be notified that its session is lost.
     Lost,
@@ -59,14 +59,14 @@ pub(super) struct Relay<'v> {
 
 /// The client's bytes.
 struct Up {
-    /// The last ones, from position `first` of the connection to the leader on; up to `sent` that has them.
+    /// The most recent bytes, from position `first` of the stream to the leader. Those before `sent` have been sent.
     bytes: Vec<u8>,
     first: u64,
     sent: usize,
     client_has_closed: bool,
 }
 
-/// What the leader has said of the session.
+/// The session's state as the leader has reported it.
 #[derive(Default)]
 struct Known {
     has_spoken: bool,
@@ -157,7 +157,7 @@ impl<'v> Relay<'v> {
         if !self.session.has_spoken || self.session.leaves {
             return Poll::Pending;
         }
-        // That the leader takes nothing any more shows when it is read; it may have said why.
+        // A failed write is detected by the next read, which may also return the leader's reason.
         let Ok(()) = ready!(poll_write_all(&mut self.stream, cx, &up.bytes, &mut up.sent)) else {
             return Poll::Pending;
         };
@@ -177,7 +177,7 @@ impl<'v> Relay<'v> {
         Poll::Ready(Ok(()))
     }
 
-    /// The leader is gone. What it has said and the client has not got yet stays in the client connection's output.
+    /// Handles the loss of the leader. Its undelivered messages stay in the client connection's output.
     pub(super) fn part(self) -> RelayOutcome {
         let Relay { client_conn, up, session, down, delivered, demultiplexer, .. } = self;
         client_conn.out = down[delivered..].to_vec();
@@ -194,7 +194,7 @@ impl<'v> Relay<'v> {
                 client_conn.input = Input::of(bytes);
                 RelayOutcome::GoesOn
             }
-            // The leader has closed because it was asked to, and may be quicker at that than the client.
+            // The leader has closed at the client's request, possibly before the client has closed its own end.
             _ if up.bytes.ends_with(TERMINATE) => RelayOutcome::Over,
             _ => RelayOutcome::Lost,
         }

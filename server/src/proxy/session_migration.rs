@@ -15,7 +15,7 @@ use std::io;
 use std::pin::pin;
 use tokio::io::AsyncWriteExt;
 
-/// What a connection knows of that.
+/// A connection's migration state.
 #[derive(Default)]
 pub(crate) struct IdleState {
     pub(crate) is_idle: bool,
@@ -23,7 +23,7 @@ pub(crate) struct IdleState {
     awaits_execute: bool,
     /// The version of the serialized state that the relay has.
     reported: Option<u64>,
-    /// The statement that has come with the session was cancelled on the way.
+    /// The statement that has come with the session was cancelled during the migration.
     is_cancelled: bool,
 }
 
@@ -78,7 +78,7 @@ impl Connection {
         self.rest.is_idle && self.leading.is_leaving()
     }
 
-    /// The session has to go. What its client wants of the next leader, if this node has to see to that.
+    /// Migrates or ends the session. Returns the request for the next leader, if this node has to send it.
     pub(crate) async fn go(&mut self) -> io::Result<Option<ClientRequest>> {
         if !self.out.is_empty() {
             self.send().await?;
@@ -93,7 +93,7 @@ impl Connection {
     }
 }
 
-/// Tells a relay to look for the next leader, and waits until it has heard that: this node may be about to end.
+/// Redirects a relay to the next leader, and waits until it has received the message, since this node may be about to stop.
 pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
     let mut out = vec![];
     ControlMessage::Leave.put(&mut out);

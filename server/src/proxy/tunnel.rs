@@ -1,13 +1,13 @@
 //! A client's connection between the node that took it (`relay`) and the leader.
 //!
-//! The relay sends an [`Handshake`] (length u32 BE, JSON), and when the leader has said anything, the client's bytes as they
+//! The relay sends a [`Handshake`] (length u32 BE, JSON), and after the leader's first message, the client's bytes as they
 //! come. The leader sends what it would send to the client, and in between messages of types that PostgreSQL does not have:
 //!
 //! | type | body | meaning |
 //! |---|---|---|
-//! | 1 | the session's serialized state as JSON, or nothing | what the session is from now on; nothing: it cannot move |
-//! | 2 | u64 BE | it is idle: so many bytes of the client's are processed, and no transaction is open |
-//! | 3 | | this leader goes, and has touched nothing since the session was last idle, or since the handshake |
+//! | 1 | the session's serialized state as JSON, or nothing | the new session state; nothing: it cannot move |
+//! | 2 | u64 BE | it is idle: this many bytes of the client's are processed, and no transaction is open |
+//! | 3 | | this leader steps down, and has processed nothing since the session was last idle, or since the handshake |
 //! | 4 | four i32 BE | the session's settings for TCP's probes |
 
 use crate::access::{ClientIdentity, LoginSource, Rule, Transport};
@@ -30,13 +30,13 @@ const KEEPALIVE: u8 = 4;
 /// Of a handshake and of the leader's own messages: above the largest serialized state in JSON.
 pub(crate) const MAX_LENGTH: usize = 4 << 20;
 
-/// A client's connection as the node has it that took it.
+/// A client's connection as seen by the node that accepted it.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Origin {
     pub(crate) peer: Peer,
     pub(crate) own: Option<SocketAddr>,
     pub(crate) is_tls: bool,
-    /// What a login over TLS can be bound to.
+    /// The channel binding data of a TLS connection.
     pub(crate) certificate_hash: Option<Vec<u8>>,
     /// As the socket has it: see `numbers`.
     pub(crate) keepalive: [i32; 4],
@@ -46,7 +46,7 @@ pub(crate) struct Origin {
     pub(crate) uid: Option<u32>,
     /// That user's name, if a rule needs it.
     pub(crate) system_user: Option<String>,
-    /// Those of that node's rules that may be the client's; `None`: the node has no file of rules.
+    /// The client's candidate rules on that node; `None`: the node has no rules file.
     pub(crate) rules: Option<Vec<Rule>>,
 }
 
@@ -83,7 +83,7 @@ impl Origin {
     }
 }
 
-/// What a client comes for.
+/// What a client requests from the leader.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) enum ClientRequest {
     Start(Startup),
@@ -96,7 +96,7 @@ pub(crate) enum ClientRequest {
 pub(crate) struct Handshake {
     pub(crate) origin: Origin,
     pub(crate) want: ClientRequest,
-    /// Requests that have come while the client's statement waited for a leader: one may mean it (`cancel`).
+    /// Cancel requests that arrived while the client's statement waited for a leader; one may target it (`cancel`).
     pub(crate) cancels: Vec<CancelKey>,
     /// The term whose leader the relay means; older versions do not name it. The relay drops the stream when it hears of a
     /// later term, and opens another.
@@ -124,7 +124,7 @@ impl Handshake {
     }
 }
 
-/// What the leader says to the relay.
+/// A control message from the leader to the relay.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum ControlMessage {
     SessionState(Option<String>),

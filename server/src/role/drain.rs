@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
-/// The longest time for which clients wait for the transactions of others: half of what a crash costs them.
+/// The maximum time for which clients wait for the transactions of others: half of what a crash costs them.
 const MAX_PAUSE: Duration = Duration::from_millis(250);
 /// A transaction of this age is not expected to end within a pause.
 const LONG_TRANSACTION_MICROS: i64 = 250_000;

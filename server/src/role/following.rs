@@ -1,4 +1,4 @@
-//! The follower services: a replica that hears of all it applies, and a reader for the leader's statements.
+//! The follower services: a replica that is notified of every applied batch, and a reader for the leader's statements.
 
 use super::Role;
 use super::view::sql_options;
@@ -12,7 +12,7 @@ use storage::engine::{RangeId, WriteBatch};
 use tokio_util::sync::CancellationToken;
 use txn::{Limits, Replica};
 
-/// How often garbage is given up that the leader has let go of.
+/// How often the follower collects garbage that the leader has released.
 const TIDY_EVERY: Duration = Duration::from_secs(2);
 
 /// See the module.
@@ -62,8 +62,8 @@ impl Following {
         }
     }
 
-    /// Before another handler takes the replica's place: what that does not hear of, no response may hold. Responses end at
-    /// once; the future waits for the threads.
+    /// Must run before another handler replaces the replica, because no response may contain writes that the replica was not
+    /// notified of. Responses end immediately; the future waits for the threads.
     pub(super) fn stop(self: Arc<Following>) -> impl Future<Output = ()> {
         self.stopped.cancel();
         async move { self.reader.stop().await }

@@ -20,7 +20,7 @@ use txn::TxnDb;
 /// Time that open transactions get before the lease is handed over, and that sessions get to end after they were instructed to.
 pub(crate) const DRAIN: Duration = Duration::from_secs(5);
 const DRAIN_POLL: Duration = Duration::from_millis(2);
-/// How often ranges are looked at for their size.
+/// How often range sizes are checked.
 const SPLIT_EVERY: Duration = Duration::from_secs(1);
 /// Process ids of a term begin at a multiple of this, away from those of sessions that come from the terms before.
 const PIDS_A_TERM: u64 = 1_000_000;
@@ -31,7 +31,7 @@ pub(crate) struct Leading {
     pub(crate) sessions: Arc<Sessions>,
     pub(crate) lease: Arc<Lease>,
     backups: Arc<LeaderBackups>,
-    /// Key of the verifiers that unknown roles seem to have.
+    /// The key of the mock verifiers for unknown roles.
     pub(crate) mock_secret: [u8; 32],
     pub(crate) mock_verifiers: MockVerifiers,
     pub(crate) resumption: Arc<Resumption>,
@@ -128,7 +128,7 @@ impl Leading {
     }
 }
 
-/// Whether it has come true in time.
+/// Returns whether the condition became true before the timeout.
 pub(crate) async fn until(limit: Duration, is_true: impl Fn() -> bool) -> bool {
     let end = tokio::time::Instant::now() + limit;
     while !is_true() && tokio::time::Instant::now() < end {

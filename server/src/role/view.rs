@@ -1,4 +1,4 @@
-//! The cluster as SQL sees it: rows for its views, followers for its reads, and what may be written yet.
+//! The cluster as SQL sees it: rows for its views, followers for its reads, and the feature gate.
 
 use crate::node::Node;
 use crate::store::Store;

@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use sql::SqlState;
 use std::collections::BTreeMap;
 
-/// Represents the codes that RAISE makes up: each would be a time series.
+/// The label for custom codes of RAISE, each of which would otherwise be a time series.
 const OTHER: &str = "other";
 
 static COUNTS: Mutex<BTreeMap<&str, u64>> = Mutex::new(BTreeMap::new());

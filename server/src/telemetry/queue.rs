@@ -13,9 +13,9 @@ use std::time::Duration;
 use tracing::Metadata;
 use tracing_subscriber::fmt::MakeWriter;
 
-/// Bytes that may wait. As many again may be in the write that does not return.
+/// The maximum number of queued bytes. A blocked write may hold the same amount.
 const ROOM: usize = 8 << 20;
-/// Of them, what any client can fill with errors and logins: the rest stays for the audit and the server's own lines.
+/// The part of the queue that clients can fill with errors and logins: the rest stays for the audit and the server's own lines.
 const ROOM_OF_CLIENTS: usize = 2 << 20;
 
 pub(super) struct Queue {
@@ -147,7 +147,7 @@ impl Write for Line {
     }
 }
 
-/// With an escape, valid in JSON too, for whatever still could begin a line or steer a terminal.
+/// Escapes, in a form that is also valid JSON, any remaining character that could start a line or control a terminal.
 fn one_line(event: &str) -> String {
     let mut line = String::with_capacity(event.len());
     for c in event.strip_suffix('\n').unwrap_or(event).chars() {

@@ -1,4 +1,4 @@
-//! Values and predicates from few enough parts that they often meet.
+//! Generates values and predicates from a small vocabulary, so that they often match.
 
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};

@@ -1,4 +1,4 @@
-//! Clients that keep all CPUs busy hold up nobody who wants to log in, to cancel or to see whether the server is alive.
+//! Clients that saturate all CPUs do not block logins, cancel requests or health checks.
 
 use super::harness::{Server, TIMEOUT, code, value};
 use tokio::time::timeout;

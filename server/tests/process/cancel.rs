@@ -1,4 +1,4 @@
-//! Cancelling, terminating, timeouts: they meet what they mean, and nothing else.
+//! Cancellation, termination and timeouts affect their target and nothing else.
 
 use super::harness::{Server, TIMEOUT, code, value};
 use std::time::Duration;

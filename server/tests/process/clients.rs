@@ -1,4 +1,4 @@
-//! More clients than there is room for.
+//! More clients than the connection and file limits allow.
 
 use super::harness::{Server, TIMEOUT, code, connect, value};
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! What packages and deployments rely on: a given first password, word to the service manager, completions and man pages.
+//! What packages and deployments rely on: a given first password, service manager notifications, completions and man pages.
 
 use super::harness::{Server, TIMEOUT, binary, code, connect, value};
 use std::fs;

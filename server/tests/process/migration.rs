@@ -1,4 +1,4 @@
-//! A migration of partitioned tables that is killed goes on at the next start.
+//! A migration of partitioned tables that is killed continues at the next start.
 
 use super::harness::{Server, binary, start_words};
 use crate::older::partitions::{is_migrated, unpacked};

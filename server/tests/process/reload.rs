@@ -1,4 +1,4 @@
-//! SIGHUP and `pg_reload_conf()` read the configuration again.
+//! SIGHUP and `pg_reload_conf()` reload the configuration.
 
 use super::harness::{Server, TIMEOUT, value};
 use std::fs;

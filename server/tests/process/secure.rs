@@ -168,7 +168,7 @@ async fn a_newer_protocol_is_negotiated() {
     server.stop();
 }
 
-/// The salt and iteration count that the server shows to somebody who says that he is `user`.
+/// The salt and iteration count that the server sends to a client that logs in as `user`.
 async fn salt(server: &Server, user: &str) -> String {
     let mut socket = TcpStream::connect(server.sql).await.unwrap();
     let framed = |body: &[u8]| [&(body.len() as u32 + 4).to_be_bytes()[..], body].concat();

@@ -1,4 +1,4 @@
-//! Sessions that are ended for their time: `transaction_timeout` and `idle_session_timeout`.
+//! Timeouts that terminate sessions: `transaction_timeout` and `idle_session_timeout`.
 
 use super::harness::{Server, TIMEOUT, code, value};
 use tokio_postgres::NoTls;

@@ -1,4 +1,4 @@
-//! What others see of sessions, and what sessions tell each other.
+//! Session activity as other sessions see it, and notifications between sessions.
 
 use super::harness::{Server, TIMEOUT, connect, value};
 use tokio::time::timeout;

@@ -1,20 +1,20 @@
-//! From syntax to the typed tree: names, types, functions and coercions as PostgreSQL's analyser
-//! finds them.
+//! The binder turns syntax into the typed tree. It resolves names, types, functions and coercions as PostgreSQL's analyzer
+//! does.
 //!
 //! - `scope`: what names are visible where; `suggest`: the hints for misspelt ones.
 //! - `names`: names of objects under a search path, in and out of the `reg…` types.
 //! - `expr` and `special`: expressions; `membership`, `row`, `subquery`: those of several values.
 //! - `call`: functions, `user_call`, `inline`, `body`: user-defined ones; `volatility`: which are immutable; `procedure`: CALL; `aggregate` and `window`: calls over many rows.
 //! - `mention`: the positions of literals and of names in stored expressions; `bindings`: what those names are bound to.
-//! - `support`: the functions that the user's aggregates and range types are made of.
-//! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: of rows to those of tables above; `collation` and
+//! - `support`: support functions of user-defined aggregates and range types.
+//! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: casts to a parent's row type; `collation` and
 //!   `language`: the order of texts.
 //! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one predicate implies another.
 //! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, `updatable` and `view_update`: changes through one; `subfield`: changes of a column's
 //!   fields; `security` and `row_security`: policies.
 //!
-//! One `Binder` serves one statement. Query levels nest on a stack; a column says how many levels up its query appears.
+//! One `Binder` serves one statement. Query levels nest on a stack; a column reference records how many levels up its query is.
 
 mod aggregate;
 mod ancestor;
@@ -114,7 +114,7 @@ pub struct BindContext<'a> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ParamTypes {
     types: Vec<Oid>,
-    /// What they are called: the variables of PL/pgSQL.
+    /// Parameter names, for PL/pgSQL variables.
     names: Vec<NamedParam>,
     conflict: NameConflict,
     /// The collations of the first parameters; only linguistic ones count.
@@ -123,7 +123,7 @@ pub struct ParamTypes {
     domains: Vec<Oid>,
 }
 
-/// What a name means that is a parameter's and a column's.
+/// How to resolve a name that matches both a parameter and a column.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum NameConflict {
     #[default]
@@ -132,7 +132,7 @@ enum NameConflict {
     Variable,
 }
 
-/// What the parameter is called that holds the rows of REFERENCING … TABLE: no variable has a blank in its name.
+/// The name of the parameter that holds a transition table. It contains a space, so it cannot clash with a variable.
 pub fn changed_rows(table: &str) -> String {
     format!("table {table}")
 }
@@ -161,7 +161,7 @@ impl ParamTypes {
         ParamTypes { types, names: params, ..Default::default() }
     }
 
-    /// The arguments of a function in SQL: columns go before those of their names.
+    /// The arguments of an SQL function. A column takes precedence over an argument of the same name.
     pub fn behind_columns(self) -> ParamTypes {
         ParamTypes { conflict: NameConflict::Column, ..self }
     }
@@ -179,7 +179,7 @@ impl ParamTypes {
         u16::try_from(found + 1).ok()
     }
 
-    /// The changed rows that a trigger's function knows by that name, an array.
+    /// The transition table of that name, as an array.
     fn finds_changed_rows(&self, name: &str) -> bool {
         self.find(&changed_rows(name)).is_some()
     }
@@ -238,7 +238,7 @@ pub fn bind(cx: &mut BindContext<'_>, statement: &Statement) -> Result<Bound> {
     checked
 }
 
-/// A parameter whose type was found only after a use that had no type for it: PostgreSQL rejects it.
+/// Rejects a parameter whose type was inferred only after an untyped use, as PostgreSQL does.
 fn check_open_params(bound: &Bound, params: &ParamTypes) -> Result<()> {
     let mut open = None;
     let mut look = |e: &Expr| {
@@ -321,7 +321,7 @@ pub fn bind_with_calls(
     })
 }
 
-/// User-defined functions that a stored expression calls, each with the place of its name.
+/// User-defined functions that a stored expression calls, each with the position of its name.
 pub fn functions_called(
     cx: &mut BindContext<'_>,
     text: &str,
@@ -400,8 +400,7 @@ pub fn bind_predicate(
     })
 }
 
-/// Binds an expression that the catalog keeps and that means the same to every session: a column of
-/// an index, or its predicate.
+/// Binds a stored, session-independent expression: an index column or an index predicate.
 pub fn bind_stored_expr(
     catalog: &CatalogSnapshot,
     text: &str,
@@ -431,7 +430,7 @@ pub fn bind_stored_predicate(
     neutrally(catalog, Some(table), |cx| bind_predicate(cx, text, table, predicate_kind))
 }
 
-/// A stored query as it is to every session, without policies.
+/// Binds a stored query independently of any session, without policies.
 pub fn bind_view_neutrally(catalog: &CatalogSnapshot, query: &StoredQuery) -> Result<Query> {
     neutrally(catalog, None, |cx| bind_view_unread(cx, query))
 }
@@ -459,7 +458,7 @@ pub fn bind_operator(catalog: &CatalogSnapshot, name: &str, ty: TypeRef) -> Resu
     })
 }
 
-/// `$1` assigned to another type; `None`: no cast is for that.
+/// `$1` assigned to another type; `None`: there is no such cast.
 pub fn bind_assignment(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
@@ -540,7 +539,7 @@ pub fn resolve_column_type(cx: &mut BindContext<'_>, name: &ast::ObjectName) -> 
     Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").column_type(name)
 }
 
-/// The relation that a name means: 42P01 with the name's place when there is none.
+/// Resolves a relation name. Fails with 42P01 at the name's position if there is no such relation.
 pub fn resolve_relation(cx: &mut BindContext<'_>, name: &ast::ObjectName) -> Result<Arc<Descriptor>> {
     Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").relation(name)
 }
@@ -564,13 +563,13 @@ struct Binder<'a> {
     names: Naming<'a>,
     /// Those at the end of `text`, parsed on first use.
     bindings: OnceCell<Bindings>,
-    /// The tree is for its text alone: calls have the arguments that were written.
+    /// The tree is only deparsed, so calls keep their arguments as written.
     as_written: bool,
     /// Inside the arguments of a call that `depends_on_domains`.
     needs_domains: bool,
     /// The tree belongs to DDL and is not executed, so no policy is added to it.
     is_unread: bool,
-    /// Whose row security counts: that of the session's role, or of a view's owner.
+    /// The role whose policies apply: the session's role or a view's owner.
     role: Oid,
     /// The tables whose policies are being bound, and the views whose queries are.
     guarded: Vec<Oid>,

@@ -1,10 +1,10 @@
 //! What a running statement may know about its session: an immutable snapshot, taken when the statement starts, so that
 //! kernels, executors and remote fragments need no session lock.
 //!
-//! - `role`: whom it may act as; `security_context`: running as an object's owner.
+//! - `role`: the roles that it may assume; `security_context`: running as an object's owner.
 //! - `identity`: its transaction. `locks`: its advisory locks. `sequences`: its values of sequences.
 //! - `effects`: changes that functions request. `objects`: its prepared statements and cursors; `opened`: its cursors;
-//!   `stats`: its counters. `plan_cache_key`: what texts mean to it.
+//!   `stats`: its counters. `plan_cache_key`: the state that its plans depend on.
 
 pub mod effects;
 pub mod identity;
@@ -96,7 +96,7 @@ pub struct SessionInfo {
 pub struct PlanSettings {
     /// `row_security`: queries leave out the rows that policies hide, rather than fail.
     pub hides_rows: bool,
-    /// `session_replication_role`: foreign keys and ordinary triggers have done their work elsewhere.
+    /// `session_replication_role`: foreign keys and ordinary triggers do not fire on a replica.
     pub is_replica: bool,
     /// `phantom.read_from`: the plan has to record whether it can run elsewhere.
     pub may_travel: bool,
@@ -238,7 +238,7 @@ pub fn usable_schemas(catalog: &CatalogSnapshot, path: &[String], role: Oid, rol
 pub struct PendingSleep(std::sync::atomic::AtomicU64);
 
 impl PendingSleep {
-    pub fn ask(&self, time: std::time::Duration) {
+    pub fn request(&self, time: std::time::Duration) {
         let micros = u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         let add = |sum: u64| Some(sum.saturating_add(micros));
         let order = std::sync::atomic::Ordering::Relaxed;
@@ -255,18 +255,18 @@ impl PendingSleep {
         tokio::time::sleep(std::time::Duration::from_micros(micros)).await;
     }
 
-    /// A new statement owes nothing.
+    /// A new statement starts without a pending sleep.
     pub fn clear(&self) {
         self.0.store(0, std::sync::atomic::Ordering::Relaxed);
     }
 }
 
-/// Triggers that run inside of each other.
+/// The nesting depth of triggers.
 #[derive(Debug, Default)]
 pub struct TriggerDepth(std::sync::atomic::AtomicI32);
 
 impl TriggerDepth {
-    /// One more, until the guard goes.
+    /// Increments the depth until the guard is dropped.
     pub fn enter(&self) -> InTrigger<'_> {
         self.0.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         InTrigger(self)
@@ -294,7 +294,7 @@ pub struct RunningStep {
     pub key: String,
 }
 
-/// 55000 outside of a step.
+/// 55000 outside a step.
 pub fn running_step<'s>(session: &'s SessionInfo, function: &str) -> Result<&'s RunningStep> {
     session.saga.as_deref().ok_or_else(|| {
         let message = format!("{function}() can only be called by a step of a saga");

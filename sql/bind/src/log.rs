@@ -1,6 +1,7 @@
 //! What sessions write to the server's log (`docs/logs.md`): its targets, who a line is about, and the `audit` of DDL.
 //!
-//! Users' text goes into fields, never into a line's message, and through [`bounded`]; statements through `syntax::secrets` before.
+//! Users' text goes into fields, never into a line's message, and through [`bounded`]; statements pass through
+//! `syntax::secrets` first.
 
 pub mod audit;
 

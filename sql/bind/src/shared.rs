@@ -1,11 +1,11 @@
 //! State that the sessions of a node share. Nothing here runs a statement.
 //!
 //! - `session_registry`: the list of sessions, for cancel, terminate and NOTIFY (`notification`); `activity`: what each is doing.
-//! - `xids`: numbers of transactions. `exports`: exported snapshots. `prepared`: prepared transactions.
-//! - `sequence`, `counter`: numbers that are given once. `jobs`: online schema changes under way.
+//! - `xids`: transaction ids. `exports`: exported snapshots. `prepared`: prepared transactions.
+//! - `sequence`, `counter`: allocators of unique numbers. `jobs`: online schema changes under way.
 //! - `stats`: statistics counters.
 //! - `cluster`: the other nodes. `configured`: this one's configuration.
-//! - `backups`: copies elsewhere, and `backup_words` for them in SQL.
+//! - `backups`: the backup interface; `backup_words`: conversions for its SQL values.
 //! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
 
 pub mod activity;

@@ -112,7 +112,7 @@ impl CancelToken {
         self.0.held.load(Ordering::Acquire) > 0
     }
 
-    /// 57014, 57P01 or 08006 when cancelled, unless that is held off.
+    /// 57014, 57P01 or 08006 when cancelled, unless that is deferred.
     pub fn check(&self) -> Result<()> {
         if self.1.as_ref().is_some_and(|ended| ended.load(Ordering::Relaxed)) {
             return Err(SqlError::new(SqlState::QUERY_CANCELED, "the query has ended"));

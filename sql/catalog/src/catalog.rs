@@ -7,9 +7,9 @@
 //! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `sequences`, `sagas`.
 //! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
-//! - `references`: foreign keys and indexes across partitions. `naming`: names that are made up.
+//! - `references`: foreign keys and indexes across partitions. `naming`: generated names.
 //! - `builtin`: the relations and rows that every database has.
-//! - `feature`: what a build has to know to open a directory.
+//! - `feature`: feature gates of the data directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
 //!   which are read with current privileges (`as_of`).
 
@@ -63,7 +63,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use storage::Ts;
 
-/// What the names of sessions' schemas begin with.
+/// The name prefix of temporary schemas.
 pub(crate) const TEMPORARY_SCHEMA: &str = "pg_temp_";
 
 /// All descriptors visible at one timestamp. Cheap to clone, copied on write.
@@ -95,7 +95,7 @@ pub struct CatalogSnapshot {
     referenced_by: Arc<HashMap<Oid, Vec<Oid>>>,
     /// Table -> its partitions, or the tables that inherit from it, in creation (OID) order. No list is empty.
     children: Arc<HashMap<Oid, Vec<Oid>>>,
-    /// Table -> what it is to become.
+    /// Table -> its shadow table.
     shadow_tables: Arc<HashMap<Oid, Oid>>,
     /// What was compiled from its objects: shared by its clones and dropped by the first change.
     pub compiled: Arc<Memo<Oid>>,
@@ -111,7 +111,7 @@ impl CatalogSnapshot {
         snapshot
     }
 
-    /// The casts that users have made.
+    /// The user-defined casts.
     pub fn casts(&self) -> &[UserCast] {
         match self.get(self.database).map(|found| &**found) {
             Some(Descriptor::Database(database)) => &database.casts,
@@ -135,7 +135,7 @@ impl CatalogSnapshot {
         self.schemas.get(name).copied()
     }
 
-    /// Whether a schema is that of a session.
+    /// Whether a schema is a session's temporary schema.
     pub fn is_temporary(&self, schema: Oid) -> bool {
         self.get(schema).is_some_and(|schema| schema.name().starts_with(TEMPORARY_SCHEMA))
     }
@@ -191,8 +191,8 @@ impl CatalogSnapshot {
         }
     }
 
-    /// The sequence that a column counts with. A serial column that became an identity has two of them, until the first is
-    /// dropped: the newer one counts.
+    /// The sequence of a serial or identity column. A serial column that became an identity has two of them, until the first is
+    /// dropped: the newer one is used.
     pub fn sequence_of_column(&self, table: Oid, column: i16) -> Option<&SequenceDescriptor> {
         let owned = self.objects().filter_map(|object| match &**object {
             Descriptor::Sequence(sequence) if sequence.owned_by == Some((table, column)) => Some(sequence),
@@ -222,7 +222,7 @@ impl CatalogSnapshot {
         }
     }
 
-    /// The tables that have one.
+    /// The tables that have a shadow table.
     pub fn with_shadow_tables(&self) -> impl Iterator<Item = Oid> {
         self.shadow_tables.keys().copied()
     }
@@ -481,7 +481,7 @@ impl CatalogSnapshot {
     }
 }
 
-/// Takes an object out of the list of another, and the list away if that was its last.
+/// Removes an object from another's list, and removes the list if it becomes empty.
 fn unlist(lists: &mut Arc<HashMap<Oid, Vec<Oid>>>, of: Oid, object: Oid) {
     let lists = Arc::make_mut(lists);
     let Some(list) = lists.get_mut(&of) else { return };

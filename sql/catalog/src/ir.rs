@@ -254,7 +254,7 @@ pub struct Subquery {
 pub struct SubqueryId(u32);
 
 impl SubqueryId {
-    /// A number that no other subquery of this process has had for four billion of them.
+    /// A process-wide unique id, which wraps after four billion.
     pub fn next() -> SubqueryId {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         SubqueryId(NEXT.fetch_add(1, Ordering::Relaxed))
@@ -394,20 +394,20 @@ pub struct Query {
     /// WITH queries, in order.
     pub ctes: Vec<Cte>,
     pub locking: Vec<RowLock>,
-    /// The tables that were written with ONLY, for who shows the query.
+    /// The tables that were written with ONLY, for deparsing.
     pub only: Vec<FromIndex>,
     /// TABLESAMPLE on tables of FROM.
     pub samples: Vec<Sample>,
     /// The view whose definition this is, or a subquery of: its relations are read with the view's privileges.
     pub view: Option<Arc<crate::catalog::Descriptor>>,
     /// It stands for the call of a function: its relations are read with the privileges of the role that runs the statement,
-    /// inside of a view too.
+    /// inside a view too.
     pub of_function: bool,
     /// The rows that row security allows, or a view with `security_barrier`: no predicate from outside may see others.
     pub secured: bool,
 }
 
-/// A part of a table's rows, chosen by chance.
+/// TABLESAMPLE: a random sample of a table's rows.
 #[derive(Clone, Debug)]
 pub struct Sample {
     pub range: FromIndex,
@@ -453,7 +453,7 @@ pub struct Cte {
     pub traversal: Traversal,
 }
 
-/// The clauses that add columns to a recursive query. Columns are places in the query's own, from 0.
+/// The clauses that add columns to a recursive query. Columns are positions in the query's output, from 0.
 #[derive(Clone, Debug, Default)]
 pub struct Traversal {
     pub search: Option<SearchClause>,
@@ -507,7 +507,7 @@ pub enum LockWait {
 }
 
 impl Query {
-    /// The table of which it is the rows that policies allow: its only range.
+    /// For a row security subquery, the table that it filters, which is its only range.
     pub fn allowed_of(&self) -> Option<&Arc<crate::catalog::Descriptor>> {
         self.ranges.first().filter(|_| self.secured && self.view.is_none())?.kind.table()
     }
@@ -572,7 +572,7 @@ pub enum FromKind {
 }
 
 impl FromKind {
-    /// The table that is named, with or without those below it.
+    /// The table that is named, with or without its descendants.
     pub fn table(&self) -> Option<&Arc<crate::catalog::Descriptor>> {
         match self {
             FromKind::Table(table) | FromKind::PartitionTree(table) => Some(table),

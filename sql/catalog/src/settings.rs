@@ -36,7 +36,7 @@ pub use log::{ErrorLevel, Logging, Statements};
 pub use snapshot::SettingsSnapshot;
 pub use tracking::{Track, Tracking};
 
-/// Takes an accepted value over into pictures of settings: the typed one, and the one by lower-case name.
+/// Applies a validated value to both views of the settings: the typed one and the one by lower-case name.
 pub fn take_over(name: &str, value: &str, live: &mut Live, shown: &mut SettingsSnapshot) {
     let known = find(name).map(SettingId::definition);
     let accepted = known.and_then(|known| Some((known, check::accept(known, value).ok()?)));
@@ -117,7 +117,7 @@ pub struct Settings {
     /// The values last reported to the client.
     told: BTreeMap<SettingId, String>,
     pictured: Option<Arc<SettingsSnapshot>>,
-    /// Counts changes of `base` and of the layer that stays.
+    /// Counts changes of `base` and of the session layer.
     lasting: u64,
 }
 
@@ -259,7 +259,7 @@ impl Settings {
         self.refresh_differences(&old);
     }
 
-    /// The transaction ended: what SET LOCAL put goes; with `undo`, what SET changed in it too.
+    /// Ends the transaction: discards SET LOCAL values and, with `undo`, the transaction's SET values too.
     pub fn end_transaction(&mut self, undo: Option<Layers>) {
         if undo.is_none() && self.layers.local.known.is_empty() && self.layers.local.custom.is_empty() {
             return;
@@ -290,7 +290,7 @@ impl Settings {
         self.live.version += 1;
     }
 
-    /// Brings what is derived from a value in line with it.
+    /// Updates the state derived from a value.
     fn refresh(&mut self, id: Option<SettingId>) {
         self.pictured = None;
         let Some(id) = id else { return };

@@ -70,7 +70,7 @@ pub struct GroupStatistics {
 pub struct Dependency {
     pub from: Vec<i16>,
     pub to: i16,
-    /// The share of the rows in which the values of `from` determine that of `to`.
+    /// The fraction of the rows in which the values of `from` determine that of `to`.
     pub degree: f64,
 }
 
@@ -111,13 +111,13 @@ pub struct ColumnStatistics {
     pub null_fraction: f64,
     /// Average bytes of a value.
     pub width: i32,
-    /// Distinct values; 0: not known; below zero: minus their share of the rows, as they grow with the table.
+    /// Distinct values; 0: not known; below zero: minus their fraction of the rows, as they grow with the table.
     pub distinct: f64,
-    /// The most common values in text format and their shares of the rows.
+    /// The most common values in text format and their fractions of the rows.
     pub common: Vec<(String, f64)>,
-    /// Values that part the others into groups of the same size, in text format, ascending.
+    /// Equi-depth histogram bounds of the other values, in text format, ascending.
     pub bounds: Vec<String>,
-    /// How far the order of the values is that of the rows, from -1 to 1.
+    /// The correlation between value order and row order, from -1 to 1.
     pub correlation: Option<f64>,
     #[serde(skip)]
     pub values: OnceLock<Values>,

@@ -4,20 +4,20 @@
 //! - `statement`: which function runs which statement. `binding`: its types and expressions.
 //! - `change`: writing descriptors and their names; waiting for users of a table.
 //! - one file per kind of object; `alter`, `column`, `retype` and `rename` for what happens to relations later.
-//! - `partition`, `inherit`: tables below others; `partition_tree`: what the two share. `check`: CHECK constraints.
+//! - `partition`, `inherit`: child tables; `partition_tree`: what the two share. `check`: CHECK constraints.
 //! - `function`, `trigger`; `extension` makes those of an extension.
-//! - `role`, `grant`, `owner`, `policy`: who may do what, and what belongs to whom; `setting`: what sessions begin with.
-//! - `hint`: what is said about storage and replicas, and changes no result; `logged` is of that kind.
+//! - `role`, `grant`, `owner`, `policy`: privileges and ownership; `setting`: session defaults.
+//! - `hint`: storage and replication options that change no result; `logged` is of that kind.
 //! - `storage_parameter`: the values in `WITH (…)`.
 //! - `method`: the store that a table lies in.
-//! - `dependency`: what depends on what; `drop` follows it.
-//! - `online` begins what goes on as a job when the statement's transaction is over (see `jobs`).
+//! - `dependency`: the dependency graph; `drop` follows it.
+//! - `online` starts changes that continue as a job when the statement's transaction is over (see `jobs`).
 //! - `rewrite` makes new storage and new indexes of existing rows, `fill` writes them in bulk, `row_value`: new
 //!   values for them; `stored`:
 //!   expressions stored as text, which `volatility` looks at; `respell` and `renamed_type` keep their meaning.
 //! - `large_object`: what these statements do to large objects.
 //! - `template`: copies of databases; `restore`: databases and tables from backups; `duplicate`: what the two share.
-//! - `migrate`: partitioned tables of older builds get the storage of today.
+//! - `migrate`: partitioned tables of older builds get the current storage layout.
 //! - `temporary`: the session's own schema. `saga`: names, owners and privileges of sagas.
 
 mod aggregate;

@@ -1,9 +1,9 @@
-//! Jobs: schema changes that take long and go on in steps of their own, while others read and write.
+//! Jobs: long schema changes that run in transactions of their own, concurrently with readers and writers.
 //!
 //! Building an index outside of a transaction block:
 //! 1. `ddl::index` adds the index as one that takes writes and serves no reads (`IndexState::WriteOnly`), and the
 //!    job's row with it (`record`). The session commits that and drives the job (`session::job`).
-//! 2. `build` waits for the writers of that moment, which do not know the index; nobody waits for it. From then on
+//! 2. `build` waits for the current writers, which do not know the index; nobody waits for it. From then on
 //!    every writer keeps the entries of the rows that it changes.
 //! 3. `backfill` adds the entries of the other rows, a block a transaction. Such a transaction requires that its rows
 //!    have not changed, as any other does, so index and table agree at every timestamp. How far it came commits
@@ -36,7 +36,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use txn::LockSession;
 
-/// Between two attempts at a job that fails in a way that may pass.
+/// Interval between two attempts at a job that fails with a transient error.
 const RETRY: Duration = Duration::from_secs(5);
 
 /// From now on no job of the node stays without a driver.
@@ -47,7 +47,7 @@ pub fn start(node: &Arc<SqlNode>) {
             tracing::warn!(%error, job = job.record().id.0, "the rows of a job could not be estimated");
         }
     }
-    // The node may go while nobody rings.
+    // The node may be dropped while this task waits for a notification.
     let (jobs, node) = (node.jobs.clone(), Arc::downgrade(node));
     tokio::spawn(async move {
         while let Some(node) = node.upgrade().filter(|_| !jobs.is_closing.load(Ordering::Acquire)) {
@@ -71,7 +71,7 @@ async fn alone(node: Arc<SqlNode>, job: Arc<Job>) {
         let (error, command) = (&*crate::log::bounded(error.message()), &*record.command);
         tracing::warn!(error, job = record.id.0, command, "a job has ended early");
         if job.wants_driver() {
-            // It could not even be given up, perhaps for want of space.
+            // Even the job's cleanup failed, perhaps for lack of disk space.
             tokio::select! {
                 () = tokio::time::sleep(RETRY) => {}
                 () = node.stops() => {}
@@ -85,7 +85,7 @@ pub fn stopped() -> SqlError {
     SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to administrator command")
 }
 
-/// 57014 for a job that was cancelled.
+/// Reports 57014 for a job that was cancelled.
 fn ended_by(order: JobRequest) -> SqlError {
     match order {
         JobRequest::Stop => stopped(),
@@ -98,7 +98,7 @@ pub fn is_stop(error: &SqlError) -> bool {
     error.code() == SqlState::ADMIN_SHUTDOWN
 }
 
-/// The error of a transaction of the job, unless it only met a change of the same rows and can be done again.
+/// The error of a transaction of the job, unless it only met a change of the same rows and can be retried.
 fn unless_conflict(committed: txn::Result<()>) -> Result<bool> {
     match committed {
         Ok(()) => Ok(true),

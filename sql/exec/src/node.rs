@@ -1,4 +1,4 @@
-//! All that the statements of one node work on: the store, the catalog, what is `shared`, caches and `resources`.
+//! The state that the statements of a node share: the store, the catalog, what is `shared`, caches and `resources`.
 //!
 //! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind.
 //! - `collector`: garbage collection. `balance`: memory between store and queries.

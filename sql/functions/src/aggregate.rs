@@ -1,4 +1,4 @@
-//! Aggregates: a state a group, fed with rows, finished to a value.
+//! Aggregates. Each group has a state that accumulates rows and is finalized to a value.
 //!
 //! - `sum`: sum, avg. `spread`: variance, stddev. `float`: all of these, min and max over floats. `regression`: corr,
 //!   covar, regr_….
@@ -190,7 +190,7 @@ impl AggregateKernel for StartFold {
     }
 }
 
-/// The aggregate's kernel; `None` when it is not built.
+/// The aggregate's kernel; `None` when it is not implemented.
 pub fn aggregate(function: Oid) -> Option<&'static Arc<dyn AggregateKernel>> {
     static KERNELS: OnceLock<FxHashMap<Oid, Arc<dyn AggregateKernel>>> = OnceLock::new();
     KERNELS

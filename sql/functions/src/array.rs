@@ -206,7 +206,7 @@ fn to_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::text(parts.join(delimiter)))
 }
 
-/// `string_to_array`: a null delimiter parts every character.
+/// `string_to_array`: a null delimiter splits at every character.
 pub(super) fn from_text(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let Datum::Text(value) = &args[0] else { return Ok(Datum::Null) };
     let null = match args.get(2) {

@@ -48,7 +48,7 @@ fn replace(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     regexp::replace_with_options(cx, &args)
 }
 
-/// Null for a part that is not there.
+/// Null for a part that does not exist.
 fn split_part(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let parts = regexp::split(cx, &[args[0].clone(), literal(&args[1])?, Datum::text("i")], "split_part")?;
     let place = usize::try_from(int4(&args[2])?).ok().and_then(|n| n.checked_sub(1));

@@ -1,4 +1,4 @@
-//! Collations with a language: keys whose bytes sort as the collation does, and its upper and lower case.
+//! Linguistic collations: binary-comparable sort keys, and case mapping.
 //!
 //! A key is the collator's sort key, a zero byte, and the text itself: texts that the collation considers equal are ordered by
 //! their bytes, and the text can be recovered from its key. Under the other collations it is the text's bytes. Keys live as
@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn different_texts_have_different_keys() {
-        // One letter, composed and not: the language holds them for equal.
+        // The composed and decomposed forms of a letter compare equal in the locale.
         let [composed, apart, empty] = &keys("und-x-icu", &["\u{e9}", "e\u{301}", ""])[..] else { panic!() };
         let by_collation = |key: &[u8]| key[..memchr(0, key).unwrap()].to_vec();
         assert_eq!(by_collation(composed), by_collation(apart));

@@ -1,4 +1,4 @@
-//! `fuzzystrmatch`: how far apart texts are, and codes of how words sound.
+//! `fuzzystrmatch`: edit distances and phonetic codes.
 //!
 //! `metaphone`: one code by the rules of English spelling; `double_metaphone`: two, for names of other languages too.
 

@@ -66,7 +66,7 @@ fn centre(high: Point, low: Point) -> Point {
     Point { x: (high.x + low.x) / 2.0, y: (high.y + low.y) / 2.0 }
 }
 
-/// Points as complex numbers: their product turns and scales.
+/// Points as complex numbers: their product rotates and scales.
 fn times(a: Point, b: Point) -> Point {
     Point { x: a.x * b.x - a.y * b.y, y: a.x * b.y + a.y * b.x }
 }
@@ -87,7 +87,7 @@ fn minus(a: Point, b: Point) -> Point {
     Point { x: a.x - b.x, y: a.y - b.y }
 }
 
-/// A shape moved, turned or scaled by a point.
+/// A shape translated, rotated or scaled by a point.
 fn moved(
     cx: &KernelContext<'_>,
     args: &[Datum],

@@ -2,8 +2,8 @@
 //!
 //! - `access`: parts of a value, containment, what kind it is.
 //! - `build`: SQL values as JSON.
-//! - `change`: jsonb with something put in, taken out or printed in another way.
-//! - `store`: a place of a value assigned.
+//! - `change`: functions that modify or reformat jsonb.
+//! - `store`: assignment through subscripts.
 //! - `rows`: a value as rows.
 //! - `path`: jsonpath.
 

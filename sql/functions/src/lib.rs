@@ -1,10 +1,10 @@
-//! Kernels: what the built-in functions and operators compute, one scalar definition per function.
+//! Built-in functions and operators. Each has one scalar implementation, its kernel.
 //!
 //! A function group's file holds its functions and a table of (PostgreSQL's internal name `prosrc`, kernel); the registry joins
 //! the names to `pg_proc`'s OIDs, so that one line serves every signature PostgreSQL implements with the same function.
 //! `lookup` does that, and holds the few that PostgreSQL writes in SQL. A function that is in no table is not implemented:
 //! `scalar` returns `None`. A kernel knows its statement through `context` alone; what needs more is in the module `system` of
-//! the crate `sql`.
+//! the crate `sql-bind`.
 //!
 //! - Numbers: `integer`, `float`, `trigonometry`, `numeric`, `money`; `size` for bytes.
 //! - Texts: `text`, `pattern` (LIKE), `regexp`, `format` (`to_char`, `to_date`), `textsearch`,

@@ -102,7 +102,7 @@ pub(super) const SET_FUNCTION_GROUPS: &[SetTable] = &[
     tablefunc::SETS,
 ];
 
-/// The kernel of a function; `None` when it is not built, or needs the session.
+/// The kernel of a function; `None` when it is not implemented, or needs the session.
 pub fn scalar(function: Oid) -> Option<ScalarFn> {
     static KERNELS: LazyLock<FxHashMap<Oid, ScalarFn>> = LazyLock::new(|| {
         let senders = Registry::get().types().iter().map(|ty| (ty.send, any::send as ScalarFn));

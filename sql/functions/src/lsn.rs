@@ -27,7 +27,7 @@ fn from_numeric(value: &Numeric) -> Result<Datum> {
     whole.ok_or_else(|| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "pg_lsn out of range"))
 }
 
-/// A place that many bytes further, or back.
+/// Moves an LSN forward or back by a number of bytes.
 fn moved(place: &Datum, by: &Datum, back: bool) -> Result<Datum> {
     let by = numeric(by)?;
     if by.is_nan() {

@@ -1,4 +1,4 @@
-//! `ltree`: paths of labels, and what finds them.
+//! `ltree`: functions and match operators for label paths.
 
 use super::args::{array, int4, invalid, text};
 use super::{KernelContext, Table};
@@ -108,7 +108,7 @@ fn any_matches_any(paths: &Datum, patterns: &Datum) -> Result<bool> {
     Ok(!first(patterns, |pattern| any_matches(paths, pattern))?.is_null())
 }
 
-/// The labels from one place up to another.
+/// The labels from one position up to another.
 fn part(path: &Datum, from: i32, to: i32) -> Result<Datum> {
     let labels = labels(text(path)?);
     let to = to.min(labels.len() as i32);
@@ -134,7 +134,7 @@ fn subpath(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     part(&args[0], from, to)
 }
 
-/// The place of a path inside of another one; -1: nowhere.
+/// The position of a path inside another one; -1: nowhere.
 fn index(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (path, wanted) = (labels(text(&args[0])?), labels(text(&args[1])?));
     let start = args.get(2).map(int4).transpose()?.unwrap_or(0);
@@ -144,7 +144,7 @@ fn index(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::Int4(found))
 }
 
-/// The longest path above all of them; null without any, or with an empty one.
+/// The longest common ancestor; null without any, or with an empty one.
 fn common(paths: &[Datum]) -> Result<Datum> {
     let all = paths.iter().map(|path| text(path).map(labels)).collect::<Result<Vec<_>>>()?;
     let Some(shortest) = all.iter().map(Vec::len).min().filter(|len| *len > 0) else {

@@ -9,7 +9,7 @@ use sql_types::{Result, SqlError, SqlState};
 /// bytes `_` takes.
 fn like_bytes(value: &[u8], pattern: &[u8], width: fn(&[u8]) -> usize) -> Result<bool> {
     let (mut v, mut p) = (0, 0);
-    // The place to retry at: behind the last `%`, one character further into the value.
+    // The backtracking position: after the last `%`, one character further into the value.
     let mut retry: Option<(usize, usize)> = None;
     loop {
         let matched = match pattern.get(p) {

@@ -61,7 +61,7 @@ fn matches(cx: &KernelContext<'_>, args: &[Datum], ignore_case: bool) -> Result<
     compile(cx, &args[1], Flags { ignore_case, ..Flags::default() })?.is_match(text(&args[0])?)
 }
 
-/// The matches of a text from a place on, left to right; an empty one moves the search by a character.
+/// The matches of a text from a position on, left to right; an empty one moves the search by a character.
 struct Matches<'t> {
     regex: Arc<Regex>,
     text: &'t str,
@@ -98,7 +98,7 @@ fn behind(text: &str, (start, end): Span) -> Option<usize> {
     if start == end { text[end..].chars().next().map(|c| end + c.len_utf8()) } else { Some(end) }
 }
 
-/// The byte place of a character counted from 1; the length for one behind the end.
+/// The byte position of a character counted from 1; the length for one after the end.
 fn place(text: &str, start: i32) -> usize {
     let skipped = usize::try_from(start - 1).unwrap_or(0);
     match text.char_indices().nth(skipped) {
@@ -163,7 +163,7 @@ pub(super) fn regexp_matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<R
     Ok(super::set::rows(rows))
 }
 
-/// The parts between matches. An empty match splits only inside the text, and never right behind another match.
+/// The parts between matches. An empty match splits only inside the text, and never right after another match.
 pub(super) fn split(cx: &KernelContext<'_>, args: &[Datum], function: &str) -> Result<Vec<Datum>> {
     let flags = options_without_global(args.get(2), function)?;
     let value = text(&args[0])?;
@@ -259,7 +259,7 @@ pub struct Replacer<'a> {
 }
 
 impl<'a> Replacer<'a> {
-    /// For collation C. Fails on a malformed pattern and on a letter that is no option.
+    /// For collation C. Fails on a malformed pattern and on a letter that is not an option.
     pub fn new(pattern: &str, replacement: &'a str, letters: &str) -> Result<Replacer<'a>> {
         Replacer::over(Alphabet::Ascii, pattern, replacement, letters)
     }

@@ -19,7 +19,7 @@ pub type SetTable = &'static [(&'static str, SetFn)];
 /// `information_schema._pg_expandarray`, which PostgreSQL defines in SQL.
 pub(super) const EXPAND_ARRAY: Oid = Oid(13208);
 
-/// The items of an array with their places from 1.
+/// The items of an array with their positions from 1.
 pub(super) fn expand_array(_: &KernelContext<'_>, args: &[Datum]) -> Result<Rows> {
     let array = array(&args[0])?;
     let element = array.element;

@@ -32,7 +32,7 @@ macro_rules! function {
     };
 }
 
-/// `text || anything`: what is no text is cast to one, which for some types differs from their output.
+/// `text || anything`: a non-text operand is cast to text, which for some types differs from their output.
 pub(super) fn concat_any(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let io = cx.io();
     let part = |at: usize| match (cx.arg_type(at), &args[at]) {

@@ -69,7 +69,7 @@ fn configured<'a>(cx: &KernelContext<'_>, args: &'a [Datum]) -> Result<(Config, 
     }
 }
 
-/// A text's words with their places behind `before`, and the last place; stop words count as places.
+/// A text's words with their positions after `before`, and the last position; stop words count as positions.
 fn words_of(config: Config, value: &str, before: usize) -> (Vec<Lexeme>, usize) {
     let tokens = document::tokens(value);
     let last = before + tokens.len();
@@ -226,7 +226,7 @@ fn delete(args: &[Datum]) -> Result<Datum> {
     Ok(vector.datum())
 }
 
-/// Words with a place of one of the given weights; other places drop out.
+/// Words with a position of one of the given weights; other positions drop out.
 fn filter(args: &[Datum]) -> Result<Datum> {
     let mut vector = Vector::of(&args[0])?;
     let weights = array(&args[1])?;

@@ -1,6 +1,6 @@
-//! `pg_trgm`: how alike texts are, by the groups of three characters that they share.
+//! `pg_trgm`: text similarity by shared trigrams.
 //!
-//! A word is a run of letters and digits, in lower case, with two blanks before it and one behind it. Letters are those of
+//! A word is a run of letters and digits, in lower case, with two blanks before it and one after it. Letters are those of
 //! ASCII, as in collation C.
 
 use super::args::{float4, invalid, text};
@@ -103,7 +103,7 @@ struct Window {
     shared: usize,
 }
 
-/// How alike a word and the extent of a text are that is most like it.
+/// The greatest similarity between a word and any extent of a text.
 ///
 /// From each place where an extent may end, its beginning moves to where the extent is best; later extents begin no earlier.
 fn word_similarity(word: &str, text: &str, extent: Extent) -> Result<f32> {
@@ -165,7 +165,7 @@ fn word_similarity(word: &str, text: &str, extent: Extent) -> Result<f32> {
     Ok(best)
 }
 
-/// What a setting says that a likeness must reach.
+/// The similarity threshold in a setting.
 pub fn threshold(caller: &dyn Caller, setting: &str) -> f64 {
     caller.setting(setting).and_then(|value| value.parse().ok()).unwrap_or_default()
 }
@@ -200,7 +200,7 @@ fn show_trigrams(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::Array(Arc::new(ArrayValue::of(Oid::TEXT, items))))
 }
 
-/// How alike the arguments are: the first is the word unless `swapped`.
+/// The similarity of the arguments: the first is the word unless `swapped`.
 fn of_word(args: &[Datum], extent: Extent, swapped: bool) -> Result<f32> {
     let (one, other) = (text(&args[0])?, text(&args[1])?);
     if swapped { word_similarity(other, one, extent) } else { word_similarity(one, other, extent) }

@@ -1,4 +1,4 @@
-//! `unaccent`: letters without their accents, signs by their likeness in ASCII.
+//! `unaccent`: removes accents and replaces symbols with ASCII equivalents.
 //!
 //! Each line of `unaccent.tsv` has a replacement, a tab, and the characters that it replaces.
 

@@ -19,7 +19,7 @@ fn value(uuid: Uuid) -> Result<Datum> {
     Ok(Datum::Uuid(*uuid.as_bytes()))
 }
 
-/// Version 1: the time, and a node that this process has chosen by chance, marked as no network address.
+/// Version 1: the time, and a random per-process node id, flagged as not being a MAC address.
 fn of_time(_: &KernelContext<'_>, _: &[Datum]) -> Result<Datum> {
     static LAST: AtomicU64 = AtomicU64::new(0);
     static NODE: OnceLock<([u8; 6], u16)> = OnceLock::new();

@@ -1,6 +1,6 @@
 //! `vector`: distances and arithmetic of vectors.
 //!
-//! Distances add up numbers of 32 bits, in as many sums at once as a CPU has room for.
+//! Distances are summed in 32-bit floats, with several accumulators so that the loop vectorizes.
 
 use super::args::{array, bytes, float4, float8, int4, integer, numeric, text};
 use super::{KernelContext, Table};
@@ -65,7 +65,7 @@ fn cosine_distance<N: Number>(args: &[Datum]) -> Result<f64> {
     Ok(1.0 - (inner_product::<N>([one, other]) / lengths.sqrt()).clamp(-1.0, 1.0))
 }
 
-/// The angle between vectors of length 1, as a part of half a turn.
+/// The angle between vectors of length 1, divided by π.
 fn angle<N: Number>(args: &[Datum]) -> Result<f64> {
     Ok(inner_product::<N>(pair::<N>(args)?).clamp(-1.0, 1.0).acos() / std::f64::consts::PI)
 }
@@ -81,7 +81,7 @@ fn normalized<N: Number>(args: &[Datum]) -> Result<Datum> {
     checked::<N>(numbers::<N>(vector).map(part))
 }
 
-/// A vector that was computed. 22003 where a number got too great.
+/// A vector that was computed. 22003 on overflow.
 pub(super) fn checked<N: Number>(numbers: impl ExactSizeIterator<Item = f32>) -> Result<Datum> {
     let numbers: Vec<f32> = numbers.collect();
     if numbers.iter().any(|number| N::near(*number).wide().is_infinite()) {

@@ -185,7 +185,7 @@ fn parse(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     xml::input(text(&args[1])?, option(&args[0])?)
 }
 
-/// XMLSERIALIZE: 2200L for a document that is none.
+/// XMLSERIALIZE: 2200L for a value that is not a document.
 fn as_text(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     if option(&args[0])? == XmlOption::Document && check(text(&args[1])?, XmlOption::Document).is_err() {
         return Err(SqlError::new(SqlState::NOT_AN_XML_DOCUMENT, "not an XML document"));

@@ -1,5 +1,4 @@
-//! Carrying out what the machine decides. Where it happens is a `SagaEnv`: the database and the systems around it, or a
-//! test's model of them.
+//! Executes the state machine's decisions in a `SagaEnv`: the database and external systems, or a test's model of them.
 //!
 //! Each round runs all due tasks concurrently and waits for them, so nothing is in flight when the state machine is next
 //! consulted.
@@ -7,8 +6,7 @@
 use crate::machine::{Entry, Failure, Kind, Log, Next, Shape, State, Task, Timestamp};
 use futures::future::join_all;
 
-/// The saga belongs to somebody else now, or nobody knows whether the last write of the log has happened: whoever goes on
-/// reads the log first.
+/// The saga has another owner now, or the outcome of the last log write is unknown. The log must be reread before continuing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lost;
 
@@ -31,7 +29,7 @@ pub enum Report {
     Error(String),
 }
 
-/// Every write of the log is made only as long as the saga is ours.
+/// Every log write is conditional on still owning the saga.
 pub trait SagaEnv: Sync {
     fn now(&self) -> Timestamp;
 
@@ -43,13 +41,13 @@ pub trait SagaEnv: Sync {
         then: Option<State>,
     ) -> impl Future<Output = Result<(), StepError>> + Send;
 
-    /// Writes down that a call begins, and what it will say.
+    /// Logs the start of a call, with its request.
     fn begin(&self, task: Task, begun: Entry) -> impl Future<Output = Result<(), StepError>> + Send;
 
-    /// Calls another system; its response.
+    /// Calls an external system; its response.
     fn call(&self, task: Task) -> impl Future<Output = Result<Option<String>, StepError>> + Send;
 
-    /// Writes down how an attempt ended that had begun then.
+    /// Logs the outcome of the attempt that began at the given time.
     fn note(
         &self,
         task: Task,
@@ -62,7 +60,7 @@ pub trait SagaEnv: Sync {
     fn transition(&self, state: State) -> impl Future<Output = Result<(), Lost>> + Send;
 }
 
-/// Goes on until there is nothing to do; the time when there will be again, `None`: not by itself.
+/// Runs until no task is due. Returns when the next one is due, or `None` if none is scheduled.
 pub async fn drive<P: SagaEnv>(shape: &Shape, log: &mut Log, place: &P) -> Result<Option<Timestamp>, Lost> {
     loop {
         match shape.next(log, place.now()) {

@@ -6,11 +6,11 @@
 //!    v
 //! COMPENSATING ─── all undone, last first ─> COMPENSATED
 //! ```
-//! From the pivot on a saga only goes forward. Either direction may end in STUCK, when a step has failed as often as it may: a
-//! person then lets it retry, skips the step or starts compensation.
+//! From the pivot on a saga only goes forward. Either direction may end in STUCK, when a step has exhausted its attempts: an
+//! operator then lets it retry, skips the step or starts compensation.
 //!
-//! Steps of one stage run concurrently, stages one after the other. An attempt at a step in SQL happens as a whole or not at
-//! all. One at a call of another system may have happened although nobody heard of it: such a step is undone too.
+//! Steps of one stage run concurrently, and stages run in sequence. An attempt at an SQL step is atomic. An external call may
+//! have taken effect without a response, so such a step is compensated too.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -46,7 +46,7 @@ impl State {
 pub enum Kind {
     /// In this database: it commits together with the log.
     Sql,
-    /// In another system.
+    /// In an external system.
     Call,
 }
 
@@ -90,7 +90,7 @@ pub struct Task {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
-    /// A call has begun, and nobody has written down how it ended.
+    /// A call has begun, and its outcome is not logged.
     Calling,
     /// To be tried, again or for the first time.
     #[default]
@@ -98,7 +98,7 @@ pub enum Phase {
     Done,
     /// It is not tried any more.
     Failed,
-    /// A person has said that it counts as done.
+    /// An operator has marked the step as done.
     Skipped,
 }
 
@@ -108,7 +108,7 @@ pub struct Entry {
     pub phase: Phase,
     /// Attempts that have begun.
     pub attempts: u32,
-    /// One of them may have had an effect that nobody heard of.
+    /// An attempt may have taken effect without a response.
     pub is_uncertain: bool,
     /// Not to be tried before.
     pub due: Timestamp,
@@ -137,7 +137,7 @@ impl Entry {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Log {
     pub state: State,
-    /// When it is too late to go on before the pivot.
+    /// When it is too late to continue before the pivot.
     pub deadline: Option<Timestamp>,
     forward: Vec<Option<Entry>>,
     back: Vec<Option<Entry>>,
@@ -167,18 +167,18 @@ pub struct Failure {
     pub message: String,
     /// Retrying would not change it: a violated constraint, a rejection.
     pub is_final: bool,
-    /// It may have had its effect all the same.
+    /// It may have had its effect nevertheless.
     pub is_uncertain: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// These, concurrently.
+    /// Run these tasks concurrently.
     Run(Vec<Task>),
     /// Nothing before this time.
     Wait(Timestamp),
     Become(State),
-    /// Nothing, unless a person says otherwise.
+    /// Nothing, unless an operator intervenes.
     Nothing,
 }
 
@@ -240,7 +240,7 @@ impl Shape {
         Next::Become(State::Compensated)
     }
 
-    /// Whether everything that has happened can be taken back: the pivot has not, or it is unknown and has an undo.
+    /// Whether the saga can still be compensated: the pivot has not happened, or its outcome is unknown and it has a compensation.
     pub fn can_compensate(&self, log: &Log) -> bool {
         let Some(pivot) = self.0.iter().position(|step| step.is_pivot) else { return true };
         let entry = log.entry(Task { step: pivot, direction: Direction::Forward });
@@ -254,7 +254,7 @@ impl Shape {
         let step = &self.0[task.step];
         let may_give_up = task.direction == Direction::Forward && self.can_compensate(log);
         let retry = if may_give_up { step.retry } else { step.must_retry };
-        // A pivot that may have happened and is rejected now: only a person can find out.
+        // A pivot that may have happened and is rejected now: only an operator can find out.
         let is_in_doubt = step.is_pivot && task.direction == Direction::Forward;
         let gives_up = begun.attempts >= retry.max || (why.is_final && (may_give_up || is_in_doubt));
         let pause = i64::try_from(retry.pause(begun.attempts).as_micros()).unwrap_or(i64::MAX);

@@ -1,6 +1,6 @@
-//! Every saga of up to six steps, in every mixture of steps in a row and concurrently, in SQL and elsewhere, with and without a
+//! Every saga of up to six steps, in every mixture of sequential and concurrent steps, in SQL and elsewhere, with and without a
 //! pivot, with every kind of failure at every step; each crashed before and after every write of the log and every call, and
-//! taken up again from the log alone.
+//! resumed from the log alone.
 
 use crate::drive::{Lost, Report, SagaEnv, StepError, drive};
 use crate::machine::{Direction, Entry, Failure, Kind, Log, Retry, Shape, State, StepShape, Task, Timestamp};
@@ -223,7 +223,7 @@ fn step(stage: usize, kind: Kind) -> StepShape {
     StepShape { stage, kind, undo: Some(kind), is_pivot: false, retry, must_retry: retry }
 }
 
-/// All sagas of `steps` steps. Steps that are concurrently are the same in any order.
+/// All sagas of `steps` steps. Concurrent steps are the same in any order.
 fn shapes(steps: usize) -> Vec<Shape> {
     let mut all = vec![];
     extend(&mut vec![], steps, 0, &mut all);

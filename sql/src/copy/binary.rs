@@ -151,7 +151,7 @@ impl Tuples {
         Ok(true)
     }
 
-    /// The tuple goes on in the next chunk, if there is one.
+    /// The tuple continues in the next chunk, if there is one.
     fn short(&self, field: usize) -> Result<bool, AtField<crate::SqlError>> {
         if self.complete { Err((bad("unexpected EOF in COPY data"), Some(field))) } else { Ok(false) }
     }

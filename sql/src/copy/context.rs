@@ -2,7 +2,7 @@
 
 use crate::SqlError;
 
-/// Longest piece of input that a context shows, in bytes.
+/// The maximum length of the input that a context shows, in bytes.
 const MAX_SHOWN: usize = 100;
 
 /// `COPY t, line 3`.

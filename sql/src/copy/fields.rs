@@ -50,7 +50,7 @@ impl Fields {
         Ok(())
     }
 
-    /// One field of the text format from `start`; its place and where its delimiter is located.
+    /// One field of the text format from `start`; returns its span and the position of its delimiter.
     fn text_field(&mut self, line: &[u8], start: usize, format: &TextFormat) -> Result<(Span, usize)> {
         let mut at = end_of_plain(line, start, format.delimiter, b'\\');
         if at == line.len() || line[at] == format.delimiter {
@@ -67,7 +67,7 @@ impl Fields {
                 continue;
             }
             let Some(next) = line.get(at + 1) else {
-                // A lone backslash at the end of the input represents nothing.
+                // A lone backslash at the end of the input is ignored.
                 at += 1;
                 break;
             };

@@ -25,7 +25,7 @@ use std::sync::Arc;
 pub struct CopyIn {
     plan: Arc<CopyPlan>,
     reader: FormatReader,
-    /// Values of the current row, a slot a copied column.
+    /// Values of the current row, one slot per copied column.
     input: Vec<Datum>,
     insert: BulkInsert,
     begun: bool,
@@ -152,7 +152,7 @@ fn copy_failed(message: &str) -> SqlError {
 
 /// Where the fields of a row go.
 struct Target<'t, 'c> {
-    /// Values, a slot a copied column.
+    /// Values, one slot per copied column.
     input: &'t mut [Datum],
     /// Columns that go into `row` instead.
     stored: &'t [Option<Stored>],

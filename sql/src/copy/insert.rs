@@ -27,12 +27,12 @@ pub(super) struct BulkInsert {
     pub(super) stored: Vec<Option<Stored>>,
     /// Positions of the columns that are stored by their values.
     by_value: Vec<usize>,
-    /// The current row, a slot a column of the table. Something that is not null represents the value of a column that is read
+    /// The current row, one slot per column of the table. A non-null placeholder represents the value of a column that is read
     /// straight into the row.
     values: Vec<Datum>,
     /// From the first row on.
     rows: Option<BulkRows>,
-    /// Instead, where triggers want to hear of each row.
+    /// Used instead when triggers must fire for each row.
     heard: CopiedRows,
     router: Router,
     written: PostgresBatches,
@@ -45,7 +45,7 @@ pub(super) enum Read {
     Values,
     /// Those of `BulkInsert::stored` are in the stored row instead.
     Stored,
-    /// So they are, but one of them is null and must not be.
+    /// As the previous variant, but one of those columns violates NOT NULL.
     Lacking,
 }
 

@@ -2,7 +2,7 @@
 //!
 //! The first line end decides what ends all lines: LF, CR or CR LF; another one is then an error. A backslash (text) takes the
 //! next byte with it, quotes (csv) take line ends into a field. `\.` ends the data. Chunks may be cut anywhere: where a
-//! decision needs a byte that is not there yet, the scan stops before the ambiguous byte and goes on with more data.
+//! decision needs a byte that is not there yet, the scan stops before the ambiguous byte and continues with more data.
 
 use super::options::Quoting;
 use crate::{Result, SqlError, SqlState};
@@ -37,7 +37,7 @@ pub(super) struct Lines {
     complete: bool,
 }
 
-/// What the scan makes of a byte that may mean more than itself.
+/// How the scan interprets a possibly special byte.
 enum Step {
     /// An ordinary part of the line, this many bytes.
     Data(usize),
@@ -153,7 +153,7 @@ impl Lines {
         }
     }
 
-    /// Bytes from here that mean nothing but themselves.
+    /// The run of ordinary bytes from this position.
     fn plain_bytes(&self) -> usize {
         let rest = &self.buffer[self.at..];
         let end = match self.csv {

@@ -119,7 +119,7 @@ struct Planned {
     filter: Option<Compiled>,
 }
 
-/// Files and programs of the server's machine: the client's end only is built.
+/// Server-side files and programs are not supported, only STDIN and STDOUT.
 fn check_endpoint(cx: &PlanContext, copy: &Copy) -> Result<()> {
     let (role, name, way, what) = match (&copy.endpoint, copy.from) {
         (CopyEndpoint::Client, _) => return Ok(()),

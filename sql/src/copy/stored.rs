@@ -1,8 +1,8 @@
 //! Fields that go from text straight into the stored row.
 //!
-//! Keys, foreign keys, checks and expressions need a column's value. Of a column that none of them requests only the stored
-//! bytes count: the plain formats of common types are written without a value in between, all others through one, so that bytes
-//! and errors are the same either way.
+//! Keys, foreign keys, checks and expressions need a column's value. Other columns need only their stored bytes. Plain input of
+//! common types is encoded directly, and all other input is converted to a value first, so bytes and errors are the same on
+//! both paths.
 
 use super::plan::CopyPlan;
 use super::value::{self, digits, iso_date};
@@ -24,7 +24,7 @@ pub(super) struct Stored {
     pub(super) not_null: bool,
 }
 
-/// By copied column; `None`: its value is requested.
+/// By copied column; `None`: its value is needed.
 pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option<Stored>> {
     let mut stored = vec![None; plan.columns.len()];
     let ModifyAction::Insert { columns, .. } = &modify.action else { return stored };
@@ -79,7 +79,7 @@ impl Stored {
         Ok(())
     }
 
-    /// `false`: this format is not for here.
+    /// `false`: the fast path does not handle this input.
     fn write_plain(self, row: &mut RowEncoder<'_>, ty: TypeRef, text: &str) -> bool {
         let Some((row, at)) = row.column(self.column) else { return false };
         // Characters that a length modifier allows. No text has more of them than bytes.

@@ -1,4 +1,4 @@
-//! A field's text becomes a value: short cuts for the plain formats of common types, the type's input function for everything
+//! A field's text becomes a value: shortcuts for the plain formats of common types, the type's input function for everything
 //! else.
 
 use crate::types::{Datum, Io, TypeRef};
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
     use crate::types::format::OutputFormat;
 
-    /// The short cuts read what the input functions read.
+    /// The shortcuts read what the input functions read.
     #[test]
     fn short_cuts_agree_with_the_input_functions() {
         let fmt = OutputFormat::default();

@@ -68,7 +68,7 @@ pub(crate) async fn call_function(
         return kernel(&cx.call().kernel(&[], result), &args).map(one);
     }
     let may_end = cx.txn.may_end;
-    // What the caller was before has to come back.
+    // The caller's context must be restored.
     if !function.is_procedure || function.has_own_session() {
         cx.txn.may_end = MayEnd::No;
     }

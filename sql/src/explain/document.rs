@@ -1,4 +1,4 @@
-//! The formats with names for everything, which tools read: JSON, YAML, XML. A plan becomes an ordered document first.
+//! The machine-readable formats: JSON, YAML, XML. A plan becomes an ordered document first.
 
 use crate::plan::explain::{Detail, Node, Options};
 use crate::syntax::ExplainFormat;

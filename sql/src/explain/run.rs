@@ -16,7 +16,7 @@ use std::time::Instant;
 #[derive(Default)]
 pub(crate) struct ExplainState(Option<std::vec::IntoIter<Datum>>);
 
-/// Runs or goes on.
+/// Runs or continues.
 pub(crate) async fn run(
     state: &mut ExplainState,
     explain: &ExplainPlan,
@@ -114,7 +114,7 @@ fn is_of_batches(plan: &Plan, params: &[Datum], cx: &mut ExecContext<'_>) -> Res
     })
 }
 
-/// What represents a statement that has nothing to show: `line` in the text format, else its name.
+/// The output for a statement without a plan: `line` in the text format, else its name.
 fn without_plan(name: &str, line: Option<&str>, options: &Options) -> Vec<Datum> {
     match options.format {
         ExplainFormat::Text => line.into_iter().map(Datum::text).collect(),

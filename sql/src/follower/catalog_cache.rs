@@ -11,10 +11,10 @@ use storage::Ts;
 use tokio::sync::Mutex;
 use txn::ClosedTimestamp;
 
-/// Versions of the catalog that are cached: transactions that began before a change go on with theirs.
+/// Versions of the catalog that are cached: transactions that began before a change continue with theirs.
 const MAX_VERSIONS: usize = 3;
 
-/// Held while something is read: who needs the same waits for it.
+/// The lock is held while loading, so concurrent requests for the same version wait.
 #[derive(Default)]
 pub(super) struct Definitions(Mutex<Loaded>);
 
@@ -48,7 +48,7 @@ impl Definitions {
         }
         let statistics = Some((version, request.snapshot.statistics));
         if loaded.statistics < statistics {
-            // The newest there are: no result depends on them.
+            // Uses the newest statistics: no result depends on them.
             node.statistics.reload(&node.db.view(closed_ts.horizon)).await?;
             loaded.statistics = statistics;
         }

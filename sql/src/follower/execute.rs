@@ -22,7 +22,7 @@ use txn::{Access, ClosedTimestamp, Isolation, TxnOptions};
 const MESSAGE_BYTES: usize = 64 << 10;
 /// The maximum number of plans that one stream caches; beyond it the cache is cleared.
 const MAX_PLANS: usize = 64;
-/// The longest text whose plan is worth caching.
+/// The maximum length of a text whose plan is worth caching.
 const MAX_CACHED_LENGTH: usize = 4096;
 
 /// Errors of these classes are specific to this node: the query may still succeed on the leader.
@@ -55,7 +55,7 @@ pub(super) struct QueryExecution {
     pub(super) out: mpsc::Sender<Vec<u8>>,
 }
 
-/// A statement that has its result, be that an error.
+/// A finished statement, successful or not.
 pub(super) struct Ended {
     pub(super) messages: Vec<u8>,
     pub(super) remembered: Remembered,
@@ -120,8 +120,7 @@ fn is_of_node(error: &SqlError) -> bool {
 }
 
 impl Remembered {
-    /// Fails unless the text is here what it was on the leader: a query that may go elsewhere, that the role may run,
-    /// with those columns.
+    /// Fails unless the text binds as on the leader: to a follower-safe query that the role may run, with the same columns.
     fn plan(&mut self, request: &Request, info: &Arc<SessionInfo>) -> Result<Arc<Plan>> {
         let key = (request.text.clone(), request.params.clone());
         let is_good = |plan: &Plan| {

@@ -1,4 +1,4 @@
-//! The follower's end of a stream: statements one after the other, each watched while it runs.
+//! The follower's end of a stream: statements in sequence, each watched while it runs.
 
 use super::catalog_cache::Definitions;
 use super::execute::{Ended, QueryExecution, Remembered};
@@ -24,9 +24,9 @@ use txn::Replica;
 
 /// How long the node may take to reach a closed timestamp. Then the leader is faster.
 const CATCH_UP: Duration = Duration::from_millis(500);
-/// How often the leader hears of a statement that has no rows to show.
+/// The heartbeat interval while a statement produces no rows.
 const ALIVE_EVERY: Duration = Duration::from_millis(200);
-/// A stream without a statement is closed then: its leader has given it up long before.
+/// An idle stream is closed after this time; the leader has abandoned it long before.
 const IDLE: Duration = Duration::from_secs(60);
 
 /// How far the log of each range has to be applied.
@@ -88,8 +88,8 @@ impl QueryServer {
 
     /// Serves the statements of one stream until it ends. Whoever is at its other end can read everything.
     ///
-    /// `reach` ends with `true` when this node has applied that far and `Replica::applied` has heard of it. It is dropped
-    /// if it takes long.
+    /// `reach` ends with `true` when this node has applied that far and `Replica::applied` has been called. It is dropped if it
+    /// takes long.
     pub async fn serve(
         &self,
         mut stream: impl Stream,
@@ -158,7 +158,7 @@ impl QueryServer {
     }
 }
 
-/// Hands a statement's messages on, until it ends or the leader has gone.
+/// Forwards a statement's messages, until it ends or the leader has gone.
 async fn watch(mut running: Running, stream: &mut impl Stream, inbox: &mut Inbox) -> Result<Remembered> {
     loop {
         let mut messages = tokio::select! {

@@ -27,7 +27,7 @@ pub(super) struct Request {
     pub(super) snapshot: Snapshot,
 }
 
-/// What a text means depends on this alone.
+/// Everything that the binding of a statement depends on.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Context {
@@ -107,7 +107,7 @@ impl Context {
         }
     }
 
-    /// The picture of the session, without a transaction.
+    /// The `SessionInfo`, without a transaction.
     pub(super) fn info(&self, catalog: Arc<CatalogSnapshot>) -> Result<SessionInfo> {
         let mut settings = Settings::default();
         for (name, value) in &self.settings {
@@ -144,7 +144,7 @@ impl Transaction {
         }
     }
 
-    /// The picture for one statement of a session.
+    /// The `SessionInfo` for one statement of a session.
     pub(super) fn info(&self, session: &SessionInfo) -> SessionInfo {
         let info = SessionInfo {
             transaction_start: self.start,

@@ -21,8 +21,8 @@ use storage::Ts;
 use tokio::time::{Instant, timeout};
 use txn::ReadView;
 
-/// How long a follower may be silent while the leader can still run the query itself. One at work says so several
-/// times within it.
+/// How long a follower may be silent while the leader can still run the query itself. A busy follower sends several heartbeats
+/// in this time.
 const TIMEOUT: Duration = Duration::from_secs(1);
 /// The same after the first row, when giving up fails the statement.
 const LAST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -40,7 +40,7 @@ pub(crate) struct RemoteQuery<'s> {
 
 /// A query that a follower has begun to execute. Dropping it closes the stream, which ends the follower's work.
 pub struct RunningRemoteQuery {
-    /// `None` once the follower has said all.
+    /// `None` once the follower has sent its last message.
     line: Option<Line>,
     inbox: Inbox,
     /// Keeps the versions that the follower reads.
@@ -95,7 +95,7 @@ pub(crate) async fn ship(
     }
 }
 
-/// `Btree` if any table of a query is in it. One that travels calls no function that could read others.
+/// `Btree` if any table of a query is in it. A follower-safe query calls no function that could read others.
 fn method_of(plan: &Plan) -> TableMethod {
     let is_btree = |table: &TableDescriptor| table.method() == TableMethod::Btree;
     let reads_one = plan
@@ -230,7 +230,7 @@ impl RunningRemoteQuery {
     }
 }
 
-/// The code is the one with which a standby of PostgreSQL ends a query: running it again is right.
+/// A PostgreSQL standby cancels queries with the same SQLSTATE, and the client should retry.
 fn lost(why: SqlError) -> SqlError {
     SqlError::new(SqlState::SERIALIZATION_FAILURE, "the follower that ran the statement could not finish it")
         .with_detail(format!("Reason: {}.", why.message()))

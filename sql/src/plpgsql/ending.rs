@@ -51,7 +51,7 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
     }
 }
 
-/// Notifies others of a transaction that has committed; the same words once.
+/// Sends the notifications of a committed transaction, without duplicates.
 fn announce(effects: Vec<Effect>, info: &SessionInfo, sagas: &Sagas) {
     let mut sent = FxHashSet::default();
     for effect in effects {

@@ -1,4 +1,4 @@
-//! A body in the session's transaction: its machine from stop to stop.
+//! Runs a body in the session's transaction, handling each suspension of its machine.
 //!
 //! - `statements`: their plans, snapshots and rows. `cursors`, also loops over rows and RETURN QUERY.
 //!
@@ -20,7 +20,7 @@ use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
-/// Deepest nesting of bodies that run statements, through triggers too.
+/// The maximum nesting depth of bodies that run statements, through triggers too.
 const DEEPEST: u16 = 64;
 
 /// A body with what it is bound to.
@@ -34,7 +34,7 @@ pub(crate) struct Body {
 
 struct Run {
     body: Body,
-    /// What regions have, each with its place among them, the innermost last.
+    /// The resources of the open regions, each with its depth, innermost last.
     held: Vec<(usize, Held)>,
     /// Of a function that returns a set.
     results: Spool,
@@ -158,7 +158,7 @@ impl Run {
         cx.cancel.check()?;
         let program = self.body.routine.program.clone();
         match (stop, &program.code[self.body.machine.at].op) {
-            // Timers look after a statement that only go on when it lets others have its thread.
+            // The timers that watch a statement advance only when it yields its thread.
             (Stop::Pause, _) => tokio::task::yield_now().await,
             (Stop::Left, _) => self.release(self.body.machine.depth(), cx)?,
             (Stop::Value(fragment), _) => {
@@ -198,7 +198,7 @@ impl Run {
         Ok(None)
     }
 
-    /// Before a statement: savepoints for the handlers around it, and where it represents the bodies that it calls.
+    /// Before a statement: creates savepoints for the enclosing handlers, and records its location for the bodies that it calls.
     fn prepare(&mut self, cx: &mut ExecContext<'_>) {
         let Body { machine, routine, .. } = &self.body;
         cx.txn.may_end = self.may_end;
@@ -235,7 +235,7 @@ impl Run {
         Ok(())
     }
 
-    /// Goes on with the handler of an error, after undoing what its block has done.
+    /// Continues with the handler of an error, after undoing what its block has done.
     fn recover(&mut self, error: SqlError, cx: &mut ExecContext<'_>) -> Result<()> {
         self.body.with(cx, |machine, env| machine.recover(env, error))?;
         let depth = self.body.machine.depth() - 1;
@@ -251,7 +251,7 @@ impl Run {
         self.body.follow(cx)
     }
 
-    /// The place of the running statement, or the context of the current error; then the places of the callers.
+    /// The location of the running statement, or the context of the current error; then the locations of the callers.
     fn context(&mut self, target: &Target, stacked: bool, cx: &mut ExecContext<'_>) -> Result<()> {
         let Body { machine, routine, session, catalog } = &self.body;
         let call = CallContext::new(session, catalog);

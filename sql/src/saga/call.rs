@@ -25,7 +25,7 @@ pub enum CallError {
     Rejected(String),
     /// The other system was not reached.
     NotSent(String),
-    /// It was sent, and nobody knows what became of it.
+    /// The request was sent, and its outcome is unknown.
     Unheard(String),
 }
 

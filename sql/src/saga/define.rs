@@ -18,7 +18,7 @@ use std::time::Duration;
 
 /// Makes a saga, or the next version of it.
 pub(crate) fn create<'c>(create: &'c CreateSaga, cx: &'c mut ExecContext<'_>) -> BoxFuture<'c, Result<()>> {
-    // Its statements run DDL, too: the type has to end somewhere.
+    // Boxed: its statements run DDL too, so the future is recursive.
     Box::pin(define(create, cx))
 }
 
@@ -60,7 +60,7 @@ fn check_names(create: &CreateSaga) -> Result<()> {
     }
 }
 
-/// Plans every statement, the first step's first: what they give is in sight of those behind them.
+/// Plans the statements in step order, because later steps can refer to the results of earlier ones.
 fn analyse(create: &CreateSaga, cx: &ExecContext<'_>) -> Result<Types> {
     let catalog = cx.txn.catalog().shared();
     let mut types = Types::default();
@@ -92,7 +92,7 @@ fn columns(step: &SagaStep, sight: &NameScope<'_>, cx: &ExecContext<'_>) -> Resu
     Ok(if matches!(step.work, Work::Post(_)) { call_columns() } else { given })
 }
 
-/// The columns that a statement gives.
+/// The columns that a statement returns.
 fn given(statement: &Statement, cx: &ExecContext<'_>) -> Result<Vec<Column>> {
     match &syntax::parse(&statement.text)?[..] {
         [only] if matches!(only.body, Body::Bindable(_)) => {}

@@ -1,8 +1,8 @@
 //! A saga's definition, ready to run: the statements of its steps, with `$1`, `$2`, … for the values that they name, and
 //! its shape for the machine.
 //!
-//! `define` reads a step's text when the saga is made and finds out what it gives; `Types` keeps that, so that a saga in
-//! progress reads its values as they were written, whatever becomes of the tables.
+//! `define` infers each step's result columns when the saga is created. `Types` stores them, so that a running saga reads its
+//! values as they were written, even if the tables change.
 
 use super::machine::{Direction, Kind, Retry, Shape, StepShape, Task};
 use crate::bind::ParamTypes;
@@ -15,11 +15,11 @@ use serde::{Deserialize, Serialize};
 use sqlparser::tokenizer::Token;
 use std::time::Duration;
 
-/// How long an attempt at a step may take that does not say so itself.
+/// The default timeout of one attempt at a step.
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Attempts at a step as long as the saga can still compensate: whoever waits learns soon that it does.
+/// Attempts at a step while the saga can still compensate: few, so that a waiting client learns the outcome soon.
 const ATTEMPTS: u32 = 5;
-/// Attempts at what has to be done in any case, before a person is needed: half an hour.
+/// Attempts at a mandatory task before an operator is needed: half an hour.
 const MANDATORY_ATTEMPTS: u32 = 70;
 const PAUSES: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(30));
 
@@ -147,7 +147,7 @@ fn retry(declared: Option<Declared>, max: u32) -> Retry {
 pub(super) struct NameScope<'a> {
     pub(super) steps: &'a [(usize, &'a SagaStep)],
     pub(super) types: &'a Types,
-    /// Steps of earlier stages are in sight.
+    /// Steps of earlier stages are in scope.
     pub(super) stage: usize,
     /// So is the step that the statement undoes.
     pub(super) own: Option<usize>,
@@ -179,7 +179,7 @@ impl NameScope<'_> {
     }
 }
 
-/// What a call gives: the response's status, and its body if that is JSON.
+/// The result of a call: the response's status, and its body if that is JSON.
 pub(super) fn call_columns() -> Vec<Column> {
     vec![("status".to_owned(), Oid::INT4), ("body".to_owned(), Oid::JSONB)]
 }

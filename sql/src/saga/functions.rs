@@ -55,13 +55,13 @@ impl Statements {
     }
 }
 
-/// The result of one of them.
+/// Calls one of the saga functions.
 pub(crate) fn call<'c>(
     function: Oid,
     args: Vec<Datum>,
     cx: &'c mut ExecContext<'_>,
 ) -> BoxFuture<'c, Result<Datum>> {
-    // Statements call functions that run statements: the type has to end somewhere.
+    // Statements call functions that run statements: the recursive future must be boxed.
     Box::pin(answer(function, args, cx))
 }
 
@@ -177,7 +177,7 @@ async fn start(
         let key = [text(Some(&saga.name)), text(key.as_ref()), oid(saga.scope), oid(caller.role)];
         rows = ask(statements.started, &key, cx).await?.rows;
     } else {
-        caller.effects.ask(Effect::Sagas);
+        caller.effects.request(Effect::Sagas);
     }
     let row = rows.pop().ok_or_else(|| {
         // Its transaction committed after the snapshot of this one was taken.
@@ -285,7 +285,7 @@ async fn intervene(
     }
     let turns = compensates || order == SagaCommand::Abort;
     let state = if turns { "compensating" } else { "running" };
-    // Whoever drives it notices by the revision; otherwise somebody takes it up now.
+    // The saga's runner notices the new revision; a saga without a runner becomes due now.
     let update = "UPDATE pg_saga.saga SET state = $2, compensates = $3, revision = revision + 1,
             next_run = CASE WHEN owner IS NULL THEN $4 END WHERE id = $1";
     let now = timestamp(Some(now()));
@@ -294,6 +294,6 @@ async fn intervene(
     let audit = "INSERT INTO pg_saga.audit (saga, at, role, action, reason) VALUES ($1, $2, $3, $4, $5)";
     let who = text(Some(&*caller.role_name));
     ask(audit, &[int8(Some(id)), now, who, text(Some(order.name())), text(Some(reason))], cx).await?;
-    caller.effects.ask(Effect::Sagas);
+    caller.effects.request(Effect::Sagas);
     Ok(Datum::text(""))
 }

@@ -1,4 +1,4 @@
-//! The log of a saga in its tables: read as a whole when somebody takes the saga up, written a step at a time.
+//! A saga's log in its tables: read whole when a runner claims the saga, and written one step at a time.
 
 use super::drive::Report;
 use super::machine::{Direction, Entry, Log, Phase, State, Task, Timestamp};
@@ -16,7 +16,7 @@ const PHASES: [(&str, Phase); 5] = [
     ("skipped", Phase::Skipped),
 ];
 
-/// By which somebody may write to a saga's log.
+/// A runner's ownership of a saga, which permits writes to its log.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Claim {
     pub(crate) saga: i64,
@@ -41,7 +41,7 @@ pub(crate) struct Record {
     pub(super) deadline: Option<Timestamp>,
 }
 
-/// What its steps have left.
+/// The logged state of a saga's steps.
 pub(crate) struct Steps {
     pub(crate) log: Log,
     pub(crate) results: Vec<Option<StepResult>>,
@@ -130,7 +130,7 @@ pub(crate) struct Line<'a> {
     pub(crate) task: Task,
     pub(crate) name: &'a str,
     pub(crate) entry: Entry,
-    /// What a call says, when it begins for the first time.
+    /// The request of a call, on its first attempt.
     pub(crate) request: Option<&'a str>,
     pub(crate) report: Option<&'a Report>,
     /// When the attempt began, which counts if it is the first, and when this is written.
@@ -172,7 +172,7 @@ pub(crate) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'
     ask(upsert, &params, cx).await.map(drop)
 }
 
-/// Gives the saga a new state. One that is over, or waits for a person, belongs to nobody. `false`: it is not ours.
+/// Sets the saga's state. A finished or stuck saga has no owner. `false`: the claim is lost.
 pub(crate) async fn transition(
     claim: &Claim,
     state: State,
@@ -203,7 +203,7 @@ pub(crate) async fn transition(
     Ok(true)
 }
 
-/// Leaves the saga to whoever takes it up from that time on. `false`: it is not ours.
+/// Releases the saga until the given time. `false`: the claim is lost.
 pub(crate) async fn leave(claim: &Claim, until: Timestamp, cx: &mut ExecContext<'_>) -> Result<bool> {
     let [id, owner, revision] = claim.params();
     let update = "UPDATE pg_saga.saga SET owner = NULL, next_run = $4
@@ -211,7 +211,7 @@ pub(crate) async fn leave(claim: &Claim, until: Timestamp, cx: &mut ExecContext<
     Ok(ask(update, &[id, owner, revision, timestamp(Some(until))], cx).await?.count > 0)
 }
 
-/// Takes up to `max` sagas that are due; their numbers.
+/// Claims up to `max` due sagas and returns their ids.
 pub(crate) async fn claim(
     owner: i64,
     max: usize,

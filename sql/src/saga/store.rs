@@ -1,16 +1,16 @@
-//! Where sagas are: tables in the schema `pg_saga` of their database, made by the first CREATE SAGA in it.
-//! Only superusers can change them (`privilege::Object::reserved`).
+//! Saga storage: tables in the schema `pg_saga` of their database, made by the first CREATE SAGA in it. Only superusers can
+//! change them (`privilege::Object::reserved`).
 //!
 //! | table | a row is |
 //! |---|---|
 //! | `definition` | one version of a saga's definition; sagas in progress keep theirs. `scope`: see `SagaDescriptor`. `owner`: who wrote the version |
-//! | `saga` | a saga that was started. `owner`: the node that drives it, by its start. `next_run`: when somebody is to take it up, if nobody does. `revision` changes when a person steps in |
+//! | `saga` | a saga that was started. `owner`: the node that drives it, by its start. `next_run`: when an unclaimed saga is due. `revision` changes when an operator intervenes |
 //! | `step` | a step, or its compensation, that has begun: the log |
 //! | `lock` | a key that a saga has locked |
-//! | `audit` | what persons did to sagas, and why |
+//! | `audit` | what operators did to sagas, and why |
 //!
-//! Whoever drives a saga writes to its log only while `owner` and `revision` are what they were when he read it: the row
-//! is locked for that, so nobody changes them before the write has committed.
+//! A runner writes to a saga's log only if `owner` and `revision` are unchanged since it read them. It locks the row, so they
+//! cannot change before the write commits.
 //!
 //! Values are stored as text (`args`: an array; `result`: an object by column), read by the types that the definition keeps.
 
@@ -167,7 +167,7 @@ pub(super) fn boolean(value: bool) -> (Oid, Datum) {
     (Oid::BOOL, Datum::Bool(value))
 }
 
-/// The values of a row of these tables, one after the other.
+/// The values of a row of these tables, in sequence.
 pub(super) struct Fields(std::vec::IntoIter<Datum>);
 
 impl Fields {

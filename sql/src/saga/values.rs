@@ -9,7 +9,7 @@ use crate::types::{Datum, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use serde_json::{Map, Value};
 
-/// What a step gave, by column.
+/// A step's result, by column.
 pub(crate) type StepResult = Map<String, Value>;
 
 pub(crate) struct Values<'a> {
@@ -81,7 +81,7 @@ impl<'a> Values<'a> {
         answer
     }
 
-    /// What a statement's parameters are. A step that may not have happened has given nothing but NULLs.
+    /// The values of a statement's parameters. The result of a step with an unknown outcome is all NULLs.
     pub(crate) fn params(
         &self,
         statement: &Statement,

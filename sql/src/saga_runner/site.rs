@@ -1,5 +1,5 @@
-//! Where sagas really happen: their steps run in transactions of the role that started them, and say what they say to
-//! other systems through the server's client.
+//! The production `SagaEnv`: steps run in transactions of the role that started the saga, and call external systems through the
+//! server's HTTP client.
 
 use super::Runner;
 use crate::exec::access::{ExecContext, run_inner};
@@ -62,7 +62,7 @@ struct Write<'w> {
 enum Work<'w> {
     /// Runs the step.
     Step,
-    /// Finds out what a call says.
+    /// Computes the request of a call.
     Request,
     Nothing(Option<&'w Report>),
 }
@@ -226,8 +226,7 @@ fn is_conflict(error: &SqlError) -> bool {
     matches!(error.code(), SqlState::SERIALIZATION_FAILURE | SqlState::DEADLOCK_DETECTED)
 }
 
-/// What an error of a step's transaction means. Where the server itself is in trouble nobody knows whether the transaction has
-/// committed: the log will show.
+/// Classifies an error of a step's transaction. After a server failure the commit's outcome is unknown until the log is reread.
 fn trouble(error: &SqlError) -> StepError {
     let is_unknown = matches!(
         error.code(),
@@ -241,7 +240,7 @@ fn trouble(error: &SqlError) -> StepError {
         tracing::warn!(error = &*crate::log::bounded(error.message()), "a saga pauses");
         return StepError::Lost;
     }
-    // Conflicts, want of resources, cancellations and locks pass; what the step itself got wrong does not.
+    // Conflicts, lack of resources, cancellations and lock failures are transient; the step's own errors are permanent.
     let passes = matches!(error.code().class(), "40" | "53" | "55" | "57" | "58");
     let message = match &error.fields().detail {
         Some(detail) => format!("{} {} ({detail})", error.code().code(), error.message()),

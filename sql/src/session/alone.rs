@@ -42,7 +42,7 @@ impl Session {
         Ok(session)
     }
 
-    /// Begins a transaction of its own; the picture of the session for what runs in it. `shown` is what others see.
+    /// Begins an internal transaction and returns its `SessionInfo`. Other sessions see `shown` as its query.
     pub(crate) fn begin_alone(&mut self, isolation: Isolation, shown: &str) -> Result<Arc<SessionInfo>> {
         self.begin_command();
         self.txn.phase = Phase::Block;
@@ -86,7 +86,7 @@ impl Session {
         ended
     }
 
-    /// Whether the next task finds nothing that the last one left: settings, temporary tables. Locks are given back.
+    /// Releases locks, and returns whether the session is reusable: it has no changed settings or temporary tables.
     pub(crate) fn is_reusable(&mut self, settings: u64) -> bool {
         let Ok(locks) = self.locks().table() else { return false };
         locks.unlock_all();

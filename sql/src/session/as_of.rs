@@ -2,7 +2,7 @@
 //! from elsewhere, with the catalog of that timestamp. Current privileges apply.
 //!
 //! A historical read starts in two steps, since planning cannot wait: `read_as_of` gives snapshot and catalog entries, and
-//! before the first row is read `seal_as_of` sees to it that nothing commits at or below the timestamp any more.
+//! before the first row is read `seal_as_of` ensures that nothing commits at or below the timestamp any more.
 
 use super::lifecycle::Session;
 use super::run;

@@ -57,7 +57,7 @@ impl Signature {
 }
 
 impl Session {
-    /// The query that calls a function with so many arguments.
+    /// The query that calls a function with this many arguments.
     pub fn function_call(&mut self, function: Oid, given: usize) -> Result<Arc<Prepared>> {
         self.begin_command();
         self.txn.check_not_failed()?;

@@ -1,4 +1,4 @@
-//! What a session counts of its statements and transactions, into `shared::stats`.
+//! Records a session's statement and transaction statistics in `shared::stats`.
 //!
 //! A statement's time begins with the reading of the clock that `statement_timestamp()` shows, or when its plan is made; its
 //! end takes one more reading. Which statement it is, is worked out at its first call and cached with the plan.
@@ -15,7 +15,7 @@ use crate::types::{Datum, now};
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
-/// A session's part.
+/// A session's counters.
 pub(super) struct SessionCounters {
     pub(super) database: Arc<DatabaseCounters>,
     /// When the last plan was finished.
@@ -26,7 +26,7 @@ pub(super) struct SessionCounters {
     copy: Option<Arc<Prepared>>,
 }
 
-/// A prepared statement's part.
+/// A prepared statement's counters.
 #[derive(Default)]
 pub(super) struct Counted {
     pub(super) parameters: Parameters,
@@ -36,7 +36,7 @@ pub(super) struct Counted {
     kept: Option<(Arc<StatementCounters>, bool)>,
 }
 
-/// A portal's part.
+/// A portal's counters.
 #[derive(Default)]
 pub(super) struct Spent {
     /// What an EXECUTE runs: it counts as that statement.
@@ -83,7 +83,7 @@ impl SessionCounters {
         SessionCounters { database, planned_at: 0, latency: None, copy: None }
     }
 
-    /// A plan that was begun then is finished.
+    /// Records the end of planning that began at the given time.
     pub(super) fn planned(&mut self, prepared: &mut Prepared, began: i64) {
         self.planned_at = now();
         prepared.counted.get_mut().planning = Some(micros_between(began, self.planned_at));
@@ -95,7 +95,7 @@ impl SessionCounters {
 }
 
 impl Session {
-    /// A portal has come so far, and has sent so many more rows.
+    /// Records a portal's progress and the additional rows that it has sent.
     pub(super) fn measure(&mut self, portal: &mut Portal, sent: u64, step: &Result<Step>) {
         let Portal { prepared, spent, .. } = portal;
         let prepared = spent.executes.as_ref().unwrap_or(prepared);
@@ -126,7 +126,7 @@ impl Session {
         }
     }
 
-    /// The COPY has ended with so many rows.
+    /// The COPY has ended with this many rows.
     pub(super) fn measure_copy(&mut self, rows: u64) {
         let micros = self.stop_clock();
         if let Some(prepared) = self.counters.copy.take() {

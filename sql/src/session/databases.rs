@@ -1,4 +1,4 @@
-//! Databases that go, and those that are copied: nobody else may be in them.
+//! Ensures that no other session is connected to a database that is dropped or copied.
 
 use super::lifecycle::Session;
 use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
@@ -42,7 +42,7 @@ impl Session {
         })
     }
 
-    /// Waits for the others in a database to leave, after it has shown them out when `force` says so. 55006 when they stay.
+    /// Waits for the other sessions to leave a database, terminating them first with `force`. 55006 if they stay.
     async fn empty_database(&mut self, name: &str, what: &str, force: bool) -> Result<()> {
         let Some(database) = self.node.catalog.database_named(name) else { return Ok(()) };
         let in_use = |detail: String| {
@@ -76,7 +76,7 @@ impl Session {
         Err(in_use(detail))
     }
 
-    /// Ends the sessions in a database. Who may not drop it ends nobody: DROP DATABASE itself says so.
+    /// Terminates the sessions in a database, unless the role may not drop it; DROP DATABASE reports that error.
     fn show_out(&mut self, database: Oid, name: &str) -> Result<()> {
         let info = self.info()?;
         let catalog = &info.catalog;

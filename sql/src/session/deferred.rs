@@ -1,4 +1,4 @@
-//! What a transaction does when it commits, beside its writes: notifications, channels, sagas to look at.
+//! Actions deferred to a transaction's commit: notifications, changes of listened channels, and waking the saga runner.
 
 use rustc_hash::FxHashSet;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ pub(super) enum Deferred {
 }
 
 impl Deferred {
-    /// Whether once is as good as twice: so it is with a NOTIFY of the same words.
+    /// Whether duplicates can be dropped, as for identical notifications.
     fn is_idempotent(&self) -> bool {
         matches!(self, Deferred::Notify { .. } | Deferred::Sagas)
     }

@@ -116,9 +116,9 @@ impl Session {
         }
     }
 
-    /// What constraints have left for the end of the transaction.
+    /// Runs the deferred constraint checks.
     pub(super) async fn check_deferred(&mut self) -> Result<()> {
-        // What few transactions need is boxed: the future of every commit would be as large.
+        // Rarely needed work is boxed, to keep the future of every commit small.
         if self.txn.handle.as_ref().is_some_and(|handle| handle.constraints.has_waiting()) {
             self.run_deferred_checks().await?;
         }
@@ -137,7 +137,7 @@ impl Session {
         Box::pin(self.with_context(async |cx| check_waiting(cx, true).await))
     }
 
-    /// What others hear of when the transaction has committed. `None`: of nothing.
+    /// The announcements to make after the commit, if any.
     fn announcements(&mut self) -> Option<Announcements> {
         if self.txn.deferred.is_empty() {
             return None;

@@ -1,4 +1,4 @@
-//! A statement becomes a portal, and a portal gives its rows.
+//! Turns a statement into a portal, and runs the portal.
 
 use super::counters::{Counting, Spent};
 use super::deferred::Deferred;
@@ -84,7 +84,7 @@ impl Session {
         Ok(prepared)
     }
 
-    /// What was analysed before for the same text and types, if it is still good.
+    /// The cached statement for the same text and types, if it is still valid.
     pub(super) fn known(&mut self, text: &str, declared: &[Oid]) -> Option<Arc<Prepared>> {
         let settings = self.settings.live().version;
         match self.analysed.get(text, declared.iter().copied(), settings)? {

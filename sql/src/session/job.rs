@@ -19,8 +19,8 @@ impl Session {
             && self.txn.handle.as_ref().is_some_and(|handle| handle.is_untouched())
     }
 
-    /// Does what the statement has left: its transaction commits, then its jobs run. A job that fails, or whose
-    /// statement is cancelled, takes those behind it along; when the session ends, they go on without it.
+    /// Commits the statement's transaction and runs its jobs. A job that fails or is cancelled also cancels the later ones. If
+    /// the session ends, the jobs continue without it.
     pub(super) fn finish_steps(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let Some(handle) = &mut self.txn.handle else { return Ok(()) };

@@ -1,5 +1,4 @@
-//! A session from its start: its state, the picture of it that statements get, the begin of commands
-//! and transactions.
+//! A session's state, the `SessionInfo` that statements get, and the start of commands and transactions.
 
 use super::counters::SessionCounters;
 use super::plan_cache::Analysed;
@@ -39,7 +38,7 @@ pub struct SessionStart {
 /// How far a portal came.
 #[derive(Clone, Debug)]
 pub enum Step {
-    /// The sink is full: empty it and go on.
+    /// The sink is full: empty it and continue.
     Paused,
     /// `max_rows` rows went out.
     Suspended,
@@ -57,7 +56,7 @@ pub struct Session {
     pub(super) entry: SessionEntry,
     pub(super) roles: Roles,
     pub(super) settings: Settings,
-    /// The version of the operator's defaults that it has. `None`: it is the server's own, which they do not concern.
+    /// The version of the operator's defaults in use. `None` for an internal session, to which they do not apply.
     pub(super) defaults_seen: Option<u64>,
     pub(super) txn: SessionTxn,
     pub(super) statements: Statements,
@@ -66,8 +65,7 @@ pub struct Session {
     pub(super) notices: Vec<Notice>,
     pub(super) counters: SessionCounters,
     pub(super) info: Arc<SessionInfo>,
-    /// The newest committed catalog, through a handle that this session alone counts, and the
-    /// publication it is as new as.
+    /// The newest committed catalog, behind a session-local reference count, and the publication that it reflects.
     catalog: (u64, Arc<CatalogSnapshot>),
     /// What `info` was made from: settings and catalog versions.
     info_key: (u64, storage::Ts, u32),
@@ -193,13 +191,13 @@ impl Session {
         Source::Session { superuser: self.info.superuser }
     }
 
-    /// The picture of the session for a statement.
+    /// The `SessionInfo` for a statement.
     pub fn info(&mut self) -> Result<Arc<SessionInfo>> {
         self.refresh_info()?;
         Ok(self.info.clone())
     }
 
-    /// What the picture without its times depends on: versions of the settings and of the catalog.
+    /// What the `SessionInfo`, apart from its timestamps, depends on: versions of the settings and of the catalog.
     fn picture_key(&mut self) -> Result<(u64, storage::Ts, u32)> {
         let settings = self.settings.live().version;
         let catalog = match &self.txn.handle {
@@ -287,7 +285,7 @@ impl Session {
         }
     }
 
-    /// Begins a command: takes its time, opens the implicit transaction.
+    /// Begins a command: records its start time, opens the implicit transaction.
     pub fn begin_command(&mut self) {
         self.entry.handle.cancel.begin();
         if self.entry.handle.is_terminated() {
@@ -303,7 +301,7 @@ impl Session {
         self.follow_transaction_timeout();
     }
 
-    /// Lets others see the text that runs.
+    /// Publishes the running query's text to other sessions.
     pub(super) fn show_text(&self, text: &str) {
         self.entry.handle.activity.lock().run(text, self.statement_start, self.txn.start);
     }

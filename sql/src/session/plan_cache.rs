@@ -1,11 +1,11 @@
 //! The session's plan cache, keyed by statement text: clients send the same statements repeatedly.
 //!
-//! A text is looked for as it is, and a plain statement of the simple protocol also without its literals
+//! A text is looked up as it is, and a plain statement of the simple protocol also without its literals
 //! (`syntax::fingerprint`). The types declared for the parameters are part of the key.
 //!
-//! What was analysed is good as long as the settings are the same (search path, role, …) and the catalog is: the caller checks
-//! that. Some texts mean something else every time and are not cached: `'now'` and its relatives are read when a statement is
-//! bound, and what EXECUTE and FETCH return depends on the current statements and cursors.
+//! An entry is valid as long as the settings are the same (search path, role, …) and the catalog is: the caller checks that.
+//! Some texts mean something else every time and are not cached: `'now'` and its relatives are read when a statement is bound,
+//! and what EXECUTE and FETCH return depends on the current statements and cursors.
 
 use super::statements::Prepared;
 use crate::Oid;
@@ -19,7 +19,7 @@ use storage::Ts;
 
 /// The maximum number of texts that one session caches; beyond it the cache is cleared.
 const MAX_PLANS: usize = 256;
-/// The longest text worth caching: longer ones are rarely repeated.
+/// The maximum length of a text worth caching: longer ones are rarely repeated.
 const MAX_LENGTH: usize = 4096;
 /// Words that a string literal may use for a time relative to now.
 const RELATIVE_TIME_WORDS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];

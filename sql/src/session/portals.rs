@@ -153,7 +153,7 @@ impl Portal {
         }
     }
 
-    /// What positions in errors count in; `None` where literals became parameters.
+    /// The text that error positions refer to; `None` where literals became parameters.
     pub fn text(&self) -> Option<Arc<str>> {
         let statement = self.prepared.statement.as_ref().filter(|_| self.prepared.params.is_empty());
         statement.map(|statement| statement.text.clone())
@@ -194,7 +194,7 @@ impl Portals {
         }
     }
 
-    /// A statement has ended: the cursors that its functions have left open are the session's, at so many savepoints.
+    /// A statement has ended: the cursors that its functions have left open are the session's, at this many savepoints.
     pub(super) fn adopt_cursors(&mut self, depth: usize, created: i64) {
         let Some(Changes { closed, opened }) = self.shown.take_changes() else { return };
         for name in closed {
@@ -282,7 +282,7 @@ impl Portals {
         }
     }
 
-    /// Some have gone: the others stay in sight.
+    /// Publishes the remaining portals after some were removed.
     fn show_rest(&self) {
         self.shown.retain_cursors(|name| self.named.contains_key(name));
     }

@@ -274,7 +274,7 @@ impl Session {
         Box::pin(async move {
             let may_take_steps = self.is_alone(plan);
             for tries in 1..=MAX_TRIES {
-                // Going back gives up the locks that were waited for: the last try goes on instead.
+                // A restart releases the locks that were waited for, so the last attempt continues instead.
                 if tries < MAX_TRIES {
                     self.allow_restart(plan);
                 }

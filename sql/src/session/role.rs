@@ -1,7 +1,7 @@
-//! Who a session acts as: SET SESSION AUTHORIZATION and SET ROLE. Both are settings, so that they end
-//! with their transaction like any other; `acting` reads them back when the settings changed.
+//! A session's current roles: SET SESSION AUTHORIZATION and SET ROLE. Both are settings, so that they end with their
+//! transaction like any other; `acting` reads them back when the settings changed.
 //!
-//! Settings hold names, which may go to other roles later: `Roles` knows whom they meant when they were set.
+//! Settings hold names, which may later be reused by other roles. `Roles` records which role each name meant when it was set.
 
 use super::lifecycle::Session;
 use super::run;
@@ -129,7 +129,7 @@ impl Session {
         self.report_superuser(local)
     }
 
-    /// SET SESSION AUTHORIZATION: any role, for who logged in as a superuser. `None`: as the session began.
+    /// SET SESSION AUTHORIZATION: any role, if the client logged in as a superuser. `None`: as the session began.
     pub(super) fn change_authorization(&mut self, value: Option<&str>, local: bool) -> Result<()> {
         if let Some(name) = value {
             let catalog = self.definitions()?;
@@ -141,8 +141,8 @@ impl Session {
         self.report_superuser(local)
     }
 
-    /// Settings of the database and of the role, then those of the startup packet. The former were allowed when they were
-    /// made; one that does not fit any more is left out with a warning. The client's have to fit, and be its own to set.
+    /// Applies the settings of the database and the role, then those of the startup packet. The former were authorized when
+    /// stored; one that is no longer valid is skipped with a warning. The client's must be valid and permitted.
     pub fn apply_startup(&mut self, kept: &[(String, String)], client: &[(String, String)]) -> Result<()> {
         let source = Source::Startup { superuser: self.info.superuser };
         for (name, value) in kept {

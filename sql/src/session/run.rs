@@ -115,7 +115,7 @@ pub struct Login {
     pub superuser: bool,
     /// The names of the role and of those that it is a member of, directly or not. Being a superuser adds none.
     pub groups: Vec<String>,
-    /// What ALTER DATABASE and ALTER ROLE have said; the last one of a name wins.
+    /// The settings of ALTER DATABASE and ALTER ROLE; the last one of a name wins.
     pub settings: Vec<(String, String)>,
     valid_until: Option<i64>,
     verifier: Option<String>,

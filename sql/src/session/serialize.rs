@@ -1,4 +1,4 @@
-//! An idle session that holds nothing, as a value: it goes on at another node, or in another term of the lease.
+//! Serializes an idle session without node-local resources, so that it can resume on another node or under a later lease.
 //!
 //! Left out, since they change with nearly every statement: the unnamed statement, and what `currval` and `lastval` return. A
 //! client that uses them after the migration gets the error of a session that never had them.

@@ -22,7 +22,7 @@ impl Session {
     ) -> BoxFuture<'a, Result<Option<Box<RunningRemoteQuery>>>> {
         Box::pin(async move {
             let info = self.info()?;
-            // A follower reads the text at another time, and keeps what it has read.
+            // A follower binds the text at a different time, and caches the plan.
             if !is_for_follower(plan, &mut self.context(&info)?)? || names_a_moment(&statement.text) {
                 return Ok(None);
             }

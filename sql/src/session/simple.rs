@@ -44,8 +44,8 @@ impl Session {
         syntax::parse(&marked)
     }
 
-    /// A portal for a text whose statement, or whose like with other literals, was analysed before. `None`: it takes the slow
-    /// path, which also reports its errors.
+    /// A portal for a text whose statement is cached, possibly with other literals. `None`: it takes the slow path, which also
+    /// reports its errors.
     pub fn open_known(&mut self, text: &str) -> Option<Portal> {
         let found = fingerprint(text).filter(|found| !found.literals.is_empty());
         let alike = found.and_then(|found| Some((self.known_alike(&found)?, found.literals)));
@@ -63,8 +63,8 @@ impl Session {
         self.portal(prepared, params, Formats::default()).ok()
     }
 
-    /// The statement with parameters in the place of its literals, if its rows are found as fast by these: where tables have to
-    /// be read, the literals themselves show the planner how.
+    /// The statement with its literals replaced by parameters, if that plan finds the rows as fast. For table scans the planner
+    /// needs the literal values.
     fn known_alike(&mut self, found: &Fingerprint) -> Option<Arc<Prepared>> {
         let types = || found.literals.iter().map(Literal::declared);
         match self.analysed.get(&found.text, types(), self.settings.live().version) {

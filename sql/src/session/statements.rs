@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Statements one session may keep; a client that leaks them gets 53400 before the node runs dry.
+/// Statements one session may keep; a client that leaks them gets 53400 before the node runs out of memory.
 const MAX_STATEMENTS: usize = 100_000;
 
 /// An analysed statement, with its description for the client.
@@ -32,7 +32,7 @@ pub struct Prepared {
     pub declared: Vec<Oid>,
     /// Prepared by SQL's PREPARE.
     pub from_sql: bool,
-    /// Where its names were looked for.
+    /// The search path that resolved its names.
     pub search_path: Arc<[Oid]>,
     /// What its plan was made for.
     pub settings: PlanSettings,
@@ -63,7 +63,7 @@ pub struct Statements {
     named: FxHashMap<Box<str>, Arc<Prepared>>,
     /// What others see of the named ones.
     shown: Arc<SessionObjects>,
-    /// Counts the names that were given and taken away.
+    /// Incremented when a named statement is added or removed.
     version: u64,
 }
 

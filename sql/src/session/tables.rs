@@ -104,8 +104,8 @@ impl Session {
         }
     }
 
-    /// A reader that ends with its statement needs no lock as long as nobody wants the table for himself. If
-    /// somebody does only since its analysis, the reader was first.
+    /// A single-statement reader needs no lock unless an exclusive lock is requested. If the request came after its analysis,
+    /// the reader is ordered first.
     fn must_lock(&self, plan: &Plan) -> bool {
         let locks = &plan.locks;
         let was_first = || {

@@ -32,7 +32,7 @@ use std::sync::Arc;
 /// What a session's statement leads to.
 pub(super) enum Outcome {
     Done(String),
-    /// The portal goes on in this state: rows to hand out, another statement to run.
+    /// The portal continues in this state: rows to hand out, another statement to run.
     Next(PortalState),
 }
 
@@ -166,7 +166,7 @@ impl Session {
         self.notices.push(Notice { severity: "WARNING", error: SqlError::new(code, message) });
     }
 
-    /// 42501 without the right.
+    /// 42501 without the privilege.
     fn require(&mut self, right: &RequiredPrivilege) -> Result<()> {
         let info = self.info()?;
         let message = match right {

@@ -35,8 +35,8 @@ impl Drop for Watcher {
 }
 
 impl Session {
-    /// Starts or stops the time of `transaction_timeout`. As in PostgreSQL 17, a time that runs is not changed by another value
-    /// than 0, and none runs for a failed block that holds nothing any more.
+    /// Starts or stops the timer of `transaction_timeout`. As in PostgreSQL 17, only the value 0 affects a running timer, and
+    /// none runs for a failed block that holds no resources.
     pub(super) fn follow_transaction_timeout(&mut self) {
         let is_open = |txn: &super::SessionTxn| match txn.phase {
             Phase::Idle => false,

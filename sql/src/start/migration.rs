@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use txn::{LockObject, TableMode, TxnOptions};
 
-/// Between two looks at what a table waits for.
+/// The interval between checks of what blocks a table.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A table to migrate.
@@ -84,7 +84,7 @@ async fn round(node: &Arc<SqlNode>, tables: Vec<Pending>) -> Vec<Pending> {
     waiting
 }
 
-/// What has to pass first.
+/// What blocks the migration.
 fn obstacle(node: &SqlNode, catalog: &CatalogSnapshot, table: &TableDescriptor) -> Option<String> {
     let prepared = node.prepared.list().iter().any(|prepared| prepared.database == table.database);
     if prepared && is_in_use(node, catalog, table) {

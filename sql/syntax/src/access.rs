@@ -1,5 +1,5 @@
-//! The statements about who may do what: GRANT, REVOKE, ALTER DEFAULT PRIVILEGES, roles, and the
-//! ownership of everything that a role has. `role` reads those about roles.
+//! Access control statements: GRANT, REVOKE, ALTER DEFAULT PRIVILEGES, roles, and the ownership of everything that a role has.
+//! `role` reads those about roles.
 
 mod role;
 
@@ -140,7 +140,7 @@ pub enum SettingOwner {
     EverybodyIn(String),
 }
 
-/// The reading of a statement, `None` when it is not one of these.
+/// Parses an access control statement; `None` for any other.
 pub(super) fn access(c: &mut Cursor<'_>) -> Result<Option<AccessStatement>> {
     let starts = |words: &[&str]| words.iter().enumerate().all(|(i, word)| c.word_at(i) == Some(word));
     let statement = if starts(&["grant"]) || starts(&["revoke"]) {

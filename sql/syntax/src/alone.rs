@@ -1,4 +1,4 @@
-//! Statements that cannot run inside of a transaction block, and those that may end one.
+//! Statements that cannot run inside a transaction block, and those that may end one.
 
 use crate::backup::{Restore, Restored};
 use crate::definition::{AlterAction, Detaching, ObjectKind, Reindexed};
@@ -17,7 +17,7 @@ pub fn body_may_end(body: &str) -> bool {
     words.any(|word| ["commit", "rollback", "call"].iter().any(|end| word.eq_ignore_ascii_case(end)))
 }
 
-/// The name of a statement that runs outside of transaction blocks only.
+/// The name of a statement that runs outside transaction blocks only.
 pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
     match &statement.body {
         Body::Ddl(ast) => match &**ast {

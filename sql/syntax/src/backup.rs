@@ -5,7 +5,7 @@ use super::{Body, Definition, SessionStatement};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
-/// Where backups lie.
+/// A backup location.
 #[derive(Clone, Debug)]
 pub struct Location {
     pub text: String,
@@ -14,7 +14,7 @@ pub struct Location {
     pub take_over: bool,
 }
 
-/// What happens outside of the session's transaction.
+/// What happens outside the session's transaction.
 #[derive(Clone, Debug)]
 pub enum BackupStatement {
     /// Without a database: the cluster.

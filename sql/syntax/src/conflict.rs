@@ -1,5 +1,5 @@
-//! `ON CONFLICT (…) WHERE …`: the crate knows plain columns there, PostgreSQL also expressions and the
-//! predicate of a partial index. Each of these becomes one identifier: a mark with its text.
+//! `ON CONFLICT (…) WHERE …`: `sqlparser` knows plain columns there, PostgreSQL also expressions and the predicate of a partial
+//! index. Each of these becomes one identifier: a marker with its text.
 
 use super::lexer::{end_of, offset_of};
 use super::rewrite::{mark, mark_of, word_at};
@@ -64,7 +64,7 @@ pub(super) fn closing(tokens: &[TokenWithSpan], open: usize) -> Option<usize> {
     tokens[open..].iter().position(closes).map(|length| open + length)
 }
 
-/// The parts between commas outside of parentheses.
+/// The parts between commas outside parentheses.
 fn elements(tokens: &[TokenWithSpan]) -> Vec<&[TokenWithSpan]> {
     let mut depth = 0;
     tokens

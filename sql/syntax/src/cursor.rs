@@ -1,4 +1,4 @@
-//! Reading the small statements by hand: a position in a statement's tokens.
+//! A cursor over a statement's tokens, for the hand-written parsers.
 
 use super::errors::syntax;
 use super::keywords::{self, KeywordClass};
@@ -87,7 +87,7 @@ impl<'a> Cursor<'a> {
         if self.at_end() { Ok(()) } else { Err(self.error()) }
     }
 
-    /// A name that is no reserved word.
+    /// A name that is not a reserved word.
     pub fn name(&mut self) -> Result<String> {
         let Some(Token::Word(word)) = self.peek() else { return Err(self.error()) };
         let reserved = word.quote_style.is_none()
@@ -176,8 +176,8 @@ impl<'a> Cursor<'a> {
         Ok(items)
     }
 
-    /// Reads one item of a list, and sees nothing behind the comma or parenthesis that ends it. `part` costs as much as
-    /// the tokens that it sees, so a long list stays linear.
+    /// Reads one item of a list, and sees nothing after the comma or parenthesis that ends it. `part` costs as much as the
+    /// tokens that it sees, so a long list stays linear.
     pub(crate) fn item<T>(&mut self, read: impl FnOnce(&mut Cursor<'a>) -> Result<T>) -> Result<T> {
         let mut depth = 0_usize;
         let length = self.tokens[self.at..].iter().position(|t| {
@@ -219,7 +219,7 @@ impl<'a> Cursor<'a> {
         Ok(parts)
     }
 
-    /// `name` as the crate's trees hold it.
+    /// `name` as `sqlparser`'s trees hold it.
     pub fn ident(&mut self) -> Result<Ident> {
         let token = self.tokens.get(self.at);
         self.name()?;
@@ -229,7 +229,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// `qualified` as the crate's trees hold it.
+    /// `qualified` as `sqlparser`'s trees hold it.
     pub(crate) fn object_name(&mut self) -> Result<ObjectName> {
         let mut parts = vec![self.ident()?];
         while self.take_token(&Token::Period) {
@@ -242,7 +242,7 @@ impl<'a> Cursor<'a> {
         Ok(ObjectName::from(parts))
     }
 
-    /// Reads a part that the crate knows (an expression, a type, a column) and goes on behind it.
+    /// Reads a part that `sqlparser` knows (an expression, a type, a column) and goes on after it.
     pub fn part<T: Send>(
         &mut self,
         read: impl FnOnce(&mut Parser<'_>) -> Result<T, ParserError> + Send,

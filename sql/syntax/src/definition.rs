@@ -1,15 +1,14 @@
-//! The statements that define, change and drop objects, as far as the `sqlparser` crate's trees have
-//! no place for what PostgreSQL says there. Expressions, types, columns and constraints inside them
-//! are still the crate's.
+//! DDL statements whose PostgreSQL syntax the trees of `sqlparser` cannot represent. Expressions, types, columns and
+//! constraints inside them are still parsed by `sqlparser`.
 //!
 //! - `create`: databases, views, tables from a query, sequences, types, domains.
 //! - `table`: CREATE TABLE; `partition`: keys and bounds of partitions.
 //! - `alter`: ALTER of relations, types, domains, schemas and databases.
-//! - `function`: functions, DO; `trigger`; `options`: what else functions are.
+//! - `function`: functions, DO; `trigger`; `options`: function attributes.
 //! - `parameters`: aggregates, collations, range types. `cast`.
-//! - `policy`: policies of tables, `statistics`: theirs of several columns. `saga`: sagas.
+//! - `policy`: policies of tables, `statistics`: extended statistics. `saga`: sagas.
 //! - `schema`: a schema with its first objects.
-//! - here: DROP, COMMENT, REINDEX, REFRESH, and what all readers share.
+//! - here: DROP, COMMENT, REINDEX, REFRESH, and what all parsers share.
 
 mod alter;
 mod cast;
@@ -51,7 +50,7 @@ pub use trigger::CreateTrigger;
 
 #[derive(Clone, Debug)]
 pub enum Definition {
-    /// Without an owner it belongs to who makes it. The other options by name; `DEFAULT` is not kept.
+    /// Without an owner it belongs to its creator. The other options by name; `DEFAULT` is not kept.
     CreateDatabase {
         name: ObjectName,
         owner: Option<RoleName>,
@@ -99,7 +98,7 @@ pub enum Definition {
         kind: ObjectKind,
         name: ObjectName,
         if_exists: bool,
-        /// The tables below it are left out: ONLY of a table, no CASCADE of a type.
+        /// Does not recurse: ONLY of a table, no CASCADE of a type.
         only: bool,
         actions: Vec<AlterAction>,
     },
@@ -454,7 +453,7 @@ pub enum AlterAction {
     SetAccessMethod(crate::words::TableMethod),
     /// CLUSTER ON an index; `None`: SET WITHOUT CLUSTER.
     ClusterOn(Option<Ident>),
-    /// SET STATISTICS of a column of an index, by its place from 1.
+    /// SET STATISTICS of a column of an index, by its position from 1.
     IndexStatistics {
         place: i16,
         target: i64,
@@ -478,7 +477,7 @@ pub enum AlterAction {
     },
 }
 
-/// A wish about a column's storage, as it is written.
+/// A column's storage option, as written.
 #[derive(Clone, Debug)]
 pub enum ColumnHint {
     Statistics(i64),
@@ -659,7 +658,7 @@ fn reindex(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     Ok(Some(Definition::Reindex { what, name: c.object_name()?, concurrently }))
 }
 
-/// `(name [value], …)` behind the first word of a command; nothing where no parenthesis is.
+/// `(name [value], …)` after the first word of a command; nothing where no parenthesis is.
 fn utility_options(c: &mut Cursor<'_>, command: &str, known: &[&str]) -> Result<Vec<(String, String)>> {
     if !c.take_token(&Token::LParen) {
         return Ok(vec![]);

@@ -1,5 +1,5 @@
-//! Our dialect of the `sqlparser` crate: PostgreSQL's precedence (gram.y), its reserved words, and
-//! the expression forms that the crate reads otherwise.
+//! Our dialect of the `sqlparser` crate: PostgreSQL's precedence (gram.y), its reserved words, and the expression forms that
+//! `sqlparser` reads otherwise.
 
 use super::keywords::{self, KeywordClass};
 use super::rewrite::operator_mark;
@@ -16,7 +16,7 @@ use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 #[derive(Debug)]
 pub(super) struct PhantomDialect;
 
-// Binding strengths, weakest first, in the order of gram.y.
+// Precedence levels, lowest first, in the order of gram.y.
 const OR: u8 = 10;
 const AND: u8 = 20;
 const NOT: u8 = 30;
@@ -37,7 +37,7 @@ const PERIOD: u8 = 200;
 type Parsed = Result<Expr, ParserError>;
 
 impl Dialect for PhantomDialect {
-    // Where the crate checks the dialect by type, ours is PostgreSQL's.
+    // Where `sqlparser` checks the dialect by type, ours is PostgreSQL's.
     fn dialect(&self) -> std::any::TypeId {
         std::any::TypeId::of::<PostgreSqlDialect>()
     }
@@ -124,7 +124,7 @@ impl Dialect for PhantomDialect {
         keywords::is_bare_label(&word_of(*keyword))
     }
 
-    // SET is no reserved word, but `UPDATE t SET` must not take it for an alias.
+    // SET is not a reserved word, but `UPDATE t SET` must not take it for an alias.
     fn is_table_alias(&self, keyword: &Keyword, _: &mut Parser) -> bool {
         *keyword != Keyword::SET && !self.is_reserved_for_identifier(*keyword)
     }
@@ -235,8 +235,7 @@ fn is_other_operator(token: &Token) -> bool {
     )
 }
 
-/// The start of an expression, where the crate's own reading differs or is slow; `None`: leave it
-/// to the crate.
+/// The start of an expression, where `sqlparser`'s own reading differs or is slow; `None`: leave it to `sqlparser`.
 fn prefix(parser: &mut Parser) -> Option<Parsed> {
     let token = parser.peek_token_ref().clone();
     let value = match token.token {
@@ -269,13 +268,13 @@ fn prefix(parser: &mut Parser) -> Option<Parsed> {
     Some(Ok(Expr::Value(ValueWithSpan { value, span: token.span })))
 }
 
-/// Whether `VALUES (` is so many tokens on: the crate would take it for a call.
+/// Whether `VALUES (` is so many tokens on: `sqlparser` would take it for a call.
 fn begins_values(parser: &Parser, ahead: usize) -> bool {
     let token = |n: usize| &parser.token_at(parser.index() + ahead + n).token;
     matches!(token(0), Token::Word(w) if w.keyword == Keyword::VALUES) && *token(1) == Token::LParen
 }
 
-/// `((SELECT …) UNION …)`: the crate takes the second parenthesis for that of an expression.
+/// `((SELECT …) UNION …)`: `sqlparser` takes the second parenthesis for that of an expression.
 fn begins_combined_query(parser: &Parser) -> bool {
     // The lexer gives no white space.
     let token = |n: usize| &parser.token_at(parser.index() + n).token;
@@ -322,7 +321,7 @@ fn prefix_operator(name: &str) -> Option<UnaryOperator> {
     })
 }
 
-/// The operand of a prefix operator that the crate has no word for.
+/// The operand of a prefix operator that `sqlparser` has no word for.
 fn named_operator(parser: &mut Parser, name: &str, span: Span) -> Parsed {
     let value = Box::new(parser.parse_subexpr(OTHER_OPERATOR)?);
     Ok(Expr::Prefixed { prefix: operator_mark(name, span), value })
@@ -343,14 +342,14 @@ fn qualified_operator(parser: &mut Parser, span: Span) -> Parsed {
 
 fn unary(parser: &mut Parser, op: UnaryOperator, strength: u8) -> Parsed {
     parser.advance_token();
-    // The catalog stores what the crate prints, and it would join two operators: `- -a` as the comment `--a`.
+    // The catalog stores what `sqlparser` prints, and it would join two operators: `- -a` as the comment `--a`.
     let next = &parser.peek_token_ref().token;
     let before_operator = matches!(next, Token::Minus | Token::Plus) || is_other_operator(next);
     let operand = Box::new(parser.parse_subexpr(strength)?);
     Ok(Expr::UnaryOp { op, expr: if before_operator { Box::new(Expr::Nested(operand)) } else { operand } })
 }
 
-/// A string that prints as it reads. In a plain one the crate takes `''` and `\'` for quotes that are escaped already.
+/// A string that prints as it reads. In a plain one `sqlparser` takes `''` and `\'` for quotes that are escaped already.
 fn string_value(text: String) -> Value {
     match text.contains("''") || text.contains("\\'") {
         true => Value::EscapedStringLiteral(text),
@@ -524,7 +523,7 @@ fn name_prefix(parser: &mut Parser) -> Parsed {
     }
 }
 
-/// What may follow an expression, where the crate's own reading differs.
+/// What may follow an expression, where `sqlparser`'s own reading differs.
 fn infix(parser: &mut Parser, left: &Expr, precedence: u8) -> Option<Parsed> {
     let token = parser.peek_token_ref();
     if precedence == COMPARISON && is_comparison(left) {
@@ -563,8 +562,8 @@ fn infix(parser: &mut Parser, left: &Expr, precedence: u8) -> Option<Parsed> {
     }
 }
 
-/// `left op ANY (…)` and its relatives where the crate does not take them: with operators of symbols without a word of
-/// its own, with `OPERATOR(schema.op)`, and before a query that begins with a parenthesis.
+/// `left op ANY (…)` and its relatives where `sqlparser` does not take them: with operators of symbols without a word of its
+/// own, with `OPERATOR(schema.op)`, and before a query that begins with a parenthesis.
 fn quantified(parser: &mut Parser, left: &Expr) -> Option<Parsed> {
     let token = |n: usize| &parser.peek_nth_token_ref(n).token;
     let custom = BinaryOperator::PGCustomBinaryOperator;

@@ -1,5 +1,5 @@
-//! Subscripts in what SET and INSERT assign to: the crate knows names with dots there. Subscripts become one more part of
-//! the name, a mark with their text: `a[1][2].b` is read as `a.⟨[1][2]⟩.b`.
+//! Subscripts in what SET and INSERT assign to: `sqlparser` knows names with dots there. Subscripts become one more part of the
+//! name, a marker with their text: `a[1][2].b` is read as `a.⟨[1][2]⟩.b`.
 
 use super::lexer::{end_of, offset_of};
 use super::rewrite::{is_paren, mark, mark_of, word_at};

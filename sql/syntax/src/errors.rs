@@ -20,7 +20,7 @@ pub(super) fn syntax(text: &str, token: Option<&TokenWithSpan>, end: usize) -> S
     }
 }
 
-/// What the `sqlparser` crate said, as PostgreSQL would: its message names the place only.
+/// Converts a `sqlparser` error to PostgreSQL's, which reports only the position.
 pub(super) fn from_parser(
     error: &ParserError,
     text: &str,

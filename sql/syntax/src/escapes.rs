@@ -22,7 +22,7 @@ pub fn with_marks(text: &str) -> Result<(String, Vec<SqlError>)> {
     Ok((marked, warnings))
 }
 
-/// What PostgreSQL says of the first escape of a string; `rest` begins behind its backslash.
+/// What PostgreSQL says of the first escape of a string; `rest` begins after its backslash.
 fn warning(rest: &str) -> SqlError {
     let (what, hint) = match rest.as_bytes().first() {
         Some(b'\'') => {

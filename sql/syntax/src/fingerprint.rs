@@ -11,7 +11,7 @@
 use smol_str::SmolStr;
 use sql_types::Oid;
 
-/// Maximum length of the text worth a look; longer statements are rarely repeated.
+/// Maximum length of a text to fingerprint; longer statements are rarely repeated.
 const MAX_LENGTH: usize = 4096;
 /// Maximum number of literals of one statement.
 const MAX_LITERALS: usize = 64;
@@ -46,7 +46,7 @@ const EXCLUDED: &[&str] = &[
     "xmlparse",
 ];
 
-/// Words that a value may follow. Behind any other word a literal is typed, or something else than a value.
+/// Words that a value may follow. After any other word a literal is typed, or something else than a value.
 const BEFORE_VALUES: &[&str] = &[
     "and",
     "between",
@@ -126,7 +126,7 @@ struct Around<'t> {
     last: Option<Token<'t>>,
     /// Open parentheses.
     depth: usize,
-    /// The depths of the lists behind BY around the token: there a number alone is no value.
+    /// The depths of the lists after BY around the token: there a number alone is no value.
     lists: Vec<usize>,
 }
 

@@ -1,5 +1,5 @@
 //! What PostgreSQL's grammar requires of its own forms and the `sqlparser` crate does not: calls with a grammar of their own,
-//! joins, FETCH, windows, MERGE. This module also detects syntax that is not supported and that the crate cannot read.
+//! joins, FETCH, windows, MERGE. This module also detects syntax that is not supported and that `sqlparser` cannot read.
 
 use super::keywords::{self, KeywordClass};
 use super::lexer::offset_of;
@@ -7,14 +7,14 @@ use super::rewrite::{end_of_count, word_at};
 use sql_types::{SqlError, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-/// The token that has no place where it is (their number: the statement ends too early), and the error when it is no plain
+/// The index of the offending token (the token count if the statement ends too early), and the error if it is not a plain
 /// syntax error.
 pub(super) struct Fault {
     pub(super) at: usize,
     pub(super) error: Option<SqlError>,
 }
 
-/// The first fault of a query or modification.
+/// The first syntax error of a query or modification.
 pub(super) fn first_fault(tokens: &[TokenWithSpan]) -> Option<Fault> {
     let form = Form { tokens };
     let plain = |at| Fault { at, error: None };
@@ -43,7 +43,7 @@ impl Form<'_> {
         self.tokens.get(at).is_some_and(|t| t.token == *token)
     }
 
-    /// The places between two parentheses, but not inside further ones; the last is the closing one.
+    /// The positions between two parentheses, but not inside further ones; the last is the closing one.
     fn inside(&self, open: usize) -> impl Iterator<Item = usize> {
         let mut depth = 0_usize;
         let ends = (open..self.tokens.len()).find(|at| {
@@ -76,7 +76,7 @@ impl Form<'_> {
         self.inside(open).last().unwrap_or(self.tokens.len())
     }
 
-    /// The parenthesis that closes at `close`, and the places back to it that are not inside further ones.
+    /// The parenthesis that closes at `close`, and the positions back to it that are not inside further ones.
     fn back_from(&self, close: usize) -> impl Iterator<Item = usize> {
         let mut depth = 0_usize;
         (0..close)
@@ -184,13 +184,13 @@ impl Form<'_> {
         self.commas(open).into_iter().find(|comma| *comma > at)
     }
 
-    /// Whether the query that begins here is in parentheses, behind a WITH clause, and nothing is joined to it.
+    /// Whether the query that begins here is in parentheses, after a WITH clause, and nothing is joined to it.
     fn is_whole_query(&self, at: usize) -> bool {
         let behind = at > 1 && self.is(at - 1, &Token::LParen) && self.is(at - 2, &Token::RParen);
         behind && !matches!(self.word(self.closing(at - 1) + 1), "union" | "intersect" | "except")
     }
 
-    /// Whether the query whose clause appears here may be in parentheses, with its ORDER BY inside of them.
+    /// Whether the query whose clause appears here may be in parentheses, with its ORDER BY inside them.
     fn is_enclosed(&self, clause: usize) -> bool {
         !self.before(clause, "select", "") && !self.before(clause, "values", "")
     }
@@ -204,7 +204,7 @@ impl Form<'_> {
         (excludes && !framed).then_some(at)
     }
 
-    /// `FETCH FIRST [count] ROWS ONLY`, not behind a LIMIT. A count that is computed is in parentheses.
+    /// `FETCH FIRST [count] ROWS ONLY`, not after a LIMIT. A count that is computed is in parentheses.
     fn fetch(&self, at: usize) -> Option<usize> {
         if self.before(at, "limit", "") {
             return Some(at);
@@ -237,7 +237,7 @@ impl Form<'_> {
         }
     }
 
-    /// Forms with an error of their own: those that nothing here gives a meaning, and clauses that exclude each other.
+    /// Forms with an error of their own: unsupported ones, and clauses that exclude each other.
     fn special(&self, at: usize) -> Option<Fault> {
         let called = self.is(at + 1, &Token::LParen);
         let syntax = |message: &str| Some(SqlError::new(SqlState::SYNTAX_ERROR, message));

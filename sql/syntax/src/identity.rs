@@ -1,5 +1,5 @@
-//! `GENERATED { ALWAYS | BY DEFAULT } AS IDENTITY (…)` in a column's definition: PostgreSQL takes the
-//! options of its sequence in any order, the crate in one.
+//! `GENERATED { ALWAYS | BY DEFAULT } AS IDENTITY (…)` in a column's definition: PostgreSQL takes the options of its sequence
+//! in any order, `sqlparser` in one.
 
 use sqlparser::ast::{ColumnOption, Expr, GeneratedAs, Ident, ObjectName, SequenceOptions};
 use sqlparser::keywords::Keyword;
@@ -28,7 +28,7 @@ pub(super) fn identity(parser: &mut Parser<'_>) -> Result<Option<ColumnOption>, 
     Ok(Some(ColumnOption::Generated {
         generated_as,
         sequence_options: Some(options),
-        // The crate's tree has no place for it; an identity has no expression.
+        // `sqlparser`'s tree has no place for it; an identity has no expression.
         generation_expr: name.map(|name| Expr::CompoundIdentifier(idents(name))),
         generation_expr_mode: None,
         generated_keyword: true,
@@ -70,7 +70,7 @@ fn option(parser: &mut Parser<'_>) -> Result<SequenceOptions, ParserError> {
     } else if parser.parse_keyword(CACHE) {
         SequenceOptions::Cache(parser.parse_number()?)
     } else if parser.parse_keyword(CYCLE) {
-        // The crate says whether NO comes before the word.
+        // `sqlparser` says whether NO comes before the word.
         SequenceOptions::Cycle(false)
     } else if parser.parse_keywords(&[NO, CYCLE]) {
         SequenceOptions::Cycle(true)

@@ -1,4 +1,4 @@
-//! What the crate does not read of indexes and foreign keys. It goes as marks (see `rewrite`) into names.
+//! Index and foreign key syntax that `sqlparser` cannot parse, encoded as markers in names (see `rewrite`).
 //!
 //! | written | read as |
 //! |---|---|
@@ -15,7 +15,7 @@ use sqlparser::ast::{Ident, ObjectName};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Token, TokenWithSpan, Word};
 
-/// The marks before the name of a table, and the name without them.
+/// The markers before the name of a table, and the name without them.
 pub fn unmarked(name: &ObjectName) -> (Vec<&str>, ObjectName) {
     let marks: Vec<&str> = name.0.iter().map_while(|part| mark_of(part.as_ident()?)).collect();
     let rest = ObjectName(name.0[marks.len()..].to_vec());
@@ -30,7 +30,7 @@ pub fn unique_name(name: Option<&Ident>) -> (Option<Ident>, bool) {
     }
 }
 
-/// The name and value of an option of a key's index, when a name in its INCLUDE is the mark of one.
+/// The name and value of an option of a key's index, when a name in its INCLUDE is the marker of one.
 pub fn index_option(included: &Ident) -> Option<(&str, &str)> {
     mark_of(included)?.split_once('=')
 }
@@ -79,7 +79,7 @@ pub(super) fn take(text: &str, tokens: &mut Vec<TokenWithSpan>, end: usize) -> R
     Ok(())
 }
 
-/// The error is the place of a token that does not belong in a list of names.
+/// The error is the position of a token that does not belong in a list of names.
 fn move_columns(tokens: &mut Vec<TokenWithSpan>, open: usize) -> Result<(), usize> {
     let references = (0..open).rev().find(|at| word_at(tokens, *at) == "references").ok_or(open)?;
     let mut names = vec![];
@@ -128,7 +128,7 @@ fn before_options(tokens: &[TokenWithSpan], with: usize) -> &str {
     }
 }
 
-/// The error is the place of a token that does not belong in a list of options.
+/// The error is the position of a token that does not belong in a list of options.
 fn move_options(tokens: &mut Vec<TokenWithSpan>, with: usize) -> Result<(), usize> {
     let span = tokens[with].span;
     let plain = |token| TokenWithSpan::new(token, span);

@@ -1,7 +1,7 @@
-//! PostgreSQL 15's key words by class (`pg_get_keywords()`), and the words of ours that the
-//! `sqlparser` crate must still see as key words.
+//! PostgreSQL 15's keywords by class (`pg_get_keywords()`), and the words of ours that the `sqlparser` crate must still see as
+//! keywords.
 
-/// How far a key word is reserved (SQL key words, PostgreSQL 15, appendix C).
+/// How far a keyword is reserved (SQL keywords, PostgreSQL 15, appendix C).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KeywordClass {
     Unreserved,
@@ -50,13 +50,12 @@ transaction transform trigger truncate trusted type types uescape unbounded unco
 unlisten unlogged until update vacuum valid validate validator value varying version view views volatile \
 whitespace within without work wrapper write xml year yes zone";
 
-/// Key words that are no column label without AS.
+/// Keywords that are no column label without AS.
 const AS_LABEL: &str = "char character precision array as create except fetch for from grant group having \
 intersect into limit offset on order returning to union where window with isnull notnull overlaps day filter hour \
 minute month over second varying within without year";
 
-/// Not key words of PostgreSQL, but words that the `sqlparser` crate reads types, options of roles
-/// and functions with.
+/// Not keywords of PostgreSQL, but words that the `sqlparser` crate reads types, options of roles and functions with.
 const SQLPARSER_ONLY: &str = "bytea uuid json jsonb date datetime timestamptz timetz int2 int4 int8 bool float4 \
 float8 regclass varbit signed unsigned login nologin superuser nosuperuser createdb nocreatedb createrole \
 nocreaterole noinherit replication noreplication bypassrls nobypassrls usage execute public btree hash gin gist \
@@ -94,7 +93,7 @@ pub fn class(word: &str) -> Option<KeywordClass> {
     tables().classes.get(word).copied()
 }
 
-/// Every key word, in order.
+/// Every keyword, in order.
 pub fn all() -> Vec<(&'static str, KeywordClass)> {
     let mut all: Vec<_> = tables().classes.iter().map(|(word, class)| (*word, *class)).collect();
     all.sort_unstable_by_key(|(word, _)| *word);
@@ -106,7 +105,7 @@ pub fn is_bare_label(word: &str) -> bool {
     !tables().as_label.contains(word)
 }
 
-/// Whether the `sqlparser` crate is to see its own key word behind that word.
+/// Whether the `sqlparser` crate is to see its own keyword behind that word.
 pub(super) fn is_parser_keyword(word: &str) -> bool {
     tables().classes.contains_key(word) || tables().other.contains(word)
 }

@@ -1,13 +1,13 @@
 //! Text to syntax: the `sqlparser` crate under our own dialect, and the statements it does not know.
 //!
 //! - `lexer`: PostgreSQL's lexical rules; names arrive folded, spans are byte offsets.
-//! - `split`: cuts a query string into statements and sends each to its reader.
-//! - `rewrite`: clauses that the crate does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
+//! - `split`: cuts a query string into statements and sends each to its parser.
+//! - `rewrite`: clauses that `sqlparser` does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE.
 //! - `as_of`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: what it does not read of indexes and keys.
-//! - `shape`: rejects what only the crate takes; `form`: what PostgreSQL requires of its own forms.
-//! - `dialect`: precedence, reserved words and expression forms for the crate.
+//! - `shape`: rejects what only `sqlparser` takes; `form`: what PostgreSQL requires of its own forms.
+//! - `dialect`: precedence, reserved words and expression forms for `sqlparser`.
 //! - `session`, `explain`, `copy`, `access`, `backup`, `definition`: the statements read by hand, over a `cursor`.
 //! - `plpgsql`: bodies of functions. `alone`: statements that no transaction block may hold.
 //! - `secrets`: statements as a log may show them. `normal`: statements without their constants.
@@ -87,9 +87,9 @@ impl Statement {
 pub enum Body {
     /// SELECT, VALUES, TABLE, INSERT, UPDATE, DELETE, MERGE (with WITH), CALL: goes to the binder.
     Bindable(Box<sqlparser::ast::Statement>),
-    /// What changes the catalog, as the crate reads it: CREATE INDEX, TRUNCATE, …
+    /// DDL that `sqlparser` parses: CREATE INDEX, TRUNCATE, …
     Ddl(Box<sqlparser::ast::Statement>),
-    /// What changes the catalog, as we read it.
+    /// DDL that our own parser handles.
     Definition(Box<Definition>),
     /// GRANT, REVOKE, roles.
     Access(Box<access::AccessStatement>),

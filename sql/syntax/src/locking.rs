@@ -1,5 +1,5 @@
-//! The clauses that lock rows. The `sqlparser` crate knows two of the four strengths and one name after
-//! OF, so the token pass writes a clause as one the crate takes:
+//! The clauses that lock rows. The `sqlparser` crate knows two of the four strengths and one name after OF, so the token pass
+//! writes a clause as one `sqlparser` takes:
 //!
 //! `FOR NO KEY UPDATE OF a, b` becomes `FOR UPDATE OF "no key update"."a"."b"`, and `read` takes that apart. A qualified name,
 //! which PostgreSQL rejects here, keeps its parts in one word with a zero byte between.
@@ -32,7 +32,7 @@ const STRENGTHS: [(&[&str], LockStrength, &str); 4] = [
     (&["share"], LockStrength::Share, "share"),
 ];
 
-/// Rewrites the clause that begins at token `at`, if one does and the crate would not take it.
+/// Rewrites the clause that begins at token `at`, if one does and `sqlparser` would not take it.
 pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, at: usize) {
     let word = |n: usize| word_at(tokens, n);
     if word(at) != "for" {
@@ -54,7 +54,7 @@ pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, at: usize) {
             end += 1;
         }
     }
-    // What the crate reads by itself stays: `substring(a FOR share)` looks the same.
+    // What `sqlparser` reads by itself stays: `substring(a FOR share)` looks the same.
     if names.is_empty() && words.len() == 1 {
         return;
     }
@@ -70,7 +70,7 @@ pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, at: usize) {
     tokens.splice(at..end, clause);
 }
 
-/// A name, dotted or not, as one word, and the token behind it.
+/// A name, dotted or not, as one word, and the token after it.
 fn name_at(tokens: &[TokenWithSpan], mut at: usize) -> Option<(TokenWithSpan, usize)> {
     let span = tokens.get(at)?.span;
     let mut parts: Vec<&str> = vec![];

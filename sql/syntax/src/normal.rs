@@ -17,7 +17,7 @@ const MAX_BYTES: usize = 4096;
 
 const WITH_CONSTANTS: &[&str] =
     &["call", "delete", "insert", "merge", "select", "table", "update", "values", "with"];
-/// Behind these words a minus belongs to the number.
+/// After these words a minus belongs to the number.
 const BEFORE_VALUES: &[&str] = &[
     "and",
     "between",
@@ -57,7 +57,7 @@ const WITH_MODIFIERS: &[&str] = &[
     "vector",
 ];
 
-/// Whose the `$n` of a text are.
+/// The origin of the `$n` in a text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Parameters {
     #[default]
@@ -201,7 +201,7 @@ fn pieces(tokens: &[TokenWithSpan], parameters: Parameters) -> Vec<NormalToken> 
     pieces
 }
 
-/// Whether a minus behind the token subtracts.
+/// Whether a minus after the token subtracts.
 fn ends_value(token: &Token) -> bool {
     match token {
         Token::Word(_) => !is_one_of(token, BEFORE_VALUES),
@@ -216,7 +216,7 @@ fn ends_value(token: &Token) -> bool {
 struct TokenContext {
     /// Open parentheses and brackets.
     depth: usize,
-    /// The depths of the lists behind BY.
+    /// The depths of the lists after BY.
     lists: Vec<usize>,
     in_modifier: bool,
 }

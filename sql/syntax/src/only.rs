@@ -1,11 +1,11 @@
-//! ONLY and `*` at the names of tables, which the crate does not read. They are taken out of the tokens, and the binder checks
-//! the text with `follows_only`.
+//! ONLY and `*` at the names of tables, which `sqlparser` does not read. They are taken out of the tokens, and the binder
+//! checks the text with `follows_only`.
 
 use super::lexer;
 use super::rewrite::word_at;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-/// What is known inside of one pair of parentheses or brackets.
+/// What is known inside one pair of parentheses or brackets.
 #[derive(Clone, Copy, Default)]
 struct TokenContext {
     /// FROM begins a list of tables here, and no argument of `extract` or `trim`.
@@ -32,7 +32,7 @@ pub fn follows_only(text: &str, at: usize) -> bool {
         })
 }
 
-/// Leaves the bare name of `ONLY t`, `ONLY (t)` and `t *`. The crate reads those of TRUNCATE itself.
+/// Leaves the bare name of `ONLY t`, `ONLY (t)` and `t *`. `sqlparser` reads those of TRUNCATE itself.
 pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>) {
     if word_at(tokens, 0) == "truncate" {
         return;

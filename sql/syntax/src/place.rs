@@ -1,11 +1,11 @@
-//! `TABLESPACE name` in CREATE TABLE and CREATE INDEX, also for the index of a key: all rows lie in one place here, which
-//! PostgreSQL calls `pg_default`.
+//! `TABLESPACE name` in CREATE TABLE and CREATE INDEX, also for the index of a key: all rows are stored in one tablespace,
+//! `pg_default`.
 
 use super::rewrite::word_at;
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
-/// Takes the clauses out. 42704 for a tablespace that is not there.
+/// Takes the clauses out. 42704 for a tablespace that does not exist.
 pub(super) fn take(tokens: &mut Vec<TokenWithSpan>) -> Result<()> {
     let makes_storage = (1..5).any(|at| matches!(word_at(tokens, at), "table" | "index"));
     if word_at(tokens, 0) != "create" || !makes_storage {
@@ -38,7 +38,7 @@ pub(super) fn take(tokens: &mut Vec<TokenWithSpan>) -> Result<()> {
     Ok(())
 }
 
-/// Whether a parenthesis closes before the place: what follows is no name.
+/// Whether a parenthesis closes before the place: what follows is not a name.
 fn closes(tokens: &[TokenWithSpan], at: usize) -> bool {
     at > 0 && tokens[at - 1].token == Token::RParen
 }

@@ -1,7 +1,7 @@
-//! The token pass over one statement: what the crate's grammar lacks or its trees have no place for.
+//! The token pass over one statement: rewrites syntax that `sqlparser` cannot parse or represent.
 //!
-//! Some clauses leave a mark in a place that the crate does read: an identifier quoted by `MARK`, which no text can write. The
-//! binder calls `mark_of`.
+//! Some clauses leave a marker in a place that `sqlparser` does read: an identifier quoted by `MARK`, which no text can write.
+//! The binder calls `mark_of`.
 //!
 //! | written | read as |
 //! |---|---|
@@ -36,7 +36,7 @@ use sqlparser::ast::{Expr, Ident, Value, ValueWithSpan};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 
-/// The quote of identifiers that are marks: no name of PostgreSQL has it, and the crate can show it in a message.
+/// The quote of identifiers that are markers: no name of PostgreSQL has it, and `sqlparser` can show it in a message.
 const MARK: char = '[';
 
 /// What is in `AS (column type, …)` without a name.
@@ -49,15 +49,15 @@ pub const SYSTEM_VALUE: &str = "system value";
 pub const USER_VALUE: &str = "user value";
 /// `(row).*` as the name of a field.
 pub const ALL_FIELDS: &str = "all fields";
-/// What the mark of `USING (…) AS name` begins with.
+/// The prefix of the marker for `USING (…) AS name`.
 const JOIN_ALIAS: &str = "as ";
 /// The only item of an empty select list.
 pub const NO_COLUMNS: &str = "no columns";
 /// GROUP BY DISTINCT, as its first key.
 pub const DISTINCT_SETS: &str = "distinct sets";
-/// What the mark of a prefix operator without a key word of the crate's begins with.
+/// The start of the marker for a prefix operator that `sqlparser` has no keyword for.
 const OPERATOR: &str = "operator ";
-/// What the mark of `CURRENT OF cursor` begins with.
+/// The prefix of the marker for `CURRENT OF cursor`.
 const CURRENT_OF: &str = "current of ";
 /// DEFAULT VALUES as the only value of an INSERT in MERGE.
 pub const DEFAULT_VALUES: &str = "default values";
@@ -68,17 +68,17 @@ pub const OF_COLUMN: &str = "%type";
 /// The count of a FETCH whose count is in a LIMIT.
 const COUNTED: &str = "[limit]";
 
-/// The mark that an identifier is.
+/// The text of an identifier, if it is a marker.
 pub fn mark_of(name: &Ident) -> Option<&str> {
     (name.quote_style == Some(MARK)).then_some(&name.value)
 }
 
-/// The alias of `USING (…) AS name`, when the last column is its mark.
+/// The alias of `USING (…) AS name`, when the last column is its marker.
 pub fn join_alias(column: &Ident) -> Option<&str> {
     mark_of(column)?.strip_prefix(JOIN_ALIAS)
 }
 
-/// The cursor of `WHERE CURRENT OF cursor`, when the condition is its mark.
+/// The cursor of `WHERE CURRENT OF cursor`, when the condition is its marker.
 pub fn cursor_of(condition: &Ident) -> Option<&str> {
     mark_of(condition)?.strip_prefix(CURRENT_OF)
 }
@@ -101,7 +101,7 @@ pub fn exclusion_of(item: &Expr) -> Option<&str> {
     }
 }
 
-/// The tokens as the crate reads them.
+/// The tokens as `sqlparser` reads them.
 pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<TokenWithSpan> {
     let is_query = matches!(
         word_at(&tokens, 0),
@@ -191,7 +191,7 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
             ("select", _, _) if is_query && ends_list(&tokens, i + 1) => {
                 tokens.insert(i + 1, mark(NO_COLUMNS, tokens[i].span));
             }
-            // ALL is the default; without keys it stays, as a fault.
+            // ALL is the default; without keys it stays, to cause a syntax error.
             ("by", "all", next)
                 if word_at(&tokens, i.saturating_sub(1)) == "group"
                     && (!next.is_empty() || is_paren(&tokens, i + 2)) =>
@@ -291,7 +291,7 @@ pub(super) fn rewritten(text: &str, mut tokens: Vec<TokenWithSpan>) -> Vec<Token
     tokens
 }
 
-/// The unquoted word at a place; empty for anything else.
+/// The unquoted word at a position; empty for anything else.
 pub(super) fn word_at(tokens: &[TokenWithSpan], at: usize) -> &str {
     match tokens.get(at).map(|t| &t.token) {
         Some(Token::Word(w)) if w.quote_style.is_none() => w.value.as_str(),
@@ -299,7 +299,7 @@ pub(super) fn word_at(tokens: &[TokenWithSpan], at: usize) -> &str {
     }
 }
 
-/// Puts the source of a MERGE in parentheses if it is a join: the crate reads a single item there.
+/// Puts the source of a MERGE in parentheses if it is a join: `sqlparser` reads a single item there.
 fn enclose_source(tokens: &mut Vec<TokenWithSpan>, merge: usize) {
     let (mut depth, mut using, mut on, mut joins) = (0, None, None, false);
     for at in merge..tokens.len() {
@@ -330,7 +330,7 @@ fn is_all_fields(tokens: &[TokenWithSpan], period: usize) -> bool {
         && matches!(tokens.get(period + 1).map(|t| &t.token), Some(Token::Mul))
 }
 
-/// `name.*` as an operand: among the items of a list the crate takes it for all columns, and stops behind it.
+/// `name.*` as an operand: among the items of a list `sqlparser` takes it for all columns, and stops after it.
 fn is_compared_row(tokens: &[TokenWithSpan], star: usize) -> bool {
     let named = star > 1
         && tokens[star - 1].token == Token::Period
@@ -369,7 +369,7 @@ fn enclose_row(tokens: &mut Vec<TokenWithSpan>, star: usize) {
     tokens.insert(start, TokenWithSpan::new(Token::LParen, first));
 }
 
-/// Whether a query may begin at this place.
+/// Whether a query may begin at this position.
 fn begins_query(tokens: &[TokenWithSpan], at: usize) -> bool {
     let Some(before) = at.checked_sub(1) else { return true };
     matches!(tokens[before].token, Token::LParen | Token::RParen)
@@ -377,7 +377,7 @@ fn begins_query(tokens: &[TokenWithSpan], at: usize) -> bool {
         || word_at(tokens, 0) == "insert" && matches!(tokens[before].token, Token::Word(_)) && at > 2
 }
 
-/// The crate takes a plain number in FETCH only: another count goes before it, as that of LIMIT.
+/// `sqlparser` takes a plain number in FETCH only: another count goes before it, as that of LIMIT.
 fn move_count(tokens: &mut Vec<TokenWithSpan>, fetch: usize) {
     let start = fetch + 2;
     let Some(end) = end_of_count(tokens, start) else { return };
@@ -390,7 +390,7 @@ fn move_count(tokens: &mut Vec<TokenWithSpan>, fetch: usize) {
     let behind = start + if word_at(tokens, start + 2) == "with" { 4 } else { 3 };
     let mut limit = vec![keyword("limit", Keyword::LIMIT, span)];
     limit.extend(count);
-    // The crate reads an OFFSET next to the LIMIT only.
+    // `sqlparser` reads an OFFSET next to the LIMIT only.
     if word_at(tokens, behind) == "offset" {
         let end = end_of_offset(tokens, behind);
         limit.extend(tokens.drain(behind..end));
@@ -435,7 +435,7 @@ pub fn is_counted(quantity: &Expr) -> bool {
     matches!(quantity, Expr::Value(ValueWithSpan { value: Value::Placeholder(name), .. }) if name == COUNTED)
 }
 
-/// Puts the alias of `USING (…) AS name` behind the columns.
+/// Puts the alias of `USING (…) AS name` after the columns.
 fn name_join(tokens: &mut Vec<TokenWithSpan>, open: usize) {
     let closes = tokens[open..].iter().position(|t| t.token == Token::RParen);
     let Some(close) = closes.map(|at| open + at) else { return };
@@ -478,7 +478,7 @@ fn exclusion(first: &str, second: &str) -> Option<usize> {
     }
 }
 
-/// Puts a mark first in the PARTITION BY of the window that begins at `at`; says how many tokens came.
+/// Puts a marker first in the PARTITION BY of the window that begins at `at`; returns the number of inserted tokens.
 fn mark_partition(tokens: &mut Vec<TokenWithSpan>, at: usize, mark: TokenWithSpan) -> usize {
     let span = mark.span;
     let named = !matches!(word_at(tokens, at), "partition" | "order" | "rows" | "range" | "groups")
@@ -515,7 +515,7 @@ fn ends_list(tokens: &[TokenWithSpan], at: usize) -> bool {
     }
 }
 
-/// Where the offset of a frame begins, if it is `'text'` or `'text'::type`: the crate would take it for an interval.
+/// Where the offset of a frame begins, if it is `'text'` or `'text'::type`: `sqlparser` would take it for an interval.
 fn text_offset(tokens: &[TokenWithSpan], end: usize) -> Option<usize> {
     let before = tokens.get(end.checked_sub(3)?..end)?;
     let is_first = matches!(word_at(before, 1), "between" | "and" | "range" | "rows" | "groups");
@@ -568,14 +568,14 @@ fn is_list(tokens: &[TokenWithSpan], open: usize) -> bool {
     false
 }
 
-/// `trim(leading from x)`: the crate wants characters before FROM.
+/// `trim(leading from x)`: `sqlparser` wants characters before FROM.
 fn is_trim_from(tokens: &[TokenWithSpan], at: usize) -> bool {
     is_paren(tokens, at + 1)
         && matches!(word_at(tokens, at + 2), "leading" | "trailing" | "both")
         && word_at(tokens, at + 3) == "from"
 }
 
-/// `f(…) AS (column type, …)`: what follows the parenthesis is no query.
+/// `f(…) AS (column type, …)`: what follows the parenthesis is not a query.
 fn is_definition(tokens: &[TokenWithSpan], at: usize) -> bool {
     matches!(tokens[at - 1].token, Token::RParen)
         && is_paren(tokens, at + 1)

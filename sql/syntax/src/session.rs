@@ -15,7 +15,7 @@ use txn::TableMode;
 const NOT_BUILT: &[(&[&str], &str)] =
     &[(&["load"], "LOAD"), (&["security"], "SECURITY LABEL"), (&["import"], "IMPORT FOREIGN SCHEMA")];
 
-/// The session's reading of a statement, `None` when it is not one of the session's.
+/// Parses a session statement; `None` for any other.
 pub(super) fn session(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
     if let Some((_, name)) = NOT_BUILT.iter().find(|(words, _)| starts_with(c, words)) {
         return Ok(Some(SessionStatement::NotBuilt { what: name, takes: None }));
@@ -80,7 +80,7 @@ pub(super) fn session(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
     Ok(Some(parsed))
 }
 
-/// Statements that not everybody may run, and that begin like DDL. Most of them are not built.
+/// Statements that not everybody may run, and that begin like DDL. Most of them are not implemented.
 pub(super) fn guarded(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
     let (what, takes) = if c.take(&["create", "rule"]) || c.take(&["create", "or", "replace", "rule"]) {
         while !c.take(&["to"]) {

@@ -1,5 +1,5 @@
-//! Rejects what the crate takes but PostgreSQL's grammar does not: clauses of other databases, whose meaning nobody here would
-//! give them.
+//! Rejects clauses of other SQL dialects, which `sqlparser` accepts but PostgreSQL's grammar does not, and which would
+//! otherwise be ignored.
 
 use super::errors::syntax;
 use super::form::{Fault, first_fault};
@@ -101,7 +101,7 @@ fn first_foreign(tokens: &[TokenWithSpan]) -> Option<usize> {
     if !is_query(tokens) {
         return None;
     }
-    // Inside of parentheses the verbs may be names of columns.
+    // Inside parentheses the verbs may be names of columns.
     let (mut verb, mut depth) = (Verb::Unknown, 0_usize);
     for (at, token) in tokens.iter().enumerate() {
         match token.token {

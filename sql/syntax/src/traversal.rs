@@ -1,4 +1,4 @@
-//! SEARCH and CYCLE behind a query of WITH. The crate reads each as one more query of that WITH, named by a mark.
+//! SEARCH and CYCLE after a query of WITH. `sqlparser` reads each as one more query of that WITH, named by a marker.
 //!
 //! | written | read as |
 //! |---|---|
@@ -14,7 +14,7 @@ const DEPTH: &str = "depth first";
 const BREADTH: &str = "breadth first";
 const CYCLE: &str = "cycle";
 
-/// A query of WITH and the clauses behind it.
+/// A query of WITH and the clauses after it.
 pub struct Member<'t> {
     pub cte: &'t Cte,
     pub search: Option<Search<'t>>,
@@ -77,7 +77,7 @@ fn cycle_of(cte: &Cte) -> Option<Cycle<'_>> {
     Some(Cycle { span: cte.alias.name.span, by, mark, values: &values.rows.first()?.content, path })
 }
 
-/// A clause taken apart, and the token behind it.
+/// A clause taken apart, and the token after it.
 struct Clause {
     kind: &'static str,
     names: Vec<TokenWithSpan>,
@@ -85,7 +85,8 @@ struct Clause {
     end: usize,
 }
 
-/// Rewrites the clauses that begin at `at`, behind a closing parenthesis. What is not whole stays, as a fault.
+/// Rewrites the clauses that begin at `at`, after a closing parenthesis. An incomplete clause is left as it is, to cause a
+/// syntax error.
 pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, at: usize) {
     let search = search(tokens, at);
     let behind = search.as_ref().map_or(at, |search| search.end);
@@ -144,7 +145,7 @@ fn cycle(tokens: &[TokenWithSpan], at: usize) -> Option<Clause> {
     Some(Clause { kind: CYCLE, names, values, end: using + 2 })
 }
 
-/// `a, b SET c` as `a, b, c`, and the place behind it.
+/// `a, b SET c` as `a, b, c`, and the position after it.
 fn names_and_set(tokens: &[TokenWithSpan], mut at: usize) -> Option<(Vec<TokenWithSpan>, usize)> {
     let mut names = vec![];
     loop {
@@ -166,7 +167,7 @@ fn name(tokens: &[TokenWithSpan], at: usize) -> Option<TokenWithSpan> {
     tokens.get(at).filter(|name| matches!(name.token, Token::Word(_))).cloned()
 }
 
-/// A literal; the name of its type may come before it, or behind it as in the definitions that are shown.
+/// A literal; the name of its type may come before it, or after it as in the definitions that are shown.
 fn constant(tokens: &[TokenWithSpan]) -> Option<&[TokenWithSpan]> {
     let is_constant = match tokens {
         [only] => match only.token {

@@ -1,5 +1,4 @@
-//! The choices that statements name and descriptors keep: the parser and the catalog share them. Their variants' names
-//! are stored. `privileges` has those of GRANT.
+//! Enums that the parser and the catalog share. Their variants' names are stored. `privileges` has those of GRANT.
 
 mod privileges;
 

@@ -1,4 +1,4 @@
-//! The functions of SQL/XML, whose arguments have key words between them, as calls that the crate reads.
+//! The functions of SQL/XML, whose arguments have keywords between them, as calls that `sqlparser` reads.
 //!
 //! | written | read as |
 //! |---|---|
@@ -14,10 +14,10 @@ use super::rewrite::{is_paren, mark, word_at};
 use sqlparser::keywords::Keyword;
 use sqlparser::tokenizer::{Span, Token, TokenWithSpan, Word};
 
-/// The mark behind IS [NOT] DISTINCT FROM.
+/// The marker after IS [NOT] DISTINCT FROM.
 pub const DOCUMENT: &str = "document";
 
-/// Rewrites what is at this place, if it is one of these.
+/// Rewrites what is at this position, if it is one of these.
 pub(super) fn rewrite(tokens: &mut Vec<TokenWithSpan>, at: usize) {
     let function = word_at(tokens, at).to_owned();
     if !function.starts_with("xml") || !is_paren(tokens, at + 1) {
@@ -75,7 +75,7 @@ pub(super) fn rewrite_test(tokens: &mut Vec<TokenWithSpan>, at: usize) {
     }
 }
 
-/// Where the parenthesis that opens at a place closes.
+/// Where the parenthesis that opens at a position closes.
 fn closing(tokens: &[TokenWithSpan], open: usize) -> Option<usize> {
     let mut depth = 0_usize;
     (open..tokens.len()).find(|at| {
@@ -88,7 +88,7 @@ fn closing(tokens: &[TokenWithSpan], open: usize) -> Option<usize> {
     })
 }
 
-/// The places between two that are in no parentheses of their own.
+/// The positions between two that are in no parentheses of their own.
 fn top_level(tokens: &[TokenWithSpan], from: usize, to: usize) -> impl DoubleEndedIterator<Item = usize> {
     let mut depth = 0_usize;
     let mut found = vec![];
@@ -116,7 +116,7 @@ fn name_items(tokens: &mut Vec<TokenWithSpan>, first: usize, end: usize) {
         top_level(tokens, first, end).filter(|at| tokens[*at].token == Token::Comma).collect();
     commas.insert(0, first - 1);
     commas.push(end);
-    // From the last one on, so that the places before it stay.
+    // From the last one on, so that the positions before it stay.
     for item in commas.windows(2).rev() {
         let (start, mut stop) = (item[0] + 1, item[1]);
         let span = tokens[start].span;

@@ -26,7 +26,7 @@ pub(super) enum Health {
     Absent,
     /// It never reaches a read index.
     Behind,
-    /// It takes a stream and says nothing.
+    /// The follower accepts a stream and never responds.
     Silent,
 }
 

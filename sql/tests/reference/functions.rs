@@ -125,7 +125,7 @@ fn descriptions() -> HashMap<Oid, String> {
     rows.collect()
 }
 
-/// A line a name: every form of it, then what it does.
+/// One line per name: all its signatures, then its description.
 fn lines<'r>(rows: impl Iterator<Item = &'r &'r ProcRow>, described: &HashMap<Oid, String>) -> Vec<String> {
     let mut by_name: BTreeMap<&str, (Vec<String>, &str)> = BTreeMap::new();
     for row in rows {

@@ -57,7 +57,7 @@ impl SqlError {
         }))
     }
 
-    /// A feature that is not built yet: 0A000, with the hint every such error carries.
+    /// A feature that is not implemented yet: 0A000, with the hint every such error carries.
     pub fn not_built(what: impl fmt::Display) -> SqlError {
         SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, format!("{what} is not supported yet"))
             .with_hint("See docs/limits.md for what PhantomDB does not support yet.")
@@ -104,13 +104,13 @@ impl SqlError {
         self
     }
 
-    /// With its place in another text that has the same part somewhere else.
+    /// Moves the position to another text that contains the same fragment at a different offset.
     pub fn moved(mut self, to: impl FnOnce(usize) -> usize) -> SqlError {
         self.0.at = self.0.at.map(to);
         self
     }
 
-    /// Without its place: that was one of another text.
+    /// Clears a position that refers to another text.
     pub fn unplaced(mut self) -> SqlError {
         self.0.at = None;
         self
@@ -121,7 +121,7 @@ impl SqlError {
         self
     }
 
-    /// Adds what the server was at when the error came, the innermost first.
+    /// Adds a line of error context, innermost first.
     pub fn within(mut self, line: impl Into<String>) -> SqlError {
         let line = line.into();
         self.0.context = Some(match self.0.context.take() {
@@ -131,7 +131,7 @@ impl SqlError {
         self
     }
 
-    /// The error of a statement inside of a function: its place is one of that text, where it has one.
+    /// The error of a statement inside a function: its position is one of that text, where it has one.
     pub fn within_text(mut self, what: &str, text: &str) -> SqlError {
         match self.0.at.take() {
             Some(at) if self.0.inner.is_none() && at <= text.len() => {

@@ -1,7 +1,7 @@
 //! PostgreSQL's regular expressions: which text matches, and which part of it.
 //!
 //! 1. `parse` reads the three flavours' common core, the advanced one, into a tree (`tree`), with PostgreSQL's errors.
-//! 2. The tree, written down again for the `fancy-regex` crate, finds where a match begins: that does not depend on how
+//! 2. The tree, translated for the `fancy-regex` crate, finds where a match begins: that does not depend on how
 //!    matches are preferred.
 //! 3. `matcher` finds where it ends and what its groups took, by POSIX's rule with PostgreSQL's extension: the whole
 //!    match as long (or, when its first quantifier is a lazy one, as short) as can be, then each part from the left.

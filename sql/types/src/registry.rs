@@ -209,8 +209,7 @@ impl Registry {
         opclass::binary_coercible(self, from, to)
     }
 
-    /// The array's element type, for true arrays (`int4[]`) and the two vector types' absence:
-    /// `None` for `oidvector`, `int2vector`, `name` and everything that is no array.
+    /// The element type of a true array (`int4[]`). `None` for `oidvector`, `int2vector`, `name` and all other types.
     pub fn array_element(&self, ty: Oid) -> Option<Oid> {
         let row = self.type_by_oid(ty)?;
         (row.category == 'A' && row.elem != Oid::NONE && row.len == -1 && !row.is_vector())

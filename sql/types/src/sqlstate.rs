@@ -4,7 +4,7 @@
 use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
-/// Codes that RAISE may make up while the process lives: they are kept for good.
+/// Maximum number of custom codes that RAISE may create in a process. They are never freed.
 const MAX_OF_USERS: usize = 10_000;
 
 /// An SQLSTATE: five characters.
@@ -29,8 +29,8 @@ impl SqlState {
         self.0
     }
 
-    /// The state of a code that a user made up: five digits and upper-case letters. `None`: it is none, or there are
-    /// too many of them.
+    /// The state for a custom code of five digits and upper-case letters. `None` if the code is malformed or there are too
+    /// many.
     pub fn of_user(code: &str) -> Option<SqlState> {
         static CODES: Mutex<Vec<&'static str>> = Mutex::new(Vec::new());
         let known = SqlState::ALL.iter().find(|(_, state)| state.0 == code);

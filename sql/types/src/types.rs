@@ -3,7 +3,7 @@
 //!
 //! - `types::input` / `types::output`: text format; `types::recv` / `types::send`: binary format. They
 //!   know built-in types; `Io` carries the run-time types (`TypeLookup`) and the current time too, `format` the settings.
-//! - `family`: the types that appear in a file of their own each, one registry line per family.
+//! - `family`: the types that each have their own file, one registry line per family.
 //! - `compare`, `equal`, `hash`: the default btree and hash order (`order`).
 //! - `apply_typmod`, `typmod_in`, `format_type`: modifiers (`typmod`).
 //!

@@ -17,7 +17,7 @@ pub enum Outcome {
     Error(String, String),
 }
 
-/// The form of the results.
+/// The format of the results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
     Text,

@@ -107,7 +107,7 @@ impl<'a> Scene<'a> {
         Ok(())
     }
 
-    /// Collects results until every session is idle or blocked by one that is, for good.
+    /// Collects results until every session is idle or blocked by one that is, permanently.
     fn settle(&mut self, must_finish: Option<&str>) -> Result<BTreeMap<String, Vec<String>>, String> {
         let mut answers = BTreeMap::new();
         let deadline = Instant::now() + STEP_TIMEOUT;
@@ -128,8 +128,8 @@ impl<'a> Scene<'a> {
         Ok(answers)
     }
 
-    /// Whether every pending session waits for an idle one, directly or not. Those in a ring do not: the
-    /// server is about to break it.
+    /// Whether every pending session waits for an idle one, directly or not. Those in a cycle do not: the server is about to
+    /// break it.
     fn all_blocked(&mut self) -> Result<bool, WireError> {
         let mut free: BTreeSet<i32> = self.idle();
         let mut waiting: Vec<(i32, Vec<i32>)> = Vec::new();

@@ -1,4 +1,4 @@
-//! The engine of our own: a B+tree for each space, copied on write, in one file. It has no log and no threads.
+//! The B+tree engine: one copy-on-write tree per space, in one file. It has no log and no threads.
 //!
 //! - An iteration of the apply loop is one `builder`: `edit` copies the nodes (`node`, `leaf`, `strings`) on the paths to its keys, and
 //!   `gc` takes old versions and deleted keys out of them. The new roots are published as a `View`, so a snapshot is a pointer
@@ -229,7 +229,7 @@ impl Engine for BtreeEngine {
         Ok(self.view().states.clone())
     }
 
-    /// One atom, with the files that it loads.
+    /// Atomic, including the files that it loads.
     fn apply(&self, iteration: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         let mut allocator = self.writer.lock();
         let mut run = |safe_point| {

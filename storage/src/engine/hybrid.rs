@@ -1,4 +1,4 @@
-//! One engine over two stores: a range spans the LSM and the B+tree, and a batch over both is one atom.
+//! One engine over two stores: a range spans the LSM and the B+tree, and a batch over both is atomic.
 //!
 //! - `route` says where a key lies, by its storage id, and takes batches and spans apart.
 //! - The LSM alone has the apply states. What an iteration changes in the B+tree goes into a `journal` in the LSM, in the iteration's
@@ -145,7 +145,7 @@ impl HybridEngine {
         self.pay(writer)
     }
 
-    /// Applies batches that load no files as one atom.
+    /// Atomically applies batches that load no files.
     fn write(&self, writer: &mut Writer, batches: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         if !batches.iter().any(|(_, batch, _)| route::touches_btree(batch)) {
             return self.lsm.apply(batches);

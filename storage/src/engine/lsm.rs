@@ -12,7 +12,7 @@
 //!   space of removed spans back.
 //! - `staged` writes table files beside the database, for batches that load them; `warm` then reads them
 //!   into the block cache.
-//! - `copies` keeps columnar segments of tables, and hears of every write.
+//! - `copies` keeps columnar segments of tables, and is notified of every write.
 //!
 //! A full disk: `apply` and `checkpoint` return `Error::DiskFull` and have applied nothing. RocksDB looks for room every few
 //! seconds; once there is as much as the largest memtable, the same call succeeds. Nobody has to restart the engine.
@@ -119,7 +119,7 @@ impl LsmEngine {
         self.current.read().clone()
     }
 
-    /// Applies batches of one iteration as one atom.
+    /// Applies batches of one iteration atomically.
     fn write(&self, batches: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         self.change(|store| {
             let (mut out, purges) = (rocksdb::WriteBatch::default(), Purges::of(self, batches));
@@ -135,7 +135,7 @@ impl LsmEngine {
                     }
                 }
             }
-            // One atom: of a run of batches of one range only the last state is ever seen.
+            // The write is atomic: of a run of batches of one range only the last state is ever seen.
             let runs = batches.chunk_by(|(a, _, _), (b, _, _)| a == b);
             let states = || runs.clone().filter_map(<[_]>::last).map(|(range, _, state)| (*range, *state));
             states().for_each(|(range, state)| push_state(store, &mut out, range, state));
@@ -192,7 +192,7 @@ impl Engine for LsmEngine {
         self.view().states()
     }
 
-    /// One atom, unless files are loaded: those go in between the batches before and behind them.
+    /// Atomic, unless files are loaded: those go in between the batches before and behind them.
     fn apply(&self, iteration: &[(RangeId, &WriteBatch, ApplyState)]) -> Result<()> {
         for run in iteration.chunk_by(|(_, a, _), (_, b, _)| !a.is_load() && !b.is_load()) {
             match run {

@@ -1,8 +1,8 @@
 //! The engine in memory: the oracle of every test, and the engine of the simulator.
 //!
-//! State is an `MemContents` of persistent trees (`tree`): a snapshot copies three pointers, a writer
-//! copies the nodes on its path. Nothing reaches a disk; instead the engine keeps the image of the
-//! last checkpoint, and `crash` goes back to it, as an engine on disk would.
+//! State is a `MemContents` of persistent trees (`tree`): a snapshot copies three pointers, a writer copies the nodes on its
+//! path. Nothing reaches a disk; instead the engine keeps the contents of the last checkpoint, and `crash` goes back to it, as
+//! an engine on disk would.
 
 mod tree;
 
@@ -237,7 +237,7 @@ impl MemContents {
     }
 }
 
-/// A frozen image.
+/// A frozen view of the contents.
 #[derive(Clone)]
 pub struct MemSnapshot {
     contents: Arc<MemContents>,

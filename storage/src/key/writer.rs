@@ -42,7 +42,7 @@ impl KeyWriter {
         self.bytes.truncate(len);
     }
 
-    /// Appends a null. The column must allow nulls; that a NOT NULL column gets one is a bug above.
+    /// Appends a null. The column must allow nulls; that a NOT NULL column gets one is a bug in the caller.
     pub fn push_null(&mut self, order: ColumnOrder) {
         match order.nulls {
             Nulls::First => self.bytes.push(NULL_FIRST),

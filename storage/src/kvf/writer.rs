@@ -84,7 +84,7 @@ impl KvfWriter {
         if self.block.len() >= BLOCK_BYTES { self.end_block() } else { Ok(()) }
     }
 
-    /// Writes the rest and makes the file's bytes durable; its name is the caller's business.
+    /// Writes the rest and makes the file's bytes durable; its name is the caller's responsibility.
     pub fn finish(mut self) -> Result<KvfSummary> {
         if self.block_entries > 0 {
             self.end_block()?;
@@ -100,7 +100,7 @@ impl KvfWriter {
         Ok(KvfSummary { entries: self.entries, bytes: self.written, versions })
     }
 
-    /// Bytes written or about to be, without the block in work.
+    /// Bytes written or about to be, without the block being written.
     pub fn bytes(&self) -> u64 {
         self.written + self.pending.len() as u64
     }

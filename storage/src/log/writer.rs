@@ -171,10 +171,9 @@ impl RaftLog {
         })
     }
 
-    /// Syncs, then writes the record that tells a later open that the last batch was durable, so
-    /// that damage to it cannot pass for a torn tail. To be called when the node falls idle (within
-    /// 50 ms of the last sync) and at shutdown; does nothing when the log is sealed already, or when
-    /// a full disk has no place for the seal.
+    /// Syncs, then writes the record that tells a later open that the last batch was durable, so that damage to it cannot pass
+    /// for a torn tail. Must be called when the node falls idle (within 50 ms of the last sync) and at shutdown; does nothing
+    /// when the log is sealed already, or when a full disk has no place for the seal.
     pub fn seal(&mut self) -> Result<(), SyncFailed> {
         self.sync()?;
         if self.sealed {
@@ -320,7 +319,7 @@ impl RaftLog {
         self.sealed = false;
         self.syncs += 1;
         self.written_bytes += waiting.len() as u64;
-        // Keeps the memory for the next iteration, unless a giant went through.
+        // Keeps the memory for the next iteration, unless a very large batch has grown it.
         if waiting.capacity() <= 4 << 20 {
             self.waiting = waiting;
             self.waiting.clear();

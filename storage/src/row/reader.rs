@@ -20,7 +20,7 @@ pub enum Presence {
 }
 
 /// Reads single columns of a row. The bytes are checked once, in `new`; a typed read of a column that is null returns zero or
-/// no bytes, and a read of a wrong kind is a bug above and panics.
+/// no bytes, and a read of a wrong kind is a bug in the caller and panics.
 #[derive(Clone, Copy, Debug)]
 pub struct RowReader<'a> {
     layout: &'a Layout,

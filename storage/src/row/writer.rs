@@ -3,8 +3,8 @@
 use super::{HAS_NULL, Layout, MAX_ROW, PhysKind, WIDE};
 use crate::{Error, Result};
 
-/// Builds rows of one layout; reusable. A column that is not set is null. Setting a column with a
-/// value of another kind, or a column the layout does not have, is a bug above and panics.
+/// Builds rows of one layout; reusable. A column that is not set is null. Setting a column with a value of another kind, or a
+/// column the layout does not have, is a bug in the caller and panics.
 #[derive(Clone, Debug)]
 pub struct RowWriter<'l> {
     layout: &'l Layout,

@@ -7,14 +7,14 @@
 //! | rows | |
 //! | extent | of Parquet's footer: offset, length, crc32c |
 //! | columns | how many follow, in the order of the file |
-//! | number, version, form, nulls | of each column |
+//! | number, version, format, nulls | of each column |
 //! | extent | of its pages |
-//! | zone | 0; or 1, least, most; or 2, least bytes, most bytes |
+//! | zone | 0; or 1, min, max; or 2, min bytes, max bytes |
 
 use super::Zone;
 use crate::engine::batch::{get_varint, put_varint};
 
-/// Names a column to who wrote it.
+/// The writer's identifier of a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ColumnId {
     pub number: u32,

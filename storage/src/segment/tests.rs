@@ -72,7 +72,7 @@ fn a_flipped_byte_is_reported_with_its_offset_or_is_not_read() {
     let (path, arrays) = (dir.path().join("s"), of_every_type(20));
     let contents = written(&path, &arrays);
     let (bytes, file) = (read_file(&RealVfs, &path).unwrap(), RealVfs.open(&path).unwrap());
-    // The first four are Parquet's mark, which nobody reads.
+    // The first four are Parquet's magic number, which nobody reads.
     for at in (4..bytes.len()).step_by(5) {
         file.write_at(at as u64, &[bytes[at] ^ 0x10]).unwrap();
         let mut told = 0;

@@ -5,7 +5,7 @@ use parking_lot::RwLock;
 use super::VfsFile;
 use crate::Result;
 
-/// See the module. Nothing makes it durable: its owner takes the bytes elsewhere.
+/// See the module documentation. Nothing makes it durable: its owner takes the bytes elsewhere.
 #[derive(Default)]
 pub struct MemoryFile(RwLock<Vec<u8>>);
 

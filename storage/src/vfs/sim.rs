@@ -22,8 +22,8 @@ pub struct Faults {
     /// The power fails in the middle of the operation with this number (see [`SimVfs::ops`]): it
     /// and every later call fail; then call [`SimVfs::power_cut`].
     pub crash_at: Option<u64>,
-    /// The operation with this number fails with EIO, once. A sync that fails this way has lost an
-    /// arbitrary part of what it should have written, for good.
+    /// The operation with this number fails with EIO, once. A sync that fails this way has lost an arbitrary part of what it
+    /// should have written, permanently.
     pub eio_at: Option<u64>,
     /// The read with this number fails with EIO, once.
     pub read_eio_at: Option<u64>,

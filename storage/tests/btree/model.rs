@@ -118,7 +118,7 @@ fn a_checkpoint_holds_what_was_there_before_the_other_store_was_called() {
     let persisted = || engine.persisted(RANGE).unwrap().unwrap().applied;
     let (before, ops) = (persisted(), run.vfs.ops());
     let reject = || Err(Error::WouldBlock);
-    assert!(engine.checkpoint_after(reject).is_err(), "it is asked although nothing has changed");
+    assert!(engine.checkpoint_after(reject).is_err(), "the callback runs although nothing has changed");
     assert_eq!(run.vfs.ops(), ops);
     apply(engine, &nothing).unwrap();
     assert!(engine.checkpoint_after(reject).is_err());

@@ -112,7 +112,7 @@ fn random_operations(mut subject: Subject<impl Engine>, seed: u64, iterations: u
             subject.crash();
             let image = dump(&subject.engine.snapshot());
             let at = history.iter().rposition(|m| *m == image);
-            history.truncate(at.expect("a crash left no prefix of the turns") + 1);
+            history.truncate(at.expect("a crash left no prefix of the iterations") + 1);
             assert_eq!(
                 subject.engine.ranges().unwrap(),
                 image.states.clone().into_iter().collect::<Vec<_>>()

@@ -100,8 +100,8 @@ fn readers_beside_the_writer(subject: &Subject<impl Engine>, iterations: u64) {
                         found.map_or(0, |(ts, _)| ts.0)
                     };
                     let (a, b, again) = (newest(1), newest(2), newest(1));
-                    assert!(a >= floor, "a read missed an applied turn: {a} < {floor}");
-                    assert_eq!((a, a), (b, again), "a snapshot moved or a turn was seen in half");
+                    assert!(a >= floor, "a read missed an applied iteration: {a} < {floor}");
+                    assert_eq!((a, a), (b, again), "a snapshot moved or an iteration was partly visible");
                     let state = snapshot.state(RANGES[0]).unwrap().map_or(0, |s| s.applied);
                     assert_eq!(state, a);
                 }

@@ -1,5 +1,5 @@
-//! Tables in the B+tree keep their history for a shorter time, `Limits::btree_gc_ttl`: their rows come and go, and what is
-//! dead should leave while its page is still in memory.
+//! Tables in the B+tree keep their history for a shorter time, `Limits::btree_gc_ttl`: their rows come and go, and old versions
+//! should be collected while their page is still in memory.
 //!
 //! So they have a safe point of their own, ahead of the general one. It moves only when there is something to remove, and stays
 //! below all that holds the general one back and below every view: a view that is not pinned is still good for
@@ -7,7 +7,7 @@
 //!
 //! The tree drops tombstones by itself, so no version at or below its safe point may be still to come. On the leader none is. A
 //! follower hears of the safe point in one range and may lag in another, where a large transaction's version lies behind the
-//! marker that covers it: so the record says how far the leader had applied each range.
+//! tombstone that covers it: so the record says how far the leader had applied each range.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,10 +29,10 @@ use crate::{Error, Result, TxnDb};
 const SAFE_POINT: u8 = cluster::keys::UPPER_TAGS + 0x10;
 /// Garbage in one index that is worth an entry of the log: a few pages.
 const MIN_BYTES: u64 = 16 << 10;
-/// What a deleted key takes beside its row: the marker, and the headers of both.
+/// What a deleted key takes beside its row: the tombstone, and the headers of both.
 const MARKER_BYTES: u64 = 64;
 
-/// See the module.
+/// See the module documentation.
 pub(crate) struct BtreeGc {
     /// Snapshots below it may miss versions in the B+tree.
     floor: AtomicU64,
@@ -61,7 +61,7 @@ impl BtreeGc {
         ts.0 < self.floor.load(SeqCst)
     }
 
-    /// Whether the version of a key that a snapshot at `ts` sees may be gone. To be called after reading.
+    /// Whether the version of a key that a snapshot at `ts` sees may be gone. Must be called after reading.
     pub(crate) fn has_lost(&self, key: &[u8], ts: Ts) -> bool {
         is_in_btree(key) && self.has_passed(ts)
     }
@@ -74,7 +74,7 @@ impl BtreeGc {
 }
 
 impl TxnDb {
-    /// Removes from the B+tree what has been dead for long enough; `now` is the time of a monotonic clock. To be called
+    /// Removes from the B+tree what has been dead for long enough; `now` is the time of a monotonic clock. Must be called
     /// several times within `btree_gc_ttl`, by one caller.
     pub async fn collect_btree_garbage(self: &Arc<Self>, now: Duration) -> Result<()> {
         let gc = &self.btree_gc;

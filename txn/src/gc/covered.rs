@@ -1,4 +1,4 @@
-//! How much has been covered by newer versions, by index: where collecting is worth it.
+//! Counts superseded versions per index, to find where garbage collection pays off.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ const SHARDS: usize = 64;
 pub(crate) struct Covered {
     /// Bytes of their keys and rows.
     pub(crate) bytes: u64,
-    /// Keys that are deleted: their markers have to be removed through the log.
+    /// Keys that are deleted: their tombstones have to be removed through the log.
     pub(crate) deletes: u64,
 }
 
@@ -41,7 +41,7 @@ impl Default for CoveredKeys {
 }
 
 impl CoveredKeys {
-    /// A commit writes over `newest`; `deletes`: it leaves a marker.
+    /// A commit writes over `newest`; `deletes`: it leaves a tombstone.
     pub(crate) fn note(&self, key: &[u8], newest: &Newest, deletes: bool) {
         let Some(row) = &newest.row else { return };
         let covered = Covered { bytes: (key.len() + row.len()) as u64, deletes: u64::from(deletes) };

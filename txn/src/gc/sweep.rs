@@ -1,9 +1,9 @@
 //! Collecting one index, or a span that is not used any more.
 //!
 //! The engine drops covered versions when it rewrites its files, but never a tombstone: a version below it may lie in a file
-//! that the rewriting does not see. So keys whose newest version at or below the safe point is a marker are purged, by a batch
-//! in the log that names the marker: every replica removes it with the older versions that it still has, which may be more than
-//! this one has. Commits of the same keys have later timestamps and do not meet it.
+//! that the rewriting does not see. So keys whose newest version at or below the safe point is a tombstone are purged, by a
+//! batch in the log that names the tombstone: every replica removes it with the older versions that it still has, which may be
+//! more than this one has. Commits of the same keys have later timestamps and do not meet it.
 
 use std::sync::Arc;
 
@@ -24,8 +24,8 @@ const MAX_PURGES: usize = 256;
 const LOOK_AT: usize = 100_000;
 
 impl TxnDb {
-    /// Rewrites the indexes in which much lies below the safe point that nobody can see. Takes as long
-    /// as reading and writing them; to be called now and then, beside `advance_gc`, by one caller.
+    /// Rewrites the indexes in which much lies below the safe point that nobody can see. Takes as long as reading and writing
+    /// them; to be called periodically, beside `advance_gc`, by one caller.
     pub async fn collect_garbage(self: &Arc<Self>) -> Result<()> {
         while let Some((span, deletes)) = self.next_due()? {
             if deletes {
@@ -37,8 +37,8 @@ impl TxnDb {
         Ok(())
     }
 
-    /// Removes everything in these spans of keys, which nothing refers to at or above the safe point, and
-    /// gives their disk space back. Doing it twice changes nothing.
+    /// Removes everything in these spans of keys, which nothing refers to at or above the safe point, and gives their disk
+    /// space back. Idempotent.
     pub async fn erase(self: &Arc<Self>, spans: Vec<Span>) -> Result<()> {
         let mut rest = spans.clone();
         while let Some(first) = rest.first() {

@@ -1,10 +1,10 @@
 //! Bulk locks: they protect the keys of a load in transit to its spill area.
 //!
-//! A load locks none of its new keys by itself. It publishes a sorted run of them, a *bulk lock*, and then looks for those who
-//! hold one: in the lock table, in the spill areas of others, in older bulk locks. It waits for them before it looks whether
-//! the keys are free. A transaction that locks a row uses the opposite order: first the lock, then the look at spill areas and
-//! bulk locks, and on a conflict it releases the lock before waiting (`crate::transaction`). So of two who want a key one sees
-//! the other, and none waits for somebody who has only come to wait.
+//! A load does not lock its new keys individually. It publishes a sorted run of them, a *bulk lock*, and then searches for
+//! holders in the lock table, in other spill areas and in older bulk locks. It waits for these holders before it checks that
+//! the keys are free. A transaction that locks a row takes the row lock first, then checks spill areas and bulk locks, and on a
+//! conflict releases the lock before waiting (`crate::transaction`). So one of two competing transactions sees the other, and
+//! neither waits for a transaction that is only a waiter.
 //!
 //! A bulk lock ends when its run lies in the spill area, which then represents the locks.
 

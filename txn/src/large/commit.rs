@@ -56,7 +56,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     validate_spilled_reads(&db, &large, ts).await?;
     let mut batch = WriteBatch::new();
     record::put(&mut batch, RANGE, large.id, &Record { ts, tag: large.tag, extent: large.extent() });
-    // From here the transaction is not given up by dropping it: the record decides.
+    // From here the transaction is not aborted by dropping it: the record decides.
     txn.decided = true;
     let deciding = Deciding { db: db.clone(), large: large.clone() };
     let mut pipeline = Pipeline::new(db.clone());

@@ -49,8 +49,8 @@ impl Files {
         Ok(())
     }
 
-    /// Puts the entries into a range; into the spill area of `owner`, if there is one, only while that is not given up.
-    /// `false`: the range has split, and the entries may not all be its own; some may be there.
+    /// Puts the entries into a range; into the spill area of `owner`, if there is one, only while that is not aborted. `false`:
+    /// the range has split, and the entries may not all be its own; some may be there.
     pub(crate) async fn load(mut self, route: Route, owner: Option<&Large>) -> Result<bool> {
         if self.names.is_empty() {
             return self.send_chunks(route, owner).await;
@@ -102,7 +102,7 @@ impl Files {
         }
     }
 
-    /// `None`: the owner is given up.
+    /// `None`: the owner is aborted.
     fn propose(&self, route: Route, owner: Option<&Large>, batch: &WriteBatch) -> Option<Proposed> {
         let _loading = owner.map(|large| large.loading.lock());
         owner.is_none_or(|large| !large.slot.is_done()).then(|| self.db.backend.propose(route, batch.clone()))

@@ -23,8 +23,7 @@ use crate::{Error, Result, TxnDb, key};
 /// Pause after a full disk, before a step is retried.
 const FULL_PAUSE: Duration = Duration::from_secs(1);
 
-/// Puts the end of a transaction onto the background: called when its record has been decided, or when
-/// it is given up.
+/// Puts the end of a transaction onto the background: called when its record has been decided, or when it is aborted.
 pub(crate) fn finish_later(db: &Arc<TxnDb>, large: &Arc<Large>) {
     let (db, large) = (db.clone(), large.clone());
     let backend = db.backend.clone();

@@ -1,4 +1,4 @@
-//! The locks of all keys, and who waits for whom.
+//! The lock table and the wait-for graph.
 //!
 //! Locks and their order: `graph` before one shard. The graph is locked only by a transaction that
 //! begins or ends to wait; a lock that is free is granted, and every lock is released, under its shard
@@ -206,8 +206,7 @@ impl LockTable {
         moved.for_each(|watch| watch.holder = to);
     }
 
-    /// Those, `but` one, who hold a key now in a mode that conflicts with `modes`. Whoever comes after this call is not among
-    /// them.
+    /// The current holders of a key, except `but`, whose mode conflicts with `modes`. Later holders are not included.
     pub(crate) fn watch(&self, key: &Key, modes: Modes, but: TxnId) -> Vec<Watched> {
         self.watching.fetch_add(1, SeqCst);
         let mut watches = self.watches.lock();
@@ -228,7 +227,7 @@ impl LockTable {
         watched
     }
 
-    /// Whether anybody, `but` one, holds a key now in a mode that conflicts with `modes`.
+    /// Whether any transaction except `but` holds a key now in a mode that conflicts with `modes`.
     pub(crate) fn is_held(&self, key: &Key, modes: Modes, but: TxnId) -> bool {
         let shard = self.shard(key).lock();
         shard.get(key).is_some_and(|lock| lock.holders().any(|(id, held)| id != but && held.conflicts(modes)))
@@ -249,7 +248,7 @@ impl LockTable {
             |watch: &mut Watch| watch.holder == txn && watch.key == *key && !left.conflicts(watch.modes);
         for watch in self.watches.lock().extract_if(.., has_ended) {
             self.watching.fetch_sub(1, SeqCst);
-            // Who watched may have given up.
+            // The watcher may have been cancelled.
             let _ = watch.ended.send(());
         }
     }
@@ -476,7 +475,7 @@ mod tests {
         assert!(watched[0].ended.try_recv().is_err(), "who came later does not count");
         table.hand_over(&k, TxnId(1), TxnId(5));
         table.release(TxnId(5), &k, modes(TableMode::AccessShare));
-        assert!(watched[0].ended.try_recv().is_ok(), "readers are in nobody's way");
+        assert!(watched[0].ended.try_recv().is_ok(), "readers block nobody");
         assert_eq!(table.watching.load(SeqCst), 0);
     }
 

@@ -1,4 +1,4 @@
-//! What parallel commits left behind when the node stopped, read by the one rule.
+//! Recovers unfinished parallel commits after a restart, by the commit rule of the parent module.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! How far the indexes of temporary tables reach. Their rows mostly come in the order of their keys, and a key behind the
-//! last one is new: nobody has to look for it.
+//! Tracks the last key of each index of a temporary table. Rows mostly arrive in key order, and a key after the last one needs
+//! no uniqueness lookup.
 //!
 //! An end says: no key behind it has a version in the engine, or anywhere else. Why it holds:
 //! 1. It was read from the engine when there was no large transaction, whose writes lie elsewhere (`TxnDb::is_new`).
@@ -9,7 +9,7 @@
 //!    before the end.
 //! 4. What comes by another way than a batch's versions is announced (`forget`), large transactions when they commit.
 //!
-//! Versions that go leave an end behind that is too far: so it may be.
+//! Removing versions can leave the recorded end too high, which is safe.
 
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;

@@ -1,14 +1,13 @@
-//! The commits in progress, by key: a latch among writers, a signpost for readers.
+//! The commits in progress, by key: writers use them as latches, and readers find the commits to wait for.
 //!
 //! A commit owns one `CommitSlot` and publishes it under every key that it writes, in key order. The
 //! entry is the key's latch: another writer of the key queues behind it, first come first served. Since
 //! everybody latches in key order, latches never deadlock.
 //!
-//! The slot goes through three states: latching (its timestamp will be taken later, so it will lie above
-//! every timestamp issued so far), stamping (a timestamp is being taken right now: a few atomic
-//! operations, no lock, no wait), stamped. A reader at `S` therefore needs to wait only for a slot that
-//! is stamped at or below `S`; while stamping it spins. The wait ends when the commit is applied or
-//! given up.
+//! The slot goes through three states: latching (its timestamp will be taken later, so it will lie above every timestamp issued
+//! so far), stamping (a timestamp is being taken right now: a few atomic operations, no lock, no wait), stamped. A reader at
+//! `S` therefore needs to wait only for a slot that is stamped at or below `S`; while stamping it spins. The wait ends when the
+//! commit is applied or aborted.
 //!
 //! A stamped commit may wait for another commit of a key that it depends on, only if that one is stamped
 //! below it: the waits run from larger to smaller timestamps, so they cannot form a cycle either.
@@ -106,18 +105,18 @@ impl CommitSlot {
         self.ts().is_some_and(|stamp| stamp <= ts) && !self.is_done()
     }
 
-    /// Marks the commit as applied or given up and wakes who waits for it.
+    /// Marks the commit as applied or aborted and wakes its waiters.
     pub(crate) fn end(&self) {
         self.done.store(true, SeqCst);
         self.ended.notify_waiters();
     }
 
-    /// Whether the commit is applied or given up.
+    /// Whether the commit is applied or aborted.
     pub(crate) fn is_done(&self) -> bool {
         self.done.load(SeqCst)
     }
 
-    /// Returns when the commit is applied or given up.
+    /// Returns when the commit is applied or aborted.
     pub(crate) async fn ended(&self) {
         let ended = self.ended.notified();
         futures::pin_mut!(ended);

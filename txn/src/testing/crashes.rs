@@ -29,7 +29,7 @@ const MISSES: u64 = 50;
 
 /// One in each range.
 const KEYS: [&str; 3] = ["a", "m", "t"];
-/// Where a range splits while the commit is in flight: its part is rejected, and the others are taken back.
+/// Where a range splits while the commit is in flight: its part is rejected, and the others are rolled back.
 const SPLITS: [&str; 3] = ["b", "n", "u"];
 
 /// Where the process ends.
@@ -231,7 +231,7 @@ fn write(machine: &Machine, db: &Arc<TxnDb>, row: &'static str) -> Option<()> {
 impl fmt::Display for CrashPoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            CrashPoint::Acknowledged => write!(f, "commit, answered"),
+            CrashPoint::Acknowledged => write!(f, "commit, acknowledged"),
             CrashPoint::Commit(step, nth) => write!(f, "commit, {step:?} {}", nth + 1),
             CrashPoint::Recovery(step, nth) => write!(f, "recovery, {step:?} {}", nth + 1),
         }

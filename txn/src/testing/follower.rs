@@ -1,5 +1,5 @@
 //! A follower with an engine of its own beside random writers on the leader. It applies each range's log late and at a pace of
-//! its own, and its replica restarts now and then. At every closed timestamp it must read what the leader reads: by key, by
+//! its own, and its replica restarts periodically. At every closed timestamp it must read what the leader reads: by key, by
 //! scan, and from rows that are cached under a stamp, as the batch executor caches columns.
 
 use std::collections::{BTreeMap, VecDeque};

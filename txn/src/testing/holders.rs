@@ -98,7 +98,7 @@ fn roll_back_locks(limits: &Limits) {
     assert!((&mut waiting).now_or_never().is_some(), "who waits for it goes on before the transaction ends");
     assert!([0, 1].iter().all(|n| !is_free(&db, *n, LockMode::Share)));
     assert!(is_free(&db, 3, LockMode::Update));
-    // What was given back may change: the commit does not rely on it.
+    // What was released may change: the commit does not rely on it.
     write(&db, 3..4);
     block_on(txn.commit()).unwrap();
     assert_eq!(block_on(db.view(db.snapshot_ts()).get(&key(1))).unwrap().as_deref(), Some(&b"kept"[..]));
@@ -221,7 +221,7 @@ async fn a_load_waits_for_who_holds_one_of_its_keys() {
         let mut txn = begin(&db);
         let mut loading = Box::pin(load(&mut txn, runs));
         assert!((&mut loading).now_or_never().is_none());
-        // Who comes later waits for the load, and the load not for him.
+        // A later transaction waits for the load, and the load does not wait for it.
         let mut late = begin(&db);
         let wanted = key(4);
         let mut waiting = Box::pin(late.lock_row(&wanted, LockMode::Update, WAIT));

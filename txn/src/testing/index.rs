@@ -69,7 +69,7 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
         term(&db, &prepared, &mut rng, steps);
         (node, db) = lead(node.engine.clone(), node.last_ts());
         for (txn, serialized) in prepared.lock().iter_mut() {
-            *txn = db.restore(serialized).expect("its image is whole");
+            *txn = db.restore(serialized).expect("the serialized state is valid");
         }
     }
     assert!(term(&db, &prepared, &mut rng, 100_000), "seed {seed}: nobody gets on");

@@ -101,7 +101,7 @@ fn covered(seed: u64) -> Report {
     assert!(commits >= MIN_COMMITS, "{commits} commits only");
     assert!(commits * 100 >= tried * MIN_PERCENT, "{commits} commits of {tried}");
     if seed.is_multiple_of(REPLAYED) {
-        assert_eq!(run(seed, None).as_ref(), Ok(&report), "it does something else when it runs again");
+        assert_eq!(run(seed, None).as_ref(), Ok(&report), "the run is not deterministic");
     }
     report
 }
@@ -187,7 +187,7 @@ impl World {
                 }
             }
         }
-        unreachable!("the loop ends by its answers")
+        unreachable!("the loop ends by returning")
     }
 
     fn live(&mut self, machine: &Arc<Machine>, db: &Arc<TxnDb>, history: &Arc<Mutex<History>>) {
@@ -268,7 +268,7 @@ impl World {
         check(&history.lock(), &db).map_err(|error| format!("after the resolution: {error}"))?;
         match intents(&db) + left_behind(&db) {
             0 => Ok(()),
-            left => Err(format!("{left} locks, records or areas are left")),
+            left => Err(format!("{left} locks, records or spill areas are left")),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Locks of rows and tables: taken, waited for, given back.
+//! Locks of rows and tables: taken, waited for, released.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -29,7 +29,7 @@ impl Hold {
     }
 }
 
-/// See the module.
+/// See the module documentation.
 #[derive(Default)]
 pub(crate) struct SpilledLocks {
     /// What goes with the writes of its key.

@@ -3,8 +3,8 @@
 //! | kind | number | meaning |
 //! |---|---|---|
 //! | 0 | 0 | a new stream; both ends may send a window of bytes |
-//! | 1 | at most 32 KiB | so many bytes of the stream follow |
-//! | 2 | | so many bytes have been read: as many more may be sent |
+//! | 1 | at most 32 KiB | this many bytes of the stream follow |
+//! | 2 | | this many bytes have been read: as many more may be sent |
 //! | 3 | 0 | the sender writes no more |
 //! | 4 | 0 | the sender neither writes nor reads any more |
 //! | 5 | 0 | of stream 0: a heartbeat |

@@ -1,4 +1,4 @@
-//! The multiplexers of a relaying node. Each thread of the network has its own, so that a client's bytes wake no other thread.
+//! The multiplexers of a relaying node. Each network thread has its own, so that a client's bytes wake no other thread.
 
 use super::{End, Multiplexer, Stream};
 use cluster::net::{Link, Net};
@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::thread::{self, ThreadId};
 use std::time::Duration;
 
-/// How often a multiplexer is closed if nobody uses it. Clients that connect for each request find one open.
+/// The interval at which unused multiplexers are closed. Clients that connect for each request find one open.
 const UNUSED: Duration = Duration::from_secs(10);
-/// For getting a stream, behind others that dial: above the time that one attempt may take.
+/// The timeout for getting a stream, including the wait for other dialers. It exceeds that of one attempt.
 const OPEN_LIMIT: Duration = Duration::from_secs(7);
 
 /// Locked while one more is dialed: the sessions that move in a failover all come at once.
@@ -21,7 +21,7 @@ type OfThread = tokio::sync::Mutex<Vec<(Term, Multiplexer)>>;
 pub(crate) struct Multiplexers(Mutex<FxHashMap<ThreadId, Arc<OfThread>>>);
 
 impl Multiplexers {
-    /// A stream to the leader, on a thread of the network. `None`: it was not reached.
+    /// A stream to the leader, on a network thread. `None`: it was not reached.
     pub(crate) async fn open(&self, net: &Net, leader: NodeId, term: Term) -> Option<Stream> {
         let own = self.0.lock().entry(thread::current().id()).or_default().clone();
         let open = async {

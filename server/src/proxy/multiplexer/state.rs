@@ -36,7 +36,7 @@ struct StreamState {
     unread: VecDeque<u8>,
     /// Bytes that were read and not yet acknowledged to the other end.
     unacknowledged: usize,
-    /// Bytes that were written, of which it has not said that they are read.
+    /// Bytes that were written and not yet acknowledged by the other end.
     in_flight: usize,
     other: Other,
     reader: Option<Waker>,
@@ -90,7 +90,7 @@ impl MultiplexerState {
         self.unanswered
     }
 
-    /// Exchanges the frames that have been sent for those that are to be.
+    /// Swaps the buffer of sent frames with the buffer of pending frames.
     pub(super) fn poll_frames(&mut self, cx: &Context<'_>, frames: &mut Vec<u8>) -> Poll<()> {
         frames.clear();
         if self.frames.is_empty() {

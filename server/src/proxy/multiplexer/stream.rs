@@ -29,7 +29,7 @@ impl Stream {
         self.multiplexer.0.lock().is_closed()
     }
 
-    /// The other end reads to the end of the stream, and may go on writing.
+    /// The other end reads to the end of the stream, and may continue writing.
     pub(crate) fn end(&mut self) {
         self.multiplexer.0.lock().say(self.id, Frame::End);
     }
@@ -52,7 +52,7 @@ impl AsyncWrite for Stream {
         self.multiplexer.0.lock().poll_write(cx, self.id, buf)
     }
 
-    /// What is written goes out unasked.
+    /// Written bytes are sent without a flush.
     fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
         Poll::Ready(Ok(()))
     }

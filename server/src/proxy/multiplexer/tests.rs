@@ -16,7 +16,7 @@ struct Ends {
 }
 
 impl Ends {
-    /// The link holds so many bytes at once.
+    /// The link holds this many bytes at once.
     fn over(room: usize) -> Ends {
         let ((one, other), near, (notify, arrived)) =
             (duplex(room), Multiplexer::default(), unbounded_channel());

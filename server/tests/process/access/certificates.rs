@@ -1,4 +1,4 @@
-//! Clients that show certificates.
+//! Authentication with client certificates.
 
 use super::{Site, logs, psql, until, who};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
@@ -19,7 +19,7 @@ fn authority() -> Authority {
     CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
 }
 
-/// The words with which psql shows it.
+/// The connection options with which psql presents the certificate.
 fn issue(site: &Site, file: &str, params: &CertificateParams, by: &Authority) -> String {
     let key = KeyPair::generate().unwrap();
     site.write(file, params.signed_by(&key, by).unwrap().pem() + &key.serialize_pem());

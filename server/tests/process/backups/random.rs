@@ -1,7 +1,7 @@
 //! A random `schema` changes under an archive. Clusters, databases and tables of random points in time must restore as they
 //! were. With `damage` at the location a restore is right or rejected, and it is not rejected if `verify` passes.
 //!
-//! `RESTORES=500` runs seeds until so many restores have equalled the source; `SEED` is the first one.
+//! `RESTORES=500` runs seeds until this many restores have equalled the source; `SEED` is the first one.
 
 mod damage;
 mod schema;

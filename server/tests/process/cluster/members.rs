@@ -1,4 +1,4 @@
-//! Nodes come and go: the steps of docs/operations.md.
+//! Membership changes: the steps of docs/operations.md.
 
 use super::nodes::{INSECURE, Nodes};
 use crate::process::harness::{Server, binary, comes, run, value};
@@ -99,7 +99,7 @@ async fn a_node_that_was_recovered_by_mistake_leaves_the_others_alone() {
     run(&["recover", "--data-dir", nodes.dir(mistaken).to_str().unwrap(), "--accept-data-loss"]).unwrap();
     nodes.start(mistaken);
     assert_eq!(nodes.value(mistaken, "SELECT count(*) FROM pg_nodes WHERE state = 'active'").await, "1");
-    // A node that starts asks all whom it knows whether it is still one of them.
+    // A starting node checks its membership with all known peers.
     nodes.kill(other);
     nodes.start(other);
     assert_eq!(nodes.value(other, "INSERT INTO t VALUES (2); SELECT count(*) FROM t").await, "2");

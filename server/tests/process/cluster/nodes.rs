@@ -41,7 +41,7 @@ impl Nodes {
         self.dir.path().join(id.to_string())
     }
 
-    /// The words that start a node beside those that run.
+    /// The arguments that start a node and join it to the running ones.
     pub(super) fn words(&self) -> Vec<String> {
         let join = self.running.values().map(rpc).collect::<Vec<_>>().join(",");
         let words =

@@ -129,7 +129,7 @@ async fn a_leader_without_a_majority_answers_nothing() {
     nodes.value(a, "UPDATE t SET v = 2").await;
     nodes.kill(a);
     nodes.kill(b);
-    // It waits in the socket when the old leader wakes, whom nobody can tell that it is one no more.
+    // The request is in the socket when the old leader resumes, and no peer can inform it that it was deposed.
     let (stale, ()) = tokio::join!(old.simple_query("SELECT v FROM t"), async {
         tokio::task::yield_now().await;
         nodes.running[&leader].signal(libc::SIGCONT);
@@ -279,7 +279,7 @@ async fn a_client_that_reads_nothing_holds_up_none_that_shares_its_link() {
     let [leader, follower, _] = nodes.parts().await;
     let query = b"SELECT repeat('x', 1000) FROM generate_series(1, 200000)\0";
     let length = u32::try_from(query.len() + 4).unwrap().to_be_bytes();
-    // One for each thread of the network.
+    // One for each network thread.
     let cores = std::thread::available_parallelism().unwrap().get();
     let mut stuck: Vec<_> = (0..cores).map(|_| logged_in(&nodes, follower)).collect();
     for socket in &mut stuck {

@@ -1,4 +1,4 @@
-//! A node that does not belong is rejected with one line, and the others go on.
+//! A node that does not belong is rejected with one line, and the others continue.
 
 use super::nodes::{INSECURE, Nodes, rpc};
 use crate::process::harness::{Server, comes, connect, run, value};

@@ -1,11 +1,11 @@
-//! A log that takes nothing holds nobody up.
+//! A blocked log does not block the server.
 
 use crate::process::harness::{Server, TIMEOUT, binary, value};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::Command;
 
-/// A server whose standard error is that file, and which has had more to say than can wait.
+/// A server whose standard error is that file, and which has logged more than its queue holds.
 async fn flooded(dir: &Path, log: &Path) -> Server {
     let mut command = Command::new("sh");
     command.args(["-c", "exec \"$0\" \"$@\" 2<>\"$LOG\""]).arg(binary()).env("LOG", log);

@@ -162,7 +162,7 @@ impl Binder<'_> {
         self.assign_to_level(Expr::new(kind, ty).with_at(at), "aggregate functions")
     }
 
-    /// A hypothetical row and the columns that it is sorted among: as many, and of the same types.
+    /// Matches a hypothetical row to the sort columns, in number and in types.
     fn hypothetical_row(
         &mut self,
         name: &str,
@@ -190,7 +190,7 @@ impl Binder<'_> {
     }
 }
 
-/// Aggregates whose result shows in which order the rows came.
+/// Aggregates whose result depends on the input order.
 const SHOWS_ORDER: [&str; 6] =
     ["array_agg", "string_agg", "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg"];
 
@@ -275,7 +275,7 @@ fn misshapen(
     Some(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message))
 }
 
-/// What a call says of an aggregate beside its arguments.
+/// The clauses of an aggregate call other than its arguments.
 pub(super) struct AggregateShape<'a> {
     pub(super) star: bool,
     pub(super) distinct: bool,

@@ -1,4 +1,4 @@
-//! A table's row as one of a table above it, or of the type that it is a table of.
+//! Converts a table's row to the row type of an ancestor, or to the composite type of a typed table.
 
 use super::Binder;
 use crate::ir::{CastKind, Expr, ExprKind};

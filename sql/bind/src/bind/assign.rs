@@ -1,4 +1,4 @@
-//! Values for the columns of a table: SET, and what INSERT gives.
+//! Binds the values that SET and INSERT assign to columns.
 
 use super::Binder;
 use super::coerce::place;
@@ -46,7 +46,7 @@ impl Binder<'_> {
         Ok(set)
     }
 
-    /// A value made of parts: a domain looks at the whole of it.
+    /// Domain constraints are checked on the whole value, after its parts are assigned.
     pub(super) fn put_together(&mut self, value: Expr, column: &Column) -> Result<Expr> {
         match self.catalog.domain(column.ty.oid) {
             Some(_) => self.assign(value, column.ty, Some(&column.name)),
@@ -146,7 +146,7 @@ fn assigned_twice(name: &ast::ObjectName) -> SqlError {
     SqlError::new(SqlState::SYNTAX_ERROR, format!("multiple assignments to same column \"{shown}\""))
 }
 
-/// The key word DEFAULT in a value's place.
+/// The keyword DEFAULT in a value's place.
 pub(super) fn is_default(tree: &ast::Expr) -> bool {
     matches!(tree, ast::Expr::Identifier(name) if name.quote_style.is_none() && name.value == "default")
 }

@@ -85,8 +85,8 @@ impl Binder<'_> {
         self.row_columns(ty)
     }
 
-    /// The whole row of a relation in a definition has the columns of today, under the names of today. Its range gets the
-    /// new ones without a name, so that the text cannot mean them.
+    /// A whole-row reference in a stored definition has the relation's current columns and names. New columns are added to its
+    /// range unnamed, so that the text cannot refer to them.
     pub(super) fn with_current_fields(&mut self, row: Expr, column: ColumnRef) -> Expr {
         if self.as_written || self.stored_relations().is_empty() {
             return row;
@@ -150,7 +150,7 @@ pub struct ColumnUse {
     pub in_subquery: bool,
 }
 
-/// The table columns that a query reads at all its levels, outside of views. Marks the fields that it selects as used.
+/// The table columns that a query reads at all its levels, outside views. Marks the fields that it selects as used.
 pub(super) fn columns_used(
     catalog: &CatalogSnapshot,
     query: &Query,

@@ -13,7 +13,7 @@ use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlState};
 use sqlparser::tokenizer::Token;
 
-/// What the function of a trigger is given.
+/// The implicit variables of a trigger function.
 const OF_TRIGGERS: [&str; 12] = [
     "new",
     "old",
@@ -29,11 +29,11 @@ const OF_TRIGGERS: [&str; 12] = [
     "tg_argv",
 ];
 
-/// Words behind the first that make a query more than an expression.
+/// Keywords, after the first word, that make a query more than a simple expression.
 const OF_QUERIES: [&str; 9] =
     ["select", "values", "table", "where", "group", "having", "limit", "union", "over"];
 
-/// PostgreSQL's letter of the mode, the name and the type of each variable that `$n` finds.
+/// PostgreSQL's code of the mode, the name and the type of each variable that `$n` finds.
 pub fn parameters(function: &FunctionDescriptor) -> Vec<(char, &str, TypeRef)> {
     match function.language {
         FunctionLanguage::PlPgSql => {
@@ -86,7 +86,7 @@ pub fn bind_default_text(cx: &mut BindContext<'_>, text: &str, ty: TypeRef) -> R
     }
 }
 
-/// Whether a value takes more than computing, in the functions that it calls too.
+/// Whether an expression, including the functions it calls, needs more than expression evaluation.
 pub fn needs_session(catalog: &CatalogSnapshot, value: &Expr) -> bool {
     rewrite::any(value, &|e| match &e.kind {
         ExprKind::Subquery(_) => true,

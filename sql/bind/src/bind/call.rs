@@ -34,7 +34,7 @@ pub(super) struct Arguments {
     distinct: bool,
     pub(super) variadic: bool,
     order_by: Vec<ast::OrderByExpr>,
-    /// How many values are no sort columns of an ordered-set aggregate.
+    /// The number of arguments other than the sort columns of an ordered-set aggregate.
     direct: usize,
 }
 
@@ -100,7 +100,7 @@ impl Binder<'_> {
         self.resolved_call(&name.value, args, call, at)
     }
 
-    /// COALESCE and the like: key words, not functions.
+    /// COALESCE and the like: keywords, not functions.
     fn keyword_call(&mut self, name: &str, call: &Function, at: Offset) -> Result<Option<Expr>> {
         if matches!(call.args, FunctionArguments::None) {
             return match super::special::session_word(name) {
@@ -357,7 +357,8 @@ impl Binder<'_> {
                 n.as_ref().is_some_and(|n| row.arg_names.iter().take(row.args.len()).any(|a| a == n))
             }) && args.names.len() <= row.args.len()
         };
-        // A name with a schema is none of PostgreSQL's own, but may be an extension's. Both come before what others have made.
+        // A schema-qualified name is not a built-in, but may belong to an extension. Both take precedence over user-defined
+        // functions.
         let brought = Registry::get().extension_procs_named(name).iter();
         let brought = brought.filter(|row| {
             self.catalog.schema_by_extension(row.oid).is_some_and(|schema| schemas.contains(&schema))
@@ -554,7 +555,7 @@ fn type_of(value: Expr, domain: Oid) -> Expr {
     Expr::new(ExprKind::Field { arg: Box::new(Expr::new(both, TypeRef::of(Oid::RECORD))), field: 2 }, ty)
 }
 
-/// 42809 for a call of an ordinary function with what only aggregates take.
+/// 42809 for a call of an ordinary function with aggregate-only clauses.
 fn reject_misuse(
     name: &str,
     order_by: &[ast::OrderByExpr],
@@ -569,7 +570,7 @@ fn reject_misuse(
     }
 }
 
-/// What only aggregates take, on an ordinary function.
+/// Aggregate-only clauses on an ordinary function.
 fn misuse(
     name: &str,
     order_by: &[ast::OrderByExpr],

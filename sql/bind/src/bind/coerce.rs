@@ -1,5 +1,5 @@
-//! Coercion: which casts there are in which context, carrying them out on expressions, and the
-//! common type of several (PostgreSQL 15, chapter 10, "Type Conversion"). `domain`: which domain a value has.
+//! Coercion: finds the casts that a context allows, applies them, and resolves common types (PostgreSQL 15, chapter 10, "Type
+//! Conversion"). `domain`: which domain a value has.
 
 mod domain;
 
@@ -52,13 +52,13 @@ pub(super) fn vector_element(ty: Oid) -> Option<Oid> {
     }
 }
 
-/// Whether a type is that of a catalog's rows. They are plain records: nothing keeps them.
+/// Whether a type is the row type of a system catalog. Such rows are plain records and are never stored.
 fn is_catalog_row(ty: Oid) -> bool {
     Registry::get().type_by_oid(ty).is_some_and(|row| row.category == 'C')
 }
 
 impl Binder<'_> {
-    /// How to get from one type to the other in that context; `None`: not at all.
+    /// The coercion path between two types in that context, if there is one.
     pub(super) fn pathway(&self, from: Oid, to: Oid, context: CastContext) -> Option<CastKind> {
         if from == to {
             return Some(CastKind::Relabel);
@@ -106,7 +106,7 @@ impl Binder<'_> {
                 return Some(CastKind::ArrayElements(ArrayElementCast::InOut));
             }
             return Some(match self.pathway(from, to, context)? {
-                // Elements are cast where no body can run.
+                // Element casts are evaluated where no function body can run.
                 CastKind::Function(f) if f >= Oid::FIRST_USER => return None,
                 CastKind::Function(f) => CastKind::ArrayElements(ArrayElementCast::Function(f)),
                 CastKind::Relabel => CastKind::ArrayElements(ArrayElementCast::Relabel),
@@ -196,7 +196,7 @@ impl Binder<'_> {
         let modifier = Expr::constant(Datum::Int4(-1), self.ty(Oid::INT4));
         let asked = Expr::constant(Datum::Bool(explicit), self.ty(Oid::BOOL));
         let given = [value, modifier, asked].into_iter().take(function.args.len());
-        // The text has no name of the function that could be written down.
+        // The text does not name the function, so there is no name to record.
         let mut call = self.user_call(function, given.map(Some), None)?.with_at(at);
         if let (ExprKind::Call { function: called, operator, .. }, Some(cast)) = (&mut call.kind, cast)
             && *called == function.oid
@@ -347,7 +347,7 @@ impl Binder<'_> {
         self.coerce(expr, to, CastContext::Implicit)
     }
 
-    /// All to their common type.
+    /// Coerces all expressions to their common type.
     pub(super) fn unify(&mut self, exprs: Vec<Expr>, context: &str) -> Result<(Vec<Expr>, TypeRef)> {
         let common = self.common_type(context, &exprs.iter().collect::<Vec<_>>())?;
         let exprs: Vec<Expr> =
@@ -387,7 +387,7 @@ impl Binder<'_> {
     }
 }
 
-/// Sets an error's place, when known.
+/// Sets an error's position, when known.
 pub(super) fn place(error: SqlError, at: Offset) -> SqlError {
     match at {
         Some(at) => error.at(at),

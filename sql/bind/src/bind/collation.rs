@@ -1,5 +1,4 @@
-//! Collations: which one counts where there are several, as PostgreSQL 15 derives it (chapter 24.2). `language` has what
-//! it makes of a comparison.
+//! Collation derivation, as in PostgreSQL 15 (chapter 24.2). `language` applies the derived collation to comparisons.
 
 use super::coerce::place;
 use super::language::with_language;
@@ -15,7 +14,7 @@ use sqlparser::ast::{self, ObjectName, Spanned};
 /// Where the collation of a value comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Derived {
-    /// The value is no text, or comes from several collations.
+    /// The value is not a text, or comes from several collations.
     Nowhere,
     Implicit(Oid),
     /// Two columns of different collations; holds the position of the second.
@@ -63,7 +62,7 @@ impl Derived {
         values.into_iter().fold(Derived::Nowhere, Derived::and)
     }
 
-    /// What one more value makes of it. Explicit collations go before implicit ones, and any before the default.
+    /// Merges in the collation of one more value. Explicit collations override implicit ones, and both override the default.
     fn and(self, value: &Expr) -> Derived {
         use Derived::{Clash, Explicit, Implicit, Nowhere, Torn};
         let at = value.at;
@@ -134,7 +133,7 @@ pub(super) fn is_collatable(ty: TypeRef) -> bool {
     ty.collation != Oid::NONE && ty.oid != Oid::RECORD
 }
 
-/// A type under another collation: 42804 when its values are no texts.
+/// A type under another collation: 42804 when the type is not collatable.
 pub fn collated(cx: &mut BindContext<'_>, ty: TypeRef, collation: &ObjectName) -> Result<TypeRef> {
     Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, "").collated(ty, collation)
 }
@@ -155,7 +154,7 @@ impl Binder<'_> {
         Ok(TypeRef { collation, ..ty })
     }
 
-    /// 42704 when there is none. A view writes the user's down among its types.
+    /// Fails with 42704 if there is no such collation. A view records user-defined collations with its types.
     fn collation_named(&self, name: &ObjectName) -> Result<Oid> {
         let parts: Vec<&str> =
             name.0.iter().filter_map(|part| part.as_ident()).map(|i| i.value.as_str()).collect();

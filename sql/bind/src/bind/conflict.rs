@@ -1,4 +1,4 @@
-//! ON CONFLICT: the index that decides, and what happens then.
+//! ON CONFLICT: arbiter index inference and the conflict action.
 
 use super::coerce::place;
 use super::scope::Clause;
@@ -14,14 +14,14 @@ use sqlparser::ast::{self, ConflictTarget, OnConflictAction};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// What the target of ON CONFLICT says of an index, over range 0.
+/// The inference specification of ON CONFLICT, over range 0.
 pub(super) struct Inference {
     pub(super) keys: Vec<Expr>,
     pub(super) condition: Option<Expr>,
 }
 
 impl Binder<'_> {
-    /// A view has no indexes: the clause comes without its arbiter then, and with what to find that by.
+    /// A view has no indexes, so for a view the clause has no arbiter yet and comes with its inference specification.
     pub(super) fn on_conflict(
         &mut self,
         descriptor: &Arc<Descriptor>,

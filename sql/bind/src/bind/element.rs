@@ -1,5 +1,5 @@
-//! Assignments to an element or slice of an array, or to a place inside of a jsonb or hstore: the column becomes the value
-//! with that part replaced.
+//! Assignments to an element or slice of an array, or to a place inside a jsonb or hstore: the column becomes the value with
+//! that part replaced.
 
 use super::Binder;
 use super::coerce::place;
@@ -12,7 +12,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{AccessExpr, Spanned};
 
 impl Binder<'_> {
-    /// A container with another value where the subscripts lead, or further inside of that.
+    /// The container with the subscripted element, or a part of that element, replaced.
     pub(super) fn with_element(
         &mut self,
         base: Expr,
@@ -27,7 +27,7 @@ impl Binder<'_> {
             Oid::HSTORE => Oid::TEXT,
             container => self.element_of(container).unwrap_or(container),
         };
-        // A slice is an array again.
+        // A slice is itself an array.
         let is_whole = ty.oid == Oid::JSONB || part.ty.oid == ty.oid;
         let target = if is_whole { ty } else { TypeRef { typmod: ty.typmod, ..self.ty(element) } };
         let value = match inner.path {

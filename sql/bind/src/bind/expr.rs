@@ -132,7 +132,7 @@ impl Binder<'_> {
         self.cast(bound, target)
     }
 
-    /// A chain of AND or OR, flat, however deep the tree leans left.
+    /// Flattens a chain of AND or OR, however left-deep the tree is.
     fn logic(&mut self, tree: &ast::Expr, wanted: &BinaryOperator) -> Result<Expr> {
         let mut parts = Vec::new();
         let mut at = tree;
@@ -203,8 +203,8 @@ impl Binder<'_> {
         rest.find(written).map(|i| end + i)
     }
 
-    /// Where the last parenthesis before a place opens; without one, the place. Defaults and the targets of ON CONFLICT
-    /// are read on their own: their places may lie anywhere in the text.
+    /// Where the last parenthesis before a position opens; without one, the position. Defaults and the targets of ON CONFLICT
+    /// are read on their own: their positions may lie anywhere in the text.
     pub(super) fn opening(&self, at: usize) -> usize {
         self.text.get(..at).and_then(|before| before.rfind('(')).unwrap_or(at)
     }
@@ -345,7 +345,7 @@ impl Binder<'_> {
             });
             results.push(self.expr(&arm.result)?);
         }
-        // The ELSE result leads when types are compared, as in PostgreSQL.
+        // The ELSE result comes first in type resolution, as in PostgreSQL.
         let has_else = otherwise.is_some();
         if let Some(otherwise) = otherwise {
             let bound = self.expr(otherwise)?;
@@ -360,7 +360,7 @@ impl Binder<'_> {
     }
 }
 
-/// 0A000 for a function that returns a set where a predicate decides whether it is called.
+/// Rejects a conditionally evaluated set-returning function with 0A000.
 pub(super) fn reject_sets<'e>(values: impl IntoIterator<Item = &'e Expr>, form: &str) -> Result<()> {
     let is_set = |e: &Expr| matches!(e.kind, ExprKind::SetCall { .. });
     let Some(set) = values.into_iter().find_map(|value| super::walk::find(value, &is_set)) else {
@@ -372,7 +372,7 @@ pub(super) fn reject_sets<'e>(values: impl IntoIterator<Item = &'e Expr>, form: 
     Err(place(error, set.at))
 }
 
-/// The last place of a word before `at`.
+/// The last position of a word before `at`.
 fn word_before(text: &str, at: usize, word: &str) -> Option<usize> {
     text.get(..at)?.to_ascii_lowercase().rfind(word)
 }

@@ -106,7 +106,7 @@ impl Binder<'_> {
         add_sample(&mut self.level().query, crate::ir::Sample { range, percent, seed })
     }
 
-    /// The rows that a trigger's function knows by a name.
+    /// A trigger's transition table.
     fn from_changed_rows(&mut self, name: &str, shown: &str, alias: Option<&TableAlias>) -> Result<FromItem> {
         let function = ast::ObjectName::from(vec![ast::Ident::new("pg_catalog"), ast::Ident::new("unnest")]);
         let rows = ast::Expr::Identifier(ast::Ident::with_quote('"', super::changed_rows(name)));
@@ -201,7 +201,7 @@ impl Binder<'_> {
         }
     }
 
-    /// 55000 for a materialized view without rows of its own yet; a new view may still name it.
+    /// Fails with 55000 for an unpopulated materialized view. A new view may still refer to it.
     fn reject_unpopulated(&self, table: &TableDescriptor) -> Result<()> {
         let is_empty = table.materialized.as_ref().is_some_and(|m| !m.populated);
         if !is_empty
@@ -282,7 +282,7 @@ impl Binder<'_> {
         self.named_range(FromEntry { kind, alias: named.name.value.clone(), columns }, None, alias)
     }
 
-    /// Takes the level's items from `from` on out of sight; gives those that were in it.
+    /// Hides the level's items starting at `from`. Returns those that were visible.
     fn hide_items(&mut self, from: usize) -> Vec<usize> {
         let items = &mut self.level().items;
         let shown: Vec<usize> = (from..items.len()).filter(|i| !items[*i].lateral_only).collect();
@@ -304,7 +304,7 @@ impl Binder<'_> {
             join.join_operator,
             JoinOperator::Left(_) | JoinOperator::LeftOuter(_) | JoinOperator::FullOuter(_)
         );
-        // The right side of RIGHT and FULL JOIN may not look at the left one.
+        // The right side of RIGHT and FULL JOIN may not reference the left one.
         let apart = matches!(
             join.join_operator,
             JoinOperator::Right(_) | JoinOperator::RightOuter(_) | JoinOperator::FullOuter(_)
@@ -336,7 +336,7 @@ impl Binder<'_> {
             }
             JoinConstraint::None => (None, None),
             JoinConstraint::On(tree) => {
-                // ON sees the two sides, not what is left of them in FROM.
+                // ON can reference the two sides of the join, but not earlier FROM items.
                 let outside: Vec<usize> = (0..start)
                     .filter(|i| !self.levels.last().is_none_or(|l| l.items[*i].lateral_only))
                     .collect();

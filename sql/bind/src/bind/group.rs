@@ -96,7 +96,7 @@ impl Binder<'_> {
                 }
                 Ok(cube(&parts))
             }
-            // Among GROUPING SETS the crate reads them as calls.
+            // Among GROUPING SETS `sqlparser` reads them as calls.
             ast::Expr::Function(call) if is_nested(key) => {
                 let lists = arguments_of(call);
                 let name = call.name.to_string();
@@ -108,7 +108,7 @@ impl Binder<'_> {
         }
     }
 
-    /// Positions in the GROUP BY list of these keys, which they join.
+    /// Adds these keys to the GROUP BY list and returns their positions.
     fn group_keys(&mut self, keys: &[ast::Expr]) -> Result<Vec<u32>> {
         let mut positions = Vec::with_capacity(keys.len());
         for key in keys {
@@ -175,7 +175,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Prepares a checked query for planning, which finds a grouping key only where its exact copy is outside of subqueries.
+    /// Prepares a checked query for planning, which finds a grouping key only where its exact copy is outside subqueries.
     pub(super) fn finish_grouping(&mut self) -> Result<()> {
         if self.as_written || !self.level().query.aggregated {
             return Ok(());
@@ -228,7 +228,7 @@ fn over_groups(query: &Query) -> impl Iterator<Item = &Expr> {
     outputs.chain(&query.having).chain(keys).chain(windows)
 }
 
-/// The primary indexes thanks to which a query shows columns that it does not group by; not those of views in it.
+/// The primary keys that a query relies on to select ungrouped columns, excluding those used inside views.
 pub fn keys_relied_on(query: &Query) -> BTreeSet<Oid> {
     let mut keys = BTreeSet::new();
     let mut view_depth = None;
@@ -266,7 +266,7 @@ fn check_grouping_calls(query: &Query) -> Result<()> {
     }
 }
 
-/// Keys in parentheses are keys each, and no row.
+/// A parenthesized list is a list of keys, not a row.
 fn enclosed_keys(key: &ast::Expr) -> Option<&[ast::Expr]> {
     match key {
         ast::Expr::Tuple(list) => Some(list),
@@ -311,8 +311,8 @@ fn cube(parts: &[Vec<u32>]) -> Vec<Vec<u32>> {
     sets
 }
 
-/// The first column of the query itself that is neither grouped by nor inside an aggregate. `rely` hears of the
-/// primary indexes that excuse one.
+/// The first column of the query itself that is neither grouped by nor inside an aggregate. `rely` is called with each primary
+/// key on which such a column functionally depends.
 fn ungrouped(expr: &Expr, query: &Query, rely: &mut dyn FnMut(Oid)) -> Option<(ColumnRef, Offset)> {
     if query.group_by.iter().any(|g| same(g, expr)) {
         return None;
@@ -328,7 +328,7 @@ fn ungrouped(expr: &Expr, query: &Query, rely: &mut dyn FnMut(Oid)) -> Option<(C
     }
 }
 
-/// A column depends on the groups when they hold its table's whole primary key: that key's index.
+/// A column is functionally dependent if the grouping keys include its table's whole primary key. Returns that key's index.
 fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
     // Under row security a subquery stands for the table.
     let (table, allowed) = match &query.ranges.get(column.range.0 as usize)?.kind {

@@ -52,7 +52,7 @@ fn comparison(expr: &Expr) -> Option<Comparison<'_>> {
 }
 
 impl Comparison<'_> {
-    /// Whether every value that this lets pass passes the other, too.
+    /// Whether every value that satisfies this comparison also satisfies the other.
     fn guarantees(&self, other: &Comparison<'_>) -> bool {
         let (ExprKind::Const(mine), ExprKind::Const(others)) = (literal(self.value), literal(other.value))
         else {

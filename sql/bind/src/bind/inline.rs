@@ -1,7 +1,7 @@
 //! Inlining of user-defined functions: a body that is one query replaces the call.
 //!
-//! The body is bound on its own, with the function's arguments as parameters; then the call's arguments stand in
-//! for the parameters. Whatever else a body does runs statements: such a call stays one (`user_call`).
+//! The body is bound on its own, with the function's arguments as parameters; then the call's arguments stand in for the
+//! parameters. Any other body runs statements, so its call is not inlined (`user_call`).
 
 use super::coerce::place;
 use super::language::with_call_collation;
@@ -21,17 +21,16 @@ use crate::types::{Datum, TypeRef};
 use crate::words::{FunctionLanguage, Privileges};
 use crate::{Oid, Result};
 
-/// Levels and nodes of an expression with bodies in the places of calls. A body that reads its argument twice doubles
-/// it.
+/// Limits on the depth and size of an expression after inlining. A body that reads an argument twice duplicates it.
 const MAX_LEVELS: usize = 4000;
 const MAX_NODES: usize = 100_000;
 
-/// The bodies that take the places of calls.
+/// The state of function inlining.
 #[derive(Clone, Debug)]
 pub(super) struct Bodies {
     /// The functions being inlined around this text. A recursive call of one of them is not inlined.
     around: Vec<Oid>,
-    /// How many more the statement may have.
+    /// The statement's remaining inlining budget.
     left: usize,
 }
 
@@ -100,7 +99,7 @@ impl Binder<'_> {
             return Ok(None);
         }
         let Bound::Query(query) = bound.map_err(|e| place(e.unplaced(), at))? else { return Ok(None) };
-        // Only a body that gives everybody the same can do without its own session.
+        // Only a body whose result is the same for every caller can run without its own session state.
         if function.has_own_session()
             && (!query.ranges.is_empty() || query.targets.iter().any(|t| needs_session(&t.expr)))
         {
@@ -129,7 +128,7 @@ impl Binder<'_> {
         Ok(Some(if is_guarded { unless_null(self.catalog, value, args.to_vec()) } else { value }))
     }
 
-    /// Whether the body in the place of the call would run as often as the call, and see the same rows.
+    /// Whether the inlined body would run as often as the call, and see the same rows.
     fn can_inline(&self, function: &FunctionDescriptor, body: &Query, args: &[Expr]) -> bool {
         let catalog = Some(self.catalog);
         let has_subquery = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_)));
@@ -221,7 +220,7 @@ fn with_arguments(mut query: Query, args: &[Expr], strict: bool) -> Option<Resul
     (!repeats).then_some(replaced.map(|()| body))
 }
 
-/// STRICT: null without a look at the body when an argument is null.
+/// A STRICT function returns null without evaluating its body if an argument is null.
 fn unless_null(catalog: &CatalogSnapshot, value: Expr, args: Vec<Expr>) -> Expr {
     let (ty, at) = (value.ty, value.at);
     let is_null = |arg| null_value_test(catalog, arg, false);

@@ -109,7 +109,7 @@ impl Binder<'_> {
         Err(place(SqlError::not_built(format!("{} ANY/ALL (array) by collation", row.name)), operands[0].at))
     }
 
-    /// The collation with a language under which values meet, if it is one. 42P22 when it is not known.
+    /// The common collation of the values, if it is linguistic. Fails with 42P22 if it is indeterminate.
     fn language(&self, values: &[Expr], what: &str) -> Result<Option<Oid>> {
         if values.iter().all(|value| value.ty.collation == Oid::NONE && !is_text(value.ty.oid)) {
             return Ok(values.iter().find_map(|value| self.language_in(value.ty)));
@@ -120,7 +120,7 @@ impl Binder<'_> {
         }
     }
 
-    /// What a value is sorted by.
+    /// The sort key of a value.
     pub(super) fn sorted(&self, value: Expr) -> Result<Expr> {
         if self.is_row(&value) {
             return Ok(self.row_keys(vec![value])?.remove(0));
@@ -201,7 +201,7 @@ impl Binder<'_> {
         self.chosen(key, text)
     }
 
-    /// 0A000 for a function that would compare texts with a language by their bytes.
+    /// 0A000 for a function that would compare texts bytewise despite a linguistic collation.
     fn reject_bytes(&self, row: &ProcRow, args: &[Expr]) -> Result<()> {
         if !compares(row.oid) || self.language(args, "string comparison")?.is_none() {
             return Ok(());
@@ -209,7 +209,7 @@ impl Binder<'_> {
         Err(SqlError::not_built(format!("{}() by collation", row.name)))
     }
 
-    /// `lower`, `upper` and `initcap` by the language of their argument.
+    /// `lower`, `upper` and `initcap` under the collation of their argument.
     pub(super) fn cased(&self, row: &ProcRow, args: &mut Vec<Expr>) -> Result<Oid> {
         let Some((_, by_collation)) = BY_COLLATION.iter().find(|(function, _)| *function == row.oid) else {
             self.reject_bytes(row, args)?;
@@ -226,7 +226,7 @@ impl Binder<'_> {
     }
 }
 
-/// 42P22: values of several collations meet, and none was chosen.
+/// 42P22: the values have conflicting collations and none is explicit.
 pub(super) fn indeterminate(what: &str) -> SqlError {
     let message = format!("could not determine which collation to use for {what}");
     SqlError::new(SqlState::INDETERMINATE_COLLATION, message)

@@ -1,4 +1,4 @@
-//! FOR UPDATE and its relatives: which tables they lock, and where they make no sense.
+//! Locking clauses such as FOR UPDATE: the tables that they lock, and where they are not allowed.
 
 use super::Binder;
 use super::coerce::place;
@@ -118,7 +118,7 @@ fn all_ranges(query: &Query) -> Vec<FromIndex> {
     ranges.map(|(at, _)| FromIndex(at as u32)).collect()
 }
 
-/// Notes the lock; a subquery hands it on to all its tables. Of two clauses the stronger one counts.
+/// Records the lock. A subquery propagates it to all its tables. The strongest clause wins.
 fn lock(query: &mut Query, range: FromIndex, strength: LockStrength, wait: LockWait) -> Result<()> {
     match query.locking.iter_mut().find(|lock| lock.range == range) {
         Some(known) => {
@@ -134,7 +134,7 @@ fn lock(query: &mut Query, range: FromIndex, strength: LockStrength, wait: LockW
     Ok(())
 }
 
-/// A row that an outer join made up cannot be locked.
+/// The nullable side of an outer join cannot be locked.
 fn check_nullable(query: &Query) -> Result<()> {
     let mut nullable = vec![];
     query.from.iter().for_each(|item| collect_nullable(item, false, &mut nullable));

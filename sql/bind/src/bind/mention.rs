@@ -1,4 +1,4 @@
-//! Where the text of a definition has literals and names of types and functions, and what they are bound as.
+//! Finds the positions and bindings of literals, type names and function names in a stored definition.
 
 use super::bindings::{ColumnUse, columns_used};
 use super::scope::Clause;
@@ -16,7 +16,7 @@ use std::cell::RefCell;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// What a text is to its definition.
+/// The role of a text in its definition.
 #[derive(Clone, Copy)]
 pub enum TextKind<'a> {
     /// An expression over the row of a table, if any, that is assigned to a type, if any.
@@ -38,7 +38,7 @@ impl<'a> TextKind<'a> {
     }
 }
 
-/// Places are byte offsets; one that is bound several times is there several times.
+/// Positions are byte offsets; one that is bound several times is there several times.
 #[derive(Default)]
 pub struct Mentions {
     /// Where each begins, and its type.
@@ -63,8 +63,8 @@ pub fn stored_mentions(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>
     mentions(catalog, &session, &path, text, kind)
 }
 
-/// What a text itself mentions, without the views and functions that it uses. Of one that does not bind: what is found
-/// before the fault.
+/// What a text itself mentions, without the views and functions that it uses. If the text does not bind, returns what was found
+/// before the error.
 pub fn mentions(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,

@@ -125,8 +125,8 @@ impl Names<'_> {
         self.path().into_iter().find_map(|schema| self.relation_in(schema, name))
     }
 
-    /// The relation that a possibly qualified name in SQL's spelling means. `None`: there is none;
-    /// 42602 for a text that is no name.
+    /// The relation that a possibly qualified name in SQL's spelling means. `None`: there is none; 42602 for a text that is not
+    /// a name.
     pub fn find_relation(&self, text: &str) -> Result<Option<Oid>> {
         let parts = split(text)?;
         if parts.len() > 3 {
@@ -238,7 +238,7 @@ impl Names<'_> {
         self.type_name(oid).unwrap_or_else(|| types::format_type_be(oid))
     }
 
-    /// The schema of a function that is no user's; `None`: its extension is not there.
+    /// The schema of a built-in or extension function. `None` if its extension is not installed.
     pub(crate) fn schema_of_proc(&self, row: &ProcRow) -> Option<&str> {
         match row.namespace {
             Oid::NONE => self.schema(self.catalog.schema_by_extension(row.oid)?),
@@ -246,7 +246,7 @@ impl Names<'_> {
         }
     }
 
-    /// The same functions, as far as the database has them.
+    /// The same functions, restricted to those available in the database.
     pub fn procs(&self) -> impl Iterator<Item = &'static ProcRow> {
         let procs = Registry::get().procs().iter();
         procs.filter(move |row| {

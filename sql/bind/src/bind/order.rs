@@ -38,7 +38,7 @@ impl Binder<'_> {
                 None => false,
             },
         };
-        // `~<~` and its kind go by bytes under every collation.
+        // `~<~` and related operators compare bytes under every collation.
         let by_bytes = matches!(&options.sort, Some(OrderBySort::Using(o)) if o.to_string().contains('~'));
         let expr = if by_bytes { expr } else { self.sorted(expr)? };
         Ok(SortKey { expr, descending, nulls_first: options.nulls_first.unwrap_or(descending) })
@@ -55,7 +55,7 @@ impl Binder<'_> {
             let expr = match self.output(&key.expr, "ORDER BY", true)? {
                 Some(expr) => expr,
                 None if self.level().query.set_op.is_some() => {
-                    // A name that is nowhere is the first error.
+                    // An unknown name is reported before other errors.
                     if matches!(key.expr, ast::Expr::Identifier(_)) {
                         self.expr_in(Clause::OrderBy, &key.expr)?;
                     }

@@ -1,4 +1,4 @@
-//! CALL: the procedure that it means, and the values that it gets.
+//! CALL: resolves the procedure and binds its arguments.
 //!
 //! A call passes a value for every parameter. The value of an OUT parameter is ignored.
 
@@ -14,7 +14,7 @@ use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, Function};
 
-/// A call that was understood.
+/// A bound CALL.
 pub struct BoundCall {
     pub procedure: Oid,
     /// Of the type that each parameter takes: IN and INOUT.

@@ -36,7 +36,7 @@ pub(super) enum Routine<'a> {
 }
 
 impl<'a> Binder<'a> {
-    /// Finds the function of PostgreSQL's own or of an extension's rows that has that name, for arguments of those types.
+    /// Resolves a built-in or extension function by name and argument types.
     pub(super) fn find_function(
         &self,
         name: &str,
@@ -110,7 +110,7 @@ impl<'a> Binder<'a> {
         own.iter().chain(brought).copied()
     }
 
-    /// The candidate that a call means, by PostgreSQL's rules. Of two with the same arguments the first counts.
+    /// The candidate that a call means, by PostgreSQL's rules. If two have the same argument types, the first wins.
     pub(super) fn best<T: Clone>(&self, types: &[Oid], candidates: Vec<Candidate<T>>) -> Found<T> {
         if let Some(exact) =
             candidates.iter().filter(|c| c.args == types).min_by_key(|c| (c.variadic, c.defaulted))

@@ -394,7 +394,7 @@ impl Binder<'_> {
     }
 }
 
-/// The fields of a row that has no names for them.
+/// The fields of an anonymous row.
 fn made_up(items: &[Expr]) -> Vec<(String, TypeRef)> {
     (1..).zip(items).map(|(number, item)| (format!("f{number}"), output_type(item))).collect()
 }

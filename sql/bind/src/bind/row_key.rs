@@ -21,7 +21,7 @@ impl Binder<'_> {
         value.ty.oid == Oid::RECORD || self.catalog.is_row_type(value.ty.oid)
     }
 
-    /// What rows are compared with each other by.
+    /// The comparison keys of rows.
     pub(super) fn row_keys(&self, rows: Vec<Expr>) -> Result<Vec<Expr>> {
         let languages = rows.iter().map(|row| self.row_languages(row)).collect::<Result<Vec<_>>>()?;
         if languages.windows(2).any(|pair| pair[0] != pair[1]) {
@@ -33,7 +33,7 @@ impl Binder<'_> {
             .collect())
     }
 
-    /// The collation with a language of each field, `Oid::NONE` for fields without; empty when no field has one.
+    /// The linguistic collation of each field, `Oid::NONE` for fields without; empty when no field has one.
     fn row_languages(&self, row: &Expr) -> Result<Vec<Oid>> {
         let fields: Vec<TypeRef> = match &row.kind {
             ExprKind::Row(fields) => fields.iter().map(output_type).collect(),
@@ -58,7 +58,7 @@ impl Binder<'_> {
         Ok(languages)
     }
 
-    /// A collation with a language that texts in values of a type have.
+    /// A linguistic collation that texts in values of a type have.
     pub(super) fn language_in(&self, ty: TypeRef) -> Option<Oid> {
         let in_row = || {
             let fields = self.row_columns(self.element_of(ty.oid).unwrap_or(ty.oid))?;

@@ -47,7 +47,7 @@ impl Binder<'_> {
         Expr { kind: ExprKind::Column(ColumnRef { column: number, ..column }), ..named }
     }
 
-    /// Rows that are locked have to be such that the policies let them be updated, too.
+    /// Locked rows must also satisfy the UPDATE policies.
     pub(super) fn keep_to_updatable(&mut self, query: &mut Query) -> Result<()> {
         if let Some(Descriptor::Table(table)) = query.allowed_of().map(|table| &**table) {
             let updatable = all_of(self.visible(table, PolicyCommand::Update)?);

@@ -1,4 +1,4 @@
-//! Names: what a query level shows, and finding columns and relations in it and around it.
+//! Name scopes: resolves columns and relations in a query level and its outer levels.
 
 use super::Binder;
 use super::NameConflict;
@@ -148,7 +148,7 @@ pub(super) enum CteMeaning {
     Nothing,
 }
 
-/// Something that FROM shows under a name.
+/// A named FROM item.
 pub(super) struct Item {
     pub(super) alias: String,
     pub(super) range: FromIndex,
@@ -159,7 +159,7 @@ pub(super) struct Item {
     pub(super) named: bool,
     /// Already in FROM but only LATERAL items may look at it.
     pub(super) lateral_only: bool,
-    /// Out of sight because a RIGHT or FULL JOIN is between.
+    /// Hidden by an intervening RIGHT or FULL JOIN.
     pub(super) wrong_join: bool,
     pub(super) table: Option<Arc<Descriptor>>,
     pub(super) has_system_columns: bool,
@@ -461,7 +461,7 @@ impl Binder<'_> {
     pub(super) fn relation_named(&self, parts: &[&str], at: Offset) -> Result<Arc<Descriptor>> {
         let undefined = |shown: String| {
             let error = match virtual_named(parts) {
-                // Reading finds them elsewhere.
+                // Queries that read these relations resolve them elsewhere.
                 Some(_) if self.session.superuser => SqlError::not_built("changing a system catalog"),
                 Some(table) => denied(ObjectKind::Table, table.name),
                 None => {
@@ -538,7 +538,7 @@ pub(super) fn shift(expr: &Expr, up: u16) -> Expr {
     Expr { kind, ty: expr.ty, at: expr.at }
 }
 
-/// 55000 for a field of a record that has none yet.
+/// 55000 for a field of a record that is not assigned yet.
 pub fn not_assigned(name: &str) -> SqlError {
     let message = format!("record \"{name}\" is not assigned yet");
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)

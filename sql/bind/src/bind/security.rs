@@ -1,7 +1,7 @@
 //! Row security: the policies of a table as predicates on its rows.
 //!
-//! A role that is subject to them reads the table through a query that keeps only the rows they allow (`allowed`); what such a
-//! role writes is checked against them. Owners and superusers are exempt, unless the table forces it on its owner.
+//! A role that is subject to them reads the table through a query that keeps only the rows they allow (`row_security`); what
+//! such a role writes is checked against them. Owners and superusers are exempt, unless the table forces it on its owner.
 
 use super::mention::TextKind;
 use super::scope::Clause;
@@ -45,7 +45,7 @@ pub fn bind_policy_shown(
     over_row(Binder { names, as_written: true, ..binder }, table, policy.text).map(|(_, condition)| condition)
 }
 
-/// What the names in the predicate of a new policy mean: relations, and user-defined functions by their places.
+/// What the names in the predicate of a new policy mean: relations, and user-defined functions by their positions.
 pub fn names_in_policy(cx: &mut BindContext<'_>, table: &TableDescriptor, text: &str) -> Result<StoredQuery> {
     let mut binder = Binder::new(cx.catalog, cx.search_path, cx.session, cx.params, text);
     binder.names = Naming::Noted(RefCell::default());
@@ -56,7 +56,7 @@ pub fn names_in_policy(cx: &mut BindContext<'_>, table: &TableDescriptor, text: 
     })
 }
 
-/// `role`: who reads, if anybody does. `guarded`: the tables whose policies are being bound around this one.
+/// `role`: the reading role, if any. `guarded`: the tables whose policies are being bound around this one.
 fn condition(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
@@ -159,7 +159,7 @@ impl Binder<'_> {
         }
         modify.row_checks.extend(checks);
         if !visible.is_empty() {
-            // To MERGE a hidden row is no match.
+            // MERGE treats a hidden row as not matched.
             let own = match (&modify.kind, &mut modify.query.from[..]) {
                 (ModifyKind::Merge(_), [FromItem::Join { on, .. }]) => on,
                 _ => &mut modify.query.filter,
@@ -213,7 +213,7 @@ impl Binder<'_> {
     }
 }
 
-/// 42501 where the session rather has an error than fewer rows.
+/// Fails with 42501 if the session requires an error instead of filtered rows.
 pub fn reject_silence(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,

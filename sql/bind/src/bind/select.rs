@@ -49,7 +49,7 @@ impl Binder<'_> {
                     return self.query_here(inner);
                 }
                 let is_counted = inner.limit_clause.is_some() || inner.fetch.is_some();
-                // Ties are those of the order inside of the parentheses.
+                // Ties are those of the order inside the parentheses.
                 if tree.order_by.is_none() && tree.fetch.as_ref().is_some_and(|f| f.with_ties) && !is_counted
                 {
                     self.query_here(inner)?;

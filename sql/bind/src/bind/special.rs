@@ -10,7 +10,7 @@ use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 use sqlparser::ast::{self, DateTimeField, IntervalFields, Spanned, TrimWhereField};
 
-/// The session value behind a key word that takes no parentheses.
+/// The session value behind a keyword that takes no parentheses.
 pub(super) fn session_word(word: &str) -> Option<SessionValue> {
     Some(match word {
         "current_date" => SessionValue::CurrentDate,

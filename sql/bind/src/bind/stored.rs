@@ -15,25 +15,25 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::cell::RefCell;
 use std::sync::Arc;
 
-/// How the names of relations and types in a text are understood.
+/// How the names of relations and types in a text are resolved.
 #[derive(Default)]
 pub(super) enum Naming<'a> {
-    /// As the catalog and the search path have them.
+    /// By the catalog and the search path.
     #[default]
     Current,
-    /// The same, and written down.
+    /// The same, and the bindings are recorded.
     Noted(RefCell<StoredQuery>),
-    /// As they were written down.
+    /// By the recorded bindings.
     Stored(&'a StoredQuery),
     /// A stored expression: its relations are those recorded with it, and it names user-defined functions by OID.
     StoredExpr(&'a [StoredRelation]),
     /// The same, to be shown: its calls stay calls.
     Shown,
-    /// As `Stored` or `StoredExpr`, and the places of literals, types and functions are written down.
+    /// As `Stored` or `StoredExpr`, and the positions of literals, types and functions are recorded.
     Traced(TextKind<'a>, RefCell<Mentions>),
 }
 
-/// Binds the query of a view that is being made; the second part is what the view keeps of it.
+/// Binds the query of a new view. The second result is what the view stores.
 pub fn bind_stored(cx: &mut BindContext<'_>, statement: &Statement) -> Result<(Query, StoredQuery)> {
     bind_noted(cx, statement, false)
 }
@@ -180,7 +180,7 @@ impl<'a> Binder<'a> {
         self.stored_relations().iter().find(|relation| relation.name == name)
     }
 
-    /// What a relation's name was written down as.
+    /// The recorded binding of a relation name.
     pub(super) fn stored_relation_oid(&self, name: &str) -> Option<Oid> {
         self.stored_relation(name).map(|relation| relation.oid)
     }
@@ -200,7 +200,7 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// The function that the call at a place meant when it was written down.
+    /// The recorded function of the call at a position.
     pub(super) fn stored_function(&self, at: Offset) -> Option<&'a FunctionDescriptor> {
         let stored = self.stored_query()?;
         let (_, oid) = stored.functions.iter().find(|(place, _)| Some(*place) == at)?;
@@ -229,7 +229,7 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// The user's cast between two types. A view knows only those that it was made with.
+    /// The user-defined cast between two types. A view uses only the casts recorded at its creation.
     pub(super) fn user_cast(&self, from: Oid, to: Oid) -> Option<&'a UserCast> {
         self.catalog.cast(from, to).filter(|cast| {
             self.stored_query().is_none_or(|stored| stored.types.iter().any(|(_, noted)| *noted == cast.oid))
@@ -246,7 +246,7 @@ impl<'a> Binder<'a> {
     }
 }
 
-/// The columns that a relation had then, under their names of then.
+/// The columns and column names that a relation had when the query was stored.
 fn renamed(columns: Vec<FromColumn>, as_then: &StoredRelation) -> Vec<FromColumn> {
     let then = |column: FromColumn| {
         let (_, name) = as_then.columns.iter().find(|(number, _)| *number == column.number)?;

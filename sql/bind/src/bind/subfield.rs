@@ -18,8 +18,8 @@ use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{self, AccessExpr, ObjectName};
 
-/// Nodes of the expression that a column's earlier assignments have made. A part inside of an element reads that
-/// expression again, so it may double with each.
+/// Nodes of the expression that a column's earlier assignments have made. A part inside an element reads that expression again,
+/// so it may double with each.
 const MAX_NODES: usize = 100_000;
 
 /// One step from a value to a part of it.
@@ -96,7 +96,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// The value for a place, not yet of its type.
+    /// The value for an assignment target, not yet coerced.
     fn part_value(&mut self, clause: Clause, to: &AssignmentTarget<'_>, value: &ast::Expr) -> Result<Expr> {
         let message = match to.path.first() {
             _ if !is_default(value) => return self.expr_in(clause, value),
@@ -212,7 +212,7 @@ impl Binder<'_> {
         Ok((numbers, InsertSource::Values(rows)))
     }
 
-    /// Makes a query the FROM of the level in hand; its columns. A string among them stays of unknown type.
+    /// Makes a query the FROM of the current level and returns its columns. String literals keep the type unknown.
     fn row_of_source(&mut self, source: &ast::Query) -> Result<Vec<Expr>> {
         let mut query = self.query(source)?;
         let untyped = |value: &Expr| value.ty.oid == Oid::UNKNOWN && matches!(value.kind, ExprKind::Const(_));
@@ -261,7 +261,7 @@ impl Binder<'_> {
     }
 }
 
-/// Each column once: 42701 for one that is named as a whole and again.
+/// The distinct columns. Fails with 42701 if a column that is assigned as a whole is named twice.
 fn columns_of<'t>(places: &[AssignmentTarget<'t>]) -> Result<Vec<&'t Column>> {
     let mut columns = vec![];
     for (at, named) in places.iter().enumerate() {

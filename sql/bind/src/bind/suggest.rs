@@ -1,11 +1,11 @@
-//! Errors for names that are not there, with PostgreSQL's hints.
+//! Errors for undefined names, with PostgreSQL's hints.
 
 use super::Binder;
 use super::coerce::place;
 use crate::ir::Offset;
 use crate::{SqlError, SqlState};
 
-/// Farthest edit distance of a suggestion.
+/// Maximum edit distance of a suggestion.
 const MAX_DISTANCE: usize = 3;
 
 impl Binder<'_> {

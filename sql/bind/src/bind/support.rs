@@ -1,5 +1,5 @@
-//! The functions that the user's aggregates and range types are made of: found when the object is defined, and bound to
-//! the types of a call when it runs.
+//! Support functions of user-defined aggregates and range types. They are resolved when the object is created, and bound to the
+//! argument types of each call.
 
 use super::coerce::is_polymorphic;
 use super::language::under_language;
@@ -125,7 +125,7 @@ impl<'a> Binder<'a> {
         let concrete = self.with_concrete_types(own, &have, None)?;
         let own = concrete.as_ref().unwrap_or(own);
         let body = match self.inlined(own, &args, None) {
-            // The right to call it is that of the aggregate's owner.
+            // The EXECUTE privilege of the aggregate's owner applies.
             Err(error) if error.code() == SqlState::INSUFFICIENT_PRIVILEGE => None,
             body => body?.filter(|body| !runs_statements(body)),
         };

@@ -103,7 +103,7 @@ impl Binder<'_> {
         typed.map(|(name, ty)| Ok((name, self.type_name(ty)?))).collect()
     }
 
-    /// `AS (column type, …)` behind a call in ROWS FROM.
+    /// `AS (column type, …)` after a call in ROWS FROM.
     fn listed_columns(&self, list: &ast::Function) -> Result<Vec<(String, TypeRef)>> {
         let ast::FunctionArguments::List(list) = &list.args else { return Ok(vec![]) };
         let column = |arg: &FunctionArg| match arg {
@@ -166,7 +166,7 @@ fn call(name: &ObjectName, args: &[FunctionArg]) -> ast::Function {
     }
 }
 
-/// Whether a member of ROWS FROM defines the columns of the one before it.
+/// Whether an item of ROWS FROM defines the columns of the one before it.
 fn is_definition(call: &ast::Function) -> bool {
     call.name.0.last().and_then(|part| part.as_ident()).is_some_and(|name| mark_of(name) == Some(FUNCTION))
 }
@@ -182,7 +182,7 @@ fn each_array(whole: ast::Function) -> Vec<ast::Function> {
     }
 }
 
-/// A member of ROWS FROM: a call, nothing else.
+/// An item of ROWS FROM: a call, nothing else.
 fn separate_call(arg: &FunctionArg) -> Result<ast::Function> {
     match arg {
         FunctionArg::Unnamed(FunctionArgExpr::Expr(ast::Expr::Function(call))) => Ok(call.clone()),

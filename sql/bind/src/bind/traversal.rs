@@ -25,7 +25,7 @@ use sqlparser::ast::Ident;
 
 type Columns = [(String, TypeRef)];
 
-/// The working table is in the recursive side, which is inside of the one that adds columns, inside of the UNION.
+/// The working table is in the recursive side, which is inside the one that adds columns, inside the UNION.
 const WORKING_LEVELS_UP: u16 = 3;
 
 impl Binder<'_> {
@@ -139,7 +139,7 @@ impl Binder<'_> {
     }
 }
 
-/// Names and types of the columns behind a query's own.
+/// Names and types of the columns after a query's own.
 pub(super) fn added_columns(clauses: &Traversal, own: &Columns) -> Vec<(String, TypeRef)> {
     let row = |by: &[usize]| record_of(by.iter().map(|at| own[*at].1));
     let path = |by: &[usize]| TypeRef { oid: Oid::RECORD_ARRAY, ..row(by) };

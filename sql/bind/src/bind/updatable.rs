@@ -21,7 +21,7 @@ pub(super) enum Command {
     Merge,
 }
 
-/// Why rows are not changed through a view.
+/// Why a view is not automatically updatable.
 #[derive(Clone, Copy, Debug)]
 pub struct NotUpdatable(&'static str);
 
@@ -45,7 +45,7 @@ impl NotUpdatable {
     }
 }
 
-/// What an updatable view makes of the relation beneath it, which is range 0 of its expressions.
+/// How an updatable view maps to its base relation, which is range 0 of its expressions.
 pub struct Layer {
     pub base: Arc<Descriptor>,
     /// The partitions or children of the base are included.
@@ -63,7 +63,7 @@ impl Layer {
             return Ok(Err(why));
         }
         let mut rows = query.ranges[0].kind.clone();
-        // The policies that count are those of the change, not those of reading.
+        // The policies of the modifying command apply, not those of SELECT.
         if let FromKind::Subquery { query: allowed, .. } = &rows
             && allowed.allowed_of().is_some()
         {
@@ -94,7 +94,7 @@ impl Layer {
         Ok(Ok(Layer { base, is_partition_tree, columns: columns.collect(), filter: query.filter, read }))
     }
 
-    /// The column of the base that a column of the view is, or the sentence that says why it is none.
+    /// The base column of a view column, or the reason why it has none.
     pub(crate) fn beneath(&self, column: i16) -> std::result::Result<i16, &'static str> {
         let expr = usize::try_from(column - 1).ok().and_then(|at| self.columns.get(at));
         match expr.and_then(|expr| target_column(expr, 0)) {

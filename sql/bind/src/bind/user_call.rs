@@ -188,7 +188,7 @@ impl<'a> Binder<'a> {
         }
         self.pass_collation(&mut args);
         self.note_function(at, function.oid);
-        // What a view keeps has to show the call.
+        // A view's stored bindings must record the call.
         if matches!(self.names, Naming::Current | Naming::StoredExpr(_)) {
             // A stored expression is evaluated where no statement can run.
             let is_stored = self.clause == Clause::Default;
@@ -214,7 +214,7 @@ impl<'a> Binder<'a> {
         Ok(Expr::new(kind, ty).with_at(at))
     }
 
-    /// A polymorphic function as this call has it: with the types that the arguments have; `None` for any other function.
+    /// Instantiates a polymorphic function with the argument types of this call. `None` for any other function.
     pub(super) fn with_concrete_types(
         &self,
         function: &FunctionDescriptor,
@@ -281,7 +281,7 @@ pub fn concrete_function(
     })
 }
 
-/// Whether a value takes more than computing an expression.
+/// Whether a value needs more than expression evaluation.
 pub fn runs_statements(value: &Expr) -> bool {
     rewrite::any(value, &|e| match &e.kind {
         ExprKind::Subquery(_) => true,

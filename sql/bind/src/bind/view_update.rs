@@ -1,5 +1,5 @@
-//! INSERT, UPDATE and DELETE through views. The statement is bound over the view's own columns, and then made one over
-//! the relation beneath, view after view, until that is a table or a view with a trigger INSTEAD OF the change.
+//! INSERT, UPDATE and DELETE through views. The statement is bound over the view's own columns, and then rewritten over the
+//! base relation, repeatedly, until the target is a table or a view with an INSTEAD OF trigger.
 
 use super::assign::reject_update;
 use super::conflict::Inference;
@@ -112,7 +112,7 @@ impl Binder<'_> {
         bind_expr_text(&mut cx, text, None, Some(column.ty)).map(Some)
     }
 
-    /// The view's defaults go before those beneath it. SET knows only the view's: without one, DEFAULT is null.
+    /// The view's defaults override those of its base relation. SET knows only the view's: without one, DEFAULT is null.
     fn fill_view_defaults(&self, modify: &mut Modify, view: &ViewDescriptor) -> Result<()> {
         for (number, value) in set_of(&mut modify.kind).iter_mut().filter(|(_, value)| is_default(value)) {
             let column = column_of(&view.columns, *number)?;
@@ -136,7 +136,7 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Makes the modification of a view one of the relation beneath it.
+    /// Rewrites the modification of a view to target its base relation.
     fn descend(
         &mut self,
         modify: &mut Modify,
@@ -254,7 +254,7 @@ fn set_of(kind: &mut ModifyKind) -> &mut [(i16, Expr)] {
     }
 }
 
-/// The column of the base that a column of the view is; 42601 if that has its value already.
+/// The base column of a view column. Fails with 42601 if it is already assigned.
 fn take<'t>(
     layer: &Layer,
     base: &'t TableDescriptor,
@@ -269,7 +269,7 @@ fn take<'t>(
     Ok(column)
 }
 
-/// 0A000 for the first column that gets a value and is none of the base.
+/// Fails with 0A000 for the first assigned column that is not a base column.
 fn reject_computed(modify: &mut Modify, view: &ViewDescriptor, layer: &Layer) -> Result<()> {
     let mut given: BTreeSet<i16> = set_of(&mut modify.kind).iter().map(|(number, _)| *number).collect();
     let mut doing = "update";
@@ -305,7 +305,7 @@ fn add_value(source: &mut InsertSource, value: Expr) -> Result<()> {
 /// Only rows that the view shows are changed; `is_checked`: it has to show those that are written, too.
 fn keep_to(modify: &mut Modify, view: &ViewDescriptor, filter: Expr, is_checked: bool) {
     if is_checked && !matches!(modify.kind, ModifyKind::Delete) {
-        // The innermost view is the first to complain.
+        // The innermost view is checked first.
         let check =
             RowCheck { row: CheckedRow::Written, name: Some(view.name.clone()), condition: filter.clone() };
         modify.row_checks.insert(0, check);

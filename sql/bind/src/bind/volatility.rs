@@ -9,7 +9,7 @@ use crate::types::TypeRef;
 const TEXT_AND_ANY: Oid = Oid(2003);
 const ANY_AND_TEXT: Oid = Oid(2004);
 
-/// No function of a user counts as one that always has the same value.
+/// Treats no user-defined function as immutable.
 pub fn may_change(expr: &Expr) -> bool {
     changes(expr, &|_| false)
 }
@@ -20,7 +20,7 @@ pub fn changes(expr: &Expr, is_immutable: &dyn Fn(Oid) -> bool) -> bool {
         Some(function) => function.volatility != Volatility::Immutable,
         None => !is_immutable(function),
     };
-    // Their text depends on the session's settings, and so does what a text means as one of them.
+    // Input and output of these types depend on session settings.
     let by_settings = |ty: TypeRef| {
         matches!(
             ty.oid,
@@ -30,7 +30,7 @@ pub fn changes(expr: &Expr, is_immutable: &dyn Fn(Oid) -> bool) -> bool {
     let mut found = false;
     expr.walk(&mut |e| {
         found |= match &e.kind {
-            // Text beside another value is as good as that value's text.
+            // Concatenation with a non-text value is as volatile as that value's output.
             ExprKind::Call { function: TEXT_AND_ANY | ANY_AND_TEXT, args, .. } => {
                 args.iter().any(|arg| by_settings(arg.ty))
             }

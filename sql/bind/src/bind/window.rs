@@ -290,7 +290,7 @@ impl Binder<'_> {
         self.operator("-", interval, days, at)
     }
 
-    /// Infinity less infinity is no number: as a limit it keeps no number out.
+    /// Infinity minus infinity is NaN. As a frame bound it must exclude no value.
     fn past_infinity(&mut self, limit: Expr, offset: &Expr, is_lower: bool) -> Result<Expr> {
         let is_infinite = match &offset.kind {
             ExprKind::Const(Datum::Float8(offset)) => offset.is_infinite(),

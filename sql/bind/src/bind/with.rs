@@ -324,7 +324,7 @@ fn misplaced(name: &str, how: &str) -> SqlError {
     SqlError::new(SqlState::INVALID_RECURSION, message)
 }
 
-/// Clauses behind the UNION of a recursive query.
+/// Clauses after the UNION of a recursive query.
 fn reject_clauses(tree: &ast::Query) -> Result<()> {
     let limited = |tree: &ast::Query| match &tree.limit_clause {
         Some(LimitClause::LimitOffset { limit, offset, .. }) => (limit.is_some(), offset.is_some()),

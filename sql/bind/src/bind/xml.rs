@@ -20,7 +20,7 @@ fn operands(call: &Function) -> Vec<&ast::Expr> {
     list.args.iter().filter_map(operand).collect()
 }
 
-/// The string that `syntax::xml` made of a name or key word.
+/// The string that `syntax::xml` made of a name or keyword.
 fn string(tree: &ast::Expr) -> Option<&str> {
     match tree {
         ast::Expr::Value(value) => match &value.value {
@@ -32,7 +32,7 @@ fn string(tree: &ast::Expr) -> Option<&str> {
 }
 
 impl Binder<'_> {
-    /// `form` is the mark that stands for the function's name.
+    /// `form` is the marker that stands for the function's name.
     pub(super) fn xml_call(&mut self, form: &str, call: &Function, at: Offset) -> Result<Expr> {
         let operands = operands(call);
         let (first, rest) = operands.split_first().ok_or_else(|| {

@@ -40,7 +40,7 @@ pub struct SettingChange {
 #[derive(Debug, Default)]
 pub struct Effects {
     pending: parking_lot::Mutex<PendingEffects>,
-    /// Of functions that have run inside of an expression.
+    /// Of functions that have run inside an expression.
     notices: parking_lot::Mutex<Vec<Notice>>,
     /// Whether settings or notices may be pending. Every function call and statement checks this.
     has_settings: AtomicBool,
@@ -51,7 +51,7 @@ pub struct Effects {
 struct PendingEffects {
     now: EffectsMark,
     others: Vec<Effect>,
-    /// The versions that there were.
+    /// The number of versions so far.
     versions: u64,
     /// Those up to this one belong to statements that have ended.
     adopted: u64,
@@ -64,7 +64,7 @@ struct PendingEffects {
 pub struct EffectsMark {
     /// The newest change of each setting, in their order.
     settings: Vec<SettingChange>,
-    /// Another one for other settings; 0: there are none.
+    /// The version, which changes with the settings. 0 means no changes.
     version: u64,
     others: usize,
 }
@@ -75,7 +75,7 @@ impl PendingEffects {
         self.now.version = if self.now.settings.is_empty() { 0 } else { self.versions };
     }
 
-    /// Warnings have been given, whatever happens to the rest.
+    /// Warnings survive a rollback.
     fn back_to(&mut self, mark: EffectsMark) {
         let since = self.others.split_off(mark.others.min(self.others.len()));
         self.others.extend(since.into_iter().filter(|effect| matches!(effect, Effect::Warning(_))));
@@ -84,14 +84,14 @@ impl PendingEffects {
 }
 
 impl Effects {
-    pub fn ask(&self, effect: Effect) {
+    pub fn request(&self, effect: Effect) {
         let mut pending = self.pending.lock();
         let change = match effect {
             Effect::Setting(change) => change,
             other => return pending.others.push(other),
         };
         self.has_settings.store(true, Ordering::Release);
-        // As with SET, what holds for the session ends what holds for the transaction.
+        // As with SET, a session-level value overrides a transaction-local one.
         let stays = |old: &SettingChange| {
             !old.name.eq_ignore_ascii_case(&change.name) || (change.local && !old.local)
         };
@@ -156,7 +156,7 @@ impl Effects {
     }
 }
 
-/// What `SessionInfo::updated` has made last. A copy of the session may be changed, so it begins without.
+/// The last result of `SessionInfo::updated`. A clone of the session may be modified, so its cache starts empty.
 #[derive(Debug, Default)]
 pub struct CurrentCache(parking_lot::Mutex<Option<(u64, Arc<SessionInfo>)>>);
 
@@ -181,7 +181,7 @@ impl SessionInfo {
         self.changed_from.as_ref().filter(|(seen, _)| *seen > pending.adopted)
     }
 
-    /// The session as the statement's functions have left it by now.
+    /// The session with the changes that the statement's functions have made so far.
     pub fn current(self: &Arc<SessionInfo>, catalog: &CatalogSnapshot) -> Arc<SessionInfo> {
         if self.is_current() { self.clone() } else { self.after(&self.effects.pending.lock(), catalog) }
     }

@@ -14,8 +14,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use storage::Ts;
 use txn::Key;
 
-/// The transaction of one session, as functions see it. They run inside of statements, which have the transaction
-/// itself.
+/// The transaction of one session, as functions see it. They run inside statements, which have the transaction itself.
 #[derive(Default)]
 pub struct TxnIdentity {
     state: Mutex<IdentityState>,
@@ -76,7 +75,7 @@ impl TxnIdentity {
         self.ended.store(ended, Ordering::Relaxed);
     }
 
-    /// The transaction's number; it gets one if it has none.
+    /// The transaction id, assigned on first use.
     pub fn xid(&self, session: &SessionInfo) -> Result<u64> {
         let node = session.node.as_ref().ok_or_else(|| SqlError::internal("a transaction without a node"))?;
         self.assign(&node.xids)

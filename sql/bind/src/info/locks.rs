@@ -23,11 +23,11 @@ pub struct Advisory {
     pub scope: LockScope,
 }
 
-/// The locks of one session. The default stands for no session at all: it has none and gives none.
+/// The locks of one session. The default represents no session: it holds and grants no locks.
 #[derive(Default)]
 pub struct SessionLocks {
     session: Option<LockSession>,
-    /// What other sessions have left prepared, with its locks.
+    /// The prepared transactions of other sessions, with their locks.
     prepared: Arc<PreparedTransactions>,
     /// Locks to wait for, in the order of the calls.
     wanted: Mutex<VecDeque<Advisory>>,
@@ -111,7 +111,7 @@ impl SessionLocks {
         Ok(self.table()?.try_lock(lock.object, lock.mode, lock.scope))
     }
 
-    /// Gives a session's lock back; `false`: it is not held.
+    /// Releases a session-level lock; `false`: it is not held.
     pub fn unlock(&self, lock: Advisory) -> Result<bool> {
         Ok(self.table()?.unlock(lock.object, lock.mode))
     }
@@ -140,14 +140,14 @@ impl SessionLocks {
         }
     }
 
-    /// A statement begins: what another one left unfinished is forgotten.
+    /// Starts a statement and discards the pending requests of the previous one.
     pub fn clear(&self) {
         if self.must_wait.swap(false, Ordering::Relaxed) {
             self.wanted.lock().clear();
         }
     }
 
-    /// A place to go back to with `rollback_to`.
+    /// A savepoint for `rollback_to`.
     pub fn mark(&self) -> usize {
         self.session.as_ref().map_or(0, LockSession::mark)
     }

@@ -86,7 +86,7 @@ impl SessionObjects {
     pub(crate) fn statement_rows(&self) -> Vec<Vec<Datum>> {
         let row = |name: &str, kept: &StatementEntry| {
             let types = kept.params.iter().map(|ty| Datum::Oid(*ty)).collect();
-            // Every plan here is one for all values.
+            // Every plan is a generic plan.
             let uses = kept.uses.load(Ordering::Relaxed).saturating_sub(kept.used_before);
             vec![
                 Datum::text(name),
@@ -101,7 +101,7 @@ impl SessionObjects {
         self.statements.lock().iter().map(|(name, kept)| row(name, kept)).collect()
     }
 
-    /// The rows of `pg_cursors`; `running`: the text in hand and its start.
+    /// The rows of `pg_cursors`; `running`: the current statement and its start time.
     pub(crate) fn cursor_rows(&self, running: Option<(String, i64)>) -> Vec<Vec<Datum>> {
         let row = |name: &str, cursor: &CursorEntry| {
             vec![

@@ -12,7 +12,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 /// Portals that one session may hold open.
 pub(crate) const MAX_PORTALS: usize = 10_000;
 
-/// What moves a cursor; only higher layers know its type.
+/// A cursor's execution state; only higher layers know its type.
 pub type CursorState = Box<dyn Any + Send>;
 
 #[derive(Default)]
@@ -24,7 +24,7 @@ pub(super) struct OpenCursors {
     unnamed: AtomicU64,
 }
 
-/// What bodies have done that the portals do not know yet.
+/// Changes by function bodies that are not yet applied to the portals.
 #[derive(Default)]
 pub struct Changes {
     pub closed: Vec<String>,
@@ -38,7 +38,7 @@ pub struct OpenedCursor {
 }
 
 impl SessionObjects {
-    /// A name for a cursor that got none.
+    /// Generates a name for an unnamed cursor.
     pub fn unnamed_cursor(&self) -> String {
         format!("<unnamed portal {}>", self.opened.unnamed.fetch_add(1, Ordering::Relaxed) + 1)
     }
@@ -63,7 +63,7 @@ impl SessionObjects {
         self.opened.has_changes.store(true, Ordering::Relaxed);
     }
 
-    /// A body closes a cursor; what moved it.
+    /// Closes a cursor for a function body and returns its execution state.
     pub fn close(&self, name: &str) -> Result<CursorState> {
         let state = self.take_cursor(name)?;
         self.remove_cursor(name);
@@ -100,7 +100,7 @@ impl SessionObjects {
         })
     }
 
-    /// For going back to what is open.
+    /// A savepoint for the set of open cursors.
     pub fn opened_mark(&self) -> u64 {
         self.opened.next.load(Ordering::Relaxed)
     }

@@ -8,10 +8,10 @@ use std::sync::Arc;
 #[derive(Debug, PartialEq, Eq)]
 pub struct PlanCacheKey {
     role: Oid,
-    /// Which changes of a transaction's own the catalog has.
+    /// Identifies the transaction's uncommitted catalog changes.
     local_version: u32,
     search_path: Arc<[Oid]>,
-    /// The session's own tables come before those of the search path.
+    /// The session's temporary tables come before those of the search path.
     temporary: Option<Oid>,
     settings: [Option<String>; SETTINGS.len()],
 }

@@ -17,7 +17,7 @@ pub fn may_become(catalog: &CatalogSnapshot, session: Oid, name: &str) -> Result
     Err(denied(format!("permission denied to set role \"{name}\"")))
 }
 
-/// 42501 unless who logged in may take on the identity of another role.
+/// Fails with 42501 unless the authenticated role may assume the other role's identity.
 pub fn may_authorize(catalog: &CatalogSnapshot, authenticated: Oid, name: &str) -> Result<Oid> {
     let role = role_named(catalog, name)?;
     if role == authenticated || member::is_superuser(catalog, authenticated) {
@@ -26,7 +26,7 @@ pub fn may_authorize(catalog: &CatalogSnapshot, authenticated: Oid, name: &str) 
     Err(denied(format!("permission denied to set session authorization \"{name}\"")))
 }
 
-/// What a function may say of the roles of its session: 42501 for one that it may not act as.
+/// Checks a function's role settings. Fails with 42501 for a role that the session may not assume.
 pub(crate) fn check_identity(
     session: &SessionInfo,
     catalog: &CatalogSnapshot,

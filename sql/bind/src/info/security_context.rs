@@ -1,4 +1,4 @@
-//! The session as an owner has it, for whom a statement runs.
+//! Security contexts: the session state for running a statement as an object's owner.
 
 use super::effects::{Effect, SettingChange};
 use super::role::check_identity;
@@ -10,13 +10,13 @@ use crate::{Oid, Result};
 use std::sync::Arc;
 
 impl SessionInfo {
-    /// A table's owner at work without a session.
+    /// The context of a table's owner, for work without a client session.
     pub fn of_absent_owner(catalog: &CatalogSnapshot, owner: Oid) -> SessionInfo {
         let nobody = SessionInfo::neutral();
         SessionInfo { search_path: nobody.search_path.clone(), ..nobody.of_owner(catalog, owner) }
     }
 
-    /// The session as the owner of a relation has it while he keeps it in order.
+    /// The context of a relation's owner during maintenance of the relation.
     pub fn of_owner(&self, catalog: &CatalogSnapshot, owner: Oid) -> SessionInfo {
         SessionInfo {
             effects: Arc::default(),
@@ -53,7 +53,7 @@ impl SessionInfo {
         }
     }
 
-    /// The session as the body of a function has it. 42501 for what its caller, or the owner, may not set.
+    /// The context of a function body. 42501 for what its caller, or the owner, may not set.
     pub fn of_function(
         self: &Arc<SessionInfo>,
         function: &FunctionDescriptor,
@@ -82,7 +82,7 @@ impl SessionInfo {
         }
     }
 
-    /// The session with other settings, which have to be its own to set.
+    /// The session with changed settings, which its role must be allowed to set.
     pub fn under_settings(
         &self,
         settings: &[(String, String)],
@@ -106,13 +106,13 @@ impl SessionInfo {
         let is_own = |name: &str| function.settings.iter().any(|(own, _)| own.eq_ignore_ascii_case(name));
         let ends = |effect: &Effect| matches!(effect, Effect::Setting(c) if c.local && is_own(&c.name));
         let asked = body.effects.take().into_iter();
-        asked.filter(|effect| !ends(effect)).for_each(|effect| self.effects.ask(effect));
+        asked.filter(|effect| !ends(effect)).for_each(|effect| self.effects.request(effect));
     }
 
     /// Passes on the effects of work done as the owner. Its settings are discarded.
     pub fn end_security_context(&self, owner: &SessionInfo) {
         let lasting = |effect: &Effect| !matches!(effect, Effect::Setting(_));
-        owner.effects.take().into_iter().filter(lasting).for_each(|effect| self.effects.ask(effect));
+        owner.effects.take().into_iter().filter(lasting).for_each(|effect| self.effects.request(effect));
     }
 }
 
@@ -122,10 +122,10 @@ pub enum SecurityContext {
     /// That of the session's role.
     #[default]
     Session,
-    /// That of an owner: of a table, while its rows follow those that they refer to, or of a SECURITY DEFINER function.
+    /// That of an owner: of a table, during referential actions, or of a SECURITY DEFINER function.
     Owner,
-    /// That of a relation's owner, whatever role keeps the relation in order: PostgreSQL's security-restricted operation.
-    /// Nothing of the session's own may change by what it runs.
+    /// That of a relation's owner during maintenance, whichever role started it: PostgreSQL's security-restricted operation.
+    /// Code that runs in it must not change session state.
     Maintenance,
 }
 

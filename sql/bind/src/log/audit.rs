@@ -12,7 +12,7 @@ use crate::{Result, SqlError, SqlState, session_line};
 /// Entries that one transaction keeps until its end; further ones are written at once, as `open`.
 const MAX_KEPT: usize = 10_000;
 
-/// What has become of a statement.
+/// The outcome of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Committed,
@@ -24,12 +24,12 @@ pub enum Outcome {
     /// The session ended while the commit, or the job that completes the statement, was in progress.
     Unknown,
     Open,
-    /// It runs once more, with an entry of its own.
+    /// The statement is retried under a new entry.
     Repeated,
 }
 
 impl Outcome {
-    /// Of the statements whose commit has ended so.
+    /// The outcome of statements whose commit had this result.
     pub fn of_commit<T>(ended: &Result<T>) -> Outcome {
         match ended.as_ref().map_err(SqlError::code) {
             Ok(_) => Outcome::Committed,
@@ -62,7 +62,7 @@ impl Entry {
         })
     }
 
-    /// Writes the line of a statement that no transaction takes back.
+    /// Writes the line of a statement that cannot be rolled back.
     pub fn end<T>(mut self, command: &str, ran: &Result<T>) {
         self.command = ran.is_ok().then(|| command.to_owned());
         self.outcome = Outcome::of_commit(ran);
@@ -85,7 +85,7 @@ impl Drop for Entry {
     }
 }
 
-/// The entries of a transaction. Those that nobody settles are rolled back.
+/// The entries of a transaction. Entries without a recorded outcome are logged as rolled back.
 #[derive(Default)]
 pub struct Audit(Vec<Entry>);
 
@@ -104,7 +104,7 @@ impl Audit {
         }
     }
 
-    /// A place to go back to with `rollback_to`.
+    /// A savepoint for `rollback_to`.
     pub fn mark(&self) -> usize {
         self.0.len()
     }
@@ -117,7 +117,7 @@ impl Audit {
         self.0.truncate(mark);
     }
 
-    /// What the lines say if nothing else is heard.
+    /// Sets the outcome to log if no other is reported.
     pub fn presume(&mut self, outcome: Outcome) {
         self.0.iter_mut().for_each(|entry| entry.outcome = outcome);
     }

@@ -17,7 +17,7 @@ fn sessions(cx: &CatalogCx<'_>) -> Vec<(i32, Activity)> {
     sessions
 }
 
-/// What a session does shows to its own role and to those who read all statistics.
+/// A session's activity is visible to its own role and to roles that may read all statistics.
 fn may_see(cx: &CatalogCx<'_>, a: &Activity) -> bool {
     has_privileges_of(cx.catalog, cx.session.role, a.role)
         || has_privileges_of(cx.catalog, cx.session.role, READ_ALL_STATS)

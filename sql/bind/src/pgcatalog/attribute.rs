@@ -44,7 +44,7 @@ pub(super) fn layout(names: &Names<'_>, ty: Oid) -> (i16, bool, char, char) {
     }
 }
 
-/// How values of a type are stored unless a column says otherwise: PostgreSQL's letter.
+/// How values of a type are stored unless a column says otherwise: PostgreSQL's code.
 pub fn type_storage(names: &Names<'_>, ty: Oid) -> char {
     layout(names, ty).3
 }

@@ -17,9 +17,9 @@ use storage::Ts;
 
 /// Maximum number of cached rows, about 1 KiB each.
 const MAX_ROWS: usize = 30_000;
-/// Rows of a key that are so few that no other key is looked at.
+/// If a key matches this few rows, no other key is tried.
 const FEW: usize = 4;
-/// Objects of a database beyond which rows that belong to one of them are computed alone.
+/// In a database with more objects than this, the rows of one object are computed separately.
 const MANY_OBJECTS: usize = 1000;
 
 /// Catalogs whose rows depend only on the schema, the search path and the statistics.
@@ -45,7 +45,7 @@ const SCHEMA_CATALOGS: &[&str] = &[
     "pg_type",
 ];
 
-/// The places of rows by the hash of their value in a column.
+/// The positions of rows by the hash of their value in a column.
 type Index = FxHashMap<u64, Vec<u32>>;
 
 /// What a column may be equal to.
@@ -69,7 +69,7 @@ impl CatalogRows {
         CatalogRows { whole: true, rows: rows.into(), columns, indexes: Mutex::default() }
     }
 
-    /// The same with others behind them.
+    /// The same rows with others appended.
     pub fn with(&self, more: Vec<Row>) -> CatalogRows {
         let rows: Vec<Row> = self.rows.iter().cloned().chain(more).collect();
         CatalogRows { whole: self.whole, ..CatalogRows::new(rows, self.columns) }

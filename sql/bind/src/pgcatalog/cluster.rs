@@ -42,7 +42,7 @@ pub(super) fn nodes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>>
     Ok(all_nodes(cx).iter().map(row).collect())
 }
 
-/// A key at which a range was split holds values of somebody's row.
+/// A split key contains user data.
 pub(super) fn ranges(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let seen = reads_all(cx);
     let key = |key: &[u8]| match seen && !key.is_empty() {
@@ -67,8 +67,8 @@ pub(super) fn ranges(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>
     Ok(ranges.iter().map(row).collect())
 }
 
-/// The followers that live, as PostgreSQL shows the standbys that are connected. The leader knows only what each has
-/// synced: that is all four positions.
+/// The live followers, as PostgreSQL shows the standbys that are connected. The leader knows only what each has synced: all
+/// four positions show that value.
 pub(super) fn replication(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let current = cx.session.node.as_ref().map_or(0, |node| node.cluster.log_position());
     let row = |node: &NodeRow| {

@@ -18,7 +18,7 @@ pub(super) fn tuples(cx: &CatalogCx<'_>, table: Oid) -> f32 {
         .map_or(-1.0, |statistics| statistics.rows as f32)
 }
 
-/// Common values and bounds are contents: they show to who may read the column in every row.
+/// Common values and histogram bounds are table data: they are visible only to roles that may read the column in every row.
 fn may_read(cx: &CatalogCx<'_>, table: &TableDescriptor, column: &Column) -> bool {
     let role = cx.session.role;
     let reads =

@@ -52,7 +52,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// `pg_shdescription`: what roles and databases are, which belong to no database. PostgreSQL's own databases keep the
+/// `pg_shdescription`: comments on roles and databases, which belong to no database. PostgreSQL's own databases keep the
 /// comment that they came with until they get another one.
 pub fn shared(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |object: Oid, class: Oid, text: &String| vec![oid(object), oid(class), name(text)];

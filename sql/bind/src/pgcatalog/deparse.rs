@@ -24,7 +24,7 @@ pub enum Constraint<'a> {
     Trigger(Deferral),
 }
 
-/// Finds a constraint; costs a look at every table.
+/// Finds a constraint by scanning all tables.
 pub fn find<'a>(names: &Names<'a>, oid: Oid) -> Option<Constraint<'a>> {
     let catalog = names.catalog;
     catalog.objects().find_map(|d| match &**d {

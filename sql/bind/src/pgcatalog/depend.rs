@@ -1,5 +1,5 @@
-//! `pg_depend`: what belongs to what, of the kinds that clients follow: sequences and their columns,
-//! defaults, constraints, indexes, and what `pg_dump` has to make before what.
+//! `pg_depend`, with the dependencies that clients use: sequences and their columns, defaults, constraints, indexes, and those
+//! by which `pg_dump` orders objects.
 
 use super::CatalogCx;
 use super::cast::PG_CAST;

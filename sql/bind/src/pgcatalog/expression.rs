@@ -56,7 +56,7 @@ pub(super) fn node_tree(kind: Kind, text: &str) -> Datum {
     })
 }
 
-/// The inverse; `None` for a text that is no stored expression.
+/// The inverse; `None` for a text that is not a stored expression.
 pub(crate) fn read_node_tree(tree: &str) -> Option<(Kind, &str)> {
     let inner = tree.strip_prefix('{')?.strip_suffix('}')?;
     let (word, rest) = inner.split_once(' ')?;
@@ -104,7 +104,7 @@ pub fn shown(names: &Names<'_>, table: &TableDescriptor, kind: Kind, text: &str,
     }
 }
 
-/// An expression over nothing, for a value of that type: the default of a domain or of an argument.
+/// An expression without columns, for a value of that type: the default of a domain or of an argument.
 pub(super) fn free(names: &Names<'_>, ty: TypeRef, text: &str) -> String {
     let bound = bind_stored_shown(names.catalog, text, None, Some(ty));
     bound.map_or_else(|_| text.to_owned(), |expr| print_domain(names, &expr, Style::Plain))
@@ -333,7 +333,7 @@ impl<'a> Printer<'a> {
         }
     }
 
-    /// A flat match: every kind of expression appears once. `implicit`: casts that nobody wrote show.
+    /// A flat match: every kind of expression appears once. `implicit`: implicit casts are printed.
     pub(super) fn expr(&mut self, expr: &'a Expr, implicit: bool) {
         let expr = as_written(expr);
         if self.row_with_subquery(expr) {
@@ -608,8 +608,8 @@ impl<'a> Printer<'a> {
     }
 }
 
-/// The value behind a collation key that the binder has put there to compare texts, or behind the text of such keys. In
-/// a key that somebody wrote, the collation is a name.
+/// The value inside a collation key that the binder inserted, or inside the conversion of such a key back to text. In a key
+/// that the user wrote, the collation is a name.
 pub(super) fn as_written(expr: &Expr) -> &Expr {
     let ExprKind::Call { function, args, .. } = &expr.kind else { return expr };
     match (*function, &args[..]) {

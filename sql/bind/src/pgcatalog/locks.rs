@@ -1,4 +1,4 @@
-//! `pg_locks`: tables, advisory keys, and who waits for the end of whose transaction; `pg_prepared_xacts`.
+//! `pg_locks`: tables, advisory keys, and waits on transactions; `pg_prepared_xacts`.
 //!
 //! Of a transaction's locks on itself (`virtualxid`, `transactionid`) the session's own are shown: nobody else looks at them.
 
@@ -16,7 +16,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     Ok(rows)
 }
 
-/// What a transaction holds by running.
+/// The locks that a running transaction holds on itself.
 fn own(cx: &CatalogCx<'_>) -> Vec<Row> {
     let pid = cx.session.pid;
     let name = Datum::text(format!("{pid}/{}", cx.session.locks.identity.number()));

@@ -1,6 +1,6 @@
 //! Queries as SQL text, the way PostgreSQL prints a view's: a line for each clause, target and join.
 //!
-//! Keywords end at one column: SELECT is one column behind the query's indent, the words of the other clauses so that they end
+//! Keywords end at one column: SELECT is one column after the query's indent, the words of the other clauses so that they end
 //! where SELECT does. While a query's clauses are written, `indent` is `CLAUSE` further on: that is where lines inside its
 //! expressions begin.
 //!
@@ -28,11 +28,11 @@ use crate::types::Datum;
 
 /// How far the insides of a query's clauses come after the query itself.
 const CLAUSE: usize = 8;
-/// Where targets behind the first one begin, relative to the query.
+/// Where targets after the first one begin, relative to the query.
 const TARGET: usize = 4;
 
-/// A query with the names that its result columns have from outside. `then`: the relations as they were when it was
-/// written; the text has the names of their columns of today.
+/// A query with the names that its result columns have from outside. `then`: the relations as they were when it was written;
+/// the text has their current column names.
 pub(super) fn query(
     names: &Names<'_>,
     query: &Query,
@@ -108,7 +108,7 @@ impl<'a> Printer<'a> {
         names
     }
 
-    /// What an item of FROM is called: by its alias, or by the name that its relation has today.
+    /// What an item of FROM is called: by its alias, or by the name that its relation has now.
     fn range_name<'c>(&'c self, range: &'c FromEntry) -> &'c str {
         let relation = match &range.kind {
             FromKind::Table(table) | FromKind::PartitionTree(table) => Some(table),
@@ -271,7 +271,7 @@ impl<'a> Printer<'a> {
         self.text(")");
     }
 
-    /// Keys of GROUP BY and DISTINCT ON: what is no plain column is in parentheses.
+    /// Keys of GROUP BY and DISTINCT ON: anything but a plain column is in parentheses.
     fn keys(&mut self, keys: impl Iterator<Item = &'a Expr>) {
         for (at, key) in keys.enumerate() {
             if at > 0 {
@@ -507,7 +507,7 @@ impl<'a> Printer<'a> {
         self.frame(&spec.frame, space);
     }
 
-    /// A frame, unless it is the one that holds without words.
+    /// Prints a frame unless it is the default.
     fn frame(&mut self, frame: &'a Frame, space: &str) {
         let is_default = frame.mode == FrameMode::Range
             && matches!((&frame.start, &frame.end), (FrameBound::UnboundedPreceding, FrameBound::CurrentRow))

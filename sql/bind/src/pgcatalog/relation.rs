@@ -47,7 +47,7 @@ struct Class<'a> {
     /// Whether policies count, and for the owner too.
     secured: (bool, bool),
     has_partitions: bool,
-    /// What a partition takes.
+    /// The partition bound.
     bound: Option<String>,
     is_index_part: bool,
     replica_identity: ReplicaIdentity,
@@ -298,7 +298,7 @@ pub(crate) fn file_of(catalog: &CatalogSnapshot, relation: &Descriptor) -> Oid {
     match relation {
         Descriptor::Table(table) if table.partitioned.is_none() => table.storage_oid(),
         Descriptor::Index(index) if catalog.table(index.table).is_some_and(|it| it.partitioned.is_none()) => {
-            // One that was built beside writers has an OID for its number.
+            // An index that was built concurrently uses an OID as its number.
             match index.number {
                 number if Oid(number) >= Oid::FIRST_USER => Oid(number),
                 number => derived::member(index.oid, number),

@@ -22,11 +22,11 @@ pub enum Source {
     Computed(Rows),
     /// Computed by one function for several relations, which looks at their columns.
     Shared(RowsFor),
-    /// As `Computed`; the rows of one object, named by the column of that position, come cheaper.
+    /// As `Computed`; the rows of one object, named by the column of that position, are cheaper to compute.
     Keyed(RowsOf, usize),
     /// No such object can exist, so there is no row.
     Empty,
-    /// Contents that would have to be made up.
+    /// The contents are not implemented.
     NotBuilt,
 }
 
@@ -238,7 +238,7 @@ const INFORMATION_SCHEMA: &[(&str, Source)] = &[
     ("views", Source::Computed(information_schema::views)),
 ];
 
-/// The source of a relation; what has no line is not built.
+/// The source of a relation; a relation without an entry is not implemented.
 pub fn of(table: &VirtualTable) -> Source {
     let lines = if table.schema == Oid::PG_CATALOG { PG_CATALOG } else { INFORMATION_SCHEMA };
     lines.iter().find(|(relation, _)| *relation == table.name).map_or(Source::NotBuilt, |(_, source)| *source)
@@ -255,7 +255,7 @@ pub(super) fn builtin_rows(table: &VirtualTable, catalog: &CatalogSnapshot) -> O
     is_same.then(|| builtin::rows(table.name))
 }
 
-/// All rows; 0A000 for a relation whose contents are not built.
+/// All rows; 0A000 for a relation whose contents are not implemented.
 pub fn rows(table: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     match of(table) {
         Source::Builtin => {
@@ -272,7 +272,7 @@ pub fn rows(table: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     }
 }
 
-/// The rows that belong to one object, if they come cheaper than all.
+/// The rows that belong to one object, if they are cheaper to compute than all.
 pub fn rows_of(
     table: &VirtualTable,
     cx: &CatalogCx<'_>,

@@ -1,4 +1,4 @@
-//! Every relation that has rows gives them in its own shape.
+//! Checks that the rows of every virtual table match its columns.
 
 use super::source;
 use super::*;

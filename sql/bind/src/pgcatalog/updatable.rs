@@ -12,7 +12,7 @@ const INSERT: i32 = 1 << 3;
 const DELETE: i32 = 1 << 4;
 const ALL: i32 = UPDATE | INSERT | DELETE;
 
-/// Whether a trigger INSTEAD OF a change makes a view take it.
+/// Whether INSTEAD OF triggers count as making a view updatable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Triggers {
     Count,
@@ -37,7 +37,7 @@ pub(super) fn inserts(events: i32) -> bool {
     events & INSERT != 0
 }
 
-/// `wanted`: the columns of which one has to take values; `None`: any. A view in a ring of views does not bind.
+/// `wanted`: the columns of which one has to take values; `None`: any. A view in a cycle of views does not bind.
 fn of_columns(names: &Names<'_>, relation: Oid, wanted: Option<&[i16]>, triggers: Triggers) -> i32 {
     let view = match names.catalog.get(relation).map(|d| &**d) {
         Some(Descriptor::Table(table)) if table.materialized.is_none() => return ALL,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 /// Bytes of a statement's text that others see: PostgreSQL's default of `track_activity_query_size`.
 const MAX_TEXT: usize = 1023;
 
-/// Where a client is.
+/// A client's address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Peer {
     Tcp(SocketAddr),
@@ -46,7 +46,7 @@ pub struct Activity {
     pub role_name: Arc<str>,
     pub application_name: String,
     pub client: Option<Peer>,
-    /// Where the client found the server.
+    /// The server address that the client connected to.
     pub server: Option<SocketAddr>,
     pub is_encrypted: bool,
     pub backend_start: i64,

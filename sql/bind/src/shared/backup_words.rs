@@ -1,4 +1,4 @@
-//! Between SQL's values and those of `backups`, and who may use them.
+//! Conversions between SQL values and the types of `backups`, and the privilege check for backups.
 
 use super::backups::{Backups, MaybeBackups, Place};
 use crate::syntax::backup::Location;

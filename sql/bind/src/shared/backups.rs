@@ -13,11 +13,12 @@ use storage::engine::{Direction, Span};
 use txn::{KvBlock, ReadView, Scan};
 
 pub trait Backups: Send + Sync {
-    /// Ends when the backup is complete at its place.
+    /// Ends when the backup is complete at its location.
     fn take(&self, order: BackupRequest) -> BoxFuture<'_, Result<Taken>>;
-    /// Finds what holds the state at `moment`.
+    /// Opens the backups that hold the state at `moment`.
     fn open(&self, place: Place, moment: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>>;
-    /// Tries the place, stores the schedule in a transaction of its own, and starts it. 42710 if the name or the place has one.
+    /// Tests the location, stores the schedule in a transaction of its own, and starts it. 42710 if the name or the location
+    /// has one.
     fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>>;
     /// `false`: there is none with this id.
     fn control_schedule(&self, id: Oid, how: ScheduleAction) -> BoxFuture<'_, Result<bool>>;
@@ -32,7 +33,7 @@ impl Debug for dyn Backups {
     }
 }
 
-/// Where backups lie, as the user wrote it.
+/// A backup location, as the user wrote it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
     /// An absolute path, or the URL of an object store. It holds no secret.
@@ -43,11 +44,11 @@ pub struct Place {
 
 pub struct BackupRequest {
     pub place: Place,
-    /// Without it, 55006 if the place belongs to another cluster.
+    /// Without it, 55006 if the location belongs to another cluster.
     pub take_over: bool,
-    /// Only what has changed since the last backup of the same scope that went to this place.
+    /// Only what has changed since the last backup of the same scope that went to this location.
     pub incremental: bool,
-    /// Pinned. The backup holds what it shows.
+    /// The pinned snapshot to back up.
     pub view: ReadView,
     /// `None`: everything.
     pub database: Option<DatabaseScope>,
@@ -77,7 +78,7 @@ pub struct Taken {
 /// Which state to restore. Without `at` and `backup`: the newest one there is.
 #[derive(Clone, Debug, Default)]
 pub struct RestoreTarget {
-    /// Commits up to and with this timestamp count.
+    /// Commits up to and including this timestamp are restored.
     pub at: Option<Ts>,
     /// The id of the backup to begin with. Without `at`: just that backup.
     pub backup: Option<String>,
@@ -118,7 +119,7 @@ pub struct Schedule {
     pub full_every: Duration,
     /// How far back a restore can go. What that does not need is removed.
     pub keep: Duration,
-    /// Whether commits go to the place too, for a restore to any second.
+    /// Whether commits are archived too, for point-in-time recovery.
     pub archive: bool,
 }
 
@@ -127,7 +128,7 @@ pub enum ScheduleAction {
     /// No more backups begin. The archive goes on.
     Pause,
     Resume,
-    /// What is at the place stays there.
+    /// What is at the location stays there.
     Remove,
 }
 
@@ -137,7 +138,7 @@ pub struct ScheduleRow {
     pub paused: bool,
     pub last_backup: Option<Ts>,
     pub last_full_backup: Option<Ts>,
-    /// All commits up to here are at the place.
+    /// All commits up to here are at the location.
     pub archived_until: Option<Ts>,
     /// Why the last backup, or the last archiving round, has failed.
     pub error: Option<String>,
@@ -159,7 +160,7 @@ pub struct ProgressRow {
     pub fraction_done: f64,
 }
 
-/// `None` where no backups are to be had: on a follower, and over a bare store.
+/// `None` where backups are unavailable: on a follower, and over a bare store.
 pub type MaybeBackups = Option<Arc<dyn Backups>>;
 
 impl DataSnapshot for ReadView {

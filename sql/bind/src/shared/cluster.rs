@@ -4,7 +4,7 @@ use futures::future::BoxFuture;
 use std::fmt::Debug;
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// Bytes to and from another node.
+/// A byte stream to another node.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Stream for S {}
@@ -82,7 +82,7 @@ impl NodeRole {
 pub struct RangeRow {
     pub id: u64,
     pub start_key: Vec<u8>,
-    /// Behind its last key; empty: it has no end.
+    /// The exclusive end key; empty if unbounded.
     pub end_key: Vec<u8>,
     pub leader: Option<u64>,
     pub voters: Vec<u64>,

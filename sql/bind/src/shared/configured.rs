@@ -3,7 +3,7 @@
 use crate::Result;
 use std::sync::Arc;
 
-/// See the module.
+/// The part of the node's configuration that sessions can show.
 #[derive(Clone, Default)]
 pub struct Configured {
     /// Names and values of the settings that it decides.

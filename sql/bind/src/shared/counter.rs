@@ -14,7 +14,7 @@ use txn::{LockMode, TxnDb, TxnOptions, WaitPolicy};
 const FIRST_BLOCK: u64 = 32;
 const LARGEST_BLOCK: u64 = 65_536;
 
-/// A reserved block. Values are taken without a lock; who takes one behind the end reserves the next.
+/// A reserved block. Values are taken without a lock; the caller that runs past the end reserves the next block.
 #[derive(Default)]
 struct Block {
     next: AtomicU64,

@@ -21,7 +21,7 @@ pub enum JobRequest {
     Stop,
 }
 
-/// Where a job is.
+/// The phase of a job.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Phase {
     #[default]
@@ -42,7 +42,7 @@ impl Phase {
     }
 }
 
-/// How far a job is, beside what its row says.
+/// A job's progress, in addition to its stored record.
 #[derive(Clone, Debug, Default)]
 pub struct Progress {
     pub phase: Phase,
@@ -59,7 +59,7 @@ pub struct Job {
     pub progress: Mutex<Progress>,
     pub order: watch::Sender<JobRequest>,
     pub is_driven: AtomicBool,
-    /// The writers of the beginning have ended: all others know the index.
+    /// The writers that were active at the start have ended, so all writers now maintain the index.
     pub is_stored: AtomicBool,
 }
 
@@ -112,7 +112,7 @@ impl Job {
 #[derive(Default)]
 pub struct Jobs {
     all: Mutex<BTreeMap<Oid, Arc<Job>>>,
-    /// Rings when a job may need a driver.
+    /// Notified when a job may need a driver.
     pub bell: Notify,
     pub is_closing: AtomicBool,
     /// Drivers hold this lock shared, so holding it exclusively proves that none runs.
@@ -141,7 +141,7 @@ impl Drop for Driver {
 }
 
 impl Jobs {
-    /// Brings back the jobs that the node had when it stopped; `start` lets them go on.
+    /// Loads the jobs that the node had when it stopped; `start` resumes them.
     pub async fn load(db: &Arc<TxnDb>) -> Result<Jobs> {
         let jobs = Jobs::default();
         for record in record::all(&db.view(db.snapshot_ts())).await? {
@@ -191,7 +191,7 @@ impl Jobs {
         can_go_on && self.send_request(id, JobRequest::Resume, |order| order == JobRequest::Pause)
     }
 
-    /// The job ends and its index goes; of a failed job nothing but the report is left to go.
+    /// Cancels the job and drops its index. For a failed job only the report is left to remove.
     pub fn cancel(&self, id: Oid) -> bool {
         self.send_request(id, JobRequest::Cancel, |order| {
             matches!(order, JobRequest::Resume | JobRequest::Pause)

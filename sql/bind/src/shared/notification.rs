@@ -3,7 +3,7 @@
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
-/// The longest channel name and payload of NOTIFY, as PostgreSQL has them.
+/// Maximum lengths of a channel name and a payload, as in PostgreSQL.
 const MAX_CHANNEL: usize = 63;
 
 const MAX_PAYLOAD: usize = 7999;

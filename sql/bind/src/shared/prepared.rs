@@ -3,8 +3,8 @@
 //! A prepared transaction lives here with its locks, and its serialized state is stored in rows of its own
 //! (`catalog::store::prepared_key`), written in one transaction before PREPARE TRANSACTION returns. COMMIT PREPARED deletes
 //! those rows in the transaction itself, so that both happen or neither; when it fails, the transaction is there as before, and
-//! has held its locks all the time. Both run to completion if the client disconnects. A restart brings back what has rows,
-//! before the first session begins.
+//! has held its locks all the time. Both run to completion if the client disconnects. A restart restores the stored
+//! transactions, before the first session begins.
 
 use super::{RunningXid, XidStatus};
 use crate::catalog::store::{catalog_span, prepared_key, prepared_span};
@@ -17,7 +17,7 @@ use std::sync::Arc;
 use storage::engine::Direction;
 use txn::{KvBlock, Transaction, TxnDb, TxnOptions};
 
-/// Prepared transactions that a node keeps; each holds its locks for as long as it likes.
+/// Maximum number of prepared transactions on a node. Each can hold its locks indefinitely.
 const MAX_PREPARED: usize = 1000;
 /// Maximum length of the identifier, as PostgreSQL has it.
 const MAX_NAME_LENGTH: usize = 199;
@@ -40,7 +40,7 @@ struct Entry {
     info: PreparedInfo,
     /// `false` while it is being prepared.
     stored: bool,
-    /// Away while it is being prepared or finished.
+    /// Taken out while it is being prepared or finished.
     txn: Option<Transaction>,
     /// Its transaction id stays in progress, and is forgotten by a restart.
     xid: Option<RunningXid>,
@@ -53,7 +53,7 @@ pub struct PreparedTransactions {
 }
 
 impl PreparedTransactions {
-    /// Brings back what was prepared before the node stopped. To be called before sessions begin.
+    /// Restores the transactions that were prepared before the node stopped. To be called before sessions begin.
     pub async fn load(db: &Arc<TxnDb>) -> Result<PreparedTransactions> {
         let mut images: Vec<(PreparedInfo, Vec<u8>)> = vec![];
         let mut scan = db.view(db.snapshot_ts()).scan(prepared_span(), Direction::Forward);
@@ -149,7 +149,7 @@ impl PreparedTransactions {
         Ok(())
     }
 
-    /// Ends a prepared transaction. On an error it is there as before.
+    /// Ends a prepared transaction. On an error it stays prepared.
     pub async fn finish(
         self: &Arc<Self>,
         db: &Arc<TxnDb>,

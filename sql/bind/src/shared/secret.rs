@@ -1,5 +1,5 @@
-//! The key from which roles without a password get the salt that a client is shown. If it changed with the node or its start,
-//! as no real salt does, an attacker could find out which roles exist.
+//! The key from which mock salts are derived for roles without a password. Real salts are stable, so if this key changed
+//! between nodes or restarts, an attacker could find out which roles exist.
 
 use crate::catalog::store::system_key;
 use crate::{Result, SqlError, SqlState, txn_error};

@@ -18,7 +18,7 @@ const AHEAD: i64 = 32;
 struct Cached {
     next: i64,
     left: i64,
-    /// What this node gave last, since it was started or the sequence set.
+    /// The last value that this node returned since it started or the sequence was set.
     last: Option<i64>,
 }
 

@@ -23,7 +23,7 @@ use tokio::sync::Notify;
 /// Notifications a session may have waiting; PostgreSQL's queue holds 8 GB for all sessions.
 const MAX_PENDING_NOTIFICATIONS: usize = 1 << 20;
 
-/// What others can reach of a session.
+/// The part of a session that other sessions can access.
 pub struct SessionHandle {
     pub pid: i32,
     /// The secret that a CancelRequest has to show.
@@ -198,7 +198,7 @@ struct Table {
     by_pid: FxHashMap<i32, Arc<SessionHandle>>,
     /// How many of them have clients.
     clients: usize,
-    /// How many of those are no superusers.
+    /// How many of those are not superusers.
     others: usize,
     /// (database, channel) -> listeners.
     listeners: FxHashMap<(u32, Arc<str>), Vec<Arc<SessionHandle>>>,
@@ -248,7 +248,7 @@ impl std::fmt::Debug for Sessions {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rejected {
     TooMany,
-    /// There are places, for superusers.
+    /// Only the slots reserved for superusers are free.
     Reserved,
     ShuttingDown,
 }
@@ -281,7 +281,7 @@ impl Sessions {
         })
     }
 
-    /// Enters a new session; the guard takes it out again. The server's own sessions have no client, and do not count.
+    /// Registers a new session until the guard is dropped. The server's own sessions have no client, and do not count.
     pub fn enter(self: &Arc<Sessions>, client: Option<Client>) -> Result<SessionEntry, Rejected> {
         let mut table = self.table.write();
         let pid = loop {
@@ -294,7 +294,7 @@ impl Sessions {
         self.admit(&mut table, client, taken, pid, rand::random())
     }
 
-    /// Enters a session that comes from elsewhere; 55006 while its process id is in use.
+    /// Registers a migrated session; 55006 while its process id is in use.
     pub fn reenter(
         self: &Arc<Sessions>,
         client: Client,
@@ -305,12 +305,12 @@ impl Sessions {
         if table.by_pid.contains_key(&pid) {
             return Err(SqlError::new(SqlState::OBJECT_IN_USE, format!("process ID {pid} is in use")));
         }
-        // It had a place, whatever the order in which sessions come back. The reserved ones stay the superusers'.
+        // A migrated session already had a slot, whatever the order of arrival. Reserved slots remain for superusers.
         let taken = table.others;
         Ok(self.admit(&mut table, Some(client), taken, pid, secret)?)
     }
 
-    /// `taken`: the places that count against those that are not reserved.
+    /// `taken`: the slots that count against the unreserved limit.
     fn admit(
         self: &Arc<Sessions>,
         table: &mut Table,
@@ -337,7 +337,7 @@ impl Sessions {
         Ok(SessionEntry { sessions: self.clone(), handle, rank: client.map(|client| client.rank) })
     }
 
-    /// New sessions count their process ids from here: away from those of sessions that may still come from elsewhere.
+    /// Sets the first process id of new sessions, clear of the ids of sessions that may still migrate here.
     pub fn begin_pids_at(&self, first: i32) {
         self.next_pid.store(first, Ordering::Relaxed);
     }
@@ -390,7 +390,7 @@ impl Sessions {
         all.iter().map(|handle| (handle.pid, handle.activity.lock().clone())).collect()
     }
 
-    /// 53300 when a role has as many sessions as it may.
+    /// Fails with 53300 if a role has reached its connection limit.
     pub fn check_limit(&self, role: crate::Oid, name: &str, limit: Option<usize>) -> Result<(), SqlError> {
         let Some(limit) = limit else { return Ok(()) };
         if self.activity().iter().filter(|(_, a)| a.role == role).count() < limit {
@@ -421,7 +421,7 @@ impl Sessions {
         self.table.write().closing = true;
     }
 
-    /// Makes the sessions that wait for their clients look around.
+    /// Wakes the sessions that are waiting for their clients.
     pub fn wake_all(&self) {
         self.table.read().by_pid.values().for_each(|handle| handle.push());
     }
@@ -480,7 +480,7 @@ impl Sessions {
     }
 }
 
-/// A session's place in the list, until dropped.
+/// A session's registration, removed on drop.
 pub struct SessionEntry {
     pub sessions: Arc<Sessions>,
     pub handle: Arc<SessionHandle>,

@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-/// See the module. One per node.
+/// The statistics counters of a node.
 #[derive(Default)]
 pub struct StatsCounters {
     pub latencies: StatementTimes,
@@ -31,7 +31,7 @@ pub struct StatsCounters {
 }
 
 impl StatsCounters {
-    /// The counters of a database. Those of dropped ones go when a new one comes.
+    /// The counters of a database. Adding a database removes the counters of dropped ones.
     pub fn database(&self, database: Oid, catalog: &CatalogStore) -> Arc<DatabaseCounters> {
         let mut databases = self.databases.lock();
         if !databases.contains_key(&database) {

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use txn::{LockMode, TxnDb, TxnOptions, Uncancellable, WaitPolicy};
 
 const ROW: &str = "settings";
-/// Bytes of the row. Every session that moves to another leader takes that much along.
+/// Maximum size of the row. Every session that migrates to another leader carries a copy.
 const MAX_BYTES: usize = 32 << 10;
 
 /// What ALTER SYSTEM does; names are in lower case.
@@ -24,7 +24,7 @@ pub enum Alteration {
     ResetAll,
 }
 
-/// See the module.
+/// The ALTER SYSTEM settings of a node.
 #[derive(Default)]
 pub struct SystemSettings {
     state: Mutex<SystemSettingsState>,

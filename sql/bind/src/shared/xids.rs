@@ -1,4 +1,4 @@
-//! Transaction numbers, as `xid` and `xid8` show them, and what has become of transactions.
+//! Transaction ids, as `xid` and `xid8` show them, and transaction status.
 //!
 //! Every transaction that writes gets a number when it commits, or before if a function requests it. Its row versions carry it
 //! (`txn::Transaction::set_tag`). Numbers come from blocks that small transactions of their own reserve; a restart skips the
@@ -50,15 +50,15 @@ struct XidState {
 /// Which transactions a snapshot sees.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct XidSnapshot {
-    /// Below it all have ended.
+    /// All lower ids have ended.
     pub oldest: u64,
-    /// From it on none has begun.
+    /// No id at or above this one has begun.
     pub next: u64,
-    /// What runs in between, ascending.
+    /// The ids in between that are in progress, ascending.
     pub running: Vec<u64>,
 }
 
-/// What has become of a transaction.
+/// The status of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum XidStatus {
     InProgress,

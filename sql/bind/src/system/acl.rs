@@ -1,4 +1,4 @@
-//! Privilege lists as values: `aclitem` made, and looked for in lists.
+//! Functions that construct `aclitem` values and search ACLs.
 
 use super::{SystemContext, Table};
 use crate::catalog::AclItem;

@@ -1,4 +1,4 @@
-//! Other sessions: cancelled and ended from SQL, and what this one's client is.
+//! Functions that cancel or terminate other sessions, or describe this session's client.
 
 use super::{SystemContext, Table};
 use crate::cancel::CancelReason;
@@ -29,7 +29,7 @@ fn target(cx: &SystemContext<'_>, args: &[Datum], words: &Words) -> Result<Optio
     let pid = int4(&args[0])?;
     let Some(handle) = cx.session.sessions.find(pid) else {
         let message = format!("PID {pid} is not a PostgreSQL server process");
-        cx.session.effects.ask(Effect::Warning(SqlError::new(SqlState::WARNING, message)));
+        cx.session.effects.request(Effect::Warning(SqlError::new(SqlState::WARNING, message)));
         return Ok(None);
     };
     let (own, other) = (cx.session.role, handle.role());

@@ -112,7 +112,7 @@ fn constraint(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::text(format!("{word} ({})", builtin_columns(*table, &keys.items))))
 }
 
-/// What counts from 1 as a position; `None` below that.
+/// Converts a 1-based number to an index; `None` below 1.
 fn place(number: i32) -> Option<usize> {
     usize::try_from(number).ok()?.checked_sub(1)
 }
@@ -146,7 +146,7 @@ fn builtin_key(index: Oid, at: usize) -> Datum {
     Datum::text(builtin_columns(*table, keys.items.get(at..at + 1).unwrap_or_default()))
 }
 
-/// The only rules are those that views are.
+/// Only views have rules.
 fn rule_definition(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let names = cx.names();
     let view = part_of(cx.catalog, PG_REWRITE, oid(args, 0)?).and_then(|(.., view)| {

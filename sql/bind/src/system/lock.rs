@@ -1,4 +1,4 @@
-//! Advisory locks, and who waits for whom.
+//! Functions for advisory locks and blocking sessions.
 
 use super::{SystemContext, Table};
 use crate::functions::args::{int4, int8};
@@ -41,7 +41,7 @@ fn unlock(cx: &SystemContext<'_>, args: &[Datum], mode: TableMode) -> Result<Dat
     let held = cx.session.locks.unlock(named(cx, args, mode, Session)?)?;
     if !held {
         let message = format!("you don't own a lock of type {}", mode_name(mode));
-        cx.session.effects.ask(Effect::Warning(SqlError::new(SqlState::WARNING, message)));
+        cx.session.effects.request(Effect::Warning(SqlError::new(SqlState::WARNING, message)));
     }
     Ok(Datum::Bool(held))
 }

@@ -1,4 +1,4 @@
-//! What a partition's bounds say about values.
+//! Tests values against partition bounds.
 
 use super::{SystemContext, Table, int4, oid};
 use crate::catalog::PartitionStrategy;

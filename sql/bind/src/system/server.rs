@@ -41,11 +41,11 @@ pub(super) const TABLE: Table = &[
         Ok(longest.map_or(Datum::Null, |bytes| Datum::Int4(*bytes)))
     }),
     ("pg_jit_available", |_, _| Ok(Datum::Bool(false))),
-    // This server is the one that others follow: it receives nothing and replays nothing.
+    // This server is the primary: it receives and replays no WAL.
     ("pg_last_wal_receive_lsn", null),
     ("pg_last_wal_replay_lsn", null),
     ("pg_last_xact_replay_timestamp", null),
-    // Notifications go to those who listen, and wait nowhere.
+    // Notifications go directly to listeners; there is no shared queue.
     ("pg_notification_queue_usage", |_, _| Ok(Datum::Float8(0.0))),
     ("pg_relation_is_publishable", |cx, args| Ok(Datum::Bool(cx.catalog.table(oid(args, 0)?).is_some()))),
     ("pg_trigger_depth", |cx, _| Ok(Datum::Int4(cx.session.trigger_depth.now()))),

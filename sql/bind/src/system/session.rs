@@ -111,7 +111,7 @@ fn set_config(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     check_identity(cx.session, cx.catalog, name, value)?;
     let shown = Settings::preview(name, value, Source::Session { superuser: cx.session.superuser })?;
     let change = SettingChange { name: name.to_owned(), value: value.to_owned(), local };
-    cx.session.effects.ask(Effect::Setting(change));
+    cx.session.effects.request(Effect::Setting(change));
     Ok(Datum::text(shown))
 }
 
@@ -121,7 +121,7 @@ fn sleep(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     const MAX_SECONDS: f64 = 3.2e9;
     let seconds = args::float8(&args[0])?;
     if seconds > 0.0 {
-        cx.session.pending_sleep.ask(std::time::Duration::from_secs_f64(seconds.min(MAX_SECONDS)));
+        cx.session.pending_sleep.request(std::time::Duration::from_secs_f64(seconds.min(MAX_SECONDS)));
     }
     Ok(Datum::text(""))
 }
@@ -145,7 +145,7 @@ fn notify(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         |value: &Datum| if value.is_null() { Ok(String::new()) } else { text(value).map(str::to_owned) };
     let (channel, payload) = (given(&args[0])?, given(&args[1])?);
     check_notification(&channel, &payload)?;
-    cx.session.effects.ask(Effect::Notify { channel, payload });
+    cx.session.effects.request(Effect::Notify { channel, payload });
     Ok(Datum::text(""))
 }
 

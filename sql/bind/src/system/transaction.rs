@@ -48,7 +48,7 @@ macro_rules! ordered {
 
 pub(crate) const SETS: SetTable = &[("pg_snapshot_xip", running)];
 
-/// `age(xid)`: how many transactions have begun since; for one of the first few, which are older than any, the greatest.
+/// `age(xid)`: the number of transactions begun since. The reserved ids are older than any other and have the maximum age.
 fn age(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     const FIRST_NORMAL: u32 = 3;
     let Datum::Oid(Oid(xid)) = args[0] else { return Ok(Datum::Null) };

@@ -69,7 +69,7 @@ pub fn placed(name: &'static str, row: &Row, catalog: &CatalogSnapshot) -> Optio
     Some(row)
 }
 
-/// The places of rows by the OID in one of their columns.
+/// The positions of rows by the OID in one of their columns.
 type Index = FxHashMap<Oid, Vec<u32>>;
 
 /// Those of `all_rows` whose column at `position` is `oid`.

@@ -1,4 +1,4 @@
-//! Collations, PostgreSQL's own and the user's alike.
+//! Lookup of built-in and user-defined collations.
 
 use super::{CatalogSnapshot, CollationDescriptor, Descriptor};
 use crate::Oid;

@@ -14,7 +14,7 @@ use crate::types::TypeRef;
 use crate::words::{Fires, TableMethod, TriggerEvent};
 use std::sync::Arc;
 
-/// Something in a record that a reader must not pass over.
+/// A part of a record that a reader must not ignore.
 #[derive(Debug)]
 pub struct Feature {
     /// As the directory names it.
@@ -36,7 +36,7 @@ macro_rules! extension {
 /// The serialized state of such a transaction has a part that older builds take for corruption.
 pub const PREPARED_SERIALIZABLE: Feature = Feature { name: "prepared-serializable", is_in: |_, _| false };
 
-/// Sessions would begin with other settings than ALTER SYSTEM has stored.
+/// Older builds would ignore the settings that ALTER SYSTEM has stored.
 pub const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, _| false };
 
 /// Older builds would compute other entries for some expression indexes (`table::stale_index`).
@@ -64,7 +64,7 @@ pub const SAGA_OBJECTS: Feature = Feature {
     },
 };
 
-/// All that this build knows. One that has been in a release stays here for ever.
+/// All features of this build. A released feature is never removed.
 pub const FEATURES: &[Feature] = &[
     Feature {
         name: "row-security",
@@ -174,7 +174,7 @@ pub const FEATURES: &[Feature] = &[
         name: "renamed-objects-in-expressions",
         is_in: |object, _| object.any_expression(|text| Bindings::of(text).renamed),
     },
-    // Whoever writes the first of them names it: they are none of the catalog's records.
+    // These are not catalog records, so the code that first writes one registers the feature.
     LARGE_OBJECTS_FEATURE,
     INDEX_EXPRESSIONS,
     PREPARED_SERIALIZABLE,
@@ -190,7 +190,7 @@ pub const FEATURES: &[Feature] = &[
     },
 ];
 
-/// Whether a column of one of the table's keys or indexes holds values with others inside.
+/// Whether a column of one of the table's keys or indexes holds container values.
 fn has_nested_keys(table: &TableDescriptor, catalog: &CatalogSnapshot) -> bool {
     let is_nested = |ty: TypeRef| {
         let base = catalog.base_type(ty).oid;
@@ -209,7 +209,7 @@ fn table_of(object: &Descriptor) -> Option<&TableDescriptor> {
     }
 }
 
-/// The data directory, as far as it says who may open it.
+/// The data directory's list of required features.
 pub trait Requirements: std::fmt::Debug + Send + Sync {
     /// From now on only builds that know the feature open the directory. Waits for the disk the first time.
     fn require(&self, feature: &'static Feature) -> storage::Result<()>;

@@ -19,7 +19,7 @@ struct Undo {
 
 /// The changes since the node's start that a historical read may have to undo.
 pub(super) struct History {
-    /// What the node has found at its start holds from here on.
+    /// The catalog loaded at startup is valid from this timestamp on.
     start: Ts,
     undo: Mutex<VecDeque<Undo>>,
 }

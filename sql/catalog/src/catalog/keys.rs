@@ -20,13 +20,13 @@ pub fn has_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     key_kind_of(ty, catalog).is_some()
 }
 
-/// As `key_kind_of`, without the values that have others inside.
+/// As `key_kind_of`, excluding container types.
 pub fn plain_kind_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<KeyKind> {
     let is_enum = ty >= Oid::FIRST_USER && catalog.type_by_oid(ty)?.enum_labels().is_some();
     if is_enum { Some(KeyKind::F32) } else { key_kind(ty) }
 }
 
-/// Whether values of the type have others inside, of which each has a key format.
+/// Whether the type is a container whose parts all have a key format.
 pub fn has_nested_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     if ty == Oid::JSONB || Registry::get().range(ty).is_some() {
         return true;
@@ -42,7 +42,7 @@ pub fn has_nested_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     catalog.row_shape(ty).is_some_and(has_key)
 }
 
-/// As `key_kind_of`, for built-in types without others inside.
+/// As `key_kind_of`, for built-in scalar types.
 pub fn key_kind(ty: Oid) -> Option<KeyKind> {
     Some(match ty {
         Oid::BOOL => KeyKind::Bool,
@@ -83,7 +83,7 @@ pub fn storage_of(table: &TableDescriptor) -> Span {
     prefix_span(&lo)
 }
 
-/// What the keys of an index's entries begin with.
+/// The key prefix of an index's entries.
 pub fn entries_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<u8> {
     table_prefix(table.storage_id, index.number)
 }

@@ -1,9 +1,9 @@
-//! Names that PostgreSQL makes up for indexes, constraints and sequences.
+//! Names that PostgreSQL generates for indexes, constraints and sequences.
 
 /// Bytes of an identifier that count (NAMEDATALEN - 1).
 pub const MAX_NAME_LENGTH: usize = 63;
 
-/// `table_columns_suffix`, then the same with 1, 2, … behind it.
+/// `table_columns_suffix`, then the same with 1, 2, … appended.
 pub fn made_up_names(table: &str, columns: &[&str], suffix: &str) -> impl Iterator<Item = String> + use<> {
     let (table, middle, suffix) = (table.to_owned(), columns.join("_"), suffix.to_owned());
     (0_u64..).map(move |n| match n {

@@ -22,8 +22,8 @@ impl Change {
     }
 }
 
-/// A number that no other private catalog of this process has had for four billion of them: plans are cached under it, and
-/// those of a transaction that was rolled back must fit no other.
+/// A process-wide id for a private catalog, which wraps after four billion. Plans are cached under it, and the plans of a
+/// rolled-back transaction must not match another.
 pub(super) fn next_version() -> u32 {
     static NEXT: AtomicU32 = AtomicU32::new(1);
     NEXT.fetch_add(1, Ordering::Relaxed).max(1)
@@ -55,7 +55,7 @@ impl TxnCatalog {
         &self.changes
     }
 
-    /// Puts the own changes on top of a newer committed snapshot. What they touch is locked, and as it was.
+    /// Rebases the transaction's changes on a newer committed snapshot. The objects that they touch are locked, so are unchanged.
     pub fn rebase(&mut self, newer: Arc<CatalogSnapshot>) {
         self.snapshot = newer;
         if self.changes.is_empty() {

@@ -26,7 +26,7 @@ impl CatalogSnapshot {
         table.partitioned.is_some() || self.children.contains_key(&table.oid)
     }
 
-    /// A table and all below it, each once, level by level.
+    /// A table and its descendants, each once, breadth first.
     pub fn partition_tree(&self, table: Oid) -> Vec<&TableDescriptor> {
         let mut all: Vec<&TableDescriptor> = self.table(table).into_iter().collect();
         let mut seen = FxHashSet::default();
@@ -48,9 +48,9 @@ impl CatalogSnapshot {
 /// Maps the columns of a table to those of a descendant. Positions are indexes into rows of values.
 #[derive(Clone, Debug)]
 pub struct ColumnMap {
-    /// By the position above; `None`: dropped there.
+    /// Indexed by the ancestor's position; `None` for a column dropped there.
     below: Vec<Option<usize>>,
-    /// Of a row below.
+    /// The width of the descendant's rows.
     width: usize,
     same: bool,
 }
@@ -74,17 +74,17 @@ impl ColumnMap {
         Ok(ColumnMap { below: positions, width: below.columns.len(), same })
     }
 
-    /// Whether a row above is one below as it is.
+    /// Whether the ancestor and the descendant have the same row layout.
     pub fn is_same(&self) -> bool {
         self.same
     }
 
-    /// The position below of one above.
+    /// Maps a position in the ancestor to one in the descendant.
     pub fn position(&self, above: usize) -> Option<usize> {
         *self.below.get(above)?
     }
 
-    /// The number below of a column above. Those of system columns and of the whole row stay.
+    /// Maps an ancestor's column number to the descendant's. System columns and the whole row keep their numbers.
     pub fn number(&self, above: i16) -> Option<i16> {
         match above {
             ..=0 => Some(above),
@@ -92,13 +92,13 @@ impl ColumnMap {
         }
     }
 
-    /// The positions above of those of some columns below that the table above has.
+    /// Maps columns of the descendant to positions in the ancestor, skipping those that the ancestor lacks.
     pub fn above(&self, below: &[usize]) -> Vec<usize> {
         let is_one = |above: &usize| self.below[*above].is_some_and(|at| below.contains(&at));
         (0..self.below.len()).filter(is_one).collect()
     }
 
-    /// A row above as one below. Columns that only the table below has are null.
+    /// Converts an ancestor's row to the descendant's layout. The descendant's additional columns are null.
     pub fn down(&self, row: Vec<Datum>) -> Vec<Datum> {
         if self.same {
             return row;
@@ -108,7 +108,7 @@ impl ColumnMap {
         below
     }
 
-    /// Puts the values of a row above into one below.
+    /// Copies the values of an ancestor's row into a descendant's row.
     pub fn set(&self, row: Vec<Datum>, below: &mut [Datum]) {
         for (value, at) in row.into_iter().zip(&self.below) {
             if let Some(at) = at {
@@ -117,7 +117,7 @@ impl ColumnMap {
         }
     }
 
-    /// A row below as the table above shows it.
+    /// Converts a descendant's row to the ancestor's layout.
     pub fn up(&self, row: &[Datum]) -> Vec<Datum> {
         self.below.iter().map(|at| at.map_or(Datum::Null, |at| row[at].clone())).collect()
     }

@@ -14,11 +14,11 @@ use std::sync::Arc;
 /// A foreign key with the table that has it.
 pub type KeyOfTable<'c> = (&'c TableDescriptor, &'c ForeignKey);
 
-/// The keys that name a table and are no copies: their tables, and their places there.
+/// The foreign keys that reference a table, excluding copies, each as its table and its position there.
 struct KeysTo(Vec<(Oid, usize)>);
 
 impl TableDescriptor {
-    /// The numbers here of columns of a relative.
+    /// Maps the column numbers of another table in the partition tree to this table's.
     pub fn numbers_of(&self, relative: &TableDescriptor, numbers: &[i16]) -> Vec<i16> {
         let here = |number: &i16| Some(self.column_named(&relative.column(*number)?.name)?.number);
         numbers.iter().filter_map(here).collect()

@@ -25,7 +25,7 @@ impl CatalogSnapshot {
         })
     }
 
-    /// What a type that has a statement of its own is kept as: `None` for the row types of tables.
+    /// The descriptor of an explicitly created type; `None` for the row types of tables.
     pub fn type_descriptor(&self, ty: Oid) -> Option<&Arc<Descriptor>> {
         let own = self.get(ty).filter(|d| matches!(***d, Descriptor::Type(_)));
         own.or_else(|| self.relation_of(ty).filter(|d| matches!(***d, Descriptor::Composite(_))))

@@ -4,7 +4,7 @@ use crate::catalog::{CatalogSnapshot, Descriptor, SagaDescriptor};
 use crate::{Oid, SqlError, SqlState};
 use std::sync::Arc;
 
-/// Only the server makes schemas whose names begin so.
+/// Only the server creates schemas with this prefix.
 pub const SAGA_SCHEMA: &str = "pg_saga";
 
 /// The view behind `pg_sagas` or `pg_saga_steps`. `None`: the name is another one, or the database has had no saga.

@@ -84,7 +84,7 @@ impl CatalogStore {
             }
         }
         let databases = shared(assemble(by_database, view.ts()));
-        // Builds that named no features have written some.
+        // Builds without feature gates may have written records that need one.
         databases.values().try_for_each(|catalog| require_all(&*requirements, catalog.objects(), catalog))?;
         Ok(CatalogStore::new(databases, view.ts(), requirements))
     }
@@ -213,7 +213,7 @@ impl CatalogStore {
         all
     }
 
-    /// Names the features of what is written.
+    /// Registers the features that the written records need.
     fn require(&self, changes: &[Change], next: &HashMap<Oid, CatalogSnapshot>) -> storage::Result<()> {
         let shared = CatalogSnapshot::default();
         changes.iter().try_for_each(|change| match change {
@@ -289,7 +289,7 @@ pub(super) fn apply(all: &mut HashMap<Oid, CatalogSnapshot>, change: &Change) {
     }
 }
 
-/// The catalog of a database that begins: the shared objects.
+/// The catalog of a new database: the shared objects.
 fn new_database(all: &HashMap<Oid, CatalogSnapshot>, database: Oid) -> CatalogSnapshot {
     let mut snapshot = CatalogSnapshot { database, ..Default::default() };
     if let Some(any) = all.values().next() {

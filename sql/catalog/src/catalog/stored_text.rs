@@ -2,8 +2,8 @@
 
 use crate::Oid;
 
-/// What the name begins with by which a definition calls a user-defined function; its OID follows. The function may get another
-/// name, and search paths do not count.
+/// The prefix of a user-defined function's name in a stored definition; the OID follows. Renames and search paths do not affect
+/// such a name.
 pub const FUNCTION_OID_PREFIX: &str = "function ";
 
 /// A function's name in the text of a definition.

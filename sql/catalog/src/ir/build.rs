@@ -1,4 +1,4 @@
-//! Queries that planning makes of others.
+//! Constructors for the nodes and queries that planning derives.
 
 use super::{
     ColumnRef, Cte, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, Target,

@@ -19,8 +19,8 @@ struct Meanings {
     rows: FxHashMap<FromIndex, Expr>,
 }
 
-/// Puts the sides' columns for those of joins, and a row of columns for a whole row, in everything that
-/// reads the query's ranges.
+/// Replaces join columns with their inputs' columns, and whole-row references with row constructors, in everything that reads
+/// the query's ranges.
 pub fn expand_ranges(query: &mut Query) -> Result<()> {
     let joins = query.ranges.iter().enumerate().filter_map(|(i, entry)| match &entry.kind {
         FromKind::Join { merged } => Some((FromIndex(i as u32), merged.clone())),
@@ -35,8 +35,7 @@ pub fn expand_ranges(query: &mut Query) -> Result<()> {
     rewrite::query(query, 0, &mut |e, depth| expand(e, depth, &meanings))
 }
 
-/// Puts what they stand for in the place of `tableoid` and of the whole row, in an expression that a table keeps about
-/// its own rows.
+/// Expands `tableoid` and whole-row references in a table's stored expression.
 pub fn expand_own_row(expr: &mut Expr, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<()> {
     rewrite::replace(expr, &mut |e| {
         let ExprKind::Column(own) = &e.kind else { return Ok(None) };

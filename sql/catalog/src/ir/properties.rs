@@ -39,7 +39,7 @@ pub struct Properties {
     pub reads_settings: bool,
     /// It calls a function whose value is constant only while the settings are.
     pub is_stable: bool,
-    /// Everything but comparisons and their combinations may.
+    /// It may raise an error, as anything but comparisons and their combinations can.
     pub may_fail: bool,
     /// Its rows have a required order. This and the next two are not inherited from subqueries.
     pub is_ordered: bool,

@@ -80,8 +80,8 @@ pub fn query(q: &mut Query, depth: u16, change: Change<'_>) -> Result<()> {
     all(targets.chain(order).chain(q.group_by.iter_mut()).chain(rest), depth, change)
 }
 
-/// Moves the references of `q` to WITH queries outside of it one level further out; `depth` is the
-/// number of queries between `q` and the place that moves.
+/// Moves the references of `q` to WITH queries outside it one level further out; `depth` is the number of queries between `q`
+/// and the place that moves.
 pub fn shift_ctes(q: &mut Query, depth: u16) -> Result<()> {
     move_ctes(q, depth, 1)
 }

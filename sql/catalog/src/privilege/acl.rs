@@ -1,7 +1,7 @@
 //! Privilege lists changed by GRANT and REVOKE.
 //!
-//! An item belongs to one grantee and one grantor. The owner may always grant, whatever the list says;
-//! taking a grant option away takes what was granted by it, or fails.
+//! An item belongs to one grantee and one grantor. The owner may always grant, whatever the list says; revoking a grant option
+//! cascades to dependent grants, or fails.
 
 use super::object::{EffectivePrivileges, Object};
 use crate::catalog::{AclItem, CatalogSnapshot};
@@ -24,7 +24,7 @@ pub enum Action {
     Revoke { only_option: bool, cascade: bool },
 }
 
-/// The list that an object without one stands for.
+/// The default ACL of an object that has none.
 pub fn default_list(kind: ObjectKind, owner: Oid) -> Vec<AclItem> {
     let item = |grantee, privileges| AclItem { grantee, grantor: owner, privileges, ..AclItem::default() };
     let own = if kind == ObjectKind::Column { Privileges::NONE } else { kind.all() };
@@ -91,7 +91,7 @@ impl List<'_> {
         Ok(())
     }
 
-    /// A grant option must not come back to the one it hangs on: 0LP01.
+    /// Rejects circular grant options with 0LP01.
     fn reject_circle(&self, item: &AclItem) -> Result<()> {
         if item.grantor == self.owner {
             return Ok(());
@@ -127,7 +127,7 @@ impl List<'_> {
         }
     }
 
-    /// Takes what `grantor` granted by options that it has lost and has from nobody else.
+    /// Revokes what `grantor` granted through grant options that it no longer holds from any role.
     fn revoke_granted(&mut self, grantor: Oid, lost: Privileges, cascade: bool) -> Result<()> {
         if grantor == self.owner {
             return Ok(());
@@ -148,8 +148,8 @@ impl List<'_> {
     }
 }
 
-/// Who a role grants as, and what it can grant of `wanted`: the owner where it may act as one, else
-/// the role among its own that can grant the most.
+/// The grantor that a role acts as, and what it can grant of `wanted`: the owner where it may act as one, else the role among
+/// its own that can grant the most.
 pub fn best_grantor(
     catalog: &CatalogSnapshot,
     object: &Object<'_>,

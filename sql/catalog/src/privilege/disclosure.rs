@@ -56,7 +56,7 @@ pub fn visible_columns<'t>(
     if columns.is_empty() { VisibleColumns::Nothing } else { VisibleColumns::Some(columns) }
 }
 
-/// Settings that PostgreSQL shows to few: places, and what keeps others out.
+/// Settings that PostgreSQL shows only to privileged roles: file locations and security configuration.
 const GUARDED: [&str; 21] = [
     "config_file",
     "data_directory",

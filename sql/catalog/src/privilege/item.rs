@@ -4,8 +4,7 @@ use crate::catalog::{AclItem, CatalogSnapshot};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// An item as `aclitem` prints it: `grantee=privileges/grantor`, a star after a letter that may be
-/// granted on.
+/// An item as `aclitem` prints it: `grantee=privileges/grantor`, a star after a privilege with grant option.
 pub fn item_text(item: &AclItem, catalog: &CatalogSnapshot) -> String {
     let mut letters = String::new();
     for (privilege, letter, _) in item.privileges.with(item.grant_options).each() {
@@ -18,7 +17,7 @@ pub fn item_text(item: &AclItem, catalog: &CatalogSnapshot) -> String {
     format!("{grantee}={letters}/{}", role_text(item.grantor, catalog))
 }
 
-/// Reads an item as `item_text` prints it. 42704 for a role that is not there, 22P02 for another text.
+/// Reads an item as `item_text` prints it. 42704 for a role that does not exist, 22P02 for another text.
 pub fn read_item(text: &str, catalog: &CatalogSnapshot) -> Result<AclItem> {
     let invalid = |message: &str| SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, message);
     let role = |name: &str| {

@@ -16,7 +16,7 @@ pub const READ_ALL_SETTINGS: Oid = Oid(3374);
 /// Sees what all sessions do.
 pub const READ_ALL_STATS: Oid = Oid(3375);
 pub const CHECKPOINT: Oid = Oid(4544);
-/// These reach the server's machine.
+/// These roles give access to the server's host.
 pub const READ_SERVER_FILES: Oid = Oid(4569);
 pub const WRITE_SERVER_FILES: Oid = Oid(4570);
 pub const EXECUTE_SERVER_PROGRAM: Oid = Oid(4571);

@@ -1,5 +1,5 @@
-//! What a bound statement needs of the relations that it names, as PostgreSQL's executor checks it at its start: privileges on
-//! whole tables, or on every column that is read or written.
+//! The privileges that a bound statement requires, as PostgreSQL's executor checks them at its start: privileges on whole
+//! tables, or on every column that is read or written.
 //!
 //! Relations inside a view are checked against the view's owner, unless it is a `security_invoker`. The view itself is checked
 //! against its reader.
@@ -75,7 +75,7 @@ struct Need {
     updated: BTreeSet<i16>,
 }
 
-/// A query around the place in hand: its ranges, and which need each of them stands for.
+/// An enclosing query: its ranges, and the privilege requirement of each.
 struct Level<'q> {
     ranges: &'q [FromEntry],
     needs: Vec<Option<usize>>,
@@ -88,7 +88,7 @@ struct Needs<'q> {
     catalog: &'q CatalogSnapshot,
     /// The current role. Functions are called as this role, in views too.
     caller: Oid,
-    /// Whose relations are looked at: inside of a view its owner's.
+    /// The role against which relations are checked: inside a view, the view's owner.
     role: Oid,
     enters_views: bool,
     list: Vec<Need>,
@@ -388,7 +388,7 @@ fn allowed_column(range: &FromEntry, column: i16) -> Option<i16> {
     }
 }
 
-/// 42501 unless a role may call a function. Those of PostgreSQL's with a privilege list are open to whom it names.
+/// 42501 unless a role may call a function. A built-in function with an ACL is restricted to its grantees.
 pub fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oid) -> Result<()> {
     if let Some(function) = catalog.function(function) {
         let granted = Object::function(function).require(catalog, role, Privileges::EXECUTE, &function.name);
@@ -451,7 +451,7 @@ impl Need {
         Err(denied_relation(descriptor))
     }
 
-    /// PostgreSQL's catalogs are there to be read, but for a few, and never to be written.
+    /// Most system catalogs are readable; none is writable.
     fn check_builtin(&self, catalog: &CatalogSnapshot, table: &VirtualTable) -> Result<()> {
         let kind = if table.kind == 'v' { ObjectKind::View } else { ObjectKind::Table };
         let object = Object { acl: Some(builtin_acl(table)), ..Object::builtin(kind) };

@@ -1,4 +1,4 @@
-//! An object as privileges see it, and what a role may do with it.
+//! An object's owner and ACL, and the privileges that a role has on it.
 
 use super::member::{self, MembershipKind, READ_ALL_DATA, WRITE_ALL_DATA, roles_of};
 use crate::catalog::sagas::SAGA_SCHEMA;
@@ -173,7 +173,7 @@ pub(crate) fn denied_relation(relation: &Descriptor) -> SqlError {
     SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
 }
 
-/// 42501 unless `role` has the privileges on a schema; nothing for a schema that is not there.
+/// 42501 unless `role` has the privileges on a schema; nothing for a schema that does not exist.
 pub fn require_schema(catalog: &CatalogSnapshot, role: Oid, schema: Oid, wanted: Privileges) -> Result<()> {
     let Some(descriptor) = catalog.get(schema) else { return Ok(()) };
     match Object::of(descriptor) {

@@ -107,7 +107,7 @@ pub fn normal_time_zone(text: &str) -> Result<String> {
     }
 }
 
-/// The text inside of `INTERVAL '…'`.
+/// The text inside `INTERVAL '…'`.
 fn quoted_interval(text: &str) -> Option<&str> {
     let (word, rest) = text.split_at_checked("interval".len())?;
     let rest = rest.trim_start().strip_prefix('\'')?.strip_suffix('\'')?;

@@ -1,4 +1,5 @@
-//! What the operator has chosen for all clients, below everything that a role or a session sets: `--set`, and over it ALTER SYSTEM.
+//! Server-wide defaults, which role and session settings override. They come from `--set` and ALTER SYSTEM, which takes
+//! precedence.
 
 use super::{Context, Definition, Layers, Named, SettingId, Settings, Source, Values, find};
 use crate::{Result, SqlError, SqlState};
@@ -20,7 +21,7 @@ const OPTIONS: [(&str, &str); 12] = [
     ("unix_socket_directories", "socket-dir"),
 ];
 
-/// See the module. All values are accepted ones.
+/// The server-wide defaults. All values are validated.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Defaults {
     pub(super) options: Values,
@@ -58,7 +59,7 @@ impl Defaults {
         }
     }
 
-    /// 55P02 for what no configuration decides.
+    /// Fails with 55P02 for a setting that cannot be configured.
     pub fn check_name(name: &str) -> Result<()> {
         let Some(setting) = find(name).map(SettingId::definition) else { return Ok(()) };
         let is_a_place = matches!(setting.name, "config_file" | "data_directory");
@@ -108,7 +109,7 @@ fn of_server(name: &str) -> SqlError {
 }
 
 impl Settings {
-    /// For a session that begins.
+    /// Sets the defaults of a new session.
     pub fn begin_with_defaults(&mut self, defaults: Arc<Defaults>) {
         let old = std::mem::replace(&mut self.defaults, defaults);
         let layers = old.layers().into_iter().chain(self.defaults.layers());
@@ -118,7 +119,7 @@ impl Settings {
         self.changed_custom();
     }
 
-    /// For one that runs.
+    /// Updates the defaults of a running session.
     pub fn follow_defaults(&mut self, defaults: &Defaults) {
         let next = defaults.keeping_first_of(&self.defaults);
         if next != *self.defaults {

@@ -85,10 +85,10 @@ const ACTING: [&str; 51] = [
     "xmloption",
 ];
 
-/// What the names of the server's own settings begin with.
+/// The name prefix of the server's own settings.
 pub(super) const OWN_PREFIX: &str = "phantom";
 
-/// A setting's place in the table, which is sorted by lower-case name.
+/// A setting's index in the table, which is sorted by lower-case name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SettingId(u16);
 

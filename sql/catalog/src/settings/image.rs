@@ -64,7 +64,7 @@ impl Settings {
         find(name).map_or([""; 2], |id| [self.base_value(id), self.value(id)])
     }
 
-    /// Counts the changes of what `image` shows.
+    /// Counts the changes to the settings that are serialized.
     pub fn lasting_version(&self) -> u64 {
         self.lasting
     }

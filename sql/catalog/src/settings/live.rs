@@ -19,7 +19,7 @@ pub struct Live {
     pub idle_in_transaction_session_timeout: Option<Duration>,
     pub idle_session_timeout: Option<Duration>,
     pub transaction_timeout: Option<Duration>,
-    /// How often a client is looked for while its statement runs.
+    /// How often the client's connection is checked while its statement runs.
     pub client_connection_check_interval: Option<Duration>,
     pub keepalive: Keepalive,
     pub default_isolation: Isolation,
@@ -35,7 +35,7 @@ pub struct Live {
     pub max_staleness: Option<Duration>,
     pub log: Logging,
     pub tracking: Tracking,
-    /// Counts changes of anything here, so that pictures derived from it know when they are old.
+    /// Counts changes of anything here, so that stale snapshots can be detected.
     pub version: u64,
 }
 
@@ -48,7 +48,7 @@ pub enum ReadFrom {
     Follower,
 }
 
-/// How the operating system finds out that a client is gone.
+/// TCP keepalive settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Keepalive {
     /// Seconds of silence before the first probe.
@@ -111,7 +111,7 @@ impl Default for Live {
 }
 
 impl Live {
-    /// Takes over a changed, already accepted value.
+    /// Applies a changed, already accepted value.
     pub(super) fn apply(&mut self, definition: &Definition, value: &str) {
         self.version += 1;
         self.tracking.apply(definition.name, value);

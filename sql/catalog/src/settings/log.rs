@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// See the module.
+/// A session's logging settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Logging {
     pub connections: bool,
@@ -19,7 +19,7 @@ pub struct Logging {
     pub statement_from: ErrorLevel,
 }
 
-/// `log_statement`: each value takes in those before it.
+/// `log_statement`: each value includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Statements {
     None,
@@ -28,7 +28,7 @@ pub enum Statements {
     All,
 }
 
-/// How grave an error is, ascending.
+/// Error severity, ascending.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ErrorLevel {
     Error,
@@ -57,7 +57,7 @@ impl Logging {
         self.durations || self.slow.is_some()
     }
 
-    /// Takes over a changed, already accepted value, if it is one of these.
+    /// Applies a changed, already accepted value, if it is one of these.
     pub(super) fn apply(&mut self, name: &str, value: &str) {
         let time = || value.parse().ok().map(Duration::from_millis);
         match name {

@@ -29,7 +29,7 @@ impl Default for Tracking {
 }
 
 impl Tracking {
-    /// Takes over an accepted value, if it is one of these settings'.
+    /// Applies an accepted value, if it is one of these settings'.
     pub(super) fn apply(&mut self, name: &str, value: &str) {
         match (name, value) {
             ("track_counts", _) => self.counts = value == "on",

@@ -17,7 +17,7 @@ impl ColumnStatistics {
         1.0 / (self.distinct_of(rows) - self.values().common.len() as f64).max(1.0)
     }
 
-    /// The share of the rows that have a value; `None`: any one of the column's. Costs a binary search.
+    /// The fraction of the rows that have a value; `None`: any one of the column's. Costs a binary search.
     pub fn share_equal(&self, value: Option<&Datum>, rows: f64) -> f64 {
         let label;
         let value = match value {
@@ -35,7 +35,7 @@ impl ColumnStatistics {
         }
     }
 
-    /// The share of the rows between two values; `None`: the order of the values is not known.
+    /// The fraction of the rows between two values; `None`: the order of the values is not known.
     pub fn share_between(&self, lower: Bound<&Datum>, upper: Bound<&Datum>, rows: f64) -> Option<f64> {
         if self.of_labels {
             return None;
@@ -98,7 +98,7 @@ impl ColumnStatistics {
                 count.saturating_sub(named.len()) as f64 * self.part_of_others(rows)
             }
             _ if values.bounds.is_empty() => 0.0,
-            // Nothing found among a hundred values may still be up to a part of a step.
+            // A test that matches none of a hundred bounds may still match a part of one bucket.
             _ => (passing as f64).max(0.5) / values.bounds.len() as f64,
         };
         let nulls = if of_null { self.null_fraction } else { 0.0 };
@@ -137,8 +137,8 @@ fn on_scale(value: &Datum, same: usize) -> Option<f64> {
 }
 
 impl TableStatistics {
-    /// The share of the rows that pass equalities on several columns, from the share of each. As far as some columns determine
-    /// another, its predicate takes nothing more away.
+    /// Combines the selectivities of equalities on several columns. To the degree that a column functionally depends on others,
+    /// its predicate filters no further rows.
     pub fn share_together(&self, table: &TableDescriptor, equal: &[(i16, f64)]) -> f64 {
         if self.groups.is_empty() || equal.len() < 2 {
             return equal.iter().map(|(_, share)| share).product();

@@ -35,7 +35,7 @@ pub struct StatisticsStore {
     /// Rows by the first key byte string of a table, and when they were guessed.
     guesses: Mutex<FxHashMap<Vec<u8>, (Instant, f64)>>,
     version: AtomicU64,
-    /// Held from a commit to the change of `tables`, so that no writer fails for another.
+    /// Held from a commit to the change of `tables`, so that writers do not conflict.
     writing: tokio::sync::Mutex<()>,
     pub tries: SizeProbes,
 }
@@ -125,7 +125,7 @@ impl StatisticsStore {
         Uncancellable::new(remove).await
     }
 
-    /// For who holds `writing`.
+    /// The caller must hold `writing`.
     fn change(&self, change: impl FnOnce(&mut Tables)) {
         let mut tables = Tables::clone(&self.tables.load());
         change(&mut tables);

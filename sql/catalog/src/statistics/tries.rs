@@ -1,4 +1,4 @@
-//! Tables that may be smaller than they look: what many changes have left behind takes bytes until it is collected.
+//! Tables that may have fewer rows than their size suggests, because old row versions take space until garbage collection.
 //!
 //! Queries find out by probing whether a table is small enough for the row executor (`exec::row::nested`). A large table is
 //! probed only occasionally, so probes cost almost nothing.
@@ -7,7 +7,7 @@ use crate::Oid;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 
-/// Queries that read such a table between two tries, if the last one has failed.
+/// The number of queries between two probes, after a failed probe.
 const QUERIES_BETWEEN_PROBES: u32 = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub enum Size {
 #[derive(Default)]
 pub struct SizeProbes(Mutex<FxHashMap<Oid, LastProbe>>);
 
-/// What the last try has found.
+/// The result of the last probe.
 enum LastProbe {
     Small,
     /// So many queries pass before the next one.
@@ -29,7 +29,7 @@ enum LastProbe {
 }
 
 impl SizeProbes {
-    /// Whether a query should try.
+    /// Whether a query should probe.
     pub fn is_due(&self, table: Oid) -> bool {
         match self.0.lock().entry(table).or_insert(LastProbe::Large { passing: 0 }) {
             LastProbe::Small | LastProbe::Large { passing: 0 } => true,

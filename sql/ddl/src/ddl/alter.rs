@@ -76,8 +76,7 @@ pub(super) async fn relation(
 /// The `pass` of ALTER COLUMN TYPE.
 const RETYPING: u8 = 1;
 
-/// PostgreSQL's order of the actions of one statement: what goes makes room for what comes, and columns
-/// are there before the constraints over them.
+/// PostgreSQL's order of the actions of one statement: drops precede additions, and columns precede their constraints.
 pub(super) fn pass(action: &AlterAction) -> u8 {
     match action {
         AlterAction::DropColumn { .. }
@@ -227,7 +226,7 @@ async fn one(oid: Oid, action: &AlterAction, only: bool, cx: &mut ExecContext<'_
     change::replace(cx, Descriptor::Table(table)).await
 }
 
-/// Actions of relations that are no tables.
+/// Actions of relations that are not tables.
 async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_>) -> Result<()> {
     match (found, action) {
         (Descriptor::Sequence(found), AlterAction::Sequence(options)) => {
@@ -292,7 +291,7 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
 async fn set_owner(oid: Oid, role: &RoleName, cx: &mut ExecContext<'_>) -> Result<()> {
     let new = role::resolve(role, cx)?;
     let catalog = cx.txn.catalog().snapshot();
-    // What belongs to a table has its owner.
+    // Objects that belong to a table have the table's owner.
     let owned = catalog.objects().filter(
         |d| matches!(&***d, Descriptor::Sequence(s) if s.owned_by.is_some_and(|(table, _)| table == oid)),
     );
@@ -342,7 +341,7 @@ async fn set_schema(oid: Oid, schema: &Ident, cx: &mut ExecContext<'_>) -> Resul
     Ok(())
 }
 
-/// DROP CONSTRAINT of one that is no check.
+/// DROP CONSTRAINT of one that is not a check.
 async fn drop_key(
     cx: &mut ExecContext<'_>,
     oid: Oid,
@@ -368,7 +367,7 @@ async fn drop_key(
     }
 }
 
-/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID foreign key are looked at. Writers have enforced it since,
+/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID foreign key are checked. Writers have enforced it since,
 /// and go on meanwhile.
 async fn validate_key(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<()> {
     let mut table = index::current(cx, oid)?;

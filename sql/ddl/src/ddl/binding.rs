@@ -35,7 +35,7 @@ pub(super) fn usable_type(cx: &ExecContext<'_>, ty: &sqlparser::ast::DataType) -
     require_usage(cx, ty.oid).map(|()| ty)
 }
 
-/// 42501 without USAGE on a user-defined type, or on the type of an array's elements.
+/// Fails with 42501 without USAGE on a user-defined type, or on the type of an array's elements.
 pub(super) fn require_usage(cx: &ExecContext<'_>, ty: Oid) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let found = catalog.type_descriptor(catalog.user_array_element(ty).unwrap_or(ty));

@@ -97,7 +97,7 @@ fn own_database(cx: &ExecContext<'_>) -> Result<DatabaseDescriptor> {
     }
 }
 
-/// 42501 unless one of the types is the role's.
+/// Fails with 42501 unless one of the types is the role's.
 fn require_type(source: Oid, target: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let is_own = |ty: Oid| {

@@ -50,8 +50,9 @@ pub(super) async fn replace(cx: &mut ExecContext<'_>, descriptor: Descriptor) ->
     write(cx, descriptor).await
 }
 
-/// Says that a table gets or loses a child, and keeps others from changing it. Its descriptor stays, since its writers would
-/// have to wait for a new one; the row of its name is rewritten, and notifies those who lock the table with an older catalog.
+/// Records that a table gains or loses a child, and blocks concurrent changes of the table. Its descriptor is unchanged,
+/// because its writers would have to wait for a new one. Rewriting the row of its name notifies transactions that lock the
+/// table with an older catalog.
 pub(super) async fn note_children(cx: &mut ExecContext<'_>, parent: &TableDescriptor) -> Result<()> {
     exclude_ddl(cx, parent).await?;
     let name = Key::from(relation_name_key(parent.database, parent.schema, &parent.name)?);
@@ -95,7 +96,7 @@ async fn write_renamed(cx: &mut ExecContext<'_>, descriptor: Descriptor, renamed
     Ok(())
 }
 
-/// Writes one changed object. Whoever uses it through the old descriptor finishes first.
+/// Writes one changed object. Waits for the transactions that use the old descriptor.
 pub(super) async fn write(cx: &mut ExecContext<'_>, descriptor: Descriptor) -> Result<()> {
     write_under(cx, descriptor, TableMode::Share).await
 }
@@ -199,7 +200,7 @@ fn reject_type_name(cx: &ExecContext<'_>, descriptor: &Descriptor) -> Result<()>
     })
 }
 
-/// 55006 while a statement around this one changes the table, or deferred checks of the transaction look at it.
+/// Fails with 55006 while a statement around this one changes the table, or deferred checks of the transaction look at it.
 pub(super) fn reject_waiting(cx: &ExecContext<'_>, table: &TableDescriptor, command: &str) -> Result<()> {
     let mut with_above = std::iter::once(table).chain(cx.txn.catalog().snapshot().partitioned_above(table));
     if with_above.any(|table| cx.txn.changing.contains(&table.oid)) {
@@ -216,8 +217,8 @@ pub(super) fn reject_waiting(cx: &ExecContext<'_>, table: &TableDescriptor, comm
     Ok(())
 }
 
-/// 55006 for a table whose shadow table is being filled, since that could not follow the change. A statement gets this far only
-/// while the job is paused.
+/// Reports 55006 for a table whose shadow table is being filled, since that could not follow the change. A statement gets this
+/// far only while the job is paused.
 pub(super) fn reject_if_shadowed(cx: &ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     let Some(shadow_table) = cx.txn.catalog().snapshot().shadow_table_of(table.oid) else { return Ok(()) };
     let message = format!("cannot alter table \"{}\" because another ALTER TABLE is not done", table.name);
@@ -232,12 +233,12 @@ pub(super) async fn exclude_users(cx: &mut ExecContext<'_>, table: &TableDescrip
     lock_table(cx, table, TableMode::AccessExclusive).await
 }
 
-/// Waits until no transaction changes the table, and keeps new ones waiting. Readers go on.
+/// Waits until no transaction changes the table, and keeps new ones waiting. Readers are not blocked.
 pub(super) async fn exclude_writers(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     lock_table(cx, table, TableMode::Share).await
 }
 
-/// Waits until nobody changes the table's schema, and keeps others from it. Readers and writers go on.
+/// Waits until nobody changes the table's schema, and keeps others from it. Readers and writers are not blocked.
 pub(super) async fn exclude_ddl(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<()> {
     lock_table(cx, table, TableMode::ShareUpdateExclusive).await
 }
@@ -273,7 +274,7 @@ pub(super) async fn exclude_gently(
     }
 }
 
-/// Whether nobody changes the table now; from then on nobody does.
+/// Whether the table has no writer now; if so, new writers are blocked.
 pub(super) fn is_unwritten(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<bool> {
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
     Ok(cx.txn.write(cx.node, "CREATE INDEX")?.try_lock_table(object, TableMode::Share))

@@ -145,7 +145,7 @@ async fn put(
     Ok(same.is_none())
 }
 
-/// 42P17 for two checks of one name and meaning that cannot be one.
+/// Reports 42P17 for two checks of one name and meaning that cannot be one.
 fn reject_conflict(table: &TableDescriptor, known: &CheckConstraint, new: &CheckConstraint) -> Result<()> {
     let kind = match () {
         () if known.no_inherit => "non-inherited",
@@ -160,7 +160,7 @@ fn reject_conflict(table: &TableDescriptor, known: &CheckConstraint, new: &Check
     Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message))
 }
 
-/// 23514 when a row of the table itself does not pass the check.
+/// Fails with 23514 when a row of the table itself does not pass the check.
 pub(super) async fn check_rows(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
@@ -190,7 +190,7 @@ fn holders(
     }
 }
 
-/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID check are looked at. Writers have enforced it since, and go
+/// VALIDATE CONSTRAINT: the rows that were there before a NOT VALID check are checked. Writers have enforced it since, and go
 /// on meanwhile.
 pub(super) async fn validate(
     cx: &mut ExecContext<'_>,

@@ -50,7 +50,7 @@ fn no_index(name: &str, table: &TableDescriptor) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_OBJECT, message)
 }
 
-/// The index that a table is clustered on from now on; `None`: no one.
+/// The index that a table is clustered on from now on; `None`: no index.
 pub(super) async fn choose(
     table: &TableDescriptor,
     index: Option<&Ident>,

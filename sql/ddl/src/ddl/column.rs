@@ -1,7 +1,7 @@
 //! Columns of a table that may hold rows, and of the tables below it: dropping them, defaults, NOT NULL.
 //!
-//! `definition`: columns as they are declared. `add`: ADD COLUMN. `identity`: those that count. `only` is ONLY of ALTER
-//! TABLE everywhere.
+//! `definition`: columns as they are declared. `add`: ADD COLUMN. `identity`: identity columns. `only` is ONLY of ALTER TABLE
+//! everywhere.
 
 mod add;
 mod definition;
@@ -27,7 +27,7 @@ pub(super) fn no_column(table: &TableDescriptor, name: &str) -> SqlError {
     SqlError::new(SqlState::UNDEFINED_COLUMN, message)
 }
 
-/// 0A000 for a system column that a statement wants to `verb`.
+/// Reports 0A000 for a system column that a statement wants to `verb`.
 pub(super) fn reject_system(table: &TableDescriptor, name: &str, verb: &str) -> Result<()> {
     if table.column_named(name).is_some() || system_column_number(name).is_none() {
         return Ok(());
@@ -191,7 +191,7 @@ async fn change_one(
     Ok(())
 }
 
-/// 55000 for a column that is not of the kind that a statement means.
+/// Reports 55000 for a column that is not of the kind that a statement means.
 fn unfit(message: String) -> SqlError {
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
 }

@@ -1,4 +1,4 @@
-//! CREATE TYPE AS (…), what ALTER TYPE does to its attributes, and who holds values of a row type.
+//! CREATE TYPE AS (…), ALTER TYPE of its attributes, and the search for stored values of a row type.
 
 use super::binding::{self, usable_type};
 use super::dependency::Object;
@@ -46,7 +46,7 @@ fn attribute_of(of: &CompositeDescriptor, attribute: &ColumnDef, cx: &ExecContex
     Ok(Column::new(number, name, ty))
 }
 
-/// 42P16 for a column whose type has no values to keep, or holds values of the row type it would be part of.
+/// Reports 42P16 for a column whose type has no values to keep, or holds values of the row type it would be part of.
 pub(super) fn reject_member(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, of: Oid) -> Result<()> {
     if !storable(catalog.base_type(ty).oid) {
         let message = format!("column \"{name}\" has pseudo-type {}", format_type(ty.oid, -1));
@@ -68,7 +68,7 @@ pub(super) fn reject_member(catalog: &CatalogSnapshot, name: &str, ty: TypeRef, 
     }
 }
 
-/// 0A000 for a relation whose rows are in the keys of an index, with the column that goes.
+/// Reports 0A000 for a relation whose rows are in the keys of an index, with the column that goes.
 pub(super) fn reject_sorted(catalog: &CatalogSnapshot, relation: Oid) -> Result<()> {
     match sorted_by(catalog, row_type(relation)) {
         Some(index) => Err(SqlError::not_built(format!(
@@ -175,7 +175,7 @@ fn attribute<'t>(ty: &'t mut CompositeDescriptor, name: &str) -> Result<&'t mut 
     found.ok_or_else(|| SqlError::new(SqlState::UNDEFINED_COLUMN, missing))
 }
 
-/// 0A000 for a change of a table that would have to change the values of its row type in other tables.
+/// Reports 0A000 for a change of a table that would have to change the values of its row type in other tables.
 pub(super) fn reject_rewrite(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Result<()> {
     reject_holders(catalog, "table", &table.name, table.oid, "its row type")
 }
@@ -213,7 +213,7 @@ fn holder<'c>(catalog: &'c CatalogSnapshot, ty: Oid) -> Option<(&'c str, &'c str
     found.min().map(|(_, column)| column)
 }
 
-/// 42809 for a type that goes with its table.
+/// Reports 42809 for a type that goes with its table.
 pub(super) fn reject_row_type(found: &Descriptor) -> Result<()> {
     if matches!(found, Descriptor::Type(_) | Descriptor::Composite(_)) {
         return Ok(());

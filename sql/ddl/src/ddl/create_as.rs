@@ -86,7 +86,7 @@ pub(super) async fn refresh(
     let (oid, owner, stored) = (table.oid, table.owner, materialized.query.clone());
     if concurrently {
         reject_concurrently(cx, &table, materialized.populated, with_data)?;
-        // Readers go on, so the rows are replaced as a writer would replace them.
+        // Readers are not blocked, so the rows are replaced as a writer would replace them.
         change::lock_table(cx, &table, TableMode::Exclusive).await?;
         cx.txn.start_statement();
         delete_all(cx, &table).await?;

@@ -32,7 +32,7 @@ pub(super) async fn create(
     Ok("CREATE DATABASE")
 }
 
-/// 42501 for who may not make databases.
+/// Reports 42501 for a role that may not create databases.
 fn require_create_db(doing: &str, cx: &ExecContext<'_>) -> Result<()> {
     let role = cx.txn.catalog().snapshot().role_by_oid(cx.info.role);
     if cx.info.superuser || role.is_some_and(|role| role.create_db) {
@@ -47,7 +47,7 @@ pub fn is_template(name: &str) -> bool {
     matches!(name, "template0" | "template1")
 }
 
-/// 0A000 for what no database has here.
+/// Reports 0A000 for what no database has here.
 fn check_option(option: &str, value: &str) -> Result<()> {
     let plain: String = value.chars().filter(char::is_ascii_alphanumeric).collect();
     let fits = match option {
@@ -95,7 +95,7 @@ pub(super) async fn alter(name: &ObjectName, action: &AlterAction, cx: &mut Exec
     change::replace(cx, Descriptor::Database(database)).await
 }
 
-/// Drops a database with all its objects; the session has seen to it that nobody is in there.
+/// Drops a database with all its objects; the session has checked that no session is connected to it.
 pub(super) async fn drop(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let found = cx.txn.catalog().snapshot().get(oid).cloned();
     let found = found.ok_or_else(|| SqlError::internal("database vanished during DDL"))?;

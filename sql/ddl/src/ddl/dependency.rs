@@ -1,9 +1,8 @@
-//! What depends on what: PostgreSQL's dependencies, computed from the descriptors.
+//! PostgreSQL's dependency graph, computed from the descriptors.
 //!
-//! An object that cannot be without another goes silently with it (a table's indexes); one that uses another keeps it from
-//! being dropped, unless CASCADE takes both. `all_of` finds everything that depends on some objects, in the order in which it
-//! has to go. `keys` looks at keys and triggers, `texts` into stored expressions, `bound` at the bindings of definitions,
-//! `named` spares searches, `message` reports it.
+//! An automatic dependent, such as a table's index, is dropped silently with its object. A normal dependent prevents the drop,
+//! unless CASCADE drops both. `all_of` finds all dependents of some objects, in drop order. `keys` searches keys and triggers,
+//! `texts` stored expressions and `bound` their bindings; `named` avoids needless searches, and `message` reports the result.
 
 mod bound;
 mod keys;
@@ -70,13 +69,13 @@ impl Object {
 /// How an object depends on another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum DependencyKind {
-    /// Part of it: goes with it unasked.
+    /// Part of the object: dropped with it automatically.
     Part,
     /// A user of it: needs CASCADE.
     Use,
 }
 
-/// One object that has to go, and why.
+/// One object that must be dropped, and why.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Dependent {
     pub(super) object: Object,
@@ -85,7 +84,7 @@ pub(super) struct Dependent {
     dependency_kind: DependencyKind,
 }
 
-/// Everything that goes when `objects` go: dependents before what they depend on.
+/// Everything that is dropped with `objects`: dependents before what they depend on.
 pub(super) fn all_of(catalog: &CatalogSnapshot, objects: &[Object]) -> Vec<Dependent> {
     if objects.is_empty() {
         return vec![];
@@ -105,7 +104,7 @@ pub(super) fn all_of(catalog: &CatalogSnapshot, objects: &[Object]) -> Vec<Depen
 
 struct Search<'c> {
     catalog: &'c CatalogSnapshot,
-    /// Objects whose dependents are being looked for: views and keys may go round in circles.
+    /// Objects whose dependents are being looked for: views and keys may form cycles.
     open: Vec<Object>,
     found: Vec<Dependent>,
     /// Where an object is in `found`.

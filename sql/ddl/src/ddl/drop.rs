@@ -79,7 +79,7 @@ pub(super) async fn await_users(names: &[ObjectName], cascade: bool, cx: &mut Ex
     Ok(())
 }
 
-/// 2BP01 for a type that a table brought along.
+/// Reports 2BP01 for a type that a table brought along.
 fn reject_row_type(kind: ObjectKind, object: &Descriptor) -> Result<()> {
     if kind != ObjectKind::Type || kind_of(object) == ObjectKind::Type {
         return Ok(());
@@ -167,7 +167,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
     }
 }
 
-/// 42501 without the privileges of the object's owner, or of its schema's. `shown`: the object's name.
+/// Fails with 42501 without the privileges of the object's owner, or of its schema's. `shown`: the object's name.
 pub(super) fn require_privileges(object: &Descriptor, shown: &str, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let schema = object.schema().and_then(|schema| catalog.get(schema));
@@ -177,7 +177,7 @@ pub(super) fn require_privileges(object: &Descriptor, shown: &str, cx: &ExecCont
     change::require_owner(cx, dependency::kind_word(object), shown, owner_of(object, catalog))
 }
 
-/// Who may drop it, and whether it may go at all.
+/// Checks that the role may drop the object, and that it can be dropped at all.
 fn check(object: &Descriptor, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     require_privileges(object, &types::shown(object, cx), cx)?;
@@ -250,7 +250,7 @@ pub(super) async fn with_dependents(
 
 /// Removes objects, dependents first.
 pub(super) async fn remove(all: Vec<Dependent>, cx: &mut ExecContext<'_>) -> Result<()> {
-    // What belongs to a table that goes needs no work of its own.
+    // Parts of a dropped table need no separate removal.
     let catalog = cx.txn.catalog().snapshot();
     let table = |dependent: &Dependent| match dependent.object {
         Object::Whole(oid) => catalog.table(oid).map(|table| table.oid),

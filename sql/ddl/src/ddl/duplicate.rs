@@ -1,5 +1,5 @@
-//! Objects recreated from an `DataSnapshot`, which is a view of this store (`template`) or a backup (`restore`). Rows and counts get a
-//! place of their own.
+//! Objects recreated from a `DataSnapshot`, which is a view of this store (`template`) or a backup (`restore`). Rows and
+//! sequence values get new storage.
 
 use super::fill::Filler;
 use crate::catalog::keys::entries_prefix;

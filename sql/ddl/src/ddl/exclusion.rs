@@ -95,7 +95,7 @@ fn type_of(cx: &ExecContext<'_>, table: &TableDescriptor, column: &IndexColumn) 
     cx.txn.catalog().snapshot().base_type(ty.unwrap_or(TypeRef::of(Oid::UNKNOWN)))
 }
 
-/// The operator of a column: one that does not care which row comes first, and that the index knows.
+/// The operator of a column: it must be commutative and supported by the index.
 fn operator(
     cx: &ExecContext<'_>,
     method: AccessMethod,
@@ -136,7 +136,7 @@ fn shown(row: &OperatorRow) -> String {
     format!("{}({},{})", row.name, format_type(row.left, -1), format_type(row.right, -1))
 }
 
-/// 0A000 for another type of a column that a constraint compares: its operator would have to be found again.
+/// Reports 0A000 for another type of a column that a constraint compares: its operator would have to be found again.
 pub(super) fn reject_type(cx: &ExecContext<'_>, table: &TableDescriptor, column: i16) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let mut indexes = catalog.indexes_of(table.oid).filter(|index| !index.exclusion.is_empty());
@@ -150,7 +150,7 @@ pub(super) fn reject_type(cx: &ExecContext<'_>, table: &TableDescriptor, column:
     }
 }
 
-/// 23P01 when two rows that are there conflict.
+/// Fails with 23P01 when two rows that are there conflict.
 async fn check_rows(cx: &mut ExecContext<'_>, table: Oid, index: Oid) -> Result<()> {
     let codec = rewrite::codec(cx, table)?;
     let at = codec.indexes.iter().position(|i| i.oid == index);

@@ -68,7 +68,7 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
     run_script(known, oid, schema, cx).await
 }
 
-/// Who installs it must not replace what others take for the extension's: all of it belongs to the first role.
+/// The installing role must not be able to replace the extension's objects, so the bootstrap superuser owns them all.
 async fn run_script(known: &Known, extension: Oid, schema: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     for definition in script_of(known)? {
         match definition {
@@ -113,7 +113,7 @@ async fn add_view(create: &CreateView, extension: Oid, schema: Oid, cx: &mut Exe
     change::create(cx, Descriptor::View(view)).await
 }
 
-/// 42723 when a schema has such a function.
+/// Fails with 42723 when a schema has such a function.
 fn reject_taken(function: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let types = function.arg_types();

@@ -32,7 +32,7 @@ impl Filler {
         self.load.push(index, RunWrite { key, row: value, unique, mark: 0 });
     }
 
-    /// To be called between blocks of rows.
+    /// Must be called between blocks of rows.
     pub(super) async fn write_if_full(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         cx.cancel.check()?;
         if self.load.is_full() {
@@ -47,7 +47,7 @@ impl Filler {
         self.load.finish(cx.txn.open(cx.node)).await.map_err(txn_error)
     }
 
-    /// 23505 for a key that came before, in this run or an earlier one.
+    /// Reports 23505 for a key that came before, in this run or an earlier one.
     async fn reject_duplicates(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         self.load.sort().await.map_err(txn_error)?;
         let view = cx.txn.open(cx.node).fresh_view();

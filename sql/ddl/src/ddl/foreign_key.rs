@@ -1,4 +1,4 @@
-//! FOREIGN KEY: finding the key that it refers to, and checking the rows that are there.
+//! FOREIGN KEY: finding the key that it refers to, and checking the existing rows.
 //!
 //! `partitioned`: keys from and to partitioned tables. `alter`: later changes of a key.
 
@@ -109,7 +109,7 @@ pub(super) async fn add(
     if not_valid { Ok(()) } else { partitioned::validate_all(cx, all).await }
 }
 
-/// 42601 for an action that would assign to a generated column.
+/// Reports 42601 for an action that would assign to a generated column.
 fn reject_generated(table: &TableDescriptor, key: &ForeignKey) -> Result<()> {
     use ReferentialAction::{Cascade, SetDefault, SetNull};
     let clause = match (key.on_update, key.on_delete) {
@@ -129,7 +129,7 @@ fn reject_generated(table: &TableDescriptor, key: &ForeignKey) -> Result<()> {
     Err(SqlError::new(SqlState::SYNTAX_ERROR, message))
 }
 
-/// 42809 for ONLY and NOT VALID.
+/// Reports 42809 for ONLY and NOT VALID.
 fn on_partitioned(table: &TableDescriptor, parent: &TableDescriptor, only: bool) -> SqlError {
     let what = if only { "use ONLY for" } else { "add NOT VALID" };
     let message = format!(
@@ -184,7 +184,7 @@ fn set_columns(table: &TableDescriptor, names: &[&str], key: &[i16]) -> Result<V
     Ok(set)
 }
 
-/// 42501 unless the role has a privilege on the table, or on each of the columns.
+/// Fails with 42501 unless the role has a privilege on the table, or on each of the columns.
 fn require_on_columns(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
@@ -199,7 +199,7 @@ fn require_on_columns(
     Object::table(table).require(catalog, role, wanted, &table.name)
 }
 
-/// 55000: what may be there twice cannot be referred to.
+/// 55000: a key that allows temporary duplicates cannot be referenced.
 fn deferrable_key(what: &str, parent: &TableDescriptor) -> SqlError {
     let message = format!("cannot use a deferrable {what} for referenced table \"{}\"", parent.name);
     SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
@@ -284,7 +284,7 @@ pub(super) fn reject_other_types(
     for (a, b) in columns.iter().zip(referenced) {
         let ((a, a_type, a_base), (b, b_type, b_base)) = (column(child, *a)?, column(parent, *b)?);
         let both = |of: &[Oid]| of.contains(&a_base) && of.contains(&b_base);
-        // Each may refer to those after it, as it is cast to them unasked.
+        // Each may refer to those after it, as it is cast to them implicitly.
         const NUMBERS: [&[Oid]; 3] =
             [&[Oid::INT2, Oid::INT4, Oid::INT8], &[Oid::NUMERIC], &[Oid::FLOAT4, Oid::FLOAT8]];
         let rank = |ty: Oid| NUMBERS.iter().position(|partition_tree| partition_tree.contains(&ty));

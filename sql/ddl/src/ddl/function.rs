@@ -24,7 +24,7 @@ pub(super) async fn create(create: &CreateFunction, cx: &mut ExecContext<'_>) ->
     add(function, create.or_replace, cx).await
 }
 
-/// Gives a new function its OID, or puts it in the place of the one with its name and arguments.
+/// Gives a new function its OID, or puts it in place of the one with its name and arguments.
 pub(super) async fn add(
     mut function: FunctionDescriptor,
     or_replace: bool,
@@ -59,7 +59,7 @@ pub(super) async fn add(
     change::replace(cx, Descriptor::Function(function)).await
 }
 
-/// 42P13 for what callers of a function would notice, and OR REPLACE does not change.
+/// Reports 42P13 for what callers of a function would notice, and OR REPLACE does not change.
 fn reject_other_face(old: &FunctionDescriptor, new: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     let defaults =
         |function: &FunctionDescriptor| function.args.iter().filter(|a| a.default.is_some()).count();
@@ -157,7 +157,7 @@ fn check_body(function: &FunctionDescriptor, cx: &mut ExecContext<'_>) -> Result
     Ok(())
 }
 
-/// 42P13 for a polymorphic result whose type no argument determines.
+/// Reports 42P13 for a polymorphic result whose type no argument determines.
 fn check_polymorphic(function: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     const FAMILIES: [&[Oid]; 4] = [
         &[Oid::ANYRANGE, Oid::ANYMULTIRANGE],
@@ -237,7 +237,7 @@ pub(super) fn internal(
     }
 }
 
-/// The function, PostgreSQL's or the user's, that a definition names for arguments of those types.
+/// The function, PostgreSQL's or a user-defined one, that a definition names for arguments of those types.
 pub(super) fn support(name: &ObjectName, args: &[Oid], cx: &ExecContext<'_>) -> Result<SupportFunction> {
     let (schema, own) = names::qualified(parts(name)?, cx)?;
     let schema = schema.map(|schema| names::schema_named(&schema, cx)).transpose()?;
@@ -246,7 +246,7 @@ pub(super) fn support(name: &ObjectName, args: &[Oid], cx: &ExecContext<'_>) -> 
     Ok(found)
 }
 
-/// Whether the last argument takes the elements of an array. 42P13 for one that is no array, or not the last.
+/// Whether the last argument takes the elements of an array. 42P13 for one that is not an array, or not the last.
 pub(super) fn is_variadic(args: &[Argument], is_procedure: bool, cx: &ExecContext<'_>) -> Result<bool> {
     let Some(at) = args.iter().position(|arg| arg.mode == ArgumentMode::Variadic) else {
         return Ok(false);
@@ -266,7 +266,7 @@ pub(super) fn is_variadic(args: &[Argument], is_procedure: bool, cx: &ExecContex
     if is_array { Ok(true) } else { rejected("VARIADIC parameter must be an array") }
 }
 
-/// 42P13 for a name that two arguments of one direction have.
+/// Reports 42P13 for a name that two arguments of one direction have.
 fn reject_same_names(args: &[Argument]) -> Result<()> {
     let names = |wanted: fn(ArgumentMode) -> bool| {
         args.iter().filter(move |arg| wanted(arg.mode)).filter_map(|arg| arg.name.as_ref()).map(fold)

@@ -278,7 +278,7 @@ impl<'a> GrantRequest<'a> {
                 SqlError::new(SqlState::UNDEFINED_COLUMN, message)
             })?;
             let catalog = cx.txn.catalog().snapshot();
-            // Who may grant on the table may grant on its columns.
+            // A role that may grant on the table may grant on its columns.
             let both: Vec<AclItem> = table_acl.iter().chain(&column.acl).flatten().cloned().collect();
             let together = Object::new(ObjectKind::Column, owner, Some(&both));
             let (grantor, can) = best_grantor(catalog, &together, cx.info.role, wanted);

@@ -1,5 +1,5 @@
-//! What a statement says about PostgreSQL's storage and replicas: it changes no result here. It is checked, stored, shown in
-//! the catalogs and dumped.
+//! Options for PostgreSQL's storage and replication, which change no result here. They are validated, stored, shown in the
+//! catalogs and dumped.
 
 use super::change;
 use super::column::no_column;
@@ -154,7 +154,7 @@ pub(super) async fn identify(
     change::replace(cx, Descriptor::Table(table)).await
 }
 
-/// 42809 for an index that does not identify every row.
+/// Reports 42809 for an index that does not identify every row.
 fn reject_identity(table: &TableDescriptor, index: &IndexDescriptor) -> Result<()> {
     let name = &index.name;
     let rejected = |message: String| Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));

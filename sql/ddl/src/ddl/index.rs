@@ -80,9 +80,9 @@ pub(super) fn access_method(cx: &ExecContext<'_>, name: &str) -> Result<AccessMe
     })
 }
 
-/// 0A000 for what PostgreSQL's access method does not have either.
+/// Reports 0A000 for what PostgreSQL's access method does not have either.
 fn reject_options(create: &CreateIndex, method: AccessMethod) -> Result<()> {
-    // The crate reads options of other databases, too.
+    // The sqlparser crate reads options of other databases, too.
     if !create.index_options.is_empty() || !create.alter_options.is_empty() || create.r#async {
         return Err(SqlError::not_built("this form of CREATE INDEX"));
     }
@@ -237,7 +237,7 @@ pub(super) fn index_column(
     Ok(resolved)
 }
 
-/// 42P17 for an expression that may come to have another value for the same row.
+/// Reports 42P17 for an expression that may come to have another value for the same row.
 fn reject_changing(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
@@ -452,7 +452,7 @@ pub(super) fn for_build(
     Ok(index)
 }
 
-/// 2BP01 for an index that goes only with the partitioned one that it is a part of.
+/// Reports 2BP01 for an index that goes only with the partitioned one that it is a part of.
 pub(super) fn reject_part(cx: &ExecContext<'_>, index: &IndexDescriptor) -> Result<()> {
     match index.parent {
         Oid::NONE => Ok(()),

@@ -1,7 +1,7 @@
-//! Tables that inherit from others: who may be a parent, and ALTER TABLE … INHERIT and NO INHERIT.
+//! Table inheritance: the checks on parents, and ALTER TABLE … INHERIT and NO INHERIT.
 //!
-//! `inherited`: what a new table gets from its parents. `fit`: whether a table that is there has all that a parent gives.
-//! Both serve partitions too.
+//! `inherited`: what a new table gets from its parents. `fit`: whether an existing table has all that a parent gives. Both
+//! serve partitions too.
 
 mod fit;
 mod inherited;
@@ -96,7 +96,7 @@ pub(super) async fn add(
     change::require_owner(cx, "table", &parent.name, parent.owner)?;
     reject_parent(cx, &parent, &child)?;
     change::note_children(cx, &parent).await?;
-    // A circle may also be closed by two transactions, each at another place.
+    // A cycle may also be closed by two transactions, each at another place.
     for member in partition_tree::members(cx, child.oid, false) {
         let member = super::index::current(cx, member)?;
         change::pin_table_schema(cx, &member).await?;

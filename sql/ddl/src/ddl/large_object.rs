@@ -1,4 +1,4 @@
-//! Large objects in the statements about all kinds of objects: who may have them, and what they are for.
+//! Ownership, privileges and comments of large objects.
 
 use super::{owner, role};
 use crate::exec::access::ExecContext;
@@ -9,7 +9,7 @@ use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use txn::{LockMode, ReadView};
 
-/// The object of a number, locked against others who change whose it is.
+/// The large object with this OID, locked against concurrent changes of its owner.
 pub(super) async fn lock(number: &str, cx: &mut ExecContext<'_>) -> Result<(Oid, LargeObject)> {
     let Datum::Oid(oid) = cx.call().io().input(TypeRef::of(Oid::OID), number)? else {
         return Err(SqlError::internal("an OID is no OID"));

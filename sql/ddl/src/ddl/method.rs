@@ -23,8 +23,8 @@ pub(super) fn of_new(
     }
 }
 
-/// SET ACCESS METHOD. A long table, or one that somebody is writing, gets a shadow table, which a job fills beside its readers
-/// and writers. Otherwise the rows are rewritten at once.
+/// SET ACCESS METHOD. A large table, or one with active writers, gets a shadow table, which a job fills beside its readers and
+/// writers. Otherwise the rows are rewritten at once.
 pub(super) async fn set(cx: &mut ExecContext<'_>, oid: Oid, method: TableMethod) -> Result<()> {
     let mut table = index::current(cx, oid)?;
     if table.partitioned.is_some() {

@@ -1,8 +1,8 @@
-//! Gives the partitions of a table of version 0.1 their rows (`catalog::unmigrated`). One table is one transaction, which
-//! spills as any large one does: if that does not commit, the table is as it was.
+//! Moves the rows of a partitioned table of version 0.1 into its partitions (`catalog::unmigrated`). One table is one
+//! transaction, which spills as any large one does: if that does not commit, the table is as it was.
 //!
 //! - `definitions`: what the partitions become. RESTORE does the same to the catalog of a backup.
-//! - `rows`: rows and index entries go to their partitions byte for byte. No code of a user runs.
+//! - `rows`: rows and index entries go to their partitions byte for byte. No user-defined code runs.
 //!
 //! When it happens: `start::migration`.
 

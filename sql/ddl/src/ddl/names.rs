@@ -1,4 +1,4 @@
-//! Names in DDL: folding, qualification, and names that PostgreSQL makes up.
+//! Names in DDL: folding, qualification, and names that PostgreSQL generates.
 
 use crate::catalog::{
     CatalogSnapshot, Descriptor, FunctionDescriptor, MAX_NAME_LENGTH, TableDescriptor, made_up_names,
@@ -153,14 +153,14 @@ pub(super) fn table(name: &ObjectName, cx: &ExecContext<'_>) -> Result<TableDesc
     }
 }
 
-/// 42P01 for a relation that is not there, or not there to be changed.
+/// Reports 42P01 for a relation that is not there, or not there to be changed.
 pub(super) fn no_relation(name: &ObjectName, cx: &ExecContext<'_>) -> SqlError {
     system_catalog(name, cx).unwrap_or_else(|| {
         SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{}\" does not exist", display(name)))
     })
 }
 
-/// 42501 where a name means a system catalog.
+/// Fails with 42501 where a name means a system catalog.
 pub(super) fn system_catalog(name: &ObjectName, cx: &ExecContext<'_>) -> Option<SqlError> {
     let parts = parts(name).ok()?;
     let table = virtual_named(&parts.iter().map(String::as_str).collect::<Vec<_>>())?;

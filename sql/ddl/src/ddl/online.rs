@@ -1,5 +1,6 @@
-//! What goes on beside the table's readers and writers when its transaction is over. CREATE INDEX and REINDEX add the index as
-//! one that takes writes and serves no reads, and the job that fills it. ALTER TABLE adds a shadow table.
+//! Online schema changes, which continue after their transaction, concurrently with the table's readers and writers. CREATE
+//! INDEX and REINDEX add the index as one that takes writes and serves no reads, and the job that fills it. ALTER TABLE adds a
+//! shadow table.
 
 use super::change;
 use super::index::NewIndex;
@@ -47,8 +48,7 @@ pub(super) fn may_succeed(cx: &ExecContext<'_>, table: &TableDescriptor) -> bool
         && catalog.indexes_of(table.oid).all(|i| i.exclusion.is_empty() && !i.deferral.is_deferrable())
 }
 
-/// Whether it is worth a job not to keep others waiting: a short table that nobody is writing is done sooner in one
-/// step.
+/// Whether a job is worthwhile to avoid blocking others: a small table without writers is changed faster in one step.
 pub(super) async fn is_busy(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<bool> {
     Ok(!is_short(cx, table).await? || !change::is_unwritten(cx, table)?)
 }
@@ -75,7 +75,7 @@ pub(super) async fn create(
     begin(cx, table, new, JobRecord { command: command.to_owned(), ..JobRecord::default() }).await
 }
 
-/// Begins to build an index again: as another one, which takes its place at the end.
+/// Starts to rebuild an index as a new one, which replaces it at the end.
 pub(super) async fn rebuild(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,

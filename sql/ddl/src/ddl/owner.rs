@@ -33,7 +33,7 @@ pub(super) fn give(object: &mut Descriptor, new: Oid, cx: &ExecContext<'_>) -> R
     Ok(())
 }
 
-/// 42501 unless a role may be given an object of that schema.
+/// Fails with 42501 unless a role may be given an object of that schema.
 pub(super) fn require_child(new: Oid, schema: Option<Oid>, cx: &ExecContext<'_>) -> Result<()> {
     if cx.info.superuser {
         return Ok(());
@@ -65,7 +65,7 @@ fn replace_owner(object: &mut Descriptor, new: Oid) {
     columns.iter_mut().filter_map(|c| c.acl.as_mut()).for_each(|items| rename_in(items, old, new));
 }
 
-/// What the old owner had and gave belongs to the new one; items that fall together become one.
+/// Privileges that the old owner held or granted pass to the new owner; equal ACL items are merged.
 pub(super) fn rename_in(items: &mut Vec<AclItem>, old: Oid, new: Oid) {
     let renamed = |oid: Oid| if oid == old { new } else { oid };
     let mut merged: Vec<AclItem> = vec![];
@@ -96,7 +96,7 @@ fn all(catalog: &CatalogSnapshot) -> Vec<Arc<Descriptor>> {
     all
 }
 
-/// 42501 without the privileges of a role that gives objects away, or gets them.
+/// Fails with 42501 without the privileges of a role that gives objects away, or gets them.
 fn require_privileges(of: Oid, cx: &ExecContext<'_>, doing: &str) -> Result<()> {
     if member::has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, of) {
         return Ok(());
@@ -165,7 +165,7 @@ pub(super) async fn drop_owned(names: &[RoleName], cascade: bool, cx: &mut ExecC
     large_object::drop_owned(&owners, cx).await
 }
 
-/// Takes the roles out of all lists of an object, with what they granted on; says whether they stood in one.
+/// Removes the roles, and the grants that they made, from all ACLs of an object; returns whether any ACL had them.
 fn forget(object: &mut Descriptor, roles: &[Oid]) -> bool {
     let owner = Object::of(object).map_or(Oid::NONE, |found| found.owner);
     let mut found = false;
@@ -197,7 +197,7 @@ pub(super) fn forget_in(items: &mut Vec<AclItem>, owner: Oid, roles: &[Oid]) -> 
     items.len() != before
 }
 
-/// `usual`: what a list would say if nobody had changed it. One that says no more goes.
+/// `usual` is the default ACL. An ACL that equals it is removed.
 fn forget_defaults(
     lists: &mut Vec<DefaultAcl>,
     roles: &[Oid],
@@ -228,7 +228,7 @@ fn forget_policies(policies: &mut Vec<Policy>, roles: &[Oid]) -> bool {
     found
 }
 
-/// 2BP01 while a role owns something or has privileges, in any database.
+/// Fails with 2BP01 while a role owns something or has privileges, in any database.
 pub(super) async fn reject_dependents(role: &RoleDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     /// Further objects are only counted.
     const MAX_LINES: usize = 100;

@@ -56,7 +56,7 @@ fn invalid(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message.into())
 }
 
-/// 42809 unless both tables last, or both are this session's.
+/// Fails with 42809 unless both tables are permanent, or both are temporary tables of this session.
 fn reject_lifetime(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,
@@ -86,7 +86,7 @@ fn default_of(cx: &ExecContext<'_>, parent: Oid) -> Option<Oid> {
     cx.txn.catalog().snapshot().children(parent).find(is_default).map(|child| child.oid)
 }
 
-/// 23514 when the default partition has rows that a new one takes.
+/// Fails with 23514 when the default partition has rows that a new one takes.
 async fn narrow_default(cx: &mut ExecContext<'_>, parent: Oid, new: Oid) -> Result<()> {
     let Some(default) = default_of(cx, parent).filter(|default| *default != new) else { return Ok(()) };
     let message = |name: &str| {
@@ -95,7 +95,7 @@ async fn narrow_default(cx: &mut ExecContext<'_>, parent: Oid, new: Oid) -> Resu
     require_belonging(cx, default, message).await
 }
 
-/// 23514 for a row in or below a partition that does not belong there. Writers wait from now on, readers do not.
+/// Reports 23514 for a row in or below a partition that does not belong there. Writers wait from now on, readers do not.
 async fn require_belonging(
     cx: &mut ExecContext<'_>,
     partition: Oid,

@@ -52,7 +52,7 @@ pub(super) fn is_of_other_session(cx: &ExecContext<'_>, table: &TableDescriptor)
     is_temporary(table) && cx.info.temporary_schema(cx.txn.catalog().snapshot()) != Some(table.schema)
 }
 
-/// 42P16 for a change that the partition tree does not allow.
+/// Reports 42P16 for a change that the partition tree does not allow.
 pub(super) fn rejected(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::INVALID_TABLE_DEFINITION, message.into())
 }
@@ -62,7 +62,7 @@ pub(super) fn not_only(message: &str) -> SqlError {
     rejected(message).with_hint("Do not specify the ONLY keyword.")
 }
 
-/// 42809 for a table that cannot have that place in a partition tree.
+/// Reports 42809 for a table that cannot have that place in a partition tree.
 pub(super) fn unfit(message: impl Into<String>) -> SqlError {
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, message.into())
 }
@@ -79,7 +79,7 @@ pub(super) fn plain_table(found: &Descriptor, action: &str) -> Result<TableDescr
         .with_detail(format!("This operation is not supported for {kinds}.")))
 }
 
-/// 42P07 for a parent that is below its child already.
+/// Reports 42P07 for a parent that is below its child already.
 pub(super) fn reject_circle(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,
@@ -92,7 +92,7 @@ pub(super) fn reject_circle(
         .with_detail(format!("\"{}\" is already a child of \"{}\".", parent.name, child.name)))
 }
 
-/// 0A000 for a table whose row triggers have transition tables, and that is to become `what`.
+/// Reports 0A000 for a table whose row triggers have transition tables, and that is to become `what`.
 pub(super) fn reject_transitions(child: &TableDescriptor, what: &str, place: &str) -> Result<()> {
     let mut triggers = child.triggers.iter();
     let found = triggers.find(|it| it.each_row && (it.old_table.is_some() || it.new_table.is_some()));
@@ -103,7 +103,7 @@ pub(super) fn reject_transitions(child: &TableDescriptor, what: &str, place: &st
         .with_detail(format!("ROW triggers with transition tables are not supported {place}.")))
 }
 
-/// Makes its own what a table that has lost a parent has from no other.
+/// After a table has lost a parent, marks as local what it inherits from no other parent.
 pub(super) fn keep_orphans(cx: &ExecContext<'_>, table: &mut TableDescriptor) {
     let catalog = cx.txn.catalog().snapshot();
     let before = table.clone();
@@ -115,7 +115,7 @@ pub(super) fn keep_orphans(cx: &ExecContext<'_>, table: &mut TableDescriptor) {
     }
 }
 
-/// What a table gives to those below it.
+/// Something that child tables inherit.
 #[derive(Clone, Copy)]
 pub(super) enum Inheritable<'n> {
     Column(&'n str),
@@ -123,7 +123,7 @@ pub(super) enum Inheritable<'n> {
 }
 
 impl Inheritable<'_> {
-    /// The parents that a table has it from.
+    /// The parents that a table inherits it from.
     pub(super) fn givers(self, cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<Oid> {
         let catalog = cx.txn.catalog().snapshot();
         match self {

@@ -83,7 +83,7 @@ fn apply(
     Ok(())
 }
 
-/// The text to keep of a condition. What its names mean now they mean to everybody.
+/// The text to store for a condition. What its names mean now they mean to everybody.
 fn stored_predicate(
     expr: &Expr,
     table: &TableDescriptor,

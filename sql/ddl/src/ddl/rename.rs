@@ -1,4 +1,4 @@
-//! New names. What uses an object knows it by OID or column number; only the expressions that a table keeps as text name its
+//! Renames. Dependents reference an object by OID or column number; only the expressions that a table keeps as text name its
 //! columns, and they are rewritten. Their other names have bindings.
 
 use super::partition_tree::{self, Inheritable, rejected};
@@ -31,7 +31,7 @@ fn unbound(cx: &ExecContext<'_>) -> usize {
     tables.map(of_table).sum()
 }
 
-/// 0A000 for a renaming that an expression would miss; `before`: how many did not bind without it.
+/// Reports 0A000 for a renaming that an expression would miss; `before`: how many did not bind without it.
 fn reject_loss(before: usize, cx: &ExecContext<'_>) -> Result<()> {
     if unbound(cx) > before {
         return Err(SqlError::not_built(

@@ -1,6 +1,6 @@
-//! What a rename does to definitions. Those that name the object are bound in the catalog as it was: they get the bindings
-//! that they lack because an older build stored them, and a mark that keeps such builds from reading them. An enum's label is
-//! a part of values: literals and partition bounds get the new one.
+//! Updates stored expressions and queries after a rename. Those that name the object are bound in the catalog as it was: they
+//! get the bindings that they lack because an older build stored them, and a flag that keeps such builds from reading them. An
+//! enum's label is a part of values: literals and partition bounds get the new one.
 
 use super::respell::{Edits, attach};
 use crate::bind::{Mentions, TextKind, mentions};

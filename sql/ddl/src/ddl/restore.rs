@@ -1,8 +1,8 @@
-//! RESTORE DATABASE and RESTORE TABLE: objects of a backup, recreated beside the living ones by the session's transaction.
+//! RESTORE DATABASE and RESTORE TABLE: objects of a backup, recreated beside the existing ones by the session's transaction.
 //!
 //! The backup may be of another cluster, so an OID of it proves nothing here. "Then" is the backup, "here" this catalog.
 //!
-//! - `source`: the catalog entries and counts of one database then, and the keys that a backup of it needs.
+//! - `source`: the catalog entries and sequence values of one database then, and the keys that a backup of it needs.
 //! - `database`: its objects keep their OIDs where those are free. `table`: a table and its parts get new ones.
 //! - `oids`: where descriptors name objects. `roles`: owners, privileges and policies follow roles by name.
 //! - `counterpart`: what a table needs, found here by name. `texts`: its expressions. `references`: its foreign keys.
@@ -50,7 +50,7 @@ pub(super) async fn run(restore: &Restore, cx: &mut ExecContext<'_>) -> Result<&
     }
 }
 
-/// Something that does not come back as it was.
+/// Reports something that is not restored exactly.
 fn notice(message: String) -> SqlError {
     SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)
 }

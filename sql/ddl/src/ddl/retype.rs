@@ -1,5 +1,5 @@
-//! ALTER COLUMN TYPE. A long table, or one that somebody is writing, gets a shadow table, which a job fills beside its readers
-//! and writers (`table::shadow_table`, `jobs`). Otherwise, and in a partition tree, the rows are rewritten at once.
+//! ALTER COLUMN TYPE. A large table, or one with active writers, gets a shadow table, which a job fills beside its readers and
+//! writers (`table::shadow_table`, `jobs`). Otherwise, and in a partition tree, the rows are rewritten at once.
 
 use super::binding::{self, bind_default, bind_text, usable_type};
 use super::column::{position, reject_system, sequence_of};
@@ -95,7 +95,7 @@ pub(super) fn needs_dropped(
     })
 }
 
-/// 42P16 for a column that has to keep its type for the sake of its partition tree.
+/// Reports 42P16 for a column that has to keep its type for the sake of its partition tree.
 fn reject_column(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
@@ -251,7 +251,7 @@ fn widens(from: TypeRef, to: TypeRef) -> bool {
     place(from).zip(place(to)).is_some_and(|(from, to)| from <= to)
 }
 
-/// 42804 for a default that is no value of the new type, which it becomes as an assignment makes it.
+/// Reports 42804 for a default that is no value of the new type, which it becomes as an assignment makes it.
 fn check_default(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize, to: TypeRef) -> Result<()> {
     const OLD_TYPE: &str = "type of the column";
     let column = &table.columns[at];
@@ -319,7 +319,7 @@ fn reject_users(cx: &ExecContext<'_>, table: &TableDescriptor, at: usize) -> Res
     reject_readers(cx, table.oid, number, name)
 }
 
-/// 0A000 for a new type of a column or an attribute that a view or a policy reads.
+/// Reports 0A000 for a new type of a column or an attribute that a view or a policy reads.
 pub(super) fn reject_readers(cx: &ExecContext<'_>, relation: Oid, number: i16, name: &str) -> Result<()> {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     for reader in dependency::readers_of_column(names.catalog, relation, number) {

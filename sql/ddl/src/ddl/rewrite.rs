@@ -132,7 +132,7 @@ pub(super) async fn is_empty(cx: &mut ExecContext<'_>, codec: &Arc<TableCodec>) 
     Ok(!rows.refill(codec).await?)
 }
 
-/// 23502 when a column of an existing row is null.
+/// Fails with 23502 when a column of an existing row is null.
 pub(super) async fn reject_nulls(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,

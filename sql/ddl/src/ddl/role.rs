@@ -218,7 +218,7 @@ pub(super) fn resolve(name: &RoleName, cx: &ExecContext<'_>) -> Result<Oid> {
     }
 }
 
-/// 42501 for a user who is not a member of a role.
+/// Reports 42501 for a user who is not a member of a role.
 pub(super) fn require_member(of: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     if member::is_member(catalog, cx.info.role, of) {

@@ -115,7 +115,7 @@ fn is_aggregate(name: &RoutineName) -> SqlError {
     )
 }
 
-/// 2BP01 for a function that a range type or an extension has made.
+/// Reports 2BP01 for a function that a range type or an extension has made.
 fn reject_member(routine: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<()> {
     let whole = routine.constructor_of.or(routine.extension);
     whole.map_or(Ok(()), |whole| Err(required_by(routine.oid, whole, cx)))

@@ -66,7 +66,7 @@ pub(super) fn session_within(create: &Statement, cx: &ExecContext<'_>) -> Result
     Ok((schema, Arc::new(SessionInfo { search_path, ..info })))
 }
 
-/// 42P15 for an element of CREATE SCHEMA that names another schema, 42P16 for a temporary one.
+/// Reports 42P15 for an element of CREATE SCHEMA that names another schema, 42P16 for a temporary one.
 pub(super) fn reject_elsewhere(element: &Statement, schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let (name, is_temporary) = match &element.body {
         Body::Ddl(ast) => match &**ast {
@@ -102,7 +102,7 @@ pub(super) fn reject_elsewhere(element: &Statement, schema: Oid, cx: &ExecContex
     Ok(())
 }
 
-/// 42501 for who may not make schemas in the database.
+/// Reports 42501 for a role that may not create schemas in the database.
 pub(super) fn require_create(cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let database = catalog.get(cx.info.database).ok_or_else(|| SqlError::internal("no database"))?;

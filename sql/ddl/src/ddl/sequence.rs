@@ -182,7 +182,7 @@ fn check_inside(sequence: &SequenceDescriptor, value: i64, word: &str) -> Result
     Ok(())
 }
 
-/// The options of a column's definition, which the crate reads.
+/// The options of a column's definition, which the sqlparser crate reads.
 pub(super) fn of_column(options: &[SequenceOptions]) -> Result<Vec<SequenceOption>> {
     let option = |option: &SequenceOptions| {
         Ok(match option {
@@ -195,7 +195,7 @@ pub(super) fn of_column(options: &[SequenceOptions]) -> Result<Vec<SequenceOptio
             }
             SequenceOptions::StartWith(value, _) => SequenceOption::StartWith(integer(value)?),
             SequenceOptions::Cache(value) => SequenceOption::Cache(integer(value)?),
-            // The crate says whether NO precedes the word.
+            // The sqlparser crate says whether NO precedes the word.
             SequenceOptions::Cycle(no) => SequenceOption::Cycle(!*no),
         })
     };

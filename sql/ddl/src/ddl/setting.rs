@@ -122,7 +122,7 @@ fn reset(settings: &mut Vec<(String, String)>, name: &str, cx: &ExecContext<'_>)
     Ok(())
 }
 
-/// RESET ALL leaves what somebody with more privileges has said.
+/// RESET ALL leaves the settings that the role may not change.
 fn reset_all(settings: &mut Vec<(String, String)>, cx: &ExecContext<'_>) {
     settings.retain(|(known, _)| may_keep(known, cx).is_err());
 }
@@ -140,7 +140,7 @@ fn may_keep(name: &str, cx: &ExecContext<'_>) -> Result<()> {
     }
 }
 
-/// Rejects what SET rejects. A role that the next session may not become is a notice: it may have the right by then.
+/// Rejects what SET rejects. A role that the next session may not become is a notice: it may have the privilege by then.
 fn check_setting(name: &str, value: &str, cx: &mut ExecContext<'_>) -> Result<()> {
     may_keep(name, cx)?;
     Settings::preview(name, value, Source::Session { superuser: cx.info.superuser })?;

@@ -1,4 +1,4 @@
-//! Which function runs which statement.
+//! Dispatches each DDL statement to its function.
 
 use super::drop::{self, await_users};
 use super::owner::{self, drop_owned};
@@ -40,7 +40,7 @@ async fn read_by_crate(ast: &Ast, cx: &mut ExecContext<'_>) -> Result<String> {
             clone: None,
         } => schema::create(schema_name, *if_not_exists, cx).await?,
         Ast::Truncate(truncate) => truncate::tables(truncate, cx).await?,
-        // The crate reads clauses of other databases, too.
+        // The sqlparser crate reads clauses of other databases, too.
         Ast::CreateSchema { .. } => return Err(SqlError::not_built("this form of CREATE SCHEMA")),
         other => return Err(SqlError::not_built(statement_kind(other))),
     };

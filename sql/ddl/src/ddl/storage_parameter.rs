@@ -13,7 +13,7 @@ pub(super) fn check_values(options: &[(String, String)]) -> Result<()> {
     Ok(())
 }
 
-/// 22023 for a value that a parameter does not take.
+/// Reports 22023 for a value that a parameter does not take.
 fn check_value(name: &str, value: &str) -> Result<()> {
     let name = name.strip_prefix("toast.").unwrap_or(name);
     let malformed = |kind: &str| invalid(format!("invalid value for {kind} option \"{name}\": {value}"));

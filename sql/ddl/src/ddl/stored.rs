@@ -177,7 +177,7 @@ fn identifier_end(text: &str, at: usize) -> usize {
     at + length
 }
 
-/// The text to keep of an expression over the columns of `table`: user-defined functions are named by OID, other names have
+/// The text to store for an expression over the columns of `table`: user-defined functions are named by OID, other names have
 /// bindings, dates and times are fixed.
 pub(super) fn stored_text(
     cx: &ExecContext<'_>,
@@ -257,8 +257,8 @@ pub(super) fn named_by_oid(mut text: String, called: Vec<(usize, Oid)>) -> Strin
     text
 }
 
-/// The text to keep of a default; `None`: it is no more than NULL, as without one. A sequence is named by its OID: it may
-/// be renamed.
+/// The text to store for a default; `None`: it is no more than NULL, as without one. A sequence is named by its OID: it may be
+/// renamed.
 pub(super) fn default_text(
     cx: &ExecContext<'_>,
     value: &sqlparser::ast::Expr,

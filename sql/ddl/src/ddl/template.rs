@@ -10,7 +10,7 @@ use crate::exec::access::large_object::store::spans as large_objects;
 use crate::privilege::member::has_privileges_of;
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// The database that a name of a template means: who copies it owns it.
+/// Resolves a template database; copying it requires ownership.
 pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<DatabaseDescriptor> {
     let catalog = cx.txn.catalog().snapshot();
     let found = catalog.database(name).cloned().ok_or_else(|| {

@@ -57,7 +57,7 @@ async fn own_schema(cx: &mut ExecContext<'_>) -> Result<Oid> {
     Ok(oid)
 }
 
-/// 42501 without TEMPORARY on the database.
+/// Fails with 42501 without TEMPORARY on the database.
 fn require_temporary(cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let object = catalog.get(cx.info.database).and_then(|database| Object::of(database));
@@ -79,7 +79,7 @@ pub async fn discard(cx: &mut ExecContext<'_>) -> Result<()> {
     super::drop::remove(all, cx).await
 }
 
-/// What temporary tables do when their transaction commits: rows or the table go.
+/// Runs the ON COMMIT actions of temporary tables: deletes their rows or drops them.
 pub async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let Some(schema) = cx.info.temporary_schema(catalog) else { return Ok(()) };
@@ -115,7 +115,8 @@ pub async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
     Ok(())
 }
 
-/// 0A000 for a lasting object that uses a function, type or sequence of the session: nobody would drop it along with them.
+/// Reports 0A000 for a permanent object that uses a function, type or sequence of the session: nobody would drop it along with
+/// them.
 fn reject_lasting_users(schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
     let others = catalog
@@ -134,7 +135,7 @@ fn reject_lasting_users(schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
         .with_detail(format!("This concerns {user}.")))
 }
 
-/// 0A000 for a table that is emptied while one that refers to it keeps its rows.
+/// Reports 0A000 for a table that is emptied while one that refers to it keeps its rows.
 fn reject_kept_children(table: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let mut children = cx.txn.catalog().snapshot().referencing(table);
     match children.any(|child| child.on_commit == OnCommit::PreserveRows) {

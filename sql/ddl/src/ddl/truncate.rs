@@ -12,7 +12,7 @@ use sqlparser::ast::{CascadeOption, Truncate, TruncateIdentityOption};
 use storage::engine::Span;
 
 pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Result<&'static str> {
-    // Clauses that the crate reads for other databases.
+    // Clauses that the sqlparser crate reads for other databases.
     if truncate.partitions.is_some() || truncate.if_exists || truncate.on_cluster.is_some() {
         return Err(SqlError::not_built("this form of TRUNCATE"));
     }

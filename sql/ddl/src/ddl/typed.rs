@@ -62,7 +62,7 @@ pub(super) async fn alter(
     change::replace(cx, Descriptor::Table(table)).await
 }
 
-/// 42804 for a table whose columns are others than the type's attributes.
+/// Reports 42804 for a table whose columns are others than the type's attributes.
 fn require_columns(table: &TableDescriptor, of: &CompositeDescriptor) -> Result<()> {
     let unlike = |message: String| Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
     let mut columns = table.live_columns();
@@ -87,7 +87,7 @@ fn require_columns(table: &TableDescriptor, of: &CompositeDescriptor) -> Result<
     }
 }
 
-/// 42809 for a change of the columns that the type prescribes.
+/// Reports 42809 for a change of the columns that the type prescribes.
 pub(super) fn reject_change(table: &TableDescriptor, action: &AlterAction) -> Result<()> {
     let what = match action {
         _ if table.of_type == Oid::NONE => return Ok(()),

@@ -122,7 +122,7 @@ pub(super) fn find(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Option<Arc
     Ok(named(name, cx)?.and_then(|oid| catalog.get(oid).or_else(|| catalog.relation_of(oid))).cloned())
 }
 
-/// 2BP01 for a type that an extension brings.
+/// Reports 2BP01 for a type that an extension brings.
 pub(super) fn reject_member(name: &ObjectName, cx: &ExecContext<'_>) -> Result<()> {
     let Some(extension) = named(name, cx)?.and_then(extension::bringing) else { return Ok(()) };
     let (name, extension) = (display(name), extension.name);

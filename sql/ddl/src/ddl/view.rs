@@ -55,7 +55,7 @@ pub(super) async fn create(create: &CreateView, cx: &mut ExecContext<'_>) -> Res
     change::create(cx, Descriptor::View(view)).await
 }
 
-/// 22023 for what is no option of a view, or no value of it.
+/// Reports 22023 for what is no option of a view, or no value of it.
 fn check_options(options: &[(String, String)]) -> Result<()> {
     let invalid = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
     for (at, (name, value)) in options.iter().enumerate() {
@@ -78,7 +78,7 @@ fn check_options(options: &[(String, String)]) -> Result<()> {
     Ok(())
 }
 
-/// 0A000 for a check option of a view that no row is written through.
+/// Reports 0A000 for a check option of a view that no row is written through.
 fn reject_unchecked(options: &[(String, String)], query: &Query) -> Result<()> {
     if !options.iter().any(|(name, _)| name == "check_option") {
         return Ok(());

@@ -9,8 +9,8 @@ use crate::ir::Expr;
 use crate::registry::{Registry, Volatility};
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// As `may_change`, for an expression that is stored as `text`. What a user-defined function says of itself goes before what
-/// its body does.
+/// As `may_change`, for an expression that is stored as `text`. A user-defined function's declared volatility takes precedence
+/// over its body.
 pub(super) fn stored_may_change(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
@@ -42,7 +42,7 @@ pub(super) fn has_mutable_text_cast(
     Ok(text_cast_types(&calls).into_iter().any(is_mutable))
 }
 
-/// 0A000 if a generated column, a partition key or an index was computed from the text of an enum's labels.
+/// Fails with 0A000 if a generated column, a partition key or an index was computed from the text of an enum's labels.
 pub(super) fn reject_stored_labels(catalog: &CatalogSnapshot, ty: Oid) -> Result<()> {
     for object in catalog.objects() {
         let table = match &**object {

@@ -1,4 +1,4 @@
-//! Entries of a new index, or of a shadow table, for the rows that were there before it, a block of rows a transaction.
+//! Entries of a new index, or of a shadow table, for the rows that were there before it, one block of rows per transaction.
 //!
 //! A block's rows must be unchanged when it commits. After a concurrent change, the block is retried under locks. That a writer
 //! has changed a row since the index takes writes does not mean that the row has its entry: a writer that leaves the indexed

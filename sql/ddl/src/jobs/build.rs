@@ -1,4 +1,4 @@
-//! A job from its beginning to its end: waiting for writers, the blocks, what `publish` makes of them.
+//! Runs a job: waits for the table's writers, backfills block by block, and ends with `publish`.
 
 use super::backfill::{self, Step};
 use super::publish::{give_up, publish};
@@ -119,7 +119,7 @@ pub(super) fn begin(locks: &LockSession) -> Transaction {
     txn
 }
 
-/// Keeps other changes of the table's schema out, readers and writers not.
+/// Blocks other changes of the table's schema, but neither readers nor writers.
 struct TableHold<'l> {
     locks: &'l LockSession,
     table: LockObject,
@@ -149,8 +149,8 @@ pub(super) fn table_of(record: &JobRecord) -> LockObject {
     LockObject::Table { database: record.database.0, table: record.table.0 }
 }
 
-/// Waits for the end of those who may change rows and do not know the index: they hold locks of the table that they took before
-/// they looked at its schema.
+/// Waits for the end of the transactions that may change rows and do not know the index: they hold locks of the table that they
+/// took before they looked at its schema.
 async fn await_writers(job: &Job, locks: &LockSession, lock_timeout: Option<Duration>) -> Result<()> {
     job.progress.lock().phase = Phase::AwaitingWriters;
     let tell = |holders| job.progress.lock().holders = holders;

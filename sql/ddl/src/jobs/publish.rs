@@ -1,4 +1,4 @@
-//! What a job's end does to the catalog, in one transaction: what it has built begins to count, or goes.
+//! Ends a job with one catalog transaction, which publishes or drops what the job has built.
 
 use super::build::{begin, dropped, table_of};
 use super::{shadow_table, unless_conflict};

@@ -68,7 +68,7 @@ struct Rounds {
     seen: FxHashSet<TableId>,
 }
 
-/// Analyzes until the node stops. A round that is broken off has stored whole tables' statistics or none.
+/// Analyzes until the node stops. A round that is interrupted has stored whole tables' statistics or none.
 pub fn start(node: &Arc<SqlNode>) {
     let mut rounds = Rounds { watched: FxHashMap::default(), seen: node.statistics.tables().collect() };
     let (stops, node) = (node.stops(), Arc::downgrade(node));
@@ -128,7 +128,7 @@ impl Rounds {
         if statistics.as_ref().is_some_and(|statistics| statistics.is_of_this_run()) {
             watched.uncounted = 0.0;
         } else if statistics.is_none() {
-            // The rows of a large commit come to their places behind it: so it is measured again, ever more seldom.
+            // The rows of a large commit are resolved after it, so the table is remeasured at growing intervals.
             watched.rounds += 1;
             if watched.rounds > 1 && watched.rounds.is_power_of_two() {
                 watched.uncounted = uncounted(node, table).await.unwrap_or(watched.uncounted);

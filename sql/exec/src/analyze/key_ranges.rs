@@ -1,4 +1,4 @@
-//! A sample of a table that is not read whole: short key ranges of rows from all over its keys.
+//! A sample of a large table: short key ranges from across its key space.
 //!
 //! A span of keys is halved between its first and its last key. The table is cut so into cells of about the same size, and in
 //! each cell one half after the other is drawn until a key range is left. Each of its rows represents as many as the inverse of

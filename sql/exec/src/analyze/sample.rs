@@ -1,5 +1,5 @@
-//! A sample of rows, each with the same chance. Every row draws a number, and the smallest ones are kept: so the samples of
-//! several tables make that of all their rows.
+//! A uniform sample of rows. Each row gets a random number and the rows with the smallest numbers are retained, so the samples
+//! of several tables merge into a sample of all their rows.
 
 use super::blocking_task;
 use crate::cancel::CancelToken;

@@ -1,4 +1,4 @@
-//! What all executors use.
+//! The data access layer that all executors share.
 //!
 //! - `context`: what a statement gets from its session; `transaction`: its snapshots, savepoints and commit; `deferred`: the
 //!   constraints that wait for that. `sink`: where its rows go; `cursor`: a few at a time. `route`: on which node it runs.

@@ -1,6 +1,6 @@
-//! One memory for the store and for queries: what the row cache and open transactions hold now is not there for queries.
-//! Neither is what the process uses beyond its limit, since nobody counts everything: batches in flight between operators, what
-//! the allocator has not given back. The balance is updated a few times a second, not at each change: those are the hot paths.
+//! The store and queries share one memory budget. Memory of the row cache and of open transactions is unavailable to queries,
+//! and so is any use of the process beyond its limit, since some memory is not tracked: batches in flight between operators,
+//! and memory that the allocator retains. The balance is updated a few times per second, to stay off the hot paths.
 
 use super::SqlNode;
 use std::sync::Arc;

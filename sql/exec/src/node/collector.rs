@@ -48,7 +48,7 @@ pub(super) fn start(node: &Arc<SqlNode>) {
     );
 }
 
-/// A round that is broken off is as one that a crash has ended.
+/// An interrupted round is equivalent to one that ended in a crash.
 fn spawn(node: &SqlNode, turns: impl Future<Output = ()> + Send + 'static) {
     let stops = node.stops();
     tokio::spawn(async move {
@@ -71,7 +71,7 @@ async fn every(pause: Duration, node: Weak<SqlNode>, round: impl AsyncFn(Arc<Sql
     }
 }
 
-/// Erases the storage that was given up at or below the safe point.
+/// Erases the storage that was dropped at or below the safe point.
 async fn erase_abandoned(node: &SqlNode) -> Result<()> {
     let db = &node.db;
     let given_up = store::abandoned(&db.view(db.gc_safe_point())).await?;

@@ -1,4 +1,4 @@
-//! The tables whose columnar copies want work, and what has been done with copies. `exec::batch::columnar` does the work.
+//! The tables whose columnar copies need maintenance, and what has been done with copies. `exec::batch::columnar` does the work.
 
 use super::SqlNode;
 use crate::Result;
@@ -40,7 +40,7 @@ struct WorkState {
 pub struct InWork<'w>(&'w ColumnarWork, u64);
 
 impl SqlNode {
-    /// Gives up the copies that have been neither read nor worked on since the last call.
+    /// Drops the copies that have been neither read nor worked on since the last call.
     pub fn drop_unused_copies(&self) -> Result<()> {
         let Some(copies) = self.db.copies() else { return Ok(()) };
         let mut unused = copies.segments(&txn::lasting());

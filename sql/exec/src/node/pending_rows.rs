@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use txn::Key;
 
-/// Rows that one transaction lets others know of. Everybody who writes looks at all of them.
+/// The maximum number of rows that one transaction publishes. Every writer checks all of them.
 const MAX_ROWS: usize = 1000;
 
 struct PendingRow {
@@ -25,7 +25,7 @@ struct PendingRow {
 pub(crate) struct PendingRows(Arc<Mutex<FxHashMap<Oid, Vec<PendingRow>>>>);
 
 impl PendingRows {
-    /// What a transaction lets others know of: nothing yet.
+    /// An empty set of published rows for a transaction.
     pub(crate) fn publish(&self, owner: u32) -> Published {
         Published { rows: self.clone(), owner, count: 0 }
     }
@@ -54,7 +54,7 @@ fn first(
     Ok(None)
 }
 
-/// What one transaction has let others know of, until it ends.
+/// What one transaction has published, until it ends.
 pub(crate) struct Published {
     rows: PendingRows,
     owner: u32,

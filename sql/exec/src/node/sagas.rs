@@ -12,7 +12,7 @@ use tokio::sync::{Notify, RwLock, watch};
 pub struct Sagas {
     pub bell: Notify,
     closing: watch::Sender<bool>,
-    /// Shared by those who drive; whoever has it alone knows that nobody does.
+    /// Saga drivers hold it shared, so an exclusive holder knows that none runs.
     pub driving: Arc<RwLock<()>>,
     /// Plans of the statements on the tables.
     pub statements: Plans,

@@ -1,4 +1,4 @@
-//! Work that may compute for as long as it likes: loops of a client, sorts, regular expressions, planning.
+//! CPU-bound work of unbounded duration: user loops, sorts, regular expressions, planning.
 
 #![expect(
     clippy::disallowed_methods,

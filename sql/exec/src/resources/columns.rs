@@ -1,12 +1,12 @@
-//! Columns of large tables that stay in memory after a scan, for the next one.
+//! The column cache: columns of large tables stay in memory for the next scan.
 //!
 //! They are cached by morsel, so that a scan that needs one more column reads only that one. Where a table has a columnar copy
 //! its morsels are segments, which never change. Those of any other table belong to a stamp of the store (`txn::Stamp`): a scan
 //! whose view has another stamp restarts, and what was cached goes.
 //!
-//! A column goes as a whole, the one that was least recently used first. A new column takes the place of one only if it was
-//! wanted before, and since that one was: what is read repeatedly comes in, and of columns that are read in turn, and do not
-//! fit together, some stay.
+//! Columns are evicted whole, least recently used first. A new column evicts another only if it was already requested once
+//! since the other's last use. Frequently read columns are therefore admitted, and a cyclic scan over more columns than fit
+//! still finds some of them cached.
 //!
 //! Locks, in order: the list of tables, a table's slots.
 
@@ -98,7 +98,7 @@ impl ColumnStore {
         Ok((table, old.map_or(0, |old| old.end())))
     }
 
-    /// Forgets the column that was least recently used; returns its bytes. `None`: there is none.
+    /// Evicts the column that was least recently used; returns its bytes. `None`: there is none.
     pub(super) fn give_up_oldest(&self) -> Option<usize> {
         self.give_up_unused_since(u64::MAX)
     }
@@ -172,7 +172,7 @@ impl Table {
         cached.map(|(slot, column)| (column.last, *slot)).min()
     }
 
-    /// Scans that are at it keep what they hold.
+    /// Scans in progress keep what they hold.
     fn forget(&self, slot: Slot) -> usize {
         let mut slots = self.slots.lock();
         let Some(column) = slots.as_mut().and_then(|slots| slots.get_mut(&slot)) else { return 0 };

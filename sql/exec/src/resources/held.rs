@@ -18,7 +18,7 @@ pub(crate) struct HeldBytes {
 }
 
 impl HeldBytes {
-    /// To be called before so much, all together, is buffered: 53200 if there is no memory for it.
+    /// Must be called before so much, all together, is buffered: 53200 if there is no memory for it.
     pub(crate) fn set(&mut self, engine: &Engine, bytes: usize) -> Result<()> {
         let reservation = self
             .reservation
@@ -36,7 +36,7 @@ pub(crate) struct HeldRows {
 }
 
 impl HeldRows {
-    /// To be called before the row is buffered: 53200 if there is no memory for it.
+    /// Must be called before the row is buffered: 53200 if there is no memory for it.
     pub(crate) fn add(&mut self, engine: &Engine, row: &[Datum]) -> Result<()> {
         self.bytes += size_of::<Vec<Datum>>() + row.iter().map(bytes_of).sum::<usize>();
         self.held.set(engine, self.bytes)

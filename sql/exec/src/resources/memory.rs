@@ -2,7 +2,7 @@
 //! store holds for open transactions and for rows that were read last.
 //!
 //! An operator gets what it requests while there is plenty. When three quarters of the operators' part are taken, one that can
-//! spill is held to a fair share. Cached columns take what nobody else needs, and go before anybody fails.
+//! spill is held to a fair share. Cached columns use the remaining memory, and are evicted before any request fails.
 
 use super::columns::ColumnStore;
 use datafusion::common::{DataFusionError, Result as DfResult};
@@ -43,9 +43,8 @@ impl QueryMemory {
         QueryMemory { size, operators, state: Mutex::default(), columns: ColumnStore::default() }
     }
 
-    /// Takes memory for a column to keep, if nobody has to give anything up for it but columns that no scan has
-    /// wanted since `scan`. A quarter of the pool stays free for operators: those that come should not have to
-    /// take columns away.
+    /// Reserves memory to cache a column, evicting only columns that no scan has requested since `scan`. A quarter of the pool
+    /// stays free, so that new operators need not evict columns.
     pub(crate) fn keep(&self, bytes: usize, scan: u64) -> bool {
         loop {
             {

@@ -1,4 +1,5 @@
-//! What makes a segment's rows those of a snapshot. Scans keep it (`columns`), and the next one adds what has been written since.
+//! A patch brings a segment's rows up to a snapshot. Scans cache it (`columns`), and the next one adds what has been written
+//! since.
 
 use std::collections::{BTreeMap, BTreeSet};
 use storage::engine::lsm::{Delta, Settled};

@@ -1,7 +1,7 @@
 //! DataFusion's rule that moves predicates below joins, without its wrong steps.
 //!
 //! From `a.x = b.x AND f(a.x)` it infers `f(b.x)`, also where `f` has effects: they would then happen for rows of `b` that the
-//! query does not select. It infers only over keys that are bare columns, so in such a plan they wear an alias meanwhile. This
+//! query does not select. It infers only over keys that are bare columns, so in such a plan they are temporarily aliased. This
 //! can go when `infer_join_predicates` passes over volatile predicates.
 //!
 //! It also moves a predicate that reads no column below any node, even one that makes a row out of an empty input.

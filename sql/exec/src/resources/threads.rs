@@ -1,4 +1,4 @@
-//! The threads on which queries compute, in two sets: the system gives those of the second the CPUs that all others leave.
+//! The two thread pools of queries. The second has a lower priority, and gets the CPU time that other threads leave.
 
 use super::blocking_task::BlockingTask;
 use super::engine::STACK;

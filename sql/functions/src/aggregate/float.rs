@@ -100,7 +100,7 @@ impl FloatWork {
         Ok(())
     }
 
-    /// Takes what another part of the group has collected.
+    /// Merges the partial state of another part of the group.
     pub fn merge(self, to: &mut Moments, other: &Moments) -> Result<()> {
         if other.count == 0.0 {
             return Ok(());

@@ -54,7 +54,7 @@ pub fn hypothetical(function: Oid) -> Option<Hypothetical> {
 
 impl Hypothetical {
     /// From the numbers of rows before it, of different ones among them, of its equals, and of all.
-    pub fn answer(self, before: usize, distinct: usize, equal: usize, rows: usize) -> Datum {
+    pub fn result(self, before: usize, distinct: usize, equal: usize, rows: usize) -> Datum {
         match self {
             Hypothetical::Rank => Datum::Int8(before as i64 + 1),
             Hypothetical::DenseRank => Datum::Int8(distinct as i64 + 1),

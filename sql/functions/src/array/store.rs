@@ -12,7 +12,7 @@ fn rejected(message: &str) -> SqlError {
     SqlError::new(SqlState::ARRAY_SUBSCRIPT_ERROR, message)
 }
 
-/// First and last place of a dimension, each where it is given.
+/// First and last subscript of a dimension, each where it is given.
 type Bounds = (Option<i32>, Option<i32>);
 
 /// See `ir::ARRAY_STORE` for the arguments.
@@ -41,7 +41,7 @@ pub(super) fn store(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let mut bounds: Vec<Bounds> = Vec::with_capacity(shape.len());
     for letter in shape.chars() {
         bounds.push(match letter {
-            // Among slices a single place is the end of one from 1.
+            // Among slices a single subscript is the end of one from 1.
             'i' if is_slice => (Some(1), next()?),
             'i' => {
                 let place = next()?;
@@ -122,7 +122,7 @@ fn replace(array: &mut ArrayValue, bounds: &[Bounds], items: Vec<Datum>) -> Resu
     if wanted > items.len() as i64 {
         return Err(rejected("source array too small"));
     }
-    // The places of the slice in row-major order.
+    // The subscripts of the slice in row-major order.
     let mut at: Vec<i64> = spans.iter().map(|(lower, _)| *lower).collect();
     for item in items.into_iter().take(wanted as usize) {
         let place = array
@@ -142,7 +142,7 @@ fn replace(array: &mut ArrayValue, bounds: &[Bounds], items: Vec<Datum>) -> Resu
     Ok(())
 }
 
-/// Makes room for places outside of a dimension.
+/// Makes room for subscripts outside a dimension.
 fn grow(dim: &mut ArrayDim, items: &mut Vec<Datum>, lower: i64, upper: i64) -> Result<()> {
     let before = (i64::from(dim.lower) - lower).max(0);
     let after = (upper - i64::from(dim.lower) - i64::from(dim.len) + 1).max(0);

@@ -1,6 +1,6 @@
-//! Encryption under a key: `encrypt`, `decrypt` and theirs with a first block.
+//! Raw encryption: `encrypt`, `decrypt` and their variants with an initialization vector.
 //!
-//! A method is the cipher's name, perhaps how blocks are chained and how the last one is filled: `aes-cbc/pad:pkcs`.
+//! A method is the cipher's name, with an optional mode and padding: `aes-cbc/pad:pkcs`.
 
 use crate::args::{bytes, invalid, text};
 use crate::{KernelContext, Table};
@@ -56,7 +56,7 @@ pub(super) fn aes(key: &[u8]) -> Option<Box<dyn Cipher>> {
     }
 }
 
-/// Blowfish goes around its key, so a short one is the same as its repetition.
+/// Blowfish cycles through its key, so a short one is the same as its repetition.
 pub(super) fn blowfish(key: &[u8]) -> Option<Box<dyn Cipher>> {
     let repeated = if key.len() < 4 { key.repeat(4) } else { key.to_vec() };
     keyed::<Blowfish>(&repeated)
@@ -64,9 +64,9 @@ pub(super) fn blowfish(key: &[u8]) -> Option<Box<dyn Cipher>> {
 
 struct Method {
     cipher: Box<dyn Cipher>,
-    /// Whether each block is mixed with the encrypted one before it.
+    /// Whether the mode is CBC.
     is_chained: bool,
-    /// Whether the last block is filled with the number of missing bytes.
+    /// Whether PKCS padding is used.
     is_padded: bool,
 }
 
@@ -106,7 +106,7 @@ impl Method {
         Ok(Method { cipher, is_chained, is_padded })
     }
 
-    /// The block before the first one: zeros behind what was given.
+    /// The initialization vector, padded with zeros.
     fn first_block(&self, given: &[u8]) -> Vec<u8> {
         given.iter().copied().chain(std::iter::repeat(0)).take(self.cipher.size()).collect()
     }
@@ -162,7 +162,7 @@ pub(super) fn mix(block: &mut [u8], with: &[u8]) {
     block.iter_mut().zip(with).for_each(|(byte, other)| *byte ^= other);
 }
 
-/// `encrypt(data, key, [first block,] method)`.
+/// `encrypt(data, key, [iv,] method)`.
 fn encrypt(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (method, first) = method(args, "encrypt")?;
     Ok(Datum::Bytes(method.encrypt(bytes(&args[0])?, first)?.into()))

@@ -65,7 +65,7 @@ impl KeyRecipe {
         }
     }
 
-    /// A key that is longer than a digest takes several, each behind one more zero.
+    /// A key that is longer than a digest takes several, each after one more zero.
     fn key(&self, password: &[u8], length: usize) -> Result<Vec<u8>> {
         let name = DIGESTS.iter().find(|(number, _)| *number == self.digest).map(|(_, name)| *name);
         let digest = algorithm(name.ok_or_else(|| failed("Unsupported digest algorithm"))?)?.digest;
@@ -98,7 +98,7 @@ fn key_length(number: u8) -> Result<usize> {
     found.map(|(.., length)| *length).ok_or_else(|| failed("Unsupported cipher algorithm"))
 }
 
-/// Encrypts by mixing each block with the encrypted one before it, encrypted again; the first with zeros.
+/// Encrypts in CFB mode with a zero initialization vector.
 fn feed_back(cipher: &dyn Cipher, data: &mut [u8], decrypts: bool) {
     let mut before = vec![0; cipher.size()];
     for block in data.chunks_mut(cipher.size()) {

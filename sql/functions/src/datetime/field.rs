@@ -308,7 +308,7 @@ pub(crate) fn date_part_date(cx: &KernelContext<'_>, args: &[Datum]) -> Result<D
     date_part_float(cx, FieldSource::Timestamp, &[args[0].clone(), local])
 }
 
-/// A local time cut to a unit; `None` for a unit that does not cut.
+/// Truncates a local time to a unit; `None` for a unit that does not support truncation.
 #[inline]
 pub fn truncate(unit: Unit, local: i64) -> Option<i64> {
     let cut = |size: i64| Some(local.div_euclid(size) * size);
@@ -372,7 +372,7 @@ fn truncate_instant(value: i64, unit: &Datum, zone: &jiff::tz::TimeZone) -> Resu
     checked_timestamp(truncate_in_zone(trunc_unit(unit, FieldSource::TimestampTz.name())?, value, zone))
 }
 
-/// A finite instant cut to a unit of the local time in `zone`.
+/// A finite instant truncated to a unit of the local time in `zone`.
 pub fn truncate_in_zone(unit: Unit, value: i64, zone: &jiff::tz::TimeZone) -> Option<i64> {
     let local = zone::to_local(zone, value);
     let cut = truncate(unit, local)?;

@@ -22,7 +22,7 @@ pub(super) struct Shape {
     sign: Option<SignPlace>,
     /// Digits before a leading `S`.
     digits_before_sign: usize,
-    /// Digits behind `V`.
+    /// Digits after `V`.
     pub(super) multi: usize,
     zero_start: usize,
     zero_end: usize,
@@ -277,7 +277,7 @@ fn round_digits(digits: &str, keep: usize) -> String {
     kept.into_iter().map(char::from).collect()
 }
 
-/// Roman numerals; 15 hashes outside of 1 to 3999.
+/// Roman numerals; 15 hashes outside 1 to 3999.
 fn roman(value: i32) -> String {
     const STEPS: [(i32, &str); 13] = [
         (1000, "M"),
@@ -338,7 +338,7 @@ struct Printer<'a> {
     count: usize,
     /// A digit has been written: separators count from here on.
     inside: bool,
-    /// With FM: the last digit behind the point that is not a trailing zero.
+    /// With FM: the last digit after the decimal point that is not a trailing zero.
     last_relevant: Option<usize>,
     out: String,
 }
@@ -428,7 +428,7 @@ impl<'a> Printer<'a> {
         !self.shape.zero && self.at == 0 && self.number.first() == Some(&b'0') && self.shape.post != 0
     }
 
-    /// Whether FM has left nothing behind the point.
+    /// Whether FM has left nothing after the decimal point.
     fn ends_at_point(&self) -> bool {
         self.last_relevant.is_some_and(|at| self.number[at] == b'.')
     }

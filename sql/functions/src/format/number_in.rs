@@ -42,7 +42,7 @@ struct NumberParser<'t> {
     /// A blank until one has been read.
     sign: char,
     number: String,
-    /// Digits read behind the point.
+    /// Digits read after the decimal point.
     after: usize,
     point: bool,
 }
@@ -111,7 +111,7 @@ impl NumberParser<'_> {
         false
     }
 
-    /// A digit position: a sign before it, the digit or the point, a sign behind it.
+    /// A digit position: a sign before it, the digit or the point, a sign after it.
     fn position(&mut self, word: &str) {
         if self.next() == Some(' ') {
             self.skip();

@@ -21,7 +21,7 @@ pub(crate) struct DateTimeValue {
 pub(crate) struct Template(Vec<Node>);
 
 impl Template {
-    /// 22007 for a character outside of quotes that is no separator.
+    /// 22007 for a character outside quotes that is not a separator.
     pub(crate) fn new(text: &str) -> Result<Template> {
         let (mut is_quoted, mut is_escaped) = (false, false);
         let mut bare = String::new();

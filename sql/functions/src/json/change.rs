@@ -1,4 +1,4 @@
-//! jsonb changed: joined, members set, inserted and deleted; nulls left out; printed over lines.
+//! Functions that modify jsonb: concatenate, set, insert, delete, strip nulls and pretty-print.
 
 use super::access::keys;
 use super::{stored, text_of, tree};
@@ -196,7 +196,7 @@ fn insert(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     change(&args[0], &args[1], &Change::Insert { value: &tree(&args[2])?, after: boolean(&args[3])? })
 }
 
-/// As `jsonb_set`, with a say in what a null value does.
+/// As `jsonb_set`, with an argument that selects how a null value is treated.
 fn set_lax(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     if args[0].is_null() || args[1].is_null() || args[3].is_null() {
         return Ok(Datum::Null);

@@ -1,4 +1,4 @@
-//! A jsonb with one place replaced: `SET j['a'][0] = …`. What the path needs and is missing is made.
+//! Assignment through jsonb subscripts: `SET j['a'][0] = …`. Missing containers on the path are created.
 
 use super::{stored, tree};
 use crate::KernelContext;

@@ -168,7 +168,7 @@ impl Encoding {
         (0..=255).find(|byte| self.character(*byte) == Some(c))
     }
 
-    /// A NUL is in no encoding; UTF-8 has its own rules.
+    /// NUL is invalid in every encoding; UTF-8 has its own validation.
     fn verify(self, data: &[u8]) -> Result<()> {
         if self == Encoding::Utf8 {
             return check_utf8(data).map(drop);

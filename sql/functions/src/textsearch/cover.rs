@@ -8,10 +8,10 @@ use sql_types::types::Datum;
 use sql_types::types::textsearch::query::of;
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 
-/// One place of a document where a word of the query appears.
+/// One position of a document where a word of the query appears.
 type Occurrence<'v> = (Position, &'v str);
 
-/// Places of a document from one to another, both counted.
+/// Positions of a document from one to another, both counted.
 struct Cover {
     first: usize,
     last: usize,
@@ -36,7 +36,7 @@ pub(super) fn rank(
         let (inside, reach) = ((cover.last - cover.first) as i32, at(cover.last) - at(cover.first));
         let weight: f64 =
             places[cover.first..=cover.last].iter().map(|(p, _)| weights[usize::from(p.weight)]).sum();
-        // Places end at a limit: beyond it half of the cover counts as noise.
+        // Positions end at a limit: beyond it half of the cover counts as noise.
         let noise = if reach < inside { inside / 2 } else { reach - inside };
         rank += f64::from(inside + 1) / weight / f64::from(1 + noise);
         let middle = f64::from(at(cover.first) + at(cover.last)) / 2.0;

@@ -1,5 +1,5 @@
-//! The words of a text, as PostgreSQL's default parser parts it: addresses, paths and numbers stay whole, a word with
-//! hyphens is given whole and in parts, markup is passed over.
+//! Tokenizes a text as PostgreSQL's default parser does: addresses, paths and numbers stay whole, a hyphenated word is returned
+//! whole and in parts, and markup is skipped.
 
 use regex::Regex;
 use sql_types::types::textsearch::vector::MAX_WORD_LENGTH;
@@ -100,12 +100,12 @@ pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
 /// Everything that a text is made of, in order.
 pub(super) fn pieces(text: &str) -> Vec<Token<'_>> {
     let mut found = Vec::new();
-    // Where what is no word has begun.
+    // The start of the current run of non-word characters.
     let mut start = 0;
     let mut at = 0;
     while let Some(c) = text[at..].chars().next() {
         let rest = &text[at..];
-        // What a word goes on behind is no address, and no number unless it has more than digits.
+        // A match that is directly followed by more of a word is not an address, and is a number only if it has more than digits.
         let whole = |(kind, regex): &(TokenKind, Regex)| {
             let end = regex.find(rest)?.end();
             let passed = matches!(kind, TokenKind::Markup | TokenKind::Ignored)

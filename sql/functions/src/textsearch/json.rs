@@ -45,7 +45,7 @@ impl Kinds {
     }
 }
 
-/// The words so far, and the place of the last one.
+/// The words so far, and the position of the last one.
 struct Words {
     config: Config,
     lexemes: Vec<Lexeme>,

@@ -2,7 +2,7 @@
 
 use sql_types::types::textsearch::{Position, Query, Vector};
 
-/// The places where part of a phrase ends, or all but those; `width` is how far it reaches back from there.
+/// The positions where part of a phrase ends, or all but those; `width` is how far it reaches back from there.
 #[derive(Clone, Default)]
 struct Positions {
     all_but: bool,
@@ -23,7 +23,7 @@ pub(super) fn matches(vector: &Vector, query: &Query) -> bool {
     }
 }
 
-/// The places of the words that a query's word means; a word without places gives an empty list.
+/// The positions of the words that a query's word means; a word without positions gives an empty list.
 pub(super) fn found<'v>(vector: &'v Vector, query: &Query) -> impl Iterator<Item = Vec<Position>> + use<'v> {
     let (word, prefix, weights) = match query {
         Query::Word { word, prefix, weights } => (word.clone(), *prefix, *weights),
@@ -36,7 +36,7 @@ pub(super) fn found<'v>(vector: &'v Vector, query: &Query) -> impl Iterator<Item
         }
         let wanted = |position: &&Position| weights == 0 || weights >> position.weight & 1 == 1;
         let positions: Vec<Position> = lexeme.positions.iter().filter(wanted).copied().collect();
-        // Without places a word has no weight, and any will do.
+        // Without positions a word has no weight, and any will do.
         let fits = !positions.is_empty() || lexeme.positions.is_empty();
         fits.then_some(positions)
     })
@@ -67,13 +67,13 @@ fn places(vector: &Vector, query: &Query) -> Positions {
     }
 }
 
-/// Both sides' places, the left ones moved by `reach`, joined by a rule over membership.
+/// Both sides' positions, the left ones moved by `reach`, joined by a rule over membership.
 fn join(a: Positions, b: Positions, reach: i32, rule: fn(bool, bool) -> bool) -> Positions {
     let moved: Vec<i32> = a.at.iter().map(|at| at + reach).collect();
     let mut candidates = [&moved[..], &b.at[..]].concat();
     candidates.sort_unstable();
     candidates.dedup();
-    // Everywhere else both sides say what they say of a place that they do not list.
+    // Everywhere else both sides say what they say of a position that they do not list.
     let all_but = rule(a.all_but, b.all_but);
     let holds = |at: &i32| {
         rule(moved.binary_search(at).is_ok() != a.all_but, b.at.binary_search(at).is_ok() != b.all_but)

@@ -98,7 +98,7 @@ fn by_count(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> f32 {
 }
 
 fn by_distance(weights: &[f32; 4], vector: &Vector, words: &[Query]) -> f32 {
-    // Without places a word is at the far end.
+    // Without positions a word is at the far end.
     let nowhere = || vec![Position { at: 0, weight: 0 }];
     let all: Vec<(Vec<Position>, bool)> = words
         .iter()

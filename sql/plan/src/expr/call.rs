@@ -1,4 +1,4 @@
-//! What a call of a function may know beside its arguments.
+//! The context that a function call gets in addition to its arguments.
 
 use super::DomainRules;
 use super::routine::{BoundSql, Calls, Rows};
@@ -139,7 +139,7 @@ impl Caller for CallContext<'_> {
     }
 
     fn set(&self, name: &str, value: String) {
-        self.session.effects.ask(Effect::Setting(SettingChange {
+        self.session.effects.request(Effect::Setting(SettingChange {
             name: name.to_owned(),
             value,
             local: false,

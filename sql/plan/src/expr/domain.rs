@@ -98,7 +98,7 @@ impl DomainRules {
         Ok(DomainRules { oid: domain, name, levels })
     }
 
-    /// 23502 or 23514 for a value that the domain does not have.
+    /// Reports 23502 or 23514 for a value that the domain does not have.
     pub fn check(&self, eval: &EvalContext<'_>, value: &Datum) -> Result<()> {
         for level in &self.levels {
             let rejected = |code, message| {

@@ -2,7 +2,7 @@
 //!
 //! A body is a `Program`, and a `machine` runs it until it is done or needs a statement. It has two drivers. `in_place` runs it
 //! inside an expression, on the thread that evaluates this; what it cannot do there is restarted by the other one,
-//! `crate::plpgsql`, which has the session's transaction. That is safe because nothing that happens in place leaves a trace.
+//! `crate::plpgsql`, which has the session's transaction. That is safe because nothing that happens in place has a side effect.
 //!
 //! - `signature`: what a function takes and gives. `store`: the routines of a catalog snapshot.
 //! - `frame`: variables. `fragment`: SQL bound to their types. `convert`: values as those of other types.

@@ -26,7 +26,7 @@ pub struct SetFunction {
     collation: Option<Oid>,
     /// The columns that its values spread over; empty where a value is a column.
     columns: Vec<(String, TypeRef)>,
-    /// The user's function that it calls.
+    /// The user-defined function that it calls.
     user: Option<Oid>,
 }
 

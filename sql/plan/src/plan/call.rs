@@ -1,4 +1,4 @@
-//! `SELECT f(…)` where `f` is a user-defined function: its statements run in the place of the query, without an executor around
+//! `SELECT f(…)` where `f` is a user-defined function: its statements run in place of the query, without an executor around
 //! them. And CALL, which runs a procedure.
 
 use super::select::{is_one_select, is_scalar};

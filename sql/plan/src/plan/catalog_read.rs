@@ -1,4 +1,4 @@
-//! How to reach the rows of a system catalog: by the values of one column, or all of them.
+//! Access paths for a system catalog: by the values of one column, or all of them.
 
 use crate::catalog::builtin::Row;
 use crate::catalog::virtual_table_by_oid;

@@ -1,5 +1,5 @@
-//! Constant parts of a query that cannot be computed. PostgreSQL computes them while it plans, so that the client hears of the
-//! error before it hears of any rows; here they are computed when a row needs them.
+//! Constant parts of a query that cannot be computed. PostgreSQL computes them while it plans, so that the client receives the
+//! error before any rows; here they are computed when a row needs them.
 
 use super::PlanContext;
 use crate::bind::{self, ParamTypes};
@@ -9,7 +9,7 @@ use crate::ir::{Bound, Expr, ExprKind, rewrite};
 use crate::registry::{Registry, Volatility};
 use crate::syntax::Statement;
 
-/// Whether a query has a constant that ends in an error. To be called when it has failed: it is planned for that.
+/// Whether a query has a constant that ends in an error. Must be called when it has failed: it is planned for that.
 pub fn has_failing_constant(cx: &PlanContext, statement: &Statement) -> bool {
     let mut types = ParamTypes::default();
     let Ok(Bound::Query(mut query)) = bind::bind(&mut cx.bind_context(&mut types), statement) else {

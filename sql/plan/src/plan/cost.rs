@@ -35,7 +35,7 @@ pub enum Reader {
 }
 
 impl Reader {
-    /// A SERIALIZABLE transaction conflicts with all that it reads: a wide scan is no bargain for it.
+    /// A SERIALIZABLE transaction conflicts with all that it reads: a wide scan is costly for it.
     pub fn of_batches(view: &ReadView) -> Reader {
         if view.remembers_reads() { Reader::Row } else { Reader::Batch }
     }

@@ -326,7 +326,7 @@ pub fn plan_modify(
     Ok((ModifyPlan { has_side_effects: true, calls_functions, ..plan }, columns))
 }
 
-/// Plans a modification whose rows also have to pass `filter`, each in its turn.
+/// Plans a modification whose rows also have to pass `filter`, each just before it is changed.
 fn plan_filtered(
     cx: &PlanContext,
     modify: &Modify,

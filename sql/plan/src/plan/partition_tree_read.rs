@@ -1,4 +1,4 @@
-//! How to reach the rows of a partition tree: which child tables are read, and each of them by its own access path.
+//! Access paths for a partition tree: which child tables are read, and each of them by its own access path.
 
 use super::Pruning;
 use super::access::TableRead;

@@ -21,7 +21,7 @@ pub struct PartitionTreeSelect {
 }
 
 impl PartitionTreeSelect {
-    /// `None`: the query does more than to read one partition tree in any order.
+    /// `None`: the query does more than read one partition tree in any order.
     pub(super) fn of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<PartitionTreeSelect>> {
         let ([FromItem::Range(range)], []) = (&query.from[..], &query.order_by[..]) else { return Ok(None) };
         let (range, at) = (*range, range.0 as usize);

@@ -1,6 +1,6 @@
-//! Queries in FROM that only choose rows and compute columns become a part of the query around them: its predicates choose
-//! their keys, and what they compute is computed for the rows that are left. Row locks move up with their tables, so that only
-//! the rows that come out are locked. `push_down`: predicates for the queries that remain.
+//! Subquery pull-up: queries in FROM that only filter rows and compute columns become a part of the query around them: its
+//! predicates choose their keys, and what they compute is computed for the rows that are left. Row locks move up with their
+//! tables, so that only the rows that come out are locked. `push_down`: predicates for the queries that remain.
 
 mod push_down;
 
@@ -197,7 +197,7 @@ fn merge(query: &mut Query, range: FromIndex, place: FromPosition) -> Result<()>
     })
 }
 
-/// Puts `new` in the place of a range; below an outer join the join evaluates `filter`.
+/// Puts `new` in place of a range; below an outer join the join evaluates `filter`.
 fn put(
     item: &mut FromItem,
     range: FromIndex,

@@ -31,7 +31,7 @@ pub struct SelectPlan {
     pub(super) otherwise: Option<Box<BatchPlan>>,
 }
 
-/// Plans a query over one table at most; `None`: it does more than to read it.
+/// Plans a query over one table at most; `None`: it does more than read it.
 pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<SelectPlan>> {
     let Some(source) = source_of(query) else { return Ok(None) };
     if !fits(query) {

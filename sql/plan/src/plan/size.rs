@@ -1,4 +1,4 @@
-//! What the planner expects of a table in FROM: from its statistics or, without them, from its bytes.
+//! Cardinality estimates for a table in FROM: from its statistics or, without them, from its bytes.
 //!
 //! `passing`: the rows for which predicates are true. `named`: those that an access reads.
 
@@ -91,7 +91,7 @@ fn unique_keys(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Vec<Vec<i1
     unique.map(|index| index.columns.iter().map(|c| c.column).collect()).collect()
 }
 
-/// Shares for predicates that the statistics say nothing of, as PostgreSQL assumes them.
+/// Default selectivities for predicates that the statistics say nothing of, as PostgreSQL assumes them.
 const EQUAL: f64 = 0.005;
 const UNEQUAL: f64 = 0.333;
 const OTHER: f64 = 0.25;

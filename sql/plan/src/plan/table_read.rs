@@ -1,4 +1,4 @@
-//! How to reach the rows of one table: the keys, indexes and scans that a filter's conjuncts allow. The one that matches most
+//! Access path selection for one table: the keys, indexes and scans that a filter's conjuncts allow. The one that matches most
 //! of them is planned; `cost` says when another is taken.
 //!
 //! `range`: values for the first columns of a key, and the ends of a range behind them. `list`: several keys at once.

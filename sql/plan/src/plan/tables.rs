@@ -1,5 +1,5 @@
-//! The tables that a statement uses, and how strongly it locks them: before it takes its snapshot, so
-//! that who waits for a table sees what it has waited for.
+//! The tables that a statement uses, and how strongly it locks them: before it takes its snapshot, so that a statement that
+//! waited for a table sees the holder's changes.
 
 use super::{ModifyAction, ModifyPlan, PlanKind};
 use crate::Oid;
@@ -108,7 +108,7 @@ impl Locks {
         }
     }
 
-    /// In the order of their OIDs, so that statements over the same tables do not wait in a ring.
+    /// In the order of their OIDs, so that statements over the same tables do not deadlock.
     fn sorted(mut self) -> Locks {
         self.tables[self.views..].sort_by_key(|table| table.table);
         self

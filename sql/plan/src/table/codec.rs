@@ -316,7 +316,7 @@ impl TableCodec {
         Ok(if ty.oid < Oid::FIRST_USER { stored } else { self.user_types.shown(ty.oid, stored) })
     }
 
-    /// Another number once columns show other values for the same rows: after ALTER TYPE.
+    /// A version number that changes once columns show other values for the same rows: after ALTER TYPE.
     pub(crate) fn shown_version(&self) -> u64 {
         self.user_types.version
     }

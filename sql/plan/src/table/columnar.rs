@@ -1,4 +1,4 @@
-//! What a table wants of its columnar copy, and the names of its columns there.
+//! The options of a table's columnar copy, and the names of its columns there.
 
 use super::TableCodec;
 use crate::catalog::TableDescriptor;
@@ -18,8 +18,8 @@ const SEGMENT_ROWS_ALLOWED: RangeInclusive<usize> = 16..=262_144;
 /// Rows from which a table gets a copy without requesting one.
 const AUTO_ROWS: f64 = 50_000.0;
 
-/// Segments hold values as the batch executor does (`exec::batch::column`, `types::opaque`). A build that holds them in
-/// another way takes the next number, and makes all segments again.
+/// Segments hold values as the batch executor does (`exec::batch::column`, `types::opaque`). A build that holds them in another
+/// way takes the next number, and rebuilds all segments.
 const VALUES_FORMAT: u32 = 1;
 
 /// The parameter `columnar`.
@@ -36,7 +36,7 @@ pub struct ColumnarFormat {
     pub segment_rows: usize,
     /// By position in the table.
     columns: Vec<ColumnId>,
-    /// Another number for other live columns.
+    /// A version number that changes for other live columns.
     pub shape: u64,
 }
 
@@ -87,7 +87,7 @@ impl ColumnarFormat {
         self.mode == Columnar::On || self.mode == Columnar::Auto && rows >= AUTO_ROWS
     }
 
-    /// Checks a storage parameter; `false`: it is none of copies.
+    /// Checks a storage parameter; `false`: it does not concern columnar copies.
     pub fn takes(name: &str, value: &str) -> Result<bool> {
         let rejected = |message: String, detail: String| {
             Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).with_detail(detail))

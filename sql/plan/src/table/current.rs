@@ -17,7 +17,7 @@ pub(super) struct UserTypes {
     rows: Vec<(Oid, Arc<RowShape>)>,
     /// Domains that the arrays of older builds name, each with the element type that replaces it.
     elements: Vec<(Oid, Oid)>,
-    /// Another number for other type schemas.
+    /// A version number that changes for other type schemas.
     pub(super) version: u64,
 }
 

@@ -9,7 +9,7 @@
 //! `class`: which terms a value has, and which of them an operator requests; `json`, `words`: the same for documents and texts.
 //! `term`: their bytes. `search`: predicates over terms.
 //!
-//! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a new mark in `IndexDescriptor`:
+//! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a new flag in `IndexDescriptor`:
 //! an index that was built without them must not be searched for them.
 
 mod class;

@@ -86,7 +86,7 @@ impl Partitions {
         Ok(found.or(self.default))
     }
 
-    /// How an end of a range lies to the values of a key, or to its first ones. None of them is null.
+    /// How an end of a range compares with the values of a key, or with its first ones. None of them is null.
     pub fn compare_to_key(&self, end: &[RangeEdge<Datum>], key: &[Datum]) -> Ordering {
         let mut orders = self.parts.iter().zip(end).zip(key).map(|((part, edge), value)| match edge {
             RangeEdge::Lowest => Ordering::Less,

@@ -1,4 +1,4 @@
-//! PostgreSQL's types on the store's physical kinds: one row of the table below a type.
+//! Maps PostgreSQL's types to the store's physical kinds. The table below has one row per type.
 //!
 //! | type | row1 | key | key gives the value back |
 //! |---|---|---|---|

@@ -7,14 +7,14 @@ use crate::pgcatalog::index_columns;
 use crate::privilege::disclosure::may_know;
 use crate::{Oid, SqlError, SqlState};
 
-/// 23502 for a column that has nulls already.
+/// Reports 23502 for a column that has nulls already.
 pub fn contains_nulls(table: &TableDescriptor, column: usize) -> SqlError {
     let name = &table.columns[column].name;
     let message = format!("column \"{name}\" of relation \"{}\" contains null values", table.name);
     SqlError::new(SqlState::NOT_NULL_VIOLATION, message).with_column(name.clone())
 }
 
-/// 23514 for rows that are there and do not meet a check.
+/// Reports 23514 for rows that are there and do not meet a check.
 pub fn check_violated(
     catalog: &CatalogSnapshot,
     table: &TableDescriptor,
@@ -40,7 +40,7 @@ pub fn could_not_create(catalog: &CatalogSnapshot, index: Oid, key: &[u8]) -> Sq
     }
 }
 
-/// 23505 for a key of the index `index`, with PostgreSQL's detail if `role` may know the key. `None`: no such index.
+/// Reports 23505 for a key of the index `index`, with PostgreSQL's detail if `role` may know the key. `None`: no such index.
 pub fn duplicate_key(catalog: &CatalogSnapshot, role: Oid, index: Oid, key: &[u8]) -> Option<SqlError> {
     let descriptor = catalog.index(index)?;
     let table = catalog.table(descriptor.table)?;

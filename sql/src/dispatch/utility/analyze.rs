@@ -11,7 +11,7 @@ use crate::shared::stats::RelationKind;
 use crate::{Oid, Result, SqlError, SqlState, analyze};
 use rustc_hash::FxHashSet;
 
-/// Old versions go by themselves: of VACUUM only its ANALYZE is left to do.
+/// Garbage collection removes old versions automatically, so VACUUM only runs its ANALYZE.
 pub(crate) async fn vacuum(
     vacuum: bool,
     analyze: bool,

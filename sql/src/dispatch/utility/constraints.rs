@@ -56,7 +56,7 @@ fn deferrable(catalog: &CatalogSnapshot, info: &SessionInfo, names: &[Vec<String
     Ok(with_copies(catalog, found))
 }
 
-/// Constraints, and what represents them in partitions.
+/// Constraints, and their counterparts in partitions.
 fn with_copies(catalog: &CatalogSnapshot, mut all: Vec<Oid>) -> Vec<Oid> {
     let mut copies: FxHashMap<Oid, Vec<Oid>> = FxHashMap::default();
     for table in catalog.objects().filter_map(|object| catalog.table(object.oid())) {

@@ -11,8 +11,8 @@ use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
 use txn::{LockObject, TableMode, WaitPolicy};
 
-/// One table after the other, each looked up by its name when its turn comes: in the newest catalog, if the transaction
-/// `sees_newest`. The privilege on a table is that on all below it.
+/// Locks the tables in order. Each name is resolved just before locking, in the newest catalog if the transaction
+/// `sees_newest`. The privilege on a table covers its descendants.
 pub(crate) async fn lock_tables(lock: &LockTable, sees_newest: bool, cx: &mut ExecContext<'_>) -> Result<()> {
     let wait =
         if lock.nowait { WaitPolicy::NoWait } else { WaitPolicy::Wait { timeout: cx.info.lock_timeout() } };

@@ -69,7 +69,7 @@ impl Run {
         Ok((moved?, shape))
     }
 
-    /// A cursor without a name. What changes or locks rows does all of that before the body goes on.
+    /// A cursor without a name. What changes or locks rows does all of that before the body continues.
     async fn unnamed(
         &mut self,
         ready: &Ready,
@@ -292,7 +292,7 @@ impl Run {
         self.body.follow(cx)
     }
 
-    /// Before the transaction may end, here or in a procedure that is called: the loops go on with rows that they keep.
+    /// Before the transaction may end, here or in a procedure that is called: materializes the remaining rows of the loops.
     pub(super) async fn read_loops_to_end(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         if cx.txn.may_end != MayEnd::Yes {
             return Ok(());

@@ -21,7 +21,7 @@ pub(super) struct Ready {
     pub(super) planned: Arc<Planned>,
     pub(super) params: Vec<Datum>,
     pub(super) text: Fragment,
-    /// `None`: EXECUTE has brought it.
+    /// `None`: a dynamic statement of EXECUTE.
     fragment: Option<FragmentId>,
     /// When it was planned, if `pg_stat_statements.track = all` counts it.
     began: Option<i64>,
@@ -222,7 +222,7 @@ impl Run {
         Ok(())
     }
 
-    /// Runs a statement, and sets ROW_COUNT. With `max` it keeps so many rows, and a query stops behind them.
+    /// Runs a statement, and sets ROW_COUNT. With `max` it keeps this many rows, and a query stops behind them.
     async fn run(
         &mut self,
         ready: &mut Ready,

@@ -122,7 +122,7 @@ impl Session {
         Ok(Outcome::Next(PortalState::Rows { rows: rows.into_iter(), tag }))
     }
 
-    /// Goes on with a FETCH of a cursor that only moves forward.
+    /// Continues with a FETCH of a cursor that only moves forward.
     pub(in crate::session) fn fetch_forward<'a>(
         &'a mut self,
         fetch: &'a mut Fetch,

@@ -452,7 +452,7 @@ fn attribute_action(c: &mut Cursor<'_>) -> Result<AlterAction> {
     })
 }
 
-/// What follows ADD VALUE.
+/// Parses what follows ADD VALUE.
 fn add_value(c: &mut Cursor<'_>) -> Result<AlterAction> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     let label = c.string()?;

@@ -12,7 +12,7 @@ pub struct CreateCast {
     pub source: DataType,
     pub target: DataType,
     pub method: CastBy,
-    /// PostgreSQL's letter: e, a or i.
+    /// PostgreSQL's code: e, a or i.
     pub context: char,
 }
 
@@ -24,7 +24,7 @@ pub enum CastBy {
     Nothing,
 }
 
-/// What follows CREATE; `None`: another object is created.
+/// Parses what follows CREATE; `None`: another object is created.
 pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if !c.take(&["cast"]) {
         return Ok(None);
@@ -48,7 +48,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     Ok(Some(Definition::CreateCast(CreateCast { source, target, method, context })))
 }
 
-/// What follows DROP; `None`: another object is dropped.
+/// Parses what follows DROP; `None`: another object is dropped.
 pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if !c.take(&["cast"]) {
         return Ok(None);

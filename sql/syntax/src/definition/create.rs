@@ -88,12 +88,12 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     })
 }
 
-/// Whether CREATE TABLE has an AS outside of all parentheses: only a query can follow it.
+/// Whether CREATE TABLE has an AS outside all parentheses: only a query can follow it.
 fn is_from_query(c: &Cursor<'_>) -> bool {
     outside(&c.tokens[c.at..], "as").is_some()
 }
 
-/// The first place of an unquoted word outside of parentheses.
+/// The first place of an unquoted word outside parentheses.
 fn outside(tokens: &[TokenWithSpan], word: &str) -> Option<usize> {
     let mut depth = 0_i32;
     tokens.iter().position(|t| {
@@ -277,13 +277,13 @@ pub(super) fn on_commit(c: &mut Cursor<'_>) -> Result<OnCommit> {
 /// `SELECT … INTO table FROM …`: the query without its INTO, and the table.
 pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<Definition>> {
     let Some(at) = outside(c.tokens, "into") else { return Ok(None) };
-    // `INSERT INTO` behind a WITH is none; an INTO as a column's label follows AS.
+    // `INSERT INTO` after a WITH is not SELECT INTO, nor is a column label INTO, which follows AS.
     let before = at.checked_sub(1).map(|before| &c.tokens[before].token);
     let word = |token: &Token, is: &str| matches!(token, Token::Word(w) if w.value == is);
     if before.is_none_or(|token| word(token, "insert") || word(token, "as") || word(token, "merge")) {
         return Ok(None);
     }
-    // Behind FROM it is a syntax error. `IS DISTINCT FROM` has a word of the same name.
+    // After FROM it is a syntax error. `IS DISTINCT FROM` has a word of the same name.
     let from = outside(&c.tokens[..at], "from");
     if from.is_some_and(|from| from == 0 || !word(&c.tokens[from - 1].token, "distinct")) {
         return Ok(None);

@@ -86,7 +86,7 @@ pub enum ArgumentMode {
     Variadic,
 }
 
-/// What follows CREATE [OR REPLACE]; `None`: another object is created.
+/// Parses what follows CREATE [OR REPLACE]; `None`: another object is created.
 pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<Definition>> {
     let is_procedure = c.take(&["procedure"]);
     if is_procedure || c.take(&["function"]) {
@@ -216,7 +216,7 @@ fn data_type(c: &mut Cursor<'_>) -> Result<DataType> {
     c.part(|p| p.parse_data_type())
 }
 
-/// The mode of an argument, before or behind its name.
+/// The mode of an argument, before or after its name.
 fn mode(c: &mut Cursor<'_>) -> Result<Option<ArgumentMode>> {
     Ok(if c.take(&["variadic"]) {
         Some(ArgumentMode::Variadic)
@@ -231,7 +231,7 @@ fn mode(c: &mut Cursor<'_>) -> Result<Option<ArgumentMode>> {
     })
 }
 
-/// What follows DROP; `None`: another object is dropped.
+/// Parses what follows DROP; `None`: another object is dropped.
 pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if let Some(kind) = routine_kind(c) {
         let if_exists = c.take(&["if", "exists"]);

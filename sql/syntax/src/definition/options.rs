@@ -5,21 +5,21 @@ use crate::session::{assignment, setting_name, setting_or_all};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
-/// `None`: nothing was said.
+/// `None`: not specified.
 #[derive(Clone, Debug, Default)]
 pub struct RoutineOptions {
     pub strict: Option<bool>,
-    /// PostgreSQL's letter: i, s or v.
+    /// PostgreSQL's code: i, s or v.
     pub volatility: Option<char>,
     pub leakproof: Option<bool>,
     /// SECURITY DEFINER.
     pub for_owner: Option<bool>,
-    /// PostgreSQL's letter: s, r or u.
+    /// PostgreSQL's code: s, r or u.
     pub parallel: Option<char>,
     pub cost: Option<f32>,
     pub rows: Option<f32>,
     pub settings: Vec<SettingClause>,
-    /// Where the first option is that a procedure does not have.
+    /// The position of the first option that is invalid for a procedure.
     pub of_function: Option<usize>,
 }
 

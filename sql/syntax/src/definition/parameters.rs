@@ -141,7 +141,7 @@ fn operator(c: &mut Cursor<'_>) -> Result<String> {
     Ok(name.trim_start_matches("pg_catalog.").to_owned())
 }
 
-/// What follows CREATE AGGREGATE. The older form has its one argument among the parameters.
+/// Parses what follows CREATE AGGREGATE. The older form has its one argument among the parameters.
 pub(super) fn aggregate(c: &mut Cursor<'_>, or_replace: bool) -> Result<Definition> {
     let name = c.object_name()?;
     let is_older = c.tokens.get(c.at + 2).is_some_and(|third| third.token == Token::Eq);
@@ -160,7 +160,7 @@ pub(super) fn aggregate(c: &mut Cursor<'_>, or_replace: bool) -> Result<Definiti
     Ok(Definition::CreateAggregate(CreateAggregate { name, or_replace, args, parameters }))
 }
 
-/// What follows CREATE COLLATION.
+/// Parses what follows CREATE COLLATION.
 pub(super) fn collation(c: &mut Cursor<'_>) -> Result<Definition> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     let (name, at) = (c.object_name()?, c.offset());

@@ -50,7 +50,7 @@ pub enum BoundValues {
     },
 }
 
-/// How DETACH PARTITION goes about it.
+/// The mode of DETACH PARTITION.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Detaching {
     AtOnce,

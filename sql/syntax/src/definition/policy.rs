@@ -25,7 +25,7 @@ pub struct PolicyTerms {
     pub check: Option<Expr>,
 }
 
-/// What follows CREATE; `None`: another object is created.
+/// Parses what follows CREATE; `None`: another object is created.
 pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if c.take(&["policy"]) {
         return policy(c).map(|create| Some(Definition::CreatePolicy(create)));
@@ -66,7 +66,7 @@ fn terms(c: &mut Cursor<'_>) -> Result<PolicyTerms> {
     Ok(terms)
 }
 
-/// What follows ALTER; `None`: another object is altered.
+/// Parses what follows ALTER; `None`: another object is altered.
 pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if !c.take(&["policy"]) {
         return Ok(None);
@@ -78,7 +78,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     Ok(Some(Definition::AlterPolicy { name, table, rename, terms: terms(c)? }))
 }
 
-/// What follows DROP; `None`: another object is dropped.
+/// Parses what follows DROP; `None`: another object is dropped.
 pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if c.take(&["policy"]) {
         let if_exists = c.take(&["if", "exists"]);

@@ -58,7 +58,7 @@ pub struct Retry {
     pub pauses: Option<(Duration, Duration)>,
 }
 
-/// What follows CREATE [OR REPLACE] SAGA.
+/// Parses what follows CREATE [OR REPLACE] SAGA.
 pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Definition> {
     let start = c.tokens.first().and_then(|token| offset_of(token.span)).unwrap_or(0);
     let mut qualifiers = c.qualified()?;

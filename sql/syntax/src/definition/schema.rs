@@ -7,7 +7,7 @@ use crate::statement;
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
-/// What may be made there, in the order in which it is made. GRANT comes last.
+/// The allowed schema elements, in creation order. GRANT comes last.
 const KINDS: [&str; 5] = ["sequence", "table", "view", "index", "trigger"];
 
 /// At SCHEMA; `None`: nothing but the schema is made.
@@ -51,7 +51,7 @@ fn element_starts(c: &Cursor<'_>) -> Vec<usize> {
     starts
 }
 
-/// When the element that begins here is made.
+/// The rank in creation order of the element that begins here.
 fn turn(c: &mut Cursor<'_>) -> Result<usize> {
     if !c.take(&["create"]) {
         return Ok(KINDS.len());

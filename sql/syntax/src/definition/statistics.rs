@@ -24,7 +24,7 @@ pub enum StatisticsChange {
     Target(i64),
 }
 
-/// What follows CREATE STATISTICS.
+/// Parses what follows CREATE STATISTICS.
 pub(super) fn create(c: &mut Cursor<'_>) -> Result<Definition> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     if c.word() == Some("on") {
@@ -48,7 +48,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Definition> {
     }))
 }
 
-/// What follows ALTER STATISTICS.
+/// Parses what follows ALTER STATISTICS.
 pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Definition> {
     let if_exists = c.take(&["if", "exists"]);
     let name = c.object_name()?;
@@ -64,7 +64,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Definition> {
     Ok(Definition::AlterStatistics { name, if_exists, change })
 }
 
-/// What follows DROP STATISTICS.
+/// Parses what follows DROP STATISTICS.
 pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Definition> {
     let if_exists = c.take(&["if", "exists"]);
     let names = c.list(Cursor::object_name)?;

@@ -150,7 +150,7 @@ fn element(c: &mut Cursor<'_>) -> Result<TableElement> {
         return like(c);
     }
     match begins_constraint(c) {
-        // What is new has no rows that would not be looked at.
+        // A new table has no rows, so NOT VALID has no effect.
         true => constraint(c).map(|(constraint, _)| TableElement::Constraint(constraint)),
         false => c.part(|p| p.parse_column_def()).map(TableElement::Column),
     }
@@ -177,7 +177,7 @@ fn column_options(c: &mut Cursor<'_>) -> Result<TableElement> {
     }
 }
 
-/// The last word on a part counts.
+/// The last option for a part wins.
 fn like(c: &mut Cursor<'_>) -> Result<TableElement> {
     let source = c.object_name()?;
     let mut included = [false; LikePart::ALL.len()];

@@ -25,7 +25,7 @@ pub struct CreateTrigger {
     pub args: Vec<String>,
 }
 
-/// What follows CREATE [OR REPLACE]; `None`: it is no trigger.
+/// Parses what follows CREATE [OR REPLACE]; `None`: it is not a trigger.
 pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<Definition>> {
     let is_constraint = c.take(&["constraint", "trigger"]);
     if !is_constraint && !c.take(&["trigger"]) {
@@ -91,7 +91,7 @@ pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<Defi
     })))
 }
 
-/// What follows ALTER; `None`: it is no trigger.
+/// Parses what follows ALTER; `None`: it is not a trigger.
 pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if !c.take(&["trigger"]) {
         return Ok(None);

@@ -36,7 +36,7 @@ impl Compiler<'_> {
         if take_mark(&mut self.c, ">>") { Ok(Some(label)) } else { Err(self.c.error()) }
     }
 
-    /// The label behind the END of the innermost scope, which ends.
+    /// The label after the END of the innermost scope, which ends.
     pub(super) fn end_scope(&mut self) -> Result<()> {
         if let Some(Token::Word(_)) = self.c.peek() {
             let (at, end) = (self.c.offset(), self.c.label()?);
@@ -64,7 +64,7 @@ impl Compiler<'_> {
         }
         self.place = Place::Step(self.line(), "statement block");
         self.c.expect(&["begin"])?;
-        // Whether there are handlers is known only behind the statements.
+        // Whether there are handlers is known only after the statements.
         let entry = self.emit(Op::Try { handlers: vec![], state: 0 });
         self.depth += 1;
         self.steps(&["end", "exception"])?;

@@ -1,4 +1,4 @@
-//! The program so far, and the names that are in sight at the place which is being read.
+//! Compiler state: the program so far, and the names in scope.
 
 use super::cursors::BoundCursor;
 use super::fragments::{self, near};
@@ -26,7 +26,7 @@ pub(super) struct Compiler<'a> {
     /// Lists of statements around this one.
     pub(super) nesting: usize,
     pub(super) cursors: Vec<BoundCursor>,
-    /// A place in the text, and its line.
+    /// A position in the text, and its line.
     counted: (usize, u32),
 }
 
@@ -94,12 +94,12 @@ impl<'a> Compiler<'a> {
         self.here() - 1
     }
 
-    /// A jump inside of the open regions, which `land` gives its aim.
+    /// A jump inside the open regions, whose target `land` sets.
     pub(super) fn jump(&mut self, when: Option<FragmentId>) -> Address {
         self.emit_with(when, Op::Leave { depth: self.depth, to: 0 })
     }
 
-    /// Lets the jumps go to the next instruction.
+    /// Patches the jumps to target the next instruction.
     pub(super) fn land(&mut self, jumps: impl IntoIterator<Item = Address>) {
         let here = self.here();
         for jump in jumps {
@@ -219,7 +219,7 @@ impl<'a> Compiler<'a> {
         self.expression(text, SqlKind::Expression)
     }
 
-    /// Lets an expression become an operand.
+    /// Emits an instruction that pushes an expression as an operand.
     pub(super) fn push(&mut self, text: &str) -> Result<()> {
         let value = self.expression(text, SqlKind::Expression)?;
         self.emit_with(Some(value), Op::Push);

@@ -18,7 +18,7 @@ pub(super) struct BoundCursor {
 }
 
 impl Compiler<'_> {
-    /// `[[NO] SCROLL] CURSOR [(name type, …)] {FOR | IS} query` behind a name, if it appears here.
+    /// `[[NO] SCROLL] CURSOR [(name type, …)] {FOR | IS} query` after a name, if it appears here.
     pub(super) fn bound_cursor(&mut self, name: &str) -> Result<bool> {
         let start = self.c.at;
         let scroll = self.scroll();
@@ -202,7 +202,7 @@ impl Compiler<'_> {
         }
         let counted = COUNTED.iter().find(|(name, _)| self.c.take(&[name])).map(|(_, direction)| *direction);
         if counted.is_none() && token(&self.c, self.c.at + 1) == Some(&Token::Period) {
-            // A cursor behind a label.
+            // A cursor after a label.
             return Ok(Direction::Fixed(Forward(Some(1))));
         }
         self.operand(&["from", "in"])?;

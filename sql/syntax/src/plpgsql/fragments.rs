@@ -10,7 +10,7 @@ pub(super) fn token<'a>(c: &Cursor<'a>, at: usize) -> Option<&'a Token> {
     c.tokens.get(at).map(|t| &t.token)
 }
 
-/// The unquoted word at a place; empty for anything else.
+/// The unquoted word at a position; empty for anything else.
 pub(super) fn word<'a>(c: &Cursor<'a>, at: usize) -> &'a str {
     match token(c, at) {
         Some(Token::Word(word)) if word.quote_style.is_none() => &word.value,
@@ -38,7 +38,7 @@ pub(super) fn near(c: &Cursor<'_>, message: &str) -> SqlError {
     }
 }
 
-/// Places of tokens outside of parentheses and CASE.
+/// Positions of tokens outside parentheses and CASE.
 pub(super) fn outside(c: &Cursor<'_>, start: usize, end: usize) -> impl Iterator<Item = usize> {
     let mut depth = 0_i32;
     (start..end).filter(move |at| {
@@ -54,14 +54,14 @@ pub(super) fn outside(c: &Cursor<'_>, start: usize, end: usize) -> impl Iterator
     })
 }
 
-/// The place of the first of the words, or of the semicolon.
+/// The position of the first of the words, or of the semicolon.
 pub(super) fn find(c: &Cursor<'_>, words: &[&str]) -> Result<usize> {
     let ends = |at: &usize| token(c, *at) == Some(&Token::SemiColon) || words.contains(&word(c, *at));
     let found = outside(c, c.at, c.tokens.len()).find(ends);
     found.ok_or_else(|| wrong("syntax error at end of input", c.end))
 }
 
-/// The place of the parenthesis or bracket that closes what was opened before `from`.
+/// The position of the parenthesis or bracket that closes what was opened before `from`.
 pub(super) fn closing(c: &Cursor<'_>, from: usize) -> Result<usize> {
     let mut depth = 0_i32;
     let closes = |at: &usize| {

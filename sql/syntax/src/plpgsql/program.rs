@@ -1,5 +1,5 @@
-//! A body as a flat list of instructions over numbered variables. SQL inside of it stays text, with the variables that it
-//! names: it is bound when it first runs.
+//! A body as a flat list of instructions over numbered variables. SQL inside it stays text, with the variables that it names:
+//! it is bound when it first runs.
 //!
 //! An instruction computes one expression at most, so that the interpreter can stop before any of them and resume later.
 //! Several values go over a stack of operands. Loops with a state and blocks with handlers are regions, on another stack.
@@ -13,16 +13,16 @@ use std::sync::Arc;
 /// An SQL fragment.
 pub type Fragment = Arc<str>;
 
-/// A place in `Program::variables`.
+/// An index into `Program::variables`.
 pub type Slot = usize;
 
-/// A place in `Program::fragments`.
+/// An index into `Program::fragments`.
 pub type FragmentId = usize;
 
-/// A place in `Program::code`.
+/// An index into `Program::code`.
 pub type Address = usize;
 
-/// What a body is read with.
+/// The context in which a body is compiled.
 #[derive(Debug)]
 pub struct Header<'a> {
     /// The function's name, which is the label of what it is given.
@@ -40,12 +40,12 @@ pub struct Header<'a> {
 pub enum Reading {
     /// It is new, and is rejected wherever PostgreSQL rejects it.
     ToCheck,
-    /// The catalog has it. Version 0.1 took a value behind a RETURN that needs none, a name that is declared twice, and a
-    /// RAISE with the wrong number of arguments: such functions go on working.
+    /// The catalog has it. Version 0.1 took a value after a RETURN that needs none, a name that is declared twice, and a RAISE
+    /// with the wrong number of arguments: such functions go on working.
     ToRun,
 }
 
-/// What RETURN has to bring.
+/// What RETURN must return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReturnKind {
     Value,
@@ -106,7 +106,7 @@ pub enum Declared {
 pub struct Sql {
     pub text: Fragment,
     pub kind: SqlKind,
-    /// The variables that its words may mean; see `qualified` for those behind a label.
+    /// The variables that its words may mean; see `qualified` for those after a label.
     pub names: Vec<(String, Slot)>,
     /// Each `n` of `$n`.
     pub numbers: Vec<usize>,
@@ -125,7 +125,7 @@ pub enum SqlKind {
 /// What comes before an expression in its query.
 pub const SELECT: &str = "SELECT ";
 
-/// What `label.variable` is called among the names of a piece.
+/// What `label.variable` is called among the names of a fragment.
 pub fn qualified(label: &str, variable: &str) -> String {
     format!("{label}\0{variable}")
 }
@@ -182,7 +182,7 @@ pub enum Op {
         targets: Vec<Target>,
         end: Address,
     },
-    /// A region whose errors go to handlers. SQLSTATE is in `state`, SQLERRM in the slot behind it.
+    /// A region whose errors go to handlers. SQLSTATE is in `state`, SQLERRM in the slot after it.
     Try {
         handlers: Vec<(Vec<Condition>, Address)>,
         state: Slot,
@@ -208,7 +208,7 @@ pub enum Failure {
     NoReturn(&'static str),
 }
 
-/// What takes more than computing.
+/// An operation that needs more than expression evaluation.
 #[derive(Debug)]
 pub enum Command {
     Run {
@@ -298,7 +298,7 @@ pub struct Raise {
     pub severity: Option<&'static str>,
     /// With the condition as it is written.
     pub state: Option<(SqlState, String)>,
-    /// The texts before, between and behind the arguments; none without a message.
+    /// The texts before, between and after the arguments; none without a message.
     pub format: Vec<String>,
     /// `message`, `detail`, `errcode`, …
     pub options: Vec<String>,

@@ -14,7 +14,7 @@ use crate::words::Ending;
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
-/// Statements inside of each other: each takes stack while it is read.
+/// Maximum nesting depth of statements, which bounds stack use during parsing.
 const MAX_NESTING: usize = 500;
 
 const DIAGNOSTICS: [(&str, Diagnostic); 10] = [
@@ -283,7 +283,7 @@ impl Compiler<'_> {
         self.using(ends).map(|()| Source::Execute)
     }
 
-    /// `[STRICT] target, …` behind INTO.
+    /// `[STRICT] target, …` after INTO.
     fn receivers(&mut self) -> Result<Into> {
         let strict = self.c.take(&["strict"]);
         Ok(Into { strict, single: strict, targets: self.targets()? })
@@ -318,7 +318,7 @@ impl Compiler<'_> {
         self.command(Command::End(ending))
     }
 
-    /// A statement of SQL; its INTO names variables, but that of INSERT and MERGE.
+    /// A statement of SQL; its INTO names variables, except in INSERT and MERGE.
     fn sql(&mut self) -> Result<()> {
         self.is_at("SQL statement");
         self.c.at -= 1;

@@ -1,4 +1,4 @@
-//! The keys of ROLLUP, CUBE and GROUPING SETS. The crate takes any parenthesis that begins one for a list of keys.
+//! The keys of ROLLUP, CUBE and GROUPING SETS. `sqlparser` takes any parenthesis that begins one for a list of keys.
 
 use super::word_at;
 use crate::conflict::closing;

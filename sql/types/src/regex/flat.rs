@@ -1,5 +1,5 @@
-//! Patterns that are a row of characters, greedy runs of them and optional words: most that people write. Trying each
-//! step longest first finds their parts in the order that POSIX prefers, without any allocation.
+//! A fast path for the most common patterns: sequences of characters, greedy runs and optional words. Trying each step longest
+//! first finds their parts in the order that POSIX prefers, without any allocation.
 //!
 //! That holds while no group has two parts of open length: a group as a whole is preferred before its first part.
 
@@ -139,14 +139,14 @@ impl Class {
 struct Walk<'a> {
     text: &'a str,
     groups: &'a mut [Option<Span>],
-    /// Where the match has to end, and the furthest other place at which one did.
+    /// Where the match has to end, and the furthest other position at which one did.
     goal: usize,
     furthest: Option<usize>,
     budget: usize,
 }
 
 impl Walk<'_> {
-    /// Whether the steps lead from `at` to the goal; the groups of the first way that does are noted.
+    /// Whether the steps lead from `at` to the goal; the groups of the first path that does are noted.
     fn reaches(&mut self, steps: &[Step], at: usize) -> Option<bool> {
         self.budget = self.budget.checked_sub(1)?;
         let Some((step, rest)) = steps.split_first() else {

@@ -1,8 +1,8 @@
-//! Where a match ends and what its groups took.
+//! Finds the end of a match and its captures.
 //!
-//! `ends` computes from where to where a node can match, as sets of places; the choice among them is made from the outside in:
-//! first the whole match, then each part of it from the left, longest or shortest as the part wants it. Without back references
-//! a part that can match a span of text always can be taken apart over it, so nothing is tried twice.
+//! `ends` computes from where to where a node can match, as sets of positions; the choice among them is made from the outside
+//! in: first the whole match, then each part of it from the left, longest or shortest as the part wants it. Without back
+//! references a part that can match a span of text always can be taken apart over it, so nothing is tried twice.
 
 use super::Span;
 use super::tree::{Greediness, Node};
@@ -26,7 +26,7 @@ struct Matcher<'t> {
     text: &'t str,
 }
 
-/// Places in the text, sorted.
+/// Positions in the text, sorted.
 type Positions = Vec<usize>;
 
 impl Matcher<'_> {
@@ -38,7 +38,7 @@ impl Matcher<'_> {
         self.text[..at].chars().next_back()
     }
 
-    /// Where the node can end when it begins at any of the places.
+    /// Where the node can end when it begins at any of the positions.
     fn ends(&self, node: &Node, from: &[usize]) -> Positions {
         match node {
             Node::Empty | Node::Back { .. } => from.to_vec(),
@@ -90,7 +90,7 @@ impl Matcher<'_> {
                 return places;
             }
         }
-        // Each round starts from the places that the round before was the first to reach.
+        // Each round starts from the positions that the round before was the first to reach.
         let mut seen: FxHashSet<usize> = places.iter().copied().collect();
         let mut all = places.clone();
         let mut rounds = max.map_or(u32::MAX, |max| max.saturating_sub(min));

@@ -254,7 +254,7 @@ impl Parser<'_> {
         self.repeated(atom, min, max, fixed)
     }
 
-    /// `{m}`, `{m,}`, `{m,n}`; the reader comes before the brace.
+    /// `{m}`, `{m,}`, `{m,n}`; the reader is at the brace.
     fn counted(&mut self, atom: Node) -> Result<Node> {
         self.next();
         let closing = if self.flags.basic { "\\}" } else { "}" };

@@ -32,12 +32,12 @@ pub(super) enum Node {
     },
 }
 
-/// How much a repetition wants.
+/// The greediness of a repetition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Greediness {
     Greedy,
     Lazy,
-    /// `{m}`: it has no choice; its operand's taste counts.
+    /// `{m}`: the count is fixed, so the operand's greediness applies.
     Fixed,
 }
 
@@ -202,8 +202,8 @@ impl Node {
         matches!(self, Node::Choice(_)) || self.children().iter().any(Node::has_choice)
     }
 
-    /// Whether it wants the longest match (`true`), the shortest, or has no wish. A sequence takes the wish of its first
-    /// part that has one; a choice is always greedy.
+    /// Whether the node prefers the longest match (`true`), the shortest, or neither. A sequence takes the preference of its
+    /// first part that has one; an alternation is always greedy.
     pub(super) fn greedy(&self) -> Option<bool> {
         match self {
             Node::Group(_, node) => node.greedy(),

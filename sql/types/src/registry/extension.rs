@@ -1,6 +1,6 @@
 //! The extensions that CREATE EXTENSION knows.
 //!
-//! Two ways to bring something, and one extension may use both:
+//! An extension provides objects by one or both of these means:
 //! - `script` makes functions in SQL, over functions of the server's own, which are inlined,
 //!   and views over them.
 //! - `rows` are types, functions, operators, casts, operator classes and aggregates whose work kernels do. They are part of
@@ -9,7 +9,7 @@
 //!
 //! To add one with rows:
 //! 1. Give it free OIDs below `Oid::FIRST_USER` in the last lines of `sql/types/generate.sh`, which writes
-//!    `extension/NAME.tsv` from PostgreSQL's own. OIDs are in stored tables: they stay what they are for ever.
+//!    `extension/NAME.tsv` from PostgreSQL's own. OIDs are in stored tables: they stay what they are forever.
 //! 2. Add it to `ALL`, and a feature to `catalog::FEATURES`: older builds cannot read its types.
 //! 3. Say how its types are read and printed: a family (`types::family`), with the variant of `Datum` that orders, hashes
 //!    and stores the values rightly as they are.
@@ -31,7 +31,7 @@ pub struct Known {
     pub script: &'static str,
     /// Lines of the name of a catalog and its columns.
     rows: &'static str,
-    /// Functions of PostgreSQL's that are not built.
+    /// Functions of PostgreSQL's that are not implemented.
     missing: &'static [&'static str],
 }
 
@@ -188,13 +188,13 @@ pub fn rows(catalog: &'static str) -> impl Iterator<Item = &'static str> {
     ALL.iter().flat_map(move |known| known.rows_of(catalog))
 }
 
-/// The extension of which PostgreSQL's has a function that is not built.
+/// The extension that has this function in PostgreSQL, if it is not implemented here.
 pub fn lacking(function: &str) -> Option<&'static Known> {
     ALL.iter().find(|known| known.missing.contains(&function))
 }
 
 impl Known {
-    /// Whether others than superusers may create it.
+    /// Whether non-superusers may create it.
     pub fn is_trusted(&self) -> bool {
         !matches!(self.name, "bloom" | "pg_stat_statements")
     }

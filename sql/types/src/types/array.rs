@@ -128,7 +128,7 @@ fn more_than(max: i64) -> SqlError {
     SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
 }
 
-/// 54000 where a few words would make so many elements that their memory endangers the node.
+/// Fails with 54000 if a short statement would create enough elements to exhaust the node's memory.
 pub fn check_made(count: i64) -> Result<()> {
     match count {
         _ if count > MAX_ITEMS => Err(too_large()),
@@ -168,7 +168,7 @@ impl ArrayParser<'_> {
         malformed(self.whole, "Multidimensional arrays must have sub-arrays with matching dimensions.")
     }
 
-    /// One pair of braces at a depth; the reader comes before the opening one.
+    /// One pair of braces at a depth; the reader is at the opening one.
     fn level(&mut self, depth: usize) -> Result<()> {
         if depth >= MAX_DIMS {
             return Err(too_many_dims(depth + 1));

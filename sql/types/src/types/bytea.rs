@@ -1,4 +1,4 @@
-//! bytea: hex and escape forms.
+//! bytea: hex and escape formats.
 
 use super::io::invalid_syntax;
 use crate::types::format::ByteaOutput;

@@ -1,5 +1,4 @@
-//! Enums: a value is a label that knows its place among the others, so that it compares and prints
-//! without its type at hand.
+//! Enums: a value is a label that knows its position among the others, so that it compares and prints without its type at hand.
 
 use super::Datum;
 use crate::Oid;
@@ -20,7 +19,7 @@ pub struct EnumLabel {
 pub struct EnumValue {
     /// OID of the label's row in `pg_enum`.
     pub oid: Oid,
-    /// Its place among the labels (`enumsortorder`).
+    /// Its position among the labels (`enumsortorder`).
     pub order: f32,
 }
 
@@ -52,7 +51,7 @@ impl EnumLabels<'_> {
         self.values.iter().position(|v| v.oid == oid).map(|at| self.at(at))
     }
 
-    /// The value at a place, as index keys hold it.
+    /// The value at a position, as index keys hold it.
     pub fn with_order(&self, order: f32) -> Option<Datum> {
         self.values.iter().position(|v| v.order == order).map(|at| self.at(at))
     }

@@ -1,4 +1,4 @@
-//! The type families that appear in a file of their own each: one line of `FAMILIES` a family.
+//! The registry of type families that each have their own file: one line of `FAMILIES` per family.
 //!
 //! `io` handles the common types itself and looks the others up here. A family's values use the variant of `Datum` that orders,
 //! hashes and stores them rightly as they are, so that no other code knows the family: `Text` and `Bytes` compare by their
@@ -41,7 +41,7 @@ const FAMILIES: &[&TypeFamily] = &[
     &int_query::FAMILY,
 ];
 
-/// The family of a type; `None` for the types that `io` reads itself and for those that are not built.
+/// The family of a type; `None` for the types that `io` reads itself and for those that are not implemented.
 pub(super) fn of(ty: Oid) -> Option<&'static TypeFamily> {
     if RangeRow::of_user(ty).is_some() {
         return Some(&range::FAMILY);

@@ -1,4 +1,4 @@
-//! hstore: texts by keys.
+//! hstore: a map from text keys to text values.
 //!
 //! A value is bytes that compare as PostgreSQL compares hstores:
 //! | bytes | |
@@ -131,7 +131,7 @@ struct Parser<'t> {
     at: usize,
 }
 
-/// A key or value, and whether it stood in quotes.
+/// A key or value, and whether it was quoted.
 type Word = (String, bool);
 
 impl Parser<'_> {
@@ -157,7 +157,7 @@ impl Parser<'_> {
         Some(next)
     }
 
-    /// The next character that is no blank.
+    /// The next character that is not a blank.
     fn next_word(&mut self) -> Option<char> {
         loop {
             match self.next() {

@@ -25,7 +25,7 @@ fn print(value: &Datum, out: &mut Vec<u8>) {
     }
 }
 
-/// Deepest nesting, and most operators: chains of them nest to the left.
+/// Maximum nesting depth and number of operators: chains of them nest to the left.
 const MAX_DEPTH: usize = 500;
 const MAX_OPERATORS: usize = 1000;
 
@@ -96,7 +96,7 @@ struct IntQueryParser<'t> {
 }
 
 impl IntQueryParser<'_> {
-    /// The next character that is no blank.
+    /// The next character that is not a blank.
     fn next(&mut self) -> Option<char> {
         self.rest = self.rest.trim_start_matches(|c: char| c.is_ascii_whitespace());
         self.rest.chars().next()

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 /// What values need to know of types and objects that are defined at run time.
 pub trait TypeLookup: Sync {
-    /// The labels of an enum; `None` when the OID is no enum.
+    /// The labels of an enum; `None` when the OID is not an enum.
     fn enum_labels(&self, _ty: Oid) -> Option<EnumLabels<'_>> {
         None
     }
@@ -27,7 +27,7 @@ pub trait TypeLookup: Sync {
         None
     }
 
-    /// What the values of a domain are; `None` when the OID is no domain.
+    /// What the values of a domain are; `None` when the OID is not a domain.
     fn domain_base(&self, _ty: Oid) -> Option<TypeRef> {
         None
     }

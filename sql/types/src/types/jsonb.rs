@@ -125,7 +125,7 @@ fn write(value: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     Ok(())
 }
 
-/// The tree of a stored value; bytes that are none read as null.
+/// The tree of a stored value; invalid bytes read as null.
 pub fn decode(bytes: &[u8]) -> Json {
     read(&mut &bytes[..]).unwrap_or(Json::Null)
 }

@@ -71,7 +71,7 @@ fn is_letter(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 
-/// 42601 for a text that is no path.
+/// 42601 for a text that is not a path.
 pub fn check(path: &str) -> Result<()> {
     let count = path.matches('.').count() + 1;
     if count > MAX_LABELS {

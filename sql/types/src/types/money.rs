@@ -35,12 +35,12 @@ pub(super) const LSN_FAMILY: TypeFamily = TypeFamily {
     send: |_, _, value, out| out.extend_from_slice(&lsn_number(value).to_be_bytes()),
 };
 
-/// A place in the log as a value.
+/// An LSN as a value.
 pub fn lsn(at: u64) -> Datum {
     Datum::Bytes(Bytes::copy_from_slice(&at.to_be_bytes()))
 }
 
-/// The place that a value means.
+/// The LSN in a value.
 pub fn lsn_number(value: &Datum) -> u64 {
     match value {
         Datum::Bytes(bytes) => bytes.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)),

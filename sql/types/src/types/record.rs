@@ -17,7 +17,7 @@ use std::sync::{Arc, OnceLock};
 /// What a row type says of its values.
 #[derive(Debug)]
 pub struct RowShape {
-    /// Those that were not dropped, in order: so many fields has a value.
+    /// The attributes that are not dropped, in order. A value has one field for each.
     pub fields: Vec<RowField>,
     pub names: FieldNames,
     /// Attributes that there ever were: a stored value has a slot for each that it knew.
@@ -47,7 +47,7 @@ impl RowShape {
     }
 }
 
-/// Shapes known at most: a client that makes up names for ever gets rows without names.
+/// Maximum number of registered shapes. Beyond it, new rows have no field names.
 const MAX_SHAPES: usize = 100_000;
 
 #[derive(Default)]
@@ -147,8 +147,8 @@ impl RecordParser<'_> {
         Ok(())
     }
 
-    /// A field's text up to its comma or the closing parenthesis: nothing at all is null. Quotes may appear around any part of
-    /// it, doubled ones for themselves; a backslash keeps what follows.
+    /// A field's text up to its comma or the closing parenthesis: nothing at all is null. Any part may be quoted, a doubled
+    /// quote is a literal one, and a backslash escapes the next character.
     fn field(&mut self) -> Result<Option<String>> {
         if self.rest.starts_with([',', ')']) {
             return Ok(None);

@@ -1,9 +1,9 @@
 //! tsvector and tsquery. A value is the text that PostgreSQL prints: `'cat':3A 'fat':2`, `'fat' & !'rat':*`.
 //!
-//! - `vector`: words with their places. `query`: words with operators.
+//! - `vector`: words with their positions. `query`: words with operators.
 //!
-//! Binary formats. tsvector: the number of words, then each with a zero byte behind, the number of its places (i16) and the
-//! places (weight in the upper 2 bits, position in the lower 14). tsquery: the number of items, operators before their
+//! Binary formats. tsvector: the number of words, then each with a terminating zero byte, the number of its positions (i16) and
+//! the positions (weight in the upper 2 bits, position in the lower 14). tsquery: the number of items, operators before their
 //! operands, the right one first: 1, weights, prefix flag, the word and a zero byte; or 2, the operator (1 not, 2 and, 3 or, 4
 //! phrase) and for a phrase the distance (i16).
 

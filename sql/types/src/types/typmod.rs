@@ -25,12 +25,12 @@ pub fn numeric_typmod(precision: i32, scale: i32) -> i32 {
     ((precision << 16) | (scale & 0x7ff)) + HEADER
 }
 
-/// Brings a value to the type's modifier. `Explicit` cuts strings silently; the others reject to cut anything but blanks.
+/// Applies a type modifier. `Explicit` truncates strings silently; the other contexts truncate only blanks and fail otherwise.
 pub fn apply_typmod(ty: TypeRef, value: Datum, coercion: Coercion) -> Result<Datum> {
     if ty.typmod < 0 {
         return Ok(value);
     }
-    // Only a function called by hand meets a modifier that no type has: below its least one nothing is done.
+    // Only a direct function call can pass an invalid modifier. One below the type's minimum has no effect.
     let min = match ty.oid {
         Oid::VARCHAR | Oid::BPCHAR => HEADER,
         Oid::BIT | Oid::VARBIT => 1,

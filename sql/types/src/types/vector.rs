@@ -1,7 +1,7 @@
-//! `vector` and `halfvec`: numbers of 32 and of 16 bits in a row.
+//! `vector` and `halfvec`: arrays of 32-bit and 16-bit floats.
 //!
-//! A value is the numbers one after the other, big-endian, negative ones with all bits turned, others with the first one:
-//! so vectors compare as their bytes do. There is no negative zero.
+//! A value is the numbers one after the other, big-endian, negative ones with all bits flipped, others with the sign bit
+//! flipped: so vectors compare as their bytes do. There is no negative zero.
 //!
 //! Binary format: the count of numbers and a zero (16 bits each), then the numbers in IEEE 754's form.
 
@@ -121,7 +121,7 @@ pub fn numbers<N: Number>(kept: &[u8]) -> impl ExactSizeIterator<Item = f32> {
     kept.chunks_exact(N::BYTES).map(|bytes| N::from_stored(bytes).wide())
 }
 
-/// A vector of these numbers. 22000 for none, too many, or one that is no number or has no end.
+/// A vector of these numbers. 22000 for none, too many, or a NaN or infinite one.
 pub fn made<N: Number>(numbers: impl ExactSizeIterator<Item = f32>) -> Result<Datum> {
     reject_count::<N>(numbers.len())?;
     let mut kept = Vec::with_capacity(numbers.len() * N::BYTES);

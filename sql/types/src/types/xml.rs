@@ -1,5 +1,5 @@
 //! xml: a text that is stored as it was written, once it is known to be well formed. `scan` looks at it. No entity is ever
-//! expanded and nothing outside of the text is read.
+//! expanded and nothing outside the text is read.
 
 mod scan;
 

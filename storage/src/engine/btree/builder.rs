@@ -1,4 +1,4 @@
-//! One change of the engine in the making. Nobody sees it until it is finished; dropped, it has never been.
+//! Builds one change of the engine. The change is invisible until it is finished, and dropping the builder discards it.
 
 use super::cursor::Tree;
 use super::edit::Editor;

@@ -32,7 +32,7 @@ struct Check<'c> {
     used: Vec<Range<u64>>,
 }
 
-/// For who holds the writer's lock.
+/// The caller must hold the writer's lock.
 pub(super) fn check(view: &View, allocator: &Allocator) -> Result<TreeStats> {
     let pages = &*view.pages;
     let stats = TreeStats {

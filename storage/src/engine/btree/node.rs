@@ -1,5 +1,5 @@
-//! The tree in memory. A node that was changed hangs on its parent by a pointer, any other by its place in the file; so the
-//! changed nodes are a tree of their own at the top, which snapshots share.
+//! The tree in memory. A node that was changed is referenced by a pointer, any other by its place in the file; so the changed
+//! nodes are a tree of their own at the top, which snapshots share.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -30,7 +30,7 @@ pub(super) fn parts(name: &str) -> (Option<&str>, Option<&str>) {
     }
 }
 
-/// See the module.
+/// See the module documentation.
 pub(super) struct StagedFiles {
     dir: PathBuf,
     next: AtomicU64,
@@ -110,7 +110,7 @@ impl StagedFiles {
     }
 }
 
-/// The two files in work; the tree's is made for its first entry.
+/// The two files being written; the tree's is made for its first entry.
 struct Both<'f> {
     for_lsm: &'f mut dyn Sorted,
     for_btree: Option<KvfWriter>,

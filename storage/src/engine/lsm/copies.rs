@@ -5,7 +5,7 @@
 //! newest timestamp any other key is what the file says, and a delta key is read from the rows (`Delta`). What lies between
 //! segments is read from the rows. Losing a segment loses nothing.
 //!
-//! - `directory` is the segments in memory, and hears of every write before the database does.
+//! - `directory` is the segments in memory, and is notified of every write before the database does.
 //! - `record` keeps entries and delta keys in the database, in the batch of the rows: a crash leaves one prefix of both.
 //! - `segment_builder` reads the rows for a new segment, and collects the delta keys that it will begin with.
 //!
@@ -30,7 +30,7 @@ use crate::segment::{self as file, NewColumn};
 use crate::vfs::{RealVfs, Vfs};
 use crate::{Result, Ts};
 
-/// The door to an engine's copies. All but `segments` and `totals` may wait for the disk.
+/// The interface to an engine's copies. All but `segments` and `totals` may wait for the disk.
 #[derive(Clone, Copy)]
 pub struct Copies<'e>(pub(super) &'e LsmEngine);
 
@@ -53,8 +53,8 @@ impl Copies<'_> {
         self.0.copies.totals()
     }
 
-    /// The marked keys of a segment as a reader at `ts` sees them, but for those that are `known` from earlier
-    /// deltas, which must be good for `ts`.
+    /// The delta keys of a segment as a reader at `ts` sees them, but for those that are `known` from earlier deltas, which
+    /// must be good for `ts`.
     pub fn delta(&self, segment: &Segment, ts: Ts, known: Settled) -> Result<Delta> {
         segment.delta(&self.0.snapshot(), ts, known)
     }
@@ -68,7 +68,7 @@ impl Copies<'_> {
         SegmentBuilder::open(&snapshot, watch)
     }
 
-    /// Makes a segment of all rows that a builder has shown, in the place of those that it meets. It reaches to `hi`, or to the
+    /// Makes a segment of all rows that a builder has shown, in place of those that it meets. It reaches to `hi`, or to the
     /// next row if the builder has more. `shape` is the caller's name for the set of columns. `false`: so much has changed
     /// meanwhile that it would be of no use.
     pub fn publish(
@@ -90,7 +90,7 @@ impl Copies<'_> {
         Ok(is_taken)
     }
 
-    /// Gives up segments: damaged ones, and those that nobody wants.
+    /// Drops damaged or unneeded segments.
     pub fn discard(&self, segments: &[Arc<Segment>]) -> Result<()> {
         self.0.change(|store| {
             self.0.copies.remove(segments);

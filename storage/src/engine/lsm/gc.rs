@@ -127,7 +127,7 @@ mod tests {
         assert!(!keep(b"\x03a", 40, Some(b"")), "covered");
         assert!(keep(b"\x03a", 30, None), "a marker stays");
         assert!(!keep(b"\x03a", 20, Some(b"")));
-        assert!(keep(b"\x03b", 10, None), "the next key starts anew");
+        assert!(keep(b"\x03b", 10, None), "the next key resets the filter");
         assert!(!keep(b"\x03b", 9, Some(b"")));
         assert!(keep(b"\x02b", 8, Some(b"")), "not a table key");
         assert!(keep(b"\x02b", 7, Some(b"")));

@@ -5,7 +5,7 @@
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 const POOLS: libc::c_int = 2;
 
-/// To be called before RocksDB makes its threads.
+/// Must be called before RocksDB makes its threads.
 pub(super) fn limit_pools() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     // SAFETY: the call sets a number of the allocator, under the allocator's own lock.

@@ -8,7 +8,7 @@ use super::LsmEngine;
 use crate::engine::Engine as _;
 use crate::{Result, mvcc};
 
-/// Finds the versions that the purges of one iteration remove. For who holds the writer's lock.
+/// Finds the versions that the purges of one iteration remove. The caller must hold the writer's lock.
 pub(super) struct Purges<'t> {
     engine: &'t LsmEngine,
     iteration: &'t [(RangeId, &'t WriteBatch, ApplyState)],

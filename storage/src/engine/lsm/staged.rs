@@ -28,7 +28,7 @@ const MOVED: &str = "moved-";
 /// Bytes of a key that a name has room for.
 const NAMED_BYTES: usize = 48;
 
-/// See the module.
+/// See the module documentation.
 pub(super) struct StagedFiles {
     store: Arc<Store>,
     next: AtomicU64,
@@ -169,7 +169,7 @@ pub(super) fn reach(name: &str) -> Span {
     }
 }
 
-/// A table file in work.
+/// A table file being written.
 struct Table<'s> {
     writer: SstFileWriter<'s>,
     store: &'s Store,

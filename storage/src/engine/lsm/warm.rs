@@ -45,7 +45,7 @@ impl Warmer {
                 warm(&store, &span, &seen);
             }
         };
-        // Without the thread the engine is whole, and colder.
+        // Without the thread the engine still works, with a colder cache.
         let thread = thread::Builder::new().name("cache-warmer".to_owned()).spawn(work).ok();
         Warmer { queue, stopped, thread: Mutex::new(thread) }
     }

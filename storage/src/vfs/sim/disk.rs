@@ -311,7 +311,7 @@ impl Disk {
         self.powered(op, path)
     }
 
-    /// Decides what of a file's unsynced changes reached the disk; the rest is gone for good.
+    /// Decides what of a file's unsynced changes reached the disk; the rest is gone permanently.
     fn settle_file(&mut self, number: u64, loss: Loss) {
         let mut inode = self.inodes.remove(&number).expect("numbers come from the table");
         for change in std::mem::take(&mut inode.unsynced) {

@@ -172,7 +172,7 @@ impl<'a> Binder<'a> {
     }
 }
 
-/// The value below the mark of `with_base_cast`.
+/// The value below the marker of `with_base_cast`.
 pub(in crate::bind) fn without_base_cast(value: &Expr) -> &Expr {
     match &value.kind {
         ExprKind::Cast { kind: CastKind::Relabel, arg, explicit: true } if arg.ty == value.ty => arg,

@@ -103,7 +103,7 @@ fn input_column(e: &Expr, depth: u16) -> Option<ColumnRef> {
     }
 }
 
-/// The columns that an output reads outside of aggregates and keys, in its subqueries too.
+/// The columns that an output reads outside aggregates and keys, in its subqueries too.
 pub(super) fn ungrouped_columns(output: &Expr, keys: &[Expr]) -> Result<Vec<(ColumnRef, Offset)>> {
     let (mut rest, mut columns) = (output.clone(), vec![]);
     GroupedValues::default().extract(&mut rest, keys)?;

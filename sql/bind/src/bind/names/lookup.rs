@@ -1,5 +1,4 @@
-//! What a text means to the `reg…` types: types in SQL's own grammar, functions and schemas under quoted and qualified
-//! names.
+//! Input of the `reg…` types: types in SQL's own grammar, functions and schemas under quoted and qualified names.
 
 use super::{Names, split};
 use crate::bind::{self, BindContext, ParamTypes};
@@ -29,7 +28,7 @@ impl Names<'_> {
         bind::resolve_type(&mut cx, &tree).map(|ty| ty.oid).map_err(SqlError::unplaced)
     }
 
-    /// The schemas where a possibly qualified name is looked for, and its last part. 3F000 for one that is not there.
+    /// The schemas where a possibly qualified name is looked for, and its last part. 3F000 for one that does not exist.
     fn searched<'p>(&self, parts: &'p [String]) -> Result<(Vec<Oid>, &'p str)> {
         match parts {
             [name] => Ok((self.path(), name)),

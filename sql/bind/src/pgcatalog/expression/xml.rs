@@ -77,7 +77,7 @@ impl<'a> Printer<'a> {
     }
 }
 
-/// A name or key word that the binder has made an argument.
+/// A name or keyword that the binder has made an argument.
 fn word(constant: &Expr) -> &str {
     match &constant.kind {
         ExprKind::Const(Datum::Text(text)) => text,

@@ -42,7 +42,7 @@ fn grantee(cx: &CatalogCx<'_>, item: &AclItem) -> Datum {
     if item.grantee == Oid::NONE { name("PUBLIC") } else { optional(cx.names().role(item.grantee)) }
 }
 
-/// The owner may always grant on.
+/// The owner always has the grant option.
 fn is_grantable(cx: &CatalogCx<'_>, item: &AclItem, owner: Oid, privilege: Privileges) -> Datum {
     let owns = item.grantee != Oid::NONE && has_privileges_of(cx.catalog, item.grantee, owner);
     yes(owns || item.grant_options.contains(privilege))

@@ -21,7 +21,7 @@ pub fn condition_text(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Res
     Ok((!all.is_empty()).then(|| all.join(" AND ")))
 }
 
-/// Those of one level, which all hold.
+/// The conjuncts of one level.
 fn conditions(
     catalog: &CatalogSnapshot,
     parent: &TableDescriptor,
@@ -59,7 +59,7 @@ fn present(key: &[String]) -> impl Iterator<Item = String> {
     key.iter().map(|part| format!("{part} IS NOT NULL"))
 }
 
-/// That a row belongs to another partition than the default one; `None`: there is none.
+/// The predicate that a row belongs to a non-default partition. `None` if there is no such partition.
 fn of_others(catalog: &CatalogSnapshot, parent: &TableDescriptor, key: &[String]) -> Result<Option<String>> {
     let (mut values, mut has_null, mut ranges) = (vec![], false, vec![]);
     for partition in catalog.children(parent.oid).filter_map(|child| child.partition.as_ref()) {

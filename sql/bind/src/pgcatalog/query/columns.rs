@@ -1,6 +1,6 @@
-//! What the columns of FROM are called in the text of a view. The text has to mean the same when it is read again, though
-//! tables have got new columns and new names since: both sides of USING keep one name, and no other column takes it. Where that
-//! needs other names than a relation gives, they appear in a list behind its alias.
+//! Chooses the column names of FROM items in a deparsed view. The text must keep its meaning when reparsed, even if columns
+//! were added or renamed: both sides of USING keep one name, and no other column takes it. Names that differ from the
+//! relation's own are printed in a column alias list.
 
 use crate::catalog::{CatalogSnapshot, Descriptor, StoredRelation};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Query};
@@ -83,7 +83,7 @@ impl ColumnNames {
         self.names.get(&(range, column)).or_else(own).map(String::as_str)
     }
 
-    /// The list behind the alias of a range; `None`: it needs none.
+    /// The list after the alias of a range; `None`: it needs none.
     pub(super) fn listed(&self, range: FromIndex) -> Option<&[String]> {
         self.lists.get(&range).map(Vec::as_slice)
     }
@@ -110,7 +110,7 @@ impl ColumnNames {
     }
 }
 
-/// A column that an item of FROM shows today; one without a key has come since the query was written.
+/// A current column of a FROM item. One without a key was added after the query was written.
 struct Shown {
     key: Option<Key>,
     name: String,
@@ -161,7 +161,7 @@ impl Naming<'_> {
         self.reserve(right, &taken);
     }
 
-    /// The name, with a number behind it if it is taken.
+    /// The name, with a number after it if it is taken.
     fn free(&self, name: &str, is_taken: &dyn Fn(&str) -> bool) -> String {
         let (mut free, mut number) = (name.to_owned(), 0);
         while is_taken(&free) || self.reserved.contains(&free) {
@@ -243,8 +243,7 @@ impl Naming<'_> {
         shown
     }
 
-    /// Gives each column of a range the name that it wishes for, if that is free. With each comes the name that it has
-    /// without a list.
+    /// Gives each column of a range its preferred name, if that is free. With each comes the name that it has without a list.
     fn settle(&mut self, range: FromIndex, mut wishes: Vec<(Shown, String)>, above: &[String]) -> Vec<Shown> {
         let given = wishes.iter().filter_map(|(column, _)| self.done.names.get(&column.key?));
         let mut taken: FxHashSet<String> = given.chain(above).cloned().collect();
@@ -304,7 +303,7 @@ fn relation(entry: &FromEntry) -> Option<&Descriptor> {
     }
 }
 
-/// Number and name of the columns that a range has today without a list behind its alias.
+/// The current column numbers and names of a range, without a column alias list.
 fn today(catalog: &CatalogSnapshot, entry: &FromEntry) -> Vec<(i16, String)> {
     if let Some(table) = relation(entry).and_then(Descriptor::as_table) {
         return table.live_columns().map(|column| (column.number, column.name.clone())).collect();

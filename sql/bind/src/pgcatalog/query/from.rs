@@ -15,7 +15,7 @@ use crate::types::TypeRef;
 const ARRAY_UNNEST: Oid = Oid(2331);
 
 impl<'a> Printer<'a> {
-    /// The names behind an alias, if the range needs them.
+    /// The names after an alias, if the range needs them.
     fn listed(&self, range: FromIndex) -> Option<String> {
         let names = self.column_names()?.listed(range)?;
         Some(format!("({})", names.iter().map(|name| quote_identifier(name)).collect::<Vec<_>>().join(", ")))

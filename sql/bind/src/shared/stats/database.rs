@@ -32,7 +32,7 @@ pub struct DatabaseCounters {
 #[derive(Default)]
 struct Relations {
     by_oid: FxHashMap<Oid, Arc<RelationCounters>>,
-    /// How many were left when the dropped ones went last.
+    /// The number of relations after the last sweep.
     swept: usize,
     /// What relations had counted when they were dropped, or reset alone.
     former: RowTotals,
@@ -68,7 +68,7 @@ impl DatabaseCounters {
         self.sums.sum(count as usize)
     }
 
-    /// The counters of a relation. Whenever their number has doubled, those go that neither exist nor are in use.
+    /// The counters of a relation. Whenever their number has doubled, unused counters of dropped relations are removed.
     pub fn relation(
         &self,
         relation: Oid,

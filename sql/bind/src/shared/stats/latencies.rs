@@ -8,7 +8,7 @@ use std::time::Duration;
 /// The total microseconds of all statements follow the buckets.
 const TOTAL: usize = BOUNDS.len() + 1;
 
-/// A histogram in which threads do not meet. It is never reset.
+/// A histogram striped to avoid contention. It is never reset.
 #[derive(Default)]
 pub struct StatementTimes(Sums<{ TOTAL + 1 }>);
 

@@ -12,7 +12,7 @@ pub enum RelationKind {
 
 #[derive(Clone, Copy, Debug)]
 pub enum RelationCount {
-    /// Of a table: the reads of all of it. Of an index: the searches.
+    /// Sequential scans of a table, or scans of an index.
     Scans,
     RowsRead,
     /// These three count also what was rolled back.

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
-/// When there is no room, one in so many statements goes.
+/// When the table is full, one in this many statements is evicted.
 const EVICTED_ONE_IN: usize = 20;
-/// What is left of earlier calls' weight at each eviction, so that statements that are no longer used go in the end.
+/// The decay factor applied at each eviction, so that unused statements are eventually evicted.
 const DECAY: f64 = 0.99;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -176,7 +176,7 @@ impl Statements {
         self.0.read().entries.values().map(|entry| entry.stats.clone()).collect()
     }
 
-    /// How often statements had to make room, and since when, in microseconds since 2000-01-01 UTC.
+    /// The number of evictions, and since when, in microseconds since 2000-01-01 UTC.
     pub(crate) fn evictions(&self) -> (u64, i64) {
         let table = self.0.read();
         (table.evictions, table.reset_at)

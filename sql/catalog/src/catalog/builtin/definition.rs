@@ -79,7 +79,7 @@ fn definitions() -> &'static Definitions {
 /// A relation of `pg_catalog` or `information_schema` by name.
 pub fn virtual_table(schema: &str, name: &str) -> Option<&'static VirtualTable> {
     let all = definitions();
-    // The map's keys live for ever, a caller's strings need not.
+    // The map's keys live forever, a caller's strings need not.
     let found = all.by_name.get(&(schema, name) as &(&str, &str));
     found.map(|at| &all.tables[*at])
 }

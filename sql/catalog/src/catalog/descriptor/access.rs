@@ -1,4 +1,4 @@
-//! Roles, and who may do what with an object.
+//! Roles and access control lists.
 
 use crate::Oid;
 use crate::words::{ObjectKind, Privileges};
@@ -11,7 +11,7 @@ pub struct AclItem {
     pub grantee: Oid,
     pub grantor: Oid,
     pub privileges: Privileges,
-    /// Those that the grantee may grant on.
+    /// The privileges held with grant option.
     #[serde(default)]
     pub grant_options: Privileges,
 }
@@ -75,7 +75,7 @@ pub struct RoleDescriptor {
 pub struct Membership {
     pub role: Oid,
     pub grantor: Oid,
-    /// The member may make others members.
+    /// WITH ADMIN OPTION: the member may grant the role to others.
     #[serde(default)]
     pub admin: bool,
 }

@@ -1,4 +1,4 @@
-//! User-defined aggregates: what their function's descriptor has instead of a body.
+//! User-defined aggregates: the part of a function descriptor that replaces the body.
 
 use crate::Oid;
 use serde::{Deserialize, Serialize};
@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct UserAggregate {
     pub plain: AggregateMode,
-    /// For frames that move. It has to give the results of `plain`, which is what runs.
+    /// The moving-aggregate implementation. It must give the same results as `plain`, which is the one that runs.
     pub moving: Option<AggregateMode>,
-    /// Takes a row out of the state of `moving`.
+    /// The inverse transition function of `moving`.
     pub inverse: Option<Oid>,
-    /// Makes one state of two.
+    /// The combine function, which merges two states.
     pub combine: Option<Oid>,
     pub sort_operator: Option<Oid>,
 }
@@ -28,7 +28,7 @@ pub struct AggregateMode {
     pub finish: Option<Oid>,
     /// `finish` also takes a null for each argument, to resolve their types.
     pub finish_extra: bool,
-    /// PostgreSQL's letter for what `finish` does to the state: r, s or w.
+    /// PostgreSQL's code for what `finish` does to the state: r, s or w.
     pub finish_modify: char,
     /// Estimated bytes of a state; 0: not specified.
     pub space: i32,
@@ -39,7 +39,7 @@ impl UserAggregate {
         [&self.plain].into_iter().chain(&self.moving)
     }
 
-    /// The functions that it is made of.
+    /// Its support functions.
     pub fn functions(&self) -> impl Iterator<Item = Oid> {
         let of_modes = self.modes().flat_map(|mode| [Some(mode.transition), mode.finish]);
         of_modes.chain([self.inverse, self.combine]).flatten()

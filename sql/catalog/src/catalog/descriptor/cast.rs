@@ -10,7 +10,7 @@ pub struct UserCast {
     pub source: Oid,
     pub target: Oid,
     pub method: UserCastMethod,
-    /// PostgreSQL's letter: e, a or i.
+    /// PostgreSQL's code: e, a or i.
     pub context: char,
     #[serde(default)]
     pub comment: Option<String>,

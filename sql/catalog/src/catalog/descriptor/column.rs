@@ -4,7 +4,7 @@ use super::AclItem;
 use crate::types::TypeRef;
 use serde::{Deserialize, Serialize};
 
-/// A column; `number` (attnum, from 1) is its identity for ever.
+/// A column; `number` (attnum, from 1) is its identity forever.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Column {
     pub number: i16,
@@ -31,7 +31,7 @@ pub struct Column {
     pub acl: Option<Vec<AclItem>>,
     #[serde(default)]
     pub hints: ColumnHints,
-    /// It is there only because a parent of its table has it, and goes with the last of these.
+    /// The column is only inherited, and is dropped when no parent has it any more.
     #[serde(default)]
     pub inherited: bool,
     /// `n_distinct` and `n_distinct_inherited`: stored and shown, as `hints` are.
@@ -72,7 +72,7 @@ impl Column {
         }
     }
 
-    /// Makes it a hole: its number is never given again, and old rows still have a value for it.
+    /// Marks the column as dropped: its number is never reused, and old rows still have a value for it.
     pub fn drop_in_place(&mut self) {
         let name = format!("........pg.dropped.{}........", self.number);
         *self = Column { dropped: true, ..Column::new(self.number, name, self.ty) };

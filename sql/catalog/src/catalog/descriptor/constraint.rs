@@ -1,4 +1,4 @@
-//! Constraints that are no indexes: checks and foreign keys. When constraints of all kinds are checked.
+//! Checks and foreign keys, and the timing of all constraint checks.
 
 use crate::Oid;
 use crate::words::Deferral;
@@ -17,7 +17,7 @@ pub struct CheckConstraint {
     /// NO INHERIT: the tables that inherit from this one do not get it.
     #[serde(default)]
     pub no_inherit: bool,
-    /// It is there only because a parent of its table has it, and goes with the last of these.
+    /// The check is only inherited, and is dropped when no parent has it any more.
     #[serde(default)]
     pub inherited: bool,
 }

@@ -18,7 +18,7 @@ pub struct FunctionDescriptor {
     pub is_procedure: bool,
     pub schema: Oid,
     pub owner: Oid,
-    /// What a call gives: those declared IN and INOUT.
+    /// The input arguments: IN and INOUT.
     pub args: Vec<FunctionArg>,
     /// The last argument is an array, of which a call gives the elements.
     #[serde(default)]
@@ -35,9 +35,9 @@ pub struct FunctionDescriptor {
     pub body: String,
     #[serde(default)]
     pub strict: bool,
-    /// PostgreSQL's letter: i, s or v.
+    /// PostgreSQL's code: i, s or v.
     pub volatility: char,
-    /// SECURITY DEFINER: the body runs for the owner.
+    /// SECURITY DEFINER: the body runs as the owner.
     #[serde(default)]
     pub for_owner: bool,
     /// What settings are while the body runs.
@@ -45,20 +45,20 @@ pub struct FunctionDescriptor {
     pub settings: Vec<(String, String)>,
     #[serde(default)]
     pub leakproof: bool,
-    /// PostgreSQL's letter; `None`: unsafe.
+    /// PostgreSQL's code; `None`: unsafe.
     #[serde(default)]
     pub parallel: Option<char>,
     #[serde(default)]
     pub cost: Option<f32>,
     #[serde(default)]
     pub rows: Option<f32>,
-    /// Extensions that take it along when they are dropped.
+    /// Extensions that it depends on: dropping one drops the function.
     #[serde(default)]
     pub depends_on: Vec<Oid>,
-    /// The extension that made it, and takes it along.
+    /// The extension that owns it and drops it.
     #[serde(default)]
     pub extension: Option<Oid>,
-    /// The range or multirange type whose values it makes, and that takes it along.
+    /// The range or multirange type that it constructs and is dropped with.
     #[serde(default)]
     pub constructor_of: Option<Oid>,
     #[serde(default)]
@@ -70,7 +70,7 @@ pub struct FunctionDescriptor {
 }
 
 impl FunctionDescriptor {
-    /// PostgreSQL's letter: f, p or a.
+    /// PostgreSQL's code: f, p or a.
     pub fn kind(&self) -> char {
         match (&self.aggregate, self.is_procedure) {
             (Some(_), _) => 'a',
@@ -79,7 +79,7 @@ impl FunctionDescriptor {
         }
     }
 
-    /// The types that it cannot be without.
+    /// The types that it depends on.
     pub fn types(&self) -> impl Iterator<Item = Oid> {
         let states = self.aggregate.iter().flat_map(UserAggregate::modes).map(|mode| mode.state);
         let declared = self.args.iter().map(|arg| arg.ty).chain(self.columns.iter().map(|column| column.ty));
@@ -126,8 +126,8 @@ impl FunctionDescriptor {
         })
     }
 
-    /// Everything that the declaration lists, in its order: PostgreSQL's letter of the mode, the name, the type, and
-    /// the argument where a call gives one.
+    /// Everything that the declaration lists, in its order: PostgreSQL's code of the mode, the name, the type, and the argument
+    /// where a call gives one.
     pub fn parameters(&self) -> Vec<(char, &str, TypeRef, Option<&FunctionArg>)> {
         let mut all = vec![];
         let mut columns = self.columns.iter().peekable();
@@ -153,7 +153,7 @@ impl FunctionDescriptor {
 pub struct FunctionColumn {
     pub name: String,
     pub ty: TypeRef,
-    /// PostgreSQL's letter: o for OUT, b for INOUT, t for TABLE.
+    /// PostgreSQL's code: o for OUT, b for INOUT, t for TABLE.
     pub mode: char,
     /// How many arguments of a call are declared before it.
     pub behind: usize,

@@ -13,8 +13,8 @@ pub struct IndexDescriptor {
     pub name: String,
     pub schema: Oid,
     pub table: Oid,
-    /// Number within the table's storage; 0 is the primary index (the rows themselves). One that was built beside
-    /// its table's writers has its OID.
+    /// Number within the table's storage; 0 is the primary index (the rows themselves). An index that was built concurrently
+    /// uses its OID.
     pub number: u32,
     #[serde(default)]
     pub method: AccessMethod,
@@ -48,16 +48,16 @@ pub struct IndexDescriptor {
     /// The index that its table was clustered on last.
     #[serde(default)]
     pub clustered: bool,
-    /// Whether a replica knows the table's rows by it.
+    /// Whether it is the table's replica identity.
     #[serde(default)]
     pub replica_identity: bool,
-    /// SET STATISTICS of expressions, by their places from 1. It is stored and shown.
+    /// SET STATISTICS of expressions, by their positions from 1. It is stored and shown.
     #[serde(default)]
     pub statistics_targets: Vec<(i16, i16)>,
     /// Of a partition: the index of the partitioned table that it is a part of.
     #[serde(default)]
     pub parent: Oid,
-    /// A GIN index has entries (`table::inverted`). One that an older build has made has none until it is built again.
+    /// A GIN index has entries (`table::inverted`). An index created by an older build has none until it is rebuilt.
     #[serde(default)]
     pub inverted: bool,
     /// The version of the rules by which its expressions were evaluated (`table::stale_index`).

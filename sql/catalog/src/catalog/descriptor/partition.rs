@@ -14,7 +14,7 @@ pub struct PartitionKey {
 }
 
 impl PartitionKey {
-    /// Whether builds read it that know neither hashes nor expressions.
+    /// Whether builds without hash or expression partitioning can read it.
     pub fn is_plain(&self) -> bool {
         self.strategy != PartitionStrategy::Hash && self.columns.iter().all(is_number)
     }
@@ -80,7 +80,7 @@ pub enum PartitionBound {
     Default,
     /// `None`: null.
     List(Vec<Option<String>>),
-    /// `to` is outside. An edge a column of the key.
+    /// `to` is exclusive. There is one bound per key column.
     Range { from: Vec<RangeEdge>, to: Vec<RangeEdge> },
     /// Those whose hash leaves the remainder.
     Hash { modulus: u32, remainder: u32 },

@@ -18,12 +18,12 @@ pub struct RowSecurity {
 pub struct Policy {
     pub oid: Oid,
     pub name: String,
-    /// One permissive policy has to allow a row, and every other one.
+    /// One permissive policy has to allow a row, and so does every restrictive one.
     pub permissive: bool,
     pub command: PolicyCommand,
     /// `Oid::NONE`: PUBLIC.
     pub roles: Vec<Oid>,
-    /// SQL text over the table's row: which rows there are. `None`: all.
+    /// SQL text over the table's row: which rows are visible. `None`: all.
     pub using: Option<String>,
     /// Which rows may be written; `None`: those of `using`.
     pub check: Option<String>,

@@ -25,10 +25,10 @@ pub struct SequenceDescriptor {
     /// brings the old count back.
     #[serde(default)]
     pub position: Option<SequencePosition>,
-    /// It ends with its session, and no log holds its count.
+    /// The sequence is dropped with its session, and its state is not logged.
     #[serde(default)]
     pub temporary: bool,
-    /// It is shown and dumped so, and is as safe as any other.
+    /// The sequence is shown and dumped as UNLOGGED, but is as durable as any other.
     #[serde(default)]
     pub unlogged: bool,
     #[serde(default)]
@@ -38,7 +38,7 @@ pub struct SequenceDescriptor {
 }
 
 impl SequenceDescriptor {
-    /// What the row is called that keeps the count.
+    /// The id of the row that stores the sequence's state.
     pub fn state(&self) -> Oid {
         self.position.map_or(self.oid, |position| position.state)
     }

@@ -139,7 +139,7 @@ pub struct ExtendedStatistics {
     pub name: String,
     pub schema: Oid,
     pub owner: Oid,
-    /// PostgreSQL's letters: d, f, m.
+    /// PostgreSQL's codes: d, f, m.
     pub kinds: Vec<char>,
     /// Column numbers, ascending.
     pub columns: Vec<i16>,

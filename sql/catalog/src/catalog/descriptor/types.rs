@@ -48,7 +48,7 @@ pub enum TypeDefinition {
     /// Its OID encodes its elements and its multirange (`RangeRow::of_user`).
     Range {
         collation: Oid,
-        /// The function for how far apart two elements are.
+        /// The subtype difference function.
         difference: Option<Oid>,
     },
     Multirange,
@@ -69,7 +69,7 @@ pub struct Domain {
 }
 
 impl TypeDescriptor {
-    /// `None`: the type is no enum.
+    /// `None`: the type is not an enum.
     pub fn enum_labels(&self) -> Option<EnumLabels<'_>> {
         match &self.definition {
             TypeDefinition::Enum { labels, values } => Some(EnumLabels { labels, values }),

@@ -43,7 +43,7 @@ impl ViewDescriptor {
         Some(value.to_ascii_lowercase())
     }
 
-    /// Records of older builds may hold any text as a value: what is no truth value is false.
+    /// Records of older builds may hold any text as a value: an invalid boolean counts as false.
     fn is_on(&self, name: &str) -> bool {
         let begins = |word: &str, value: &str| !value.is_empty() && word.starts_with(value);
         self.option(name).is_some_and(|v| begins("true", &v) || begins("yes", &v) || v == "on" || v == "1")
@@ -69,7 +69,7 @@ impl ViewDescriptor {
         if self.is_security_invoker() { caller } else { self.owner }
     }
 
-    /// Whether a trigger runs in place of such a change.
+    /// Whether the view has an INSTEAD OF trigger for the event.
     pub fn has_instead_of(&self, event: TriggerEvent) -> bool {
         self.triggers.iter().any(|t| t.timing == TriggerTiming::InsteadOf && t.events.contains(&event))
     }
@@ -109,7 +109,7 @@ pub struct StoredQuery {
     /// Types, collations, casts and the objects in `reg…` literals, under the keys of `catalog::bindings`.
     #[serde(default)]
     pub types: Vec<(String, Oid)>,
-    /// User-defined functions, each by the place in the text where it is called.
+    /// User-defined functions, each by the position in the text where it is called.
     #[serde(default)]
     pub functions: Vec<(usize, Oid)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -107,7 +107,7 @@ fn in_order(
 }
 
 fn ask(condition: &Expr, test: BoolTest, conditions: &mut Vec<Expr>) {
-    // These mean something in their place only.
+    // These nodes are valid only in their original position.
     let tells = !any(condition, &|e| {
         matches!(e.kind, ExprKind::CaseOperand | ExprKind::SetCall { .. } | ExprKind::Default)
     });

@@ -1,4 +1,4 @@
-//! ADD COLUMN. Existing rows show the default's value of now, stored once beside the column, as long as it is the same for
+//! ADD COLUMN. Existing rows show the default's current value, stored once beside the column, as long as it is the same for
 //! every row; else every row is rewritten.
 
 use super::definition::{Definition, handed_down, push, settle_generated};
@@ -64,7 +64,7 @@ async fn hand_down(cx: &mut ExecContext<'_>, parent: Oid, column: &Column) -> Re
             let message =
                 format!("merging definition of column \"{}\" for child \"{}\"", own.name, table.name);
             cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
-            // The column is inherited from now on: who has waited to change it has to notice.
+            // The column is inherited from now on: a transaction that waited to change it must notice.
             change::replace(cx, Descriptor::Table(table)).await?;
             continue;
         }

@@ -27,7 +27,7 @@ pub(in crate::ddl) struct Definition {
     pub(in crate::ddl) sequences: Vec<SequenceDescriptor>,
     /// The numbers of the columns that the statement names, in its order.
     pub(in crate::ddl) declared: Vec<i16>,
-    /// Those of them for which it says what the default is, be it NULL.
+    /// Those that declare a default, even NULL.
     pub(in crate::ddl) with_default: Vec<i16>,
 }
 
@@ -214,7 +214,7 @@ fn twice(name: &str) -> SqlError {
     SqlError::new(SqlState::DUPLICATE_COLUMN, format!("column \"{name}\" specified more than once"))
 }
 
-/// 42701 for a name that every table has a column of.
+/// Reports 42701 for a name that every table has a column of.
 pub(in crate::ddl) fn reject_system_name(name: &str) -> Result<()> {
     if system_column_number(name).is_none() {
         return Ok(());
@@ -223,7 +223,7 @@ pub(in crate::ddl) fn reject_system_name(name: &str) -> Result<()> {
     Err(SqlError::new(SqlState::DUPLICATE_COLUMN, message))
 }
 
-/// Where a value comes from that no statement gives.
+/// The source of a value that a statement omits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ValueSource {
     Default,
@@ -242,7 +242,7 @@ fn source_of(option: &ColumnOption) -> Option<ValueSource> {
     }
 }
 
-/// 42601 for options of a column that exclude each other.
+/// Reports 42601 for options of a column that exclude each other.
 fn reject_contradictions(table: &TableDescriptor, given: &ColumnDef, is_serial: bool) -> Result<()> {
     let options = || given.options.iter().map(|given| &given.option);
     let mut sources: Vec<ValueSource> =

@@ -8,7 +8,7 @@ use crate::exec::access::ExecContext;
 use crate::syntax::definition::SequenceOption;
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// 22023 for a type that no sequence counts in.
+/// Reports 22023 for a type that no sequence counts in.
 pub(super) fn require_integer(ty: Oid) -> Result<Oid> {
     if !matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8) {
         let message = "identity column type must be smallint, integer, or bigint";

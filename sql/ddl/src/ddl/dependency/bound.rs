@@ -8,7 +8,7 @@ use crate::catalog::{
 };
 use crate::oid::derived;
 
-/// What goes when an expression of an object has to go.
+/// The object to drop when one of its expressions loses a dependency.
 pub(super) fn holder(object: Oid, owner: ExpressionOwner) -> Object {
     match owner {
         ExpressionOwner::Object => Object::Whole(object),

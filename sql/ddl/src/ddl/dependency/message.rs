@@ -1,4 +1,4 @@
-//! What DROP says of objects and their dependents.
+//! The messages of DROP about objects and their dependents.
 
 use super::{DependencyKind, Dependent, Object, column_type, through_array};
 use crate::bind::{Names, function_shown};
@@ -89,7 +89,7 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
     }
 }
 
-/// 2BP01 for an object that goes only with the one that has brought it.
+/// Reports 2BP01 for an object that goes only with the one that has brought it.
 pub(in crate::ddl) fn required_by(part: Oid, whole: Oid, cx: &ExecContext<'_>) -> SqlError {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     let [part, whole] = [part, whole].map(|oid| describe(&names, Object::Whole(oid)));
@@ -119,7 +119,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
     }
 }
 
-/// 2BP01 when users of the objects are left, or the notice of what CASCADE takes along.
+/// Fails with 2BP01 when users of the objects are left, or the notice of what CASCADE takes along.
 pub(in crate::ddl) fn confirm(
     cx: &mut ExecContext<'_>,
     asked: &[Object],
@@ -130,7 +130,7 @@ pub(in crate::ddl) fn confirm(
     // PostgreSQL reports what was found last first.
     let users = all.iter().rev().filter(|d| d.dependency_kind == DependencyKind::Use && d.on.is_some());
     let whole: HashSet<Oid> = all.iter().filter_map(|d| d.object.whole()).collect();
-    // What is part of an object that goes is not worth a word.
+    // Parts of a dropped object are not reported.
     let is_told = |object: Object| match object {
         Object::Column(of, _) | Object::Constraint(of, _) | Object::Trigger(of, _) => !whole.contains(&of),
         _ => true,

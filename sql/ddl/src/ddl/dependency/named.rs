@@ -1,4 +1,4 @@
-//! Which relations and types anything names at all.
+//! The set of relations and types that any object references.
 
 use super::stored_queries;
 use crate::Oid;

@@ -16,7 +16,7 @@ use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 use std::borrow::Cow;
 
-/// What keeps a query or an expression that means nothing without an extension.
+/// The objects that store a query or an expression that means nothing without an extension.
 pub(super) fn of_extension(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let mut without = catalog.clone();
     without.remove(oid);
@@ -68,7 +68,7 @@ pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(
     of_texts(catalog, &differs, add);
 }
 
-/// What keeps an expression that calls a function.
+/// The objects that store an expression that calls a function.
 pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let kept = function_oid_name(function);
     let calls = |text: &str, kind: TextKind<'_>| {
@@ -80,7 +80,8 @@ pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn Fn
     of_texts(catalog, &calls, add);
 }
 
-/// What keeps an expression that names a type or its array, with or without a binding. `owner`: the object that makes the type.
+/// The objects that store an expression that names a type or its array, with or without a binding. `owner`: the object that
+/// makes the type.
 pub(super) fn of_type_name(
     catalog: &CatalogSnapshot,
     owner: Oid,
@@ -134,7 +135,7 @@ pub(super) fn of_sequence(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnM
         .for_each(|user| add(user, DependencyKind::Use));
 }
 
-/// What keeps an expression that means nothing without an object. The bodies of its functions do not count.
+/// The objects that store an expression that means nothing without an object. The bodies of its functions do not count.
 fn of_name(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
     let mut without = catalog.clone();
     without.remove(oid);
@@ -147,7 +148,7 @@ fn of_name(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, Depe
 
 type Test<'t> = &'t dyn Fn(&str, TextKind<'_>) -> bool;
 
-/// What keeps an expression that a test takes.
+/// The objects that store an expression that a test takes.
 fn of_texts(catalog: &CatalogSnapshot, test: Test<'_>, add: &mut dyn FnMut(Object, DependencyKind)) {
     for object in catalog.objects().filter(|object| object.any_expression(|_| true)) {
         let table = match &**object {

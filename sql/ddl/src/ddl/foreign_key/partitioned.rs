@@ -1,7 +1,7 @@
-//! Foreign keys from and to partitioned tables: the copies that partitions have, and partitions that come and go.
+//! Foreign keys from and to partitioned tables: the copies that partitions have, and partitions that are attached or detached.
 //!
-//! Who changes referenced rows looks for their children in the partitions that he knows. So a partition comes only while
-//! the referenced table has no writer, and goes only while the referencing ones have none.
+//! A transaction that changes referenced rows searches for referencing rows in the partitions that it knows. So a partition is
+//! attached only while the referenced table has no writer, and detached only while the referencing tables have none.
 
 use super::{generated_name, plan_of, require_on_columns, validate};
 use crate::catalog::{Descriptor, ForeignKey, TableDescriptor};
@@ -50,7 +50,7 @@ pub(in crate::ddl) async fn adopt(
     Ok(())
 }
 
-/// 23503 when rows of a partition that is to be detached are referred to. Its copies become keys of its own.
+/// Fails with 23503 when rows of a partition that is to be detached are referred to. Its copies become keys of its own.
 pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child: Oid) -> Result<()> {
     let above = current(cx, parent)?;
     let keys = cx.txn.catalog().snapshot().keys_over(&above).into_iter();

@@ -12,7 +12,7 @@ use crate::pgcatalog::expression::{self, Kind, Style};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
-/// 0A000 for a unique index that two partitions could have the same key of.
+/// Reports 0A000 for a unique index that two partitions could have the same key of.
 pub(in crate::ddl) fn require_key(table: &TableDescriptor, index: &IndexDescriptor) -> Result<()> {
     let Some(key) = table.partitioned.as_ref().filter(|_| index.unique) else { return Ok(()) };
     let kind = if index.primary { "PRIMARY KEY" } else { "UNIQUE" };
@@ -195,7 +195,7 @@ pub(in crate::ddl) async fn attach(
         change::exclude_ddl(cx, table).await?;
     }
     change::exclude_ddl(cx, &table).await?;
-    // Written as it is, so that of two who attach its last parts the second knows of the first.
+    // Rewritten unchanged, so that when two transactions attach its last parts the second sees the first.
     change::replace(cx, Descriptor::Index(index.clone())).await?;
     if part.parent != index.oid {
         let partition = current(cx, part.table)?;

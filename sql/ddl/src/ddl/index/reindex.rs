@@ -1,4 +1,4 @@
-//! REINDEX: the entries are rebuilt, in a place of their own.
+//! REINDEX: the entries are rebuilt, in new storage.
 
 use super::{current, for_build};
 use crate::catalog::Descriptor;
@@ -117,7 +117,7 @@ fn named(what: Reindexed, name: &ObjectName, concurrently: bool, cx: &ExecContex
     Ok(Named { indexes, partitioned })
 }
 
-/// Those of a schema or the database. Who owns that needs to own none of the tables in it.
+/// The indexes of a schema or the database, whose owner need not own the tables in it.
 fn indexes_in(what: Reindexed, name: &ObjectName, cx: &ExecContext<'_>) -> Result<Vec<Oid>> {
     let catalog = cx.txn.catalog().snapshot();
     let mut within: Vec<Oid> = match what {

@@ -1,4 +1,4 @@
-//! Whether a table that is there can be the child of another: it has the parent's columns and checks already.
+//! Whether an existing table can be the child of another: it has the parent's columns and checks already.
 
 use crate::bind::Names;
 use crate::catalog::{CheckConstraint, Column, TableDescriptor};
@@ -7,7 +7,7 @@ use crate::exec::access::ExecContext;
 use crate::types::TypeRef;
 use crate::{Result, SqlError, SqlState};
 
-/// 42804 for a table that lacks something of a parent.
+/// Reports 42804 for a table that lacks something of a parent.
 pub(in crate::ddl) fn require_all_of(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,
@@ -27,7 +27,7 @@ pub(super) fn is_same_type(a: TypeRef, b: TypeRef) -> bool {
     (a.oid, a.typmod) == (b.oid, b.typmod)
 }
 
-/// 42P21 if two columns sort their texts differently.
+/// Fails with 42P21 if two columns sort their texts differently.
 pub(super) fn require_same_collation(
     cx: &ExecContext<'_>,
     [a, b]: [TypeRef; 2],
@@ -47,7 +47,7 @@ pub(super) fn type_shown(cx: &ExecContext<'_>, ty: TypeRef) -> String {
     Names { catalog: cx.txn.catalog().snapshot(), session: cx.info }.format_type(ty.oid, ty.typmod)
 }
 
-/// 42804 or 42P21 for a child's column that holds other values than its parent's.
+/// Reports 42804 or 42P21 for a child's column that holds other values than its parent's.
 pub(in crate::ddl) fn require_same_type(
     cx: &ExecContext<'_>,
     child: &TableDescriptor,

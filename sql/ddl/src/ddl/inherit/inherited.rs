@@ -1,4 +1,4 @@
-//! The columns and checks that a new table gets from its parents, and how those of one name become one.
+//! The columns and checks that a new table gets from its parents, and how those of one name are merged.
 
 use super::fit::{is_same_type, mismatch, require_same_collation, type_shown};
 use crate::catalog::{CheckConstraint, Column, TableDescriptor};

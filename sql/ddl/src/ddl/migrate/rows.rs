@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 use std::time::{Duration, Instant};
 use txn::{KvBlock, ReadView};
 
-/// Between two lines of the log about one table.
+/// Interval between two lines of the log about one table.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The partition of a row; `separate` has seen to it that there is one.

@@ -1,4 +1,4 @@
-//! ATTACH and DETACH PARTITION. No row moves, and those who use the other partitions go on.
+//! ATTACH and DETACH PARTITION. No row moves, and users of the other partitions are not blocked.
 
 use super::{bound, default_of, invalid, keys, narrow_default, reject_lifetime, require_belonging};
 use crate::bind::bind_stored_expr;

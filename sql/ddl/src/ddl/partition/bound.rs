@@ -116,7 +116,7 @@ fn constant(
     neutral_text(cx, ty, &value)
 }
 
-/// 42P17 for bounds that take no key, or one that another partition takes.
+/// Reports 42P17 for bounds that take no key, or one that another partition takes.
 pub(super) fn reject_overlap(
     cx: &ExecContext<'_>,
     parent: &TableDescriptor,

@@ -202,7 +202,7 @@ pub(in crate::ddl) fn is_in_key(catalog: &CatalogSnapshot, table: &TableDescript
     parts.any(|part| part.column == number || part.expr.as_ref().is_some_and(reads))
 }
 
-/// 42P16 for a column of the key that is to be dropped or altered.
+/// Reports 42P16 for a column of the key that is to be dropped or altered.
 pub(in crate::ddl) fn reject_key_column(
     cx: &ExecContext<'_>,
     table: Oid,

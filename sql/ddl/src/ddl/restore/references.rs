@@ -1,4 +1,4 @@
-//! Foreign keys from a restored table to a living one: found by names, and checked against the rows of today.
+//! Foreign keys from a restored table to an existing one: found by names, and checked against the current rows.
 
 use super::notice;
 use crate::catalog::{CatalogSnapshot, Descriptor, ForeignKey, TableDescriptor, schema_name};

@@ -85,7 +85,7 @@ impl<'s> Roles<'s> {
         self.find(*role).map(|here| *role = here).is_some()
     }
 
-    /// The list of an object that `owner` has here. What a role that is gone has granted, the owner has.
+    /// The ACL of an object that `owner` owns here. Grants of a missing role become grants of the owner.
     pub(super) fn privileges(&mut self, items: &mut Vec<AclItem>, owner: Oid) {
         items.retain_mut(|item| {
             item.grantor = self.find(item.grantor).unwrap_or(owner);

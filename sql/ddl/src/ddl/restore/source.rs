@@ -83,7 +83,7 @@ impl RestoreSource {
         table.partition.as_ref().map(|partition| partition.of).filter(|whole| self.holders.contains(whole))
     }
 
-    /// Where a sequence stood. What a node had reserved counts as given.
+    /// The state of a sequence in the backup. Values that a node had reserved count as used.
     pub(super) fn count(&self, sequence: &SequenceDescriptor) -> SequenceState {
         self.counts.get(&sequence_key(sequence)).copied().unwrap_or_else(|| SequenceState::initial(sequence))
     }
@@ -140,7 +140,7 @@ fn database_spans(catalog: &CatalogSnapshot) -> Vec<Span> {
     spans
 }
 
-/// The catalog of a database; `None`: the image has none of that name, or no more than its name.
+/// The catalog of a database; `None`: the snapshot has none of that name, or no more than its name.
 async fn definitions(image: &dyn DataSnapshot, database: &str) -> Result<Option<CatalogSnapshot>> {
     let descriptor = |key: &[u8], value: &[u8]| decode(key, value).map(|(_, object)| object);
     let shared = read(image, descriptors_span(Oid::NONE), descriptor).await?;
@@ -165,7 +165,7 @@ async fn read<T: Send>(
     Ok(found)
 }
 
-/// No job comes back, so nobody would finish these.
+/// Jobs are not restored, so these would never be finished.
 fn take_unfinished(catalog: &mut CatalogSnapshot) -> Vec<(Oid, SqlError)> {
     let found = lasting(catalog).into_iter().filter_map(|object| match object {
         // That of a partitioned table waits for ATTACH PARTITION, not for a job.

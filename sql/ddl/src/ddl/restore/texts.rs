@@ -1,4 +1,4 @@
-//! The expressions of a restored table name things by their names, too: they have to mean something here.
+//! Checks that the names in the expressions of a restored table resolve in this catalog.
 
 use super::counterpart::WHOLE_DATABASE;
 use super::oids::Renumbering;

@@ -45,7 +45,7 @@ fn wrong_kind(table: &TableDescriptor, kind: &str, why: &str) -> SqlError {
     SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{}\" is a {kind}", table.name)).with_detail(why)
 }
 
-/// 42501 without the privilege TRIGGER.
+/// Fails with 42501 without the privilege TRIGGER.
 pub(super) fn require_trigger(catalog: &CatalogSnapshot, role: Oid, table: &TableDescriptor) -> Result<()> {
     let object = catalog.get(table.oid).and_then(|found| Object::of(found));
     object.unwrap_or_else(|| Object::table(table)).require(catalog, role, Privileges::TRIGGER, &table.name)

@@ -1,8 +1,8 @@
 //! The rows that an inverted index names for a search, in key order.
 //!
-//! All terms are at or behind one place in the table. A predicate that needs n of its parts cannot hold before the n-th of
-//! their places, so that is where all go next; where they stay is a candidate. Intersections, unions and the thresholds of
-//! similarity are this one rule.
+//! Each term's posting list is positioned at or after one row. A predicate that needs n of its parts cannot hold before the
+//! n-th smallest of their positions, so all lists seek there next; a position that no longer moves is a candidate. This rule
+//! covers intersections, unions and similarity thresholds.
 //!
 //! Every row that is passed over lacks an entry in a span that was read. So a SERIALIZABLE transaction has remembered what
 //! a new match would change.

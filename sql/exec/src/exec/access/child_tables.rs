@@ -1,5 +1,5 @@
-//! The child tables that a statement reads. It has locked the table that it names before it began; these it locks when it knows
-//! them, before a row goes out.
+//! Locks the child tables that a statement reads. The named table is locked before the statement begins; its children are
+//! locked once they are known, before any row is returned.
 
 use super::ExecContext;
 use super::lock::lock_relation;

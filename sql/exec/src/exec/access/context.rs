@@ -43,7 +43,7 @@ impl ExecContext<'_> {
     }
 }
 
-/// 23502 or 23514 for a value that a domain does not have.
+/// Reports 23502 or 23514 for a value that a domain does not have.
 pub fn check_domain(domain: Option<Oid>, value: &Datum, cx: &ExecContext<'_>) -> Result<()> {
     let Some(domain) = domain else { return Ok(()) };
     let rules = DomainRules::of(cx.txn.catalog().snapshot(), domain)?;

@@ -1,4 +1,4 @@
-//! How many rows a transaction has changed, by table. The tables' counters hear of it when the transaction ends.
+//! How many rows a transaction has changed, by table. The tables' counters are updated when the transaction ends.
 
 use crate::info::SessionInfo;
 use crate::shared::stats::{RelationCount, RelationCounters};

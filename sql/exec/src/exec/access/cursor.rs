@@ -49,7 +49,7 @@ pub enum Back {
 }
 
 impl Back {
-    /// For SCROLL, NO SCROLL or neither. Without a word only rows that come in the order of their keys can be read again: others
+    /// For SCROLL, NO SCROLL or neither. With neither, only rows that come in the order of their keys can be read again: others
     /// go `otherwise`.
     pub fn of(scroll: Option<bool>, plan: &Plan, otherwise: Back) -> Back {
         match (scroll, &plan.kind) {

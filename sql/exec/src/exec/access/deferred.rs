@@ -1,5 +1,5 @@
-//! When constraints are checked: what SET CONSTRAINTS said, and what waits for the transaction's end. What waits counts
-//! against the node's memory for queries.
+//! Deferred constraints: the modes that SET CONSTRAINTS has set, and the checks pending until the transaction ends. Pending
+//! checks count against the node's query memory.
 //!
 //! `keys`: foreign keys that wait, with their values `packed`. `shared`: unique keys. `triggers`: constraint triggers.
 
@@ -33,7 +33,7 @@ pub enum Timing {
     Deferred,
 }
 
-/// The part of a transaction that a savepoint brings back.
+/// The part of a transaction that a savepoint restores.
 #[derive(Clone, Debug, Default)]
 pub struct ConstraintState {
     /// SET CONSTRAINTS ALL.
@@ -128,7 +128,7 @@ impl ConstraintState {
         self.require_room(engine)
     }
 
-    /// 53200 when there is no memory for what waits.
+    /// Fails with 53200 when there is no memory for the pending checks.
     pub(crate) fn require_room(&self, engine: &Engine) -> Result<()> {
         let rows = self.shared.len() * SHARED_BYTES + self.excluded.len() * EXCLUDED_BYTES;
         self.held.lock().set(engine, self.waiting.bytes() + self.triggers.bytes() + rows).map_err(|error| {

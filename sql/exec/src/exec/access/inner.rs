@@ -13,7 +13,7 @@ use txn::{Access, TxnOptions};
 
 /// What a statement gave.
 pub struct StatementResult {
-    /// `None`: it is none that gives rows.
+    /// `None`: the statement returns no rows.
     pub columns: Option<Vec<OutputColumn>>,
     pub rows: Vec<Vec<Datum>>,
     /// Rows that it gave or changed.

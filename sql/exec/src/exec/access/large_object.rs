@@ -6,7 +6,7 @@
 //! - `store`: where owners, pages and comments are stored.
 //! - `shown`: the catalogs over them.
 //!
-//! Who may have them, and COMMENT and ALTER, are in `ddl::large_object`.
+//! Privileges, COMMENT and ALTER are in `ddl::large_object`.
 
 mod bytes;
 mod functions;

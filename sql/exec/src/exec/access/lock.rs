@@ -1,4 +1,4 @@
-//! Row locks of statements, and what the row is once the lock is there.
+//! Row locks of statements, and the row's version once the lock is granted.
 //!
 //! Under READ COMMITTED a row may have changed between the statement's snapshot and the lock. Then its newest version counts,
 //! under whatever key it is now (`follow`): the predicate is rechecked on it, and a row that no longer fits is left out.
@@ -25,7 +25,7 @@ pub enum Taken {
     Same,
     /// Its key, which may be another one, and its newest version.
     Changed(Key, Bytes),
-    /// Deleted, or left to who holds it.
+    /// Deleted, or skipped because it is locked.
     Gone,
 }
 
@@ -153,8 +153,8 @@ pub(super) async fn await_table_schema(cx: &mut ExecContext<'_>, object: LockObj
     Ok(())
 }
 
-/// The key of a locked row that has changed since a snapshot at `since` saw it under `key`. If it is another one, the
-/// row is locked there. `None`: it is deleted, or left to who holds it.
+/// The key of a locked row that has changed since a snapshot at `since` saw it under `key`. If it is another one, the row is
+/// locked there. `None`: it is deleted, or skipped because it is locked.
 pub async fn follow(
     cx: &mut ExecContext<'_>,
     table: &str,
@@ -247,7 +247,7 @@ fn unique_values(cx: &ExecContext<'_>, codec: &TableCodec, key: &Key, row: &[u8]
     Ok(encoded)
 }
 
-/// Locks the row of a relation in `pg_class`, which is its descriptor. `false`: it is dropped, or left to who holds it.
+/// Locks the row of a relation in `pg_class`, which is its descriptor. `false`: it is dropped, or skipped because it is locked.
 pub(crate) async fn take_definition(cx: &mut ExecContext<'_>, relation: Oid, lock: &RowLock) -> Result<bool> {
     // The built-in ones have no descriptor, and never change.
     if cx.txn.catalog().snapshot().get(relation).is_none() {

@@ -1,4 +1,4 @@
-//! Going on to the newest catalog entries in the middle of a transaction.
+//! Switches to the newest catalog entries in the middle of a transaction.
 //!
 //! Under READ COMMITTED each statement gets them with its snapshot, also in a volatile function. A statement over a partition
 //! tree may need them while it runs: its rows may be in a child table that has come since.

@@ -11,7 +11,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 impl ExecContext<'_> {
-    /// The same for statements of another picture of the session.
+    /// The same for statements of another view of the session.
     pub fn with_info<'c>(&'c mut self, info: &'c Arc<SessionInfo>) -> ExecContext<'c> {
         ExecContext {
             node: self.node,

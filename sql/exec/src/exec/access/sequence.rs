@@ -136,7 +136,7 @@ fn check_access(cx: &ExecContext<'_>, function: &str) -> Result<()> {
     Ok(())
 }
 
-/// 25006 for a function that changes a sequence.
+/// Reports 25006 for a function that changes a sequence.
 pub(crate) fn read_only(function: &str) -> SqlError {
     SqlError::new(
         SqlState::READ_ONLY_SQL_TRANSACTION,

@@ -1,4 +1,4 @@
-//! Where the rows of a result go.
+//! The destination of result rows.
 
 use crate::Result;
 use crate::types::Datum;

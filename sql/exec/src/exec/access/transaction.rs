@@ -162,7 +162,7 @@ impl TxnHandle {
         }
     }
 
-    /// To be called before others run inside the running statement.
+    /// Must be called before others run inside the running statement.
     pub fn outer_statement(&self) -> OuterStatement {
         let running = self.open.as_ref().and_then(|txn| txn.running_statement());
         OuterStatement { ended: self.ended, running, view: self.view.clone() }
@@ -182,7 +182,7 @@ impl TxnHandle {
         }
     }
 
-    /// The transaction reads at a snapshot from elsewhere. To be called before anything else.
+    /// The transaction reads at a snapshot from elsewhere. Must be called before anything else.
     pub fn read_at(&mut self, node: &SqlNode, ts: Ts) -> Result<()> {
         self.begin(node).read_at(ts).map_err(crate::txn_error)?;
         self.locks.identity.reads_at(ts, None);
@@ -402,7 +402,7 @@ impl TxnHandle {
         }
     }
 
-    /// Whether nothing has been written or defined.
+    /// Whether nothing has been written and no DDL has run.
     pub fn is_untouched(&self) -> bool {
         self.catalog.changes().is_empty() && self.open.as_ref().is_none_or(|txn| !txn.has_writes())
     }
@@ -412,7 +412,7 @@ impl TxnHandle {
         self.locks.identity.assigned_xid().is_some() || self.open.as_ref().is_some_and(|txn| txn.holds_rows())
     }
 
-    /// Puts a new transaction in the place of this one, which is given back to be ended.
+    /// Puts a new transaction in place of this one, which is given back to be ended.
     pub fn begin_next(&mut self, node: &SqlNode, database: Oid) -> Result<TxnHandle> {
         let catalog = node.catalog.snapshot(database);
         let catalog =
@@ -439,8 +439,8 @@ impl TxnHandle {
         self.commit_then(node, || ()).await
     }
 
-    /// As `commit`. `then` is what else follows from the commit in memory: it happens if the commit does, whoever has
-    /// stopped waiting.
+    /// As `commit`. `then` is what else follows from the commit in memory: it happens if the commit does, even if the caller is
+    /// cancelled.
     pub async fn commit_then<T: Send + 'static>(
         mut self,
         node: &Arc<SqlNode>,
@@ -517,6 +517,6 @@ pub enum MayEnd {
     No,
     /// Only procedures and DO are between the client and the body.
     Yes,
-    /// A handler of errors wants to go back to its savepoint.
+    /// An exception handler may need to roll back to its savepoint.
     InSubtransaction,
 }

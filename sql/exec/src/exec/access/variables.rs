@@ -1,4 +1,4 @@
-//! What goes into the body of a function and comes out, and who has called it.
+//! The inputs and results of a function body, and its callers.
 
 use crate::Oid;
 use crate::resources::Spool;

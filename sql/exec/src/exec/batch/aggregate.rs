@@ -255,17 +255,17 @@ fn finish_state(state: Box<dyn AggregateState>, call: &Call) -> Result<Datum> {
 
 /// The direct arguments, which every row begins with, as sort keys among the rows' own.
 fn hypothetical_place(place: Hypothetical, call: &Call, rows: &[(Vec<Datum>, Vec<Datum>)]) -> Datum {
-    let Some((_, args)) = rows.first() else { return place.answer(0, 0, 0, 0) };
+    let Some((_, args)) = rows.first() else { return place.result(0, 0, 0, 0) };
     let wanted = &args[..call.order.len().min(args.len())];
     let before = rows.partition_point(|(keys, _)| compare_keys(&call.order, keys, wanted).is_lt());
     let through = rows.partition_point(|(keys, _)| compare_keys(&call.order, keys, wanted).is_le());
     let steps =
         rows[..before].windows(2).filter(|pair| compare_keys(&call.order, &pair[0].0, &pair[1].0).is_ne());
     let distinct = if before == 0 { 0 } else { steps.count() + 1 };
-    place.answer(before, distinct, through - before, rows.len())
+    place.result(before, distinct, through - before, rows.len())
 }
 
-/// The states of kernels have no form for other partitions or for a file: they must fit.
+/// Kernel states cannot be serialized for other partitions or for spilling: they must fit in memory.
 fn no_state<T>() -> DfResult<T> {
     Err(to_df(
         SqlError::new(SqlState::OUT_OF_MEMORY, "out of memory")

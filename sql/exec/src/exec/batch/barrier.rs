@@ -1,4 +1,4 @@
-//! What DataFusion must not conclude about a plan's rows, because it would leave out sorts and groupings that are needed.
+//! Ordering barriers: they prevent wrong inferences by DataFusion that would remove necessary sorts and groupings.
 //!
 //! - It takes a join's rows to be in the order of the side that looks up and then of the other one. That is false where the first
 //!   repeats, for rows without a partner once the order's columns are gone, and for a join that runs in parts (`spill`).
@@ -10,7 +10,7 @@
 //! gets another input.
 //!
 //! DataFusion also moves sorts below joins, below an `OFFSET`, below a `LIMIT` over rows whose order it does not know, and into
-//! a union's branches, whose orders it then cannot add up. A `OrderingBarrier` is inserted above each while sorts are placed.
+//! a union's branches, whose orders it then cannot add up. An `OrderingBarrier` is inserted above each while sorts are placed.
 
 use super::wrap::{Plan, WrapExec, Wrapping};
 use datafusion::common::config::ConfigOptions;

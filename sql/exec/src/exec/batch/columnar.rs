@@ -1,8 +1,8 @@
 //! Builds and drops the columnar copies of tables. `scan` reads them.
 //!
-//! Scans `wish` for what they have missed, and tables with the parameter `columnar` are looked at in rounds (`start`). One task
-//! serves both, below everything else in priority. ANALYZE does not leave it to that one (`complete`). `due` finds the key
-//! ranges of a table that want new segments, `build` makes them, `stored` is how values lie there.
+//! Scans request missing segments (`wish`), and tables with the parameter `columnar` are checked periodically (`start`). One
+//! task of the lowest priority serves both; ANALYZE builds the copy itself (`complete`). `due` finds the key ranges that need
+//! new segments, `build` writes them, and `stored` defines the value formats.
 
 mod build;
 mod due;
@@ -19,15 +19,15 @@ use due::{KeyRange, RebuildScope};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-/// Between two looks at the tables that have a parameter.
+/// Interval between two checks of the tables that have a parameter.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 /// After a table that had work: one that changes all the time must not take a CPU for itself.
 const REST: Duration = Duration::from_millis(200);
 /// After an error, which is a full disk most of the time.
 const LONG_REST: Duration = Duration::from_secs(30);
-/// Between two looks at what ANALYZE waits for.
+/// Interval between two checks of what ANALYZE waits for.
 const POLL: Duration = Duration::from_millis(10);
-/// A copy goes that nobody has used between two looks that lie so far apart. One that is `on` is used by every round.
+/// A copy that is unused between two checks at this interval is dropped. Every round uses a copy that is `on`.
 const UNUSED: Duration = Duration::from_secs(8 * 24 * 3600);
 /// Segments that are worth a flush of the engine, so that a crash does not take them.
 const WORTH_FLUSH: usize = 8;
@@ -66,7 +66,7 @@ fn round(node: &Arc<SqlNode>) -> Result<()> {
     Ok(copies.sweep()?)
 }
 
-/// Has a table's copy brought into the state that it should have, soon.
+/// Schedules an update of a table's copy.
 pub(super) fn wish(node: &Arc<SqlNode>, codec: &Arc<TableCodec>) {
     if node.columnar.wish(codec) {
         // It fails when the node stops.
@@ -170,8 +170,8 @@ fn finish(node: &SqlNode, built: usize) -> Result<usize> {
     Ok(built)
 }
 
-/// The table as everybody knows it: a scan's own schema may be rolled back. A follower has no catalog, and is given committed
-/// definitions only.
+/// The table as committed: a scan's own schema may be rolled back. A follower has no catalog, and is given committed
+/// descriptors only.
 fn committed(node: &SqlNode, wished: &Arc<TableCodec>) -> Result<Option<Arc<TableCodec>>> {
     if node.catalog.is_empty() {
         return Ok(Some(wished.clone()));

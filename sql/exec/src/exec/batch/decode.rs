@@ -34,7 +34,7 @@ impl RowDecoder {
         RowDecoder { columns: positions.iter().map(column).collect(), rows: 0, writers: vec![] }
     }
 
-    /// To be called before `push` when `shows_writers`.
+    /// Must be called before `push` when `shows_writers`.
     pub(super) fn set_writers(&mut self, writers: Vec<u32>) {
         self.writers = writers;
     }

@@ -199,7 +199,7 @@ impl Printer<'_> {
     }
 
     fn hash_join(&self, join: &HashJoinExec) -> Result<Node> {
-        // The side that looks rows up is PostgreSQL's left one.
+        // The probe side is PostgreSQL's left one.
         let kind = match *join.join_type() {
             JoinType::Left => JoinType::Right,
             JoinType::Right => JoinType::Left,
@@ -236,7 +236,7 @@ impl Printer<'_> {
         if !keys.is_empty() {
             node.details.push(("Group Key".into(), Detail::List(keys)));
         }
-        // The half that runs before the exchange is a part of this step.
+        // The partial aggregate that runs before the exchange is a part of this step.
         let mut input = aggregate.input();
         while let Some(below) = passed_over(input) {
             input = below;

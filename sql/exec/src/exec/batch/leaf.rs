@@ -1,5 +1,4 @@
-//! Where rows come from: tables (run by `scan`), VALUES, functions, shared results, as tables of
-//! DataFusion.
+//! Leaf operators: tables (run by `scan`), VALUES, functions, shared results, as tables of DataFusion.
 
 use super::column::{ColumnBuilder, arrow_type};
 use super::env::QueryEnv;

@@ -1,4 +1,4 @@
-//! Reads a table into columns, by several threads when it is large.
+//! Reads a table into columns, with several threads when it is large.
 //!
 //! `input` goes through the tables: one scan reads all child tables of a `partition_tree`. A large one is `cut` into `morsels`, each a
 //! `segment` of its columnar copy, which its `zone`s may rule out, or a `morsel` of rows (`decode`). Columns of both stay in
@@ -244,7 +244,7 @@ impl ExecutionPlan for ScanExec {
             return Ok(FilterPushdownPropagation::with_parent_pushdown_result(vec![]));
         }
         let taken = vec![PushedDown::Yes; filters.len()];
-        // Whoever has made a dynamic filter does without it.
+        // The operator that made a dynamic filter does not depend on it for correctness.
         let filters = filters.into_iter().filter(|filter| filter.children().into_iter().all(is_of_column));
         let dynamic_filters = self.plan.dynamic_filters.iter().cloned().chain(filters).collect();
         let node: Arc<dyn ExecutionPlan> = Arc::new(self.fresh(dynamic_filters));

@@ -1,7 +1,7 @@
-//! Sorts of which many rows are wanted.
+//! Sorts with a large limit.
 //!
-//! For the first few rows DataFusion keeps a heap, which cannot spill. Beyond `MAX_FIRST` the whole input is
-//! sorted, with files where memory does not do, and the rest is cut off.
+//! For the first few rows DataFusion keeps a heap, which cannot spill. Beyond `MAX_FIRST` the whole input is sorted, spilling
+//! if memory runs out, and the rest is cut off.
 
 use datafusion::common::Result as DfResult;
 use datafusion::common::tree_node::{Transformed, TreeNode};

@@ -1,7 +1,7 @@
-//! Hash joins whose table does not fit into memory. DataFusion's own fail.
+//! Hash joins whose table does not fit into memory. DataFusion's hash joins cannot spill.
 //!
-//! The side that is to become the table is gathered first (`table`). If there is room for it, the join runs as it was
-//! planned. If not, both sides go to temporary files by the hash of their keys, and are joined file by file (`parts`).
+//! The build side is gathered first (`table`). If there is room for it, the join runs as it was planned. If not, both sides go
+//! to temporary files by the hash of their keys, and are joined file by file (`parts`).
 
 mod parts;
 mod table;
@@ -38,7 +38,7 @@ pub(super) struct Spill {
     metrics: ExecutionPlanMetricsSet,
 }
 
-/// A plan whose hash joins go on with files when they lack memory.
+/// A plan whose hash joins spill to disk when they lack memory.
 pub(super) fn with_spilling_joins(plan: Plan) -> DfResult<Plan> {
     spilling(plan, 0)
 }

@@ -107,7 +107,7 @@ impl Runner {
 
     /// The value of the subquery for the outer values; `left` is the left side of a quantified one.
     pub(super) async fn value(&mut self, outer: &[Datum], left: &[Datum]) -> Result<Datum> {
-        // A subquery that never waits must still leave the thread to others now and then.
+        // A subquery that never waits must still leave the thread to others periodically.
         tokio::task::coop::consume_budget().await;
         if self.sub.has_effects {
             self.memo.clear();

@@ -6,7 +6,7 @@
 //! signature. What has no line runs a row at a time (`scalar`).
 //!
 //! - `input`: arguments, and the loops over them.
-//! - The families: `integer`, `float`, `numeric`, `datetime`, `text`, `pattern`.
+//! - The implementations by type: `integer`, `float`, `numeric`, `datetime`, `text`, `pattern`.
 
 mod datetime;
 mod float;

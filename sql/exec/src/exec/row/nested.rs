@@ -1,8 +1,8 @@
 //! Queries over a few rows (`plan::nested`): a nested loop, then groups, order and projection. `source` reads the items of
 //! FROM, `partition_tree` those with child tables, `subplans` evaluates subqueries, `group` collects aggregates, `number` numbers rows.
 //!
-//! All rows are found before the first goes out. Once more than `MAX_ROWS`, `MAX_BYTES` or `MAX_LOOKS` had to be read
-//! nothing has happened that the batch executor could not do again, and it takes over.
+//! All rows are found before the first is returned. If the query exceeds `MAX_ROWS`, `MAX_BYTES` or `MAX_LOOKS`, it has had no
+//! side effects yet and restarts in the batch executor.
 
 mod group;
 mod number;

@@ -12,7 +12,7 @@ use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use bytes::Bytes;
 use txn::{Key, Lookup, ReadView};
 
-/// Rows between two looks at the cancel token.
+/// Rows between two checks of the cancel token.
 const CANCEL_EVERY: u64 = 256;
 
 #[derive(Default)]

@@ -1,5 +1,5 @@
-//! Many new rows of one statement, written in bulk: gathered in runs, compared with what is there in key
-//! order, and written past the transaction's buffer.
+//! Many new rows of one statement, written in bulk: gathered in runs, compared with what is there in key order, and written
+//! bypassing the transaction's buffer.
 //!
 //! Unique keys are locked in bulk (`txn::Load::bulk_lock`): the statement waits for any transaction that is writing one. What the
 //! rows refer to is looked up at the end (`references`), as PostgreSQL does.
@@ -137,7 +137,7 @@ impl BulkRows {
         self.look_for_taken(catalog, cx, upto, true).await
     }
 
-    /// Sorts what has been gathered, waits for those who are writing one of its keys, and looks for duplicates.
+    /// Sorts what has been gathered, waits for transactions that are writing one of its keys, and looks for duplicates.
     async fn look_for_taken(
         &mut self,
         catalog: &CatalogSnapshot,

@@ -23,7 +23,7 @@ use storage::engine::Span;
 use storage::key::{ColumnOrder, KeyWriter, prefix_end};
 use txn::{Key, ReadView};
 
-/// Whether any row refers to a key without nulls. Who is deleting one is waited for.
+/// Whether any row refers to a key without nulls. Waits for transactions that are deleting such a row.
 pub(super) async fn has_children(
     reference: &ForeignKeyPlan,
     key: &[&Datum],

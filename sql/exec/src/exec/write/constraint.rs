@@ -1,4 +1,4 @@
-//! What a changed row has to pass by itself: NOT NULL, CHECK, generated columns, the bounds of its partition.
+//! Single-row constraints: NOT NULL, CHECK, generated columns, the bounds of its partition.
 
 use crate::catalog::store::descriptor_key;
 use crate::catalog::{CatalogSnapshot, Column, TableDescriptor, schema_name};

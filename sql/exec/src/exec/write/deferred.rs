@@ -1,4 +1,4 @@
-//! Checks the constraints that have waited.
+//! Checks deferred constraints.
 
 use super::{exclusion, foreign_key, shared_key, trigger};
 use crate::Result;
@@ -7,7 +7,7 @@ use crate::exec::access::{ExecContext, Timing};
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
 
-/// Checks what waits and is no longer deferred; with `all`, everything: the transaction ends.
+/// Checks the pending constraints that are no longer deferred; with `all`, everything: the transaction ends.
 pub async fn check_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
     check_keys(cx, all).await?;
     // What triggers change is checked too, and may run others.

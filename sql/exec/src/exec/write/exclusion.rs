@@ -146,7 +146,7 @@ impl<'c> Candidate<'c> {
         self.exclusion.values(eval, &values)
     }
 
-    /// A row that conflicts and stays: those that may still go are waited for.
+    /// Finds a conflicting row, after waiting for transactions that may still remove it.
     pub(crate) async fn settled_conflict(
         &self,
         cx: &mut ExecContext<'_>,
@@ -192,7 +192,7 @@ impl<'c> Candidate<'c> {
         })
     }
 
-    /// Lets others know of the row. Of two that conflict the first one gets in, and the second waits for it; a
+    /// Publishes the row to other transactions. Of two that conflict the first one gets in, and the second waits for it; a
     /// constraint that is checked later waits then.
     async fn publish(&self, cx: &mut ExecContext<'_>, eval: &EvalContext<'_>) -> Result<()> {
         let entry = Key::copy_from_slice(&self.entry);
@@ -230,7 +230,7 @@ impl<'c> Candidate<'c> {
         self.error(cx, format!("conflicting key value violates exclusion constraint \"{name}\""), detail)
     }
 
-    /// 23P01 for a row that was there before the constraint.
+    /// Reports 23P01 for a row that was there before the constraint.
     pub fn could_not_create(&self, cx: &ExecContext<'_>, conflict: &Conflict) -> SqlError {
         let (new, there) = (&self.values, &conflict.there);
         let detail = |columns: &str| {

@@ -212,7 +212,7 @@ pub(crate) fn missing_parent(reference: &ForeignKeyPlan, eval: &EvalContext<'_>,
     fk_error(message, detail, child, reference.key.name.clone(), eval)
 }
 
-/// 23503 for a key that rows still refer to; `key` holds its values in the constraint's order.
+/// Reports 23503 for a key that rows still refer to; `key` holds its values in the constraint's order.
 pub(super) fn still_referenced(
     reference: &ForeignKeyPlan,
     eval: &EvalContext<'_>,
@@ -248,7 +248,7 @@ fn fk_error(
         .with_constraint(constraint)
 }
 
-/// Whether who runs the statement may read the columns of a key.
+/// Whether the statement's role may read the columns of a key.
 fn may_know_key(codec: &TableCodec, columns: &[usize], eval: &EvalContext<'_>) -> bool {
     let numbers = columns.iter().map(|at| *at as i16 + 1);
     may_know(eval.call.catalog, eval.call.session.role, &codec.table, numbers)
@@ -283,7 +283,7 @@ fn leaves_of(catalog: &CatalogSnapshot, codec: &TableCodec) -> Vec<Oid> {
     partition_tree.filter(|child_table| child_table.partitioned.is_none()).map(|leaf| leaf.oid).collect()
 }
 
-/// 23503 when a row refers to one in a partition that is to leave the referenced table. The referencing table has no
+/// Fails with 23503 when a row refers to one in a partition that is to leave the referenced table. The referencing table has no
 /// writer.
 pub async fn reject_leaving(
     reference: &ForeignKeyPlan,
@@ -341,8 +341,8 @@ fn cannot_leave(
     fk_error(message, detail, child, name, &eval)
 }
 
-/// Looks up the key of every row of the referencing table. With `Hold::Table`, which is for who has locked the referenced
-/// table, nothing may change there until commit.
+/// Looks up the key of every row of the referencing table. With `Hold::Table`, which is for a caller that has locked the
+/// referenced table, nothing may change there until commit.
 pub async fn check_all_references(
     reference: &Arc<ForeignKeyPlan>,
     hold: Hold,

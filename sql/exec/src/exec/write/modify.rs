@@ -2,7 +2,8 @@
 //!
 //! A row is locked before it is changed, and its newest version decides: when it is newer than the statement's snapshot, the
 //! WHERE clause is rechecked and SET sees the newest row, as PostgreSQL's READ COMMITTED does. Unique keys are locked and
-//! probed when the row is written, so that a second inserter waits for the first one; validation at commit stays the truth.
+//! probed when the row is written, so that a second inserter waits for the first one; validation at commit remains
+//! authoritative.
 //!
 //! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer.
 //! - `first`: subqueries that run before. `targets`: the rows to change; `claim`: their locks and newest versions.
@@ -10,7 +11,7 @@
 //! - `merge`: MERGE, which does all three. `child_tables`: partitions and inheritance children, and rows that move between partitions.
 //! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views require of rows.
 //! - `deferrable`: constraints that are checked when all rows have changed, or later.
-//! - `copied`: rows of a COPY that triggers want to hear of.
+//! - `copied`: rows of a COPY into a table with triggers.
 //! - `expressions`: SET, RETURNING and the like; `steps`: those with subqueries or side effects.
 
 mod child_tables;
@@ -52,7 +53,7 @@ use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use storage::Ts;
 
-/// Rows between two looks at the size of the write buffer and at the cancel token.
+/// Rows between two checks of the size of the write buffer and at the cancel token.
 const SPILL_EVERY: u64 = 256;
 /// Rows that are read ahead of the one that is changed.
 const BATCH: usize = 256;

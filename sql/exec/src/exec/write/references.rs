@@ -1,4 +1,4 @@
-//! What many rows refer to: gathered while they come, looked up in key order, each key once.
+//! Bulk foreign key checks: the referenced keys are collected as rows arrive, then looked up in key order, each key once.
 //!
 //! As in PostgreSQL, a missing row is an error at the end, when rows that refer to each other are there,
 //! and the first row that has one is named; what a deferred constraint misses waits for the transaction's
@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 use std::sync::Arc;
 use txn::{Key, LockMode, ReadView, Run, RunWrite, TxnDb, WaitPolicy};
 
-/// Keys between two looks at the cancel token.
+/// Keys between two checks of the cancel token.
 const BREATH: usize = 4096;
 
 /// Keys by which rows may be found; where these are in partitions, the values themselves.
@@ -33,7 +33,7 @@ pub enum Hold {
     Each,
     /// The transaction requires them all already.
     Table,
-    /// Nothing: writers keep the foreign key, so what held in one snapshot goes on to hold.
+    /// No lock: writers enforce the foreign key, so a check that passed in one snapshot remains valid.
     Kept,
 }
 
@@ -220,8 +220,8 @@ impl Referenced {
         missing
     }
 
-    /// Looks the keys up; those that are not there are left. The others' rows are locked, if each has to be held: who
-    /// deletes one is waited for, and waits.
+    /// Looks the keys up; those that are not there are left. The others' rows are locked, if each has to be held: the lookup
+    /// waits for current deleters and blocks later ones.
     async fn look_up(
         &mut self,
         reference: &ForeignKeyPlan,

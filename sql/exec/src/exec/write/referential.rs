@@ -1,6 +1,5 @@
-//! What a row's going, or the change of its key, does to the rows that refer to it: the actions of
-//! foreign keys. Each is an event of the statement's queue (`after`), and runs as an UPDATE or DELETE of the referencing
-//! table whose own events join that queue.
+//! Referential actions: the effect of deleting a row, or changing its key, on the rows that reference it. Each is an event of
+//! the statement's queue (`after`), and runs as an UPDATE or DELETE of the referencing table whose own events join that queue.
 
 use super::after::Firing;
 use super::children::{has_children, keep_out_new, referring};
@@ -51,7 +50,7 @@ impl KeyChange {
 /// The columns that an action sets, and their values.
 type Assignments = (Vec<usize>, RowExprs);
 
-/// What rows of a referencing table have to pass, and the session as the table's owner has it: he changes them.
+/// The constraints of a referencing table, and the session state of its owner, in whose name the action runs.
 #[derive(Clone)]
 pub(super) struct Rule {
     plan: Arc<ModifyPlan>,
@@ -216,7 +215,7 @@ impl Firing<'_, '_> {
         let owner = self.cx.info.acting_as(&catalog, child.owner, SecurityContext::Owner);
         let cx = PlanContext { catalog, info: Arc::new(owner) };
         let rule = Rule { plan: Arc::new(plan::plan_referential(&cx, table)?), owner: cx.info };
-        // As any change of the table: who must know all of its writers finds this one.
+        // As any change of the table: DDL that waits for all of its writers finds this one.
         let object = LockObject::Table { database: child.database.0, table: table.0 };
         let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
         lock_relation(self.cx, &child.name, object, TableMode::RowExclusive, wait).await?;

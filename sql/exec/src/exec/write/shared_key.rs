@@ -94,7 +94,7 @@ pub(super) async fn settle(cx: &mut ExecContext<'_>, since: u64, all: bool) -> R
             let error = duplicate_key(cx.txn.catalog().snapshot(), cx.info.role, index, &own);
             return Err(error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index")));
         }
-        // Who had the key has given it up.
+        // The row that owned the key has released it.
         cx.txn.constraints.forget(&beside);
         let txn = cx.txn.open(cx.node);
         txn.delete(beside);

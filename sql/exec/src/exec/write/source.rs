@@ -1,4 +1,4 @@
-//! Where the value of a new row's column comes from, carried out.
+//! Evaluates the source of a column's value in a new row.
 
 use super::integer_of;
 use crate::exec::access::ExecContext;

@@ -268,7 +268,7 @@ pub async fn truncated(table: Oid, timing: Timing, cx: &mut ExecContext<'_>) -> 
     Ok(())
 }
 
-/// Runs what waits and is no longer deferred; with `all`, each one. Whether there was one.
+/// Fires the pending triggers that are no longer deferred, or with `all` every one. Returns whether any fired.
 pub(super) async fn run_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<bool> {
     let (mut kept, mut ran) = (vec![], false);
     for waiting in cx.txn.constraints.triggers.take() {

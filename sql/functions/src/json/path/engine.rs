@@ -1,8 +1,8 @@
 //! Runs a path over a value.
 //!
-//! What a path finds goes to a sink one by one, which may say that it has enough: `exists` stops at the first find, so
-//! that an error behind it does not count, as in PostgreSQL. In the lax mode arrays are unwrapped where a step wants
-//! their elements, and what is missing is nothing; the strict mode reports both.
+//! Matches go one by one to a sink, which can stop the evaluation: `exists` stops at the first match, so that a later error is
+//! not raised, as in PostgreSQL. In the lax mode arrays are unwrapped where a step wants their elements, and missing items are
+//! skipped; the strict mode reports both.
 
 use super::moment::{self, Zone};
 use super::place;
@@ -45,7 +45,7 @@ type OwnedItem = (Json, Option<DateTimeValue>);
 
 type Sink<'s> = &'s mut dyn FnMut(Item<'_>) -> Found<Flow>;
 
-/// A sink for the values inside of a container.
+/// A sink for the values inside a container.
 type Values<'s> = &'s mut dyn FnMut(&Json) -> Found<Flow>;
 
 fn soft(code: SqlState, message: impl Into<String>) -> Failure {
@@ -68,7 +68,7 @@ struct Scope<'a> {
     current: Item<'a>,
     /// The length of the array whose subscripts are being computed.
     length: Option<usize>,
-    /// Missing members and wrong kinds are nothing.
+    /// Missing members and type mismatches yield no items.
     lenient: bool,
 }
 
@@ -455,7 +455,7 @@ fn is_arithmetic(operator: Operator) -> bool {
     )
 }
 
-/// Nothing in a lenient place, else an error.
+/// Yields no items in a lenient context, and an error otherwise.
 fn missing(scope: Scope<'_>, code: SqlState, message: impl Fn() -> String) -> Found<Flow> {
     if scope.lenient { Ok(Flow::More) } else { Err(soft(code, message())) }
 }

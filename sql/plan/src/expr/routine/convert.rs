@@ -1,4 +1,4 @@
-//! Values as those of another type, as an assignment makes them; and values with one part replaced.
+//! Assignment conversions between types, and replacement of one part of a value.
 
 use super::{Env, Typed, Value};
 use crate::bind::bind_assignment;
@@ -72,7 +72,7 @@ impl Env<'_> {
         Ok(shape.row(fields))
     }
 
-    /// 23502 or 23514 for a value that a domain does not have.
+    /// Reports 23502 or 23514 for a value that a domain does not have.
     #[inline]
     pub(super) fn check_domain(&self, domain: Option<Oid>, value: &Datum) -> Result<()> {
         let Some(domain) = domain else { return Ok(()) };

@@ -39,7 +39,7 @@ pub(super) enum EvalMode {
         /// Of the row that it is as a query.
         shape: Arc<RowShape>,
     },
-    /// A query that leaves no trace, in a function that is not volatile.
+    /// A query without side effects, in a function that is not volatile.
     Reads,
     Statement,
     /// It cannot be bound, or the role may not run it.

@@ -1,7 +1,7 @@
 //! A call inside an expression, on the thread that evaluates it.
 //!
 //! A body goes as far as it computes and, if neither it nor a caller is volatile, reads single tables at the query's snapshot.
-//! At anything else the outermost call is given up, with the notices that it had, and the session restarts it.
+//! At anything else the outermost call is aborted, its notices are discarded, and the session restarts it.
 
 use super::fragment::EvalMode;
 use super::machine::ITERATIONS_AT_ONCE;

@@ -14,7 +14,7 @@ pub(super) enum Region {
     },
     /// With the address of its `Op::Try`.
     Try(Address),
-    /// A handler runs, in the place of its `Try`.
+    /// A handler runs, in place of its `Try`.
     Handling(SqlError),
 }
 

@@ -253,7 +253,7 @@ impl Env<'_> {
     }
 }
 
-/// 42804 for rows whose fields are of other types than those wanted.
+/// Reports 42804 for rows whose fields are of other types than those wanted.
 pub(in crate::expr) fn check_fields(
     cx: &CallContext<'_>,
     given: impl ExactSizeIterator<Item = Oid>,

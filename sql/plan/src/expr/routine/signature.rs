@@ -1,4 +1,4 @@
-//! What a function takes and gives, as variables of its body.
+//! A function's arguments and result, as variables of its body.
 
 use super::Typed;
 use crate::bind::body::{gives, parameters};
@@ -20,7 +20,7 @@ pub struct Signature {
     pub(super) is_sql: bool,
     /// Each of its statements has a snapshot of its own, and may change something.
     pub is_volatile: bool,
-    /// It gives one value, and runs in its caller's picture of the session.
+    /// It gives one value, and runs in its caller's view of the session.
     pub(super) may_run_in_place: bool,
     /// The types that the variables begin with.
     pub(super) variables: Vec<Typed>,

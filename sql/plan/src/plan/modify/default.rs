@@ -1,4 +1,4 @@
-//! The values of columns that no statement gives: defaults, the next values of sequences, generated columns.
+//! The values of columns that a statement omits: defaults, the next values of sequences, generated columns.
 
 use super::{ColumnSource, RowCompiler, nothing};
 use crate::bind::ParamTypes;
@@ -74,7 +74,7 @@ impl RowCompiler<'_> {
         Ok(expr)
     }
 
-    /// 42501 unless the role may call every function of a default.
+    /// Fails with 42501 unless the role may call every function of a default.
     fn require_calls(&self, default: &Expr) -> Result<()> {
         let mut functions = vec![];
         default.walk(&mut |e| {

@@ -1,4 +1,4 @@
-//! Which expressions of a modification have to wait for their row's turn, and which a query may compute ahead.
+//! Which expressions of a modification must be evaluated when their row is changed, and which a query may compute ahead.
 
 use super::by_query::{Elsewhere, columns_of};
 use crate::bind::body::{leaves_trace, needs_session};

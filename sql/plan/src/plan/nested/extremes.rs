@@ -15,7 +15,7 @@ use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 use std::sync::Arc;
 
-/// Puts subqueries for single rows in the places of such calls, if a query over one table calls nothing else.
+/// Puts subqueries for single rows in place of such calls, if a query over one table calls nothing else.
 pub(super) fn look_at_ends(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     let Some(codec) = table_of(query, catalog)? else { return Ok(()) };
     let mut targets = query.targets.clone();

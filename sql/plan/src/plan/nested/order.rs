@@ -176,7 +176,7 @@ impl JoinOrderState<'_> {
         rank(entry(&self.rest, open.range)?, open.range, &predicates, self.catalog).map(Some)
     }
 
-    /// The item that what is known names best.
+    /// The item with the most selective access path for the known values.
     fn best(&self) -> Result<Option<usize>> {
         // What lies in memory can wait for the first item.
         let has_first = !self.many && self.open.iter().any(|open| open.optional.is_none());
@@ -240,7 +240,7 @@ impl JoinOrderState<'_> {
         Ok(Some(Step { query, optional: open.optional.is_some(), wanted, limited }))
     }
 
-    /// Puts parameters in the place of an item's columns, in subqueries too.
+    /// Puts parameters in place of an item's columns, in subqueries too.
     fn make_constants(&mut self, range: FromIndex) -> Result<()> {
         let known = self.known;
         let wanted = self.wanted.get(&range).map_or(&[][..], Vec::as_slice);

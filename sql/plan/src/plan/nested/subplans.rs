@@ -59,7 +59,7 @@ impl SubPlanBuilder<'_> {
         self.known
     }
 
-    /// Puts parameters in the places of subqueries. `None`: one of them needs the batch executor.
+    /// Puts parameters in place of subqueries. `None`: one of them needs the batch executor.
     pub(super) fn take<'e>(
         &mut self,
         exprs: impl IntoIterator<Item = &'e mut Expr>,

@@ -1,5 +1,5 @@
-//! Predicates that a join carries from one table to another: of `a.day = b.day AND a.day > x` follows `b.day > x`. They serve
-//! to rule out child tables, and are not evaluated on rows.
+//! Transitive predicates across a join: from `a.day = b.day AND a.day > x` follows `b.day > x`. They serve to rule out child
+//! tables, and are not evaluated on rows.
 
 use super::clause::Op;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, rewrite};

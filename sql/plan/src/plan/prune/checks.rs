@@ -1,4 +1,4 @@
-//! Tables that inherit, ruled out by their CHECK constraints: where these compare a column with constants.
+//! Constraint exclusion: inheritance children are pruned by their CHECK constraints: where these compare a column with constants.
 
 use super::clause::{Op, Operand, Predicate, Test, Values};
 use super::scale::{Scaled, is_same_order, scaled};
@@ -50,7 +50,7 @@ impl Checked {
         let catalog = eval.call.catalog;
         catalog.compiled.get_or_make(table.oid, || {
             let valid = table.checks.iter().filter(|check| !check.not_valid);
-            // One that cannot be bound fails those who write; to readers it says nothing.
+            // A check that cannot be bound fails writers; pruning ignores it.
             let bound: Vec<Expr> = valid
                 .filter_map(|check| bind_stored_expr(catalog, &check.expr, Some(table), None).ok())
                 .collect();

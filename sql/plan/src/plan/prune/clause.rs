@@ -114,7 +114,7 @@ impl Op {
         })
     }
 
-    /// Whether it holds for an operand that lies so to the value.
+    /// Whether it holds for an operand that has this ordering relative to the value.
     pub(super) fn takes(self, order: Ordering) -> bool {
         match order {
             Ordering::Less => matches!(self, Op::Ne | Op::Lt | Op::Le),

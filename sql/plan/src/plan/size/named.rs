@@ -1,5 +1,5 @@
-//! How many rows an access names, for the values of one execution. A value costs a binary search: statements that take
-//! microseconds call this.
+//! Estimates the rows that an access path reads, for the values of one execution. A value costs a binary search: statements
+//! that take microseconds call this.
 
 use super::{Contents, UNEQUAL};
 use crate::bind::conjuncts_of;
@@ -10,7 +10,7 @@ use crate::types::Datum;
 use smallvec::SmallVec;
 use std::ops;
 
-/// The share that a value names where nothing is known of it: so few that the index which was made for it is used.
+/// The default selectivity of a value without statistics: low enough that an index on it is used.
 const INDEXED: f64 = 0.001;
 
 #[derive(Clone, Copy, Debug)]

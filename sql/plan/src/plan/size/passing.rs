@@ -1,4 +1,4 @@
-//! The share of a table's rows for which predicates are true.
+//! Selectivity estimates: the fraction of a table's rows for which predicates are true.
 
 use super::{Contents, EQUAL, OTHER, UNEQUAL};
 use crate::Oid;

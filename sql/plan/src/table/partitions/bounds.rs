@@ -118,7 +118,7 @@ impl KeyRange {
         parts.iter().zip(texts).map(edge).collect()
     }
 
-    /// How one end of a range lies to another.
+    /// How one end of a range compares with another.
     pub fn compare(parts: &[KeyPart], a: &[RangeEdge<Datum>], b: &[RangeEdge<Datum>]) -> Ordering {
         let rank = |edge: &RangeEdge<Datum>| match edge {
             RangeEdge::Lowest => 0,

@@ -23,7 +23,7 @@ struct Level {
 }
 
 impl PartitionConstraint {
-    /// Of a table that is no partition it holds for all rows.
+    /// Of a table that is not a partition it holds for all rows.
     pub fn of(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Result<PartitionConstraint> {
         let (mut levels, mut own) = (vec![], table.oid);
         for above in catalog.partitioned_above(table) {

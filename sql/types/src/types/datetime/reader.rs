@@ -16,7 +16,7 @@ use jiff::tz::TimeZone;
 /// Maximum length of the text that is read; PostgreSQL's limit is of the same size.
 const MAX_LEN: usize = 128;
 
-/// Why a text is no date or time.
+/// Why a text is not a valid date or time.
 #[derive(Debug)]
 pub(super) enum Fault {
     Format,
@@ -234,7 +234,7 @@ impl DateTimeParser<'_> {
         Ok(known & !self.given)
     }
 
-    /// A number behind a word that says what it is.
+    /// A number after a word that says what it is.
     fn labelled(&mut self, label: Label, text: &str) -> Result<Parts, Fault> {
         self.meant = Meant::Fields;
         let (value, rest) = leading_number(text)?;
@@ -252,7 +252,7 @@ impl DateTimeParser<'_> {
         let c = &mut self.civil;
         let (place, part) = match unit {
             Unit::Year => (&mut c.year, YEAR),
-            // Behind a month and an hour it is the minute.
+            // After a month and an hour it is the minute.
             Unit::Month if self.given & (MONTH | HOUR) == MONTH | HOUR => (&mut c.minute, MINUTE),
             Unit::Month => (&mut c.month, MONTH),
             Unit::Day => (&mut c.day, DAY),
@@ -624,8 +624,8 @@ fn offset_east(text: &str) -> Result<i32, Fault> {
     Ok(if text.starts_with('-') { -size } else { size })
 }
 
-/// The runs of digits and of letters in a date. The character behind a run separates, whatever it is; `None`: a
-/// separator ends the text.
+/// The runs of digits and of letters in a date. The character after a run separates, whatever it is; `None`: a separator ends
+/// the text.
 fn runs(text: &str) -> Option<Vec<&str>> {
     let mut runs = vec![];
     let mut rest = text;

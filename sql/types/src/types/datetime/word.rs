@@ -10,7 +10,7 @@ pub(super) enum Word {
     Weekday,
     Era(Era),
     Meridiem(Meridiem),
-    /// Names the number behind it: `y2024m3d5`, `J2451187`.
+    /// Names the number after it: `y2024m3d5`, `J2451187`.
     Label(Label),
     SpecialTime(SpecialTime),
     /// One hour more than the zone: `MET DST`.

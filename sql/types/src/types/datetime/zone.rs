@@ -69,8 +69,8 @@ pub fn numeric(digits: &str) -> Option<i32> {
     fits.then_some(hours * 3600 + minutes * 60 + seconds)
 }
 
-/// `ABC+h[:mm[:ss]]`: hours west of UTC; the name may be missing. Behind it daylight saving time may have a name, and
-/// perhaps its rule, as in the United States otherwise.
+/// `ABC+h[:mm[:ss]]`: hours west of UTC; the name may be missing. After it daylight saving time may have a name, and perhaps
+/// its rule, as in the United States otherwise.
 fn posix(name: &str) -> Option<TimeZone> {
     let at = match name.strip_prefix('<') {
         Some(_) => name.find('>')? + 1,

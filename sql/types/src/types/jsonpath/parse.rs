@@ -7,7 +7,7 @@ use crate::{Result, SqlError, SqlState};
 
 /// Deepest nesting of an expression.
 const MAX_DEPTH: usize = 500;
-/// Maximum number of operators but comparisons: chains of them nest to the left.
+/// Maximum number of operators other than comparisons: chains of them nest to the left.
 const MAX_JOINED: usize = 1000;
 
 #[derive(Clone, Debug, PartialEq)]
@@ -247,7 +247,7 @@ struct Parser<'t> {
     filters: usize,
     subscripts: usize,
     depth: usize,
-    /// Operators but comparisons so far.
+    /// Operators other than comparisons so far.
     joined: usize,
 }
 

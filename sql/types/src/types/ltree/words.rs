@@ -79,7 +79,7 @@ fn rejected(message: &str) -> SqlError {
 }
 
 impl Parser<'_> {
-    /// The next character that is no blank.
+    /// The next character that is not a blank.
     fn next(&mut self) -> Option<char> {
         self.rest = self.rest.trim_start_matches(is_space);
         self.rest.chars().next()

@@ -25,7 +25,7 @@ pub enum Query {
     Not(Box<Query>),
     And(Box<Query>, Box<Query>),
     Or(Box<Query>, Box<Query>),
-    /// The right side is that far behind the left one.
+    /// The right side is that far after the left one.
     Phrase(Box<Query>, Box<Query>, u16),
 }
 
@@ -244,7 +244,7 @@ impl Parser<'_, '_> {
         Ok(found)
     }
 
-    /// `:*AB` behind a word.
+    /// `:*AB` after a word.
     fn marks(&mut self) -> (bool, u8) {
         let (mut prefix, mut weights) = (false, 0);
         if let Some(mut rest) = self.words.rest.strip_prefix(':') {

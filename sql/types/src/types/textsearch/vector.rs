@@ -1,4 +1,4 @@
-//! tsvector: distinct words in byte order, each with its places in a document.
+//! tsvector: distinct words in byte order, each with its positions in a document.
 
 use super::{ByteReader, quote, text_of};
 use crate::types::Datum;
@@ -7,12 +7,12 @@ use crate::{Result, SqlError, SqlState};
 
 /// The last position that is distinguished.
 pub const LAST_POSITION: u16 = 16383;
-/// Maximum number of places kept for a word.
+/// Maximum number of positions kept for a word.
 const MAX_POSITIONS: usize = 255;
 /// Maximum length of the word in bytes.
 pub const MAX_WORD_LENGTH: usize = 2046;
 
-/// A place with its weight: 3 A, 2 B, 1 C, 0 D.
+/// A position with its weight: 3 A, 2 B, 1 C, 0 D.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     pub at: u16,
@@ -29,7 +29,7 @@ pub struct Lexeme {
 pub struct Vector(pub Vec<Lexeme>);
 
 impl Vector {
-    /// Sorts words, joins equal ones; of equal places the heaviest stays.
+    /// Sorts words, joins equal ones; of equal positions the heaviest stays.
     pub fn new(mut lexemes: Vec<Lexeme>) -> Vector {
         lexemes.sort_by(|a, b| a.word.as_bytes().cmp(b.word.as_bytes()));
         let mut joined: Vec<Lexeme> = Vec::with_capacity(lexemes.len());
@@ -61,8 +61,8 @@ impl Vector {
     /// | part | form |
     /// |---|---|
     /// | head | the size that PostgreSQL stores u32, number of words u32 |
-    /// | word | `00` with places, else `01`; its text, `00`; number of places u16, inverted |
-    /// | place | position u16, weight u8, both inverted |
+    /// | word | `00` with positions, else `01`; its text, `00`; number of positions u16, inverted |
+    /// | position | position u16, weight u8, both inverted |
     pub fn sort_key(&self) -> Vec<u8> {
         let size = self.0.iter().fold(4 * self.0.len(), |size, lexeme| match lexeme.positions.len() {
             0 => size + lexeme.word.len(),
@@ -97,7 +97,7 @@ impl Vector {
         Some(Vector(lexemes))
     }
 
-    /// The places of a word; `None` when it is not there.
+    /// The positions of a word; `None` when it is not there.
     pub fn get(&self, word: &str) -> Option<&[Position]> {
         let at = self.0.binary_search_by(|l| l.word.as_bytes().cmp(word.as_bytes())).ok()?;
         Some(&self.0[at].positions)

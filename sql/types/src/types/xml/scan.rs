@@ -1,10 +1,10 @@
 //! Whether a text is well formed, in one pass and without recursion. Errors are reported in the words of libxml2, which
-//! PostgreSQL's clients know, with the line and a mark under the place.
+//! PostgreSQL's clients know, with the line and a mark under the position.
 
 use super::XmlOption;
 use rustc_hash::FxHashSet;
 
-/// Elements inside of each other.
+/// Maximum nesting depth of elements.
 const MAX_OPEN: usize = 256;
 /// Maximum number of reported errors.
 const MAX_FAULTS: usize = 20;
@@ -27,7 +27,7 @@ fn is_char(c: char) -> bool {
     c >= ' ' && !matches!(c, '\u{fffe}' | '\u{ffff}') || is_space(c)
 }
 
-/// What is wrong with a text behind its declaration, a fault after the other; empty when nothing is.
+/// The errors in a text after its declaration, in order; empty if it is well formed.
 pub(super) fn faults(text: &str, start: usize, option: XmlOption) -> String {
     let mut scanner = Scanner {
         text,
@@ -56,7 +56,7 @@ struct Scanner<'t> {
     entities: FxHashSet<&'t str>,
     faults: Vec<String>,
     max: usize,
-    /// A place and its line, from which the next ones are counted.
+    /// A position and its line, from which the next ones are counted.
     counted: (usize, usize),
 }
 
@@ -77,7 +77,7 @@ impl<'t> Scanner<'t> {
         found
     }
 
-    /// Goes behind a text that ends something; `false`: to the end, for there is none.
+    /// Skips past a terminator. Returns `false`, at the end of the input, if there is none.
     fn take_to(&mut self, end: &str) -> bool {
         let found = self.rest().find(end);
         self.at = found.map_or(self.text.len(), |at| self.at + at + end.len());
@@ -99,7 +99,7 @@ impl<'t> Scanner<'t> {
         Some(name)
     }
 
-    /// The line of the place. Places only move forward.
+    /// The line of the current position. Positions only move forward.
     fn line(&mut self) -> usize {
         let (from, line) = self.counted;
         self.counted = (self.at, line + self.text[from..self.at].matches('\n').count());
@@ -159,7 +159,7 @@ impl<'t> Scanner<'t> {
         }
     }
 
-    /// Comments and instructions outside of the element.
+    /// Comments and instructions outside the element.
     fn around(&mut self) {
         loop {
             self.space();

@@ -1,7 +1,7 @@
 //! The segments of an engine, and what writes do to them.
 //!
-//! Memory changes first. What the database has to learn of it waits as records, and goes with every batch until one is written:
-//! no row gets there without its delta key, whatever failed in between. All that changes it holds the engine's writer's lock.
+//! The in-memory directory changes first. Its pending records are added to every batch until one is written, so no row reaches
+//! the database without its delta key, even after a failure. Every change holds the engine's writer lock.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

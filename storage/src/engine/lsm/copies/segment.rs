@@ -15,7 +15,7 @@ use crate::{Result, Ts, mvcc};
 
 /// Memory overhead of a delta key, beyond its bytes.
 const DELTA_KEY_BYTES: usize = 48;
-/// A segment ends when more than this part of its rows is marked: reading the rows is cheaper then.
+/// A segment ends when more than this part of its rows has changed: reading the rows is cheaper then.
 const MAX_DELTA_PART: usize = 8;
 /// Delta keys that a segment of any size takes.
 const FEW_DELTA_KEYS: usize = 64;
@@ -39,7 +39,7 @@ pub struct Segment {
     toll: AtomicU64,
 }
 
-/// Marked keys of a segment, ascending, each with the row that a reader sees.
+/// Delta keys of a segment, ascending, each with the row that a reader sees.
 #[derive(Debug)]
 pub struct Delta {
     pub rows: Vec<(Box<[u8]>, Option<Value>)>,

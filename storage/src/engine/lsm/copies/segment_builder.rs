@@ -1,4 +1,4 @@
-//! A segment in the making: the newest rows of one view, and the keys that are written while they are read.
+//! Builds a segment from the newest rows of one view, and the keys that are written while they are read.
 
 use std::sync::Arc;
 

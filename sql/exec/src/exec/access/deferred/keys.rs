@@ -1,7 +1,7 @@
-//! Keys that wait for their rows until the transaction ends, perhaps millions: in few bytes each.
+//! Compact storage of deferred foreign key checks, of which a transaction may have millions.
 //!
-//! Savepoints keep what was there when they were opened. So the keys lie in a chain of chunks, the newest first, and
-//! what somebody else keeps is added to no more: a savepoint costs one pointer, however much waits.
+//! A savepoint must preserve the keys that were pending when it was opened. The keys therefore form a linked list of chunks,
+//! newest first, and a shared chunk is never appended to: a savepoint costs one pointer.
 //!
 //! An entry of a chunk is a number u16 and the key's values (`packed`); the number's lowest bit is set when the key's
 //! own row went away, the others are the position of its foreign key.
@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 /// Bytes of a full chunk.
 const CHUNK: usize = 256 << 10;
-/// A chunk that somebody else keeps is copied if it is no longer than this: short ones would cost more as a chain.
+/// A shared chunk is copied if it is no longer than this: short ones would cost more as a chain.
 const SHORT: usize = 4 << 10;
 /// Foreign keys of a chunk, and how many of them are looked at before one comes in again.
 const MAX_REFERENCES: usize = 1 << 15;
@@ -72,7 +72,7 @@ impl WaitingKeys {
         self.newest_first().any(|chunk| chunk.references.iter().any(|reference| is_one(reference)))
     }
 
-    /// Shows every key, in the order of their coming.
+    /// Shows every key, in insertion order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = Result<Missing>> {
         let mut chunks: Vec<&Chunk> = self.newest_first().collect();
         chunks.reverse();
@@ -86,7 +86,7 @@ impl WaitingKeys {
         std::iter::successors(self.newest.as_deref(), |chunk| chunk.before.as_deref())
     }
 
-    /// The chunk that the next key goes to, which is nobody else's.
+    /// The chunk that the next key goes to, which is not shared.
     fn open_chunk(&mut self) -> &mut Chunk {
         let next = match self.newest.take() {
             None => Arc::default(),
@@ -131,7 +131,7 @@ impl Chunk {
 }
 
 impl Drop for Chunk {
-    /// One after the other: a long chain would go deeper than the stack.
+    /// Drop iteratively: recursion over a long chain would overflow the stack.
     fn drop(&mut self) {
         let mut next = self.before.take();
         while let Some(mut chunk) = next.and_then(Arc::into_inner) {

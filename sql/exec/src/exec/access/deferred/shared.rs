@@ -1,4 +1,4 @@
-//! Rows that have a deferrable unique key beside another row, until the key is checked.
+//! Rows that duplicate a deferrable unique key, until the key is checked.
 
 use super::ConstraintState;
 use crate::resources::Engine;

@@ -1,7 +1,7 @@
 //! Constraint triggers that wait until the transaction ends, or until SET CONSTRAINTS says so.
 //!
-//! Savepoints keep what was there when they were opened: the triggers hang on each other, the newest first, and a
-//! savepoint costs one pointer.
+//! Savepoints keep what was there when they were opened: the triggers form a linked list, the newest first, and a savepoint
+//! costs one pointer.
 
 use crate::plan::TriggerPlan;
 use crate::resources::bytes_of;
@@ -56,7 +56,7 @@ impl WaitingTriggers {
         std::iter::successors(self.newest.as_deref(), |link| link.before.as_deref()).map(|link| &link.trigger)
     }
 
-    /// All of them, in the order of their coming.
+    /// All of them, in insertion order.
     pub fn take(&mut self) -> Vec<WaitingTrigger> {
         let taken = std::mem::take(self);
         let mut all: Vec<WaitingTrigger> = taken.newest_first().cloned().collect();
@@ -66,7 +66,7 @@ impl WaitingTriggers {
 }
 
 impl Drop for Link {
-    /// One after the other: a long chain would go deeper than the stack.
+    /// Drop iteratively: recursion over a long chain would overflow the stack.
     fn drop(&mut self) {
         let mut next = self.before.take();
         while let Some(mut link) = next.and_then(Arc::into_inner) {

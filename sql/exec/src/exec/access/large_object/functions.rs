@@ -204,7 +204,7 @@ fn tell(descriptor: i32, cx: &mut ExecContext<'_>) -> Result<i64> {
     cx.txn.large_objects.get(descriptor).map(|open| open.at as i64)
 }
 
-/// 22003 for a place that the older function cannot return.
+/// Reports 22003 for a place that the older function cannot return.
 fn narrow(at: i64, function: &str, descriptor: i32) -> Result<Datum> {
     i32::try_from(at).map(Datum::Int4).map_err(|_| {
         let message = format!("{function} result out of range for large-object descriptor {descriptor}");

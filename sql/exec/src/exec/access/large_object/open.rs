@@ -1,4 +1,4 @@
-//! Descriptors: what a transaction has open.
+//! The large object descriptors that a transaction has open.
 
 use super::functions::Mode;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -14,7 +14,7 @@ pub(crate) struct Open {
     /// Where the next chunk begins.
     pub(super) at: u64,
     pub(super) mode: Mode,
-    /// What one that only reads sees, whatever happens later.
+    /// The fixed snapshot of a read-only descriptor.
     pub(super) view: Option<ReadView>,
     number: u64,
 }
@@ -49,7 +49,7 @@ impl OpenObjects {
         i32::try_from(free).map_err(|_| SqlError::internal("a descriptor beyond their bound"))
     }
 
-    /// 42704 for a number that is none of an open one.
+    /// Reports 42704 for a number that is none of an open one.
     pub(super) fn get(&mut self, descriptor: i32) -> Result<&mut Open> {
         let slot = usize::try_from(descriptor).ok().and_then(|at| self.slots.get_mut(at)?.as_mut());
         slot.ok_or_else(|| {

@@ -126,7 +126,7 @@ pub async fn find(view: &ReadView, database: Oid, object: Oid) -> Result<Option<
     row.map(|row| LargeObject::decode(&row)).transpose()
 }
 
-/// 42501 for a user without the privileges of the owner.
+/// Reports 42501 for a user without the privileges of the owner.
 pub fn require_owner(found: &LargeObject, object: Oid, cx: &ExecContext<'_>) -> Result<()> {
     if has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, found.owner) {
         return Ok(());

@@ -9,7 +9,7 @@ use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 use std::sync::Arc;
 
-/// What computes a call of an aggregate, PostgreSQL's or the user's; `None` when it is not built.
+/// What computes a call of an aggregate, PostgreSQL's or a user-defined one; `None` when it is not built.
 pub(in crate::exec::batch) fn kernel_of(
     function: Oid,
     args: &[Expr],

@@ -1,4 +1,4 @@
-//! Rows to a segment.
+//! Builds a segment from rows.
 
 use super::due::KeyRange;
 use super::stored;

@@ -1,4 +1,4 @@
-//! Which key ranges of a table want new segments.
+//! Finds the key ranges of a table that need new segments.
 
 use crate::table::{Columnar, ColumnarFormat, TableCodec};
 use crate::{Result, txn_error};
@@ -43,7 +43,7 @@ pub(in crate::exec::batch) fn min_rows(form: &ColumnarFormat) -> usize {
     FEW_ROWS.min(form.segment_rows / 2)
 }
 
-/// Ascending. The segments of a table that wants none are given up.
+/// Ascending. The segments of a table that wants none are dropped.
 pub(super) fn key_ranges(db: &TxnDb, codec: &TableCodec, care: RebuildScope) -> Result<Vec<KeyRange>> {
     let Some(copies) = db.copies() else { return Ok(vec![]) };
     let (form, whole) = (codec.columnar_format(), codec.span());

@@ -255,8 +255,8 @@ impl Lowerer {
         let mut scope = Scope { is_ordered: false, ..left.scope };
         scope.columns.extend(right.scope.columns);
         let (mut left, mut right) = (left.plan, right.plan);
-        // The rows of a short query keep the order of what is written first: that side is looked through, and the other
-        // one looked up in.
+        // The rows of a short query keep the order of what is written first: that is the probe side, and the other is the
+        // build side.
         let kind = if kind == JoinKind::Left && self.cost_class.is_short() && !is_prelude(&left) {
             std::mem::swap(&mut left, &mut right);
             JoinKind::Right
@@ -433,7 +433,7 @@ impl Lowerer {
             true => Reached { rest: taken.clone(), ..reach(&codec, range, &[], Indexes::Primary)? },
             false => self.reach(&codec, range, &taken)?,
         };
-        // What reads a setting that the statement may change waits for its turn, unless it guards a later predicate.
+        // A predicate that reads a setting which the statement may change is not pushed down, unless it guards a later predicate.
         let guards = rest.iter().rposition(|e| !self.is_pinned(e) && may_fail(e)).unwrap_or(0);
         cx.conjuncts.extend(rest.extract_if(guards.., |e| self.is_pinned(e)));
         let columns: Vec<PlanColumn> = positions
@@ -573,8 +573,7 @@ pub(super) fn wanted_columns(query: &mut Query) -> Result<FxHashMap<FromIndex, V
     Ok(wanted)
 }
 
-/// Whether a predicate references both sides of a join and of nothing else, so that rows of the one are looked up for the
-/// other's.
+/// Whether a predicate references both sides of a join and nothing else, so that rows of the one are looked up for the other's.
 fn looks_up<'e>(mut conjuncts: impl Iterator<Item = &'e Expr>, left: &Rel, right: &Rel) -> bool {
     conjuncts.any(|conjunct| {
         let reads = ranges(conjunct);

@@ -170,7 +170,7 @@ impl Lowerer {
         if outputs.is_empty() && group.is_empty() {
             outputs.push(native(&count_udaf(), vec![lit(1i64)], false, None).alias(self.name("x")));
         }
-        // Distinct values of many rows are groups: all threads gather them, in files where memory does not do.
+        // Distinct values of many rows are groups: all threads gather them, spilling if memory runs out.
         if let Some((value, count)) = distinct_count(&outputs).filter(|_| !self.cost_class.is_short()) {
             let finer = group.iter().cloned().chain([value]);
             builder = builder.aggregate(finer, Vec::<DfExpr>::new()).map_err(from_df)?;

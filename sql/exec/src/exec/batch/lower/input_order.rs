@@ -34,7 +34,7 @@ pub(super) fn counts(query: &Query, is_seen: bool) -> bool {
     counts
 }
 
-/// Whether an aggregate lists its values (`array_agg`, `xmlagg`, …), or may: it is the user's.
+/// Whether an aggregate lists its values (`array_agg`, `xmlagg`, …), or may: it is a user-defined one.
 fn lists(aggregate: Oid) -> bool {
     Registry::get().proc(aggregate).is_none_or(|row| row.name.ends_with("agg"))
 }

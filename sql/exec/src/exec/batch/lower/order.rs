@@ -1,5 +1,5 @@
-//! The order of inner joins: the two items whose join gives the fewest rows come together first, then the next two, until one
-//! is left. Predicates are used where both of their sides are there.
+//! Greedy ordering of inner joins: the two items whose join gives the fewest rows come together first, then the next two, until
+//! one is left. Predicates are used where both of their sides are there.
 //!
 //! `derived`: the sizes of items that are not tables.
 
@@ -68,7 +68,7 @@ impl Lowerer {
             let (a, b, rows) = cheapest(&parts, &edges, sizes);
             let right = parts.remove(b);
             let left = parts.remove(a);
-            // The left side is the one that a hash table is made of: of many rows the smaller one.
+            // The left side is the build side of the hash join: for large inputs, the smaller one.
             let keeps = match left.rows.max(right.rows) < FEW_ROWS {
                 // Without a predicate there is no looking up: all rows of one side go with each of the other's.
                 true => is_conditional(conjuncts, &left, &right) == (left.place > right.place),
@@ -109,7 +109,7 @@ impl Lowerer {
     }
 }
 
-/// Whether a predicate references two parts and of nothing else.
+/// Whether a predicate references two parts and nothing else.
 fn is_conditional(conjuncts: &[Expr], a: &Part, b: &Part) -> bool {
     conjuncts.iter().any(|conjunct| {
         let reads = ranges(conjunct);
@@ -140,9 +140,8 @@ fn cheapest(parts: &[Part], edges: &[Edge], sizes: &Sizes) -> (usize, usize, f64
     best.map_or((0, 1, UNKNOWN_ROWS), |(_, rows, a, b)| (a, b, rows))
 }
 
-/// The share of all pairs of rows that equalities let through: one in as many as the side with more
-/// values has. Equalities over a whole unique key count together, as its rows are one of a kind; so
-/// do those over columns whose combinations were counted.
+/// The selectivity of join equalities: one in as many as the side with more values has. Equalities over a whole unique key
+/// count together, as its rows are unique; so do those over columns whose combinations were counted.
 fn selectivity(edges: &[&Edge], sizes: &Sizes) -> f64 {
     let distinct = |c: ColumnRef| {
         let size = sizes.get(&c.range);

@@ -15,7 +15,7 @@ use crate::types::Datum;
 use datafusion::common::Column;
 use datafusion::logical_expr::{LogicalPlanBuilder, SortExpr};
 
-/// All that is computed for a row: the targets, then the keys that are no targets. The other fields are positions in `exprs`.
+/// All that is computed for a row: the targets, then the keys that are not targets. The other fields are positions in `exprs`.
 struct SelectList {
     exprs: Vec<Expr>,
     visible: Vec<usize>,
@@ -125,7 +125,8 @@ impl Lowerer {
         Ok(SelectList { exprs, visible, order, distinct_on, collated })
     }
 
-    /// Volatile and set-returning expressions that are no keys wait for the sort. Sets run side by side: if one is a key, none waits.
+    /// Volatile and set-returning expressions that are not keys wait for the sort. Sets run side by side: if one is a key, none
+    /// waits.
     fn postpone_effects(&self, query: &Query, list: &mut SelectList) -> Postponed {
         if query.order_by.is_empty() || matches!(query.distinct, Distinct::All) {
             return vec![];

@@ -326,7 +326,7 @@ fn is_self_contained(query: &Query) -> bool {
     !reads && !reads_outer_cte(query)
 }
 
-/// Puts the columns that hold the calls' values in the places of the calls.
+/// Puts the columns that hold the calls' values in place of the calls.
 pub(super) fn replace_calls(e: &mut Expr, calls: &[(String, Expr)], values: &[Expr]) -> Result<()> {
     rewrite::replace(e, &mut |e| {
         if !matches!(e.kind, ExprKind::SetCall { .. }) {

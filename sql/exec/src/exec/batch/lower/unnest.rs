@@ -19,10 +19,10 @@ use crate::types::TypeRef;
 use crate::{Oid, Result};
 use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};
 
-/// A subquery cut off the query around it.
+/// A decorrelated subquery.
 struct Cut {
     query: Query,
-    /// What tied them together; the subquery's columns are one level down.
+    /// The correlation predicates; the subquery's columns are one level down.
     ties: Vec<Expr>,
 }
 

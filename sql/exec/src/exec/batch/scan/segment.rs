@@ -52,7 +52,7 @@ impl<'r> SegmentRead<'r> {
         SegmentRead { part, env, cut, memory, segment, keys: None, is_read: false, damage: None }
     }
 
-    /// On a thread that may wait for the disk. `None`: the file cannot be read, and the segment has been given up.
+    /// On a thread that may wait for the disk. `None`: the file cannot be read, and the segment has been dropped.
     pub(super) fn run(mut self, scan_filter: &ScanFilter) -> Result<Option<Filtered>> {
         let sifted = self.sift(scan_filter);
         let Some(error) = self.damage else { return sifted.map(Some) };

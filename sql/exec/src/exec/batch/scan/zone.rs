@@ -1,7 +1,7 @@
-//! Whether a predicate can be true for any row of a segment, by the bounds of its columns.
+//! Zone maps: whether a predicate can be true for any row of a segment, by the bounds of its columns.
 //!
 //! Only DataFusion's own comparisons are looked at. They go by Arrow's order, as the bounds do; `lower` uses them only where
-//! that is PostgreSQL's order too. Of everything else the result is yes.
+//! that is PostgreSQL's order too. Any other predicate is assumed to match.
 
 use crate::exec::batch::columnar::stored::PLAIN;
 use datafusion::arrow::datatypes::DataType;

@@ -87,7 +87,7 @@ fn without_sides(join: &HashJoinExec) -> DfResult<HashJoinExec> {
     builder.with_new_children(sides.into())?.build()
 }
 
-/// Now that both sides have been counted, the shorter one becomes the table.
+/// Now that both sides have been counted, the smaller one becomes the build side.
 fn of_part(pattern: &HashJoinExec, left: Filed, right: Filed) -> DfResult<Plan> {
     let swaps = right.count < left.count && pattern.join_type().supports_swap();
     let sides = [left, right].map(|side| streamed(side.rows.schema(), vec![side.rows]));

@@ -1,4 +1,4 @@
-//! Joins in parts beside DataFusion's own with all the memory that they want.
+//! Compares spilled joins with DataFusion's joins under unlimited memory.
 
 use super::*;
 use datafusion::arrow::array::{ArrayRef, AsArray, Int64Array, RecordBatch, StringViewArray};

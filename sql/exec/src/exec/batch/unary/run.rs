@@ -1,4 +1,4 @@
-//! Operators over one input at work, batch by batch.
+//! Executes the single-input operators, batch by batch.
 
 use super::{Recipe, SetCalls, Work, take};
 use crate::exec::batch::column::ColumnReader;

@@ -1,4 +1,4 @@
-//! Locks a found row when its turn comes, and decides what happens if it has changed since the snapshot.
+//! Locks a found row just before it is changed, and decides what happens if it has changed since the snapshot.
 //!
 //! | Changed by | Outcome |
 //! |---|---|
@@ -43,7 +43,7 @@ pub(super) enum Claimed {
 }
 
 impl ModifyExecutor<'_, '_> {
-    /// The locked row that an UPDATE or DELETE changes, with its table being processed; `None`: the row is left alone.
+    /// The locked row that an UPDATE or DELETE changes, whose table becomes the current one; `None`: the row is left alone.
     pub(super) async fn claim(
         &mut self,
         rows: &TargetRows,
@@ -160,7 +160,7 @@ impl ModifyExecutor<'_, '_> {
         if is_own { Ok(false) } else { Err(self.triggered_change(what)) }
     }
 
-    /// 27000 for a row that its BEFORE trigger has changed.
+    /// Reports 27000 for a row that its BEFORE trigger has changed.
     pub(super) async fn check_untouched(&mut self, key: &Key, what: &str) -> Result<()> {
         if self.wrote(key).await? { Err(self.triggered_change(what)) } else { Ok(()) }
     }

@@ -143,7 +143,7 @@ impl ModifyExecutor<'_, '_> {
 
     /// The row that has a unique key, locked. If there is none the key is locked, for the new row.
     ///
-    /// The row first, as everybody who changes one: only then it is certain that the key is still its own.
+    /// Lock the row first, as every writer does: only then is it certain that the row still has the key.
     async fn row_with(&mut self, unique: &Key) -> Result<Option<(Key, Vec<Datum>)>> {
         loop {
             let Some(suffix) = self.latest(unique).await? else {

@@ -107,7 +107,7 @@ impl ModifyExecutor<'_, '_> {
         self.insert_row(&row, columns, on_conflict).await
     }
 
-    /// Many rows go in bulk, if nobody wants to hear of each.
+    /// Many rows go in bulk, if nothing needs per-row processing.
     async fn go_on_in_bulk(&mut self, on_conflict: Option<&ConflictPlan>) -> Result<()> {
         if let Some(bulk) = &mut self.bulk {
             let taken = bulk.write_if_full(self.eval.call.catalog, self.cx).await?;

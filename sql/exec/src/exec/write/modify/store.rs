@@ -60,7 +60,7 @@ impl ModifyExecutor<'_, '_> {
         Ok(())
     }
 
-    /// Removes an index entry. Who wants to have its unique key waits: this transaction may roll back.
+    /// Removes an index entry. An inserter of its unique key waits: this transaction may roll back.
     async fn free_entry(&mut self, index: usize, entry: Entry) -> Result<()> {
         if entry.exclusive && self.codec().indexes[index].is_shared() {
             return Box::pin(shared_key::free(self.cx, entry)).await;
@@ -113,7 +113,7 @@ impl ModifyExecutor<'_, '_> {
 
     /// Locks a key; its newest row, the transaction's own writes included.
     pub(super) async fn lock_latest(&mut self, key: &Key) -> Result<Option<Bytes>> {
-        // Who only relies on the key goes on: a change of the key locks more.
+        // KEY SHARE holders are not blocked: a change of the key takes a stronger lock.
         let locked = self.lock(key, LockMode::NoKeyUpdate).await?;
         self.newest(key, locked).await
     }
@@ -124,7 +124,7 @@ impl ModifyExecutor<'_, '_> {
         Ok(own.map_or(locked.newest, |own| own.row))
     }
 
-    /// A row whose key columns change, or that goes, is locked against those who rely on the key, too.
+    /// A row whose key columns change, or that is deleted, is locked against KEY SHARE holders, too.
     pub(super) async fn lock_key_of(&mut self, row: &Key) -> Result<()> {
         self.lock(row, LockMode::Update).await.map(drop)
     }

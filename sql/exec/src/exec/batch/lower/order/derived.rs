@@ -14,7 +14,7 @@ use crate::table::TableCodec;
 use crate::types::Datum;
 use std::collections::BTreeMap;
 
-/// The share that a predicate lets through which the statistics of a table cannot estimate.
+/// The default selectivity of a predicate that table statistics cannot estimate.
 const PASSING: f64 = 0.333;
 /// Queries inside each other that are looked into. Each is sized again for all those around it.
 const MAX_DEPTH: u32 = 4;
@@ -142,7 +142,7 @@ fn groups(keys: &[&Expr], sizes: &Sizes) -> f64 {
     columns.into_iter().map(of_item).product()
 }
 
-/// The share of all combinations of rows that the equalities between items let through.
+/// The selectivity of the equalities between items.
 fn share_joined<'e>(conjuncts: impl Iterator<Item = &'e Expr>, sizes: &Sizes) -> f64 {
     let edges: Vec<Edge> = conjuncts.filter_map(|e| edge(0, e)).collect();
     let mut pairs = BTreeMap::<(FromIndex, FromIndex), Vec<&Edge>>::new();
