@@ -44,13 +44,13 @@ pub fn prune(work: &Work, repository: &Repository, now: Ts, keep: Duration) -> R
     while let Err(error) = check_replacements(work, repository, &contents, horizon) {
         contents.mark_damaged(repository, error)?;
     }
-    let (kept, archive_from) = needed(&contents, horizon);
+    let (retained, archive_from) = needed(&contents, horizon);
     let gone: Vec<&Manifest> =
-        contents.backups.iter().rev().filter(|backup| !kept.contains(&backup.id)).collect();
+        contents.backups.iter().rev().filter(|backup| !retained.contains(&backup.id)).collect();
     gone.iter().try_for_each(|backup| repository.store.remove(work, &[&backup.id.manifest_file()]))?;
 
     let mut files: Vec<&Listed> = vec![];
-    for (id, parts) in by_backup(&parts).into_iter().filter(|(id, _)| !kept.contains(id)) {
+    for (id, parts) in by_backup(&parts).into_iter().filter(|(id, _)| !retained.contains(id)) {
         if contents.backup(&id).is_some() || parts.iter().all(|part| part.written < before(now, LEFT_OVER)) {
             files.extend(parts);
         }
@@ -64,9 +64,9 @@ pub fn prune(work: &Work, repository: &Repository, now: Ts, keep: Duration) -> R
 
 /// Reads the backups before the horizon that stay, if they replace a file that is about to be removed.
 fn check_replacements(work: &Work, repository: &Repository, contents: &Contents, horizon: Ts) -> Result<()> {
-    let (kept, archive_from) = needed(contents, horizon);
+    let (retained, archive_from) = needed(contents, horizon);
     let (staying, gone): (Vec<&Manifest>, Vec<_>) =
-        contents.backups.iter().partition(|backup| kept.contains(&backup.id));
+        contents.backups.iter().partition(|backup| retained.contains(&backup.id));
     let first_expired = expired_segments(contents, archive_from).into_iter().map(|(_, to)| to).min();
     for backup in staying.into_iter().filter(|backup| backup.ts < horizon && contents.chain(backup).is_ok()) {
         check_files(work, repository, backup)?;
@@ -116,14 +116,14 @@ fn needed(contents: &Contents, horizon: Ts) -> (BTreeSet<BackupId>, Ts) {
     let wanted: Vec<&Manifest> = unreplaced.chain(planned).collect();
     let of_cluster = wanted.iter().filter(|backup| backup.database.is_none());
     let archive_from = of_cluster.map(|backup| backup.ts).min().unwrap_or(Ts::ZERO);
-    let mut kept: BTreeSet<_> = contents.foreign.iter().map(|backup| backup.id.clone()).collect();
+    let mut retained: BTreeSet<_> = contents.foreign.iter().map(|backup| backup.id.clone()).collect();
     for backup in wanted {
         let mut next = Some(backup);
-        while let Some(backup) = next.filter(|backup| kept.insert(backup.id.clone())) {
+        while let Some(backup) = next.filter(|backup| retained.insert(backup.id.clone())) {
             next = backup.parent.as_ref().and_then(|parent| contents.backup(parent));
         }
     }
-    (kept, archive_from)
+    (retained, archive_from)
 }
 
 fn by_backup(parts: &[Listed]) -> BTreeMap<BackupId, Vec<&Listed>> {
@@ -142,8 +142,8 @@ mod tests {
     use crate::plan::tests::{at, contents};
 
     fn stays(contents: &Contents, horizon: u64) -> String {
-        let (kept, archive) = needed(contents, at(horizon));
-        format!("{} | {}", kept.into_iter().map(|id| id.0).collect::<Vec<_>>().join(" "), archive.millis())
+        let (retained, archive) = needed(contents, at(horizon));
+        format!("{} | {}", retained.into_iter().map(|id| id.0).collect::<Vec<_>>().join(" "), archive.millis())
     }
 
     #[test]

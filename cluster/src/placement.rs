@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_moves_from_the_dead_and_the_leaving_but_is_never_just_dropped() {
+    fn dead_and_decommissioning_voters_are_replaced_and_never_just_dropped() {
         assert_eq!(plan("Av Av Avs A"), [1, 2, 3]);
         assert_eq!(plan("Av Av Avd A"), [1, 2, 4]);
         assert_eq!(plan("Av Av Avd"), [1, 2, 3]);

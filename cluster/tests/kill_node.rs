@@ -58,7 +58,7 @@ fn child_writes_until_killed() {
             proposal.wait().unwrap();
             n += 1;
             // One write: the parent sees the whole line or nothing of it.
-            std::io::stderr().write_all(format!("answered {n}\n").as_bytes()).unwrap();
+            std::io::stderr().write_all(format!("acknowledged {n}\n").as_bytes()).unwrap();
         }
     }
 }
@@ -78,7 +78,7 @@ fn kill_after(mut child: Child, enough: u64) -> u64 {
     let mut acknowledged = 0;
     let lines = BufReader::new(child.stderr.take().unwrap()).lines();
     for (count, line) in lines.map_while(Result::ok).enumerate() {
-        let number = line.strip_prefix("answered ").and_then(|n| n.parse().ok());
+        let number = line.strip_prefix("acknowledged ").and_then(|n| n.parse().ok());
         acknowledged = number.unwrap_or_else(|| panic!("the child says: {line}"));
         if count as u64 == enough {
             child.kill().unwrap();
@@ -97,7 +97,7 @@ fn no_acknowledged_command_is_lost_by_kill_9() {
         let node = start(dir.path());
         assert!(begin.elapsed() < Duration::from_secs(10), "restart took {:?}", begin.elapsed());
         let held = newest(&node);
-        assert!(held >= acknowledged, "round {round}: {acknowledged} was answered, {held} is there");
+        assert!(held >= acknowledged, "round {round}: {acknowledged} was acknowledged, {held} is there");
         let snapshot = node.engine().snapshot();
         for n in 1..=held {
             let value = snapshot.get(Space::Intent, &key(n), ReadMode::Block).unwrap();

@@ -175,7 +175,7 @@ fn child_with_a_failing_sync() {
     // The next operations are the write of the record and its sync.
     vfs.set_faults(Faults { eio_at: Some(vfs.ops() + 1), ..Faults::default() });
     let reply = node.propose(FIRST_DATA, put("k", "v")).wait();
-    eprintln!("answered {reply:?}");
+    eprintln!("returned {reply:?}");
 }
 
 #[test]
@@ -188,7 +188,7 @@ fn a_failed_sync_ends_the_process_with_one_line() {
     let said = String::from_utf8_lossy(&child.stderr);
     assert!(!child.status.success());
     assert!(said.contains("phantomdb: fatal: loop thread: the raft log could not be made durable"), "{said}");
-    assert!(!said.contains("answered Ok"), "{said}");
+    assert!(!said.contains("returned Ok"), "{said}");
 }
 
 #[test]
@@ -227,8 +227,8 @@ async fn a_range_splits_and_both_halves_survive() {
     let whole = node.ranges().find(b"\x03m").unwrap().route();
     let child = node.split(b"\x03m").await.unwrap();
     assert_eq!(node.propose(whole, put("k", "late")).await, Err(ProposeError::RangeChanged));
-    let again = node.split(b"\x03m").await;
-    assert!(matches!(again, Err(Error::Propose(ProposeError::RangeChanged))), "{again:?}");
+    let repeated = node.split(b"\x03m").await;
+    assert!(matches!(repeated, Err(Error::Propose(ProposeError::RangeChanged))), "{repeated:?}");
     let routes = [&b"\x03a"[..], b"\x03m"].map(|key| node.ranges().find(key).unwrap().route());
     assert_eq!(routes.map(|route| route.range), [FIRST_DATA, child]);
     while node.propose(routes[1], put("served", "")).await == Err(ProposeError::NotLeader) {

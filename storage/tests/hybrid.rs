@@ -238,7 +238,7 @@ fn no_snapshot_has_a_iteration_in_one_store_alone() {
 }
 
 #[test]
-fn older_builds_are_kept_out_from_the_trees_first_entry_on() {
+fn older_builds_are_rejected_once_the_tree_has_an_entry() {
     let dir = tempfile::tempdir().unwrap();
     let (engine, mut everything) = (open(dir.path()).unwrap(), WriteBatch::new());
     let format = || std::fs::read_to_string(dir.path().join("lsm/FORMAT")).unwrap();
@@ -254,11 +254,11 @@ fn stores_of_different_times_are_rejected() {
     let place = tempfile::tempdir().unwrap();
     let [live, early, late, mixed] = ["live", "early", "late", "mixed"].map(|name| place.path().join(name));
     let engine = open(&live).unwrap();
-    for (times, kept) in [(1..3, &early), (3..6, &late)] {
+    for (times, saved) in [(1..3, &early), (3..6, &late)] {
         times.for_each(|ts| put_in_both(&engine, ts));
         // The second one makes durable that the first has trimmed the journal.
         (0..2).for_each(|_| engine.checkpoint().unwrap());
-        ["lsm", "btree"].into_iter().for_each(|store| copy(&live, kept, store));
+        ["lsm", "btree"].into_iter().for_each(|store| copy(&live, saved, store));
     }
     for (lsm, btree, fault) in
         [(&late, &early, "older than the LSM"), (&early, &late, "the LSM beside it ends at 2")]

@@ -146,8 +146,8 @@ fn run_and_kill(test: &str, dir: &Path, lines: usize) -> u64 {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", test, "--nocapture"]).env(DIRECTORY, dir).stdout(Stdio::piped());
     let mut child = command.spawn().unwrap();
-    let told = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
-    let mut numbers = told.filter_map(|line| line.strip_prefix("persisted ")?.parse().ok());
+    let printed = BufReader::new(child.stdout.take().unwrap()).lines().map_while(Result::ok);
+    let mut numbers = printed.filter_map(|line| line.strip_prefix("persisted ")?.parse().ok());
     // The pipe stays open until the kill: an error to write would end the child in good order.
     let last = numbers.by_ref().take(lines).last();
     child.kill().unwrap();

@@ -238,7 +238,7 @@ struct Coverage {
     cases: u64,
     points: BTreeSet<(u64, u64)>,
     crash_cases: u64,
-    kept_more: u64,
+    unsynced_survivors: u64,
     second_crashes: u64,
     eio: u64,
     fatal_eio: u64,
@@ -275,8 +275,8 @@ fn crash_case(seed: u64, point: u64, coverage: &mut Coverage) {
     let mut disk = vfs.power_cut();
     // One case in four loses the power again while it recovers.
     if (seed + point).is_multiple_of(4) {
-        let again = (seed + point) / 4 % 9;
-        disk.set_faults(Faults { crash_at: Some(again), ..Faults::default() });
+        let second_crash = (seed + point) / 4 % 9;
+        disk.set_faults(Faults { crash_at: Some(second_crash), ..Faults::default() });
         let _ = RaftLog::open(Arc::new(disk.clone()), Path::new(DIR), OPTIONS);
         coverage.second_crashes += u64::from(disk.crashed());
         disk = disk.power_cut();
@@ -287,7 +287,7 @@ fn crash_case(seed: u64, point: u64, coverage: &mut Coverage) {
     let at = run.states.iter().position(|state| *state == found);
     let at =
         at.unwrap_or_else(|| panic!("seed {seed}, crash at {point}: {found:?} is none of {:?}", run.states));
-    coverage.kept_more += u64::from(at > 0);
+    coverage.unsynced_survivors += u64::from(at > 0);
     // It goes on: what is written now is there after the next, clean, power cut.
     let mut after = Run::new(found);
     let mut random = Random(seed + 1);
@@ -434,12 +434,12 @@ fn crashes_lose_nothing_synced_and_flips_never_pass() {
             break;
         }
     }
-    let Coverage { cases, crash_cases, kept_more, second_crashes, flips, flip_seeds, eio, fatal_eio, .. } =
+    let Coverage { cases, crash_cases, unsynced_survivors, second_crashes, flips, flip_seeds, eio, fatal_eio, .. } =
         coverage;
     let faults = coverage.faults;
     eprintln!(
         "raft log model: {cases} cases; {} of {points} crash points hit, {crash_cases} crashes, \
-         {second_crashes} more during recovery, {kept_more} kept unsynced batches; changes lost {}, torn {}, \
+         {second_crashes} more during recovery, {unsynced_survivors} kept unsynced batches; changes lost {}, torn {}, \
          names lost {}; {eio} EIO, {fatal_eio} of them fatal; {flips} of {flips} flips detected over {flip_seeds} logs; steps {:?}; \
          up to {} segments",
         coverage.points.len(),
@@ -451,7 +451,7 @@ fn crashes_lose_nothing_synced_and_flips_never_pass() {
     );
     assert_eq!(coverage.points.len() as u64, points, "every crash point was hit");
     if only.is_none() {
-        let met = [faults.lost, faults.torn, faults.lost_names, kept_more, second_crashes, flips];
+        let met = [faults.lost, faults.torn, faults.lost_names, unsynced_survivors, second_crashes, flips];
         assert!(met.iter().all(|n| *n >= 10), "the cases met too little: {met:?}");
         assert_eq!(coverage.steps.len(), 6, "every kind of step ran");
     }

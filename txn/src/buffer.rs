@@ -407,7 +407,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_run_both_ways_and_keep_to_the_span() {
+    fn pages_stay_within_the_span_in_both_directions() {
         let mut buffer = Buffer::default();
         for k in ["a", "b", "c", "d"] {
             buffer.put(key(k), k.to_uppercase().into());

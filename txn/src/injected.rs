@@ -78,7 +78,7 @@ pub(crate) enum Bug {
     /// A prepared transaction comes back without the locks of its tables.
     RestoredWithoutTables,
     /// What a replica remembers does not hear of the batches that it applies.
-    ReplicaUntold,
+    ReplicaNotNotified,
     /// A replica knows only of changes since its start, and takes all snapshots without one for the same.
     ReplicaStartsInformed,
 }

@@ -70,7 +70,7 @@ impl Replica {
         }
         // The record of a large transaction changes nothing here: no closed timestamp lies at or above it before its versions
         // have come, as batches of their own.
-        if !self.db.participant.injected.has(Bug::ReplicaUntold) {
+        if !self.db.participant.injected.has(Bug::ReplicaNotNotified) {
             self.db.participant.on_applied(batch);
         }
         for op in batch.iter() {

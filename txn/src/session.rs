@@ -92,17 +92,17 @@ impl LockSession {
         object: LockObject,
         mode: TableMode,
         timeout: Option<Duration>,
-        mut told: impl FnMut(Holders),
+        mut on_progress: impl FnMut(Holders),
     ) -> Result<()> {
         let (key, table) = (object.key(), &self.db.participant.locks);
         let mut watched = table.watch(&key, mode.into(), self.id);
         watched.retain(|_| !self.db.participant.injected.has(Bug::WritersNotAwaited));
         let total = watched.len();
         for (done, watched) in watched.into_iter().enumerate() {
-            told(Holders { total, done, current: table.number_of(watched.holder) });
+            on_progress(Holders { total, done, current: table.number_of(watched.holder) });
             await_end(table, self.id, &key, watched, timeout).await?;
         }
-        told(Holders { total, done: total, current: None });
+        on_progress(Holders { total, done: total, current: None });
         Ok(())
     }
 

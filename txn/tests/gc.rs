@@ -63,8 +63,8 @@ async fn changed_repeatedly(collect: bool) -> u64 {
 #[tokio::test]
 async fn the_disk_holds_what_is_there_and_not_what_was() {
     let live = u64::from(ROWS) * ROW_BYTES as u64;
-    let (kept, collected) = (changed_repeatedly(false).await, changed_repeatedly(true).await);
-    eprintln!("{live} bytes live; {kept} on the disk without collection, {collected} with it");
-    assert!(kept > ROUNDS * live * 8 / 10, "nothing goes by itself");
+    let (uncollected, collected) = (changed_repeatedly(false).await, changed_repeatedly(true).await);
+    eprintln!("{live} bytes live; {uncollected} on the disk without collection, {collected} with it");
+    assert!(uncollected > ROUNDS * live * 8 / 10, "nothing goes by itself");
     assert!(collected < 30 * live, "{collected} bytes for {live}");
 }

@@ -99,7 +99,7 @@ fn a_backup_that_the_next_leader_remembers_serves_although_the_archive_was_behin
 }
 
 #[test]
-fn two_clusters_that_write_at_once_are_told_apart_by_a_backup() {
+fn a_backup_distinguishes_two_clusters_that_write_concurrently() {
     let all = contents(
         &[[12, 0, 10], [42, 12, 10], [44, 12, 30]],
         &[([10, 0, 10, 0], &[20, 40, 60]), ([30, 10, 20, 12], &[35, 55])],
@@ -120,7 +120,7 @@ fn an_incremental_backup_without_its_parent_is_passed_over_or_named() {
 }
 
 #[test]
-fn a_damaged_backup_gives_way_to_an_older_one_unless_it_was_asked_for() {
+fn restore_falls_back_from_a_damaged_backup_unless_it_was_requested() {
     let damaged = |mut all: Contents| {
         all.damaged.insert(BackupId("35".into()), Error::Missing { file: "rows".into() });
         all

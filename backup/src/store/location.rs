@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_ways_to_write_a_location_have_one_name() {
+    fn all_spellings_of_a_location_have_one_canonical_name() {
         let name = |text| Location::parse(text).unwrap().name();
         assert_eq!(name("/var//backups/./a/"), "/var/backups/a");
         assert_eq!(name("s3://bucket/a%20b/c/?region=x"), "s3://bucket/a b/c");

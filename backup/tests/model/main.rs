@@ -65,7 +65,7 @@ async fn an_incremental_backup_has_what_changed_and_of_a_deletion_its_chunk() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_archive_leads_to_every_commit_across_splits_restarts_and_a_store_that_is_gone() {
+async fn the_archive_covers_every_commit_across_splits_restarts_and_store_outages() {
     let mut world = filled(7, 1000, 200).await;
     world.schedule().await;
     let away = world.dir.path().join("away");
@@ -184,7 +184,7 @@ async fn after_a_prune_the_newest_state_is_there_and_older_ones_are_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_store_that_is_loaded_has_the_rows_no_past_and_no_schedule() {
+async fn a_restored_store_has_the_rows_but_no_history_or_schedule() {
     let world = filled(6, 500, 100).await;
     world.schedule().await;
     let (snapshot, mut new) = (world.snapshot(None).await.unwrap(), World::new(0).await);

@@ -31,7 +31,7 @@ async fn prune(world: &World) -> Pruned {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_compaction_keeps_every_commit_also_for_a_restore_that_is_under_way() {
+async fn compaction_preserves_every_commit_for_a_concurrent_restore() {
     let world = archived(1).await;
     let archive = world.directory().join("archive");
     let (in_progress, inputs) = (world.plan(None).await.unwrap(), files(&archive));

@@ -193,7 +193,7 @@ mod tests {
     use crate::keys;
 
     #[test]
-    fn a_voter_is_replaced_by_way_of_a_learner_and_joint_consensus() {
+    fn a_voter_is_replaced_through_a_learner_and_joint_consensus() {
         let first = |range| (range, Arc::new(Descriptor::first(range, keys::first_span(range), NodeId(1))));
         let mut ranges = Descriptors::from([META, keys::FIRST_DATA].map(first));
         let mut steps_to = |ids: [u64; 3]| {

@@ -153,14 +153,14 @@ impl Net {
 /// Takes the messages of a connection, and gives keepalive acknowledgements for them, until either fails.
 async fn read_all(
     link: Link,
-    longest: usize,
+    max_bytes: usize,
     mut take: impl FnMut(Vec<u8>) -> Result<(), NetError>,
 ) -> Result<(), NetError> {
     let (link, keepalive_acks) = keepalive::receive(link);
     let mut link = BufReader::with_capacity(READ_BYTES, link);
     let messages = async {
         loop {
-            let message = wire::read_message(&mut link, longest).await?;
+            let message = wire::read_message(&mut link, max_bytes).await?;
             if !message.is_empty() {
                 take(message)?;
             }

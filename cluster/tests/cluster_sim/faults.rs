@@ -111,9 +111,9 @@ impl World {
     pub(crate) fn strike(&mut self, fault: Fault) -> Verdict {
         match fault {
             Fault::Next { storm_until, kinds } if self.now < storm_until => {
-                let longest = if self.chance(40) { 60 * MS } else { 1100 * MS };
+                let max = if self.chance(40) { 60 * MS } else { 1100 * MS };
                 self.any_fault(&kinds)?;
-                self.within(100..longest, Due::Fault(Fault::Next { storm_until, kinds }));
+                self.within(100..max, Due::Fault(Fault::Next { storm_until, kinds }));
             }
             Fault::Next { .. } => {}
             Fault::Reconnect(links) => self.net.cut.retain(|link| !links.contains(link)),
@@ -135,8 +135,8 @@ impl World {
         let leads = |process: &&Process| !process.driver.leads().is_empty();
         let leaders: Vec<NodeId> = self.processes().filter(leads).map(|process| process.pid.node).collect();
         let node = self.pick(&leaders).filter(|_| self.chance(40)).unwrap_or(anybody);
-        let longest = self.pick(&[50 * MS, 700 * MS, 2 * SECOND, 5 * SECOND]).expect("there are some");
-        let (lasts, kind) = (self.random(MS..longest), self.pick(kinds).expect("a storm has some"));
+        let max = self.pick(&[50 * MS, 700 * MS, 2 * SECOND, 5 * SECOND]).expect("there are some");
+        let (lasts, kind) = (self.random(MS..max), self.pick(kinds).expect("a storm has some"));
         self.log_event(format_args!("{kind:?} at node {} for {} ms", node.0, lasts / MS));
         match kind {
             FaultKind::NetworkFaults => self.change_network_faults(lasts),

@@ -31,8 +31,8 @@ pub(crate) struct Load {
 
 impl World {
     pub(crate) fn work(&mut self) -> Verdict {
-        let longest = if self.load.is_probing || self.chance(30) { 4 * MS } else { 120 * MS };
-        self.within(100..longest, Due::Load);
+        let max = if self.load.is_probing || self.chance(30) { 4 * MS } else { 120 * MS };
+        self.within(100..max, Due::Load);
         let awake: Vec<Pid> =
             self.processes().filter(|p| p.paused_until <= self.now).map(|p| p.pid).collect();
         let Some(anybody) = self.pick(&awake) else { return Ok(()) };
@@ -77,8 +77,8 @@ impl World {
         let routes: Vec<_> =
             process.driver.shared().ranges.all().values().map(|range| range.route()).collect();
         let Some(route) = self.pick(&routes) else { return Ok(()) };
-        let longest = if self.chance(10) { 4000 } else { 200 };
-        let bytes = (!self.chance(15)).then(|| self.random(0..longest) as usize);
+        let max = if self.chance(10) { 4000 } else { 200 };
+        let bytes = (!self.chance(15)).then(|| self.random(0..max) as usize);
         let command = Command { route, term, proposed_at: self.now, fate: CommandState::Open };
         let (id, mut batch) = self.ledger.propose(command, bytes);
         if by_file {

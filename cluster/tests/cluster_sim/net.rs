@@ -125,8 +125,8 @@ impl World {
         }
         if self.chance(network_faults.reordered) {
             self.count(Counter::Reordered);
-            let longest = if self.chance(10) { 2000 * MS } else { 100 * MS };
-            return self.within(MS..longest, Due::Arrive(packet));
+            let max = if self.chance(10) { 2000 * MS } else { 100 * MS };
+            return self.within(MS..max, Due::Arrive(packet));
         }
         let mut micros = self.random(100..600);
         if self.chance(network_faults.delayed) {

@@ -68,8 +68,8 @@ impl World {
         self.wait(OUTAGE, |world| incoming(world).is_none().then(|| "no vote changes".to_owned()))?;
         let (newcomer, anybody) = (incoming(self), self.pick(&self.nodes()));
         let node = newcomer.filter(|_| self.chance(60)).or(anybody).expect("a majority stays");
-        let moment = self.random(0..500 * MS);
-        self.run_for(moment)?;
+        let delay = self.random(0..500 * MS);
+        self.run_for(delay)?;
         let leader_fault = self.pick(&[
             LeaderFault::Kill,
             LeaderFault::Partition,

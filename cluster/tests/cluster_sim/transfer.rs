@@ -56,9 +56,9 @@ impl World {
     fn go_on(&mut self, mut transfer: Box<Transfer>, pid: Pid, import: Import, bytes: usize) {
         self.process(pid).expect("it was just looked at").is_importing = true;
         transfer.import = Some((pid, import));
-        let longest = if self.now < self.storm_until && self.chance(20) { SECOND } else { 30 * MS };
+        let max = if self.now < self.storm_until && self.chance(20) { SECOND } else { 30 * MS };
         let transmission = self.net.transmission_time(pid.node, bytes);
-        self.within(transmission + MS..transmission + longest, Due::Transfer(transfer));
+        self.within(transmission + MS..transmission + max, Due::Transfer(transfer));
     }
 
     fn chunk(&mut self, mut transfer: Box<Transfer>, pid: Pid, mut import: Import) -> Verdict {

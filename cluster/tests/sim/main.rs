@@ -103,6 +103,6 @@ fn a_log_cut_to_applied_is_caught() {
 }
 
 #[test]
-fn an_reply_before_the_sync_is_caught() {
+fn a_reply_before_the_sync_is_caught() {
     caught(InjectedBug::ReplyBeforeSync);
 }

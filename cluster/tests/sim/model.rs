@@ -35,7 +35,7 @@ fn name(range: RangeId, key: u64) -> Vec<u8> {
     format!("{}/k{key:02}", range.0).into_bytes()
 }
 
-fn mark(range: RangeId) -> Vec<u8> {
+fn marker_key(range: RangeId) -> Vec<u8> {
     format!("{}/mark", range.0).into_bytes()
 }
 
@@ -52,7 +52,7 @@ impl Model {
         let id = self.next_id;
         let mut value = id.to_be_bytes().to_vec();
         let mut batch = WriteBatch::new();
-        batch.put(Space::Intent, &mark(range), &value);
+        batch.put(Space::Intent, &marker_key(range), &value);
         value.resize(8 + pad, 7);
         if deletes {
             batch.delete(Space::Intent, &name(range, key));
@@ -98,7 +98,7 @@ impl Model {
     pub(crate) fn recovered(&mut self, engine: &AnyEngine) -> Result<u64, String> {
         let mut unknown = 0;
         for (&range, commands) in &mut self.commands {
-            let held = read_id(engine, &mark(range))?.unwrap_or(0);
+            let held = read_id(engine, &marker_key(range))?.unwrap_or(0);
             if let Some(lost) = commands.iter().find(|c| c.id > held && c.fate == Fate::Acknowledged) {
                 return Err(format!(
                     "range {}: acknowledged command {} is lost, engine holds {held}",

@@ -221,15 +221,15 @@ mod tests {
         batch.delete_range(Space::Data, b"a", b"b");
         batch.purge(b"k87654321");
         assert_eq!(batch.as_bytes(), b"\x00\x01k\x03val\x81\x02k2\x02\x01a\x01b\x04\x09k87654321");
-        let again = WriteBatch::from_bytes(batch.as_bytes().to_vec()).unwrap();
-        assert_eq!(again.iter().collect::<Vec<_>>(), batch.iter().collect::<Vec<_>>());
-        assert_eq!(again.len(), 4);
+        let decoded = WriteBatch::from_bytes(batch.as_bytes().to_vec()).unwrap();
+        assert_eq!(decoded.iter().collect::<Vec<_>>(), batch.iter().collect::<Vec<_>>());
+        assert_eq!(decoded.len(), 4);
         let mut load = WriteBatch::new();
         load.load(Space::Intent, "f1");
         assert_eq!(load.as_bytes(), b"\x83\x02f1");
         assert!(load.is_load() && !batch.is_load());
-        let again = WriteBatch::from_bytes(load.as_bytes().to_vec()).unwrap();
-        assert_eq!(again.iter().next(), Some(Op::Load { space: Space::Intent, file: "f1" }));
+        let decoded = WriteBatch::from_bytes(load.as_bytes().to_vec()).unwrap();
+        assert_eq!(decoded.iter().next(), Some(Op::Load { space: Space::Intent, file: "f1" }));
     }
 
     #[test]

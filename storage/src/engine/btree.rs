@@ -185,7 +185,7 @@ impl BtreeEngine {
     ) -> Result<T> {
         let base = self.view();
         let mut builder = TreeBuilder::after(&base, allocator, self.dirty_bytes, mode);
-        let answer = change(&mut builder)?;
+        let result = change(&mut builder)?;
         let gone = builder.collected;
         let (view, retired) = builder.finish();
         let number = view.number;
@@ -196,7 +196,7 @@ impl BtreeEngine {
         all.versions += gone.versions;
         all.bytes += gone.bytes;
         all.compacted += gone.compacted;
-        Ok(answer)
+        Ok(result)
     }
 
     fn safe_point(&self) -> Option<Ts> {

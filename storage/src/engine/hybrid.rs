@@ -151,12 +151,12 @@ impl HybridEngine {
             return self.lsm.apply(batches);
         }
         let mut for_btree = WriteBatch::new();
-        let mut rests: Vec<_> =
+        let mut lsm_batches: Vec<_> =
             batches.iter().map(|(_, batch, _)| route::split(batch, &mut for_btree)).collect();
-        let last = rests.pop().expect("one of them touches the tree");
+        let last = lsm_batches.pop().expect("one of them touches the tree");
         self.write_both(writer, (last, for_btree), |last| {
-            let rests = batches.iter().zip(rests.iter().chain([last]));
-            self.lsm.apply(&rests.map(|((range, _, state), rest)| (*range, rest, *state)).collect::<Vec<_>>())
+            let lsm_batches = batches.iter().zip(lsm_batches.iter().chain([last]));
+            self.lsm.apply(&lsm_batches.map(|((range, _, state), rest)| (*range, rest, *state)).collect::<Vec<_>>())
         })
     }
 

@@ -220,15 +220,15 @@ impl MemContents {
     fn garbage(&self, safe_point: Ts) -> Vec<(Value, Value)> {
         let data = &self.spaces[Space::Data as usize];
         let mut garbage = vec![];
-        let mut kept: Option<&Value> = None;
+        let mut retained: Option<&Value> = None;
         let mut at = data.first_ge(&[]);
         while let Some((key, value)) = at {
             if let Some((user, ts)) = super::versioned(key) {
-                let covered = kept.is_some_and(|kept| kept[..kept.len() - SUFFIX] == *user);
+                let covered = retained.is_some_and(|retained| retained[..retained.len() - SUFFIX] == *user);
                 if covered {
                     garbage.push((key.clone(), value.clone()));
                 } else if ts <= safe_point {
-                    kept = Some(key);
+                    retained = Some(key);
                 }
             }
             at = data.first_gt(key);

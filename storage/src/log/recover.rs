@@ -23,8 +23,8 @@ pub(super) fn open(vfs: Arc<dyn Vfs>, dir: &Path, options: LogOptions) -> Result
     newest.make_durable()?;
     vfs.sync_dir(dir)?;
     let oldest = oldest_needed(&newest)?;
-    let kept = keep(&*vfs, dir, &numbers, oldest)?;
-    replay(vfs, dir, options, &kept, newest, oldest)
+    let retained = keep(&*vfs, dir, &numbers, oldest)?;
+    replay(vfs, dir, options, &retained, newest, oldest)
 }
 
 /// A segment in memory.
@@ -199,29 +199,29 @@ fn items(loaded: &LoadedSegment, record: &Record) -> Result<Vec<Stored>> {
 
 /// Deletes segments that nobody needs and checks that all others are there.
 fn keep(vfs: &dyn Vfs, dir: &Path, numbers: &[u64], oldest: u64) -> Result<Vec<u64>> {
-    let (dead, kept): (Vec<u64>, Vec<u64>) = numbers.iter().partition(|n| **n < oldest);
-    for number in dead {
+    let (obsolete, retained): (Vec<u64>, Vec<u64>) = numbers.iter().partition(|n| **n < oldest);
+    for number in obsolete {
         vfs.remove(&segment::path(dir, number))?;
     }
-    let newest = kept.last().copied().unwrap_or(oldest);
-    if let Some(missing) = (oldest..=newest).find(|n| !kept.contains(n)) {
+    let newest = retained.last().copied().unwrap_or(oldest);
+    if let Some(missing) = (oldest..=newest).find(|n| !retained.contains(n)) {
         return Err(segment::corrupt(&segment::path(dir, missing), 0, "the segment is missing"));
     }
-    Ok(kept)
+    Ok(retained)
 }
 
 fn replay(
     vfs: Arc<dyn Vfs>,
     dir: &Path,
     options: LogOptions,
-    kept: &[u64],
+    retained: &[u64],
     newest: Newest,
     oldest: u64,
 ) -> Result<RaftLog> {
     let mut index = Index::new(options.cache_bytes);
     let mut segments = VecDeque::new();
     let mut next_seq = None;
-    let mut loaded_segments = kept.iter().filter(|n| **n != newest.loaded.number).peekable();
+    let mut loaded_segments = retained.iter().filter(|n| **n != newest.loaded.number).peekable();
     while let Some(&number) = loaded_segments.next() {
         let following = match loaded_segments.peek() {
             Some(&&next) => header_of(&*vfs, dir, next)?,

@@ -102,7 +102,7 @@ fn an_fsync_error_is_fatal_for_the_log() {
 }
 
 #[test]
-fn dead_segments_go_after_the_sync_and_pressure_names_who_pins() {
+fn obsolete_segments_are_deleted_after_the_sync_and_pressure_names_pinning_groups() {
     let vfs = SimVfs::new(1);
     let mut log = open(&vfs, small()).unwrap();
     put(&mut log, B, 1, 10).unwrap();
@@ -122,8 +122,8 @@ fn dead_segments_go_after_the_sync_and_pressure_names_who_pins() {
     log.sync().unwrap();
     assert_eq!((log.stats().segments, log.pressure()), (1, vec![]));
     assert_eq!(vfs.list(Path::new(DIR)).unwrap().len(), 1);
-    let again = open(&vfs, small()).unwrap();
-    assert_eq!((again.state(A), again.state(B)), (log.state(A), log.state(B)));
+    let reopened = open(&vfs, small()).unwrap();
+    assert_eq!((reopened.state(A), reopened.state(B)), (log.state(A), log.state(B)));
 }
 
 #[test]
@@ -145,8 +145,8 @@ fn a_full_disk_rejects_batches_and_compaction_makes_room() {
     log.sync().unwrap();
     put(&mut log, A, last + 1, 700).unwrap();
     log.seal().unwrap();
-    let again = open(&vfs, small()).unwrap();
-    assert_eq!(again.entries(A, last + 1, last + 2, 999).unwrap(), [entry(last + 1, 700)]);
+    let reopened = open(&vfs, small()).unwrap();
+    assert_eq!(reopened.entries(A, last + 1, last + 2, 999).unwrap(), [entry(last + 1, 700)]);
 }
 
 #[test]
@@ -195,9 +195,9 @@ fn records_behind_a_torn_one_never_come_back() {
     // As long as the lost one, so that it would end where the old second one begins.
     put(&mut log, A, 2, 10).unwrap();
     log.sync().unwrap();
-    let again = open(&vfs, small()).unwrap();
-    assert_eq!(again.state(A).unwrap().last, 2);
-    assert_eq!(again.entries(A, 1, 3, 99).unwrap(), [entry(1, 10), entry(2, 10)]);
+    let reopened = open(&vfs, small()).unwrap();
+    assert_eq!(reopened.state(A).unwrap().last, 2);
+    assert_eq!(reopened.entries(A, 1, 3, 99).unwrap(), [entry(1, 10), entry(2, 10)]);
 }
 
 #[test]

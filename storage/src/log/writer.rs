@@ -161,12 +161,12 @@ impl RaftLog {
     /// segment is full and the next one begins). Does nothing when nothing waits.
     pub fn sync(&mut self) -> Result<(), SyncFailed> {
         self.guarded(|log| {
-            log.note_dead_segments();
+            log.note_obsolete_segments();
             if log.waiting.is_empty() {
                 return Ok(());
             }
             log.flush()?;
-            log.delete_dead_segments();
+            log.delete_obsolete_segments();
             if log.newest().end >= log.options.segment_bytes { log.begin_next_segment() } else { Ok(()) }
         })
     }
@@ -250,8 +250,8 @@ impl RaftLog {
             bytes += s.allocated;
             bytes <= self.options.max_bytes
         };
-        let kept = self.segments.iter().rev().take_while(within).count().max(1);
-        let cutoff = self.newest().number + 1 - kept as u64;
+        let retained = self.segments.iter().rev().take_while(within).count().max(1);
+        let cutoff = self.newest().number + 1 - retained as u64;
         let pins = |group: &Group| group.first_segment().is_some_and(|segment| segment < cutoff);
         self.index.groups.iter().filter(|(_, group)| pins(group)).map(|(id, _)| *id).collect()
     }
@@ -328,7 +328,7 @@ impl RaftLog {
     }
 
     /// Adds a record about segments that no group needs any more; they go after the sync.
-    fn note_dead_segments(&mut self) {
+    fn note_obsolete_segments(&mut self) {
         let newest = self.newest().number;
         let oldest = self.index.oldest_live().unwrap_or(newest).min(newest);
         if oldest > self.oldest {
@@ -343,7 +343,7 @@ impl RaftLog {
     }
 
     /// Deletes segments whose end is on record. One that cannot be deleted is left to the next open.
-    fn delete_dead_segments(&mut self) {
+    fn delete_obsolete_segments(&mut self) {
         while self.segments.front().is_some_and(|s| s.number < self.oldest) {
             let Some(dead) = self.segments.pop_front() else { break };
             if let Err(error) = self.vfs.remove(&dead.path) {

@@ -75,17 +75,17 @@ fn a_flipped_byte_is_reported_with_its_offset_or_is_not_read() {
     // The first four are Parquet's magic number, which nobody reads.
     for at in (4..bytes.len()).step_by(5) {
         file.write_at(at as u64, &[bytes[at] ^ 0x10]).unwrap();
-        let mut told = 0;
+        let mut detected = 0;
         for (column, array) in arrays.iter().enumerate() {
             match read_column(&RealVfs, &path, &contents, id(column)) {
                 Ok(batches) => assert_eq!(&batches[0], array),
                 Err(Error::Corruption { path: of, what }) if of == path && what.contains("at offset") => {
-                    told += 1
+                    detected += 1
                 }
                 Err(other) => panic!("{other}"),
             }
         }
-        assert!(told > 0, "byte {at}");
+        assert!(detected > 0, "byte {at}");
         file.write_at(at as u64, &bytes[at..=at]).unwrap();
     }
 }

@@ -26,7 +26,7 @@ fn read_all(vfs: &SimVfs) -> storage::Result<Model> {
 }
 
 /// The offset that an error names.
-fn told(error: &Error) -> u64 {
+fn reported_offset(error: &Error) -> u64 {
     let Error::Corruption { path, what } = error else { panic!("{error}") };
     assert_eq!(path, Path::new(FILE));
     what.split_once("offset ").unwrap().1.split(' ').next().unwrap().parse().unwrap()
@@ -46,7 +46,7 @@ fn flipped_bytes() {
                     assert!(found == contents, "seed {seed}: byte {offset} has changed the contents")
                 }
                 Err(error) => {
-                    let extent = told(&error)..told(&error) + 16 * run.options.page_bytes as u64;
+                    let extent = reported_offset(&error)..reported_offset(&error) + 16 * run.options.page_bytes as u64;
                     assert!(extent.contains(&offset), "byte {offset}: {error}");
                     rejected += 1;
                 }
@@ -65,7 +65,7 @@ fn a_superblock_is_repaired_from_its_twin() {
         assert!(read_all(&vfs).unwrap() == contents);
     }
     assert!([20, 4096 + 20].into_iter().all(|offset| vfs.flip(Path::new(FILE), offset, 4)));
-    assert_eq!(told(&read_all(&vfs).err().unwrap()), 0);
+    assert_eq!(reported_offset(&read_all(&vfs).err().unwrap()), 0);
 }
 
 /// The pages of before are sound in themselves.
@@ -77,11 +77,11 @@ fn lost_writes_and_a_lost_end() {
     run.checkpoint().unwrap();
     let vfs = run.vfs.power_cut();
     vfs.open(Path::new(FILE)).unwrap().write_at(8192, &before[8192..]).unwrap();
-    assert!(told(&read_all(&vfs).err().unwrap()) >= 8192);
+    assert!(reported_offset(&read_all(&vfs).err().unwrap()) >= 8192);
     for len in [0, 100, 8192, 8500] {
         let vfs = run.vfs.power_cut();
         vfs.open(Path::new(FILE)).unwrap().set_len(len).unwrap();
-        told(&read_all(&vfs).err().unwrap());
+        reported_offset(&read_all(&vfs).err().unwrap());
     }
 }
 

@@ -19,7 +19,7 @@ fn random_operations() {
     let (mut height, mut collected) = (0, 0);
     for seed in 0..seeds {
         let mut run = Run::new(seed);
-        let mut kept: Vec<(BtreeSnapshot, Model)> = vec![];
+        let mut open_snapshots: Vec<(BtreeSnapshot, Model)> = vec![];
         for _ in 0..OPERATIONS_PER_SEED / 100 {
             run.steps(100).unwrap();
             run.compare();
@@ -27,9 +27,9 @@ fn random_operations() {
             let snapshot = run.engine.snapshot();
             let shown = Model::of(&snapshot).unwrap();
             (0..10).for_each(|_| compare_reads(&mut run, &snapshot, &shown));
-            kept.push((snapshot, shown));
-            if kept.len() > 3 {
-                let (snapshot, shown) = kept.swap_remove(run.rng.random_range(0..kept.len()));
+            open_snapshots.push((snapshot, shown));
+            if open_snapshots.len() > 3 {
+                let (snapshot, shown) = open_snapshots.swap_remove(run.rng.random_range(0..open_snapshots.len()));
                 assert!(Model::of(&snapshot).unwrap() == shown, "seed {seed}: a snapshot has changed");
             }
         }

@@ -94,7 +94,7 @@ fn a_snapshot_keeps_its_own_pages_and_no_others() {
 }
 
 #[test]
-fn a_value_beyond_the_longest_row() {
+fn a_value_above_the_maximum_row_size() {
     let (dir, mut batch) = (tempfile::tempdir().unwrap(), WriteBatch::new());
     let open = || BtreeEngine::open(Arc::new(RealVfs), dir.path(), &BtreeOptions::within(1 << 20)).unwrap();
     let value = (0..251).collect::<Vec<u8>>().repeat((65 << 20) / 251);

@@ -83,7 +83,7 @@ fn random_operations(mut subject: Subject<impl Engine>, seed: u64, iterations: u
     let mut applied = 0;
     // The model after every iteration; a crash goes back to one of them.
     let mut history = vec![Model::default()];
-    let mut kept: Vec<(_, Model)> = vec![];
+    let mut open_snapshots: Vec<(_, Model)> = vec![];
     let mut persisted = BTreeMap::new();
     for _ in 0..iterations {
         let iteration = random_iteration(&mut rng, &mut applied);
@@ -95,10 +95,10 @@ fn random_operations(mut subject: Subject<impl Engine>, seed: u64, iterations: u
         check_point_reads(&mut rng, &snapshot, &model);
         if rng.random_bool(0.05) {
             check_spans(&mut rng, &snapshot, &model);
-            kept.push((snapshot, model.clone()));
+            open_snapshots.push((snapshot, model.clone()));
         }
-        if rng.random_bool(0.05) && !kept.is_empty() {
-            let (snapshot, model) = kept.swap_remove(rng.random_range(0..kept.len()));
+        if rng.random_bool(0.05) && !open_snapshots.is_empty() {
+            let (snapshot, model) = open_snapshots.swap_remove(rng.random_range(0..open_snapshots.len()));
             assert!(dump(&snapshot) == model, "a snapshot changed under later writes");
         }
         check_persisted(&subject.engine, &model, &mut persisted);
@@ -107,19 +107,19 @@ fn random_operations(mut subject: Subject<impl Engine>, seed: u64, iterations: u
             check_checkpoint(&subject.engine, &model);
         }
         if rng.random_bool(0.01) {
-            kept.clear();
+            open_snapshots.clear();
             let floor = persisted.clone();
             subject.crash();
-            let image = dump(&subject.engine.snapshot());
-            let at = history.iter().rposition(|m| *m == image);
+            let recovered = dump(&subject.engine.snapshot());
+            let at = history.iter().rposition(|m| *m == recovered);
             history.truncate(at.expect("a crash left no prefix of the iterations") + 1);
             assert_eq!(
                 subject.engine.ranges().unwrap(),
-                image.states.clone().into_iter().collect::<Vec<_>>()
+                recovered.states.clone().into_iter().collect::<Vec<_>>()
             );
             for (range, state) in floor {
-                assert!(image.states[&range].applied >= state, "a crash lost what was persisted");
-                assert_eq!(subject.engine.persisted(range).unwrap(), Some(image.states[&range]));
+                assert!(recovered.states[&range].applied >= state, "a crash lost what was persisted");
+                assert_eq!(subject.engine.persisted(range).unwrap(), Some(recovered.states[&range]));
             }
         }
     }

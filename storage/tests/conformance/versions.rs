@@ -27,7 +27,7 @@ pub(crate) fn version(row: Option<&[u8]>) -> Vec<u8> {
 fn reads_at_a_timestamp(subject: &Subject<impl Engine>) {
     let mut rng = SmallRng::seed_from_u64(9);
     let mut model: BTreeMap<(u8, u64), Vec<u8>> = BTreeMap::new();
-    let mut kept: Vec<(_, BTreeMap<(u8, u64), Vec<u8>>)> = vec![];
+    let mut open_snapshots: Vec<(_, BTreeMap<(u8, u64), Vec<u8>>)> = vec![];
     for i in 1..600u64 {
         let mut batch = WriteBatch::new();
         let (n, value) = (rng.random_range(0..7), version(Some(&i.to_le_bytes())));
@@ -35,14 +35,14 @@ fn reads_at_a_timestamp(subject: &Subject<impl Engine>) {
         model.insert((n, i), value);
         apply(&subject.engine, &vec![(RANGES[0], batch, ApplyState { applied: i, term: 1 })]);
         if i % 50 == 0 {
-            kept.push((subject.engine.snapshot(), model.clone()));
+            open_snapshots.push((subject.engine.snapshot(), model.clone()));
         }
         if i % 120 == 0 {
             subject.engine.checkpoint().unwrap();
         }
         let snapshot = subject.engine.snapshot();
         check_reads(&mut rng, &snapshot, &model);
-        if let Some((snapshot, model)) = kept.get(rng.random_range(0..12)) {
+        if let Some((snapshot, model)) = open_snapshots.get(rng.random_range(0..12)) {
             check_reads(&mut rng, snapshot, model);
             let seed = rng.random();
             std::thread::scope(|s| {
@@ -99,9 +99,9 @@ fn readers_beside_the_writer(subject: &Subject<impl Engine>, iterations: u64) {
                         let found = snapshot.get_le_ts(&[3, n, 0], Ts::MAX, ReadMode::Block).unwrap();
                         found.map_or(0, |(ts, _)| ts.0)
                     };
-                    let (a, b, again) = (newest(1), newest(2), newest(1));
+                    let (a, b, reread) = (newest(1), newest(2), newest(1));
                     assert!(a >= floor, "a read missed an applied iteration: {a} < {floor}");
-                    assert_eq!((a, a), (b, again), "a snapshot moved or an iteration was partly visible");
+                    assert_eq!((a, a), (b, reread), "a snapshot moved or an iteration was partly visible");
                     let state = snapshot.state(RANGES[0]).unwrap().map_or(0, |s| s.applied);
                     assert_eq!(state, a);
                 }

@@ -160,10 +160,10 @@ pub(crate) fn net_write(large: &Large, writes: &[Spilled]) -> Option<(Write, Opt
     if let [only] = writes {
         return large.keeps(only.write.at).then(|| (only.write.clone(), only.require));
     }
-    let kept = || writes.iter().filter(|spilled| large.keeps(spilled.write.at));
-    let newest = kept().next()?;
+    let retained = || writes.iter().filter(|spilled| large.keeps(spilled.write.at));
+    let newest = retained().next()?;
     let mut write = newest.write.clone();
-    let mut oldest_first: Vec<&Spilled> = kept().collect();
+    let mut oldest_first: Vec<&Spilled> = retained().collect();
     oldest_first.reverse();
     write.expect = oldest_first[0].write.expect;
     for pair in oldest_first.windows(2) {
@@ -178,7 +178,7 @@ pub(crate) fn net_write(large: &Large, writes: &[Spilled]) -> Option<(Write, Opt
         }
     }
     write.key_changes = key_changes::of(oldest_first.iter().map(|spilled| &spilled.write));
-    let require = kept().filter_map(|spilled| spilled.require).reduce(Require::and);
+    let require = retained().filter_map(|spilled| spilled.require).reduce(Require::and);
     Some((write, require))
 }
 

@@ -289,14 +289,14 @@ pub(crate) struct Latches<'a> {
     keys: &'a [Key],
     /// Keys that are latched or waited for.
     touched: usize,
-    kept: bool,
+    retained: bool,
 }
 
 impl<'a> Latches<'a> {
     /// Latches all keys, in order; waits for other commits of the same keys.
     pub(crate) async fn acquire(map: &'a InFlight, slot: Arc<CommitSlot>, keys: &'a [Key]) -> Latches<'a> {
         debug_assert!(keys.is_sorted(), "latches are taken in key order");
-        let mut latches = Latches { map, slot, keys, touched: 0, kept: false };
+        let mut latches = Latches { map, slot, keys, touched: 0, retained: false };
         for key in keys {
             latches.touched += 1;
             if let Some(granted) = map.latch(key, &latches.slot) {
@@ -308,13 +308,13 @@ impl<'a> Latches<'a> {
     }
 
     pub(crate) fn keep(mut self) {
-        self.kept = true;
+        self.retained = true;
     }
 }
 
 impl Drop for Latches<'_> {
     fn drop(&mut self) {
-        if self.kept {
+        if self.retained {
             return;
         }
         for key in &self.keys[..self.touched] {

@@ -46,7 +46,7 @@ fn iterations(db: &Arc<TxnDb>, seconds: std::ops::Range<u64>) {
 }
 
 #[test]
-fn dead_rows_may_leave_when_they_are_old_and_no_view_needs_them() {
+fn old_versions_are_collected_when_no_view_needs_them() {
     let (node, db) = TestNode::start(&Limits::default());
     write(&db, Some("job"));
     let (old, open) = (db.snapshot_ts(), db.view(db.snapshot_ts()));
@@ -61,16 +61,16 @@ fn dead_rows_may_leave_when_they_are_old_and_no_view_needs_them() {
     for db in [db, restarted] {
         // The row cache must not serve reads in the engine's place.
         assert_eq!(block_on(db.view(db.snapshot_ts()).get(&key(IN_BTREE, 1))).unwrap(), None);
-        let past = db.view(old);
-        assert_eq!(rows(&past, IN_LSM).unwrap(), ROWS);
-        assert!(matches!(rows(&past, IN_BTREE), Err(Error::TooOldForBtree)));
-        assert!(matches!(past.get_cached(&key(IN_BTREE, 1)), Ok(crate::Lookup::Wait)));
-        assert!(matches!(block_on(past.get(&key(IN_BTREE, 1))), Err(Error::TooOldForBtree)));
+        let as_of = db.view(old);
+        assert_eq!(rows(&as_of, IN_LSM).unwrap(), ROWS);
+        assert!(matches!(rows(&as_of, IN_BTREE), Err(Error::TooOldForBtree)));
+        assert!(matches!(as_of.get_cached(&key(IN_BTREE, 1)), Ok(crate::Lookup::Wait)));
+        assert!(matches!(block_on(as_of.get(&key(IN_BTREE, 1))), Err(Error::TooOldForBtree)));
     }
 }
 
 #[test]
-fn the_past_can_be_read_for_as_long_as_was_promised() {
+fn as_of_reads_succeed_within_the_gc_ttl() {
     let (_node, db) = TestNode::start(&Limits::default());
     write(&db, Some("job"));
     let old = db.snapshot_ts();

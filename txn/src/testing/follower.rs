@@ -49,7 +49,7 @@ fn a_follower_reads_what_the_leader_reads() {
 #[test]
 fn a_replica_that_reads_stale_memory_is_caught() {
     let variants =
-        [(Bug::ReplicaUntold, "by key"), (Bug::ReplicaUntold, "kept"), (Bug::ReplicaStartsInformed, "kept")];
+        [(Bug::ReplicaNotNotified, "by key"), (Bug::ReplicaNotNotified, "cached"), (Bug::ReplicaStartsInformed, "cached")];
     for (bug, variant) in variants {
         let shows = |seed: &u64| {
             run(*seed, Some(bug), &mut Seen::default()).is_err_and(|why| why.starts_with(variant))
@@ -171,7 +171,7 @@ impl Follower {
         closed_ts
             .applied_indexes
             .iter()
-            .all(|(range, mark)| states.get(range).is_some_and(|own| own.applied >= mark.applied))
+            .all(|(range, required)| states.get(range).is_some_and(|own| own.applied >= required.applied))
     }
 
     fn compare(
@@ -192,7 +192,7 @@ impl Follower {
         let stamp = block_on(view.stamp(&table()));
         if let Some((_, rows)) = self.cached.as_ref().filter(|(cached, _)| Some(*cached) == stamp) {
             seen.cached_rows += 1;
-            return same("kept", rows);
+            return same("cached", rows);
         }
         let rows = scan(&view);
         same("by scan", &rows)?;

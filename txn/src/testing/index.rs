@@ -57,17 +57,17 @@ fn writers_that_the_builder_does_not_wait_for_are_caught() {
 
 fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
     let (mut rng, limits) = (StdRng::seed_from_u64(seed), Limits::default());
-    let lead = |engine, floor| {
+    let start_leader = |engine, floor| {
         let participant = Participant::new(&limits);
         participant.injected.plant(bug);
         TestNode::restart_with(engine, &limits, floor, participant)
     };
-    let (mut node, mut db) = lead(MemEngine::new(), Ts(100));
+    let (mut node, mut db) = start_leader(MemEngine::new(), Ts(100));
     let prepared = Prepared::default();
     for _ in 1..TERMS {
         let steps = rng.random_range(0..STEPS);
         term(&db, &prepared, &mut rng, steps);
-        (node, db) = lead(node.engine.clone(), node.last_ts());
+        (node, db) = start_leader(node.engine.clone(), node.last_ts());
         for (txn, serialized) in prepared.lock().iter_mut() {
             *txn = db.restore(serialized).expect("the serialized state is valid");
         }

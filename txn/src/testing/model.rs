@@ -77,7 +77,7 @@ pub(super) struct History {
     pub(super) reads: Vec<Read>,
     pub(super) committed: Vec<Committed>,
     /// The process may end at any time: each commit writes a marker of its own, to be looked for later.
-    marks: bool,
+    has_markers: bool,
     /// Commits without a result, by their markers.
     open: BTreeMap<Key, Committed>,
     /// The newest commit that was acknowledged: every snapshot taken later sees it.
@@ -92,7 +92,7 @@ pub(super) struct History {
 impl History {
     /// One whose transactions mark their commits.
     pub(super) fn of_restarts() -> History {
-        History { marks: true, ..History::default() }
+        History { has_markers: true, ..History::default() }
     }
 
     /// Records a result.
@@ -202,8 +202,8 @@ pub(super) fn run(seed: u64, bug: Option<Bug>) -> Result<(History, usize), Strin
     }
     let history = std::mem::take(&mut *history.lock());
     check(&history, &db).map_err(|error| format!("seed {seed}: {error}"))?;
-    let (_, again) = TestNode::restart(node.engine.clone(), &limits, node.last_ts());
-    check(&history, &again).map_err(|error| format!("seed {seed}, after a restart: {error}"))?;
+    let (_, restarted) = TestNode::restart(node.engine.clone(), &limits, node.last_ts());
+    check(&history, &restarted).map_err(|error| format!("seed {seed}, after a restart: {error}"))?;
     Ok((history, db.metrics().large_commits as usize))
 }
 
@@ -329,7 +329,7 @@ impl Run {
     async fn commit(self, marker: Key) -> crate::Result<crate::Commit> {
         let Run { mut txn, mut own, seen, snapshot, history } = self;
         if !own.is_empty() {
-            if history.lock().marks {
+            if history.lock().has_markers {
                 let row = Bytes::from_static(b"marker");
                 txn.put_own(marker.clone(), row.clone());
                 own.insert(marker.clone(), Some(row));

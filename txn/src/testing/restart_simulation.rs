@@ -57,7 +57,7 @@ struct World {
 }
 
 #[test]
-fn transactions_survive_the_lives_of_a_node() {
+fn transactions_survive_node_restarts() {
     let number = |name| std::env::var(name).ok().and_then(|n| n.parse::<u64>().ok());
     let seeds = match number("PHANTOM_SEED") {
         Some(seed) => seed..seed + 1,
@@ -78,7 +78,7 @@ fn transactions_survive_the_lives_of_a_node() {
     eprintln!("{total}");
     if seeds.end - seeds.start >= SEEDS {
         let seen =
-            ["unanswered commits", "commits of several ranges", "large commits", "splits", "power cuts"];
+            ["unacknowledged commits", "commits of several ranges", "large commits", "splits", "power cuts"];
         assert!(seen.iter().all(|what| total.get(what) > 0) && total.get("broken starts") > 0);
     }
 }
@@ -138,7 +138,7 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
     let history = Arc::new(Mutex::new(History::of_restarts()));
     while world.durable_state.clock.now() < TIME {
         let (machine, db) = world.start()?;
-        world.report.add("unanswered commits", history.lock().settle(&db) as u64);
+        world.report.add("unacknowledged commits", history.lock().settle(&db) as u64);
         check(&history.lock(), &db)?;
         world.live(&machine, &db, &history);
         world.report.add("lives", 1);
@@ -153,7 +153,7 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
     report.add("virtual seconds", world.durable_state.clock.now().as_secs());
     report.add("commits", history.committed.len() as u64);
     report
-        .add("commits tried", report.get("unanswered commits") + (history.committed.len() + rejected) as u64);
+        .add("commits tried", report.get("unacknowledged commits") + (history.committed.len() + rejected) as u64);
     report.trace(&[history.trace, world.durable_state.vfs.ops()]);
     Ok(report)
 }
@@ -262,7 +262,7 @@ impl World {
     fn rest(&mut self, history: &Mutex<History>) -> Result<(), String> {
         self.durable_state.vfs.set_faults(Faults::default());
         let (machine, db) = self.start()?;
-        self.report.add("unanswered commits", history.lock().settle(&db) as u64);
+        self.report.add("unacknowledged commits", history.lock().settle(&db) as u64);
         check(&history.lock(), &db)?;
         machine.run_jobs();
         check(&history.lock(), &db).map_err(|error| format!("after the resolution: {error}"))?;

@@ -26,9 +26,9 @@ impl Editor<'_> {
         key: &[u8],
         change: impl FnOnce(&mut Leaf, &mut Vec<Extent>) -> T,
     ) -> Result<T> {
-        let answer = self.change_below(root, key, change)?;
+        let result = self.change_below(root, key, change)?;
         self.fit_root(root);
-        Ok(answer)
+        Ok(result)
     }
 
     /// Removes the keys from `lo` up to `hi`, which lies above it. Leaves in between are not read, unless values of
@@ -45,24 +45,24 @@ impl Editor<'_> {
         key: &[u8],
         change: impl FnOnce(&mut Leaf, &mut Vec<Extent>) -> T,
     ) -> Result<T> {
-        let (answer, only_change) = match self.open(child)? {
+        let (result, only_change) = match self.open(child)? {
             Node::Leaf(leaf) => (change(leaf, &mut self.retired), None),
             Node::Inner(inner) => {
                 let at = inner.route(key);
                 let old = inner.children[at].summary;
-                let answer = self.change_below(&mut inner.children[at], key, change)?;
+                let result = self.change_below(&mut inner.children[at], key, change)?;
                 let new = inner.children[at].summary;
                 let is_reshaped = remove_if_empty(inner, at)
                     || self.split(inner, at)
                     || new.bytes < old.bytes && self.merge(inner, at)?;
-                (answer, (!is_reshaped).then_some((old, new)))
+                (result, (!is_reshaped).then_some((old, new)))
             }
         };
         match only_change.and_then(|(old, new)| child.summary.with(old, new)) {
             Some(summary) => child.summary = summary,
             None => child.sum_up(),
         }
-        Ok(answer)
+        Ok(result)
     }
 
     /// A bound is `None` when it lies outside of the subtree.

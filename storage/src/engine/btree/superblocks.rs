@@ -69,7 +69,7 @@ fn newest(path: &Path, found: [Option<Superblock>; 2]) -> Result<Superblock> {
         corruption(path, format!("the superblocks at offset {first} and {second} are damaged"))
     })?;
     for (offset, _) in SUPERBLOCKS.into_iter().zip(found).filter(|(_, found)| found.is_none()) {
-        tracing::warn!(file = %path.display(), offset, "a superblock is damaged and is mended from its twin");
+        tracing::warn!(file = %path.display(), offset, "a superblock is damaged and is repaired from the second copy");
     }
     Ok(newest)
 }

@@ -315,9 +315,9 @@ impl Disk {
     fn settle_file(&mut self, number: u64, loss: Loss) {
         let mut inode = self.inodes.remove(&number).expect("numbers come from the table");
         for change in std::mem::take(&mut inode.unsynced) {
-            let (kept, parts) = self.survive(&change, &mut inode.durable, loss);
-            self.counts.lost += u64::from(kept == 0);
-            self.counts.torn += u64::from(kept > 0 && kept < parts);
+            let (survived, parts) = self.survive(&change, &mut inode.durable, loss);
+            self.counts.lost += u64::from(survived == 0);
+            self.counts.torn += u64::from(survived > 0 && survived < parts);
         }
         self.inodes.insert(number, inode);
     }
@@ -325,14 +325,14 @@ impl Disk {
     /// Applies the surviving parts of a change; returns how many of how many.
     fn survive(&mut self, change: &Change, durable: &mut Vec<u8>, loss: Loss) -> (u64, u64) {
         let parts = if loss == Loss::SomeSectors { change.sectors() } else { vec![change.clone()] };
-        let mut kept = 0;
+        let mut survived = 0;
         for part in &parts {
             if self.keeps(loss) {
                 part.apply(durable);
-                kept += 1;
+                survived += 1;
             }
         }
-        (kept, parts.len() as u64)
+        (survived, parts.len() as u64)
     }
 
     fn keeps(&mut self, loss: Loss) -> bool {
@@ -352,14 +352,14 @@ impl Disk {
             }
         }
         // What hangs below a lost directory is lost with it; parents sort before their children.
-        let mut kept = Tree::new();
+        let mut survived = Tree::new();
         for (path, node) in std::mem::take(&mut self.durable) {
             let parent = path.parent().unwrap_or(Path::new(""));
-            if is_root(parent) || kept.get(parent) == Some(&Node::Dir) {
-                kept.insert(path, node);
+            if is_root(parent) || survived.get(parent) == Some(&Node::Dir) {
+                survived.insert(path, node);
             }
         }
-        self.durable = kept;
+        self.durable = survived;
     }
 
     fn forget_unreachable(&mut self) {

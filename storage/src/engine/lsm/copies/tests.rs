@@ -103,7 +103,7 @@ fn files(dir: &Path) -> usize {
 fn a_segment_with_its_delta_shows_the_rows_of_every_snapshot_from_its_newest_on() {
     let (dir, mut random) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(21));
     let (mut engine, mut history, mut compared) = (open(dir.path()), vec![Rows::new()], 0);
-    let (mut kept, mut continued) = (BTreeMap::<u64, (Rows, Settled)>::new(), 0);
+    let (mut cached, mut continued) = (BTreeMap::<u64, (Rows, Settled)>::new(), 0);
     for ts in 1..=600_u64 {
         let mut rows = history[history.len() - 1].clone();
         let first = random.random_range(0..500);
@@ -123,7 +123,7 @@ fn a_segment_with_its_delta_shows_the_rows_of_every_snapshot_from_its_newest_on(
                 put(&engine, numbers, ts, row);
                 drop(engine);
                 engine = open(dir.path());
-                kept.clear();
+                cached.clear();
             }
             _ => put(&engine, numbers, ts, row),
         }
@@ -132,11 +132,11 @@ fn a_segment_with_its_delta_shows_the_rows_of_every_snapshot_from_its_newest_on(
             let mut wanted = history[at as usize].clone();
             wanted.retain(|key, _| segment.span.contains(key));
             assert_eq!(shown(&engine, segment, at), wanted, "at {at} of {ts}");
-            let known = kept.remove(&segment.id).filter(|(_, settled)| settled.since <= Ts(at));
+            let known = cached.remove(&segment.id).filter(|(_, settled)| settled.since <= Ts(at));
             continued += usize::from(known.as_ref().is_some_and(|(_, settled)| settled.through > 0));
             let next = caught_up(&engine, segment, at, known.unwrap_or_else(|| filed(segment)));
             assert_eq!(next.0, wanted, "at {at} of {ts}, from an earlier delta on");
-            kept.insert(segment.id, next);
+            cached.insert(segment.id, next);
             compared += usize::from(segment.delta_keys() > 0);
         }
     }
