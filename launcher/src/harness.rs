@@ -19,7 +19,7 @@ pub struct Server {
     pub sql: SocketAddr,
     pub http: SocketAddr,
     /// The status block that the server printed at startup.
-    pub told: String,
+    pub status_block: String,
 }
 
 impl Server {
@@ -40,20 +40,20 @@ impl Server {
         command.arg("--data-dir").arg(dir).args(options).stdout(Stdio::piped()).stderr(log.reopen().unwrap());
         let mut child = command.spawn().unwrap();
         let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let mut told = String::new();
+        let mut status_block = String::new();
         let mut address = |name: &str| loop {
             let line = lines.next().expect("the server starts").unwrap();
-            told += &format!("{line}\n");
+            status_block += &format!("{line}\n");
             if let Some(rest) = line.trim().strip_prefix(name) {
                 break rest.trim().trim_start_matches("http://").parse().unwrap();
             }
         };
         let (sql, http) = (address("SQL "), address("HTTP "));
         // The block's last lines come with the same write.
-        while !told.contains(if options.contains(&"--rpc-addr") { "  node " } else { "  connect " }) {
-            told += &format!("{}\n", lines.next().unwrap().unwrap());
+        while !status_block.contains(if options.contains(&"--rpc-addr") { "  node " } else { "  connect " }) {
+            status_block += &format!("{}\n", lines.next().unwrap().unwrap());
         }
-        Server { child, log, sql, http, told }
+        Server { child, log, sql, http, status_block }
     }
 
     /// What it has logged.
@@ -98,7 +98,7 @@ impl Server {
     }
 
     pub async fn client(&self) -> Client {
-        tokio::time::timeout(TIMEOUT, connect(&self.login())).await.expect("a login is answered").unwrap()
+        tokio::time::timeout(TIMEOUT, connect(&self.login())).await.expect("a login gets a response").unwrap()
     }
 
     /// An HTTP response, with its headers.
@@ -146,8 +146,8 @@ pub fn code(error: &tokio_postgres::Error) -> String {
 
 /// The only value of a query.
 pub async fn value(client: &Client, query: &str) -> String {
-    let answer = tokio::time::timeout(TIMEOUT, client.simple_query(query)).await.expect("an answer");
-    let rows = answer.unwrap();
+    let result = tokio::time::timeout(TIMEOUT, client.simple_query(query)).await.expect("a response");
+    let rows = result.unwrap();
     let row = rows.iter().find_map(|message| match message {
         tokio_postgres::SimpleQueryMessage::Row(row) => Some(row.get(0).unwrap_or_default().to_owned()),
         _ => None,

@@ -36,20 +36,20 @@ impl Network {
         }
         let [a, b, c] = SUBNET;
         let prefix = format!("phantomdb-{}-{:08x}", std::process::id(), rand::random::<u32>());
-        let hub = Named::add(format!("{prefix}-clients"))?;
-        hub.ip("link add switch type bridge")?;
-        hub.ip(&format!("address add {a}.{b}.{c}.{CLIENTS}/24 dev switch"))?;
-        hub.ip("link set switch up")?;
+        let clients_namespace = Named::add(format!("{prefix}-clients"))?;
+        clients_namespace.ip("link add switch type bridge")?;
+        clients_namespace.ip(&format!("address add {a}.{b}.{c}.{CLIENTS}/24 dev switch"))?;
+        clients_namespace.ip("link set switch up")?;
         let mut nodes = Vec::new();
         for at in 0..count {
             let node = Named::add(format!("{prefix}-{at}"))?;
-            hub.ip(&format!("link add port{at} type veth peer name cable netns {}", node.0))?;
-            hub.ip(&format!("link set port{at} master switch up"))?;
+            clients_namespace.ip(&format!("link add port{at} type veth peer name cable netns {}", node.0))?;
+            clients_namespace.ip(&format!("link set port{at} master switch up"))?;
             node.ip(&format!("address add {}/24 dev cable", Network::address(at)))?;
             node.ip("link set cable up")?;
             nodes.push(node.open()?);
         }
-        join(&hub.open()?)?;
+        join(&clients_namespace.open()?)?;
         Ok(Network { nodes })
     }
 

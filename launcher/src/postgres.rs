@@ -13,7 +13,7 @@ use crate::wire::Target;
 use crate::{LaunchError, Server, free_port, io_error};
 
 /// Where Debian and the others put the server programs of version 15.
-const PLACES: [&str; 4] = [
+const BIN_DIRECTORIES: [&str; 4] = [
     "/usr/lib/postgresql/15/bin",
     "/usr/pgsql-15/bin",
     "/usr/local/pgsql/bin",
@@ -51,7 +51,7 @@ impl Postgres {
 
     /// The directory with PostgreSQL 15's server programs, if they are installed.
     pub fn find() -> Option<PathBuf> {
-        PLACES.iter().map(PathBuf::from).find(|dir| dir.join("postgres").exists())
+        BIN_DIRECTORIES.iter().map(PathBuf::from).find(|dir| dir.join("postgres").exists())
     }
 
     /// Makes the database cluster (locale C, UTF-8, role `postgres`).

@@ -74,8 +74,8 @@ impl Backups for LeaderBackups {
             spans: only.spans,
             view,
         });
-        let (place, claim) = (place_of(place), claim_of(take_over));
-        let order = TakeRequest { place, claim, incremental, database, pid: Some(pid), schedule: None };
+        let (place, ownership) = (place_of(place), ownership_policy(take_over));
+        let order = TakeRequest { place, ownership, incremental, database, pid: Some(pid), schedule: None };
         async move {
             self.require_elsewhere(&order.place)?;
             let backup = self.service.take(order).await.map_err(sql_error)?;
@@ -85,20 +85,20 @@ impl Backups for LeaderBackups {
         .boxed()
     }
 
-    fn open(&self, place: Place, moment: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>> {
-        let moment = backup::RestoreTarget {
-            at: moment.at,
-            backup: moment.backup.map(BackupId),
-            database: Some(moment.database),
+    fn open(&self, place: Place, target: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>> {
+        let target = backup::RestoreTarget {
+            at: target.at,
+            backup: target.backup.map(BackupId),
+            database: Some(target.database),
         };
         let (place, features, scratch) = (place_of(place), self.features.clone(), self.data_dir.clone());
         async move {
-            if moment.at.is_some() || moment.backup.is_none() {
-                self.service.catch_up(&place, moment.at).await.map_err(sql_error)?;
+            if target.at.is_some() || target.backup.is_none() {
+                self.service.catch_up(&place, target.at).await.map_err(sql_error)?;
             }
             let cluster = self.service.cluster();
             let opened = Work::run(move |work| {
-                let restore = Restore::new(work, Repository::open(work, &place, features)?, moment)?;
+                let restore = Restore::new(work, Repository::open(work, &place, features)?, target)?;
                 snapshot::Opened::new(work, restore, scratch, cluster)
             });
             Ok(Box::new(opened.await.map_err(sql_error)?) as _)
@@ -112,7 +112,7 @@ impl Backups for LeaderBackups {
             backup::Schedule { id, name, place: place_of(place), every, full_every, keep, archive };
         async move {
             self.require_elsewhere(&schedule.place)?;
-            self.service.add_schedule(schedule, claim_of(take_over)).await.map_err(sql_error)
+            self.service.add_schedule(schedule, ownership_policy(take_over)).await.map_err(sql_error)
         }
         .boxed()
     }
@@ -161,7 +161,7 @@ impl Backups for LeaderBackups {
     }
 }
 
-fn claim_of(take_over: bool) -> OwnershipPolicy {
+fn ownership_policy(take_over: bool) -> OwnershipPolicy {
     if take_over { OwnershipPolicy::TakeOver } else { OwnershipPolicy::IfFree }
 }
 

@@ -127,7 +127,7 @@ async fn read_body(base: &Url, mut response: reqwest::Response) -> Result<String
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(|error| call_error(base, error))? {
         if body.len() + chunk.len() > MAX_RESPONSE_BYTES {
-            return Err(CallError::Unheard(format!(
+            return Err(CallError::NoResponse(format!(
                 "the response is longer than {MAX_RESPONSE_BYTES} bytes"
             )));
         }
@@ -145,7 +145,7 @@ fn call_error(base: &Url, error: reqwest::Error) -> CallError {
     } else if error.is_connect() {
         CallError::NotSent(message)
     } else {
-        CallError::Unheard(format!("no complete response from {message}"))
+        CallError::NoResponse(format!("no complete response from {message}"))
     }
 }
 

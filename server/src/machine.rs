@@ -159,7 +159,7 @@ mod tests {
         let groups = "5:memory:/docker/ab/app\n4:cpu,cpuacct:/docker/ab\n0::/";
         let files = [("memory/memory.limit_in_bytes", "2048"), ("memory/app/memory.limit_in_bytes", "4096")];
         assert_eq!(limit(groups, V1, &files), Some(2048));
-        assert_eq!(limit("5:memory:/elsewhere", V1, &files), Some(2048), "the way is not seen");
+        assert_eq!(limit("5:memory:/elsewhere", V1, &files), Some(2048), "the path is hidden");
         assert_eq!(limit("4:cpu:/docker/ab", V1, &files), None);
     }
 

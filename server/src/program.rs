@@ -12,7 +12,7 @@ use std::time::Duration;
 /// one, and none may wait for another's.
 const MAX_THREADS: usize = 300_000;
 /// How long the end waits for such threads: one may hang on a mounted directory of backups.
-const LAST_THREADS: Duration = Duration::from_secs(10);
+const THREAD_EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs the command on the command line, then exits the process.
 pub fn run() -> ! {
@@ -58,7 +58,7 @@ fn block_on(serve: impl Future<Output = Result<(), StartError>>) -> Result<(), S
         .build()
         .map_err(|error| format!("cannot start the runtime: {error}"))?;
     let served = runtime.block_on(serve);
-    runtime.shutdown_timeout(LAST_THREADS);
+    runtime.shutdown_timeout(THREAD_EXIT_TIMEOUT);
     crate::telemetry::flush();
     served.map_err(|error| error.to_string())
 }

@@ -87,7 +87,7 @@ fn report(node: NodeId, recovery: &Recovery) -> String {
         "node        {}, of the voters {voters}\n\
          knows       commits up to about {until}, and {} entries in all\n\
          may lose    commits that only other nodes had, which were acknowledged to their clients\n\
-         may gain    {} entries that it holds unconfirmed, whose clients may have got no answer\n\
+         may gain    {} entries that it holds unconfirmed, whose clients may have got no response\n\
          {torn}\
          removes     nodes {others}\n",
         node.0, recovery.entries, recovery.uncertain_entries,

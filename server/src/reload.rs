@@ -6,7 +6,7 @@
 
 use crate::config::{Authentication, Config, ConfigError, Options};
 use crate::http_client::SagaTargets;
-use crate::pgwire::Welcome;
+use crate::pgwire::LoginConfig;
 use crate::start::Server;
 use crate::{access, telemetry, tls};
 use sql::shared::{Configured, RulesReader};
@@ -44,11 +44,11 @@ impl Server {
             saga_headers_file: read.saga_headers_file.clone(),
             ..self.config.clone()
         };
-        let welcome = welcome(&next)?;
+        let login_config = login_config(&next)?;
         let saga_targets = SagaTargets::load(&next)?;
         telemetry::refilter(&next.log)?;
         self.shared.role.saga_client.set_targets(saga_targets);
-        *self.shared.welcome.write() = Arc::new(welcome);
+        *self.shared.login_config.write() = Arc::new(login_config);
         self.shared.role.configure(shown(&next));
         for name in needs_start(&self.read, &read) {
             tracing::warn!("{name} has changed, which takes effect with the next start");
@@ -59,12 +59,12 @@ impl Server {
 }
 
 /// Builds the configuration for logins.
-pub(crate) fn welcome(config: &Config) -> Result<Welcome, ConfigError> {
+pub(crate) fn login_config(config: &Config) -> Result<LoginConfig, ConfigError> {
     let tls = match config.authentication {
         Authentication::Trust => None,
         Authentication::Password => Some(tls::of(config).map_err(ConfigError)?),
     };
-    Ok(Welcome { tls, rules: rules(config)?, authentication_timeout: config.authentication_timeout })
+    Ok(LoginConfig { tls, rules: rules(config)?, authentication_timeout: config.authentication_timeout })
 }
 
 pub(crate) fn rules(config: &Config) -> Result<Option<Vec<access::Rule>>, ConfigError> {

@@ -26,7 +26,7 @@ use tokio::task::JoinHandle;
 use tokio_util::task::AbortOnDropHandle;
 
 /// The time allowed for notifying clients of the shutdown, after the last session has ended.
-const LAST_WORDS: Duration = Duration::from_millis(250);
+const DISCONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Why the server did not start or ended badly, in one line.
 #[derive(Debug, thiserror::Error)]
@@ -77,12 +77,12 @@ impl Server {
         let rpc = read.cluster.as_ref().map(|cluster| bind_rpc(cluster.rpc_addr)).transpose()?;
         let (sql_addr, http_addr, status) = (local(&sql)?, local(&web)?, Arc::new(Status::new()));
         let (socket_file, unix) = bind_unix(&threads, read, sql_addr.port())?.unzip();
-        let serving = AbortOnDropHandle::new(threads.door().spawn(serve_http(web, status.clone())));
+        let serving = AbortOnDropHandle::new(threads.accept_runtime().spawn(serve_http(web, status.clone())));
         let (config, shares) = with_descriptors(read)?;
         let ports = rpc.as_ref().map(|rpc| Ports { rpc, sql: sql_addr });
         let node = Node::open(&config, shares.engine, ports).await.map_err(StartError)?;
         let shared = Arc::new(Shared {
-            welcome: RwLock::new(Arc::new(reload::welcome(&config).map_err(failed)?)),
+            login_config: RwLock::new(Arc::new(reload::login_config(&config).map_err(failed)?)),
             role: Role::new(node, config.clone(), reload::shown(&config), saga_targets),
             pauses: Pauses::default(),
             connection_limit: ConnectionLimit::new(config.max_connections + descriptors::LOGINS),
@@ -97,7 +97,7 @@ impl Server {
             net.serve(&node.cluster, rpc, Box::new(RpcHost(Arc::downgrade(&listener))));
         }
         let accepting =
-            AbortOnDropHandle::new(listener.threads.door().spawn(Listener::clone(&listener).run(sql, unix)));
+            AbortOnDropHandle::new(listener.threads.accept_runtime().spawn(Listener::clone(&listener).run(sql, unix)));
         status.get_or_init(|| shared.clone());
         let (password, read) = (shared.role.password.lock().take(), read.clone());
         Ok(Server {
@@ -142,7 +142,7 @@ impl Server {
             None => Ok(()),
         };
         until(DRAIN, || shared.relayed.load(Relaxed) == 0).await;
-        until(LAST_WORDS, || listener.threads.connections() == 0).await;
+        until(DISCONNECT_TIMEOUT, || listener.threads.connections() == 0).await;
         drop((listener, serving));
         let closed = shared.role.node.close().await.map_err(StartError);
         ended.and(closed)
@@ -249,7 +249,7 @@ fn with_descriptors(config: &Config) -> Result<(Config, Shares), StartError> {
 }
 
 async fn bind(threads: &NetworkThreads, name: &str, address: SocketAddr) -> Result<TcpListener, StartError> {
-    let bound = threads.door().spawn(TcpListener::bind(address)).await.map_err(failed)?;
+    let bound = threads.accept_runtime().spawn(TcpListener::bind(address)).await.map_err(failed)?;
     bound.map_err(|error| StartError(format!("cannot listen on {address} ({name}): {error}")))
 }
 
@@ -260,7 +260,7 @@ fn bind_unix(
 ) -> Result<Option<(SocketFile, UnixListener)>, StartError> {
     let Some(dir) = &config.socket_dir else { return Ok(None) };
     let (file, listener) = SocketFile::bind(dir, port).map_err(StartError)?;
-    let _door = threads.door().enter();
+    let _accept_runtime = threads.accept_runtime().enter();
     Ok(Some((file, UnixListener::from_std(listener).map_err(failed)?)))
 }
 

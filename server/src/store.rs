@@ -197,7 +197,7 @@ mod tests {
         assert_eq!(file("FEATURES"), first.replace(VERSION, "0.0.1"));
         store.require(&LATER).unwrap();
         let rejected = Store::open(dir.path()).unwrap_err();
-        let tells = format!("later, written by PhantomDB {VERSION}, which this PhantomDB {VERSION}");
-        assert!(rejected.contains(&tells), "{rejected}");
+        let expected = format!("later, written by PhantomDB {VERSION}, which this PhantomDB {VERSION}");
+        assert!(rejected.contains(&expected), "{rejected}");
     }
 }

@@ -15,7 +15,7 @@ use tracing_subscriber::EnvFilter;
 type Refilter = Box<dyn Fn(EnvFilter) + Send + Sync>;
 
 /// How long a process that ends waits for a log that nobody reads.
-const LAST_LINES: Duration = Duration::from_secs(2);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 
 static REFILTER: OnceLock<Refilter> = OnceLock::new();
 static QUEUE: Queue = Queue::new();
@@ -60,7 +60,7 @@ pub(crate) fn refilter(log: &str) -> Result<(), ConfigError> {
 
 /// Waits for the lines that are not written yet. To be called before the process ends.
 pub fn flush() {
-    QUEUE.flush(LAST_LINES);
+    QUEUE.flush(FLUSH_TIMEOUT);
 }
 
 /// Lines that were lost since the process began.

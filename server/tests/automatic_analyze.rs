@@ -7,10 +7,10 @@ use tokio_postgres::Client;
 /// Far above what anything here takes.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-async fn until(client: &Client, sql: &str, answer: &str) {
+async fn until(client: &Client, sql: &str, expected: &str) {
     let end = Instant::now() + TIMEOUT;
-    while one(client, sql).await != answer {
-        assert!(Instant::now() < end, "{sql} is not {answer}");
+    while one(client, sql).await != expected {
+        assert!(Instant::now() < end, "{sql} is not {expected}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -152,9 +152,9 @@ async fn sampled_key_ranges_of_a_large_table_represent_all_its_rows() {
         one(&client, "select reltuples from pg_class where relname = 'line'").await.parse().unwrap();
     assert!((75_000.0..133_000.0).contains(&rows), "{rows}");
     for (column, real) in [("tenant", 1000.0), ("ord", 25_000.0), ("nr", 4.0), ("item", 997.0)] {
-        let told = one(&client, &format!("select n_distinct from pg_stats where attname = '{column}'")).await;
-        let told: f64 = told.parse().unwrap();
-        let distinct = if told < 0.0 { -told * rows } else { told };
+        let estimate = one(&client, &format!("select n_distinct from pg_stats where attname = '{column}'")).await;
+        let estimate: f64 = estimate.parse().unwrap();
+        let distinct = if estimate < 0.0 { -estimate * rows } else { estimate };
         assert!((real / 2.0..real * 2.0).contains(&distinct), "{column}: {distinct}");
     }
     for predicate in ["tenant = 500", "tenant < 200", "ord > 20000", "item = 5"] {

@@ -183,7 +183,7 @@ async fn copies_follow_schema_changes_automatically() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn damaged_segments_are_read_from_the_rows_and_made_again() {
+async fn damaged_segments_are_read_from_the_rows_and_rebuilt() {
     let dir = tempfile::tempdir().unwrap();
     let (server, client) = with_table(dir.path()).await;
     let before = files(dir.path());

@@ -29,10 +29,10 @@ async fn plan(client: &Client, sql: &str) -> String {
 /// The result, and the indexes that gave rows for it with their numbers.
 async fn through(client: &Client, sql: &str) -> (Vec<String>, String) {
     query_rows(client, "select pg_stat_reset()").await.unwrap();
-    let answer = query_rows(client, sql).await.unwrap();
+    let result = query_rows(client, sql).await.unwrap();
     let used =
         "select indexrelname, idx_tup_read from pg_stat_user_indexes where idx_tup_read > 0 order by 1";
-    (answer, query_rows(client, used).await.unwrap().join(" "))
+    (result, query_rows(client, used).await.unwrap().join(" "))
 }
 
 async fn one_plan_takes_the_index_that_its_values_make_narrow(client: &Client) {
@@ -83,7 +83,7 @@ async fn many_rows_go_to_the_batch_executor_at_once(client: &Client) {
         ("select * from t where plain = 5 and random() < 2", false),
     ] {
         let mut shown = vec![];
-        let mut answers = vec![];
+        let mut results = vec![];
         for executor in ["relational", "auto"] {
             query_rows(client, &format!("set phantom.executor = {executor}")).await.unwrap();
             let lines =
@@ -92,9 +92,9 @@ async fn many_rows_go_to_the_batch_executor_at_once(client: &Client) {
             shown.push(lines.unwrap().join("\n").contains("Rows Removed by Filter"));
             let mut rows = query_rows(client, query).await.unwrap();
             rows.sort();
-            answers.push(rows);
+            results.push(rows);
         }
-        assert!(answers[0] == answers[1] || query.contains("limit 1"), "{query}");
+        assert!(results[0] == results[1] || query.contains("limit 1"), "{query}");
         // Only the batch executor counts what its filters remove.
         assert_eq!(shown, [true, is_of_batches], "{query}");
     }

@@ -86,13 +86,13 @@ impl Guest {
     }
 
     /// The warnings that the server has sent so far.
-    fn told(&self) -> Vec<String> {
+    fn take_notices(&self) -> Vec<String> {
         std::mem::take(&mut *self.warnings.lock().unwrap())
     }
 }
 
 fn shown(error: &tokio_postgres::Error) -> String {
-    let error = error.as_db_error().expect("the server answers");
+    let error = error.as_db_error().expect("the server responds");
     format!("{} {} {}", error.severity(), error.code().code(), error.message())
 }
 
@@ -142,16 +142,16 @@ async fn what_a_role_says_of_its_later_sessions_makes_it_nobody_else() {
     .await;
     let app = world.guest("app", "postgres", "").await.unwrap();
     app.query_rows("alter role app set role = 'postgres'").await;
-    assert_eq!(app.told(), ["NOTICE 42501 permission will be denied to set role \"postgres\""]);
+    assert_eq!(app.take_notices(), ["NOTICE 42501 permission will be denied to set role \"postgres\""]);
     let later = world.guest("app", "postgres", "").await.unwrap();
     assert_eq!(later.query_rows(WHO).await, "app|app|none|off");
-    assert_eq!(later.told(), ["WARNING 42501 permission denied to set role \"postgres\""]);
+    assert_eq!(later.take_notices(), ["WARNING 42501 permission denied to set role \"postgres\""]);
 
     app.query_rows("alter role app reset role").await;
     app.query_rows("alter role app set session_authorization = 'postgres'").await;
     let later = world.guest("app", "postgres", "").await.unwrap();
     assert_eq!(later.query_rows(WHO).await, "app|app|none|off");
-    assert_eq!(later.told(), ["WARNING 42501 permission denied to set session authorization \"postgres\""]);
+    assert_eq!(later.take_notices(), ["WARNING 42501 permission denied to set session authorization \"postgres\""]);
 
     let own = world.guest("own", "mine", "").await.unwrap();
     own.query_rows("alter database mine set role = 'postgres'").await;
@@ -175,15 +175,15 @@ async fn what_a_superuser_says_of_a_role_does_not_lock_it_out() {
     assert_eq!(app.query_rows("alter role app reset log_statement").await, denied);
     // The role resets only the settings that it may set itself.
     assert_eq!(app.query_rows("alter role app reset all").await, "");
-    let kept = "select setconfig from pg_db_role_setting";
-    assert_eq!(app.query_rows(kept).await, "{log_statement=all}");
+    let stored = "select setconfig from pg_db_role_setting";
+    assert_eq!(app.query_rows(stored).await, "{log_statement=all}");
 
     let postgres = world.guest("postgres", "postgres", "").await.unwrap();
     postgres.query_rows("alter role app set role = 'grp'").await;
     postgres.query_rows("drop role grp").await;
     let app = world.guest("app", "postgres", "").await.unwrap();
     assert_eq!(app.query_rows(WHO).await, "app|app|none|off");
-    assert_eq!(app.told(), ["WARNING 22023 role \"grp\" does not exist"]);
+    assert_eq!(app.take_notices(), ["WARNING 22023 role \"grp\" does not exist"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,10 +1,10 @@
 //! GIN indexes give the results of a scan, whatever has written their table, and are read (`docs/indexes.md`).
 
-mod made_up;
+mod generator;
 
 use crate::support::{connect, one, options, query_rows, start};
 use futures::SinkExt;
-use made_up::{COLUMNS, INDEXES, MadeUp};
+use generator::{COLUMNS, INDEXES, Generator};
 use server::start::Server;
 use std::pin::pin;
 use tempfile::TempDir;
@@ -34,10 +34,10 @@ async fn named_by(client: &Client, index: &str) -> usize {
 }
 
 /// Queries each index with some predicates. No index serves `IS TRUE`.
-async fn compare(client: &Client, made_up: &mut MadeUp, each: usize) {
+async fn compare(client: &Client, generator: &mut Generator, each: usize) {
     for index in 0..INDEXES.len() {
         for round in 0..each {
-            let predicate = made_up.predicate(index);
+            let predicate = generator.predicate(index);
             let scanned =
                 run(client, &format!("select id from doc where ({predicate}) is true order by id")).await;
             let executor = if round % 4 == 3 { "relational" } else { "auto" };
@@ -49,17 +49,17 @@ async fn compare(client: &Client, made_up: &mut MadeUp, each: usize) {
 }
 
 /// As `compare`, and every index has returned rows.
-async fn compare_and_count(client: &Client, made_up: &mut MadeUp) {
+async fn compare_and_count(client: &Client, generator: &mut Generator) {
     run(client, "select pg_stat_reset()").await;
-    compare(client, made_up, 12).await;
+    compare(client, generator, 12).await;
     for (name, _) in INDEXES {
         assert!(named_by(client, name).await > 0, "{name}");
     }
 }
 
-async fn copy(client: &Client, made_up: &mut MadeUp, keys: std::ops::Range<usize>) {
+async fn copy(client: &Client, generator: &mut Generator, keys: std::ops::Range<usize>) {
     let line = |id| {
-        let texts: Vec<String> = made_up.texts().into_iter().map(|it| it.unwrap_or("\\N".into())).collect();
+        let texts: Vec<String> = generator.texts().into_iter().map(|it| it.unwrap_or("\\N".into())).collect();
         format!("{id}\t{}\n", texts.join("\t"))
     };
     let lines: String = keys.map(line).collect();
@@ -68,12 +68,12 @@ async fn copy(client: &Client, made_up: &mut MadeUp, keys: std::ops::Range<usize
     sink.finish().await.unwrap();
 }
 
-fn change(made_up: &mut MadeUp) -> String {
-    let (id, other, values) = (made_up.below(KEYS), made_up.below(KEYS), made_up.values());
+fn change(generator: &mut Generator) -> String {
+    let (id, other, values) = (generator.below(KEYS), generator.below(KEYS), generator.values());
     let insert = format!("insert into doc (id, {NAMES}) values ({id}, {values})");
-    let index = made_up.below(INDEXES.len());
-    let some = format!("id % 16 = {} and {}", id % 16, made_up.predicate(index));
-    match made_up.below(9) {
+    let index = generator.below(INDEXES.len());
+    let some = format!("id % 16 = {} and {}", id % 16, generator.predicate(index));
+    match generator.below(9) {
         0 | 1 => format!("{insert} on conflict do nothing"),
         2 => format!("{insert} on conflict (id) do update set ({NAMES}) = ({values})"),
         3 => format!(
@@ -105,29 +105,29 @@ async fn create_indexes(client: &Client, how: &str) {
 }
 
 /// Changes in transactions that read their own writes, and roll back some of them.
-async fn change_and_compare(client: &Client, made_up: &mut MadeUp) {
+async fn change_and_compare(client: &Client, generator: &mut Generator) {
     for end in ["commit", "rollback to half; commit", "rollback", "commit"] {
         run(client, "begin").await;
         for round in 0..40 {
-            run(client, &change(made_up)).await;
+            run(client, &change(generator)).await;
             if round == 20 {
                 run(client, "savepoint half").await;
             }
         }
-        compare(client, made_up, 4).await;
+        compare(client, generator, 4).await;
         run(client, end).await;
     }
-    compare_and_count(client, made_up).await;
+    compare_and_count(client, generator).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn results_match_a_scan_after_every_kind_of_change() {
-    let ((_dir, server, client), made_up) = (started().await, &mut MadeUp::new(1));
+    let ((_dir, server, client), generator) = (started().await, &mut Generator::new(1));
     create_tables(&client, "").await;
-    copy(&client, made_up, 0..80).await;
+    copy(&client, generator, 0..80).await;
     create_indexes(&client, "").await;
-    copy(&client, made_up, 80..160).await;
-    change_and_compare(&client, made_up).await;
+    copy(&client, generator, 80..160).await;
+    change_and_compare(&client, generator).await;
     let backup_dir = tempfile::tempdir().unwrap();
     let backup_dir = backup_dir.path().display();
     run(&client, &format!("backup cluster to '{backup_dir}'")).await;
@@ -139,42 +139,42 @@ async fn results_match_a_scan_after_every_kind_of_change() {
         for statement in statements.split(';') {
             run(&client, statement).await;
         }
-        compare_and_count(&client, made_up).await;
+        compare_and_count(&client, generator).await;
     }
     run(&client, "truncate doc").await;
-    copy(&client, made_up, 50..150).await;
-    compare_and_count(&client, made_up).await;
+    copy(&client, generator, 50..150).await;
+    compare_and_count(&client, generator).await;
     // An entry that was left behind would now point at no row.
     run(&client, "delete from doc").await;
-    compare(&client, made_up, 12).await;
+    compare(&client, generator, 12).await;
     drop(client);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_take_their_entries_from_partition_to_partition() {
-    let ((_dir, server, client), made_up) = (started().await, &mut MadeUp::new(2));
+    let ((_dir, server, client), generator) = (started().await, &mut Generator::new(2));
     create_tables(&client, "partition by range (id)").await;
     run(&client, "create table low partition of doc for values from (0) to (100)").await;
-    copy(&client, made_up, 0..80).await;
+    copy(&client, generator, 0..80).await;
     create_indexes(&client, "").await;
     run(&client, "create table high partition of doc default").await;
-    copy(&client, made_up, 80..160).await;
-    change_and_compare(&client, made_up).await;
+    copy(&client, generator, 80..160).await;
+    change_and_compare(&client, generator).await;
     drop(client);
     server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn indexes_are_built_beside_a_writer() {
-    let ((_dir, server, client), made_up) = (started().await, &mut MadeUp::new(3));
+    let ((_dir, server, client), generator) = (started().await, &mut Generator::new(3));
     create_tables(&client, "").await;
-    copy(&client, made_up, 0..KEYS).await;
+    copy(&client, generator, 0..KEYS).await;
     let (writer, is_built) = (connect(&server).await, std::cell::Cell::new(false));
     let writing = async {
-        let made_up = &mut MadeUp::new(4);
+        let generator = &mut Generator::new(4);
         while !is_built.get() {
-            let (id, values) = (made_up.below(KEYS), made_up.values());
+            let (id, values) = (generator.below(KEYS), generator.values());
             run(&writer, &format!("update doc set ({NAMES}) = ({values}) where id = {id}")).await;
         }
     };
@@ -186,9 +186,9 @@ async fn indexes_are_built_beside_a_writer() {
         is_built.set(true);
     };
     tokio::join!(writing, building);
-    compare_and_count(&client, made_up).await;
+    compare_and_count(&client, generator).await;
     run(&client, "delete from doc").await;
-    compare(&client, made_up, 12).await;
+    compare(&client, generator, 12).await;
     drop((client, writer));
     server.shutdown().await.unwrap();
 }

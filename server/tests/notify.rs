@@ -24,7 +24,7 @@ async fn connect(server: &Server) -> (Client, mpsc::UnboundedReceiver<String>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_procedure_tells_what_it_commits_and_nothing_else() {
+async fn a_procedure_sends_only_committed_notifications() {
     let dir = tempfile::tempdir().unwrap();
     let server = support::start(support::options(dir.path())).await;
     let ((client, _), (listener, mut hears)) = (connect(&server).await, connect(&server).await);

@@ -17,9 +17,9 @@ use std::process::Command;
 use tokio_postgres::{Client, SimpleQueryMessage};
 
 /// A query and its result as `psql -Ate` writes them.
-async fn query_rows(client: &Client, question: &str) -> String {
-    let mut text = format!("{question}\n");
-    match client.simple_query(question).await {
+async fn query_rows(client: &Client, query: &str) -> String {
+    let mut text = format!("{query}\n");
+    match client.simple_query(query).await {
         Ok(messages) => {
             for message in messages {
                 let SimpleQueryMessage::Row(row) = message else { continue };
@@ -28,26 +28,26 @@ async fn query_rows(client: &Client, question: &str) -> String {
             }
         }
         Err(error) => {
-            let error = error.as_db_error().expect("the server answers");
+            let error = error.as_db_error().expect("the server responds");
             writeln!(text, "ERROR:  {}", error.code().code()).unwrap();
         }
     }
     text
 }
 
-fn kept() -> PathBuf {
+fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/older")
 }
 
 fn unpack(name: &str, into: &Path) {
-    let archive = kept().join(format!("{name}.tar.gz"));
+    let archive = fixtures().join(format!("{name}.tar.gz"));
     let status = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(into).status().unwrap();
     assert!(status.success());
 }
 
 /// The names of the fixtures with a suffix; at least one.
 fn names(ending: &str) -> Vec<String> {
-    let files = fs::read_dir(kept()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let files = fs::read_dir(fixtures()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let names: Vec<String> = files.filter_map(|name| Some(name.strip_suffix(ending)?.to_owned())).collect();
     assert!(!names.is_empty());
     names
@@ -55,19 +55,19 @@ fn names(ending: &str) -> Vec<String> {
 
 /// Runs the queries of a fixture file, one per line.
 async fn results_of(questions: &str, client: &Client) -> String {
-    let mut answers = String::new();
-    for question in fs::read_to_string(kept().join(questions)).unwrap().lines() {
-        answers += &query_rows(client, question).await;
+    let mut results = String::new();
+    for query in fs::read_to_string(fixtures().join(questions)).unwrap().lines() {
+        results += &query_rows(client, query).await;
     }
-    answers
+    results
 }
 
 async fn assert_results(name: &str, client: &Client) {
-    let answers = results_of("questions.sql", client).await;
-    let expected = fs::read_to_string(kept().join(format!("{name}.answers"))).unwrap();
-    let differs = answers.lines().zip(expected.lines()).find(|(now, then)| now != then);
+    let results = results_of("questions.sql", client).await;
+    let expected = fs::read_to_string(fixtures().join(format!("{name}.answers"))).unwrap();
+    let differs = results.lines().zip(expected.lines()).find(|(now, then)| now != then);
     assert_eq!(differs, None, "{name}: now and then");
-    assert_eq!(answers.len(), expected.len(), "{name}");
+    assert_eq!(results.len(), expected.len(), "{name}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,8 +130,8 @@ async fn a_directory_with_a_feature_of_a_later_build_is_rejected() {
     Server::start(&config).await.unwrap().shutdown().await.unwrap();
     fs::write(dir.path().join("FEATURES"), file("FEATURES") + "time-travel 9.9\n").unwrap();
     let rejected = Server::start(&config).await.err().unwrap().to_string();
-    let told = format!("time-travel, written by PhantomDB 9.9, which this PhantomDB {version}");
-    assert!(rejected.contains(&told), "{rejected}");
+    let expected = format!("time-travel, written by PhantomDB 9.9, which this PhantomDB {version}");
+    assert!(rejected.contains(&expected), "{rejected}");
 }
 
 /// Without the check, a body gets into the catalog as it did in version 0.1.
@@ -146,11 +146,11 @@ async fn stored_bodies_with_harmless_flaws_go_on_working() {
         ("() returns int", "declare n int := 1; n int := 2; begin return n; end", "2"),
         ("() returns int", "begin raise notice '% %', 1; return 3; end", "3"),
     ];
-    for (head, body, answer) in flawed {
+    for (head, body, result) in flawed {
         let create = format!("create function f{head} language plpgsql as $${body}$$");
         assert!(client.batch_execute(&create).await.is_err(), "{body}");
         client.batch_execute(&format!("set check_function_bodies = off; {create}; reset all")).await.unwrap();
-        assert_eq!(query_rows(&client, "select f()").await, format!("select f()\n{answer}\n"));
+        assert_eq!(query_rows(&client, "select f()").await, format!("select f()\n{result}\n"));
         client.batch_execute("drop function f").await.unwrap();
     }
     drop(client);

@@ -55,14 +55,14 @@ async fn joins_that_do_not_fit_go_on_with_files() {
         )
     };
     let exists = "select count(*) from wide a where exists (select from wide b where b.id = a.next and b.pad <> a.pad)";
-    for (query, answer) in [
+    for (query, expected) in [
         (joined("inner"), "59899|59899|59899|0"),
         (joined("left"), "60000|60000|59899|0"),
         (joined("full"), "60101|60000|60000|0"),
         (exists.to_owned(), "59899"),
         (exists.replace("exists", "not exists"), "101"),
     ] {
-        assert_eq!(one(&client, &query).await, answer, "{query}");
+        assert_eq!(one(&client, &query).await, expected, "{query}");
     }
     let sorted =
         "select a.id from wide a join wide b on a.next = b.id and a.pad <> b.pad order by b.next desc";

@@ -19,9 +19,9 @@ async fn fill(client: &Client) {
 /// The result of a query, and the digits of the partitions that it has read.
 async fn read(client: &Client, query: &str) -> (String, String) {
     client.batch_execute("select pg_stat_reset()").await.unwrap();
-    let answer = query_rows(client, query).await.unwrap().join(" ");
+    let result = query_rows(client, query).await.unwrap().join(" ");
     let used = "select right(relname, 1) from pg_stat_user_tables where seq_scan + idx_scan > 0 order by 1";
-    (answer, query_rows(client, used).await.unwrap().concat())
+    (result, query_rows(client, used).await.unwrap().concat())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -49,8 +49,8 @@ async fn a_query_reads_no_partition_that_it_does_not_need() {
         ("select k from day limit 1", "0", "0"),
         ("select v from unnest('{25,75}'::int[]) n join day on k = n", "25 75", "27"),
     ];
-    for (query, answer, partitions) in by_values.iter().chain(&by_order) {
-        assert_eq!(read(&client, query).await, (answer.to_string(), partitions.to_string()), "{query}");
+    for (query, result, partitions) in by_values.iter().chain(&by_order) {
+        assert_eq!(read(&client, query).await, (result.to_string(), partitions.to_string()), "{query}");
     }
     let plan = query_rows(&client, "explain select v from day where k = length(current_user) * 0")
         .await
@@ -59,8 +59,8 @@ async fn a_query_reads_no_partition_that_it_does_not_need() {
     assert!(plan.contains("Subplans Removed: 9") && plan.contains("on day_0 day_1"), "{plan}");
 
     client.batch_execute("set phantom.executor = relational").await.unwrap();
-    for (query, answer, partitions) in by_values.into_iter().chain(by_order.into_iter().take(2)) {
-        assert_eq!(read(&client, query).await, (answer.to_owned(), partitions.to_owned()), "{query}");
+    for (query, result, partitions) in by_values.into_iter().chain(by_order.into_iter().take(2)) {
+        assert_eq!(read(&client, query).await, (result.to_owned(), partitions.to_owned()), "{query}");
     }
     assert_eq!(read(&client, "select max(k) from day where v < 75").await, ("74".into(), "789".into()));
     for join in ["join day b on a.k = b.k where a.k = 5", "left join day b on a.k = b.k where a.k in (4, 5)"]

@@ -73,11 +73,11 @@ async fn aggregates_of_large_tables_read_cached_columns_on_all_threads() {
     }
     // An aggregate that one thread computes reads the rows once, too.
     for aggregate in ["sum(d)", "array_agg(ok)"] {
-        let again = format!("explain (analyze, costs off) select g, {aggregate} from m group by g");
+        let repeated = format!("explain (analyze, costs off) select g, {aggregate} from m group by g");
         // Nothing is cached until the intents of a large INSERT are resolved, which happens after its commit.
         let end = Instant::now() + TIMEOUT;
         loop {
-            let plan = lines(&client, &again).await;
+            let plan = lines(&client, &repeated).await;
             if plan.contains("Rows from Kept Columns: 120000") {
                 break;
             }

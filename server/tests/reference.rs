@@ -29,7 +29,7 @@ const METRICS: &str = "\
 transactions, garbage, sagas, backups and members are on the leader only, and restart with each lease. Histograms have buckets from
 0.1 ms to 10 s. [monitoring](../monitoring/README.md) has alert rules and a dashboard.
 
-A test makes this page from the server's answer (`server/tests/reference.rs`).
+A test makes this page from the server's response (`server/tests/reference.rs`).
 
 | Metric | Type | Meaning |
 |---|---|---|

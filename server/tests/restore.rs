@@ -92,8 +92,8 @@ impl Session {
 
     /// `error` is how SQLSTATE and message begin.
     async fn rejects(&self, sql: &str, error: &str) {
-        let answer = query_rows(&self.client, sql).await;
-        assert!(answer.as_ref().is_err_and(|found| found.starts_with(error)), "{sql}: {answer:?}");
+        let result = query_rows(&self.client, sql).await;
+        assert!(result.as_ref().is_err_and(|found| found.starts_with(error)), "{sql}: {result:?}");
     }
 
     async fn until(&self, predicate: &str) {

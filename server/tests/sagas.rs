@@ -27,7 +27,7 @@ struct FarSide {
     /// Paths that are rejected.
     rejected: Mutex<Vec<String>>,
     /// Slow responses that have gone out.
-    answered: AtomicU32,
+    responses: AtomicU32,
 }
 
 impl FarSide {
@@ -69,7 +69,7 @@ async fn hear(
     }
     if path == "hang" {
         tokio::time::sleep(Duration::from_millis(300)).await;
-        far.answered.fetch_add(1, Ordering::Relaxed);
+        far.responses.fetch_add(1, Ordering::Relaxed);
     }
     if path == "slow" {
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -256,7 +256,7 @@ async fn who_has_lost_a_saga_writes_nothing_more() {
     becomes(&client, "select count(*) from pg_saga_steps where state = 'calling'", "1").await;
     // As if another node had claimed it.
     client.batch_execute("update pg_saga.saga set owner = owner + 1000 where name = 'wait'").await.unwrap();
-    while far.answered.load(Ordering::Relaxed) == 0 {
+    while far.responses.load(Ordering::Relaxed) == 0 {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     // What comes after the response has had its time when this one is through.
@@ -301,7 +301,7 @@ async fn start_process(dir: &std::path::Path, port: u16, url: &str) -> (Process,
         if let Some(client) = connect(port).await {
             return (process, client);
         }
-        assert!(Instant::now() < end, "the server does not answer");
+        assert!(Instant::now() < end, "the server does not respond");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

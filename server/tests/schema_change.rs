@@ -24,7 +24,7 @@ async fn write(client: Client, stop: Arc<AtomicBool>) -> i32 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn statements_are_planned_again_when_their_table_changes() {
+async fn statements_are_replanned_when_their_table_changes() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(dir.path())).await;
     let client = connect(&server).await;
@@ -181,9 +181,9 @@ async fn nothing_else_changes_a_table_whose_column_does() {
     let client = connect(&server).await;
     client.batch_execute("create table t (id int primary key, v text)").await.unwrap();
     let change = Change::begin(&server, "alter table t alter v type varchar(3)").await;
-    let told = client.query_one("select pg_pause_job(jobid), jobid::int from pg_jobs", &[]).await.unwrap();
-    assert!(told.get::<_, bool>(0));
-    let job: i32 = told.get(1);
+    let paused = client.query_one("select pg_pause_job(jobid), jobid::int from pg_jobs", &[]).await.unwrap();
+    assert!(paused.get::<_, bool>(0));
+    let job: i32 = paused.get(1);
     change.writer.batch_execute("commit").await.unwrap();
     while client.query_one("select state from pg_jobs", &[]).await.unwrap().get::<_, &str>(0) != "paused" {
         tokio::time::sleep(Duration::from_millis(5)).await;

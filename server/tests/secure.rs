@@ -18,7 +18,7 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 #[derive(Clone, Copy, PartialEq)]
 enum Opening {
     /// After the server has agreed to an SSLRequest.
-    Asked,
+    SslRequest,
     /// At once, naming the protocol in the handshake.
     Direct,
 }
@@ -42,9 +42,9 @@ async fn encrypted(
         config.alpn_protocols = vec![b"postgresql".to_vec()];
     } else {
         socket.write_all(&[0, 0, 0, 8, 4, 210, 22, 47]).await.unwrap();
-        let mut answer = [0];
-        socket.read_exact(&mut answer).await.unwrap();
-        assert_eq!(&answer, b"S");
+        let mut response = [0];
+        socket.read_exact(&mut response).await.unwrap();
+        assert_eq!(&response, b"S");
     }
     let name = ServerName::try_from("localhost").unwrap();
     TlsConnector::from(Arc::new(config)).connect(name, socket).await.unwrap()
@@ -79,7 +79,7 @@ async fn a_client_logs_in_by_scram_over_tls_and_the_drain_ends_it() {
     let socket = encrypted(server.sql_addr, &certificate, Opening::Direct).await;
     assert!(login(&password).connect_raw(socket, NoTls).await.is_ok());
 
-    let socket = encrypted(server.sql_addr, &certificate, Opening::Asked).await;
+    let socket = encrypted(server.sql_addr, &certificate, Opening::SslRequest).await;
     let (client, connection) = login(&password).connect_raw(socket, NoTls).await.unwrap();
     let ended = tokio::spawn(connection);
     let script = "begin; set local work_mem = '7MB'; show work_mem; rollback; show work_mem";

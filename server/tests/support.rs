@@ -38,7 +38,7 @@ pub(crate) async fn connect_to(server: &Server, database: &str) -> Client {
 /// The rows of the result, columns with bars in between; an error as `CODE message`.
 pub(crate) async fn query_rows(client: &Client, sql: &str) -> Result<Vec<String>, String> {
     let messages = client.simple_query(sql).await.map_err(|error| {
-        let error = error.as_db_error().expect("the server answers");
+        let error = error.as_db_error().expect("the server responds");
         format!("{} {}", error.code().code(), error.message())
     })?;
     let rows = messages.iter().filter_map(|message| match message {

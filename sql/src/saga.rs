@@ -6,7 +6,7 @@
 //! 2. `saga_start` (`functions`) adds a row in its caller's transaction; the commit wakes the runner.
 //! 3. `saga_runner` claims the due sagas, as far as its `pool` has sessions for them.
 //! 4. `machine` decides what comes next, from the saga's `log` alone; `drive` carries it out, step by step.
-//! 5. `saga_runner::site` is where that happens: a step in SQL commits together with its line in the log. A `call` of an external system
+//! 5. `saga_runner::env` is where that happens: a step in SQL commits together with its line in the log. A `call` of an external system
 //!    has a line before and one after it, and the same key at every attempt.
 //!
 //! `export` writes definitions as SQL. `upgrade` converts the tables of older builds.

@@ -4,7 +4,7 @@
 //! sagas of earlier ones. The runner is woken when a transaction that started sagas commits.
 
 mod pool;
-mod site;
+mod env;
 
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::exec::access::ExecContext;
@@ -15,14 +15,14 @@ use crate::saga::definition::Definition;
 use crate::saga::drive::{Lost, drive};
 use crate::saga::functions::definition;
 use crate::saga::log::{self, Claim, Record, Steps};
-use crate::saga::machine::{Direction, State, Timestamp};
+use crate::saga::machine::{Direction, SagaState, Timestamp};
 use crate::shared::Sessions;
 use crate::syntax::Isolation;
 use crate::types::now;
 use crate::{Oid, Result};
 use futures::FutureExt;
 use pool::Pool;
-use site::Site;
+use env::DatabaseEnv;
 use std::collections::HashSet;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -37,8 +37,8 @@ const BATCH: usize = 256;
 /// Calls of other systems at once: each has a socket.
 const MAX_CALLS: usize = 256;
 /// Polling finds sagas that were started without a wakeup, by COMMIT PREPARED.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
-const COUNT_EVERY: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+const COUNT_INTERVAL: Duration = Duration::from_secs(10);
 /// A saga that waits longer is released, and claimed again when it is due.
 const SHORT: Duration = Duration::from_secs(1);
 /// The backoff after a database error.
@@ -65,7 +65,7 @@ pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, caller: Arc<dyn Call
                 Err(error) => {
                     tracing::warn!(%error, "sagas cannot go on yet");
                     tokio::select! {
-                        () = tokio::time::sleep(LOOK_EVERY) => {}
+                        () = tokio::time::sleep(POLL_INTERVAL) => {}
                         () = node.sagas.closes() => return,
                     }
                 }
@@ -93,7 +93,7 @@ impl Runner {
     async fn run(self: Arc<Runner>) {
         let (mut freed, mut counted) = (HashSet::new(), None);
         while !self.sagas.is_closing() {
-            let mut rest = LOOK_EVERY;
+            let mut rest = POLL_INTERVAL;
             let all = self.node.catalog.all().into_iter().map(|catalog| catalog.database);
             let databases: Vec<Oid> = all.filter(|database| self.has_sagas(*database)).collect();
             for database in &databases {
@@ -106,7 +106,7 @@ impl Runner {
                     }
                 }
             }
-            if counted.is_none_or(|at: Instant| at.elapsed() >= COUNT_EVERY) && !databases.is_empty() {
+            if counted.is_none_or(|at: Instant| at.elapsed() >= COUNT_INTERVAL) && !databases.is_empty() {
                 self.count(&databases).await;
                 counted = Some(Instant::now());
             }
@@ -129,7 +129,7 @@ impl Runner {
     /// Claims the due sagas of a database. Returns when the next one is due.
     async fn look(self: &Arc<Runner>, database: Oid, freed: &mut HashSet<Oid>) -> Result<Option<Timestamp>> {
         if !freed.contains(&database) {
-            self.ask(database, RunnerQuery::FreeOrphans).await?;
+            self.run_query(database, RunnerQuery::FreeOrphans).await?;
             freed.insert(database);
         }
         loop {
@@ -138,7 +138,7 @@ impl Runner {
                 // The next saga to finish wakes the runner.
                 return Ok(None);
             }
-            let QueryResult::Claimed(sagas, due) = self.ask(database, RunnerQuery::Claim(max)).await? else {
+            let QueryResult::Claimed(sagas, due) = self.run_query(database, RunnerQuery::Claim(max)).await? else {
                 return Ok(None);
             };
             let count = sagas.len();
@@ -155,11 +155,11 @@ impl Runner {
     }
 
     async fn count(&self, databases: &[Oid]) {
-        let states = [State::Running, State::Compensating, State::Stuck(Direction::Forward)];
+        let states = [SagaState::Running, SagaState::Compensating, SagaState::Stuck(Direction::Forward)];
         let mut sums = [0; 3];
         for database in databases {
             for (sum, state) in sums.iter_mut().zip(states) {
-                if let Ok(QueryResult::Count(count)) = self.ask(*database, RunnerQuery::Count(state)).await {
+                if let Ok(QueryResult::Count(count)) = self.run_query(*database, RunnerQuery::Count(state)).await {
                     *sum += count;
                 }
             }
@@ -209,7 +209,7 @@ impl Runner {
 
     /// Drives a saga as far as it goes now, from what its log says. `None`: it is over, or somebody else's.
     async fn drive(self: &Arc<Runner>, database: Oid, saga: i64) -> Result<Option<(Timestamp, Claim)>, Lost> {
-        let read = self.ask(database, RunnerQuery::Read(saga)).await;
+        let read = self.run_query(database, RunnerQuery::Read(saga)).await;
         if read.is_err() && !self.has_sagas(database) {
             return Ok(None);
         }
@@ -217,19 +217,19 @@ impl Runner {
         let QueryResult::Saga(found) = read.map_err(|()| Lost)? else { return Ok(None) };
         let (definition, record, steps) = *found;
         let claim = Claim { saga, owner: self.owner, revision: record.revision };
-        let (site, mut log) = Site::new(self.clone(), database, claim, definition.clone(), record, steps);
-        let wakes = drive(&definition.shape, &mut log, &site).await?;
+        let (env, mut log) = DatabaseEnv::new(self.clone(), database, claim, definition.clone(), record, steps);
+        let wakes = drive(&definition.shape, &mut log, &env).await?;
         Ok(wakes.map(|then| (then, claim)))
     }
 
     async fn leave(&self, database: Oid, claim: Claim, then: Timestamp) -> Result<bool> {
-        let left = self.ask(database, RunnerQuery::Leave(claim, then)).await?;
+        let left = self.run_query(database, RunnerQuery::Leave(claim, then)).await?;
         Ok(matches!(left, QueryResult::Done))
     }
 
-    pub(super) async fn transition(&self, database: Oid, claim: &Claim, state: State) -> Result<bool> {
-        let turned = self.ask(database, RunnerQuery::Turn(*claim, state)).await?;
-        Ok(matches!(turned, QueryResult::Done))
+    pub(super) async fn transition(&self, database: Oid, claim: &Claim, state: SagaState) -> Result<bool> {
+        let changed = self.run_query(database, RunnerQuery::Transition(*claim, state)).await?;
+        Ok(matches!(changed, QueryResult::Done))
     }
 
     /// Calls an external system. The wait for a call slot does not count toward the timeout.
@@ -237,27 +237,27 @@ impl Runner {
         let _place = self.calls.acquire().await;
         let called = tokio::time::timeout(limit, self.caller.post(request)).await;
         called.unwrap_or_else(|_| {
-            Err(CallError::Unheard(format!("no answer within {} s", limit.as_secs_f64())))
+            Err(CallError::NoResponse(format!("no response within {} s", limit.as_secs_f64())))
         })
     }
 
     /// One transaction of the server on the tables of a database.
-    async fn ask(&self, database: Oid, question: RunnerQuery) -> Result<QueryResult> {
+    async fn run_query(&self, database: Oid, query: RunnerQuery) -> Result<QueryResult> {
         let mut lease = self.pool.session(database, Oid::BOOTSTRAP_ROLE).await?;
         let session = lease.session();
         // The owner of the database sets the session's search path, and could put functions of its own first.
         let info = session.begin_alone(Isolation::ReadCommitted, "sagas")?.as_server();
-        let answer = match session.context(&info) {
-            Ok(mut cx) => self.answer(question, &mut cx).await,
+        let result = match session.context(&info) {
+            Ok(mut cx) => self.execute_query(query, &mut cx).await,
             Err(error) => Err(error),
         };
-        session.end_alone(answer).await
+        session.end_alone(result).await
     }
 
-    async fn answer(&self, question: RunnerQuery, cx: &mut ExecContext<'_>) -> Result<QueryResult> {
+    async fn execute_query(&self, query: RunnerQuery, cx: &mut ExecContext<'_>) -> Result<QueryResult> {
         reject_untrusted(cx.txn.catalog().snapshot())?;
         let owner = self.owner;
-        Ok(match question {
+        Ok(match query {
             RunnerQuery::FreeOrphans => {
                 log::free_orphans(owner, now(), cx).await.map(|()| QueryResult::Done)?
             }
@@ -275,7 +275,7 @@ impl Runner {
                 }
             },
             RunnerQuery::Leave(claim, then) => done(log::leave(&claim, then, cx).await?),
-            RunnerQuery::Turn(claim, state) => done(log::transition(&claim, state, now(), cx).await?),
+            RunnerQuery::Transition(claim, state) => done(log::transition(&claim, state, now(), cx).await?),
         })
     }
 }
@@ -289,10 +289,10 @@ enum RunnerQuery {
     FreeOrphans,
     /// Claims up to this many due sagas.
     Claim(usize),
-    Count(State),
+    Count(SagaState),
     Read(i64),
     Leave(Claim, Timestamp),
-    Turn(Claim, State),
+    Transition(Claim, SagaState),
 }
 
 enum QueryResult {

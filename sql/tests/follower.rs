@@ -1,7 +1,7 @@
-//! Queries on a follower (`pair`): their results (`answers`), which of them go there (`routes`), and what happens when one of
-//! the two ends gives up (`troubles`).
+//! Queries on a follower (`pair`): their results (`results`), which of them go there (`routes`), and what happens when one of
+//! the two ends gives up (`failures`).
 
-mod answers;
+mod results;
 mod pair;
 mod routes;
-mod troubles;
+mod failures;

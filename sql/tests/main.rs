@@ -7,7 +7,7 @@ mod follower;
 mod full_disk;
 mod latencies;
 mod layers;
-mod moving;
+mod session_migration;
 mod reference;
 mod support;
 mod terms;

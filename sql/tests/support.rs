@@ -105,7 +105,7 @@ impl Client {
 
     pub(crate) async fn query(&mut self, text: &str) -> Result<String> {
         self.0.begin_command();
-        let answer = async {
+        let result = async {
             let mut rows = String::new();
             for statement in self.0.batch(text)? {
                 self.0.begin_command();
@@ -114,8 +114,8 @@ impl Client {
             }
             Ok(rows)
         };
-        let answer = answer.await;
-        self.sync(answer).await
+        let result = result.await;
+        self.sync(result).await
     }
 
     /// Parse and Sync.
@@ -136,11 +136,11 @@ impl Client {
 
     /// Bind, Execute and Sync.
     pub(crate) async fn execute(&mut self, name: &str, params: &[&str]) -> Result<String> {
-        let answer = match self.bind(name, params) {
+        let result = match self.bind(name, params) {
             Ok(mut portal) => self.fetch(&mut portal, None).await.map(|(rows, _)| rows),
             Err(error) => Err(error),
         };
-        self.sync(answer).await
+        self.sync(result).await
     }
 
     /// Execute: its rows, and how it ends.
@@ -154,16 +154,16 @@ impl Client {
         Ok((sink.lines.join("\n"), step))
     }
 
-    pub(crate) async fn sync<T>(&mut self, answer: Result<T>) -> Result<T> {
-        let answer = match answer {
-            Ok(answer) => self.0.sync().await.map(|()| answer),
+    pub(crate) async fn sync<T>(&mut self, result: Result<T>) -> Result<T> {
+        let result = match result {
+            Ok(result) => self.0.sync().await.map(|()| result),
             failed => failed,
         };
-        if answer.is_err() {
+        if result.is_err() {
             self.0.fail();
         }
         self.0.idle();
-        answer
+        result
     }
 }
 

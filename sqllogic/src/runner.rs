@@ -37,7 +37,7 @@ impl Client {
         Ok(Client { wire, protocol, engine: if ours { "phantomdb" } else { "postgres" } })
     }
 
-    fn answer(&mut self, sql: &str) -> Result<QueryResult, WireError> {
+    fn result(&mut self, sql: &str) -> Result<QueryResult, WireError> {
         match self.protocol {
             Protocol::Extended => self.wire.extended(sql, &[]),
             Protocol::Simple => Ok(self.wire.simple(sql)?.pop().unwrap_or_default()),
@@ -60,11 +60,11 @@ impl DB for Client {
     type ColumnType = TypeLetter;
 
     fn run(&mut self, sql: &str) -> Result<DBOutput<TypeLetter>, WireError> {
-        let answer = self.answer(sql)?;
-        let Some(columns) = answer.columns else {
-            return Ok(DBOutput::StatementComplete(affected(&answer.tag)));
+        let result = self.result(sql)?;
+        let Some(columns) = result.columns else {
+            return Ok(DBOutput::StatementComplete(affected(&result.tag)));
         };
-        let rows = answer.rows.into_iter().map(|row| row.into_iter().map(shown).collect()).collect();
+        let rows = result.rows.into_iter().map(|row| row.into_iter().map(shown).collect()).collect();
         Ok(DBOutput::Rows { types: columns.iter().map(TypeLetter::of).collect(), rows })
     }
 

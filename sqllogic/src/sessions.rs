@@ -22,9 +22,9 @@
 //!   a comment and in `docs/isolation.md`.
 //!
 //! Nothing here is timed: the server is polled for blocked sessions (`pg_blocking_pids`). [`script`] reads and writes the
-//! files, [`client`] holds the sessions, [`answer`] formats responses as lines.
+//! files, [`client`] holds the sessions, [`result`] formats responses as lines.
 
-pub mod answer;
+pub mod result;
 pub mod client;
 pub mod script;
 

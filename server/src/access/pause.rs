@@ -17,7 +17,7 @@ const FIRST: Duration = Duration::from_millis(250);
 /// Well below the default of `--authentication-timeout`.
 const MAX_PAUSE: Duration = Duration::from_secs(16);
 /// After so long without a wrong password the count restarts.
-const FORGOTTEN: Duration = Duration::from_secs(600);
+const RESET_AFTER: Duration = Duration::from_secs(600);
 /// Beyond this number the least recently failed source is evicted. With `MAX_ROLES` that is about 5 MB.
 const MAX_SOURCES: usize = 4096;
 /// Further roles of a source share one count: trying other names must not push out a name's own.
@@ -72,7 +72,7 @@ struct Waiting<'p>(&'p Pauses, &'p LoginSource);
 
 impl Pauses {
     /// Runs `check` after the client's delay, and counts a failure if `is_wrong`. A lock serializes the checks.
-    pub(crate) async fn in_turn<T>(
+    pub(crate) async fn throttle<T>(
         &self,
         source: &LoginSource,
         role: &str,
@@ -119,7 +119,7 @@ impl ThrottleState {
             }
         }
         let all = self.failures.entry(source.clone()).or_default();
-        all.retain(|failures| now < failures.last + FORGOTTEN);
+        all.retain(|failures| now < failures.last + RESET_AFTER);
         let has = |role| all.iter().any(|failures| failures.role == role);
         let role = (has(Some(role)) || (all.len() < MAX_ROLES && !has(None))).then_some(role);
         match all.iter_mut().find(|failures| failures.role == role) {
@@ -167,7 +167,7 @@ mod tests {
         assert_eq!(pauses[..12], [0, 0, 0, 0, 250, 500, 1000, 2000, 4000, 8000, 16000, 16000]);
         assert_eq!(pauses[99], 16000);
         assert_eq!([state.slot(&source(2), 7), state.slot(&source(1), 8)], [None, None]);
-        state.count(&source(1), 7, now + FORGOTTEN);
+        state.count(&source(1), 7, now + RESET_AFTER);
         assert_eq!(state.slot(&source(1), 7), None);
 
         let of = |address: &str| LoginSource::of(address.parse().unwrap());
@@ -199,14 +199,14 @@ mod tests {
         let mut waiting = Vec::new();
         for source in sources.iter().flat_map(|source| [source; 20]) {
             let mut client =
-                Box::pin(pauses.in_turn(source, "ann", || unreachable!("looked at"), |(): &()| false));
+                Box::pin(pauses.throttle(source, "ann", || unreachable!("looked at"), |(): &()| false));
             if client.as_mut().now_or_never().is_none() {
                 waiting.push((source, client));
             }
         }
         assert_eq!(waiting.len(), MAX_WAITING);
         assert_eq!(waiting.iter().filter(|(from, _)| **from == sources[0]).count(), MAX_WAITING_OF_ONE);
-        assert!(pauses.in_turn(&source(11), "ann", || (), |()| false).await.is_ok());
+        assert!(pauses.throttle(&source(11), "ann", || (), |()| false).await.is_ok());
         drop(waiting);
         assert!(pauses.state.lock().waiting.is_empty());
     }

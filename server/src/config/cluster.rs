@@ -10,7 +10,7 @@ use std::time::Duration;
 
 const RPC_PORT: u16 = 7432;
 /// An attacker who impersonates a node can try tokens without a rate limit.
-const SHORTEST_TOKEN: usize = 16;
+const MIN_TOKEN_LENGTH: usize = 16;
 
 /// How a node finds its cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,9 +95,9 @@ pub(crate) fn security(
     };
     match token.map(|token| token.trim_start_matches('\u{feff}').trim().to_owned()) {
         Some(_) if insecure => wrong("an insecure cluster has no join token: leave out one of the two"),
-        Some(token) if token.len() < SHORTEST_TOKEN => {
+        Some(token) if token.len() < MIN_TOKEN_LENGTH => {
             let key = if file.is_some() { "join-token-file" } else { "join-token" };
-            wrong(format!("{key}: at least {SHORTEST_TOKEN} characters are needed"))
+            wrong(format!("{key}: at least {MIN_TOKEN_LENGTH} characters are needed"))
         }
         None if insecure => Ok(Security::Insecure),
         token => Ok(Security::Token(token)),

@@ -14,7 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 /// Until all nodes have joined and caught up.
-const FORMING: Duration = Duration::from_secs(60);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const RPC_PORT: u16 = 7432;
 
@@ -81,7 +81,7 @@ impl Demo {
 
     async fn show(&mut self, with_load: bool) -> Result<(), StartError> {
         let (password, data) = self.fill_first(with_load).await?;
-        tokio::time::timeout(FORMING, self.form())
+        tokio::time::timeout(STARTUP_TIMEOUT, self.form())
             .await
             .map_err(|_| failed("the nodes did not come together"))??;
         print(&self.status_block(password.as_deref(), &data));

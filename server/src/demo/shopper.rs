@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use tokio_postgres::{Client, NoTls};
 
-const ORDER_EVERY: Duration = Duration::from_millis(20);
+const ORDER_INTERVAL: Duration = Duration::from_millis(20);
 /// A longer gap between two orders is reported.
 const NOTICED: Duration = Duration::from_millis(300);
 const ORDER: &str = "INSERT INTO orders (customer_id, ordered_at, status) VALUES (1, localtimestamp, 'open')";
@@ -26,9 +26,9 @@ pub(super) async fn run(addresses: Vec<SocketAddr>, password: Option<String>) {
                 ));
             }
             last = Instant::now();
-            sleep(ORDER_EVERY).await;
+            sleep(ORDER_INTERVAL).await;
         }
-        sleep(ORDER_EVERY).await;
+        sleep(ORDER_INTERVAL).await;
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 
 /// Connections at once.
-const PLACES: usize = 32;
+const MAX_CONNECTIONS: usize = 32;
 /// Pause after an accept that failed.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
@@ -22,7 +22,7 @@ pub(crate) struct Port {
 
 impl Port {
     pub(crate) fn new(listener: TcpListener) -> Port {
-        Port { listener, connection_limit: ConnectionLimit::new(PLACES) }
+        Port { listener, connection_limit: ConnectionLimit::new(MAX_CONNECTIONS) }
     }
 }
 

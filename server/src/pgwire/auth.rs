@@ -106,7 +106,7 @@ async fn scram(
     };
     let is_wrong = |outcome: &Result<String, Failure>| *outcome == Err(Failure::WrongPassword);
     let (source, check) = (handshake.origin.source(), || exchange.finish(client_final));
-    Ok(match shared.pauses.in_turn(&source, &startup.user, check, is_wrong).await {
+    Ok(match shared.pauses.throttle(&source, &startup.user, check, is_wrong).await {
         Ok(Ok(signature)) => {
             encode::authentication(out, &Request::SASLFinal(signature.into()));
             Ok(())

@@ -39,15 +39,15 @@ impl Cancels {
         drop(self.0.send(key));
     }
 
-    pub(crate) fn listen(&self) -> Heard {
-        Heard(self.0.subscribe())
+    pub(crate) fn listen(&self) -> PendingCancels {
+        PendingCancels(self.0.subscribe())
     }
 }
 
 /// The requests since a session began to wait.
-pub(crate) struct Heard(Receiver<CancelKey>);
+pub(crate) struct PendingCancels(Receiver<CancelKey>);
 
-impl Heard {
+impl PendingCancels {
     pub(crate) fn add_to(&mut self, keys: &mut Vec<CancelKey>) {
         loop {
             match self.0.try_recv() {

@@ -8,15 +8,15 @@ use sql::{Oid, SqlError, SqlState};
 type Result<T> = std::result::Result<T, SqlError>;
 
 /// What is left of a message's body.
-pub(super) struct Reader<'a>(&'a [u8]);
+pub(super) struct BodyReader<'a>(&'a [u8]);
 
 fn insufficient() -> SqlError {
     SqlError::new(SqlState::PROTOCOL_VIOLATION, "insufficient data left in message")
 }
 
-impl<'a> Reader<'a> {
-    pub(super) fn new(body: &'a [u8]) -> Reader<'a> {
-        Reader(body)
+impl<'a> BodyReader<'a> {
+    pub(super) fn new(body: &'a [u8]) -> BodyReader<'a> {
+        BodyReader(body)
     }
 
     pub(super) fn bytes(&mut self, count: usize) -> Result<&'a [u8]> {
@@ -124,7 +124,7 @@ pub(super) struct Parse<'a> {
 }
 
 pub(super) fn parse(body: &[u8]) -> Result<Parse<'_>> {
-    let mut reader = Reader::new(body);
+    let mut reader = BodyReader::new(body);
     let (name, text) = (reader.string()?, reader.string()?);
     let count = reader.count(4)?;
     let mut types = Vec::with_capacity(count);
@@ -141,11 +141,11 @@ pub(super) struct Bind<'a> {
     pub statement: &'a str,
     pub formats: Formats,
     pub count: usize,
-    rest: Reader<'a>,
+    rest: BodyReader<'a>,
 }
 
 pub(super) fn bind(body: &[u8]) -> Result<Bind<'_>> {
-    let mut reader = Reader::new(body);
+    let mut reader = BodyReader::new(body);
     let (portal, statement) = (reader.string()?, reader.string()?);
     let formats = reader.formats()?;
     let count = reader.count(4)?;
@@ -180,7 +180,7 @@ pub(super) enum Target<'a> {
 }
 
 pub(super) fn target<'a>(body: &'a [u8], message: &str) -> Result<Target<'a>> {
-    let mut reader = Reader::new(body);
+    let mut reader = BodyReader::new(body);
     let kind = reader.u8()?;
     let name = reader.string()?;
     reader.end()?;
@@ -196,7 +196,7 @@ pub(super) fn target<'a>(body: &'a [u8], message: &str) -> Result<Target<'a>> {
 
 /// Execute: the portal and the maximum number of rows to return (`None`: all).
 pub(super) fn execute(body: &[u8]) -> Result<(&str, Option<u64>)> {
-    let mut reader = Reader::new(body);
+    let mut reader = BodyReader::new(body);
     let name = reader.string()?;
     let rows = reader.i32()?;
     reader.end()?;
@@ -208,11 +208,11 @@ pub(super) struct Call<'a> {
     pub function: Oid,
     pub formats: Formats,
     pub count: usize,
-    rest: Reader<'a>,
+    rest: BodyReader<'a>,
 }
 
 pub(super) fn call(body: &[u8]) -> Result<Call<'_>> {
-    let mut reader = Reader::new(body);
+    let mut reader = BodyReader::new(body);
     let function = Oid(reader.i32()? as u32);
     let formats = reader.formats()?;
     let count = reader.count(4)?;
@@ -242,7 +242,7 @@ impl<'a> Call<'a> {
 
 /// A message that is one string: Query, CopyFail.
 pub(super) fn text(body: &[u8]) -> Result<&str> {
-    let mut reader = Reader::new(body);
+    let mut reader = BodyReader::new(body);
     let text = reader.string()?;
     reader.end()?;
     Ok(text)

@@ -14,9 +14,9 @@ const MAX_STARTUP: usize = 10_000;
 /// Messages without user data stay small; PostgreSQL has the same two classes.
 const MAX_SMALL_MESSAGE: usize = 10_000;
 /// The buffer space reserved for one read.
-const READ_ROOM: usize = 16 * 1024;
+const READ_BYTES: usize = 16 * 1024;
 /// A buffer that grew beyond this is released once it is empty.
-const KEEP_ROOM: usize = 1024 * 1024;
+const MAX_IDLE_CAPACITY: usize = 1024 * 1024;
 
 /// A message in the buffer.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -111,7 +111,7 @@ impl Input {
         self.compact();
         // The buffer grows with the bytes received: a length alone must not make the server allocate it.
         let known = self.bytes.len();
-        let wanted = message.saturating_sub(known).min(known.max(READ_ROOM));
+        let wanted = message.saturating_sub(known).min(known.max(READ_BYTES));
         self.bytes.reserve(wanted);
     }
 
@@ -120,7 +120,7 @@ impl Input {
         if self.start == self.bytes.len() {
             self.bytes.clear();
             self.start = 0;
-            if self.bytes.capacity() > KEEP_ROOM {
+            if self.bytes.capacity() > MAX_IDLE_CAPACITY {
                 self.bytes = Vec::new();
             }
         } else if self.start > 0 {
@@ -132,8 +132,8 @@ impl Input {
     /// Reads more; 0 means the client closed the connection. Safe to drop while it waits.
     pub(crate) async fn read(&mut self, socket: &mut (impl AsyncRead + Unpin)) -> io::Result<usize> {
         self.compact();
-        if self.bytes.capacity() - self.bytes.len() < READ_ROOM / 4 {
-            self.bytes.reserve(READ_ROOM);
+        if self.bytes.capacity() - self.bytes.len() < READ_BYTES / 4 {
+            self.bytes.reserve(READ_BYTES);
         }
         socket.read_buf(&mut self.bytes).await
     }

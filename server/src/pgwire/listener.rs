@@ -32,14 +32,14 @@ use tokio::runtime::Handle;
 /// Pause after an accept that failed, for want of file descriptors say.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// How long a relayed client waits for the leader services to start, before its node looks up the leader again.
-const SOON: Duration = Duration::from_secs(1);
+const LEASE_START_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// What every connection uses.
 pub(crate) struct Shared {
     pub(crate) role: Arc<Role>,
     pub(crate) pauses: Pauses,
     pub(crate) connection_limit: Arc<ConnectionLimit>,
-    pub(crate) welcome: RwLock<Arc<Welcome>>,
+    pub(crate) login_config: RwLock<Arc<LoginConfig>>,
     /// Clients of this node whose sessions run on another one.
     pub(crate) relayed: AtomicUsize,
     pub(crate) multiplexers: Multiplexers,
@@ -47,7 +47,7 @@ pub(crate) struct Shared {
 }
 
 /// The configuration for logins. New connections use the latest version.
-pub(crate) struct Welcome {
+pub(crate) struct LoginConfig {
     pub(crate) tls: Option<Tls>,
     /// `None`: there is no file of them.
     pub(crate) rules: Option<Vec<Rule>>,
@@ -62,7 +62,7 @@ impl Shared {
         pass: &ConnectionPermit,
         step: impl Future<Output = io::Result<T>>,
     ) -> io::Result<T> {
-        let limit = self.welcome.read().authentication_timeout;
+        let limit = self.login_config.read().authentication_timeout;
         let timeout = |why| Err(io::Error::new(io::ErrorKind::TimedOut, why));
         tokio::select! {
             done = step => done,
@@ -156,8 +156,8 @@ impl Listener {
     }
 
     fn take_relayed(self, stream: Stream, thread_handle: ThreadHandle) {
-        let (door, pass) = (self.threads.door().clone(), self.shared.connection_limit.enter());
-        door.spawn(async move {
+        let (accept_runtime, pass) = (self.threads.accept_runtime().clone(), self.shared.connection_limit.enter());
+        accept_runtime.spawn(async move {
             let received = self.shared.while_unknown(&pass, self.receive_relayed(stream, &pass)).await;
             self.assign(&thread_handle, received, pass);
         });
@@ -165,10 +165,10 @@ impl Listener {
 
     /// From the first byte to the first ReadyForQuery, if the session is to run here; `None`: no session starts.
     async fn receive(&self, accepted: Accepted, pass: &ConnectionPermit) -> io::Result<Option<Received>> {
-        let (welcome, role) = (self.shared.welcome.read().clone(), &self.shared.role);
+        let (login_config, role) = (self.shared.login_config.read().clone(), &self.shared.role);
         let (socket, mut origin) = accepted.open()?;
         let (peer, mut input) = (origin.peer, Input::default());
-        let tls = welcome.tls.as_ref().filter(|_| peer != Peer::Local);
+        let tls = login_config.tls.as_ref().filter(|_| peer != Peer::Local);
         let opened = startup::open(socket, &mut input, tls.map(|tls| &tls.acceptor)).await;
         let (socket, opened) = opened.inspect_err(|error| super::connection_log::not_opened(peer, error))?;
         if let Some(tls) = tls.filter(|_| socket.is_tls()) {
@@ -211,8 +211,8 @@ impl Listener {
 
     /// The newest: a connection that was opened before a reload must not keep the rules of that time.
     async fn add_rules(&self, origin: &mut Origin, startup: &Startup) -> io::Result<()> {
-        let (welcome, identity) = (self.shared.welcome.read().clone(), origin.identity(startup));
-        origin.rules = welcome.rules.as_ref().map(|rules| access::candidates(rules, identity));
+        let (login_config, identity) = (self.shared.login_config.read().clone(), origin.identity(startup));
+        origin.rules = login_config.rules.as_ref().map(|rules| access::candidates(rules, identity));
         let needs_name = origin.rules.iter().flatten().any(|rule| rule.method == Method::Peer);
         if let Some(uid) = origin.uid.filter(|_| needs_name) {
             origin.system_user = tokio::task::spawn_blocking(move || local::user_name(uid)).await?;
@@ -235,7 +235,7 @@ impl Listener {
         let mut serving = self.shared.role.serving();
         drop(
             tokio::time::timeout(
-                SOON,
+                LEASE_START_TIMEOUT,
                 serving.wait_for(|now| matches!(now, Serving::Here(_) | Serving::At(..))),
             )
             .await,

@@ -7,7 +7,7 @@ use super::listener::Shared;
 use super::startup::Startup;
 use super::{admit, auth, connection_log, encode};
 use crate::access::Method;
-use crate::proxy::client_connection::{ClientConnection, LAST_WORD, terminated};
+use crate::proxy::client_connection::{ClientConnection, FINAL_MESSAGE_TIMEOUT, terminated};
 use crate::proxy::tunnel::{ClientRequest, Origin, keepalive, parse_session_state};
 use crate::role::Leading;
 use cluster::net::ConnectionPermit;
@@ -43,8 +43,8 @@ async fn begin(
             leading.sessions.cancel(key.pid, &key.secret);
             return Ok(None);
         }
-        ClientRequest::Resume(image) => {
-            resume(leading, &origin, image).map(|session| (session, None)).map_err(Rejection::from)
+        ClientRequest::Resume(serialized) => {
+            resume(leading, &origin, serialized).map(|session| (session, None)).map_err(Rejection::from)
         }
         ClientRequest::Start(startup) => {
             let login = log_in(&mut client_conn, shared, leading, startup).await?;
@@ -58,7 +58,7 @@ async fn begin(
                 connection_log::rejected(&connection_log::stranger(&client_conn.handshake), &rejection);
             let reported =
                 auth::reject(&mut client_conn.socket, &mut client_conn.out, &rejection.error, trace);
-            return tokio::time::timeout(LAST_WORD, reported).await?.map(|()| None);
+            return tokio::time::timeout(FINAL_MESSAGE_TIMEOUT, reported).await?.map(|()| None);
         }
     };
     session.handle().set_server(origin.own);
@@ -110,16 +110,16 @@ fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -
 }
 
 /// Resumes a session. After any failure the client has to reconnect.
-fn resume(leading: &Leading, origin: &Origin, image: &str) -> Result<Session, SqlError> {
+fn resume(leading: &Leading, origin: &Origin, serialized: &str) -> Result<Session, SqlError> {
     let lost = |error: SqlError| {
         SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
             .with_detail(format!("The session cannot go on there: {error}."))
     };
-    let (image, lease) = parse_session_state(image)
+    let (serialized, lease) = parse_session_state(serialized)
         .map_err(|_| lost(SqlError::internal("its serialized state is of another version")))?;
     let session =
-        Session::resume(leading.sql.clone(), &leading.sessions, origin.peer, &image).map_err(lost)?;
+        Session::resume(leading.sql.clone(), &leading.sessions, origin.peer, &serialized).map_err(lost)?;
     // In this order: a session is revoked before its process id becomes free.
-    leading.resumption.check(image.pid(), lease).map_err(|why| terminated().with_detail(why))?;
+    leading.resumption.check(serialized.pid(), lease).map_err(|why| terminated().with_detail(why))?;
     Ok(session)
 }

@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_messages_are_told_from_wrong_passwords() {
+    fn malformed_messages_are_distinguished_from_wrong_passwords() {
         let verifier = Verifier::mock(4096, vec![7; 16]);
         for first in ["", "n", "n,,", "n,,n=a", "n,a=x,n=,r=abc", "n,,n=,r=", "p=other,,n=,r=abc"] {
             assert!(Exchange::begin(verifier.clone(), first, false, &Binding::None).is_err(), "{first:?}");

@@ -1,7 +1,7 @@
 //! The first packets of a connection: TLS in its two forms, CancelRequest, the startup packet.
 
 use super::cancel::CancelKey;
-use super::decode::Reader;
+use super::decode::BodyReader;
 use super::input::Input;
 use super::socket::Socket;
 use serde::{Deserialize, Serialize};
@@ -83,7 +83,7 @@ pub(super) async fn open(
             }
             SSL_REQUEST | GSS_REQUEST => socket.write_all(b"N").await?,
             CANCEL_REQUEST => {
-                let mut reader = Reader::new(&packet[4..]);
+                let mut reader = BodyReader::new(&packet[4..]);
                 let opened = match (reader.i32(), reader.rest().try_into()) {
                     (Ok(pid), Ok(secret)) => Opened::Cancel(CancelKey { pid, secret }),
                     _ => Opened::Closed,
@@ -119,7 +119,7 @@ fn parse(version: u32, body: &[u8]) -> Result<Startup, SqlError> {
     }
     let mut startup = Startup::default();
     let mut unknown = Vec::new();
-    let mut reader = Reader::new(body);
+    let mut reader = BodyReader::new(body);
     let layout = || {
         SqlError::new(
             SqlState::PROTOCOL_VIOLATION,

@@ -1,6 +1,6 @@
 //! The network threads, which a client's work must never block.
 //!
-//! - The acceptor (`door`): accepts, logs in, cancels and serves HTTP. It has a runtime of its own, where no statement runs.
+//! - The acceptor (`accept_runtime`): accepts, logs in, cancels and serves HTTP. It has a runtime of its own, where no statement runs.
 //! - One thread per core for the connections, each with a runtime of its own. A connection stays on its thread, so that a
 //!   message wakes no other thread (docs/decisions/003-network-threads.md). What may take long runs elsewhere: see
 //!   `connection`.
@@ -12,12 +12,12 @@ use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::oneshot;
 
 /// A page of metrics that waits for a lock must not keep clients out.
-const MIN_DOOR_THREADS: usize = 2;
+const MIN_ACCEPT_THREADS: usize = 2;
 
 /// They end when this is dropped, with the connections that are left.
 pub struct NetworkThreads {
     /// There until the drop.
-    door: Option<Runtime>,
+    accept_runtime: Option<Runtime>,
     connections: Vec<Thread>,
 }
 
@@ -38,18 +38,18 @@ pub(super) struct ThreadHandle {
 impl NetworkThreads {
     pub fn start() -> io::Result<NetworkThreads> {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let door = Builder::new_multi_thread()
-            .worker_threads(cores.max(MIN_DOOR_THREADS))
+        let accept_runtime = Builder::new_multi_thread()
+            .worker_threads(cores.max(MIN_ACCEPT_THREADS))
             .thread_name("door")
             .enable_all()
             .build()?;
         let connections = (0..cores).map(|_| Thread::start()).collect::<io::Result<_>>()?;
-        Ok(NetworkThreads { door: Some(door), connections })
+        Ok(NetworkThreads { accept_runtime: Some(accept_runtime), connections })
     }
 
     /// The runtime that accepts clients. Nothing that runs here computes for long.
-    pub fn door(&self) -> &Handle {
-        self.door.as_ref().expect("there until the drop").handle()
+    pub fn accept_runtime(&self) -> &Handle {
+        self.accept_runtime.as_ref().expect("there until the drop").handle()
     }
 
     /// How many connections the threads have.
@@ -90,8 +90,8 @@ impl ThreadHandle {
 impl Drop for NetworkThreads {
     /// A runtime may not be dropped on another one's thread, but instructed to end.
     fn drop(&mut self) {
-        if let Some(door) = self.door.take() {
-            door.shutdown_background();
+        if let Some(accept_runtime) = self.accept_runtime.take() {
+            accept_runtime.shutdown_background();
         }
     }
 }

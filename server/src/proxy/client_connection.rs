@@ -4,7 +4,7 @@
 use super::relay::{Relay, RelayOutcome, Stop};
 use super::tunnel::{ClientRequest, Handshake};
 use crate::pgwire::Shared;
-use crate::pgwire::cancel::Heard;
+use crate::pgwire::cancel::PendingCancels;
 use crate::pgwire::input::Input;
 use crate::pgwire::socket::Socket;
 use crate::pgwire::{auth, connection_log, login};
@@ -24,13 +24,13 @@ use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep, sleep_until};
 
 /// How long a client that has requested something waits while no leader is reachable: several elections.
-const WITHOUT_LEADER: Duration = Duration::from_secs(3);
+const NO_LEADER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long it waits for a reachable leader that accepts no sessions: far above a handover and the start of a lease.
-const UNSERVED: Duration = Duration::from_secs(15);
+const NOT_SERVING_TIMEOUT: Duration = Duration::from_secs(15);
 /// Pause before the same leader is retried.
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// Time for a last message to a client that may read nothing.
-pub(crate) const LAST_WORD: Duration = Duration::from_secs(1);
+pub(crate) const FINAL_MESSAGE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A connection that has no session on this node.
 pub(crate) struct ClientConnection {
@@ -41,7 +41,7 @@ pub(crate) struct ClientConnection {
     pub(crate) out: Vec<u8>,
     pub(crate) handshake: Handshake,
     /// While no leader has the session.
-    pub(crate) heard: Option<Heard>,
+    pub(crate) heard: Option<PendingCancels>,
 }
 
 pub(crate) fn leadership_lost() -> SqlError {
@@ -141,7 +141,7 @@ impl ClientConnection {
         }
         if matches!(self.handshake.want, ClientRequest::Cancel(_)) {
             // The client treats the closing of its connection as the response.
-            drop(tokio::time::timeout(LAST_WORD, stream.read_u8()).await);
+            drop(tokio::time::timeout(FINAL_MESSAGE_TIMEOUT, stream.read_u8()).await);
             return Some(RelayOutcome::Over);
         }
         let _counted = Counted::new(shared);
@@ -181,11 +181,11 @@ impl ClientConnection {
     pub(crate) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
         let trace =
             connection_log::rejected(&connection_log::stranger(&self.handshake), &error.clone().into());
-        tokio::time::timeout(LAST_WORD, auth::reject(&mut self.socket, &mut self.out, error, trace)).await?
+        tokio::time::timeout(FINAL_MESSAGE_TIMEOUT, auth::reject(&mut self.socket, &mut self.out, error, trace)).await?
     }
 
     async fn send_away_silently(mut self) -> io::Result<()> {
-        tokio::time::timeout(LAST_WORD, auth::flush(&mut self.socket, &mut self.out)).await?
+        tokio::time::timeout(FINAL_MESSAGE_TIMEOUT, auth::flush(&mut self.socket, &mut self.out)).await?
     }
 }
 
@@ -200,7 +200,7 @@ async fn replaced(shared: &Shared, term: Term) {
         };
         tokio::select! {
             Ok(()) = serving.changed() => {}
-            () = sleep(WITHOUT_LEADER), if is_vacant => return,
+            () = sleep(NO_LEADER_TIMEOUT), if is_vacant => return,
             else => return,
         }
     }
@@ -215,9 +215,9 @@ struct LeaderWait {
 
 impl LeaderWait {
     fn deadline(&mut self, is_vacant: bool) -> Instant {
-        let unserved = *self.unserved.get_or_insert_with(Instant::now) + UNSERVED;
+        let unserved = *self.unserved.get_or_insert_with(Instant::now) + NOT_SERVING_TIMEOUT;
         self.without_leader = is_vacant.then(|| self.without_leader.unwrap_or_else(Instant::now));
-        self.without_leader.map_or(unserved, |since| unserved.min(since + WITHOUT_LEADER))
+        self.without_leader.map_or(unserved, |since| unserved.min(since + NO_LEADER_TIMEOUT))
     }
 }
 

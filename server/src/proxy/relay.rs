@@ -204,14 +204,14 @@ impl<'v> Relay<'v> {
 impl Up {
     /// Drops the bytes that have been processed, and old bytes when there are many. All have been sent.
     fn forget(&mut self, idle_at: Option<u64>) {
-        let answered =
+        let processed =
             idle_at.map_or(0, |idle_at| usize::try_from(idle_at.saturating_sub(self.first)).unwrap_or(0));
         let old = if self.bytes.len() > 2 * REPLAY_BUFFER_BYTES {
             self.bytes.len() - REPLAY_BUFFER_BYTES
         } else {
             0
         };
-        let gone = answered.max(old).min(self.sent);
+        let gone = processed.max(old).min(self.sent);
         self.bytes.drain(..gone);
         self.first += gone as u64;
         self.sent -= gone;
@@ -230,14 +230,14 @@ impl Known {
         match demultiplexed {
             Demultiplexed::Message => self.idle_at = None,
             Demultiplexed::Fatal => (self.idle_at, self.has_failed) = (None, true),
-            Demultiplexed::ControlMessage(ControlMessage::SessionState(image)) => {
+            Demultiplexed::ControlMessage(ControlMessage::SessionState(serialized)) => {
                 pass.is_known();
                 (*cancels, client_conn.heard) = (vec![], None);
-                self.cannot_move = image.is_none();
-                image.into_iter().for_each(|image| *want = ClientRequest::Resume(image));
+                self.cannot_move = serialized.is_none();
+                serialized.into_iter().for_each(|serialized| *want = ClientRequest::Resume(serialized));
             }
-            Demultiplexed::ControlMessage(ControlMessage::IdleState(answered)) => {
-                self.idle_at = Some(answered)
+            Demultiplexed::ControlMessage(ControlMessage::IdleState(processed)) => {
+                self.idle_at = Some(processed)
             }
             Demultiplexed::ControlMessage(ControlMessage::Leave) => self.leaves = true,
             Demultiplexed::ControlMessage(ControlMessage::Keepalive(requested)) => {

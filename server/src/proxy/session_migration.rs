@@ -3,7 +3,7 @@
 //! A session is *idle* from a ReadyForQuery outside a transaction to the client's next message. A relay is notified each time,
 //! and gets the session's serialized state whenever that has changed, so that it can do without a leader that dies.
 
-use super::client_connection::{LAST_WORD, leadership_lost};
+use super::client_connection::{FINAL_MESSAGE_TIMEOUT, leadership_lost};
 use super::tunnel::{ClientRequest, ControlMessage, session_state_json};
 use crate::pgwire::auth::{flush, reject};
 use crate::pgwire::cancel::CancelKey;
@@ -83,12 +83,12 @@ impl Connection {
         if !self.out.is_empty() {
             self.send().await?;
         }
-        let Some(image) = self.serialized_state() else {
+        let Some(serialized) = self.serialized_state() else {
             return last_word(&mut self.socket, &mut self.out, self.session.handle()).await.map(|()| None);
         };
         match self.socket.is_relayed() {
             true => leave(&mut self.socket).await.map(|()| None),
-            false => Ok(Some(ClientRequest::Resume(image))),
+            false => Ok(Some(ClientRequest::Resume(serialized))),
         }
     }
 }
@@ -101,7 +101,7 @@ pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
         flush(socket, &mut out).await?;
         tokio::io::copy(socket, &mut tokio::io::sink()).await
     };
-    tokio::time::timeout(LAST_WORD, said).await?.map(drop)
+    tokio::time::timeout(FINAL_MESSAGE_TIMEOUT, said).await?.map(drop)
 }
 
 async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHandle) -> io::Result<()> {
@@ -110,7 +110,7 @@ async fn last_word(socket: &mut Socket, out: &mut Vec<u8>, session: &SessionHand
         &sql::log::LogContext::of(session),
         &leadership_lost().into(),
     );
-    tokio::time::timeout(LAST_WORD, reject(socket, out, &leadership_lost(), trace)).await??;
+    tokio::time::timeout(FINAL_MESSAGE_TIMEOUT, reject(socket, out, &leadership_lost(), trace)).await??;
     socket.shutdown().await
 }
 

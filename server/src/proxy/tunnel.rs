@@ -143,8 +143,8 @@ impl ControlMessage {
             ControlMessage::SessionState(json) => {
                 message(out, SESSION_STATE, |out| out.extend(json.iter().flat_map(|json| json.bytes())))
             }
-            ControlMessage::IdleState(answered) => {
-                message(out, IDLE, |out| out.extend_from_slice(&answered.to_be_bytes()))
+            ControlMessage::IdleState(processed) => {
+                message(out, IDLE, |out| out.extend_from_slice(&processed.to_be_bytes()))
             }
             ControlMessage::Leave => message(out, LEAVE, |_| {}),
             ControlMessage::Keepalive(requested) => {
@@ -177,15 +177,15 @@ struct Stamp {
     lease_start: Option<LeaseStart>,
 }
 
-pub(crate) fn session_state_json(image: &SerializedSession, lease: LeaseStart) -> Option<String> {
+pub(crate) fn session_state_json(serialized: &SerializedSession, lease: LeaseStart) -> Option<String> {
     #[derive(Serialize)]
     struct Stamped<'i> {
         #[serde(flatten)]
-        image: &'i SerializedSession,
+        serialized: &'i SerializedSession,
         #[serde(flatten)]
         stamp: Stamp,
     }
-    let stamped = Stamped { image, stamp: Stamp { lease_start: Some(lease) } };
+    let stamped = Stamped { serialized, stamp: Stamp { lease_start: Some(lease) } };
     serde_json::to_string(&stamped).ok().filter(|json| json.len() <= MAX_LENGTH)
 }
 

@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use txn::{Limits, Replica};
 
 /// How often the follower collects garbage that the leader has released.
-const TIDY_EVERY: Duration = Duration::from_secs(2);
+const GC_INTERVAL: Duration = Duration::from_secs(2);
 
 /// See the module.
 pub(crate) struct Following {
@@ -72,7 +72,7 @@ impl Following {
 
 async fn tidy(replica: Arc<Replica>) {
     loop {
-        tokio::time::sleep(TIDY_EVERY).await;
+        tokio::time::sleep(GC_INTERVAL).await;
         let replica = replica.clone();
         if let Ok(Err(error)) = tokio::task::spawn_blocking(move || replica.tidy()).await {
             tracing::warn!(%error, "garbage collection");

@@ -21,9 +21,9 @@ use txn::TxnDb;
 pub(crate) const DRAIN: Duration = Duration::from_secs(5);
 const DRAIN_POLL: Duration = Duration::from_millis(2);
 /// How often range sizes are checked.
-const SPLIT_EVERY: Duration = Duration::from_secs(1);
+const SPLIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Process ids of a term begin at a multiple of this, away from those of sessions that come from the terms before.
-const PIDS_A_TERM: u64 = 1_000_000;
+const PIDS_PER_TERM: u64 = 1_000_000;
 
 /// See the module.
 pub(crate) struct Leading {
@@ -56,7 +56,7 @@ impl Leading {
         let places = ConnectionSlots { all: config.max_connections, reserved: config.reserved_connections };
         let sessions = Sessions::new(places, role.configured.read().clone());
         if leader.has_network() {
-            let first = (lease.term().0 % (i32::MAX as u64 / PIDS_A_TERM)) * PIDS_A_TERM;
+            let first = (lease.term().0 % (i32::MAX as u64 / PIDS_PER_TERM)) * PIDS_PER_TERM;
             sessions.begin_pids_at(i32::try_from(first).expect("below the greatest"));
         }
         let leading = Arc::new(Leading {
@@ -140,7 +140,7 @@ pub(crate) async fn until(limit: Duration, is_true: impl Fn() -> bool) -> bool {
 /// Splits ranges that have grown beyond `max` bytes, until the lease is over.
 async fn split_ranges(node: std::sync::Weak<cluster::Node>, lease: Arc<Lease>, max: u64) {
     loop {
-        tokio::time::sleep(SPLIT_EVERY).await;
+        tokio::time::sleep(SPLIT_CHECK_INTERVAL).await;
         let Some(leader) = node.upgrade().and_then(|node| node.leader()).filter(|_| !lease.is_over()) else {
             return;
         };

@@ -14,9 +14,9 @@ use tracing::Metadata;
 use tracing_subscriber::fmt::MakeWriter;
 
 /// The maximum number of queued bytes. A blocked write may hold the same amount.
-const ROOM: usize = 8 << 20;
+const MAX_BYTES: usize = 8 << 20;
 /// The part of the queue that clients can fill with errors and logins: the rest stays for the audit and the server's own lines.
-const ROOM_OF_CLIENTS: usize = 2 << 20;
+const MAX_CLIENT_BYTES: usize = 2 << 20;
 
 pub(super) struct Queue {
     state: Mutex<QueueState>,
@@ -127,12 +127,12 @@ impl MakeWriter<'_> for &'static Queue {
     type Writer = Line;
 
     fn make_writer(&self) -> Line {
-        Line { queue: self, room: ROOM }
+        Line { queue: self, room: MAX_BYTES }
     }
 
     fn make_writer_for(&self, event: &Metadata<'_>) -> Line {
         let is_of_client = matches!(event.target(), sql::log::CONNECTION | sql::log::STATEMENT);
-        Line { queue: self, room: if is_of_client { ROOM_OF_CLIENTS } else { ROOM } }
+        Line { queue: self, room: if is_of_client { MAX_CLIENT_BYTES } else { MAX_BYTES } }
     }
 }
 

@@ -1,6 +1,6 @@
 //! Partitioned tables of version 0.1 are migrated: in its directory, and out of its backups (`partitions/make.sh`).
 
-use super::{kept, results_of};
+use super::{fixtures, results_of};
 use crate::support::{connect, connect_to, one, options, query_rows, start};
 use server::cli::Restore;
 use server::start::Server;
@@ -35,7 +35,7 @@ pub(crate) async fn is_migrated(client: &Client) {
                  where attrelid = 'reading_24'::regclass and attnum > 0 and not attisdropped and attislocal";
     assert_eq!(rows(local).await, "0");
 
-    let expected = fs::read_to_string(kept().join("partitions/answers")).unwrap();
+    let expected = fs::read_to_string(fixtures().join("partitions/answers")).unwrap();
     assert_eq!(results_of("partitions/questions.sql", client).await, expected);
     assert_eq!(rows("select what from heard").await, "ROW remark_rest");
 

@@ -8,9 +8,9 @@ const UNFINISHED: &str = "select count(*) from pg_sagas where ended is null";
 
 /// The rows of a statement that a role runs, or its SQLSTATE.
 async fn as_role(client: &Client, role: &str, sql: &str) -> String {
-    let answer =
+    let result =
         query_rows(client, &format!("set local role {role}; set local search_path = ''; {sql}")).await;
-    answer.map_or_else(|error| error[..5].to_owned(), |rows| rows.join(" "))
+    result.map_or_else(|error| error[..5].to_owned(), |rows| rows.join(" "))
 }
 
 async fn assert_upgraded(client: &Client) {
@@ -39,14 +39,14 @@ async fn assert_upgraded(client: &Client) {
     assert_eq!(rows("select * from done order by what").await, "after|app before|app");
 
     // Every role still finds and starts every saga, and keys are remembered.
-    let again = "select saga_start('waits', row(), 'key') = 2";
-    assert_eq!(as_role(client, "app", again).await, "t");
-    assert_eq!(as_role(client, "loader", again).await, "f");
+    let repeated = "select saga_start('waits', row(), 'key') = 2";
+    assert_eq!(as_role(client, "app", repeated).await, "t");
+    assert_eq!(as_role(client, "loader", repeated).await, "f");
     assert_eq!(as_role(client, "loader", "select saga_start('Odd.name') > 2").await, "t");
     rows("create or replace saga waits as (step one do 'select 1'); revoke all on saga waits from public")
         .await;
-    assert_eq!(as_role(client, "app", again).await, "t");
-    assert_eq!(as_role(client, "loader", again).await, "42501");
+    assert_eq!(as_role(client, "app", repeated).await, "t");
+    assert_eq!(as_role(client, "loader", repeated).await, "42501");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -39,14 +39,14 @@ async fn what_a_role_a_client_or_a_session_has_set_stays() {
     let admin = server.client().await;
     value(&admin, "CREATE USER ann; ALTER ROLE ann SET lock_timeout = '1s'").await;
     let ann = connect(server.login().user("ann")).await.unwrap();
-    let asked = connect(server.login().options("-c lock_timeout=2s")).await.unwrap();
+    let with_option = connect(server.login().options("-c lock_timeout=2s")).await.unwrap();
     let (own, reset, busy) = (server.client().await, server.client().await, server.client().await);
     value(&own, "SET lock_timeout = '3s'").await;
     value(&reset, "SET lock_timeout = '4s'; RESET lock_timeout").await;
     value(&busy, "BEGIN").await;
     alter(&admin, "SET lock_timeout = '9s'").await;
     for (client, shown) in
-        [(&admin, "9s"), (&ann, "1s"), (&asked, "2s"), (&own, "3s"), (&reset, "9s"), (&busy, "0")]
+        [(&admin, "9s"), (&ann, "1s"), (&with_option, "2s"), (&own, "3s"), (&reset, "9s"), (&busy, "0")]
     {
         assert_eq!(value(client, "SHOW lock_timeout").await, shown);
     }

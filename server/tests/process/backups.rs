@@ -122,9 +122,9 @@ async fn a_restore_that_meets_a_flipped_file_leaves_nothing_that_starts_and_can_
     let whole = fs::read(&file).unwrap();
     fs::write(&file, [&whole[..100], &[!whole[100]], &whole[101..]].concat()).unwrap();
 
-    let told = format!("\"{file}\" is damaged");
-    assert!(run(&["backup", "verify", &workspace.path("backups")]).unwrap_err().contains(&told));
-    assert!(workspace.restore("data", &[]).unwrap_err().contains(&told));
+    let expected = format!("\"{file}\" is damaged");
+    assert!(run(&["backup", "verify", &workspace.path("backups")]).unwrap_err().contains(&expected));
+    assert!(workspace.restore("data", &[]).unwrap_err().contains(&expected));
     let rejected =
         run(&[&super::harness::start_words(&[])[..], &["--insecure", "--data-dir", &workspace.path("data")]]
             .concat());

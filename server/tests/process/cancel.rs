@@ -19,7 +19,7 @@ impl Wire {
         let start = b"\0\x03\0\0user\0postgres\0database\0postgres\0\0";
         wire.socket.write_u32(start.len() as u32 + 4).await.unwrap();
         wire.socket.write_all(start).await.unwrap();
-        wire.answer().await;
+        wire.response().await;
         wire
     }
 
@@ -33,7 +33,7 @@ impl Wire {
     }
 
     /// Reads up to ReadyForQuery; the last error.
-    async fn answer(&mut self) -> Option<String> {
+    async fn response(&mut self) -> Option<String> {
         let mut error = None;
         loop {
             let (kind, length) =
@@ -77,10 +77,10 @@ async fn a_late_cancel_meets_no_later_statement() {
     for query in ["select 2", "select count(*) from generate_series(1, 3)", "select count(*) from pg_class"] {
         for _ in 0..10 {
             client.send("select 1").await;
-            client.answer().await;
+            client.response().await;
             client.cancel(&server).await;
             client.send(query).await;
-            assert_eq!(client.answer().await, None, "{query}");
+            assert_eq!(client.response().await, None, "{query}");
         }
     }
     server.stop();

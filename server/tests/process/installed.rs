@@ -33,7 +33,7 @@ async fn the_first_password_comes_from_a_file_and_is_shown_nowhere() {
     let server = Server::start(&data, &options);
     assert!(lets_in(&server, PASSWORD).await);
     assert!(!lets_in(&server, PASSWORD.trim()).await);
-    assert!(server.told.contains("postgresql://postgres@"), "{}", server.told);
+    assert!(server.status_block.contains("postgresql://postgres@"), "{}", server.status_block);
     assert!(!server.log().contains("it'"));
     assert!(!data.join("postgres-password").exists());
     server.stop();
@@ -75,7 +75,7 @@ fn a_password_that_cannot_be_meant_is_a_rejection_to_start() {
     for (name, bytes) in files {
         fs::write(dir.path().join(name), bytes).unwrap();
     }
-    for (options, told) in [
+    for (options, expected) in [
         ("--password-file missing", "cannot read missing"),
         ("--password-file .", "cannot read ."),
         ("--password-file empty", "password-file empty is empty"),
@@ -90,7 +90,7 @@ fn a_password_that_cannot_be_meant_is_a_rejection_to_start() {
         // A node that took the password would still end, with another error: its directory is a file.
         let line = format!("start --data-dir good --sql-addr 127.0.0.1:0 --http-addr 127.0.0.1:0 {options}");
         let error = run(dir.path(), &line.split(' ').collect::<Vec<_>>()).unwrap_err();
-        assert!(error.contains(told) && !error.contains("31337"), "{options}: {error}");
+        assert!(error.contains(expected) && !error.contains("31337"), "{options}: {error}");
     }
 }
 

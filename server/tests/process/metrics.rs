@@ -10,8 +10,8 @@ fn sample(page: &str, name: &str) -> f64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_sample_has_a_type_under_its_own_name() {
     let (server, _dir) = Server::insecure();
-    let answer = server.page("/metrics");
-    let (head, page) = answer.split_once("\r\n\r\n").unwrap();
+    let response = server.page("/metrics");
+    let (head, page) = response.split_once("\r\n\r\n").unwrap();
     assert!(head.contains("content-type: text/plain; version=0.0.4"), "{head}");
     let mut typed = ("", "");
     for line in page.lines().filter(|line| !line.starts_with("# HELP ")) {

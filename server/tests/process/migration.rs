@@ -22,7 +22,7 @@ fn killed_start(data: &Path, after: Duration) -> Option<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_migration_that_is_killed_again_and_again_loses_and_doubles_nothing() {
+async fn a_repeatedly_killed_migration_loses_and_duplicates_nothing() {
     let dir = unpacked();
     let data = dir.path().join("data");
     let (mut begun, mut after) = (vec![], Duration::ZERO);

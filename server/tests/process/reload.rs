@@ -43,12 +43,12 @@ async fn a_changed_file_takes_effect_and_a_broken_one_does_not() {
 
     config(&file, "authentication-timeout = '40s'\nno-such-key = 1");
     server.signal(libc::SIGHUP);
-    let told = async {
+    let is_logged = async {
         while !server.log().contains("unknown key \"no-such-key\"") {
             sleep(Duration::from_millis(10)).await;
         }
     };
-    timeout(TIMEOUT, told).await.expect("the log names the fault");
+    timeout(TIMEOUT, is_logged).await.expect("the log names the fault");
     shows(&server, "30s").await;
     config(&file, "authentication-timeout = '50s'");
     assert_eq!(value(&server.client().await, "select pg_reload_conf()").await, "t");

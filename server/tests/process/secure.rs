@@ -100,28 +100,28 @@ async fn a_start_that_was_interrupted_leaves_a_password_that_works() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path(), &[]);
     let password = stored_password(&server, dir.path()).await;
-    assert!(server.told.contains(&password));
+    assert!(server.status_block.contains(&password));
     server.kill();
     // So the first start leaves the directory when it ends before it is done.
     fs::remove_file(dir.path().join("STORE")).unwrap();
     let server = Server::start(dir.path(), &[]);
     let password = stored_password(&server, dir.path()).await;
-    let printed = server.told.contains("postgresql://postgres:");
-    assert!(!printed || server.told.contains(&password), "{}", server.told);
+    let printed = server.status_block.contains("postgresql://postgres:");
+    assert!(!printed || server.status_block.contains(&password), "{}", server.status_block);
     server.stop();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_password_is_made_when_the_first_one_is_asked_for() {
+async fn a_password_is_generated_when_one_is_first_required() {
     let dir = tempfile::tempdir().unwrap();
     Server::start(dir.path(), &["--insecure"]).stop();
     let server = Server::start(dir.path(), &[]);
     let password = stored_password(&server, dir.path()).await;
-    assert!(server.told.contains(&password));
+    assert!(server.status_block.contains(&password));
     server.stop();
     let server = Server::start(dir.path(), &[]);
     assert_eq!(stored_password(&server, dir.path()).await, password);
-    assert!(!server.told.contains(&password), "shown once");
+    assert!(!server.status_block.contains(&password), "shown once");
     server.stop();
 }
 
@@ -162,9 +162,9 @@ async fn a_newer_protocol_is_negotiated() {
     let start = b"\0\x03\0\x02user\0postgres\0database\0postgres\0_pq_.new\0on\0\0";
     socket.write_u32(start.len() as u32 + 4).await.unwrap();
     socket.write_all(start).await.unwrap();
-    let mut answer = [0; 30];
-    socket.read_exact(&mut answer).await.unwrap();
-    assert_eq!(&answer, b"v\0\0\0\x15\0\x03\0\0\0\0\0\x01_pq_.new\0R\0\0\0\x08\0\0\0");
+    let mut response = [0; 30];
+    socket.read_exact(&mut response).await.unwrap();
+    assert_eq!(&response, b"v\0\0\0\x15\0\x03\0\0\0\0\0\x01_pq_.new\0R\0\0\0\x08\0\0\0");
     server.stop();
 }
 
@@ -174,15 +174,15 @@ async fn salt(server: &Server, user: &str) -> String {
     let framed = |body: &[u8]| [&(body.len() as u32 + 4).to_be_bytes()[..], body].concat();
     let first = b"n,,n=,r=abcdefgh";
     let start = framed(format!("\0\x03\0\0user\0{user}\0\0").as_bytes());
-    let answer = framed(&[b"SCRAM-SHA-256\0", &(first.len() as u32).to_be_bytes()[..], first].concat());
-    let mut told = Vec::new();
-    for message in [start, [b"p", &answer[..]].concat()] {
+    let response = framed(&[b"SCRAM-SHA-256\0", &(first.len() as u32).to_be_bytes()[..], first].concat());
+    let mut received = Vec::new();
+    for message in [start, [b"p", &response[..]].concat()] {
         socket.write_all(&message).await.unwrap();
         assert_eq!(socket.read_u8().await.unwrap(), b'R');
-        told = vec![0; socket.read_u32().await.unwrap() as usize - 4];
-        socket.read_exact(&mut told).await.unwrap();
+        received = vec![0; socket.read_u32().await.unwrap() as usize - 4];
+        socket.read_exact(&mut received).await.unwrap();
     }
-    String::from_utf8_lossy(&told).split_once(",s=").unwrap().1.to_owned()
+    String::from_utf8_lossy(&received).split_once(",s=").unwrap().1.to_owned()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -151,13 +151,13 @@ fn source() -> Value {
 }
 
 fn panel(registry: &Registry, Panel(title, unit, lines): &Panel, id: usize, place: Value) -> Value {
-    let (mut described, mut asked) = (Vec::new(), Vec::new());
+    let (mut described, mut panel_queries) = (Vec::new(), Vec::new());
     for (name, legend) in *lines {
         let name = format!("phantomdb_{name}");
         let metric = registry.all().iter().find(|metric| metric.name == name);
         let metric = metric.unwrap_or_else(|| panic!("{title}: there is no {name}"));
         described.push(format!("`{name}`: {}.", metric.help));
-        asked.extend(queries(metric, legend));
+        panel_queries.extend(queries(metric, legend));
     }
     let target = |(id, (query, legend)): (char, (String, String))| json!({"refId": id, "expr": query, "legendFormat": legend});
     json!({
@@ -167,7 +167,7 @@ fn panel(registry: &Registry, Panel(title, unit, lines): &Panel, id: usize, plac
         "description": described.join("\n\n"),
         "datasource": source(),
         "gridPos": place,
-        "targets": ('A'..).zip(asked).map(target).collect::<Vec<_>>(),
+        "targets": ('A'..).zip(panel_queries).map(target).collect::<Vec<_>>(),
         "fieldConfig": {"defaults": {"unit": unit, "min": 0}, "overrides": []},
     })
 }

@@ -36,7 +36,7 @@ async fn shop(site: &Site, db: &Session, backup_dir: &BackupDir) -> Session {
 }
 
 async fn assert_works(shop: &Session) {
-    for (question, answer) in [
+    for (query, expected) in [
         ("table sales.item", "1|{glad}|(sad,1)|[1,5)|\"a\"=>\"b\"|4|x"),
         ("select id from sales.item where twice(n) = 8 and ms = '{glad}' and p = '(sad,1)'::pair", "1"),
         ("select ms || 'sad'::mood, to_json(ms) from kept", "{glad,sad}|[\"glad\"]"),
@@ -50,7 +50,7 @@ async fn assert_works(shop: &Session) {
         ),
         ("select count(*) from pg_class where relname = 'passing'", "0"),
     ] {
-        assert_eq!(shop.rows(question).await, answer, "{question}");
+        assert_eq!(shop.rows(query).await, expected, "{query}");
     }
     shop.rejects("insert into heap values (-1)", "23503").await;
     shop.rejects("insert into sales.item (n) values (0)", "23514").await;

@@ -13,8 +13,8 @@ async fn a_backup_returns_one_row_by_both_protocols() {
     assert!(full[3].parse::<i64>().unwrap() > 500);
 
     db.run("insert into t select generate_series(501, 510)").await;
-    let again = format!("backup database postgres to {backup_dir} with (incremental)");
-    let row = db.client.query_one(&again, &[]).await.unwrap();
+    let incremental = format!("backup database postgres to {backup_dir} with (incremental)");
+    let row = db.client.query_one(&incremental, &[]).await.unwrap();
     let names: Vec<&str> = row.columns().iter().map(|column| column.name()).collect();
     assert_eq!(names, ["backup", "kind", "taken_at", "entries", "bytes"]);
     assert_eq!(row.get::<_, &str>("kind"), "incremental");

@@ -3,7 +3,7 @@
 //! Each round runs all due tasks concurrently and waits for them, so nothing is in flight when the state machine is next
 //! consulted.
 
-use crate::machine::{Entry, Failure, Kind, Log, Next, Shape, State, Task, Timestamp};
+use crate::machine::{Entry, Failure, StepKind, Log, Next, Shape, SagaState, Task, Timestamp};
 use futures::future::join_all;
 
 /// The saga has another owner now, or the outcome of the last log write is unknown. The log must be reread before continuing.
@@ -38,7 +38,7 @@ pub trait SagaEnv: Sync {
         &self,
         task: Task,
         done: Entry,
-        then: Option<State>,
+        then: Option<SagaState>,
     ) -> impl Future<Output = Result<(), StepError>> + Send;
 
     /// Logs the start of a call, with its request.
@@ -54,25 +54,25 @@ pub trait SagaEnv: Sync {
         entry: Entry,
         began: Timestamp,
         report: Report,
-        then: Option<State>,
+        then: Option<SagaState>,
     ) -> impl Future<Output = Result<(), Lost>> + Send;
 
-    fn transition(&self, state: State) -> impl Future<Output = Result<(), Lost>> + Send;
+    fn transition(&self, state: SagaState) -> impl Future<Output = Result<(), Lost>> + Send;
 }
 
 /// Runs until no task is due. Returns when the next one is due, or `None` if none is scheduled.
-pub async fn drive<P: SagaEnv>(shape: &Shape, log: &mut Log, place: &P) -> Result<Option<Timestamp>, Lost> {
+pub async fn drive<P: SagaEnv>(shape: &Shape, log: &mut Log, env: &P) -> Result<Option<Timestamp>, Lost> {
     loop {
-        match shape.next(log, place.now()) {
+        match shape.next(log, env.now()) {
             Next::Nothing => return Ok(None),
             Next::Wait(until) => return Ok(Some(until)),
             Next::Become(state) => {
-                place.transition(state).await?;
+                env.transition(state).await?;
                 log.state = state;
             }
             Next::Run(tasks) => {
                 let is_alone = tasks.len() == 1;
-                let attempts = tasks.iter().map(|task| attempt(shape, log, place, *task, is_alone));
+                let attempts = tasks.iter().map(|task| attempt(shape, log, env, *task, is_alone));
                 for (task, ended) in tasks.iter().zip(join_all(attempts).await) {
                     let (entry, then) = ended?;
                     log.put(*task, entry);
@@ -87,35 +87,35 @@ pub async fn drive<P: SagaEnv>(shape: &Shape, log: &mut Log, place: &P) -> Resul
 async fn attempt<P: SagaEnv>(
     shape: &Shape,
     log: &Log,
-    place: &P,
+    env: &P,
     task: Task,
     is_alone: bool,
-) -> Result<(Entry, Option<State>), Lost> {
+) -> Result<(Entry, Option<SagaState>), Lost> {
     let begun = log.entry(task).unwrap_or_default().begun();
-    let began = place.now();
+    let began = env.now();
     let then = if is_alone { shape.after(log, task, began) } else { None };
     let attempted = match shape.kind(task) {
-        Kind::Sql => place.run(task, begun.done(), then).await,
-        Kind::Call => call(place, task, begun, began, then).await,
+        StepKind::Sql => env.run(task, begun.done(), then).await,
+        StepKind::Call => call(env, task, begun, began, then).await,
     };
     let why = match attempted {
         Ok(()) => return Ok((begun.done(), then)),
         Err(StepError::Lost) => return Err(Lost),
         Err(StepError::Failed(why)) => why,
     };
-    let entry = shape.failed(log, task, begun, &why, place.now());
-    place.note(task, entry, began, Report::Error(why.message), None).await?;
+    let entry = shape.failed(log, task, begun, &why, env.now());
+    env.note(task, entry, began, Report::Error(why.message), None).await?;
     Ok((entry, None))
 }
 
 async fn call<P: SagaEnv>(
-    place: &P,
+    env: &P,
     task: Task,
     begun: Entry,
     began: Timestamp,
-    then: Option<State>,
+    then: Option<SagaState>,
 ) -> Result<(), StepError> {
-    place.begin(task, begun).await?;
-    let answer = place.call(task).await?;
-    Ok(place.note(task, begun.done(), began, Report::StepResult(answer), then).await?)
+    env.begin(task, begun).await?;
+    let response = env.call(task).await?;
+    Ok(env.note(task, begun.done(), began, Report::StepResult(response), then).await?)
 }

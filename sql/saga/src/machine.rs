@@ -25,7 +25,7 @@ pub enum Direction {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum State {
+pub enum SagaState {
     Running,
     Compensating,
     Completed,
@@ -34,16 +34,16 @@ pub enum State {
     Stuck(Direction),
 }
 
-impl State {
+impl SagaState {
     /// Whether nothing will ever happen to the saga again.
     pub fn is_final(self) -> bool {
-        matches!(self, State::Completed | State::Compensated)
+        matches!(self, SagaState::Completed | SagaState::Compensated)
     }
 }
 
 /// Where the effect of a step is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum StepKind {
     /// In this database: it commits together with the log.
     Sql,
     /// In an external system.
@@ -70,9 +70,9 @@ impl Retry {
 pub struct StepShape {
     /// Steps of one stage are next to each other.
     pub stage: usize,
-    pub kind: Kind,
+    pub kind: StepKind,
     /// What undoes it; `None`: there is nothing to undo.
-    pub undo: Option<Kind>,
+    pub undo: Option<StepKind>,
     pub is_pivot: bool,
     /// While the saga can still compensate, and after that.
     pub retry: Retry,
@@ -136,7 +136,7 @@ impl Entry {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Log {
-    pub state: State,
+    pub state: SagaState,
     /// When it is too late to continue before the pivot.
     pub deadline: Option<Timestamp>,
     forward: Vec<Option<Entry>>,
@@ -144,7 +144,7 @@ pub struct Log {
 }
 
 impl Log {
-    pub fn new(steps: usize, state: State, deadline: Option<Timestamp>) -> Log {
+    pub fn new(steps: usize, state: SagaState, deadline: Option<Timestamp>) -> Log {
         Log { state, deadline, forward: vec![None; steps], back: vec![None; steps] }
     }
 
@@ -177,7 +177,7 @@ pub enum Next {
     Run(Vec<Task>),
     /// Nothing before this time.
     Wait(Timestamp),
-    Become(State),
+    Become(SagaState),
     /// Nothing, unless an operator intervenes.
     Nothing,
 }
@@ -185,18 +185,18 @@ pub enum Next {
 impl Shape {
     pub fn next(&self, log: &Log, now: Timestamp) -> Next {
         match log.state {
-            State::Running => self.next_forward(log, now),
-            State::Compensating => self.next_back(log, now),
-            State::Completed | State::Compensated | State::Stuck(_) => Next::Nothing,
+            SagaState::Running => self.next_forward(log, now),
+            SagaState::Compensating => self.next_back(log, now),
+            SagaState::Completed | SagaState::Compensated | SagaState::Stuck(_) => Next::Nothing,
         }
     }
 
     /// Whether a task is work in this database or elsewhere.
-    pub fn kind(&self, task: Task) -> Kind {
+    pub fn kind(&self, task: Task) -> StepKind {
         let step = self.0[task.step];
         match task.direction {
             Direction::Forward => step.kind,
-            Direction::Back => step.undo.unwrap_or(Kind::Sql),
+            Direction::Back => step.undo.unwrap_or(StepKind::Sql),
         }
     }
 
@@ -210,8 +210,8 @@ impl Shape {
             let has_failed = open.iter().any(|(_, entry)| entry.phase == Phase::Failed);
             let is_late = log.deadline.is_some_and(|deadline| now >= deadline);
             return match can_compensate {
-                true if has_failed || is_late => Next::Become(State::Compensating),
-                false if has_failed => Next::Become(State::Stuck(Direction::Forward)),
+                true if has_failed || is_late => Next::Become(SagaState::Compensating),
+                false if has_failed => Next::Become(SagaState::Stuck(Direction::Forward)),
                 _ => match due(&open, now) {
                     Next::Wait(until) if can_compensate => {
                         Next::Wait(log.deadline.map_or(until, |deadline| until.min(deadline)))
@@ -220,7 +220,7 @@ impl Shape {
                 },
             };
         }
-        Next::Become(State::Completed)
+        Next::Become(SagaState::Completed)
     }
 
     fn next_back(&self, log: &Log, now: Timestamp) -> Next {
@@ -231,13 +231,13 @@ impl Shape {
                 self.0[task.step].undo.is_some() && forward.is_some_and(|entry| entry.may_have_happened())
             });
             if open.iter().any(|(_, entry)| entry.phase == Phase::Failed) {
-                return Next::Become(State::Stuck(Direction::Back));
+                return Next::Become(SagaState::Stuck(Direction::Back));
             }
             if !open.is_empty() {
                 return due(&open, now);
             }
         }
-        Next::Become(State::Compensated)
+        Next::Become(SagaState::Compensated)
     }
 
     /// Whether the saga can still be compensated: the pivot has not happened, or its outcome is unknown and it has a compensation.
@@ -267,7 +267,7 @@ impl Shape {
     }
 
     /// The state that the saga gets when nothing but this task is left in its direction.
-    pub fn after(&self, log: &Log, task: Task, now: Timestamp) -> Option<State> {
+    pub fn after(&self, log: &Log, task: Task, now: Timestamp) -> Option<SagaState> {
         let mut then = log.clone();
         then.put(task, log.entry(task).unwrap_or_default().done());
         match self.next(&then, now) {

@@ -3,7 +3,7 @@
 //! resumed from the log alone.
 
 use crate::drive::{Lost, Report, SagaEnv, StepError, drive};
-use crate::machine::{Direction, Entry, Failure, Kind, Log, Retry, Shape, State, StepShape, Task, Timestamp};
+use crate::machine::{Direction, Entry, Failure, StepKind, Log, Retry, Shape, SagaState, StepShape, Task, Timestamp};
 use futures::FutureExt;
 use parking_lot::Mutex;
 use std::time::Duration;
@@ -23,15 +23,15 @@ enum Fault {
     /// The first attempt fails, the second does not.
     Once,
     /// The first attempt succeeds, and whoever retries is rejected.
-    Again,
+    RetryRejected,
     /// It happens, and the response is lost each time.
-    Unheard,
+    NoResponse,
     /// It cannot be undone; the last step is rejected so that it has to be.
     NotUndone,
 }
 
 const FAULTS: [Fault; 6] =
-    [Fault::Rejected, Fault::Down, Fault::Once, Fault::Again, Fault::Unheard, Fault::NotUndone];
+    [Fault::Rejected, Fault::Down, Fault::Once, Fault::RetryRejected, Fault::NoResponse, Fault::NotUndone];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Moved {
@@ -78,11 +78,11 @@ impl Model<'_> {
             (Fault::NotUndone, Direction::Back) => (true, at == task.step),
             (_, Direction::Back) => (false, false),
             (Fault::Rejected, _) => (true, at == task.step),
-            (Fault::Down | Fault::Unheard, _) => (false, at == task.step),
+            (Fault::Down | Fault::NoResponse, _) => (false, at == task.step),
             (Fault::Once, _) => (false, at == task.step && attempts == 1),
-            (Fault::Again, _) => (true, at == task.step && attempts > 1),
+            (Fault::RetryRejected, _) => (true, at == task.step && attempts > 1),
         };
-        let is_uncertain = fault == Fault::Unheard && self.shape.kind(task) == Kind::Call;
+        let is_uncertain = fault == Fault::NoResponse && self.shape.kind(task) == StepKind::Call;
         fails.then(|| Failure { message: String::new(), is_final, is_uncertain })
     }
 }
@@ -98,7 +98,7 @@ impl SagaEnv for Model<'_> {
         self.world.lock().now
     }
 
-    async fn run(&self, task: Task, done: Entry, then: Option<State>) -> Result<(), StepError> {
+    async fn run(&self, task: Task, done: Entry, then: Option<SagaState>) -> Result<(), StepError> {
         self.operation(|world| {
             world.attempts.push(task);
             if let Some(why) = self.fault_of(world, task) {
@@ -137,7 +137,7 @@ impl SagaEnv for Model<'_> {
         entry: Entry,
         _: Timestamp,
         _: Report,
-        then: Option<State>,
+        then: Option<SagaState>,
     ) -> Result<(), Lost> {
         self.operation(|world| {
             world.log.put(task, entry);
@@ -145,14 +145,14 @@ impl SagaEnv for Model<'_> {
         })
     }
 
-    async fn transition(&self, state: State) -> Result<(), Lost> {
+    async fn transition(&self, state: SagaState) -> Result<(), Lost> {
         self.operation(|world| world.log.state = state)
     }
 }
 
 /// Runs a saga to its end; how many operations it took.
 fn play(shape: &Shape, fault: Option<(usize, Fault)>, crash: Option<(usize, Moved)>) -> (World, usize) {
-    let log = Log::new(shape.0.len(), State::Running, None);
+    let log = Log::new(shape.0.len(), SagaState::Running, None);
     let world = World { log, now: 0, effects: vec![], attempts: vec![], operations: 0, crash };
     let model = Model { shape, fault, world: Mutex::new(world) };
     for _ in 0..MAX_ROUNDS {
@@ -191,11 +191,11 @@ fn check_invariants(shape: &Shape, world: &World) -> Result<(), &'static str> {
     }
     let pivot = shape.0.iter().position(|step| step.is_pivot);
     match world.log.state {
-        State::Completed if steps.clone().any(|step| !happened(step, Direction::Forward)) => {
+        SagaState::Completed if steps.clone().any(|step| !happened(step, Direction::Forward)) => {
             Err("a completed saga left a step out")
         }
-        State::Completed if !back.is_empty() => Err("a completed saga undid something"),
-        State::Compensated => {
+        SagaState::Completed if !back.is_empty() => Err("a completed saga undid something"),
+        SagaState::Compensated => {
             let is_left = |step: usize| {
                 happened(step, Direction::Forward)
                     && shape.0[step].undo.is_some()
@@ -212,12 +212,12 @@ fn check_invariants(shape: &Shape, world: &World) -> Result<(), &'static str> {
                 false => Ok(()),
             }
         }
-        State::Running | State::Compensating => Err("a saga ended on its way"),
-        State::Completed | State::Stuck(_) => Ok(()),
+        SagaState::Running | SagaState::Compensating => Err("a saga stopped unfinished"),
+        SagaState::Completed | SagaState::Stuck(_) => Ok(()),
     }
 }
 
-fn step(stage: usize, kind: Kind) -> StepShape {
+fn step(stage: usize, kind: StepKind) -> StepShape {
     let pause = Duration::from_millis(1);
     let retry = Retry { max: ATTEMPTS, first_pause: pause, max_pause: pause };
     StepShape { stage, kind, undo: Some(kind), is_pivot: false, retry, must_retry: retry }
@@ -250,7 +250,7 @@ fn extend(so_far: &mut Vec<StepShape>, left: usize, stage: usize, all: &mut Vec<
     for width in 1..=left {
         for calls in 0..=width {
             let before = so_far.len();
-            so_far.extend((0..width).map(|at| step(stage, if at < calls { Kind::Call } else { Kind::Sql })));
+            so_far.extend((0..width).map(|at| step(stage, if at < calls { StepKind::Call } else { StepKind::Sql })));
             extend(so_far, left - width, stage + 1, all);
             so_far.truncate(before);
         }
@@ -298,22 +298,22 @@ fn every_saga_ends_well_whenever_it_crashes() {
 
 #[test]
 fn a_late_saga_compensates_before_its_pivot_and_continues_after_it() {
-    let mut shape = Shape(vec![step(0, Kind::Sql), step(1, Kind::Sql), step(2, Kind::Sql)]);
+    let mut shape = Shape(vec![step(0, StepKind::Sql), step(1, StepKind::Sql), step(2, StepKind::Sql)]);
     let task = |step| Task { step, direction: Direction::Forward };
-    let mut log = Log::new(3, State::Running, Some(10));
+    let mut log = Log::new(3, SagaState::Running, Some(10));
     log.put(task(0), Entry::default().done());
     assert_eq!(shape.next(&log, 9), super::machine::Next::Run(vec![task(1)]));
-    assert_eq!(shape.next(&log, 10), super::machine::Next::Become(State::Compensating));
+    assert_eq!(shape.next(&log, 10), super::machine::Next::Become(SagaState::Compensating));
     shape.0[0].is_pivot = true;
     assert_eq!(shape.next(&log, 10), super::machine::Next::Run(vec![task(1)]));
 }
 
 #[test]
-fn pauses_double_up_to_the_longest() {
+fn pauses_double_up_to_the_maximum() {
     let ms = Duration::from_millis;
     let retry = Retry { max: 9, first_pause: ms(100), max_pause: ms(500) };
-    let shape = Shape(vec![StepShape { retry, must_retry: retry, ..step(0, Kind::Call) }]);
-    let (log, task) = (Log::new(1, State::Running, None), Task { step: 0, direction: Direction::Forward });
+    let shape = Shape(vec![StepShape { retry, must_retry: retry, ..step(0, StepKind::Call) }]);
+    let (log, task) = (Log::new(1, SagaState::Running, None), Task { step: 0, direction: Direction::Forward });
     let why = Failure { message: String::new(), is_final: false, is_uncertain: false };
     let due = |attempts| shape.failed(&log, task, Entry { attempts, ..Entry::default() }, &why, 0).due;
     assert_eq!([1, 2, 3, 4, 8].map(due), [100_000, 200_000, 400_000, 500_000, 500_000]);

@@ -121,7 +121,7 @@ struct Planned {
 
 /// Server-side files and programs are not supported, only STDIN and STDOUT.
 fn check_endpoint(cx: &PlanContext, copy: &Copy) -> Result<()> {
-    let (role, name, way, what) = match (&copy.endpoint, copy.from) {
+    let (role, name, preposition, what) = match (&copy.endpoint, copy.from) {
         (CopyEndpoint::Client, _) => return Ok(()),
         (CopyEndpoint::Program(_), _) => {
             let name = "pg_execute_server_program";
@@ -137,18 +137,18 @@ fn check_endpoint(cx: &PlanContext, copy: &Copy) -> Result<()> {
     if has_privileges_of(&cx.catalog, cx.info.role, role) {
         return Err(SqlError::not_built(what));
     }
-    let message = format!("must be superuser or have privileges of the {name} role to COPY {way}");
+    let message = format!("must be superuser or have privileges of the {name} role to COPY {preposition}");
     Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message)
         .with_hint("Anyone can COPY to stdout or from stdin. psql's \\copy command also works for anyone."))
 }
 
 fn table_of(descriptor: &Descriptor, from: bool) -> Result<Cow<'_, TableDescriptor>> {
     let name = descriptor.name();
-    let way = if from { "to" } else { "from" };
+    let preposition = if from { "to" } else { "from" };
     let wrong = |message: String| SqlError::new(SqlState::WRONG_OBJECT_TYPE, message);
     match descriptor {
         Descriptor::Table(table) if table.materialized.is_some() => {
-            let error = wrong(format!("cannot copy {way} materialized view \"{name}\""));
+            let error = wrong(format!("cannot copy {preposition} materialized view \"{name}\""));
             Err(if from { error } else { error.with_hint("Try the COPY (SELECT ...) TO variant.") })
         }
         Descriptor::Table(table) if table.partitioned.is_some() && !from => {
@@ -160,14 +160,14 @@ fn table_of(descriptor: &Descriptor, from: bool) -> Result<Cow<'_, TableDescript
             Ok(Cow::Owned(view.as_table()))
         }
         Descriptor::Index(_) => Err(wrong(format!("\"{name}\" is an index"))),
-        Descriptor::Sequence(_) => Err(wrong(format!("cannot copy {way} sequence \"{name}\""))),
+        Descriptor::Sequence(_) => Err(wrong(format!("cannot copy {preposition} sequence \"{name}\""))),
         Descriptor::View(_) => {
-            Err(wrong(format!("cannot copy {way} view \"{name}\"")).with_hint(match from {
+            Err(wrong(format!("cannot copy {preposition} view \"{name}\"")).with_hint(match from {
                 true => "To enable copying to a view, provide an INSTEAD OF INSERT trigger.",
                 false => "Try the COPY (SELECT ...) TO variant.",
             }))
         }
-        _ => Err(wrong(format!("cannot copy {way} non-table relation \"{name}\""))),
+        _ => Err(wrong(format!("cannot copy {preposition} non-table relation \"{name}\""))),
     }
 }
 

@@ -17,8 +17,8 @@ pub(super) async fn run(
     let info = cx.info.clone();
     let eval = EvalContext { call: CallContext::new(&info, &plan.catalog), params };
     let args = call.args.iter().map(|arg| arg.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
-    let answer = call_function(call.procedure, &call.types, args, cx).await?.next().transpose()?;
-    match (call.results.len(), answer) {
+    let result = call_function(call.procedure, &call.types, args, cx).await?.next().transpose()?;
+    match (call.results.len(), result) {
         (0, _) => {}
         (1, Some(value)) if !matches!(value, Datum::Record(_)) => sink.row(&[value])?,
         (_, Some(Datum::Record(row))) => {

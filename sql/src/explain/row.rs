@@ -141,10 +141,10 @@ pub(super) async fn modify(
             None => Node::new("Result"),
         };
         let counts = (&first.select.limit, &first.select.offset);
-        let mut asked = limited(explain, counts, read, &params, cx)?;
-        asked.role = "InitPlan";
-        asked.name = Some("InitPlan".into());
-        node = node.over(asked);
+        let mut init_plan = limited(explain, counts, read, &params, cx)?;
+        init_plan.role = "InitPlan";
+        init_plan.name = Some("InitPlan".into());
+        node = node.over(init_plan);
     }
     Ok(node.over(child))
 }

@@ -16,7 +16,7 @@ const MAX_VERSIONS: usize = 3;
 
 /// The lock is held while loading, so concurrent requests for the same version wait.
 #[derive(Default)]
-pub(super) struct Definitions(Mutex<Loaded>);
+pub(super) struct FollowerCatalogCache(Mutex<Loaded>);
 
 #[derive(Default)]
 struct Loaded {
@@ -27,7 +27,7 @@ struct Loaded {
     statistics: Option<(u64, u64)>,
 }
 
-impl Definitions {
+impl FollowerCatalogCache {
     /// The catalog that the leader has planned a request with. `is_sound` shows whether what was read may be cached.
     pub(super) async fn of(
         &self,

@@ -37,7 +37,7 @@ const OF_NODE: [SqlState; 7] = [
 ];
 
 /// What a stream caches for as long as its statements come with the same context.
-pub(super) struct Remembered {
+pub(super) struct StreamCache {
     context: Context,
     session: SessionInfo,
     plans: FxHashMap<(String, Vec<Oid>), Arc<Plan>>,
@@ -58,19 +58,19 @@ pub(super) struct QueryExecution {
 /// A finished statement, successful or not.
 pub(super) struct Ended {
     pub(super) messages: Vec<u8>,
-    pub(super) remembered: Remembered,
+    pub(super) remembered: StreamCache,
 }
 
 impl QueryExecution {
     /// An error is this node's, not the statement's.
-    pub(super) async fn give(self, params: Vec<Datum>, remembered: Option<Remembered>) -> Result<Ended> {
+    pub(super) async fn give(self, params: Vec<Datum>, remembered: Option<StreamCache>) -> Result<Ended> {
         let QueryExecution { shared, node, request, closed_ts, .. } = &self;
         let catalog = shared.catalog_cache.of(node, request, closed_ts, || self.check_sound()).await?;
         let mut remembered = match remembered.filter(|known| known.context == request.context) {
             Some(known) => known,
             None => {
                 let (context, session) = (request.context.clone(), request.context.info(catalog)?);
-                Remembered { context, session, plans: FxHashMap::default() }
+                StreamCache { context, session, plans: FxHashMap::default() }
             }
         };
         let info = Arc::new(request.transaction.info(&remembered.session));
@@ -119,7 +119,7 @@ fn is_of_node(error: &SqlError) -> bool {
     OF_NODE.iter().any(|state| state.class() == error.code().class())
 }
 
-impl Remembered {
+impl StreamCache {
     /// Fails unless the text binds as on the leader: to a follower-safe query that the role may run, with the same columns.
     fn plan(&mut self, request: &Request, info: &Arc<SessionInfo>) -> Result<Arc<Plan>> {
         let key = (request.text.clone(), request.params.clone());

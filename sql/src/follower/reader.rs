@@ -1,7 +1,7 @@
 //! The follower's end of a stream: statements in sequence, each watched while it runs.
 
-use super::catalog_cache::Definitions;
-use super::execute::{Ended, QueryExecution, Remembered};
+use super::catalog_cache::FollowerCatalogCache;
+use super::execute::{Ended, QueryExecution, StreamCache};
 use super::request::Request;
 use super::wire::{self, Inbox, broken};
 use crate::cancel::{CancelReason, CancelToken};
@@ -23,9 +23,9 @@ use tokio::time::{sleep, timeout};
 use txn::Replica;
 
 /// How long the node may take to reach a closed timestamp. Then the leader is faster.
-const CATCH_UP: Duration = Duration::from_millis(500);
+const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
 /// The heartbeat interval while a statement produces no rows.
-const ALIVE_EVERY: Duration = Duration::from_millis(200);
+const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(200);
 /// An idle stream is closed after this time; the leader has abandoned it long before.
 const IDLE: Duration = Duration::from_secs(60);
 
@@ -42,7 +42,7 @@ pub struct QueryServer {
 /// What the statements of all streams use.
 pub(super) struct Shared {
     pub(super) replica: Arc<Replica>,
-    pub(super) catalog_cache: Definitions,
+    pub(super) catalog_cache: FollowerCatalogCache,
     pub(super) statements: AtomicU64,
 }
 
@@ -69,7 +69,7 @@ impl Drop for Running {
 impl QueryServer {
     /// Threads and catalog entries come with the first statement. Of `options` only the bounds of memory count.
     pub fn new(replica: Arc<Replica>, options: SqlOptions) -> QueryServer {
-        let shared = Shared { replica, catalog_cache: Definitions::default(), statements: AtomicU64::new(0) };
+        let shared = Shared { replica, catalog_cache: FollowerCatalogCache::default(), statements: AtomicU64::new(0) };
         QueryServer { shared: Arc::new(shared), options, node: Mutex::new(Started::NotYet) }
     }
 
@@ -97,12 +97,12 @@ impl QueryServer {
     ) {
         let (mut inbox, mut remembered) = (Inbox::default(), None);
         while let Ok((wire::QUERY, body)) = inbox.next(&mut stream, IDLE).await {
-            let answered = match self.begin(body, &reach, remembered.take()).await {
+            let outcome = match self.begin(body, &reach, remembered.take()).await {
                 Ok(running) => watch(running, &mut stream, &mut inbox).await,
                 Err(error) => Err(error),
             };
-            match answered {
-                Ok(kept) => remembered = Some(kept),
+            match outcome {
+                Ok(cached) => remembered = Some(cached),
                 Err(error) => {
                     tracing::debug!(%error, "this follower declined a query from the leader");
                     let mut message = vec![];
@@ -120,12 +120,12 @@ impl QueryServer {
         &self,
         body: Bytes,
         reach: impl Fn(AppliedIndexes) -> BoxFuture<'static, bool>,
-        remembered: Option<Remembered>,
+        remembered: Option<StreamCache>,
     ) -> Result<Running> {
         let (request, params) = Request::read(body)?;
         let (replica, closed_ts) = (&self.shared.replica, request.snapshot.close_timestamp());
         let replacements = replica.replacements();
-        if timeout(CATCH_UP, reach(closed_ts.applied_indexes.clone())).await != Ok(true) {
+        if timeout(CATCH_UP_TIMEOUT, reach(closed_ts.applied_indexes.clone())).await != Ok(true) {
             return Err(broken("the follower is behind"));
         }
         replica.admit(&closed_ts).map_err(txn_error)?;
@@ -159,7 +159,7 @@ impl QueryServer {
 }
 
 /// Forwards a statement's messages, until it ends or the leader has gone.
-async fn watch(mut running: Running, stream: &mut impl Stream, inbox: &mut Inbox) -> Result<Remembered> {
+async fn watch(mut running: Running, stream: &mut impl Stream, inbox: &mut Inbox) -> Result<StreamCache> {
     loop {
         let mut messages = tokio::select! {
             biased;
@@ -168,7 +168,7 @@ async fn watch(mut running: Running, stream: &mut impl Stream, inbox: &mut Inbox
                 None => break,
             },
             _ = inbox.next(stream, IDLE) => return Err(broken("the leader has given the statement up")),
-            () = sleep(ALIVE_EVERY) => vec![],
+            () = sleep(HEARTBEAT_INTERVAL) => vec![],
         };
         if messages.is_empty() {
             wire::put(&mut messages, wire::ALIVE, &[])?;

@@ -176,10 +176,10 @@ impl Snapshot {
     }
 
     pub(super) fn close_timestamp(&self) -> ClosedTimestamp {
-        let mark = |&(range, applied, term)| (RangeId(range), ApplyState { applied, term });
+        let apply_state = |&(range, applied, term)| (RangeId(range), ApplyState { applied, term });
         ClosedTimestamp {
             ts: Ts(self.ts),
-            applied_indexes: self.applied_indexes.iter().map(mark).collect(),
+            applied_indexes: self.applied_indexes.iter().map(apply_state).collect(),
             horizon: Ts(self.horizon),
         }
     }

@@ -21,7 +21,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// The maximum nesting depth of bodies that run statements, through triggers too.
-const DEEPEST: u16 = 64;
+const MAX_DEPTH: u16 = 64;
 
 /// A body with what it is bound to.
 pub(crate) struct Body {
@@ -47,7 +47,7 @@ struct Run {
 enum Held {
     Savepoint {
         savepoint: Savepoint,
-        asked: EffectsMark,
+        effects: EffectsMark,
         opened: u64,
     },
     /// The query of a loop.
@@ -111,7 +111,7 @@ impl Body {
 
 /// Runs a body to its end.
 pub(crate) async fn call(body: Body, cx: &mut ExecContext<'_>) -> Result<Returned> {
-    if cx.depth >= DEEPEST {
+    if cx.depth >= MAX_DEPTH {
         return Err(SqlError::new(SqlState::STATEMENT_TOO_COMPLEX, "stack depth limit exceeded"));
     }
     if cx.depth == 0 {
@@ -204,9 +204,9 @@ impl Run {
         cx.txn.may_end = self.may_end;
         for depth in machine.guarded() {
             if depth >= machine.watched {
-                let (asked, opened) = (cx.info.effects.mark(), cx.info.objects.opened_mark());
+                let (effects, opened) = (cx.info.effects.mark(), cx.info.objects.opened_mark());
                 self.held
-                    .push((depth, Held::Savepoint { savepoint: cx.txn.savepoint(cx.node), asked, opened }));
+                    .push((depth, Held::Savepoint { savepoint: cx.txn.savepoint(cx.node), effects, opened }));
             }
             if self.may_end == MayEnd::Yes {
                 cx.txn.may_end = MayEnd::InSubtransaction;
@@ -242,9 +242,9 @@ impl Run {
         let undone = self.held.split_off(self.held.partition_point(|(own, _)| *own < depth));
         self.watch();
         // The savepoints and cursors of the regions inside go with the outermost.
-        if let Some((_, Held::Savepoint { savepoint, asked, opened })) = undone.into_iter().next() {
+        if let Some((_, Held::Savepoint { savepoint, effects, opened })) = undone.into_iter().next() {
             cx.txn.rollback_to(&savepoint)?;
-            cx.info.effects.back_to(asked);
+            cx.info.effects.back_to(effects);
             cx.info.objects.close_since(opened);
             cx.txn.release(savepoint)?;
         }

@@ -26,7 +26,7 @@ pub enum CallError {
     /// The other system was not reached.
     NotSent(String),
     /// The request was sent, and its outcome is unknown.
-    Unheard(String),
+    NoResponse(String),
 }
 
 /// The client for external systems.

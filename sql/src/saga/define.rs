@@ -1,8 +1,8 @@
 //! CREATE SAGA, and what EXPLAIN SAGA shows.
 
 use super::definition::{Column, Definition, NameScope, Statement, Types, call_columns, statement, steps_of};
-use super::machine::{Kind, Retry};
-use super::store::{Fields, ask, ensure, int4, oid, text};
+use super::machine::{StepKind, Retry};
+use super::store::{Fields, run_query, ensure, int4, oid, text};
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
 use crate::plan::prepare::resolve_type;
@@ -34,12 +34,12 @@ async fn define(create: &CreateSaga, cx: &mut ExecContext<'_>) -> Result<()> {
     let cx = &mut cx.with_info(&server);
     let (name, scope) = (text(Some(&saga.name)), oid(saga.scope));
     let select = "SELECT max(version) FROM pg_saga.definition WHERE name = $1 AND scope = $2";
-    let last = ask(select, &[name.clone(), scope.clone()], cx).await?.rows.pop();
+    let last = run_query(select, &[name.clone(), scope.clone()], cx).await?.rows.pop();
     let version = last.and_then(|row| Fields::of(row).number()).unwrap_or(0) + 1;
     let row = [name, scope, int4(version), oid(role), text(Some(&create.source)), text(Some(types))];
     let insert = "INSERT INTO pg_saga.definition (name, scope, version, owner, source, types, is_current)
         VALUES ($1, $2, $3, $4, $5, $6, true)";
-    ask(insert, &row, cx).await.map(drop)
+    run_query(insert, &row, cx).await.map(drop)
 }
 
 fn check_names(create: &CreateSaga) -> Result<()> {
@@ -48,7 +48,7 @@ fn check_names(create: &CreateSaga) -> Result<()> {
     let names = create.params.iter().map(|(name, _)| name).chain(steps.iter().map(|(_, step)| &step.name));
     for name in names {
         if !seen.insert(name) {
-            let message = format!("\"{name}\" stands for more than one step or parameter of the saga");
+            let message = format!("\"{name}\" names more than one step or parameter of the saga");
             return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
         }
     }
@@ -127,7 +127,7 @@ pub(super) fn plan_text(definition: &Arc<Definition>) -> String {
     let mut is_past_pivot = false;
     for (step, shape) in definition.steps.iter().zip(&definition.shape.0) {
         let beside = definition.shape.0.iter().filter(|other| other.stage == shape.stage).count() > 1;
-        let kind = |kind: Kind| if kind == Kind::Sql { "SQL" } else { "http_post" };
+        let kind = |kind: StepKind| if kind == StepKind::Sql { "SQL" } else { "http_post" };
         let retry = if is_past_pivot { shape.must_retry } else { shape.retry };
         let _ = write!(
             lines,

@@ -4,7 +4,7 @@
 //! `define` infers each step's result columns when the saga is created. `Types` stores them, so that a running saga reads its
 //! values as they were written, even if the tables change.
 
-use super::machine::{Direction, Kind, Retry, Shape, StepShape, Task};
+use super::machine::{Direction, StepKind, Retry, Shape, StepShape, Task};
 use crate::bind::ParamTypes;
 use crate::plan::Plans;
 use crate::syntax::definition::{CreateSaga, Retry as Declared, SagaStep, Work};
@@ -125,7 +125,7 @@ pub(super) fn steps_of(create: &CreateSaga) -> Vec<(usize, &SagaStep)> {
 }
 
 fn shape(steps: &[(usize, &SagaStep)]) -> Shape {
-    let kind = |work: &Work| if matches!(work, Work::Sql(_)) { Kind::Sql } else { Kind::Call };
+    let kind = |work: &Work| if matches!(work, Work::Sql(_)) { StepKind::Sql } else { StepKind::Call };
     let shape = |(stage, step): &(usize, &SagaStep)| StepShape {
         stage: *stage,
         kind: kind(&step.work),

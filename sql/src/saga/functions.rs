@@ -3,7 +3,7 @@
 
 use super::define::plan_text;
 use super::definition::Definition;
-use super::store::{Fields, ask, int8, oid, text, timestamp};
+use super::store::{Fields, run_query, int8, oid, text, timestamp};
 use super::values::Values;
 use super::{export, upgrade};
 use crate::bind::Names;
@@ -62,17 +62,17 @@ pub(crate) fn call<'c>(
     cx: &'c mut ExecContext<'_>,
 ) -> BoxFuture<'c, Result<Datum>> {
     // Statements call functions that run statements: the recursive future must be boxed.
-    Box::pin(answer(function, args, cx))
+    Box::pin(evaluate(function, args, cx))
 }
 
-async fn answer(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Result<Datum> {
+async fn evaluate(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Result<Datum> {
     let caller = cx.info.clone();
     let info = caller.as_server();
     reject_untrusted(cx.txn.catalog().snapshot())?;
     let outer = cx.txn.outer_statement();
     let mut args = args.into_iter();
     let mut next = || args.next().unwrap_or(Datum::Null);
-    let answer = {
+    let result = {
         let cx = &mut cx.with_info(&info);
         match function {
             START => start(next(), next(), next(), &caller, cx).await,
@@ -90,7 +90,7 @@ async fn answer(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> Re
         }
     };
     cx.txn.resume(outer);
-    answer
+    result
 }
 
 fn required_text(value: Datum, what: &str) -> Result<String> {
@@ -119,7 +119,7 @@ pub(super) async fn current(
 ) -> Result<(i64, Arc<Definition>)> {
     let key = [text(Some(&saga.name)), oid(saga.scope)];
     let row =
-        ask(Statements::of(cx).current, &key, cx).await?.rows.pop().ok_or_else(|| no_saga(&saga.name))?;
+        run_query(Statements::of(cx).current, &key, cx).await?.rows.pop().ok_or_else(|| no_saga(&saga.name))?;
     let id = Fields::of(row).required_number()?;
     Ok((id, definition(id, cx).await?))
 }
@@ -134,7 +134,7 @@ pub(crate) async fn definition(id: i64, cx: &mut ExecContext<'_>) -> Result<Arc<
         return Ok(known);
     }
     let select = "SELECT source, types FROM pg_saga.definition WHERE id = $1";
-    let row = ask(select, &[int8(Some(id))], cx).await?.rows.pop();
+    let row = run_query(select, &[int8(Some(id))], cx).await?.rows.pop();
     let mut row = Fields::of(row.ok_or_else(|| {
         SqlError::new(SqlState::DATA_CORRUPTED, format!("the definition {id} of a saga is gone"))
     })?);
@@ -172,10 +172,10 @@ async fn start(
         text(Some(schema_name(cx.txn.catalog().snapshot(), saga.schema))),
     ];
     let statements = Statements::of(cx);
-    let mut rows = ask(statements.start, &row, cx).await?.rows;
+    let mut rows = run_query(statements.start, &row, cx).await?.rows;
     if rows.is_empty() {
         let key = [text(Some(&saga.name)), text(key.as_ref()), oid(saga.scope), oid(caller.role)];
-        rows = ask(statements.started, &key, cx).await?.rows;
+        rows = run_query(statements.started, &key, cx).await?.rows;
     } else {
         caller.effects.request(Effect::Sagas);
     }
@@ -194,9 +194,9 @@ async fn lock(key: Datum, caller: &SessionInfo, cx: &mut ExecContext<'_>) -> Res
     let step = running_step(caller, "saga_lock")?;
     let insert =
         "INSERT INTO pg_saga.lock (key, saga) VALUES ($1, $2) ON CONFLICT (key) DO NOTHING RETURNING saga";
-    let mut rows = ask(insert, &[text(Some(&key)), int8(Some(step.saga))], cx).await?.rows;
+    let mut rows = run_query(insert, &[text(Some(&key)), int8(Some(step.saga))], cx).await?.rows;
     if rows.is_empty() {
-        rows = ask("SELECT saga FROM pg_saga.lock WHERE key = $1", &[text(Some(&key))], cx).await?.rows;
+        rows = run_query("SELECT saga FROM pg_saga.lock WHERE key = $1", &[text(Some(&key))], cx).await?.rows;
     }
     let holder = rows.pop().and_then(|row| Fields::of(row).number());
     if holder == Some(step.saga) {
@@ -246,7 +246,7 @@ impl SagaCommand {
 }
 
 async fn intervene(
-    order: SagaCommand,
+    command: SagaCommand,
     id: Datum,
     reason: Datum,
     caller: &SessionInfo,
@@ -261,15 +261,15 @@ async fn intervene(
         return Err(missing());
     }
     let select = "SELECT state, compensates, role FROM pg_saga.saga WHERE id = $1 FOR UPDATE";
-    let row = ask(select, &[int8(Some(id))], cx).await?.rows.pop().ok_or_else(missing)?;
+    let row = run_query(select, &[int8(Some(id))], cx).await?.rows.pop().ok_or_else(missing)?;
     let mut row = Fields::of(row);
     let (state, compensates) = (row.required_text()?, row.is_true());
     if !has_privileges_of(cx.txn.catalog().snapshot(), caller.role, Oid(row.required_number()?)) {
         let message = "must be a member of the role that started the saga";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
-    order.check(id, &state, compensates)?;
-    let steps = match order {
+    command.check(id, &state, compensates)?;
+    let steps = match command {
         SagaCommand::Retry => Some(
             "UPDATE pg_saga.step SET state = 'waiting', attempts = 0, next_run = NULL
             WHERE saga = $1 AND compensates = $2 AND state IN ('failed', 'waiting')",
@@ -281,19 +281,19 @@ async fn intervene(
         SagaCommand::Abort => None,
     };
     if let Some(update) = steps {
-        ask(update, &[int8(Some(id)), (Oid::BOOL, Datum::Bool(compensates))], cx).await?;
+        run_query(update, &[int8(Some(id)), (Oid::BOOL, Datum::Bool(compensates))], cx).await?;
     }
-    let turns = compensates || order == SagaCommand::Abort;
-    let state = if turns { "compensating" } else { "running" };
+    let will_compensate = compensates || command == SagaCommand::Abort;
+    let state = if will_compensate { "compensating" } else { "running" };
     // The saga's runner notices the new revision; a saga without a runner becomes due now.
     let update = "UPDATE pg_saga.saga SET state = $2, compensates = $3, revision = revision + 1,
             next_run = CASE WHEN owner IS NULL THEN $4 END WHERE id = $1";
     let now = timestamp(Some(now()));
-    ask(update, &[int8(Some(id)), text(Some(state)), (Oid::BOOL, Datum::Bool(turns)), now.clone()], cx)
+    run_query(update, &[int8(Some(id)), text(Some(state)), (Oid::BOOL, Datum::Bool(will_compensate)), now.clone()], cx)
         .await?;
     let audit = "INSERT INTO pg_saga.audit (saga, at, role, action, reason) VALUES ($1, $2, $3, $4, $5)";
     let who = text(Some(&*caller.role_name));
-    ask(audit, &[int8(Some(id)), now, who, text(Some(order.name())), text(Some(reason))], cx).await?;
+    run_query(audit, &[int8(Some(id)), now, who, text(Some(command.name())), text(Some(reason))], cx).await?;
     caller.effects.request(Effect::Sagas);
     Ok(Datum::text(""))
 }

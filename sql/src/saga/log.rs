@@ -1,8 +1,8 @@
 //! A saga's log in its tables: read whole when a runner claims the saga, and written one step at a time.
 
 use super::drive::Report;
-use super::machine::{Direction, Entry, Log, Phase, State, Task, Timestamp};
-use super::store::{Fields, ask, boolean, int4, int8, text, timestamp};
+use super::machine::{Direction, Entry, Log, Phase, SagaState, Task, Timestamp};
+use super::store::{Fields, run_query, boolean, int4, int8, text, timestamp};
 use super::values::StepResult;
 use crate::exec::access::ExecContext;
 use crate::{Result, SqlError, SqlState};
@@ -37,7 +37,7 @@ pub(crate) struct Record {
     pub(crate) args: Vec<Value>,
     pub(crate) role: crate::Oid,
     pub(crate) revision: i32,
-    pub(super) state: State,
+    pub(super) state: SagaState,
     pub(super) deadline: Option<Timestamp>,
 }
 
@@ -53,24 +53,24 @@ fn damaged(what: impl std::fmt::Display) -> SqlError {
 }
 
 /// The name of a state in the tables.
-pub(super) fn state_name(state: State) -> &'static str {
+pub(super) fn state_name(state: SagaState) -> &'static str {
     match state {
-        State::Running => "running",
-        State::Compensating => "compensating",
-        State::Completed => "completed",
-        State::Compensated => "compensated",
-        State::Stuck(_) => "stuck",
+        SagaState::Running => "running",
+        SagaState::Compensating => "compensating",
+        SagaState::Completed => "completed",
+        SagaState::Compensated => "compensated",
+        SagaState::Stuck(_) => "stuck",
     }
 }
 
-fn state_named(name: &str, compensates: bool) -> Result<State> {
+fn state_named(name: &str, compensates: bool) -> Result<SagaState> {
     Ok(match name {
-        "running" => State::Running,
-        "compensating" => State::Compensating,
-        "completed" => State::Completed,
-        "compensated" => State::Compensated,
-        "stuck" if compensates => State::Stuck(Direction::Back),
-        "stuck" => State::Stuck(Direction::Forward),
+        "running" => SagaState::Running,
+        "compensating" => SagaState::Compensating,
+        "completed" => SagaState::Completed,
+        "compensated" => SagaState::Compensated,
+        "stuck" if compensates => SagaState::Stuck(Direction::Back),
+        "stuck" => SagaState::Stuck(Direction::Forward),
         other => return Err(damaged(format!("unknown state {other}"))),
     })
 }
@@ -79,7 +79,7 @@ fn state_named(name: &str, compensates: bool) -> Result<State> {
 pub(crate) async fn read_saga(saga: i64, owner: i64, cx: &mut ExecContext<'_>) -> Result<Option<Record>> {
     let select = "SELECT definition, token::text, args::text, role, revision, state, compensates, deadline
         FROM pg_saga.saga WHERE id = $1 AND owner = $2";
-    let Some(row) = ask(select, &[int8(Some(saga)), int8(Some(owner))], cx).await?.rows.pop() else {
+    let Some(row) = run_query(select, &[int8(Some(saga)), int8(Some(owner))], cx).await?.rows.pop() else {
         return Ok(None);
     };
     let mut row = Fields::of(row);
@@ -101,7 +101,7 @@ pub(crate) async fn read_steps(
         FROM pg_saga.step WHERE saga = $1";
     let mut log = Log::new(steps, record.state, record.deadline);
     let (mut results, mut requests) = (vec![None; steps], vec![]);
-    for row in ask(select, &[int8(Some(saga))], cx).await?.rows {
+    for row in run_query(select, &[int8(Some(saga))], cx).await?.rows {
         let mut row = Fields::of(row);
         let number: usize = row.required_number()?;
         let step =
@@ -112,8 +112,8 @@ pub(crate) async fn read_steps(
         let (attempts, is_uncertain) = (row.required_number()?, row.is_true());
         log.put(task, Entry { phase, attempts, is_uncertain, due: row.number().unwrap_or(0) });
         requests.extend(row.text().map(|request| (task, request)));
-        if let Some(answer) = row.text().filter(|_| task.direction == Direction::Forward) {
-            results[step] = Some(serde_json::from_str(&answer).map_err(damaged)?);
+        if let Some(result) = row.text().filter(|_| task.direction == Direction::Forward) {
+            results[step] = Some(serde_json::from_str(&result).map_err(damaged)?);
         }
     }
     Ok(Steps { log, results, requests })
@@ -122,7 +122,7 @@ pub(crate) async fn read_steps(
 /// Whether the claim on the saga is still valid; if so, it stays valid until the transaction ends.
 pub(crate) async fn hold(claim: &Claim, cx: &mut ExecContext<'_>) -> Result<bool> {
     let select = "SELECT 1 FROM pg_saga.saga WHERE id = $1 AND owner = $2 AND revision = $3 FOR SHARE";
-    Ok(!ask(select, &claim.params(), cx).await?.rows.is_empty())
+    Ok(!run_query(select, &claim.params(), cx).await?.rows.is_empty())
 }
 
 /// One line of the log.
@@ -141,8 +141,8 @@ pub(crate) struct Line<'a> {
 pub(crate) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'_>) -> Result<()> {
     let entry = line.entry;
     let phase = PHASES.iter().find(|(_, phase)| *phase == entry.phase).map(|(name, _)| *name);
-    let (answer, error) = match line.report {
-        Some(Report::StepResult(answer)) => (answer.as_deref(), None),
+    let (result, error) = match line.report {
+        Some(Report::StepResult(result)) => (result.as_deref(), None),
         Some(Report::Error(error)) => (None, Some(error.as_str())),
         None => (None, None),
     };
@@ -160,7 +160,7 @@ pub(crate) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'
         timestamp(is_over.then_some(line.now)),
         text(error),
         text(line.request),
-        text(answer),
+        text(result),
     ];
     let upsert = "INSERT INTO pg_saga.step (saga, step, compensates, name, state, attempts, is_uncertain,
             next_run, began, ended, error, request, result)
@@ -169,20 +169,20 @@ pub(crate) async fn write(claim: &Claim, line: &Line<'_>, cx: &mut ExecContext<'
             is_uncertain = excluded.is_uncertain, next_run = excluded.next_run, ended = excluded.ended,
             error = coalesce(excluded.error, step.error), request = coalesce(step.request, excluded.request),
             result = excluded.result";
-    ask(upsert, &params, cx).await.map(drop)
+    run_query(upsert, &params, cx).await.map(drop)
 }
 
 /// Sets the saga's state. A finished or stuck saga has no owner. `false`: the claim is lost.
 pub(crate) async fn transition(
     claim: &Claim,
-    state: State,
+    state: SagaState,
     now: Timestamp,
     cx: &mut ExecContext<'_>,
 ) -> Result<bool> {
     let [id, owner, revision] = claim.params();
-    let stays = matches!(state, State::Running | State::Compensating);
+    let stays = matches!(state, SagaState::Running | SagaState::Compensating);
     let compensates =
-        matches!(state, State::Compensating | State::Compensated | State::Stuck(Direction::Back));
+        matches!(state, SagaState::Compensating | SagaState::Compensated | SagaState::Stuck(Direction::Back));
     let params = [
         id.clone(),
         owner.clone(),
@@ -194,11 +194,11 @@ pub(crate) async fn transition(
     ];
     let update = "UPDATE pg_saga.saga SET state = $4, compensates = $5, owner = $6, ended = $7
         WHERE id = $1 AND owner = $2 AND revision = $3";
-    if ask(update, &params, cx).await?.count == 0 {
+    if run_query(update, &params, cx).await?.count == 0 {
         return Ok(false);
     }
     if state.is_final() {
-        ask("DELETE FROM pg_saga.lock WHERE saga = $1", &[id], cx).await?;
+        run_query("DELETE FROM pg_saga.lock WHERE saga = $1", &[id], cx).await?;
     }
     Ok(true)
 }
@@ -208,7 +208,7 @@ pub(crate) async fn leave(claim: &Claim, until: Timestamp, cx: &mut ExecContext<
     let [id, owner, revision] = claim.params();
     let update = "UPDATE pg_saga.saga SET owner = NULL, next_run = $4
         WHERE id = $1 AND owner = $2 AND revision = $3";
-    Ok(ask(update, &[id, owner, revision, timestamp(Some(until))], cx).await?.count > 0)
+    Ok(run_query(update, &[id, owner, revision, timestamp(Some(until))], cx).await?.count > 0)
 }
 
 /// Claims up to `max` due sagas and returns their ids.
@@ -221,11 +221,11 @@ pub(crate) async fn claim(
     let select = "SELECT id FROM pg_saga.saga WHERE next_run <= $1 ORDER BY next_run LIMIT $2
         FOR UPDATE SKIP LOCKED";
     let max = int8(i64::try_from(max).ok());
-    let rows = ask(select, &[timestamp(Some(now)), max], cx).await?.rows;
+    let rows = run_query(select, &[timestamp(Some(now)), max], cx).await?.rows;
     let ids = rows.into_iter().map(|row| Fields::of(row).required_number()).collect::<Result<Vec<i64>>>()?;
     for id in &ids {
         let update = "UPDATE pg_saga.saga SET owner = $2, next_run = NULL WHERE id = $1";
-        ask(update, &[int8(Some(*id)), int8(Some(owner))], cx).await?;
+        run_query(update, &[int8(Some(*id)), int8(Some(owner))], cx).await?;
     }
     Ok(ids)
 }
@@ -233,19 +233,19 @@ pub(crate) async fn claim(
 /// When the next saga that nobody drives is due.
 pub(crate) async fn next_due(cx: &mut ExecContext<'_>) -> Result<Option<Timestamp>> {
     let select = "SELECT next_run FROM pg_saga.saga WHERE next_run IS NOT NULL ORDER BY next_run LIMIT 1";
-    Ok(ask(select, &[], cx).await?.rows.pop().and_then(|row| Fields::of(row).number()))
+    Ok(run_query(select, &[], cx).await?.rows.pop().and_then(|row| Fields::of(row).number()))
 }
 
 /// Frees the sagas of nodes that are gone. With one node that is everybody but `owner`.
 pub(crate) async fn free_orphans(owner: i64, now: Timestamp, cx: &mut ExecContext<'_>) -> Result<()> {
     let update = "UPDATE pg_saga.saga SET owner = NULL, next_run = $2
         WHERE state IN ('running', 'compensating') AND owner <> $1";
-    ask(update, &[int8(Some(owner)), timestamp(Some(now))], cx).await.map(drop)
+    run_query(update, &[int8(Some(owner)), timestamp(Some(now))], cx).await.map(drop)
 }
 
 /// How many sagas are in a state.
-pub(crate) async fn count(state: State, cx: &mut ExecContext<'_>) -> Result<u64> {
+pub(crate) async fn count(state: SagaState, cx: &mut ExecContext<'_>) -> Result<u64> {
     let select = "SELECT count(*) FROM pg_saga.saga WHERE state = $1";
-    let row = ask(select, &[text(Some(state_name(state)))], cx).await?.rows.pop();
+    let row = run_query(select, &[text(Some(state_name(state)))], cx).await?.rows.pop();
     row.map_or(Ok(0), |row| Fields::of(row).required_number())
 }

@@ -132,7 +132,7 @@ pub(super) async fn define_all(statements: &[&str], cx: &mut ExecContext<'_>) ->
 }
 
 /// Runs a statement on the tables. `cx` has the privileges for it.
-pub(super) async fn ask(
+pub(super) async fn run_query(
     text: &str,
     params: &[(Oid, Datum)],
     cx: &mut ExecContext<'_>,

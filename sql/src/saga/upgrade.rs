@@ -5,7 +5,7 @@
 //!    all nodes know descriptors of sagas. Until then sagas start and run, but their definitions cannot change.
 
 use super::functions::Statements;
-use super::store::{Fields, SAGAS_VIEW, VISIBLE_SAGAS_VIEW, ask, define_all};
+use super::store::{Fields, SAGAS_VIEW, VISIBLE_SAGAS_VIEW, run_query, define_all};
 use crate::catalog::feature::SAGA_OBJECTS;
 use crate::catalog::sagas::{is_protected, is_upgraded};
 use crate::exec::access::{ExecContext, Steps};
@@ -79,7 +79,7 @@ pub(crate) fn complete<'c>(cx: &'c mut ExecContext<'_>) -> BoxFuture<'c, Result<
 
 async fn add_descriptors(cx: &mut ExecContext<'_>) -> Result<()> {
     let select = "SELECT name, owner FROM pg_saga.definition WHERE is_current ORDER BY id";
-    for row in ask(select, &[], cx).await?.rows {
+    for row in run_query(select, &[], cx).await?.rows {
         let mut row = Fields::of(row);
         let (name, owner) = (row.required_text()?, Oid(row.required_number()?));
         // Only superusers could replace the saga of a dropped role.

@@ -72,13 +72,13 @@ impl<'a> Values<'a> {
     }
 
     /// The row that a step gave.
-    pub(crate) fn answer(&self, columns: &[(String, Oid)], row: &[Datum]) -> StepResult {
-        let mut answer = StepResult::new();
+    pub(crate) fn step_result(&self, columns: &[(String, Oid)], row: &[Datum]) -> StepResult {
+        let mut result = StepResult::new();
         for ((name, ty), value) in columns.iter().zip(row) {
             // Of two columns of a name the first counts.
-            answer.entry(name.clone()).or_insert_with(|| self.written(*ty, value));
+            result.entry(name.clone()).or_insert_with(|| self.written(*ty, value));
         }
-        answer
+        result
     }
 
     /// The values of a statement's parameters. The result of a step with an unknown outcome is all NULLs.
@@ -92,8 +92,8 @@ impl<'a> Values<'a> {
         let value = |(reference, ty): (&Reference, &Oid)| match reference {
             Reference::Param(at) => self.read(*ty, args.get(*at)),
             Reference::StepResult { step, column } => {
-                let answer = results.get(*step).and_then(Option::as_ref);
-                self.read(*ty, answer.and_then(|answer| answer.get(&columns[*step][*column].0)))
+                let result = results.get(*step).and_then(Option::as_ref);
+                self.read(*ty, result.and_then(|result| result.get(&columns[*step][*column].0)))
             }
         };
         statement.references.iter().zip(&statement.types).map(value).collect()

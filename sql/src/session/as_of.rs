@@ -30,24 +30,24 @@ pub(super) struct Unsealed {
 impl Session {
     /// A statement with AS OF SYSTEM TIME reads in a transaction of its own.
     pub(super) fn enter_as_of(&mut self, statement: &Statement) -> Result<()> {
-        let Some(moment) = &statement.as_of else { return Ok(()) };
+        let Some(as_of) = &statement.as_of else { return Ok(()) };
         if self.txn.in_block() {
             let message = "AS OF SYSTEM TIME of a query cannot be used inside a transaction block";
             return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message)
                 .with_hint("Begin the transaction with BEGIN READ ONLY AS OF SYSTEM TIME."));
         }
-        if self.txn.moment.is_none() {
-            self.read_as_of(moment)?;
-            self.txn.moment = Some(moment.clone());
+        if self.txn.as_of.is_none() {
+            self.read_as_of(as_of)?;
+            self.txn.as_of = Some(as_of.clone());
         }
         Ok(())
     }
 
     /// Up to the end of its query string, or to Sync, such a transaction takes no statement that means another timestamp.
     pub(super) fn check_as_of(&self, statement: &Statement) -> Result<()> {
-        if self.txn.moment.is_none()
+        if self.txn.as_of.is_none()
             || self.txn.phase != Phase::Implicit
-            || self.txn.moment == statement.as_of
+            || self.txn.as_of == statement.as_of
         {
             return Ok(());
         }
@@ -62,18 +62,18 @@ impl Session {
     }
 
     /// BEGIN AS OF SYSTEM TIME.
-    pub(super) async fn begin_past(&mut self, modes: &TransactionModes, moment: &str) -> Result<()> {
+    pub(super) async fn begin_as_of(&mut self, modes: &TransactionModes, as_of: &str) -> Result<()> {
         if modes.read_only == Some(false) {
             let message = "a transaction AS OF SYSTEM TIME cannot be READ WRITE";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
         }
-        self.read_as_of(moment)?;
+        self.read_as_of(as_of)?;
         self.seal_as_of().await
     }
 
     /// From here on the transaction reads what was committed at a timestamp, and changes nothing.
-    fn read_as_of(&mut self, moment: &str) -> Result<()> {
-        let ts = self.moment(moment)?;
+    fn read_as_of(&mut self, as_of: &str) -> Result<()> {
+        let ts = self.evaluate_as_of(as_of)?;
         if ts > self.node.db.clock().max(self.node.db.snapshot_ts()) {
             let message = "AS OF SYSTEM TIME lies in the future";
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
@@ -84,9 +84,9 @@ impl Session {
         let modes = Modes { isolation: Isolation::RepeatableRead, read_only: true, ..self.txn.modes };
         self.read_at(ts, catalog, modes).map_err(|error| match error.code() {
             SqlState::SNAPSHOT_TOO_OLD => {
-                let kept = self.node.db.gc_ttl().as_secs();
-                too_old("AS OF SYSTEM TIME lies before the oldest state that is kept")
-                    .with_detail(format!("Old versions of rows are kept for {kept} seconds."))
+                let retention = self.node.db.gc_ttl().as_secs();
+                too_old("AS OF SYSTEM TIME is before the oldest retained state")
+                    .with_detail(format!("Old versions of rows are kept for {retention} seconds."))
                     .with_hint("The server's option --gc-ttl says for how long.")
             }
             _ => error,
@@ -143,7 +143,7 @@ impl Session {
     }
 
     /// The timestamp that an expression means: a time, or an interval from now on.
-    fn moment(&mut self, text: &str) -> Result<Ts> {
+    fn evaluate_as_of(&mut self, text: &str) -> Result<Ts> {
         self.ensure_handle()?;
         let info = self.info()?;
         let catalog = run::snapshot(self.txn.handle.as_ref().expect("ensured above")).clone();

@@ -33,7 +33,7 @@ pub(super) struct Counted {
     /// Microseconds that planning took, until the first call reports them.
     planning: Option<u64>,
     /// Where the last call was counted, and whether it is a utility statement.
-    kept: Option<(Arc<StatementCounters>, bool)>,
+    cached: Option<(Arc<StatementCounters>, bool)>,
 }
 
 /// A portal's counters.
@@ -175,13 +175,13 @@ impl Session {
         }
         // Only this session ever takes the lock.
         let mut counted = prepared.counted.lock();
-        if counted.kept.as_ref().is_none_or(|(stats, _)| stats.is_gone() || stats.key.role != self.info.role)
+        if counted.cached.as_ref().is_none_or(|(stats, _)| stats.is_gone() || stats.key.role != self.info.role)
         {
-            counted.kept = self.find_counters(prepared, counted.parameters);
+            counted.cached = self.find_counters(prepared, counted.parameters);
         }
         let planning = counted.planning.take();
         let (stats, is_utility) =
-            counted.kept.as_ref().filter(|(_, is_utility)| tracking.utility || !is_utility)?;
+            counted.cached.as_ref().filter(|(_, is_utility)| tracking.utility || !is_utility)?;
         if let Some(micros) = planning.filter(|_| tracking.planning && !is_utility) {
             stats.planned(micros);
         }

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// A session whose connection has just closed may still be exiting: the number of rechecks and their interval, as in
 /// PostgreSQL.
-const LOOKS: u32 = 100;
+const MAX_POLLS: u32 = 100;
 const PAUSE: Duration = Duration::from_millis(50);
 
 impl Session {
@@ -63,7 +63,7 @@ impl Session {
         if force && database != self.info.database {
             self.show_out(database, name)?;
         }
-        for _ in 0..LOOKS {
+        for _ in 0..MAX_POLLS {
             if self.entry.sessions.others_in(database, &self.entry.handle) == 0 {
                 return reject_prepared();
             }

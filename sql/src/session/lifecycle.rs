@@ -1,7 +1,7 @@
 //! A session's state, the `SessionInfo` that statements get, and the start of commands and transactions.
 
 use super::counters::SessionCounters;
-use super::plan_cache::Analysed;
+use super::plan_cache::PlanCache;
 use super::portals::Portals;
 use super::role::Roles;
 use super::run;
@@ -61,7 +61,7 @@ pub struct Session {
     pub(super) txn: SessionTxn,
     pub(super) statements: Statements,
     pub(super) portals: Portals,
-    pub(super) analysed: Analysed,
+    pub(super) analysed: PlanCache,
     pub(super) notices: Vec<Notice>,
     pub(super) counters: SessionCounters,
     pub(super) info: Arc<SessionInfo>,
@@ -143,7 +143,7 @@ impl Session {
             txn: SessionTxn::default(),
             statements: Statements::shown_by(info.objects.clone()),
             portals: Portals::shown_by(info.objects.clone()),
-            analysed: Analysed::default(),
+            analysed: PlanCache::default(),
             notices: Vec::new(),
             counters: SessionCounters::new(database),
             info: Arc::new(info),
@@ -319,7 +319,7 @@ impl Session {
         self.txn.has_queried = false;
         self.txn.unlocked_plan = None;
         self.txn.read_checks = 0;
-        self.txn.moment = None;
+        self.txn.as_of = None;
         self.txn.unsealed = None;
     }
 

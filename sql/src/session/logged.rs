@@ -8,8 +8,8 @@ use sqlparser::ast::{SetExpr, Statement as Ast};
 impl Session {
     /// Whether `log_statement` requests the statement.
     pub fn logs(&self, statement: &Statement) -> bool {
-        let asked = self.settings.live().log.statements;
-        asked != Statements::None && asked >= self.min_to_log(statement)
+        let level = self.settings.live().log.statements;
+        level != Statements::None && level >= self.min_to_log(statement)
     }
 
     /// The statement that Parse or PREPARE has given this name.

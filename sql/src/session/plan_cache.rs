@@ -25,7 +25,7 @@ const MAX_LENGTH: usize = 4096;
 const RELATIVE_TIME_WORDS: [&str; 4] = ["now", "today", "tomorrow", "yesterday"];
 
 #[derive(Default)]
-pub(super) struct Analysed {
+pub(super) struct PlanCache {
     /// By the hash of text and types; of two that share one the later stays.
     entries: FxHashMap<u64, Entry>,
     /// The settings under which they were analysed.
@@ -48,7 +48,7 @@ pub(super) enum Known {
     NotAlike(Ts),
 }
 
-impl Analysed {
+impl PlanCache {
     pub(super) fn get(
         &mut self,
         text: &str,
@@ -84,7 +84,7 @@ fn hash(text: &str, declared: impl Iterator<Item = Oid>) -> u64 {
 /// Whether the same text would be analysed to the same thing again.
 pub(super) fn is_lasting(text: &str, prepared: &Prepared) -> bool {
     let reads_as_of = prepared.statement.as_ref().is_some_and(|statement| statement.as_of.is_some());
-    if text.len() > MAX_LENGTH || reads_as_of || names_a_moment(text) {
+    if text.len() > MAX_LENGTH || reads_as_of || has_relative_time(text) {
         return false;
     }
     let body = prepared.statement.as_ref().map(|statement| &statement.body);
@@ -106,14 +106,14 @@ pub(super) fn is_lasting(text: &str, prepared: &Prepared) -> bool {
 
 /// Whether a literal of the text may be a relative time. A word before a parenthesis is a function, which is called at every
 /// run; behind a backslash any word may hide.
-pub(super) fn names_a_moment(text: &str) -> bool {
+pub(super) fn has_relative_time(text: &str) -> bool {
     let letters = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let mut rest = text;
     while let Some(start) = rest.find(letters) {
         let word = &rest[start..];
         let end = word.find(|c| !letters(c)).unwrap_or(word.len());
         rest = &word[end..];
-        if RELATIVE_TIME_WORDS.iter().any(|moment| word[..end].eq_ignore_ascii_case(moment))
+        if RELATIVE_TIME_WORDS.iter().any(|relative| word[..end].eq_ignore_ascii_case(relative))
             && !rest.starts_with('(')
         {
             return true;
@@ -132,7 +132,7 @@ mod tests {
 
     #[test]
     fn text_types_and_settings_are_the_key() {
-        let mut analysed = Analysed::default();
+        let mut analysed = PlanCache::default();
         let (int, text) = ([Oid::INT4], [Oid::TEXT]);
         let mut find = |types: &[Oid], settings| {
             let found = analysed.get("select $1", types.iter().copied(), settings).is_some();
@@ -152,10 +152,10 @@ mod tests {
     #[test]
     fn a_relative_time_literal_is_not_cached() {
         for text in ["select 'now'::timestamp", "select date ' TODAY '", "select E'n\\x6fw'::timestamp"] {
-            assert!(names_a_moment(text), "{text}");
+            assert!(has_relative_time(text), "{text}");
         }
         for text in ["select now()", "select nowhere from known", "begin"] {
-            assert!(!names_a_moment(text), "{text}");
+            assert!(!has_relative_time(text), "{text}");
         }
     }
 }

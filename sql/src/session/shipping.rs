@@ -1,7 +1,7 @@
 //! A session's queries that run on a follower.
 
 use super::lifecycle::{Session, Step};
-use super::plan_cache::names_a_moment;
+use super::plan_cache::has_relative_time;
 use super::portals::{Portal, PortalState};
 use crate::Result;
 use crate::exec::access::{Progress, RowSink, is_for_follower};
@@ -23,7 +23,7 @@ impl Session {
         Box::pin(async move {
             let info = self.info()?;
             // A follower binds the text at a different time, and caches the plan.
-            if !is_for_follower(plan, &mut self.context(&info)?)? || names_a_moment(&statement.text) {
+            if !is_for_follower(plan, &mut self.context(&info)?)? || has_relative_time(&statement.text) {
                 return Ok(None);
             }
             let modes = self.txn.modes;

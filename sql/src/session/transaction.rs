@@ -17,7 +17,7 @@ use crate::{Result, SqlError, SqlState};
 pub struct NamedSavepoint {
     pub name: String,
     /// `None` while the store's transaction had not begun.
-    pub mark: Option<Savepoint>,
+    pub txn_savepoint: Option<Savepoint>,
     pub settings: Layers,
     pub deferred: usize,
     pub modes: Modes,
@@ -43,7 +43,7 @@ pub struct SessionTxn {
     /// How often its reads were checked ahead of the commit.
     pub(super) read_checks: u8,
     /// The AS OF SYSTEM TIME of the query that has begun it.
-    pub(super) moment: Option<String>,
+    pub(super) as_of: Option<String>,
     pub(super) unsealed: Option<Unsealed>,
     /// Ends the session after `transaction_timeout`.
     pub(super) timeout: Option<Watcher>,
@@ -63,7 +63,7 @@ impl Default for SessionTxn {
             unlocked_plan: None,
             is_plan_outdated: false,
             read_checks: 0,
-            moment: None,
+            as_of: None,
             unsealed: None,
             timeout: None,
         }

@@ -79,8 +79,8 @@ impl Session {
             };
             match &**statement {
                 SessionStatement::Begin { modes, start } => {
-                    if let Some(moment) = &prepared.statement.as_ref().and_then(|s| s.as_of.as_ref()) {
-                        Box::pin(self.begin_past(modes, moment)).await?;
+                    if let Some(as_of) = &prepared.statement.as_ref().and_then(|s| s.as_of.as_ref()) {
+                        Box::pin(self.begin_as_of(modes, as_of)).await?;
                     }
                     done(self.begin(modes, *start)?)
                 }

@@ -16,8 +16,8 @@ use tokio::time::{Instant, sleep, sleep_until};
 use txn::{LockObject, LockedThing};
 
 /// How often the lock table is looked at within `deadlock_timeout`.
-const LOOKS: u32 = 10;
-const SHORTEST_PAUSE: Duration = Duration::from_millis(5);
+const POLLS_PER_TIMEOUT: u32 = 10;
+const MIN_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Ends its task when it is dropped.
 pub struct Watcher(AbortHandle);
@@ -78,12 +78,12 @@ struct Wait {
     since: Instant,
     blockers: Vec<u64>,
     /// The sessions for which this has been logged.
-    told: Option<LogContext>,
+    logged_for: Option<LogContext>,
 }
 
 impl Drop for Wait {
     fn drop(&mut self) {
-        if let Some(who) = &self.told {
+        if let Some(who) = &self.logged_for {
             session_line!(STATEMENT, INFO, who, waited_ms = millis(self.since.elapsed()), "lock wait ended");
         }
     }
@@ -93,7 +93,7 @@ async fn log_waits(session: Arc<SessionHandle>, locks: Weak<SessionLocks>, text:
     let number = u64::try_from(session.pid).unwrap_or_default();
     let mut seen: Option<Wait> = None;
     loop {
-        sleep((long / LOOKS).max(SHORTEST_PAUSE)).await;
+        sleep((long / POLLS_PER_TIMEOUT).max(MIN_POLL_INTERVAL)).await;
         let Some(locks) = locks.upgrade() else { return };
         let blockers = locks.table().map(|table| table.blockers_of(number)).unwrap_or_default();
         // It is the same wait as long as one of its blockers remains.
@@ -101,13 +101,13 @@ async fn log_waits(session: Arc<SessionHandle>, locks: Weak<SessionLocks>, text:
         if blockers.is_empty() {
             continue;
         }
-        let wait = seen.get_or_insert_with(|| Wait { since: Instant::now(), blockers: vec![], told: None });
+        let wait = seen.get_or_insert_with(|| Wait { since: Instant::now(), blockers: vec![], logged_for: None });
         wait.blockers = blockers;
-        if wait.told.is_none() && wait.since.elapsed() >= long {
+        if wait.logged_for.is_none() && wait.since.elapsed() >= long {
             session_line!(
                 STATEMENT,
                 INFO,
-                wait.told.insert(LogContext::of(&session)),
+                wait.logged_for.insert(LogContext::of(&session)),
                 lock = wanted(&locks, number),
                 blocked_by = ?wait.blockers,
                 waited_ms = millis(wait.since.elapsed()),

@@ -18,7 +18,7 @@ use std::time::Duration;
 use txn::{LockObject, TableMode, TxnOptions};
 
 /// The interval between checks of what blocks a table.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// A table to migrate.
 struct Pending {
@@ -50,7 +50,7 @@ pub(super) async fn run(node: &Arc<SqlNode>) {
     let (stops, node) = (node.stops(), Arc::downgrade(node));
     let later = async move {
         while !waiting.is_empty() {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             let Some(node) = node.upgrade() else { return };
             waiting = round(&node, waiting).await;
         }

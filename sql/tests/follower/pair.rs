@@ -38,7 +38,7 @@ pub(super) struct Follower {
     pub(super) reader: QueryServer,
     pub(super) health: Mutex<Health>,
     /// Read indexes that it was requested to reach.
-    pub(super) asked: AtomicUsize,
+    pub(super) requests: AtomicUsize,
     pub(super) streams: Mutex<Vec<JoinHandle<()>>>,
 }
 
@@ -51,14 +51,14 @@ impl RangeHandler for Follower {
 
 impl Follower {
     fn reach(&self, applied_indexes: AppliedIndexes) -> BoxFuture<'static, bool> {
-        self.asked.fetch_add(1, SeqCst);
+        self.requests.fetch_add(1, SeqCst);
         if *self.health.lock() == Health::Behind {
             return std::future::pending().boxed();
         }
         let mut log = self.log.lock();
-        for (range, mark) in applied_indexes {
-            for (_, _, batch) in log.extract_if(.., |(of, index, _)| *of == range && *index <= mark.applied) {
-                self.engine.apply(&[(range, &batch, mark)]).unwrap();
+        for (range, apply_state) in applied_indexes {
+            for (_, _, batch) in log.extract_if(.., |(of, index, _)| *of == range && *index <= apply_state.applied) {
+                self.engine.apply(&[(range, &batch, apply_state)]).unwrap();
                 self.replica.applied(range, &batch);
             }
         }
@@ -131,7 +131,7 @@ impl Pair {
             reader: QueryServer::new(replica.clone(), options(Arc::new(SingleNode))),
             replica,
             health: Mutex::new(Health::Well),
-            asked: AtomicUsize::new(0),
+            requests: AtomicUsize::new(0),
             streams: Mutex::default(),
         });
         store.set_handler(follower.clone());
@@ -169,9 +169,9 @@ impl Pair {
 
     /// The rows of a query that the leader has to run without trying the follower.
     pub(super) async fn here(&self, client: &mut Client, text: &str) -> String {
-        let before = self.follower.asked.load(SeqCst);
+        let before = self.follower.requests.load(SeqCst);
         let rows = client.rows(text).await;
-        assert_eq!(self.follower.asked.load(SeqCst), before, "not on the leader: {text}");
+        assert_eq!(self.follower.requests.load(SeqCst), before, "not on the leader: {text}");
         rows
     }
 }

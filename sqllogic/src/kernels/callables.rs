@@ -120,8 +120,8 @@ pub fn all(postgres: &mut Wire) -> Result<Vec<Callable>, WireError> {
 }
 
 fn rows(wire: &mut Wire, sql: &str, values: &[Option<&str>]) -> Result<Vec<Vec<String>>, WireError> {
-    let answer = wire.extended(sql, values)?;
-    Ok(answer.rows.into_iter().map(|row| row.into_iter().map(Option::unwrap_or_default).collect()).collect())
+    let result = wire.extended(sql, values)?;
+    Ok(result.rows.into_iter().map(|row| row.into_iter().map(Option::unwrap_or_default).collect()).collect())
 }
 
 /// Type names and OIDs.

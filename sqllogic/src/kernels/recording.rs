@@ -75,9 +75,9 @@ pub fn read(lines: impl BufRead) -> io::Result<Vec<Record>> {
             continue;
         }
         let mut fields: Vec<&str> = line.split('\t').collect();
-        let answer = fields.pop().ok_or_else(|| malformed(&line))?;
+        let result = fields.pop().ok_or_else(|| malformed(&line))?;
         let input = fields.iter().map(|field| (*field != "\\N").then(|| unescape(field))).collect();
-        let outcome = match (answer.get(..1), answer.get(1..)) {
+        let outcome = match (result.get(..1), result.get(1..)) {
             (Some("v"), Some(value)) => Outcome::Value(unescape(value)),
             (Some("e"), Some(rest)) => {
                 let (code, message) = rest.split_once(' ').ok_or_else(|| malformed(&line))?;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use launcher::wire::{QueryResult, Target, Wire, WireError};
 
-use super::answer::{self, Processes};
+use super::result::{self, Processes};
 use crate::runner::Protocol;
 
 /// Timeout for one step.
@@ -64,12 +64,12 @@ impl<'a> Scene<'a> {
         self.open(name).map_err(|error| format!("session {name}: {error}"))?;
         self.sessions[name].statements.send(sql.to_owned()).map_err(|error| error.to_string())?;
         self.pending.insert(name.to_owned());
-        let mut answers = self.settle(until_finished.then_some(name))?;
-        let mut lines = match answers.remove(name) {
+        let mut results = self.settle(until_finished.then_some(name))?;
+        let mut lines = match results.remove(name) {
             Some(lines) => lines,
             None => vec!["waits".to_owned()],
         };
-        for (other, late) in answers {
+        for (other, late) in results {
             lines.extend(late.into_iter().map(|line| format!("{other}: {line}")));
         }
         Ok(lines)
@@ -109,23 +109,23 @@ impl<'a> Scene<'a> {
 
     /// Collects results until every session is idle or blocked by one that is, permanently.
     fn settle(&mut self, must_finish: Option<&str>) -> Result<BTreeMap<String, Vec<String>>, String> {
-        let mut answers = BTreeMap::new();
+        let mut results = BTreeMap::new();
         let deadline = Instant::now() + STEP_TIMEOUT;
         while !self.pending.is_empty() {
             if let Ok((name, reply)) = self.replies.1.recv_timeout(LISTEN) {
                 self.pending.remove(&name);
-                answers.insert(name, answer::lines(&reply, &self.processes));
+                results.insert(name, result::lines(&reply, &self.processes));
                 continue;
             }
-            let blocked = self.all_blocked().map_err(|error| format!("asking who is blocked: {error}"))?;
-            if blocked && must_finish.is_none_or(|name| answers.contains_key(name)) {
-                return Ok(answers);
+            let blocked = self.all_blocked().map_err(|error| format!("polling for blocked sessions: {error}"))?;
+            if blocked && must_finish.is_none_or(|name| results.contains_key(name)) {
+                return Ok(results);
             }
             if Instant::now() > deadline {
-                return Err(format!("{}: no answer in {STEP_TIMEOUT:?}", self.title));
+                return Err(format!("{}: no response in {STEP_TIMEOUT:?}", self.title));
             }
         }
-        Ok(answers)
+        Ok(results)
     }
 
     /// Whether every pending session waits for an idle one, directly or not. Those in a cycle do not: the server is about to
@@ -163,8 +163,8 @@ impl<'a> Scene<'a> {
             Some(watcher) => watcher,
             none => none.insert(Wire::connect(self.target, STEP_TIMEOUT)?),
         };
-        let answer = watcher.simple(&format!("SELECT pg_blocking_pids({pid})"))?;
-        let list = answer.first().and_then(QueryResult::single).unwrap_or("{}");
+        let result = watcher.simple(&format!("SELECT pg_blocking_pids({pid})"))?;
+        let list = result.first().and_then(QueryResult::single).unwrap_or("{}");
         Ok(list.trim_matches(['{', '}']).split(',').filter_map(|pid| pid.parse().ok()).collect())
     }
 }
@@ -173,7 +173,7 @@ fn serve(mut wire: Wire, protocol: Protocol, name: &str, inbox: &Receiver<String
     while let Ok(sql) = inbox.recv() {
         let several = sql.contains(';');
         let reply = match protocol {
-            Protocol::Extended if !several => wire.extended(&sql, &[]).map(|answer| vec![answer]),
+            Protocol::Extended if !several => wire.extended(&sql, &[]).map(|result| vec![result]),
             _ => wire.simple(&sql),
         };
         // Nobody listens any more when the scene was given up.

@@ -21,7 +21,7 @@ pub struct Step {
     pub until_finished: bool,
     pub sql: String,
     /// What PostgreSQL returns.
-    pub answer: Vec<String>,
+    pub result: Vec<String>,
     /// What PhantomDB returns in its place; empty: the same.
     pub ours: Vec<String>,
 }
@@ -29,14 +29,14 @@ pub struct Step {
 impl Step {
     /// The result that a server has to give.
     pub fn expected(&self, ours: bool) -> Vec<String> {
-        if ours && !self.ours.is_empty() { self.ours.clone() } else { self.answer.clone() }
+        if ours && !self.ours.is_empty() { self.ours.clone() } else { self.result.clone() }
     }
 
     /// Records a server's result. PostgreSQL is the reference; a differing result of PhantomDB is stored separately.
     pub fn learn(&mut self, got: Vec<String>, ours: bool) {
         match ours {
-            false => self.answer = got,
-            true if got == self.answer => self.ours.clear(),
+            false => self.result = got,
+            true if got == self.result => self.ours.clear(),
             true => self.ours = got,
         }
     }
@@ -55,10 +55,10 @@ pub fn parse(text: &str) -> Result<Vec<Line>, String> {
         } else if let Some(Line::Step(step)) = lines.last_mut() {
             match line.strip_prefix('~') {
                 Some(ours) => step.ours.push(ours.strip_prefix(' ').unwrap_or(ours).to_owned()),
-                None => step.answer.push(line.to_owned()),
+                None => step.result.push(line.to_owned()),
             }
         } else {
-            return Err(format!("line {}: neither a step nor an answer", at + 1));
+            return Err(format!("line {}: neither a step nor a result", at + 1));
         }
     }
     Ok(lines)
@@ -93,7 +93,7 @@ pub fn print(lines: &[Line]) -> String {
             Line::Step(step) => {
                 let wait = if step.until_finished { "+" } else { "" };
                 let _ = writeln!(out, "{}{wait}> {}", step.session, step.sql);
-                step.answer.iter().for_each(|line| out.push_str(&format!("{line}\n")));
+                step.result.iter().for_each(|line| out.push_str(&format!("{line}\n")));
                 step.ours.iter().for_each(|line| out.push_str(&format!("~ {line}\n")));
                 Ok(())
             }
@@ -115,7 +115,7 @@ mod tests {
         let Line::Step(step) = &lines[3] else { panic!("a step") };
         assert_eq!((step.expected(false).len(), step.expected(true)), (2, vec!["f".to_owned()]));
         let Line::Step(step) = &lines[4] else { panic!("a step") };
-        assert!(step.until_finished && step.answer[1] == "a: x > y");
+        assert!(step.until_finished && step.result[1] == "a: x > y");
     }
 
     #[test]

@@ -13,7 +13,7 @@ pub(super) const WINDOW: usize = 512 << 10;
 /// The sessions of a multiplexer share one of the leader's threads; more clients get another multiplexer.
 pub(super) const MAX_STREAMS: usize = 64;
 /// A buffer that grew beyond this is given back once it is empty.
-const KEEP_ROOM: usize = 2 * MAX_LENGTH;
+const MAX_IDLE_CAPACITY: usize = 2 * MAX_LENGTH;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct StreamId(pub(super) u64);
@@ -94,8 +94,8 @@ impl MultiplexerState {
     pub(super) fn poll_frames(&mut self, cx: &Context<'_>, frames: &mut Vec<u8>) -> Poll<()> {
         frames.clear();
         if self.frames.is_empty() {
-            frames.shrink_to(KEEP_ROOM);
-            self.frames.shrink_to(KEEP_ROOM);
+            frames.shrink_to(MAX_IDLE_CAPACITY);
+            self.frames.shrink_to(MAX_IDLE_CAPACITY);
             return wait(&mut self.carrier, cx);
         }
         std::mem::swap(frames, &mut self.frames);
@@ -117,7 +117,7 @@ impl MultiplexerState {
     pub(super) fn poll_read(&mut self, cx: &Context<'_>, id: StreamId, into: &mut ReadBuf<'_>) -> Poll<()> {
         let lane = self.lane(id);
         if lane.unread.is_empty() && lane.other == Other::ReadsAndWrites {
-            lane.unread.shrink_to(KEEP_ROOM);
+            lane.unread.shrink_to(MAX_IDLE_CAPACITY);
             return wait(&mut lane.reader, cx);
         }
         let first = lane.unread.as_slices().0;

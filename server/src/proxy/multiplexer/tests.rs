@@ -41,14 +41,14 @@ async fn rest_of(stream: &mut Stream) -> Vec<u8> {
 #[test]
 fn frames_are_as_the_table_says() {
     let bytes = b"\0\0\0\0\0\0\0\x07\x01\0\0\0\x02hi\0\0\0\0\0\0\x01\0\x02\0\x02\0\0";
-    let (mut rest, mut again) = (&bytes[..], vec![]);
+    let (mut rest, mut encoded) = (&bytes[..], vec![]);
     for expected in [(StreamId(7), Frame::Data(b"hi")), (StreamId(256), Frame::Read(128 << 10))] {
         assert_eq!(Frame::take(&mut rest).unwrap(), Some(expected));
-        expected.1.put(expected.0, &mut again);
+        expected.1.put(expected.0, &mut encoded);
     }
-    assert_eq!(again, bytes);
+    assert_eq!(encoded, bytes);
     assert_eq!(Frame::take(&mut &bytes[..14]).unwrap(), None);
-    assert!(Frame::take(&mut &b"\0\0\0\0\0\0\0\x07\x01\0\0\x80\x01"[..]).is_err(), "refused from its length");
+    assert!(Frame::take(&mut &b"\0\0\0\0\0\0\0\x07\x01\0\0\x80\x01"[..]).is_err(), "rejected by its length");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -59,7 +59,7 @@ async fn every_stream_gets_its_own_bytes_in_order_however_the_link_cuts_them() {
             let (near, far) = ends.pair().await;
             let mut bytes = vec![0; random.random_range(0..max)];
             random.fill(&mut bytes[..]);
-            let piece = random.random_range(1..3 * MAX_LENGTH);
+            let chunk = random.random_range(1..3 * MAX_LENGTH);
             tokio::spawn(async move {
                 let (mut from, mut to) = tokio::io::split(far);
                 tokio::io::copy(&mut from, &mut to).await.unwrap();
@@ -67,8 +67,8 @@ async fn every_stream_gets_its_own_bytes_in_order_however_the_link_cuts_them() {
             echoes.push(tokio::spawn(async move {
                 let ((mut from, mut to), mut echo) = (tokio::io::split(near), vec![]);
                 let write = async {
-                    for piece in bytes.chunks(piece) {
-                        to.write_all(piece).await?;
+                    for chunk in bytes.chunks(chunk) {
+                        to.write_all(chunk).await?;
                     }
                     to.shutdown().await
                 };
@@ -134,10 +134,10 @@ async fn a_full_multiplexer_opens_again_when_a_stream_has_gone() {
 
 #[tokio::test]
 async fn more_than_a_window_ends_the_link() {
-    let ((mut link, other), mut frames, mut kept) = (duplex(2 * WINDOW), vec![], vec![]);
+    let ((mut link, other), mut frames, mut streams) = (duplex(2 * WINDOW), vec![], vec![]);
     Frame::Open.put(StreamId(1), &mut frames);
     (0..=WINDOW / MAX_LENGTH).for_each(|_| Frame::Data(&[0; MAX_LENGTH]).put(StreamId(1), &mut frames));
     link.write_all(&frames).await.unwrap();
-    let ended = Multiplexer::default().carry(End::Leader, other, |stream| kept.push(stream)).await;
+    let ended = Multiplexer::default().carry(End::Leader, other, |stream| streams.push(stream)).await;
     assert_eq!(ended.unwrap_err().kind(), ErrorKind::InvalidData);
 }

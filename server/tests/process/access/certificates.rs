@@ -50,7 +50,7 @@ fn a_certificate_counts_if_the_authority_has_signed_it_for_the_role() {
     );
     let [ann, bob] = ["ann", "bob"].map(|name| issue(&site, name, &named(name), &ours));
     let none = "sslmode=require".to_owned();
-    for (shown, words, told) in [
+    for (shown, words, expected) in [
         (&none, "", "postgres"),
         (&ann, "user=ann", "ann"),
         (&none, "user=ann", "connection requires a valid client certificate"),
@@ -63,7 +63,7 @@ fn a_certificate_counts_if_the_authority_has_signed_it_for_the_role() {
         (&ann, "user=bob password=b", "password authentication failed for user \"bob\""),
         (&none, "user=bob password=b", "connection requires a valid client certificate"),
     ] {
-        assert_eq!(who(&server, &format!("{shown} {words}")), told, "{shown} {words}");
+        assert_eq!(who(&server, &format!("{shown} {words}")), expected, "{shown} {words}");
     }
 
     let mut old = named("ann");

@@ -12,8 +12,8 @@ async fn log_in(server: &Server, from: u8, user: &str, password: &str) -> String
     let socket = TcpSocket::new_v4().unwrap();
     socket.bind(([127, 0, 0, from], 0).into()).unwrap();
     let socket = socket.connect(server.sql).await.unwrap();
-    let answer = server.login().user(user).password(password).connect_raw(socket, NoTls).await;
-    answer.map_or_else(|error| code(&error), |_| "in".to_owned())
+    let result = server.login().user(user).password(password).connect_raw(socket, NoTls).await;
+    result.map_or_else(|error| code(&error), |_| "in".to_owned())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -26,7 +26,7 @@ async fn guesses_wait_for_each_other_whether_the_role_exists_or_not_and_others_c
         loop {
             match &*guesses.next().await.expect("some are turned away") {
                 "53300" => break,
-                told => assert_eq!(told, "28P01"),
+                outcome => assert_eq!(outcome, "28P01"),
             }
         }
         assert_eq!(log_in(&server, 1, "postgres", PASSWORD).await, "in");

@@ -31,7 +31,7 @@ async fn the_first_rule_that_fits_says_what_a_client_has_to_show() {
         value(&admin, statement).await;
     }
     let rejected = "pg_hba.conf rejects connection for host \"127.0.0.1\", user \"bob\", database \"staff\", no encryption";
-    for (words, told) in [
+    for (words, expected) in [
         ("user=bob dbname=staff", rejected),
         ("user=far", &no_entry("far", "postgres", "no encryption")),
         ("user=far dbname=far", "far"),
@@ -47,7 +47,7 @@ async fn the_first_rule_that_fits_says_what_a_client_has_to_show() {
         ("user=staff dbname=staff", "role \"staff\" is not permitted to log in"),
         ("user=nobody dbname=nobody", "role \"nobody\" does not exist"),
     ] {
-        assert_eq!(who(&server, words), told, "{words}");
+        assert_eq!(who(&server, words), expected, "{words}");
     }
     for user in ["bob", "far"] {
         assert_eq!(code(&connect(server.login().user(user)).await.unwrap_err()), "28000");
@@ -77,8 +77,8 @@ fn a_file_is_read_as_editors_save_it() {
 fn a_file_with_an_error_stops_the_start() {
     let site = Site::with_rules(format!("{ADMIN}\nhost all all all ldap"));
     let rejected = |options: &[&str], why: &str| {
-        let told = site.rejection(options);
-        assert!(told.contains(why), "{told}");
+        let rejection = site.rejection(options);
+        assert!(rejection.contains(why), "{rejection}");
     };
     rejected(&[], "hba, line 3: invalid authentication method \"ldap\"");
     site.write("hba", "# nothing");

@@ -28,7 +28,7 @@ fn peer_lets_in_the_role_that_is_named_as_the_system_s_user() {
 }
 
 #[test]
-fn without_rules_it_asks_for_the_password_and_only_stale_files_are_replaced() {
+fn without_rules_a_password_is_required_and_only_stale_files_are_replaced() {
     let site = Site::with_rules("local all all trust");
     let dir = site.path("");
     let options = ["--password", PASSWORD, "--socket-dir", &dir];

@@ -11,9 +11,9 @@ const STATE: &str =
     "SELECT concat_ws(' ', f(), f(1, 1), f(1, 1, 1), length(gen_salt('bf', 4)), sum(n)) FROM t";
 
 fn unpack() -> Workspace {
-    let (workspace, kept) =
+    let (workspace, archive) =
         (Workspace::new(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/older/overloads/kept.tar.gz"));
-    assert!(Command::new("tar").args(["-xzf", kept, "-C", &workspace.path("")]).status().unwrap().success());
+    assert!(Command::new("tar").args(["-xzf", archive, "-C", &workspace.path("")]).status().unwrap().success());
     workspace
 }
 

@@ -34,7 +34,7 @@ async fn a_large_transaction_reaches_every_node_while_others_start() {
     comes("a split", async || (metric(&nodes.running[&b], "phantomdb_ranges ") > 2.0).then_some(())).await;
     value(&client, "SET phantom.read_from = follower").await;
     let before = follower_reads(&nodes);
-    comes("a follower's answer", async || {
+    comes("a follower's result", async || {
         assert_eq!(value(&client, DIGEST).await, digest);
         (follower_reads(&nodes) > before).then_some(())
     })
@@ -162,10 +162,10 @@ async fn a_follower_reads_the_partitions_of_a_table() {
         ("SELECT sum(k) FROM t", "6"),
         ("SELECT sum(k) OVER () FROM t LIMIT 1", "6"),
     ];
-    for (query, answer) in queries {
+    for (query, expected) in queries {
         let before = follower_reads(&nodes);
         comes(query, async || {
-            assert_eq!(value(&client, query).await, answer);
+            assert_eq!(value(&client, query).await, expected);
             (follower_reads(&nodes) > before).then_some(())
         })
         .await;

@@ -44,7 +44,7 @@ async fn a_spare_node_gets_the_vote_of_a_dead_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stored_form_passes_the_gate_and_the_next_leader_names_it() {
+async fn a_stored_format_passes_the_feature_gate_and_the_next_leader_records_it() {
     let mut nodes = Nodes::three(INSECURE).await;
     let [first, ..] = nodes.parts().await;
     nodes.value(first, "CREATE EXTENSION citext").await;

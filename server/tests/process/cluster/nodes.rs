@@ -16,7 +16,7 @@ pub(super) struct Nodes {
 }
 
 pub(super) fn rpc(server: &Server) -> String {
-    server.told.lines().find_map(|line| line.split_once(", rpc ")).unwrap().1.to_owned()
+    server.status_block.lines().find_map(|line| line.split_once(", rpc ")).unwrap().1.to_owned()
 }
 
 pub(super) fn metric(server: &Server, name: &str) -> f64 {
@@ -53,7 +53,7 @@ impl Nodes {
     pub(super) fn start(&mut self, id: u64) {
         let words = self.words();
         let server = Server::start(&self.dir(id), &words.iter().map(String::as_str).collect::<Vec<_>>());
-        assert!(server.told.contains(&format!("node        {id} of cluster")), "{}", server.told);
+        assert!(server.status_block.contains(&format!("node        {id} of cluster")), "{}", server.status_block);
         self.running.insert(id, server);
     }
 

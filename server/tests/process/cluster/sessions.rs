@@ -115,7 +115,7 @@ async fn a_cancel_and_a_termination_reach_a_session_through_any_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_without_a_majority_answers_nothing() {
+async fn a_leader_without_a_majority_sends_no_response() {
     let mut nodes = Nodes::three(INSECURE).await;
     let [leader, a, b] = nodes.parts().await;
     let old = nodes.client(leader).await;
@@ -152,7 +152,7 @@ async fn a_client_that_says_goodbye_to_a_follower_gets_no_error() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_between_an_error_and_its_sync_is_told_of_the_failover() {
+async fn a_session_between_an_error_and_its_sync_is_notified_of_the_failover() {
     let mut nodes = Nodes::three(INSECURE).await;
     let [leader, follower, _] = nodes.parts().await;
     let mut socket = logged_in(&nodes, follower);
@@ -163,7 +163,7 @@ async fn a_session_between_an_error_and_its_sync_is_told_of_the_failover() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_that_is_told_to_stop_serves_others_while_transactions_are_open() {
+async fn a_stopping_leader_serves_others_while_transactions_are_open() {
     let mut nodes = Nodes::three(INSECURE).await;
     let [leader, a, b] = nodes.parts().await;
     let (idle, running, other) = (nodes.client(a).await, nodes.client(a).await, nodes.client(b).await);

@@ -138,7 +138,7 @@ async fn a_node_ends_rather_than_lose_commits_that_a_restored_one_has_forgotten(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_comes_back_with_an_address_where_it_is_not_says_so() {
+async fn a_node_that_restarts_with_a_wrong_address_reports_it() {
     let mut nodes = Nodes::three(INSECURE).await;
     let [leader, a, _] = nodes.parts().await;
     nodes.kill(a);

@@ -9,7 +9,7 @@ async fn logins_and_rejections_say_who_from_where_and_why() {
     let (server, dir) = start(&["--set", "log_connections=on;log_disconnections=on"]);
     let password = std::fs::read_to_string(dir.path().join("postgres-password")).unwrap();
     let password = password.trim();
-    for (user, given, database, told) in [
+    for (user, given, database, expected) in [
         ("postgres", "guess", "postgres", "28P01 | wrong password"),
         ("nobody", "guess", "postgres", "28P01 | the role does not exist"),
         ("postgres", password, "nowhere", "3D000 | -"),
@@ -18,7 +18,7 @@ async fn logins_and_rejections_say_who_from_where_and_why() {
         assert_eq!(error.as_db_error().unwrap().detail(), None);
         let line = line_with(&server, "trace", trace(&error)).await;
         let fields = shown(&line, &["message", "user", "database", "sqlstate", "reason"]);
-        assert_eq!(fields, format!("connection refused | {user} | {database} | {told}"));
+        assert_eq!(fields, format!("connection refused | {user} | {database} | {expected}"));
     }
 
     let socket = tokio::net::TcpStream::connect(server.sql).await.unwrap();

@@ -126,7 +126,7 @@ async fn defaults_come_from_the_operator_and_users_cannot_change_them() {
     let changed = async { while value(&server.client().await, both).await != "all off" {} };
     tokio::time::timeout(crate::process::harness::TIMEOUT, changed).await.unwrap();
 
-    for (wrong, told) in [
+    for (wrong, expected) in [
         ("log_statement", "not of the form name=value"),
         ("log_statment=all", "unrecognized configuration parameter"),
         ("log_statement=some", "invalid value for parameter"),
@@ -135,6 +135,6 @@ async fn defaults_come_from_the_operator_and_users_cannot_change_them() {
     ] {
         let output =
             Command::new(binary()).current_dir(dir.path()).args(["start", "--set", wrong]).output().unwrap();
-        assert!(String::from_utf8_lossy(&output.stderr).contains(told), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(expected), "{output:?}");
     }
 }

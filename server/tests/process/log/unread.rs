@@ -37,7 +37,7 @@ async fn a_server_serves_and_stops_with_a_log_that_is_full_or_unread() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reader_that_comes_late_gets_the_audit_and_is_told_of_the_loss() {
+async fn a_late_reader_gets_the_audit_and_the_count_of_dropped_lines() {
     let dir = tempfile::tempdir().unwrap();
     let pipe = pipe(dir.path());
     let server = tokio::time::timeout(TIMEOUT, flooded(dir.path(), &pipe)).await.unwrap();
@@ -46,8 +46,8 @@ async fn a_reader_that_comes_late_gets_the_audit_and_is_told_of_the_loss() {
     server.stop();
     let lines = reader.join().unwrap();
     assert!(lines.iter().any(|line| line.contains(" audit: ") && line.contains("CREATE ROLE late")));
-    let told = lines.iter().rfind(|line| line.contains("lines of the log were dropped")).unwrap();
-    let dropped: usize = told.rsplit_once("total=").unwrap().1.parse().unwrap();
+    let report = lines.iter().rfind(|line| line.contains("lines of the log were dropped")).unwrap();
+    let dropped: usize = report.rsplit_once("total=").unwrap().1.parse().unwrap();
     let statements = lines.iter().filter(|line| line.contains(" statement: ")).count();
     // The few lines of the shutdown are dropped too if they come before the reader has made room.
     assert!((701..=705).contains(&(statements + dropped)), "{statements} written, {dropped} dropped");

@@ -190,7 +190,7 @@ impl Run {
         let (shape, session) = (cursor_shape(&ready)?, self.body.session.clone());
         let opened = self.named((&name, shape), scroll, &ready, &mut cx.with_info(&session)).await;
         let cursor = opened.map_err(|error| self.failed(error, &ready))?;
-        let kept = CursorEntry {
+        let entry = CursorEntry {
             text: ready.text.clone(),
             hold: false,
             binary: false,
@@ -199,7 +199,7 @@ impl Run {
             state: Some(cursor),
         };
         let columns: Vec<OutputColumn> = ready.planned.plan.columns.clone().unwrap_or_default();
-        cx.info.objects.open(&name, kept, columns.into());
+        cx.info.objects.open(&name, entry, columns.into());
         self.body.machine.frame.values[variable] = Datum::text(name);
         self.body.follow(cx)
     }

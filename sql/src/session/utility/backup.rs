@@ -24,7 +24,7 @@ const HOUR: Duration = Duration::from_secs(60 * 60);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const WEEK: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// The shortest time between two backups of a schedule.
-const SHORTEST: Duration = Duration::from_secs(1);
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Of the row that BACKUP returns.
 pub(super) fn columns() -> Arc<[OutputColumn]> {
@@ -121,7 +121,7 @@ async fn add_schedule(
     let every = length(&create.every, HOUR)?;
     let (full_every, keep) = (length(&create.full_every, DAY.max(every))?, length(&create.keep, WEEK)?);
     let demands = [
-        (every >= SHORTEST, "\"every\" must be at least 1 second"),
+        (every >= MIN_INTERVAL, "\"every\" must be at least 1 second"),
         (full_every >= every, "\"full_every\" must not be shorter than \"every\""),
         (!keep.is_zero(), "\"keep\" must be greater than zero"),
     ];

@@ -126,10 +126,10 @@ impl Session {
     pub(super) fn savepoint(&mut self, name: &str) -> Result<Outcome> {
         self.txn.require_block("SAVEPOINT")?;
         self.ensure_handle()?;
-        let mark = self.txn.handle.as_mut().map(|handle| handle.savepoint(&self.node));
+        let txn_savepoint = self.txn.handle.as_mut().map(|handle| handle.savepoint(&self.node));
         self.txn.savepoints.push(NamedSavepoint {
             name: name.to_owned(),
-            mark,
+            txn_savepoint,
             settings: self.settings.layers(),
             deferred: self.txn.deferred.len(),
             modes: self.txn.modes,
@@ -151,8 +151,8 @@ impl Session {
         self.txn.savepoints.truncate(at + 1);
         self.portals.undo_to(at + 1);
         let savepoint = &self.txn.savepoints[at];
-        if let (Some(handle), Some(mark)) = (&mut self.txn.handle, &savepoint.mark) {
-            handle.rollback_to(mark)?;
+        if let (Some(handle), Some(txn_savepoint)) = (&mut self.txn.handle, &savepoint.txn_savepoint) {
+            handle.rollback_to(txn_savepoint)?;
         }
         self.txn.deferred.truncate(savepoint.deferred);
         self.txn.modes = savepoint.modes;

@@ -31,11 +31,11 @@ pub(super) const INDEXES: [(&str, &str); 6] = [
     ("by_parts", "using gin (string_to_array(note, ' '))"),
 ];
 
-pub(super) struct MadeUp(StdRng);
+pub(super) struct Generator(StdRng);
 
-impl MadeUp {
-    pub(super) fn new(seed: u64) -> MadeUp {
-        MadeUp(StdRng::seed_from_u64(seed))
+impl Generator {
+    pub(super) fn new(seed: u64) -> Generator {
+        Generator(StdRng::seed_from_u64(seed))
     }
 
     pub(super) fn below(&mut self, end: usize) -> usize {
@@ -51,7 +51,7 @@ impl MadeUp {
         fewest: usize,
         max: usize,
         between: &str,
-        each: impl Fn(&mut MadeUp) -> String,
+        each: impl Fn(&mut Generator) -> String,
     ) -> String {
         let count = fewest + self.below(max - fewest + 1);
         (0..count).map(|_| each(self)).collect::<Vec<_>>().join(between)
@@ -62,7 +62,7 @@ impl MadeUp {
             0 => self.one_of(&SCALARS).to_owned(),
             1 => format!("[{}]", self.some(0, depth, ",", |it| it.json(depth - 1))),
             _ => {
-                let member = |it: &mut MadeUp| format!("\"{}\":{}", it.one_of(&KEYS), it.json(depth - 1));
+                let member = |it: &mut Generator| format!("\"{}\":{}", it.one_of(&KEYS), it.json(depth - 1));
                 format!("{{{}}}", self.some(0, depth, ",", member))
             }
         }
@@ -80,7 +80,7 @@ impl MadeUp {
     /// The texts of a row's values, in the order of `COLUMNS`; `None`: null.
     pub(super) fn texts(&mut self) -> Vec<Option<String>> {
         let lexeme =
-            |it: &mut MadeUp| format!("{}{}", it.one_of(&WORDS), it.one_of(&[":1", ":2A", ":3", ""]));
+            |it: &mut Generator| format!("{}{}", it.one_of(&WORDS), it.one_of(&[":1", ":2A", ":3", ""]));
         let all = [
             self.below(3).to_string(),
             self.json(3),

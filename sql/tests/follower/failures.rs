@@ -45,8 +45,8 @@ async fn the_leader_runs_the_query_when_the_follower_cannot() {
 async fn after_the_first_row_the_statement_fails_with_its_follower() {
     let pair = Pair::start().await;
     pair.client("leader").rows(SETUP).await;
-    let troubles: [&dyn Fn(); 2] = [&|| pair.follower.break_streams(), &|| pair.follower.replica.replaced()];
-    for trouble in troubles {
+    let failures: [&dyn Fn(); 2] = [&|| pair.follower.break_streams(), &|| pair.follower.replica.replaced()];
+    for trouble in failures {
         let mut client = pair.client("follower");
         let mut portal = begun(&pair, &mut client).await;
         trouble();
@@ -120,14 +120,14 @@ async fn garbage_collection_waits_for_the_follower_and_old_catalogs_are_found_af
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_no_request_is_declined() {
     let pair = Pair::start().await;
-    for (sent, is_told) in
+    for (sent, is_declined) in
         [(&b"Q\0\0\0\x06\0\0\0\x02{}"[..], true), (b"Q\0\0\0\x01x", true), (b"X\0\0\0\0", false)]
     {
         let (mut near, far) = tokio::io::duplex(1024);
         near.write_all(sent).await.unwrap();
         pair.follower.reader.serve(far, |_| panic!("no read index was named")).await;
-        let mut answer = vec![];
-        near.read_to_end(&mut answer).await.unwrap();
-        assert_eq!(answer.first(), is_told.then_some(&b'D'));
+        let mut response = vec![];
+        near.read_to_end(&mut response).await.unwrap();
+        assert_eq!(response.first(), is_declined.then_some(&b'D'));
     }
 }

@@ -20,10 +20,10 @@ async fn world() -> (Arc<SqlNode>, Client) {
 
 /// Through the bytes that nodes send each other, into a list of sessions that has not seen it.
 fn moved(node: &Arc<SqlNode>, client: &mut Client) -> Result<Client> {
-    let image = client.0.serialized_state().expect("it holds nothing");
-    let sent: SerializedSession = serde_json::from_slice(&serde_json::to_vec(&image).unwrap()).unwrap();
+    let serialized = client.0.serialized_state().expect("it holds nothing");
+    let sent: SerializedSession = serde_json::from_slice(&serde_json::to_vec(&serialized).unwrap()).unwrap();
     let mut session = Session::resume(node.clone(), &sessions(), CLIENT, &sent)?;
-    assert_eq!(session.serialized_state(), Some(image));
+    assert_eq!(session.serialized_state(), Some(serialized));
     Ok(Client(session))
 }
 
@@ -38,12 +38,12 @@ async fn settings_and_roles_go_along_and_reset_gives_the_same() {
     let mut there = moved(&node, &mut ann).unwrap();
     assert_eq!((there.0.handle().pid, there.0.handle().secret), (ann.0.handle().pid, ann.0.handle().secret));
     assert!(!there.0.settings().has_reports());
-    let ask =
+    let query =
         "SELECT current_user, session_user, current_setting('work_mem'), timestamptz '2020-01-02 00:00Z'";
-    assert_eq!(there.rows(ask).await, "staff|ann|7MB|02.01.2020 01:00:00 CET");
+    assert_eq!(there.rows(query).await, "staff|ann|7MB|02.01.2020 01:00:00 CET");
     assert_eq!(there.rows("SHOW app.user_id").await, "7");
     there.rows("RESET ALL; RESET ROLE").await;
-    assert_eq!(there.rows(ask).await, "ann|ann|7MB|2020-01-02 09:00:00+09");
+    assert_eq!(there.rows(query).await, "ann|ann|7MB|2020-01-02 09:00:00+09");
 }
 
 #[tokio::test]
@@ -172,13 +172,13 @@ async fn who_may_not_log_in_or_be_that_role_any_more_does_not_go_on() {
 #[tokio::test]
 async fn no_process_id_is_there_twice() {
     let (node, mut admin) = world().await;
-    let (image, there) = (admin.0.serialized_state().unwrap(), sessions());
-    there.begin_pids_at(image.pid() - 1);
-    let _resumed = Session::resume(node.clone(), &there, CLIENT, &image).unwrap();
-    let again = Session::resume(node.clone(), &there, CLIENT, &image);
-    assert_eq!(again.err().map(|error| error.code().code()), Some("55006"));
+    let (serialized, there) = (admin.0.serialized_state().unwrap(), sessions());
+    there.begin_pids_at(serialized.pid() - 1);
+    let _resumed = Session::resume(node.clone(), &there, CLIENT, &serialized).unwrap();
+    let duplicate = Session::resume(node.clone(), &there, CLIENT, &serialized);
+    assert_eq!(duplicate.err().map(|error| error.code().code()), Some("55006"));
     let others = [(); 2].map(|()| Client::new(&node, &there, "ann"));
-    assert_eq!(others.map(|other| other.0.handle().pid), [image.pid() - 1, image.pid() + 1]);
+    assert_eq!(others.map(|other| other.0.handle().pid), [serialized.pid() - 1, serialized.pid() + 1]);
 }
 
 #[tokio::test]
@@ -188,7 +188,7 @@ async fn sessions_that_had_places_come_back_in_any_order_and_leave_the_reserved_
     here.begin_pids_at(admin.0.handle().pid + 1);
     let [first, second] = [(); 2].map(|()| Client::new(&node, &here, "ann").0.serialized_state().unwrap());
     let there = Sessions::new(ConnectionSlots { all: 3, reserved: 2 }, Default::default());
-    let resume = |image| Session::resume(node.clone(), &there, CLIENT, image);
+    let resume = |serialized| Session::resume(node.clone(), &there, CLIENT, serialized);
     let superuser = admin.0.serialized_state().unwrap();
     let _back = [resume(&superuser).unwrap(), resume(&first).unwrap()];
     assert_eq!(resume(&second).err().map(|error| error.code().code()), Some("53300"));

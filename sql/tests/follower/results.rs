@@ -174,7 +174,7 @@ async fn policies_and_privileges_are_the_leaders() {
 #[tokio::test(flavor = "multi_thread")]
 async fn portals_stop_and_go_on_and_errors_come_behind_their_rows() {
     let pair = Pair::start().await;
-    let mut answers = vec![];
+    let mut results = vec![];
     pair.client("leader")
         .rows("CREATE TABLE t (k int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 20000)")
         .await;
@@ -182,9 +182,9 @@ async fn portals_stop_and_go_on_and_errors_come_behind_their_rows() {
         client.parse("all", "SELECT k FROM t ORDER BY k").await;
         client.parse("fails", "SELECT 1 / (k - 5) FROM t ORDER BY k").await;
         client.rows("BEGIN").await;
-        let (mut all, mut told) = (client.bind("all", &[]).unwrap(), vec![]);
+        let (mut all, mut fetched) = (client.bind("all", &[]).unwrap(), vec![]);
         for max in [Some(1), Some(12_000), None, None] {
-            told.push(format!("{:?}", client.fetch(&mut all, max).await));
+            fetched.push(format!("{:?}", client.fetch(&mut all, max).await));
             client.rows("INSERT INTO t SELECT max(k) + 1 FROM t").await;
         }
         client.rows("ROLLBACK; BEGIN").await;
@@ -192,10 +192,10 @@ async fn portals_stop_and_go_on_and_errors_come_behind_their_rows() {
         assert!(matches!(client.fetch(&mut fails, Some(4)).await, Ok((_, Step::Suspended))));
         let error = client.fetch(&mut fails, None).await.unwrap_err();
         assert_eq!(error.code().code(), "22012");
-        answers.push((told, error));
+        results.push((fetched, error));
     }
     assert_eq!(pair.statements(), 2);
-    assert!(answers[0] == answers[1]);
+    assert!(results[0] == results[1]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,23 +7,23 @@ use launcher::wire::{DbError, QueryResult, WireError};
 /// Names of sessions by process id.
 pub type Processes = BTreeMap<i32, String>;
 
-pub fn lines(answer: &Result<Vec<QueryResult>, WireError>, processes: &Processes) -> Vec<String> {
-    match answer {
-        Ok(answers) => answers.iter().flat_map(of_result).collect(),
+pub fn lines(result: &Result<Vec<QueryResult>, WireError>, processes: &Processes) -> Vec<String> {
+    match result {
+        Ok(results) => results.iter().flat_map(of_result).collect(),
         Err(WireError::Db(error)) => of_error(error, processes),
         Err(error) => vec![format!("connection lost: {error}")],
     }
 }
 
-fn of_result(answer: &QueryResult) -> Vec<String> {
+fn of_result(result: &QueryResult) -> Vec<String> {
     let value = |value: &Option<String>| match value.as_deref() {
         None => "NULL".to_owned(),
         Some("") => "(empty)".to_owned(),
         Some(text) => text.replace('\n', "\\n"),
     };
     let row = |row: &Vec<Option<String>>| row.iter().map(value).collect::<Vec<_>>().join(" | ");
-    let mut lines: Vec<String> = answer.rows.iter().map(row).collect();
-    lines.push(answer.tag.clone());
+    let mut lines: Vec<String> = result.rows.iter().map(row).collect();
+    lines.push(result.tag.clone());
     lines
 }
 

@@ -9,7 +9,7 @@ use crate::saga::call::{CallError, Request, Response};
 use crate::saga::definition::{Definition, Statement};
 use crate::saga::drive::{Lost, Report, SagaEnv, StepError};
 use crate::saga::log::{self, Claim, Line, Record, Steps};
-use crate::saga::machine::{Direction, Entry, Failure, Kind, Log, State, Task, Timestamp};
+use crate::saga::machine::{Direction, Entry, Failure, StepKind, Log, SagaState, Task, Timestamp};
 use crate::saga::values::{StepResult, Values};
 use crate::syntax::Isolation;
 use crate::types::now;
@@ -30,7 +30,7 @@ const LOG_TIMEOUT: Duration = Duration::from_secs(30);
 const SHOWN_BODY: usize = 200;
 
 /// One saga, while this node drives it.
-pub(super) struct Site {
+pub(super) struct DatabaseEnv {
     runner: Arc<Runner>,
     database: Oid,
     claim: Claim,
@@ -55,7 +55,7 @@ struct Write<'w> {
     began: Timestamp,
     work: Work<'w>,
     /// The saga's state from then on.
-    then: Option<State>,
+    then: Option<SagaState>,
 }
 
 /// What a transaction does beside its writes to the log.
@@ -67,7 +67,7 @@ enum Work<'w> {
     Nothing(Option<&'w Report>),
 }
 
-impl Site {
+impl DatabaseEnv {
     pub(super) fn new(
         runner: Arc<Runner>,
         database: Oid,
@@ -75,10 +75,10 @@ impl Site {
         definition: Arc<Definition>,
         record: Record,
         steps: Steps,
-    ) -> (Site, Log) {
+    ) -> (DatabaseEnv, Log) {
         let memory = Mutex::new(Memory { results: steps.results, requests: steps.requests });
         let Record { token, args, role, .. } = record;
-        (Site { runner, database, claim, definition, role, token, args, memory }, steps.log)
+        (DatabaseEnv { runner, database, claim, definition, role, token, args, memory }, steps.log)
     }
 
     /// The same for every attempt at a step, and for no other one.
@@ -109,18 +109,18 @@ impl Site {
     }
 
     /// Runs a statement of a step; the row that it gives.
-    async fn ask(&self, task: Task, cx: &mut ExecContext<'_>) -> Result<Option<StepResult>> {
+    async fn run_step_statement(&self, task: Task, cx: &mut ExecContext<'_>) -> Result<Option<StepResult>> {
         let statement = self.definition.statement(task)?;
         let values = self.params(statement, cx)?;
-        let answered =
+        let outcome =
             run_inner(&self.definition.plans, &statement.text, statement.params(), values, cx).await?;
-        let Some(columns) = answered.columns else { return Ok(None) };
-        let is_call = self.definition.shape.kind(task) == Kind::Call;
+        let Some(columns) = outcome.columns else { return Ok(None) };
+        let is_call = self.definition.shape.kind(task) == StepKind::Call;
         if task.direction == Direction::Back && !is_call {
             return Ok(None);
         }
         let wrong = |code, message: &str| Err(SqlError::new(code, message));
-        let row = match &answered.rows[..] {
+        let row = match &outcome.rows[..] {
             [row] => row,
             [] => return wrong(SqlState::NO_DATA_FOUND, "the step's statement returned no row"),
             _ => return wrong(SqlState::TOO_MANY_ROWS, "the step's statement returned more than one row"),
@@ -128,11 +128,11 @@ impl Site {
         let columns: Vec<_> = columns.iter().map(|column| (column.name.clone(), column.ty.oid)).collect();
         let values = Values::new(cx.info, cx.txn.catalog().snapshot());
         if !is_call {
-            return Ok(Some(values.answer(&columns, row)));
+            return Ok(Some(values.step_result(&columns, row)));
         }
         let names = ["target", "path", "body"].map(str::to_owned).into_iter();
         let columns: Vec<_> = names.zip(columns).map(|(name, (_, ty))| (name, ty)).collect();
-        Ok(Some(values.answer(&columns, row)))
+        Ok(Some(values.step_result(&columns, row)))
     }
 
     fn params(&self, statement: &Statement, cx: &ExecContext<'_>) -> Result<Vec<crate::types::Datum>> {
@@ -148,14 +148,14 @@ impl Site {
         if !log::hold(&self.claim, &mut cx.with_info(&server)).await? {
             return Ok(None);
         }
-        let answer = match work {
+        let result = match work {
             Work::Nothing(_) => None,
             Work::Step | Work::Request => {
                 let own = self.info_of(task, cx.info);
-                self.ask(task, &mut cx.with_info(&own)).await?
+                self.run_step_statement(task, &mut cx.with_info(&own)).await?
             }
         };
-        let text = answer.as_ref().map(|answer| Value::Object(answer.clone()).to_string());
+        let text = result.as_ref().map(|result| Value::Object(result.clone()).to_string());
         let (request, report) = match work {
             Work::Step => (None, Some(Report::StepResult(text))),
             Work::Request => (text, None),
@@ -172,7 +172,7 @@ impl Site {
             // What the step did must not stay.
             return Err(SqlError::new(SqlState::SERIALIZATION_FAILURE, "the saga is somebody else's"));
         }
-        Ok(Some(answer))
+        Ok(Some(result))
     }
 
     async fn transaction(&self, write: Write<'_>) -> Result<Option<Option<StepResult>>> {
@@ -210,12 +210,12 @@ impl Site {
         }
     }
 
-    fn count_end(&self, state: Option<State>) {
+    fn count_end(&self, state: Option<SagaState>) {
         if let Some(state) = state {
             match state {
-                State::Completed => self.runner.sagas.count_completed(),
-                State::Compensated => self.runner.sagas.count_compensated(),
-                State::Running | State::Compensating | State::Stuck(_) => {}
+                SagaState::Completed => self.runner.sagas.count_completed(),
+                SagaState::Compensated => self.runner.sagas.count_compensated(),
+                SagaState::Running | SagaState::Compensating | SagaState::Stuck(_) => {}
             }
         }
     }
@@ -249,17 +249,17 @@ fn trouble(error: &SqlError) -> StepError {
     StepError::Failed(Failure { message, is_final: !passes, is_uncertain: false })
 }
 
-impl SagaEnv for Site {
+impl SagaEnv for DatabaseEnv {
     fn now(&self) -> Timestamp {
         now()
     }
 
-    async fn run(&self, task: Task, done: Entry, then: Option<State>) -> Result<(), StepError> {
+    async fn run(&self, task: Task, done: Entry, then: Option<SagaState>) -> Result<(), StepError> {
         let ran = self.transaction(Write { task, entry: done, began: now(), work: Work::Step, then }).await;
         let ran = ran.map_err(|error| trouble(&error))?;
-        let answer = ran.ok_or(StepError::Lost)?;
+        let result = ran.ok_or(StepError::Lost)?;
         if task.direction == Direction::Forward {
-            self.memory.lock().results[task.step] = answer;
+            self.memory.lock().results[task.step] = result;
         }
         self.count_end(then);
         Ok(())
@@ -287,11 +287,11 @@ impl SagaEnv for Site {
         };
         let request = Request { target, path, body: field("body"), key: self.key(task) };
         let limit = self.definition.steps[task.step].timeout;
-        let answered = tokio::select! {
-            answered = self.runner.call(request, limit) => answered,
+        let outcome = tokio::select! {
+            outcome = self.runner.call(request, limit) => outcome,
             () = self.runner.sagas.closes() => return Err(StepError::Lost),
         };
-        outcome_of(answered).map_err(StepError::Failed)
+        outcome_of(outcome).map_err(StepError::Failed)
     }
 
     async fn note(
@@ -300,20 +300,20 @@ impl SagaEnv for Site {
         entry: Entry,
         began: Timestamp,
         report: Report,
-        then: Option<State>,
+        then: Option<SagaState>,
     ) -> Result<(), Lost> {
         let work = Work::Nothing(Some(&report));
         let noted = self.transaction(Write { task, entry, began, work, then }).await;
         let noted = noted.map_err(|error| tracing::warn!(%error, "the log of a saga could not be written"));
         noted.map_err(|()| Lost)?.ok_or(Lost)?;
-        if let (Report::StepResult(Some(answer)), Direction::Forward) = (&report, task.direction) {
-            self.memory.lock().results[task.step] = serde_json::from_str(answer).ok();
+        if let (Report::StepResult(Some(result)), Direction::Forward) = (&report, task.direction) {
+            self.memory.lock().results[task.step] = serde_json::from_str(result).ok();
         }
         self.count_end(then);
         Ok(())
     }
 
-    async fn transition(&self, state: State) -> Result<(), Lost> {
+    async fn transition(&self, state: SagaState) -> Result<(), Lost> {
         let turned = self.runner.transition(self.database, &self.claim, state).await;
         match turned {
             Ok(true) => {
@@ -330,12 +330,12 @@ impl SagaEnv for Site {
 }
 
 /// What a response means for the step.
-fn outcome_of(answered: Result<Response, CallError>) -> Result<Option<String>, Failure> {
+fn outcome_of(outcome: Result<Response, CallError>) -> Result<Option<String>, Failure> {
     let failure = |message, is_final, is_uncertain| Failure { message, is_final, is_uncertain };
-    let response = answered.map_err(|error| match error {
+    let response = outcome.map_err(|error| match error {
         CallError::Rejected(message) => failure(message, true, false),
         CallError::NotSent(message) => failure(message, false, false),
-        CallError::Unheard(message) => failure(message, false, true),
+        CallError::NoResponse(message) => failure(message, false, true),
     })?;
     let status = response.status;
     if (200..300).contains(&status) {
