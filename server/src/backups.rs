@@ -14,7 +14,7 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::store::{abandoned_records, read_abandoned};
 use sql::shared::backups::{
-    BackupRequest, BackupSnapshot, Backups, Place, ProgressRow, RestoreTarget, Schedule, ScheduleAction,
+    BackupRequest, BackupSnapshot, Backups, BackupLocation, ProgressRow, RestoreTarget, Schedule, ScheduleAction,
     ScheduleRow, Taken,
 };
 use sql::{Oid, Result, SqlError, SqlState};
@@ -85,7 +85,7 @@ impl Backups for LeaderBackups {
         .boxed()
     }
 
-    fn open(&self, place: Place, target: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>> {
+    fn open(&self, place: BackupLocation, target: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>> {
         let target = backup::RestoreTarget {
             at: target.at,
             backup: target.backup.map(BackupId),
@@ -132,7 +132,7 @@ impl Backups for LeaderBackups {
     fn schedules(&self) -> Vec<ScheduleRow> {
         let row = |status: backup::ScheduleStatus| {
             let backup::Schedule { id, name, place, every, full_every, keep, archive } = status.schedule;
-            let place = Place { location: place.location, passphrase_file: place.passphrase_file };
+            let place = BackupLocation { location: place.location, passphrase_file: place.passphrase_file };
             ScheduleRow {
                 schedule: Schedule { id: Oid(id), name, place, every, full_every, keep, archive },
                 paused: status.is_paused,
@@ -169,7 +169,7 @@ fn dropped_spans() -> DroppedSpans {
     DroppedSpans { records: abandoned_records(), read: read_abandoned }
 }
 
-fn place_of(place: Place) -> backup::RepositoryConfig {
+fn place_of(place: BackupLocation) -> backup::RepositoryConfig {
     backup::RepositoryConfig { location: place.location, passphrase_file: place.passphrase_file }
 }
 

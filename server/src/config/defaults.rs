@@ -1,7 +1,7 @@
 //! `--set NAME=VALUE`: the default settings of client sessions.
 
 use super::{ConfigError, wrong};
-use sql::settings::{Settings, Source, find};
+use sql::settings::{Settings, SettingSource, find};
 
 /// Names and values, each of which a superuser could give when connecting. Of two values of a name the later one counts.
 pub(super) fn checked(pairs: &[String]) -> Result<Vec<(String, String)>, ConfigError> {
@@ -15,7 +15,7 @@ pub(super) fn one(pair: &str) -> Result<(String, String), ConfigError> {
     if find(name).is_some_and(|id| id.definition().is_of_one_session()) {
         return wrong(format!("set: \"{name}\" cannot be set for all sessions"));
     }
-    match Settings::preview(name, value, Source::Startup { superuser: true }) {
+    match Settings::preview(name, value, SettingSource::Startup { superuser: true }) {
         Ok(_) => Ok((name.to_owned(), value.to_owned())),
         Err(error) => wrong(format!("set: {error}")),
     }

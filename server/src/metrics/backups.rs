@@ -41,12 +41,12 @@ pub(super) fn write(page: &mut Page, schedules: &[ScheduleRow], running: usize, 
 mod tests {
     use super::*;
     use sql::Oid;
-    use sql::shared::backups::{Place, Schedule};
+    use sql::shared::backups::{BackupLocation, Schedule};
     use std::time::Duration;
 
     fn new(name: &str) -> ScheduleRow {
         let (place, hour) =
-            (Place { location: "/b".into(), passphrase_file: None }, Duration::from_secs(3600));
+            (BackupLocation { location: "/b".into(), passphrase_file: None }, Duration::from_secs(3600));
         ScheduleRow {
             schedule: Schedule {
                 id: Oid(1),

@@ -14,7 +14,7 @@ use cluster::net::ConnectionPermit;
 use pgwire::messages::startup::Authentication;
 use sql::session::run::Login;
 use sql::session::{Session, SessionStart};
-use sql::settings::Source;
+use sql::settings::SettingSource;
 use sql::shared::session_registry::{Client, Rank};
 use sql::{SqlError, SqlState};
 use std::io;
@@ -102,7 +102,7 @@ fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -
     });
     for (name, value) in TcpKeepalive::of(keepalive(origin.keepalive)).settings() {
         if !session.settings().has_default(name) {
-            session.settings_mut().set_base(name, &value.to_string(), Source::Server)?;
+            session.settings_mut().set_base(name, &value.to_string(), SettingSource::Server)?;
         }
     }
     session.apply_startup(&login.settings, &startup.settings)?;

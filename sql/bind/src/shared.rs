@@ -5,11 +5,11 @@
 //! - `sequence`, `counter`: allocators of unique numbers. `jobs`: online schema changes under way.
 //! - `stats`: statistics counters.
 //! - `cluster`: the other nodes. `configured`: this one's configuration.
-//! - `backups`: the backup interface; `backup_words`: conversions for its SQL values.
+//! - `backups`: the backup interface; `backup_values`: conversions for its SQL values.
 //! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
 
 pub mod activity;
-pub mod backup_words;
+pub mod backup_values;
 pub mod backups;
 mod cluster;
 mod configured;

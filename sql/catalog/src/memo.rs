@@ -27,7 +27,7 @@ impl<K: Copy + Eq + Hash> Memo<K> {
         make: impl FnOnce() -> Result<Arc<T>>,
     ) -> Result<Arc<T>> {
         match self.get(key) {
-            Some(kept) => Ok(kept),
+            Some(cached) => Ok(cached),
             None => make().inspect(|made| self.put(key, made.clone())),
         }
     }

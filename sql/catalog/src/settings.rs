@@ -4,7 +4,7 @@
 //! - `value`: text to canonical value and back (units, booleans, enums), with PostgreSQL's messages.
 //! - `check`: the settings whose values mean something to this server, and those it must reject.
 //! - `live`: the typed settings that the hot paths read, with `log` and `tracking`.
-//! - `image`: the values, for another node; `snapshot`: for a running statement.
+//! - `serialized`: the values, for another node; `snapshot`: for a running statement.
 //! - `defaults`: what the operator has chosen for all clients.
 //!
 //! A session's values are two copy-on-write layers: what stays after COMMIT, and what `SET LOCAL`
@@ -15,7 +15,7 @@ mod analysis;
 mod check;
 mod defaults;
 mod definition;
-mod image;
+mod serialized;
 mod list;
 mod live;
 mod log;
@@ -27,8 +27,8 @@ pub use analysis::AutoAnalyze;
 pub use check::normal_time_zone;
 pub use defaults::{Defaults, Origins};
 use definition::OWN_PREFIX;
-pub use definition::{Context, Definition, Kind, REPORTED, SettingId, definitions, find};
-pub use image::{Named, SerializedSettings};
+pub use definition::{Context, Definition, SettingKind, REPORTED, SettingId, definitions, find};
+pub use serialized::{Named, SerializedSettings};
 pub use list::joined;
 pub use live::{Keepalive, Live, NoticeLevel, ReadFrom};
 pub use live::{isolation, notice_level, split_identifiers};
@@ -61,7 +61,7 @@ use std::sync::Arc;
 
 /// Where a change comes from: it decides which settings may change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Source {
+pub enum SettingSource {
     /// The startup packet, `options`.
     Startup { superuser: bool },
     /// ALTER ROLE … SET and ALTER DATABASE … SET, at login: privileges were checked when that statement ran.
@@ -81,7 +81,7 @@ struct Values {
 }
 
 impl Values {
-    fn put(&mut self, name: &str, value: &str, source: Source) -> Result<()> {
+    fn put(&mut self, name: &str, value: &str, source: SettingSource) -> Result<()> {
         match find(name) {
             Some(id) => {
                 id.definition().may_change(source)?;
@@ -115,7 +115,7 @@ pub struct Settings {
     /// Reported settings that may have changed since `take_reports`.
     changed: Vec<SettingId>,
     /// The values last reported to the client.
-    told: BTreeMap<SettingId, String>,
+    last_reported: BTreeMap<SettingId, String>,
     pictured: Option<Arc<SettingsSnapshot>>,
     /// Counts changes of `base` and of the session layer.
     lasting: u64,
@@ -127,7 +127,7 @@ impl Settings {
     }
 
     /// Sets a value that RESET returns to.
-    pub fn set_base(&mut self, name: &str, value: &str, source: Source) -> Result<()> {
+    pub fn set_base(&mut self, name: &str, value: &str, source: SettingSource) -> Result<()> {
         Arc::make_mut(&mut self.base).put(name, value, source)?;
         self.lasting += 1;
         self.refresh(find(name));
@@ -135,7 +135,7 @@ impl Settings {
     }
 
     /// SET and `set_config`; `None` is DEFAULT.
-    pub fn set(&mut self, name: &str, value: Option<&str>, local: bool, source: Source) -> Result<()> {
+    pub fn set(&mut self, name: &str, value: Option<&str>, local: bool, source: SettingSource) -> Result<()> {
         self.lasting += u64::from(!local);
         let Some(id) = find(name) else {
             check_custom_name(name)?;
@@ -172,7 +172,7 @@ impl Settings {
     }
 
     /// The value as SHOW prints it once it is set; rejects what SET rejects.
-    pub fn preview(name: &str, value: &str, source: Source) -> Result<String> {
+    pub fn preview(name: &str, value: &str, source: SettingSource) -> Result<String> {
         let Some(id) = find(name) else {
             check_custom_name(name)?;
             return Ok(value.to_owned());
@@ -209,12 +209,12 @@ impl Settings {
     /// RESET ALL: every setting a user may change goes back to its base value.
     pub fn reset_all(&mut self) {
         let keep = [find("role"), find("session_authorization"), find("transaction_isolation")];
-        let kept: BTreeMap<SettingId, String> =
+        let retained: BTreeMap<SettingId, String> =
             self.layers.session.known.iter().filter(|(id, _)| keep.contains(&Some(**id))).map(own).collect();
         let touched: Vec<SettingId> =
             self.layers.session.known.keys().chain(self.layers.local.known.keys()).copied().collect();
         self.layers = Layers {
-            session: Arc::new(Values { known: kept, custom: BTreeMap::new() }),
+            session: Arc::new(Values { known: retained, custom: BTreeMap::new() }),
             local: Arc::default(),
         };
         self.lasting += 1;
@@ -306,8 +306,8 @@ impl Settings {
         let mut reports = Vec::new();
         for id in std::mem::take(&mut self.changed) {
             let value = id.definition().display(self.value(id));
-            if self.told.get(&id) != Some(&value) {
-                self.told.insert(id, value.clone());
+            if self.last_reported.get(&id) != Some(&value) {
+                self.last_reported.insert(id, value.clone());
                 reports.push((id.definition().name, value));
             }
         }
@@ -317,7 +317,7 @@ impl Settings {
     /// Every reported setting, for a client that knows none yet.
     pub fn all_reports(&mut self) -> Vec<(&'static str, String)> {
         self.changed = REPORTED.iter().filter_map(|name| find(name)).collect();
-        self.told.clear();
+        self.last_reported.clear();
         self.take_reports()
     }
 

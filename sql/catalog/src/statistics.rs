@@ -4,16 +4,16 @@
 //! The module `analyze` computes them; `plan::size` uses them.
 //!
 //! - `store`: they are rows of a system table, and in memory for the planner.
-//! - `tries`: tables that turned out to be smaller than their bytes.
+//! - `size_probes`: tables that turned out to be smaller than their bytes.
 //! - `estimate`: the selectivity of predicates.
 
 mod estimate;
 mod store;
-mod tries;
+mod size_probes;
 
 pub use store::StatisticsStore;
 pub use store::{GUESSED_ROW, TableId};
-pub use tries::Size;
+pub use size_probes::Size;
 
 use crate::Oid;
 use crate::catalog::TableDescriptor;
@@ -82,7 +82,7 @@ impl TableStatistics {
 
     /// Those of the statistics objects that the table still has.
     pub fn groups_of(&self, table: &TableDescriptor) -> impl Iterator<Item = &GroupStatistics> {
-        table.statistics.iter().filter_map(|asked| self.groups.get(&asked.oid.0))
+        table.statistics.iter().filter_map(|stats_object| self.groups.get(&stats_object.oid.0))
     }
 
     pub fn is_of_this_run(&self) -> bool {

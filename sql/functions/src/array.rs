@@ -178,9 +178,9 @@ fn remove(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
             "removing elements from multidimensional arrays is not supported",
         ));
     }
-    let kept: Vec<_> =
+    let remaining: Vec<_> =
         array.items.iter().filter(|item| !same(cx, array.element, item, &args[1])).cloned().collect();
-    with_items(array, lower(array), kept)
+    with_items(array, lower(array), remaining)
 }
 
 fn replace(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -290,8 +290,8 @@ fn trim(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     first.len -= n;
     // A slice counts from 1 again.
     dims.iter_mut().for_each(|dim| dim.lower = 1);
-    let kept = array.items.len() / len as usize * (len - n) as usize;
-    let items = array.items[..kept].to_vec();
+    let remaining = array.items.len() / len as usize * (len - n) as usize;
+    let items = array.items[..remaining].to_vec();
     Ok(Datum::Array(Arc::new(ArrayValue { element: array.element, dims, items })))
 }
 

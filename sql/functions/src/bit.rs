@@ -152,9 +152,9 @@ fn bytea_overlay(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 /// Cuts bytes of a set off the ends.
 fn bytea_trim(args: &[Datum], left: bool, right: bool) -> Result<Datum> {
     let (value, set) = (bytes(&args[0])?, bytes(&args[1])?);
-    let kept = |byte: &u8| !set.contains(byte);
-    let from = if left { value.iter().position(kept).unwrap_or(value.len()) } else { 0 };
-    let to = if right { value.iter().rposition(kept).map_or(0, |at| at + 1) } else { value.len() };
+    let is_retained = |byte: &u8| !set.contains(byte);
+    let from = if left { value.iter().position(is_retained).unwrap_or(value.len()) } else { 0 };
+    let to = if right { value.iter().rposition(is_retained).map_or(0, |at| at + 1) } else { value.len() };
     Ok(Datum::Bytes(bytes::Bytes::copy_from_slice(&value[from..to.max(from)])))
 }
 

@@ -55,8 +55,8 @@ fn slice_to_array(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 
 fn slice(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (pairs, keys) = (pairs(&args[0]), elements(&args[1])?);
-    let kept = keys.iter().flatten().filter_map(|key| Some((key.as_str(), found(&pairs, key)?)));
-    Ok(of(kept.collect()))
+    let filtered = keys.iter().flatten().filter_map(|key| Some((key.as_str(), found(&pairs, key)?)));
+    Ok(of(filtered.collect()))
 }
 
 fn exists(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -78,7 +78,7 @@ fn exists_all(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 /// The pairs that a test takes.
-fn kept(value: &Datum, test: impl Fn(&Pair<&str>) -> bool) -> Datum {
+fn filtered(value: &Datum, test: impl Fn(&Pair<&str>) -> bool) -> Datum {
     let mut pairs = pairs(value);
     pairs.retain(test);
     of(pairs)
@@ -86,19 +86,19 @@ fn kept(value: &Datum, test: impl Fn(&Pair<&str>) -> bool) -> Datum {
 
 fn delete(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let gone = text(&args[1])?;
-    Ok(kept(&args[0], |(key, _)| *key != gone))
+    Ok(filtered(&args[0], |(key, _)| *key != gone))
 }
 
 fn delete_array(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let gone = elements(&args[1])?;
     let gone: rustc_hash::FxHashSet<&str> = gone.iter().flatten().map(String::as_str).collect();
-    Ok(kept(&args[0], |(key, _)| !gone.contains(key)))
+    Ok(filtered(&args[0], |(key, _)| !gone.contains(key)))
 }
 
 /// Without the pairs that the other has with the same value.
 fn delete_hstore(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let gone = pairs(&args[1]);
-    Ok(kept(&args[0], |(key, value)| found(&gone, key) != Some(*value)))
+    Ok(filtered(&args[0], |(key, value)| found(&gone, key) != Some(*value)))
 }
 
 /// Of equal keys the right one's value counts.
@@ -265,18 +265,18 @@ fn hash(value: &Datum, seed: u64) -> u64 {
     const IS_FIRST: u32 = 1 << 31;
     const IS_NULL: u32 = 1 << 30;
     let pairs = pairs(value);
-    let mut image = (pairs.len() as u32 | IS_FIRST).to_le_bytes().to_vec();
+    let mut serialized = (pairs.len() as u32 | IS_FIRST).to_le_bytes().to_vec();
     let (mut texts, mut mark) = (vec![], IS_FIRST);
     for (key, value) in &pairs {
         texts.extend_from_slice(key.as_bytes());
-        image.extend((texts.len() as u32 | mark).to_le_bytes());
+        serialized.extend((texts.len() as u32 | mark).to_le_bytes());
         texts.extend_from_slice(value.unwrap_or_default().as_bytes());
         let null = if value.is_none() { IS_NULL } else { 0 };
-        image.extend((texts.len() as u32 | null).to_le_bytes());
+        serialized.extend((texts.len() as u32 | null).to_le_bytes());
         mark = 0;
     }
-    image.extend(texts);
-    hash_bytes(&image, seed)
+    serialized.extend(texts);
+    hash_bytes(&serialized, seed)
 }
 
 pub(crate) const TABLE: Table = &[

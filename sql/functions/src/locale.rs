@@ -9,7 +9,7 @@ use sql_types::{Result, SqlError};
 use std::sync::{Arc, LazyLock};
 
 /// Maximum number of cached locales. One more clears the cache.
-const MAX_KEPT: usize = 2000;
+const MAX_CACHED: usize = 2000;
 
 pub(super) struct Language {
     pub(super) id: LanguageIdentifier,
@@ -23,11 +23,11 @@ impl Language {
             return Ok(known.clone());
         }
         let made = load(locale).ok_or_else(|| SqlError::not_built(format!("ICU locale \"{locale}\"")))?;
-        let mut kept = CACHE.write();
-        if kept.len() >= MAX_KEPT {
-            kept.clear();
+        let mut cache = CACHE.write();
+        if cache.len() >= MAX_CACHED {
+            cache.clear();
         }
-        Ok(kept.entry(locale.to_owned()).or_insert(Arc::new(made)).clone())
+        Ok(cache.entry(locale.to_owned()).or_insert(Arc::new(made)).clone())
     }
 }
 

@@ -113,12 +113,12 @@ fn every_table_line_names_a_function() {
 fn results_match_postgres() {
     let mut wrong = Vec::new();
     for line in include_str!("cases.txt").lines().filter(|line| !line.is_empty()) {
-        let (call_text, answer) = line.split_once(" => ").unwrap();
+        let (call_text, expected) = line.split_once(" => ").unwrap();
         let mut parts = call_text.split(" | ");
         let signature = parts.next().unwrap();
         let args: Vec<_> = parts.collect();
         let ours = call(signature, &args);
-        if ours != answer {
+        if ours != expected {
             wrong.push(format!("{line}, not {ours}"));
         }
     }

@@ -473,7 +473,7 @@ mod tests {
     /// Every result is PostgreSQL 15's.
     #[test]
     fn reads_documents_as_postgres() {
-        for (config, text, answer) in [
+        for (config, text, expected) in [
             (
                 Config::named("english").unwrap(),
                 "The quick brown foxes jumped over the lazy dogs; e-mail me at joe.doe@example.com",
@@ -481,7 +481,7 @@ mod tests {
             ),
             (Config::Simple, "a a b the", "'a':1,2 'b':3 'the':4"),
         ] {
-            assert_eq!(vector_of(config, text).to_string(), answer);
+            assert_eq!(vector_of(config, text).to_string(), expected);
         }
         let phrase =
             joined(Config::named("english").unwrap(), "the fat a cats", false, 0, true).unwrap().unwrap();

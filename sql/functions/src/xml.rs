@@ -74,7 +74,7 @@ fn shown(cx: &KernelContext<'_>, ty: Oid, value: &Datum, escapes: bool) -> Resul
     }
     Ok(match (ty, value) {
         (_, Datum::Bool(value)) => value.to_string(),
-        (Oid::DATE | Oid::TIMESTAMP | Oid::TIMESTAMPTZ, _) => moment(cx, ty, value)?,
+        (Oid::DATE | Oid::TIMESTAMP | Oid::TIMESTAMPTZ, _) => datetime_text(cx, ty, value)?,
         (Oid::BYTEA, Datum::Bytes(bytes)) => binary(bytes, cx.fmt.xml_binary),
         (Oid::XML, value) => printed(text(value)?).into_owned(),
         _ => {
@@ -84,7 +84,7 @@ fn shown(cx: &KernelContext<'_>, ty: Oid, value: &Datum, escapes: bool) -> Resul
     })
 }
 
-fn moment(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> Result<String> {
+fn datetime_text(cx: &KernelContext<'_>, ty: Oid, value: &Datum) -> Result<String> {
     let shown = json::iso(cx, ty, value);
     if !shown.ends_with("infinity") {
         return Ok(shown);

@@ -160,7 +160,7 @@ impl BulkInsert {
         let (modify, mut reordered) = (&child_table.plan, None);
         if !modify.triggers.is_empty() {
             // It has got them since the first row.
-            return Err(SqlError::schema_changed().past_replanning());
+            return Err(SqlError::schema_changed().without_replanning());
         }
         let values = match child_table.columns.is_same() {
             true => &mut self.values,

@@ -4,7 +4,7 @@ use super::wire::{self, broken};
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
 use crate::info::identity::Modes;
-use crate::settings::{Named, ReadFrom, Settings, Source, isolation};
+use crate::settings::{Named, ReadFrom, Settings, SettingSource, isolation};
 use crate::types::Datum;
 use crate::{Oid, Result};
 use bytes::Bytes;
@@ -111,7 +111,7 @@ impl Context {
     pub(super) fn info(&self, catalog: Arc<CatalogSnapshot>) -> Result<SessionInfo> {
         let mut settings = Settings::default();
         for (name, value) in &self.settings {
-            settings.set_base(name, value, Source::Server)?;
+            settings.set_base(name, value, SettingSource::Server)?;
         }
         Ok(SessionInfo {
             pid: self.pid.unwrap_or_default(),

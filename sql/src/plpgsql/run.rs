@@ -15,7 +15,7 @@ use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
 use crate::info::SessionInfo;
 use crate::info::effects::EffectsMark;
 use crate::resources::Spool;
-use crate::syntax::plpgsql::program::{Command, Op, ReturnKind, Source, Target};
+use crate::syntax::plpgsql::program::{Command, Op, ReturnKind, QuerySource, Target};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -264,8 +264,8 @@ impl Run {
         for Caller { function, program, at } in cx.txn.callers.iter().take(self.callers).rev() {
             let instruction = &program.code[*at];
             if let Op::Command(
-                Command::Run { source: Source::Query(fragment), .. }
-                | Command::ReturnRows(Source::Query(fragment))
+                Command::Run { source: QuerySource::Query(fragment), .. }
+                | Command::ReturnRows(QuerySource::Query(fragment))
                 | Command::Perform(fragment)
                 | Command::Call { fragment, .. },
             ) = &instruction.op

@@ -11,7 +11,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::exec::access::TxnHandle;
 use crate::info::identity::Modes;
 use crate::shared::Phase;
-use crate::shared::backup_words::ts_of;
+use crate::shared::backup_values::ts_of;
 use crate::syntax::{Body, Isolation, SessionStatement, Statement, TransactionModes};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};

@@ -15,7 +15,7 @@ use crate::info::PlanSettings;
 use crate::info::effects::Effect;
 use crate::ir::OutputColumn;
 use crate::plan::PlanKind;
-use crate::settings::{ReadFrom, Source};
+use crate::settings::{ReadFrom, SettingSource};
 use crate::shared::Phase;
 use crate::syntax::{Body, Isolation, SessionStatement, Statement};
 use crate::types::{Datum, now};
@@ -331,7 +331,7 @@ impl Session {
             Effect::Setting(change) => {
                 if !self.set_special(&change.name, Some(&change.value), change.local)? {
                     // The privilege was checked at the request, possibly under another role.
-                    self.settings.set(&change.name, Some(&change.value), change.local, Source::Server)?;
+                    self.settings.set(&change.name, Some(&change.value), change.local, SettingSource::Server)?;
                 }
             }
         }

@@ -16,7 +16,7 @@ use crate::info::locks::SessionLocks;
 use crate::info::{SecurityContext, SessionInfo, usable_schemas};
 use crate::node::SqlNode;
 use crate::privilege::member;
-use crate::settings::{Settings, Source};
+use crate::settings::{Settings, SettingSource};
 use crate::shared::session_registry::SessionEntry;
 use crate::shared::stats::DatabaseCount;
 use crate::shared::{Phase, SessionHandle};
@@ -91,7 +91,7 @@ impl Session {
         let configured = start.entry.sessions.configured().settings;
         let configured = configured.iter().map(|(name, value)| (*name, value.as_str()));
         for (name, value) in server.into_iter().chain(configured) {
-            settings.set_base(name, value, Source::Server).expect("the server's own settings are valid");
+            settings.set_base(name, value, SettingSource::Server).expect("the server's own settings are valid");
         }
         let info = SessionInfo {
             catalog: Arc::default(),
@@ -187,8 +187,8 @@ impl Session {
         &self.info.locks
     }
 
-    pub(super) fn source(&self) -> Source {
-        Source::Session { superuser: self.info.superuser }
+    pub(super) fn source(&self) -> SettingSource {
+        SettingSource::Session { superuser: self.info.superuser }
     }
 
     /// The `SessionInfo` for a statement.
@@ -359,7 +359,7 @@ impl Session {
         let keeps_snapshot = !self.sees_newest();
         if let Some(handle) = &mut self.txn.handle {
             if keeps_snapshot && handle.would_lose_rows(&self.catalog.1) {
-                return Err(SqlError::schema_changed().past_replanning());
+                return Err(SqlError::schema_changed().without_replanning());
             }
             handle.refresh_catalog(&self.catalog.1);
         }

@@ -9,7 +9,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::error::Notice;
 use crate::info::role::{NONE, may_authorize, may_become};
 use crate::privilege::member;
-use crate::settings::{Settings, Source, find};
+use crate::settings::{Settings, SettingSource, find};
 use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -117,7 +117,7 @@ impl Session {
 
     fn report_superuser(&mut self, local: bool) -> Result<()> {
         let on = self.is_superuser()?;
-        self.settings.set("is_superuser", Some(on), local, Source::Server)
+        self.settings.set("is_superuser", Some(on), local, SettingSource::Server)
     }
 
     /// SET ROLE: one that the session's role belongs to, or `none` for that one. `None`: what the session began with.
@@ -125,7 +125,7 @@ impl Session {
         if let Some(name) = value {
             self.find_role(name)?;
         }
-        self.settings.set("role", value, local, Source::Server)?;
+        self.settings.set("role", value, local, SettingSource::Server)?;
         self.report_superuser(local)
     }
 
@@ -136,30 +136,30 @@ impl Session {
             let role = may_authorize(&catalog, self.roles.authenticated, name)?;
             self.roles.named.insert(name.to_owned(), role);
         }
-        self.settings.set("session_authorization", value, local, Source::Server)?;
-        self.settings.set("role", value.map(|_| NONE), local, Source::Server)?;
+        self.settings.set("session_authorization", value, local, SettingSource::Server)?;
+        self.settings.set("role", value.map(|_| NONE), local, SettingSource::Server)?;
         self.report_superuser(local)
     }
 
     /// Applies the settings of the database and the role, then those of the startup packet. The former were authorized when
     /// stored; one that is no longer valid is skipped with a warning. The client's must be valid and permitted.
     pub fn apply_startup(&mut self, stored: &[(String, String)], client: &[(String, String)]) -> Result<()> {
-        let source = Source::Startup { superuser: self.info.superuser };
+        let source = SettingSource::Startup { superuser: self.info.superuser };
         for (name, value) in stored {
-            if let Err(error) = self.begin_with(name, value, Source::Stored) {
+            if let Err(error) = self.begin_with(name, value, SettingSource::Stored) {
                 self.notices.push(Notice { severity: "WARNING", error });
             }
         }
         client.iter().try_for_each(|(name, value)| self.begin_with(name, value, source))
     }
 
-    fn begin_with(&mut self, name: &str, value: &str, source: Source) -> Result<()> {
+    fn begin_with(&mut self, name: &str, value: &str, source: SettingSource) -> Result<()> {
         match name.to_ascii_lowercase().as_str() {
             "role" => {
                 self.find_role(value)?;
-                self.settings.set_base("role", value, Source::Server)?;
+                self.settings.set_base("role", value, SettingSource::Server)?;
                 let on = self.is_superuser()?;
-                self.settings.set_base("is_superuser", on, Source::Server)
+                self.settings.set_base("is_superuser", on, SettingSource::Server)
             }
             // The session is the client's, whatever it requests; it may not request everything.
             "session_authorization" => {

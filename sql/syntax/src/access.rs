@@ -384,7 +384,7 @@ mod tests {
     }
 
     #[test]
-    fn privileges_and_roles_are_told_apart() {
+    fn privileges_and_roles_are_distinguished() {
         assert!(
             matches!(read("GRANT a, b TO c WITH ADMIN OPTION"), AccessStatement::Membership(m) if m.admin)
         );

@@ -14,12 +14,12 @@ pub(super) fn take(text: &Arc<str>, tokens: &mut Vec<TokenWithSpan>, end: usize)
     if !matches!(word_at(tokens, 0), "select" | "with" | "values" | "table" | "begin" | "start") {
         return Ok(None);
     }
-    let stands = |at: usize| CLAUSE.iter().enumerate().all(|(i, word)| word_at(tokens, at + i) == *word);
-    let Some(start) = (1..tokens.len()).find(|at| stands(*at)) else { return Ok(None) };
-    let moment = start + CLAUSE.len();
-    let (_, used) = parse_part(text, &tokens[moment..], end, |parser| parser.parse_expr())?;
-    let last = moment + used - 1;
-    let from = tokens.get(moment).and_then(|token| offset_of(token.span)).unwrap_or(end);
+    let matches_at = |at: usize| CLAUSE.iter().enumerate().all(|(i, word)| word_at(tokens, at + i) == *word);
+    let Some(start) = (1..tokens.len()).find(|at| matches_at(*at)) else { return Ok(None) };
+    let expr_start = start + CLAUSE.len();
+    let (_, used) = parse_part(text, &tokens[expr_start..], end, |parser| parser.parse_expr())?;
+    let last = expr_start + used - 1;
+    let from = tokens.get(expr_start).and_then(|token| offset_of(token.span)).unwrap_or(end);
     let to = tokens.get(last).and_then(|token| end_of(token.span)).unwrap_or(end);
     let written = text[from..to].to_owned();
     tokens.drain(start..=last);

@@ -27,7 +27,7 @@ mod trigger;
 use super::Statement;
 use super::access::RoleName;
 use super::cursor::Cursor;
-use super::place::check_tablespace;
+use super::tablespace::check_tablespace;
 use crate::words::{Fires, ReplicaIdentity};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, DataType, Expr, Ident, ObjectName, TableConstraint};

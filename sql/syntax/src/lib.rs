@@ -5,7 +5,7 @@
 //! - `rewrite`: clauses that `sqlparser` does not read, in a form that it does; `only`: ONLY; `locking`: FOR UPDATE and
 //!   its relatives among them.
 //! - `xml`: the same for the functions of SQL/XML; `traversal`: for SEARCH and CYCLE.
-//! - `as_of`: AS OF SYSTEM TIME. `place`: TABLESPACE. `keys`: what it does not read of indexes and keys.
+//! - `as_of`: AS OF SYSTEM TIME. `tablespace`: TABLESPACE. `keys`: what it does not read of indexes and keys.
 //! - `shape`: rejects what only `sqlparser` takes; `form`: what PostgreSQL requires of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for `sqlparser`.
 //! - `session`, `explain`, `copy`, `access`, `backup`, `definition`: the statements read by hand, over a `cursor`.
@@ -38,7 +38,7 @@ pub mod lexer;
 mod locking;
 pub mod normal;
 pub mod only;
-mod place;
+mod tablespace;
 pub mod plpgsql;
 pub mod rewrite;
 pub mod secrets;

@@ -70,7 +70,7 @@ pub enum Parameters {
 pub struct Normal<'t> {
     text: &'t str,
     /// `None`: its constants stay.
-    pieces: Option<Vec<NormalToken>>,
+    normalized: Option<Vec<NormalToken>>,
 }
 
 struct NormalToken {
@@ -95,33 +95,33 @@ impl<'t> Normal<'t> {
         };
         let tokens = first_tokens(text, 1).ok().filter(|first| has_constants(first));
         let tokens = tokens.and_then(|_| first_tokens(text, MAX_TOKENS).ok());
-        Normal { text, pieces: tokens.map(|tokens| pieces(&tokens, parameters)) }
+        Normal { text, normalized: tokens.map(|tokens| normalized(&tokens, parameters)) }
     }
 
     /// Whether it is neither a query nor a change of rows.
     pub fn is_utility(&self) -> bool {
-        let is_call = |pieces: &[NormalToken]| {
-            pieces.first().is_some_and(|first| self.text[first.at.clone()].eq_ignore_ascii_case("call"))
+        let is_call = |normalized: &[NormalToken]| {
+            normalized.first().is_some_and(|first| self.text[first.at.clone()].eq_ignore_ascii_case("call"))
         };
-        self.pieces.as_deref().is_none_or(is_call)
+        self.normalized.as_deref().is_none_or(is_call)
     }
 
     /// What statements of one kind have in common; `tables` are those that its names mean.
     pub fn id(&self, tables: impl Iterator<Item = u32>) -> i64 {
         let mut hasher = DefaultHasher::new();
-        match &self.pieces {
+        match &self.normalized {
             None => hasher.write(shown_text(self.text).as_bytes()),
-            Some(pieces) => hasher.write(&self.skeleton(pieces)),
+            Some(normalized) => hasher.write(&self.skeleton(normalized)),
         }
         tables.for_each(|table| hasher.write_u32(table));
         hasher.finish().cast_signed()
     }
 
-    fn skeleton(&self, pieces: &[NormalToken]) -> Vec<u8> {
-        let mut bytes = Vec::with_capacity(pieces.len() * 8);
-        for piece in pieces {
-            let written = self.text[piece.at.clone()].bytes();
-            match piece.kind {
+    fn skeleton(&self, normalized: &[NormalToken]) -> Vec<u8> {
+        let mut bytes = Vec::with_capacity(normalized.len() * 8);
+        for item in normalized {
+            let written = self.text[item.at.clone()].bytes();
+            match item.kind {
                 TokenKind::Constant | TokenKind::Parameter => bytes.push(b'$'),
                 TokenKind::Word => bytes.extend(written.map(|byte| byte.to_ascii_lowercase())),
                 TokenKind::Other => bytes.extend(written),
@@ -133,31 +133,31 @@ impl<'t> Normal<'t> {
 
     /// The text with `$n` for its constants, cut if it is long.
     pub fn text(&self) -> String {
-        let text = match &self.pieces {
+        let text = match &self.normalized {
             None => shown_text(self.text),
-            Some(pieces) => self.numbered(pieces).into(),
+            Some(normalized) => self.numbered(normalized).into(),
         };
         text[..text.floor_char_boundary(MAX_BYTES)].to_owned()
     }
 
-    fn numbered(&self, pieces: &[NormalToken]) -> String {
-        let parameters = pieces.iter().filter(|piece| piece.kind == TokenKind::Parameter);
-        let numbers = parameters.filter_map(|piece| self.text[piece.at.clone()][1..].parse::<u32>().ok());
+    fn numbered(&self, normalized: &[NormalToken]) -> String {
+        let parameters = normalized.iter().filter(|item| item.kind == TokenKind::Parameter);
+        let numbers = parameters.filter_map(|item| self.text[item.at.clone()][1..].parse::<u32>().ok());
         let mut number = u64::from(numbers.max().unwrap_or(0));
         let keeps_comments = !may_hold_secret(self.text);
         let (mut out, mut end) = (String::new(), 0);
-        for piece in pieces {
-            match self.text.get(end..piece.at.start).unwrap_or_default() {
+        for item in normalized {
+            match self.text.get(end..item.at.start).unwrap_or_default() {
                 between if keeps_comments || between.trim().is_empty() => out.push_str(between),
                 _ => out.push(' '),
             }
-            if piece.kind == TokenKind::Constant {
+            if item.kind == TokenKind::Constant {
                 number += 1;
                 let _ = write!(out, "${number}");
             } else {
-                out.push_str(&self.text[piece.at.clone()]);
+                out.push_str(&self.text[item.at.clone()]);
             }
-            end = piece.at.end;
+            end = item.at.end;
         }
         out
     }
@@ -167,8 +167,8 @@ fn is_one_of(token: &Token, words: &[&str]) -> bool {
     matches!(token, Token::Word(word) if word.quote_style.is_none() && words.contains(&word.value.as_str()))
 }
 
-fn pieces(tokens: &[TokenWithSpan], parameters: Parameters) -> Vec<NormalToken> {
-    let mut pieces: Vec<NormalToken> = Vec::with_capacity(tokens.len());
+fn normalized(tokens: &[TokenWithSpan], parameters: Parameters) -> Vec<NormalToken> {
+    let mut normalized: Vec<NormalToken> = Vec::with_capacity(tokens.len());
     let mut place = TokenContext::default();
     for (at, own) in tokens.iter().enumerate() {
         let back = |steps: usize| at.checked_sub(steps).map_or(&Token::EOF, |at| &tokens[at].token);
@@ -192,13 +192,13 @@ fn pieces(tokens: &[TokenWithSpan], parameters: Parameters) -> Vec<NormalToken> 
         };
         let Some((mut start, end)) = offset_of(own.span).zip(end_of(own.span)) else { continue };
         let is_signed = kind == TokenKind::Constant && *back(1) == Token::Minus && !ends_value(back(2));
-        if is_signed && let Some(minus) = pieces.pop() {
+        if is_signed && let Some(minus) = normalized.pop() {
             start = minus.at.start;
         }
-        pieces.push(NormalToken { kind, at: start..end });
+        normalized.push(NormalToken { kind, at: start..end });
         place.pass(&own.token, back(1));
     }
-    pieces
+    normalized
 }
 
 /// Whether a minus after the token subtracts.

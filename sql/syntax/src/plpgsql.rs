@@ -15,7 +15,7 @@ use crate::Cursor;
 use crate::lexer::tokens;
 use crate::words::FunctionLanguage;
 use compiler::Compiler;
-use program::{Command, Failure, Fragment, Header, Op, Place, Program, ReturnKind, Source};
+use program::{Command, Failure, Fragment, Header, Op, SourceLocation, Program, ReturnKind, QuerySource};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;
@@ -39,7 +39,7 @@ fn plpgsql(compiler: &mut Compiler<'_>) -> Result<()> {
     compiler.block(label)?;
     compiler.c.take_token(&Token::SemiColon);
     compiler.c.finish()?;
-    compiler.place = Place::Function;
+    compiler.place = SourceLocation::Function;
     compiler.emit(match compiler.gives {
         ReturnKind::Value => Op::Fail(Failure::NoReturn("function")),
         ReturnKind::Trigger => Op::Fail(Failure::NoReturn("trigger procedure")),
@@ -52,13 +52,13 @@ fn plpgsql(compiler: &mut Compiler<'_>) -> Result<()> {
 fn sql(compiler: &mut Compiler<'_>, body: &str) -> Result<()> {
     compiler.program.is_sql = true;
     let statements = crate::parse(body)?;
-    let answers = !matches!(compiler.gives, ReturnKind::Void | ReturnKind::Procedure);
+    let returns_value = !matches!(compiler.gives, ReturnKind::Void | ReturnKind::Procedure);
     for (number, statement) in (1..).zip(&statements) {
-        compiler.place = Place::Statement(number);
+        compiler.place = SourceLocation::Statement(number);
         let fragment = compiler.statement(&statement.text[statement.range.clone()])?;
         compiler.emit(Op::Command(match compiler.gives {
-            _ if number as usize != statements.len() || !answers => Command::Perform(fragment),
-            ReturnKind::Set | ReturnKind::SetOfOuts => Command::ReturnRows(Source::Query(fragment)),
+            _ if number as usize != statements.len() || !returns_value => Command::Perform(fragment),
+            ReturnKind::Set | ReturnKind::SetOfOuts => Command::ReturnRows(QuerySource::Query(fragment)),
             _ => Command::ReturnRow(fragment),
         }));
     }

@@ -6,7 +6,7 @@ use super::errors::{from_parser, syntax, too_deep};
 use super::lexer::{end_of, offset_of, tokens};
 use super::rewrite::rewritten;
 use super::shape::check_shape;
-use super::{Body, Statement, access, as_of, backup, copy, definition, explain, place, session};
+use super::{Body, Statement, access, as_of, backup, copy, definition, explain, tablespace, session};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -118,7 +118,7 @@ pub(super) fn statement(text: &Arc<str>, tokens: Vec<TokenWithSpan>, end: usize)
 }
 
 fn body(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<Body> {
-    place::take(&mut tokens)?;
+    tablespace::take(&mut tokens)?;
     crate::keys::take(text, &mut tokens, end)?;
     let mut cursor = Cursor::new(text, &tokens, end);
     if let Some(body) = backup::backup(&mut cursor)? {

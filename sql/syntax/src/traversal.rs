@@ -15,7 +15,7 @@ const BREADTH: &str = "breadth first";
 const CYCLE: &str = "cycle";
 
 /// A query of WITH and the clauses after it.
-pub struct Member<'t> {
+pub struct WithItem<'t> {
     pub cte: &'t Cte,
     pub search: Option<Search<'t>>,
     pub cycle: Option<Cycle<'t>>,
@@ -47,17 +47,17 @@ pub struct Cycle<'t> {
 }
 
 /// The queries of WITH as they were written.
-pub fn members(with: &With) -> Vec<Member<'_>> {
-    let mut members: Vec<Member<'_>> = Vec::with_capacity(with.cte_tables.len());
+pub fn with_items(with: &With) -> Vec<WithItem<'_>> {
+    let mut with_items: Vec<WithItem<'_>> = Vec::with_capacity(with.cte_tables.len());
     for cte in &with.cte_tables {
-        match (mark_of(&cte.alias.name), members.last_mut()) {
-            (Some(CYCLE), Some(member)) => member.cycle = cycle_of(cte),
-            (Some(DEPTH), Some(member)) => member.search = search_of(cte, SearchOrder::DepthFirst),
-            (Some(BREADTH), Some(member)) => member.search = search_of(cte, SearchOrder::BreadthFirst),
-            _ => members.push(Member { cte, search: None, cycle: None }),
+        match (mark_of(&cte.alias.name), with_items.last_mut()) {
+            (Some(CYCLE), Some(with_item)) => with_item.cycle = cycle_of(cte),
+            (Some(DEPTH), Some(with_item)) => with_item.search = search_of(cte, SearchOrder::DepthFirst),
+            (Some(BREADTH), Some(with_item)) => with_item.search = search_of(cte, SearchOrder::BreadthFirst),
+            _ => with_items.push(WithItem { cte, search: None, cycle: None }),
         }
     }
-    members
+    with_items
 }
 
 fn names_of(cte: &Cte) -> Vec<&Ident> {

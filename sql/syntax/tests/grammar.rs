@@ -10,7 +10,7 @@ const ERRORS: &str = include_str!("grammar/errors.sql");
 const ERROR_VERDICTS: &str = include_str!("grammar/errors.verdicts");
 
 /// Statement lines beside their verdicts; both files must be of the same making.
-fn judged(statements: &'static str, verdicts: &'static str) -> Vec<(&'static str, &'static str)> {
+fn with_verdicts(statements: &'static str, verdicts: &'static str) -> Vec<(&'static str, &'static str)> {
     let lines = statements.lines().filter(|l| !l.is_empty() && !l.starts_with('#'));
     let pairs: Vec<_> = lines.zip(verdicts.lines()).collect();
     assert_eq!(pairs.len(), verdicts.lines().count(), "run `make grammar-verdicts`");
@@ -30,7 +30,7 @@ fn verdict_of(line: &str) -> &str {
 #[test]
 fn accepts_what_the_grammar_accepts() {
     let mut differing = Vec::new();
-    for (line, verdict) in judged(STATEMENTS, VERDICTS) {
+    for (line, verdict) in with_verdicts(STATEMENTS, VERDICTS) {
         let (expect_known, text) = match line.strip_prefix("!known ") {
             Some(text) => (true, text),
             None => (false, line),
@@ -48,7 +48,7 @@ fn accepts_what_the_grammar_accepts() {
 #[test]
 fn words_syntax_errors_alike() {
     let mut differing = Vec::new();
-    for (text, verdict) in judged(ERRORS, ERROR_VERDICTS) {
+    for (text, verdict) in with_verdicts(ERRORS, ERROR_VERDICTS) {
         let theirs = verdict_of(verdict);
         let ours = sql_syntax::parse(text).map(drop).map_err(|e| e.to_string());
         match &ours {
@@ -60,7 +60,7 @@ fn words_syntax_errors_alike() {
 }
 
 #[test]
-fn two_hundred_levels_answer_and_deep_ones_are_rejected() {
+fn two_hundred_levels_are_accepted_and_deep_ones_are_rejected() {
     let nested = |n: usize| format!("SELECT {}1{}", "(".repeat(n), ")".repeat(n));
     assert_eq!(sql_syntax::parse(&nested(200)).map(|s| s.len()).unwrap_or(0), 1);
     let queries = |n: usize| format!("SELECT 1 FROM {}SELECT 1{}", "(".repeat(n), ") t".repeat(n));

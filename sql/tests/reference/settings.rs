@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use sql::settings::{Context, Definition, Kind, definitions};
+use sql::settings::{Context, Definition, SettingKind, definitions};
 
 use super::{check, listed};
 
@@ -59,12 +59,12 @@ fn page() -> String {
 
 fn kind(setting: &Definition) -> String {
     match &setting.kind {
-        Kind::Bool => "boolean".to_owned(),
-        Kind::Integer { min: 0, max } if *max == i64::from(i32::MAX) => "integer".to_owned(),
-        Kind::Integer { min, max } => format!("integer, {min} to {max}"),
-        Kind::Real { min, max } => format!("real, {min} to {max}"),
-        Kind::String => "text".to_owned(),
-        Kind::Enum(values) => values.join(", "),
+        SettingKind::Bool => "boolean".to_owned(),
+        SettingKind::Integer { min: 0, max } if *max == i64::from(i32::MAX) => "integer".to_owned(),
+        SettingKind::Integer { min, max } => format!("integer, {min} to {max}"),
+        SettingKind::Real { min, max } => format!("real, {min} to {max}"),
+        SettingKind::String => "text".to_owned(),
+        SettingKind::Enum(values) => values.join(", "),
     }
 }
 

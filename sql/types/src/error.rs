@@ -76,7 +76,7 @@ impl SqlError {
     }
 
     /// The same error when part of the statement is done: it must not be retried automatically.
-    pub fn past_replanning(self) -> SqlError {
+    pub fn without_replanning(self) -> SqlError {
         if !self.needs_new_plan() {
             return self;
         }

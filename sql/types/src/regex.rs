@@ -220,7 +220,7 @@ mod tests {
     /// Every result is PostgreSQL 15's.
     #[test]
     fn prefers_what_postgres_prefers() {
-        for (pattern, text, answer) in [
+        for (pattern, text, expected) in [
             ("(a|ab)(c|bcd)", "abcd", "abcd|a|bcd"),
             ("a?(ab)?", "ab", "ab|ab"),
             ("XY*", "XYYYY", "XYYYY"),
@@ -241,7 +241,7 @@ mod tests {
             ("a{2,1}", "x", "invalid regular expression: invalid repetition count(s)"),
             ("(.)\\1", "xyzz", "zz|z"),
         ] {
-            assert_eq!(first(pattern, text), answer, "{pattern} on {text}");
+            assert_eq!(first(pattern, text), expected, "{pattern} on {text}");
         }
         for open in ["(", "(?:", "(?b)\\("] {
             assert!(Regex::compile(&open.repeat(1_000_000), Flags::default()).is_err(), "{open}");

@@ -47,9 +47,9 @@ impl SqlState {
         if codes.len() == MAX_OF_USERS {
             return None;
         }
-        let kept: &'static str = Box::leak(code.into());
-        codes.push(kept);
-        Some(SqlState(kept))
+        let interned: &'static str = Box::leak(code.into());
+        codes.push(interned);
+        Some(SqlState(interned))
     }
 
     /// The first two characters.

@@ -7,7 +7,7 @@ use crate::ir::{Expr, ExprKind, Properties, rewrite};
 use crate::registry::{ProcRow, Registry};
 use crate::syntax::lexer::tokens;
 use crate::syntax::parse_function;
-use crate::syntax::plpgsql::program::{Command, Header, Op, Program, Reading, ReturnKind, Source};
+use crate::syntax::plpgsql::program::{Command, Header, Op, Program, Reading, ReturnKind, QuerySource};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlState};
@@ -126,7 +126,7 @@ fn names_called(function: &FunctionDescriptor) -> Option<Vec<String>> {
         .ok()
         .filter(|_| !function.returns_set && !function.has_own_session())?;
     let is_value = |op: &Op| match op {
-        Op::Command(Command::Run { source: Source::Query(_), into: Some(_) }) => true,
+        Op::Command(Command::Run { source: QuerySource::Query(_), into: Some(_) }) => true,
         Op::Command(command) => matches!(command, Command::Perform(_) | Command::ReturnRow(_)),
         _ => true,
     };

@@ -194,8 +194,8 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let (at, cast) = (value.at, self.catalog.cast(value.ty.oid, to));
         let modifier = Expr::constant(Datum::Int4(-1), self.ty(Oid::INT4));
-        let asked = Expr::constant(Datum::Bool(explicit), self.ty(Oid::BOOL));
-        let given = [value, modifier, asked].into_iter().take(function.args.len());
+        let is_explicit = Expr::constant(Datum::Bool(explicit), self.ty(Oid::BOOL));
+        let given = [value, modifier, is_explicit].into_iter().take(function.args.len());
         // The text does not name the function, so there is no name to record.
         let mut call = self.user_call(function, given.map(Some), None)?.with_at(at);
         if let (ExprKind::Call { function: called, operator, .. }, Some(cast)) = (&mut call.kind, cast)

@@ -5,22 +5,22 @@ use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
 use crate::registry::Registry;
 use crate::{Oid, types};
 
-/// `predicate` is over range 0, `conditions` over `range`.
-pub fn is_implied(predicate: &Expr, conditions: &[&Expr], range: FromIndex) -> bool {
-    let guaranteed = |part: &&Expr| conditions.iter().any(|c| implies(c, part, range));
+/// `predicate` is over range 0, `filters` over `range`.
+pub fn is_implied(predicate: &Expr, filters: &[&Expr], range: FromIndex) -> bool {
+    let guaranteed = |part: &&Expr| filters.iter().any(|c| implies(c, part, range));
     conjuncts_of(predicate).iter().all(guaranteed)
 }
 
-fn implies(condition: &Expr, part: &Expr, range: FromIndex) -> bool {
-    if same_over(condition, part, range) {
+fn implies(filter: &Expr, part: &Expr, range: FromIndex) -> bool {
+    if same_over(filter, part, range) {
         return true;
     }
     match &part.kind {
         // A comparison that holds has no null on either side.
         ExprKind::IsNull { arg, negated: true } => {
-            comparison(condition).is_some_and(|c| same_over(c.operand, arg, range))
+            comparison(filter).is_some_and(|c| same_over(c.operand, arg, range))
         }
-        _ => match (comparison(condition), comparison(part)) {
+        _ => match (comparison(filter), comparison(part)) {
             (Some(given), Some(wanted)) if same_over(given.operand, wanted.operand, range) => {
                 given.guarantees(&wanted)
             }

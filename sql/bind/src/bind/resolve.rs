@@ -128,7 +128,7 @@ impl<'a> Binder<'a> {
             })
             .collect();
         // A variadic form that expands to the same types as another loses to it.
-        let kept: Vec<_> = matching
+        let remaining: Vec<_> = matching
             .iter()
             .enumerate()
             .filter(|(i, c)| {
@@ -138,7 +138,7 @@ impl<'a> Binder<'a> {
             })
             .map(|(_, c)| c.clone())
             .collect();
-        self.choose(types, kept)
+        self.choose(types, remaining)
             .map_or_else(|none| if none { Found::None } else { Found::Ambiguous }, Found::Function)
     }
 

@@ -105,7 +105,7 @@ impl Binder<'_> {
 
     /// The predicates that a row has to meet, each with the policy that errors name: first that of one permissive policy, then
     /// those of all restrictive ones. A policy without the predicate that `pick` looks for is skipped.
-    fn conditions(
+    fn predicates(
         &self,
         table: &TableDescriptor,
         command: PolicyCommand,
@@ -129,7 +129,7 @@ impl Binder<'_> {
 
     /// What existing rows have to meet: all restrictive policies and one permissive.
     pub(super) fn visible(&self, table: &TableDescriptor, command: PolicyCommand) -> Result<Vec<Expr>> {
-        let mut all = self.conditions(table, command, Policy::using)?;
+        let mut all = self.predicates(table, command, Policy::using)?;
         all.rotate_left(1);
         Ok(all.into_iter().map(|(_, condition)| condition).collect())
     }
@@ -206,8 +206,8 @@ impl Binder<'_> {
             visible.extend(self.visible(table, command)?);
         }
         for (row, command, pick) in rules.into_iter().filter(|(_, command, _)| reads || *command != Select) {
-            let conditions = self.conditions(table, command, pick)?.into_iter();
-            checks.extend(conditions.map(|(name, condition)| RowCheck { row, name, condition }));
+            let predicates = self.predicates(table, command, pick)?.into_iter();
+            checks.extend(predicates.map(|(name, condition)| RowCheck { row, name, condition }));
         }
         Ok((visible, checks))
     }
@@ -289,18 +289,18 @@ fn truth(value: bool) -> Expr {
     Expr::constant(Datum::Bool(value), TypeRef::of(Oid::BOOL))
 }
 
-fn one_of(mut conditions: Vec<Expr>) -> Expr {
-    match conditions.len() {
+fn one_of(mut predicates: Vec<Expr>) -> Expr {
+    match predicates.len() {
         0 => truth(false),
-        1 => conditions.remove(0),
-        _ => Expr::new(ExprKind::Or(conditions), TypeRef::of(Oid::BOOL)),
+        1 => predicates.remove(0),
+        _ => Expr::new(ExprKind::Or(predicates), TypeRef::of(Oid::BOOL)),
     }
 }
 
-pub(super) fn all_of(mut conditions: Vec<Expr>) -> Expr {
-    match conditions.len() {
+pub(super) fn all_of(mut predicates: Vec<Expr>) -> Expr {
+    match predicates.len() {
         0 => truth(true),
-        1 => conditions.remove(0),
-        _ => Expr::new(ExprKind::And(conditions), TypeRef::of(Oid::BOOL)),
+        1 => predicates.remove(0),
+        _ => Expr::new(ExprKind::And(predicates), TypeRef::of(Oid::BOOL)),
     }
 }

@@ -18,7 +18,7 @@ use crate::ir::{
 };
 use crate::registry::Registry;
 use crate::syntax::lexer::offset_of;
-use crate::syntax::traversal::{Cycle, Member, Search, SearchOrder};
+use crate::syntax::traversal::{Cycle, WithItem, Search, SearchOrder};
 use crate::types::{Datum, TypeRef, record};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Ident;
@@ -30,10 +30,10 @@ const WORKING_LEVELS_UP: u16 = 3;
 
 impl Binder<'_> {
     /// The clauses of a query of WITH that has these columns.
-    pub(super) fn traversal(&mut self, member: &Member<'_>, own: &Columns) -> Result<Traversal> {
-        let search = member.search.as_ref().map(|search| search_clause(search, own)).transpose()?;
-        let cycle = member.cycle.as_ref().map(|cycle| self.cycle_clause(cycle, own)).transpose()?;
-        if let (Some(search), Some(cycle)) = (&member.search, &member.cycle) {
+    pub(super) fn traversal(&mut self, with_item: &WithItem<'_>, own: &Columns) -> Result<Traversal> {
+        let search = with_item.search.as_ref().map(|search| search_clause(search, own)).transpose()?;
+        let cycle = with_item.cycle.as_ref().map(|cycle| self.cycle_clause(cycle, own)).transpose()?;
+        if let (Some(search), Some(cycle)) = (&with_item.search, &with_item.cycle) {
             let at = offset_of(search.span);
             reject_same(("search sequence", search.sequence), ("cycle mark", cycle.mark), at)?;
             reject_same(("search sequence", search.sequence), ("cycle path", cycle.path), at)?;
@@ -154,8 +154,8 @@ pub(super) fn added_columns(clauses: &Traversal, own: &Columns) -> Vec<(String, 
 }
 
 /// 42601 for either clause on a query that does not read itself.
-pub(super) fn reject_not_recursive(member: &Member<'_>, at: Offset) -> Result<()> {
-    match member.search.is_some() || member.cycle.is_some() {
+pub(super) fn reject_not_recursive(with_item: &WithItem<'_>, at: Offset) -> Result<()> {
+    match with_item.search.is_some() || with_item.cycle.is_some() {
         true => Err(syntax("WITH query is not recursive", at)),
         false => Ok(()),
     }

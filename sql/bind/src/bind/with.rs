@@ -9,7 +9,7 @@ use super::traversal::{added_columns, reject_not_recursive};
 use crate::ir::{Cte, CteBody, FromColumn, FromKind, Offset, Query, SetOpKind, Traversal};
 use crate::registry::CastContext;
 use crate::syntax::lexer::offset_of;
-use crate::syntax::traversal::{Member, members};
+use crate::syntax::traversal::{WithItem, with_items};
 use crate::types::TypeRef;
 use crate::{Result, SqlError, SqlState};
 use sqlparser::ast::{self, CteAsMaterialized, LimitClause, SetExpr, SetOperator, SetQuantifier};
@@ -32,49 +32,49 @@ struct Body {
 impl Binder<'_> {
     /// Binds the CTEs in order. Each is visible to later ones, and with RECURSIVE to all.
     pub(super) fn with(&mut self, with: &ast::With) -> Result<()> {
-        let members = members(with);
-        for (at, member) in members.iter().enumerate() {
-            let name = name_of(member);
-            if members[..at].iter().any(|other| name_of(other) == name) {
+        let with_items = with_items(with);
+        for (at, with_item) in with_items.iter().enumerate() {
+            let name = name_of(with_item);
+            if with_items[..at].iter().any(|other| name_of(other) == name) {
                 let message = format!("WITH query name \"{name}\" specified more than once");
-                return Err(place(SqlError::new(SqlState::DUPLICATE_ALIAS, message), place_of(member)));
+                return Err(place(SqlError::new(SqlState::DUPLICATE_ALIAS, message), place_of(with_item)));
             }
         }
         match with.recursive {
-            true => self.as_needed(&members),
-            false => members.iter().try_for_each(|member| self.with_query(member, false)),
+            true => self.as_needed(&with_items),
+            false => with_items.iter().try_for_each(|with_item| self.with_query(with_item, false)),
         }
     }
 
     /// CTEs that may reference each other. A CTE with a forward reference is retried once its target is bound.
-    fn as_needed(&mut self, members: &[Member<'_>]) -> Result<()> {
+    fn as_needed(&mut self, with_items: &[WithItem<'_>]) -> Result<()> {
         let first = self.level().ctes.len();
-        members.iter().for_each(|member| self.hide_self(name_of(member), CteMeaning::Later));
-        let mut bound = vec![false; members.len()];
+        with_items.iter().for_each(|with_item| self.hide_self(name_of(with_item), CteMeaning::Later));
+        let mut bound = vec![false; with_items.len()];
         let mut waiting: Vec<usize> = vec![];
         while let Some(at) = waiting.pop().or_else(|| bound.iter().position(|bound| !bound)) {
-            let Err(error) = self.with_query(&members[at], true) else {
+            let Err(error) = self.with_query(&with_items[at], true) else {
                 bound[at] = true;
                 continue;
             };
-            let mut later = self.level().ctes.iter().skip(first).take(members.len());
+            let mut later = self.level().ctes.iter().skip(first).take(with_items.len());
             let Some(wanted) = later.position(|name| name.references.take() > 0) else { return Err(error) };
             if waiting.contains(&wanted) {
                 let message = "mutual recursion between WITH items is not implemented";
                 let error = SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message);
-                return Err(place(error, place_of(&members[wanted])));
+                return Err(place(error, place_of(&with_items[wanted])));
             }
             waiting.extend([at, wanted]);
         }
         Ok(())
     }
 
-    fn with_query(&mut self, member: &Member<'_>, may_recurse: bool) -> Result<()> {
-        let name = name_of(member).to_owned();
-        let materialized = member.cte.materialized.map(|how| how == CteAsMaterialized::Materialized);
-        let Body { body, recursive, columns, traversal } = self.cte_body(member, may_recurse)?;
+    fn with_query(&mut self, with_item: &WithItem<'_>, may_recurse: bool) -> Result<()> {
+        let name = name_of(with_item).to_owned();
+        let materialized = with_item.cte.materialized.map(|how| how == CteAsMaterialized::Materialized);
+        let Body { body, recursive, columns, traversal } = self.cte_body(with_item, may_recurse)?;
         if !recursive {
-            reject_not_recursive(member, place_of(member))?;
+            reject_not_recursive(with_item, place_of(with_item))?;
         }
         let meaning = match &body {
             CteBody::Modify(modify) if modify.returning.is_empty() => CteMeaning::Nothing,
@@ -89,8 +89,8 @@ impl Binder<'_> {
         Ok(())
     }
 
-    fn cte_body(&mut self, member: &Member<'_>, may_recurse: bool) -> Result<Body> {
-        let (tree, at) = (&*member.cte.query, place_of(member));
+    fn cte_body(&mut self, with_item: &WithItem<'_>, may_recurse: bool) -> Result<Body> {
+        let (tree, at) = (&*with_item.cte.query, place_of(with_item));
         let (body, outputs) = match &*tree.body {
             SetExpr::Insert(inner) | SetExpr::Update(inner) | SetExpr::Delete(inner) => {
                 if self.levels.len() > 1 {
@@ -100,7 +100,7 @@ impl Binder<'_> {
                 }
                 let own = may_recurse.then_some(CteMeaning::Modifying(at));
                 let modify =
-                    self.as_itself(member, own, |binder| binder.modify_with(inner, tree.with.as_ref()))?;
+                    self.as_itself(with_item, own, |binder| binder.modify_with(inner, tree.with.as_ref()))?;
                 let outputs = target_columns(&modify.returning);
                 (CteBody::Modify(Box::new(modify)), outputs)
             }
@@ -109,31 +109,31 @@ impl Binder<'_> {
                     && let SetExpr::SetOperation { left, op: SetOperator::Union, set_quantifier, right } =
                         body
                     && let union = (Union { left, all: *set_quantifier == SetQuantifier::All, right })
-                    && let Some(body) = self.recursive_query(member, &union)?
+                    && let Some(body) = self.recursive_query(with_item, &union)?
                 {
                     return Ok(body);
                 }
                 let own = may_recurse.then_some(CteMeaning::NotRecursive);
-                let mut query = self.as_itself(member, own, |binder| binder.query(tree))?;
+                let mut query = self.as_itself(with_item, own, |binder| binder.query(tree))?;
                 self.finish_unknown_targets(&mut query);
                 let outputs = output_columns(&query);
                 (CteBody::Query(Box::new(query)), outputs)
             }
         };
-        let columns = renamed(member, outputs)?;
+        let columns = renamed(with_item, outputs)?;
         Ok(Body { body, recursive: false, columns, traversal: Traversal::default() })
     }
 
     /// Binds a CTE's body; `meaning`: what its own name stands for meanwhile.
     fn as_itself<T>(
         &mut self,
-        member: &Member<'_>,
+        with_item: &WithItem<'_>,
         meaning: Option<CteMeaning>,
         bind: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Result<T> {
         let known = self.level().ctes.len();
         if let Some(meaning) = meaning {
-            self.hide_self(name_of(member), meaning);
+            self.hide_self(name_of(with_item), meaning);
         }
         let bound = bind(self);
         self.level().ctes.truncate(known);
@@ -147,37 +147,37 @@ impl Binder<'_> {
     }
 
     /// A UNION whose second side reads the name; `None`: neither side does.
-    fn recursive_query(&mut self, member: &Member<'_>, union: &Union<'_>) -> Result<Option<Body>> {
+    fn recursive_query(&mut self, with_item: &WithItem<'_>, union: &Union<'_>) -> Result<Option<Body>> {
         let clause = std::mem::replace(&mut self.clause, Clause::Select);
         let inside = self.working_in.take();
-        let bound = self.as_itself(member, Some(CteMeaning::TooEarly), |binder| {
+        let bound = self.as_itself(with_item, Some(CteMeaning::TooEarly), |binder| {
             binder.push_level();
-            let sides = binder.recursive_sides(member, union);
+            let sides = binder.recursive_sides(with_item, union);
             let query = binder.pop_level();
             sides.map(|sides| (query, sides))
         });
         self.clause = clause;
         self.working_in = inside;
         let (query, Some((columns, traversal))) = bound? else { return Ok(None) };
-        reject_clauses(&member.cte.query)?;
+        reject_clauses(&with_item.cte.query)?;
         Ok(Some(Body { body: CteBody::Query(Box::new(query)), recursive: true, columns, traversal }))
     }
 
     /// Makes the level the UNION, if it is recursive; its columns, and the clauses that the last of them come from.
     fn recursive_sides(
         &mut self,
-        member: &Member<'_>,
+        with_item: &WithItem<'_>,
         union: &Union<'_>,
     ) -> Result<Option<(Vec<(String, TypeRef)>, Traversal)>> {
-        if let Some(with) = &member.cte.query.with {
+        if let Some(with) = &with_item.cte.query.with {
             self.with(with)?;
         }
         // A side that gets further columns is in FROM of the query that computes them.
-        let extends = (member.search.is_some() || member.cycle.is_some()) && !self.as_written;
+        let extends = (with_item.search.is_some() || with_item.cycle.is_some()) && !self.as_written;
         let mut first = self.side_below(union.left, extends)?;
         self.finish_unknown_targets(&mut first);
-        let own = renamed(member, output_columns(&first))?;
-        let traversal = self.traversal(member, &own)?;
+        let own = renamed(with_item, output_columns(&first))?;
+        let traversal = self.traversal(with_item, &own)?;
         let outer = self.levels.len() - 2;
         if let Some(name) = self.levels[outer].ctes.last_mut() {
             name.columns = own.iter().cloned().chain(added_columns(&traversal, &own)).collect();
@@ -189,7 +189,7 @@ impl Binder<'_> {
             return Ok(None);
         }
         let types: Vec<TypeRef> = own.iter().map(|column| column.1).collect();
-        self.fit_recursive_types(name_of(member), &types, &first, &mut second)?;
+        self.fit_recursive_types(name_of(with_item), &types, &first, &mut second)?;
         if extends && first.targets.len() == second.targets.len() {
             // The fields of the added rows are called as the query's columns are.
             for side in [&mut first, &mut second] {
@@ -197,10 +197,10 @@ impl Binder<'_> {
                     target.name.clone_from(name);
                 }
             }
-            (first, second) = self.traversed(name_of(member), &traversal, first, second)?;
+            (first, second) = self.traversed(name_of(with_item), &traversal, first, second)?;
         }
         self.join_sides(SetOpKind::Union, union.all, first, second)?;
-        let mut columns = renamed(member, output_columns(&self.level().query))?;
+        let mut columns = renamed(with_item, output_columns(&self.level().query))?;
         columns.truncate(own.len());
         columns.extend(added_columns(&traversal, &own));
         Ok(Some((columns, traversal)))
@@ -311,12 +311,12 @@ impl Binder<'_> {
     }
 }
 
-fn name_of<'t>(member: &Member<'t>) -> &'t str {
-    &member.cte.alias.name.value
+fn name_of<'t>(with_item: &WithItem<'t>) -> &'t str {
+    &with_item.cte.alias.name.value
 }
 
-fn place_of(member: &Member<'_>) -> Offset {
-    offset_of(member.cte.alias.name.span)
+fn place_of(with_item: &WithItem<'_>) -> Offset {
+    offset_of(with_item.cte.alias.name.span)
 }
 
 fn misplaced(name: &str, how: &str) -> SqlError {
@@ -347,8 +347,8 @@ fn reject_clauses(tree: &ast::Query) -> Result<()> {
 }
 
 /// Output columns under the names of an alias list.
-fn renamed(member: &Member<'_>, columns: Vec<FromColumn>) -> Result<Vec<(String, TypeRef)>> {
-    let (table, aliases, at) = (name_of(member), &member.cte.alias.columns, place_of(member));
+fn renamed(with_item: &WithItem<'_>, columns: Vec<FromColumn>) -> Result<Vec<(String, TypeRef)>> {
+    let (table, aliases, at) = (name_of(with_item), &with_item.cte.alias.columns, place_of(with_item));
     if aliases.len() > columns.len() {
         let message = format!(
             "WITH query \"{table}\" has {} columns available but {} columns specified",

@@ -103,8 +103,8 @@ impl TxnIdentity {
     /// The transactions that the statement's snapshot sees.
     pub fn xids(&self, session: &SessionInfo) -> Result<SnapshotParts> {
         let node = session.node.as_ref().ok_or_else(|| SqlError::internal("a snapshot without a node"))?;
-        let kept = self.state.lock().sees.clone();
-        let sees = match kept {
+        let cached = self.state.lock().sees.clone();
+        let sees = match cached {
             Some(sees) => sees,
             None => node.xids.seen_since(self.ended.load(Ordering::Relaxed))?,
         };

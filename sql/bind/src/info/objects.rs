@@ -84,21 +84,21 @@ impl SessionObjects {
 
     /// The rows of `pg_prepared_statements`.
     pub(crate) fn statement_rows(&self) -> Vec<Vec<Datum>> {
-        let row = |name: &str, kept: &StatementEntry| {
-            let types = kept.params.iter().map(|ty| Datum::Oid(*ty)).collect();
+        let row = |name: &str, prepared: &StatementEntry| {
+            let types = prepared.params.iter().map(|ty| Datum::Oid(*ty)).collect();
             // Every plan is a generic plan.
-            let uses = kept.uses.load(Ordering::Relaxed).saturating_sub(kept.used_before);
+            let uses = prepared.uses.load(Ordering::Relaxed).saturating_sub(prepared.used_before);
             vec![
                 Datum::text(name),
-                Datum::text(&*kept.text),
-                Datum::Timestamp(kept.since),
+                Datum::text(&*prepared.text),
+                Datum::Timestamp(prepared.since),
                 Datum::Array(Arc::new(types::ArrayValue::of(Oid::REGTYPE, types))),
-                Datum::Bool(kept.from_sql),
+                Datum::Bool(prepared.from_sql),
                 Datum::Int8(uses as i64),
                 Datum::Int8(0),
             ]
         };
-        self.statements.lock().iter().map(|(name, kept)| row(name, kept)).collect()
+        self.statements.lock().iter().map(|(name, prepared)| row(name, prepared)).collect()
     }
 
     /// The rows of `pg_cursors`; `running`: the current statement and its start time.

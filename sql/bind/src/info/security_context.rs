@@ -5,7 +5,7 @@ use super::role::check_identity;
 use super::{SessionInfo, schemas_of};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::privilege::member::is_superuser;
-use crate::settings::{Settings, Source};
+use crate::settings::{Settings, SettingSource};
 use crate::{Oid, Result};
 use std::sync::Arc;
 
@@ -90,7 +90,7 @@ impl SessionInfo {
     ) -> Result<SessionInfo> {
         let change = |(name, value): &(String, String)| {
             check_identity(self, catalog, name, value)?;
-            Settings::preview(name, value, Source::Session { superuser: self.superuser })?;
+            Settings::preview(name, value, SettingSource::Session { superuser: self.superuser })?;
             Ok(SettingChange { name: name.clone(), value: value.clone(), local: true })
         };
         let changes = settings.iter().map(change).collect::<Result<Vec<_>>>()?;
@@ -105,8 +105,8 @@ impl SessionInfo {
         }
         let is_own = |name: &str| function.settings.iter().any(|(own, _)| own.eq_ignore_ascii_case(name));
         let ends = |effect: &Effect| matches!(effect, Effect::Setting(c) if c.local && is_own(&c.name));
-        let asked = body.effects.take().into_iter();
-        asked.filter(|effect| !ends(effect)).for_each(|effect| self.effects.request(effect));
+        let requested = body.effects.take().into_iter();
+        requested.filter(|effect| !ends(effect)).for_each(|effect| self.effects.request(effect));
     }
 
     /// Passes on the effects of work done as the owner. Its settings are discarded.

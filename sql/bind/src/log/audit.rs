@@ -10,7 +10,7 @@ use crate::syntax::secrets::shown_statement;
 use crate::{Result, SqlError, SqlState, session_line};
 
 /// Entries that one transaction keeps until its end; further ones are written at once, as `open`.
-const MAX_KEPT: usize = 10_000;
+const MAX_PENDING: usize = 10_000;
 
 /// The outcome of a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +94,7 @@ impl Audit {
     pub fn add(&mut self, mut entry: Entry, ran: &Result<String>) {
         entry.command = ran.as_ref().ok().cloned();
         entry.outcome = match ran {
-            Ok(_) if self.0.len() < MAX_KEPT => Outcome::RolledBack,
+            Ok(_) if self.0.len() < MAX_PENDING => Outcome::RolledBack,
             Ok(_) => Outcome::Open,
             Err(error) if error.needs_new_plan() => Outcome::Repeated,
             Err(error) => Outcome::Failed(Some(error.code())),

@@ -1,6 +1,6 @@
 //! `pg_attribute` and `pg_attrdef`.
 
-use super::expression::{Kind, node_tree};
+use super::expression::{StoredExprKind, node_tree};
 use super::index::class_name;
 use super::{CatalogCx, privilege};
 use crate::bind::Names;
@@ -300,7 +300,7 @@ pub(super) fn defaults(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
                 oid(derived::member(table.oid, column.number as u32)),
                 oid(table.oid),
                 Datum::Int2(column.number),
-                node_tree(Kind::Column(column.number), text),
+                node_tree(StoredExprKind::Column(column.number), text),
             ]);
         }
     }

@@ -8,7 +8,7 @@ use crate::catalog::VirtualTable;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named, oid, optional};
 use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
-use crate::shared::backup_words::{interval_of, kind, time_of};
+use crate::shared::backup_values::{interval_of, kind, time_of};
 use crate::shared::backups::{Backups, ProgressRow, ScheduleRow};
 use crate::types::Datum;
 use std::time::Duration;

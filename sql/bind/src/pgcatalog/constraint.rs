@@ -1,7 +1,7 @@
 //! `pg_constraint`.
 
 use super::CatalogCx;
-use super::expression::{self, Kind, Style, node_tree};
+use super::expression::{self, StoredExprKind, Style, node_tree};
 use crate::catalog::builtin::value::{flag, letter, name, named, oid, oids, smallints};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
@@ -239,7 +239,7 @@ fn of_check<'a>(
     table: &'a TableDescriptor,
     check: &'a CheckConstraint,
 ) -> Constraint<'a> {
-    let columns = match expression::bound(&cx.names(), table, Kind::Condition, &check.expr) {
+    let columns = match expression::bound(&cx.names(), table, StoredExprKind::Condition, &check.expr) {
         Ok(expr) => smallints(expression::columns_read(&expr)),
         Err(_) => Datum::Null,
     };
@@ -252,7 +252,7 @@ fn of_check<'a>(
         index: Oid::NONE,
         no_inherit: check.no_inherit,
         columns,
-        expr: node_tree(Kind::Condition, &check.expr),
+        expr: node_tree(StoredExprKind::Condition, &check.expr),
         deferral: Deferral::Never,
         operators: &[],
         foreign: None,

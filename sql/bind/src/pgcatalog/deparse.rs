@@ -1,6 +1,6 @@
 //! Definitions of constraints and indexes as SQL text, as PostgreSQL prints them.
 
-use super::expression::{self, Kind, Style};
+use super::expression::{self, StoredExprKind, Style};
 use super::index::class_name;
 use crate::Oid;
 use crate::bind::Names;
@@ -62,7 +62,7 @@ fn columns(table: &TableDescriptor, numbers: impl IntoIterator<Item = i16>) -> S
 pub fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> String {
     match found {
         Constraint::Check(table, check) => {
-            checked(expression::shown(names, table, Kind::Condition, &check.expr, style), check)
+            checked(expression::shown(names, table, StoredExprKind::Condition, &check.expr, style), check)
         }
         Constraint::Domain(domain, check) => {
             checked(expression::domain_check(names, domain, &check.expr, style), check)
@@ -142,7 +142,7 @@ fn excluded(names: &Names<'_>, table: &TableDescriptor, index: &IndexDescriptor,
     }
     text += &options(index);
     if let Some(predicate) = &index.predicate {
-        text += &format!(" WHERE ({})", expression::shown(names, table, Kind::Condition, predicate, style));
+        text += &format!(" WHERE ({})", expression::shown(names, table, StoredExprKind::Condition, predicate, style));
     }
     text
 }
@@ -193,7 +193,7 @@ pub fn index(names: &Names<'_>, index: &IndexDescriptor, table: &TableDescriptor
     }
     text += &options(index);
     if let Some(predicate) = &index.predicate {
-        text += &format!(" WHERE {}", expression::shown(names, table, Kind::Condition, predicate, style));
+        text += &format!(" WHERE {}", expression::shown(names, table, StoredExprKind::Condition, predicate, style));
     }
     text
 }
@@ -241,7 +241,7 @@ pub(crate) fn index_key(
         return quote_identifier(&found.name);
     }
     let text = column.expr.as_deref().unwrap_or_default();
-    match expression::bound(names, table, Kind::Expression, text) {
+    match expression::bound(names, table, StoredExprKind::Expression, text) {
         Ok(expr) => {
             let shown = expression::print(names, table, &expr, style);
             if expression::is_call(&expr) { shown } else { format!("({shown})") }

@@ -6,7 +6,7 @@ use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
 use super::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE};
 use super::constraint::tables;
-use super::expression::{self, Kind};
+use super::expression::{self, StoredExprKind};
 use super::extension::PG_EXTENSION;
 use super::key_triggers;
 use super::relation::PG_CLASS;
@@ -132,7 +132,7 @@ fn of_keys(cx: &CatalogCx<'_>, table: &TableDescriptor, rows: &mut Vec<Row>) {
         let plain = if plain.is_empty() { BTreeSet::from([0]) } else { plain };
         rows.extend(plain.into_iter().map(|number| row(dependent, column(number), 'a')));
         let read = |text: &String| {
-            let bound = expression::bound(&cx.names(), table, Kind::Expression, text);
+            let bound = expression::bound(&cx.names(), table, StoredExprKind::Expression, text);
             bound.map(|expr| expression::columns_read(&expr)).unwrap_or_default()
         };
         let of_columns = BTreeSet::from_iter(index.columns.iter().flat_map(|c| &c.expr).flat_map(read));

@@ -33,7 +33,7 @@ use crate::{Oid, Result};
 
 /// What an expression is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum StoredExprKind {
     /// Default or generation expression of the column of that number.
     Column(i16),
     Condition,
@@ -48,25 +48,25 @@ pub enum Style {
 }
 
 /// A stored expression as a value of `pg_node_tree`.
-pub(super) fn node_tree(kind: Kind, text: &str) -> Datum {
+pub(super) fn node_tree(kind: StoredExprKind, text: &str) -> Datum {
     Datum::text(match kind {
-        Kind::Column(number) => format!("{{DEFAULT {number} {text}}}"),
-        Kind::Condition => format!("{{CONDITION {text}}}"),
-        Kind::Expression => format!("{{EXPR {text}}}"),
+        StoredExprKind::Column(number) => format!("{{DEFAULT {number} {text}}}"),
+        StoredExprKind::Condition => format!("{{CONDITION {text}}}"),
+        StoredExprKind::Expression => format!("{{EXPR {text}}}"),
     })
 }
 
 /// The inverse; `None` for a text that is not a stored expression.
-pub(crate) fn read_node_tree(tree: &str) -> Option<(Kind, &str)> {
+pub(crate) fn read_node_tree(tree: &str) -> Option<(StoredExprKind, &str)> {
     let inner = tree.strip_prefix('{')?.strip_suffix('}')?;
     let (word, rest) = inner.split_once(' ')?;
     match word {
         "DEFAULT" => {
             let (number, text) = rest.split_once(' ')?;
-            Some((Kind::Column(number.parse().ok()?), text))
+            Some((StoredExprKind::Column(number.parse().ok()?), text))
         }
-        "CONDITION" => Some((Kind::Condition, rest)),
-        "EXPR" => Some((Kind::Expression, rest)),
+        "CONDITION" => Some((StoredExprKind::Condition, rest)),
+        "EXPR" => Some((StoredExprKind::Expression, rest)),
         _ => None,
     }
 }
@@ -75,16 +75,16 @@ pub(crate) fn read_node_tree(tree: &str) -> Option<(Kind, &str)> {
 pub(super) fn node_list(texts: &[&str]) -> Datum {
     match texts {
         [] => Datum::Null,
-        _ => node_tree(Kind::Expression, &serde_json::Value::from(texts).to_string()),
+        _ => node_tree(StoredExprKind::Expression, &serde_json::Value::from(texts).to_string()),
     }
 }
 
 /// Binds a stored expression of a table.
-pub(super) fn bound(names: &Names<'_>, table: &TableDescriptor, kind: Kind, text: &str) -> Result<Expr> {
+pub(super) fn bound(names: &Names<'_>, table: &TableDescriptor, kind: StoredExprKind, text: &str) -> Result<Expr> {
     let want = match kind {
-        Kind::Column(number) => table.column(number).map(|c| c.ty),
-        Kind::Condition => Some(TypeRef::of(Oid::BOOL)),
-        Kind::Expression => None,
+        StoredExprKind::Column(number) => table.column(number).map(|c| c.ty),
+        StoredExprKind::Condition => Some(TypeRef::of(Oid::BOOL)),
+        StoredExprKind::Expression => None,
     };
     let mut params = ParamTypes::default();
     let mut cx = BindContext {
@@ -97,7 +97,7 @@ pub(super) fn bound(names: &Names<'_>, table: &TableDescriptor, kind: Kind, text
 }
 
 /// A stored expression in PostgreSQL's spelling. One that no longer binds is shown as it was written.
-pub fn shown(names: &Names<'_>, table: &TableDescriptor, kind: Kind, text: &str, style: Style) -> String {
+pub fn shown(names: &Names<'_>, table: &TableDescriptor, kind: StoredExprKind, text: &str, style: Style) -> String {
     match bound(names, table, kind, text) {
         Ok(expr) => print(names, table, &expr, style),
         Err(_) => text.to_owned(),

@@ -25,8 +25,8 @@ fn each(
         let Some(statistics) = cx.statistics.and_then(|store| store.of(table)).filter(|_| shows) else {
             continue;
         };
-        for asked in &table.statistics {
-            rows.extend(statistics.groups.get(&asked.oid.0).map(|found| row(table, asked, texts(found))));
+        for stats_object in &table.statistics {
+            rows.extend(statistics.groups.get(&stats_object.oid.0).map(|found| row(table, stats_object, texts(found))));
         }
     }
     rows
@@ -47,9 +47,9 @@ fn texts(found: &GroupStatistics) -> [Datum; 2] {
 }
 
 pub(super) fn data(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    Ok(each(cx, |table, asked, [distinct, dependencies]| {
+    Ok(each(cx, |table, stats_object, [distinct, dependencies]| {
         let known = [
-            ("stxoid", oid(asked.oid)),
+            ("stxoid", oid(stats_object.oid)),
             ("stxdinherit", Datum::Bool(table.partitioned.is_some())),
             ("stxdndistinct", distinct),
             ("stxddependencies", dependencies),
@@ -60,17 +60,17 @@ pub(super) fn data(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
 
 pub(super) fn view(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let names = cx.names();
-    Ok(each(cx, |table, asked, [distinct, dependencies]| {
-        let columns = asked.columns.iter().filter_map(|number| table.column(*number));
+    Ok(each(cx, |table, stats_object, [distinct, dependencies]| {
+        let columns = stats_object.columns.iter().filter_map(|number| table.column(*number));
         let computed: Vec<Datum> =
-            expressions(&names, table, asked, Style::Plain).into_iter().map(Datum::text).collect();
-        let kinds = asked.kinds.iter().copied().chain((!computed.is_empty()).then_some('e'));
+            expressions(&names, table, stats_object, Style::Plain).into_iter().map(Datum::text).collect();
+        let kinds = stats_object.kinds.iter().copied().chain((!computed.is_empty()).then_some('e'));
         let known = [
             ("schemaname", optional(names.schema(table.schema))),
             ("tablename", name(&table.name)),
-            ("statistics_schemaname", optional(names.schema(asked.schema))),
-            ("statistics_name", name(&asked.name)),
-            ("statistics_owner", optional(names.role(asked.owner))),
+            ("statistics_schemaname", optional(names.schema(stats_object.schema))),
+            ("statistics_name", name(&stats_object.name)),
+            ("statistics_owner", optional(names.role(stats_object.owner))),
             ("attnames", Datum::array(Oid::NAME, columns.map(|column| name(&column.name)).collect())),
             ("kinds", Datum::array(Oid::CHAR, kinds.map(letter).collect())),
             ("exprs", if computed.is_empty() { Datum::Null } else { Datum::array(Oid::TEXT, computed) }),

@@ -1,7 +1,7 @@
 //! `pg_index`, and the operator classes that indexes use.
 
 use super::CatalogCx;
-use super::expression::{Kind, node_list, node_tree};
+use super::expression::{StoredExprKind, node_list, node_tree};
 use crate::bind::Names;
 use crate::catalog::builtin::value::{count, flag, int2vector, oid, oidvector};
 use crate::catalog::builtin::{self, Row};
@@ -187,6 +187,6 @@ fn row(catalog: &CatalogSnapshot, index: &IndexDescriptor, table: &TableDescript
         ),
         int2vector(index.columns.iter().map(option)),
         node_list(&exprs),
-        index.predicate.as_ref().map_or(Datum::Null, |text| node_tree(Kind::Condition, text)),
+        index.predicate.as_ref().map_or(Datum::Null, |text| node_tree(StoredExprKind::Condition, text)),
     ]
 }

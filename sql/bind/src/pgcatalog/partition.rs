@@ -1,12 +1,12 @@
-//! Partition and inheritance trees: `pg_partitioned_table`, `pg_inherits`, and how keys and bounds are written. `condition`:
+//! Partition and inheritance trees: `pg_partitioned_table`, `pg_inherits`, and how keys and bounds are written. `constraint`:
 //! the partition constraint.
 
-mod condition;
+mod constraint;
 
-pub use condition::condition_text;
+pub use constraint::partition_constraint_text;
 
 use super::constraint::tables;
-use super::expression::{self, Kind, Style, is_bare};
+use super::expression::{self, StoredExprKind, Style, is_bare};
 use super::index::class_name;
 use super::{CatalogCx, class_of};
 use crate::bind::Names;
@@ -41,7 +41,7 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
         let class = |part: &IndexColumn| class_of(cx.catalog, method, part, table).unwrap_or(Oid::NONE);
         let collation = |part: &IndexColumn| match part.collation {
             Oid::NONE => own_collation(cx.catalog, table, part),
-            asked => asked,
+            explicit => explicit,
         };
         let texts: Vec<&str> = key.columns.iter().filter_map(|part| part.expr.as_deref()).collect();
         let known = [
@@ -93,7 +93,7 @@ fn part_shown(names: &Names<'_>, table: &TableDescriptor, part: &IndexColumn) ->
     let mut shown = match &part.expr {
         None => quote_identifier(&part.plain_name(table)),
         Some(text) => {
-            let shown = expression::shown(names, table, Kind::Expression, text, Style::Plain);
+            let shown = expression::shown(names, table, StoredExprKind::Expression, text, Style::Plain);
             let is_call = !shown.starts_with('(') && shown.ends_with(')');
             if is_call { shown } else { format!("({shown})") }
         }
@@ -108,10 +108,10 @@ fn part_shown(names: &Names<'_>, table: &TableDescriptor, part: &IndexColumn) ->
 }
 
 /// `pg_get_partition_constraintdef`.
-pub(crate) fn condition_shown(names: &Names<'_>, table: Oid) -> Result<Option<String>> {
+pub(crate) fn partition_constraint_shown(names: &Names<'_>, table: Oid) -> Result<Option<String>> {
     let Some(table) = names.catalog.table(table) else { return Ok(None) };
-    let text = condition_text(names.catalog, table)?;
-    Ok(text.map(|text| expression::shown(names, table, Kind::Condition, &text, Style::Plain)))
+    let text = partition_constraint_text(names.catalog, table)?;
+    Ok(text.map(|text| expression::shown(names, table, StoredExprKind::Condition, &text, Style::Plain)))
 }
 
 /// The bounds of a partition as they come after `PARTITION OF`.

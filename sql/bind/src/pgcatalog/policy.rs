@@ -2,7 +2,7 @@
 
 use super::CatalogCx;
 use super::constraint::tables;
-use super::expression::{self, Kind, Style};
+use super::expression::{self, StoredExprKind, Style};
 use crate::bind::{Names, bind_policy_shown};
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, int2vector, letter, name, named, oid, oids, optional};
@@ -11,7 +11,7 @@ use crate::quote::quote_identifier;
 use crate::types::Datum;
 use crate::{Oid, Result};
 
-fn condition(names: &Names<'_>, table: &TableDescriptor, policy: Option<PolicyPredicate<'_>>) -> Datum {
+fn predicate(names: &Names<'_>, table: &TableDescriptor, policy: Option<PolicyPredicate<'_>>) -> Datum {
     let shown = policy.map(|policy| match bind_policy_shown(names.catalog, names.session, table, policy) {
         Ok(expr) => expression::print_policy(names, table, &expr, policy.relations),
         Err(_) => policy.text.to_owned(),
@@ -33,8 +33,8 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
             ("polcmd", letter(policy.command.word_and_letter().1)),
             ("polpermissive", flag(policy.permissive)),
             ("polroles", oids(policy.roles.iter().copied())),
-            ("polqual", condition(&names, table, policy.using())),
-            ("polwithcheck", condition(&names, table, policy.check())),
+            ("polqual", predicate(&names, table, policy.using())),
+            ("polwithcheck", predicate(&names, table, policy.check())),
         ];
         named(view, &known)
     };
@@ -54,8 +54,8 @@ pub(super) fn shown(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>>
             ("permissive", name(if policy.permissive { "PERMISSIVE" } else { "RESTRICTIVE" })),
             ("roles", Datum::array(Oid::NAME, roles)),
             ("cmd", name(policy.command.word_and_letter().0)),
-            ("qual", condition(&names, table, policy.using())),
-            ("with_check", condition(&names, table, policy.check())),
+            ("qual", predicate(&names, table, policy.using())),
+            ("with_check", predicate(&names, table, policy.check())),
         ];
         named(view, &known)
     };
@@ -95,9 +95,9 @@ pub(super) fn expressions(
     style: Style,
 ) -> Vec<String> {
     let shown = |text: &String| {
-        let bound = expression::bound(names, table, Kind::Expression, text);
+        let bound = expression::bound(names, table, StoredExprKind::Expression, text);
         let is_call = bound.as_ref().is_ok_and(expression::is_call);
-        let shown = expression::shown(names, table, Kind::Expression, text, style);
+        let shown = expression::shown(names, table, StoredExprKind::Expression, text, style);
         if is_call || shown.starts_with('(') { shown } else { format!("({shown})") }
     };
     s.expressions.iter().map(shown).collect()

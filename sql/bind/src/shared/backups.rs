@@ -15,8 +15,8 @@ use txn::{KvBlock, ReadView, Scan};
 pub trait Backups: Send + Sync {
     /// Ends when the backup is complete at its location.
     fn take(&self, order: BackupRequest) -> BoxFuture<'_, Result<Taken>>;
-    /// Opens the backups that hold the state at `moment`.
-    fn open(&self, place: Place, moment: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>>;
+    /// Opens the backups that hold the state at `target`.
+    fn open(&self, place: BackupLocation, target: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>>;
     /// Tests the location, stores the schedule in a transaction of its own, and starts it. 42710 if the name or the location
     /// has one.
     fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>>;
@@ -35,7 +35,7 @@ impl Debug for dyn Backups {
 
 /// A backup location, as the user wrote it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Place {
+pub struct BackupLocation {
     /// An absolute path, or the URL of an object store. It holds no secret.
     pub location: String,
     /// A file of the server's machine.
@@ -43,7 +43,7 @@ pub struct Place {
 }
 
 pub struct BackupRequest {
-    pub place: Place,
+    pub place: BackupLocation,
     /// Without it, 55006 if the location belongs to another cluster.
     pub take_over: bool,
     /// Only what has changed since the last backup of the same scope that went to this location.
@@ -113,7 +113,7 @@ pub struct Schedule {
     /// Among the ids of jobs.
     pub id: Oid,
     pub name: String,
-    pub place: Place,
+    pub place: BackupLocation,
     pub every: Duration,
     /// The backups in between are incremental.
     pub full_every: Duration,

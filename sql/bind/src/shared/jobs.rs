@@ -200,13 +200,13 @@ impl Jobs {
 
     fn send_request(&self, id: Oid, order: JobRequest, when: impl Fn(JobRequest) -> bool) -> bool {
         let Some(job) = self.all.lock().get(&id).cloned() else { return false };
-        let told = job.order.send_if_modified(|now| {
+        let was_sent = job.order.send_if_modified(|now| {
             let takes = when(*now);
             *now = if takes { order } else { *now };
             takes
         });
         self.bell.notify_one();
-        told
+        was_sent
     }
 
     /// Stops all jobs; they resume after a restart.

@@ -55,15 +55,15 @@ pub struct PreparedTransactions {
 impl PreparedTransactions {
     /// Restores the transactions that were prepared before the node stopped. To be called before sessions begin.
     pub async fn load(db: &Arc<TxnDb>) -> Result<PreparedTransactions> {
-        let mut images: Vec<(PreparedInfo, Vec<u8>)> = vec![];
+        let mut states: Vec<(PreparedInfo, Vec<u8>)> = vec![];
         let mut scan = db.view(db.snapshot_ts()).scan(prepared_span(), Direction::Forward);
         let mut block = KvBlock::default();
         while scan.next_block(16, CHUNK, &mut block).await.map_err(txn_error)? {
             for (_, value) in block.iter() {
                 match value.split_first() {
-                    Some((0, info)) => images.push((serde_json::from_slice(info).map_err(damaged)?, vec![])),
-                    Some((_, part)) => match images.last_mut() {
-                        Some((_, image)) => image.extend_from_slice(part),
+                    Some((0, info)) => states.push((serde_json::from_slice(info).map_err(damaged)?, vec![])),
+                    Some((_, part)) => match states.last_mut() {
+                        Some((_, serialized)) => serialized.extend_from_slice(part),
                         None => return Err(damaged("a part without its beginning")),
                     },
                     None => return Err(damaged("an empty row")),
@@ -71,8 +71,8 @@ impl PreparedTransactions {
             }
         }
         let prepared = PreparedTransactions::default();
-        for (info, image) in images {
-            let txn = db.restore(&image).map_err(txn_error)?;
+        for (info, serialized) in states {
+            let txn = db.restore(&serialized).map_err(txn_error)?;
             prepared
                 .all
                 .lock()
@@ -236,16 +236,16 @@ async fn is_stored(db: &Arc<TxnDb>, gid: &str) -> txn::Result<bool> {
 }
 
 /// The keys of the rows of a transaction with this serialized state.
-fn rows(gid: &str, image: &[u8]) -> impl Iterator<Item = txn::Key> {
-    (0..=image.len().div_ceil(CHUNK) as u32).map(move |part| prepared_key(gid, part))
+fn rows(gid: &str, serialized: &[u8]) -> impl Iterator<Item = txn::Key> {
+    (0..=serialized.len().div_ceil(CHUNK) as u32).map(move |part| prepared_key(gid, part))
 }
 
 async fn commit(txn: &mut Transaction, gid: &str) -> txn::Result<()> {
     // A prepared transaction must be able to commit, and its table locks have blocked all DDL that affects it.
     txn.require_only_alive(&catalog_span());
-    let image = txn.serialize();
-    rows(gid, &image).for_each(|key| txn.delete(key));
-    txn.commit_detached(&image).await.map(drop)
+    let serialized = txn.serialize();
+    rows(gid, &serialized).for_each(|key| txn.delete(key));
+    txn.commit_detached(&serialized).await.map(drop)
 }
 
 async fn forget(db: &Arc<TxnDb>, txn: &Transaction, gid: &str) -> txn::Result<()> {
@@ -263,12 +263,12 @@ pub struct Finisher {
 }
 
 /// Row 0 holds `00 · JSON of the info`, the others `01 · a part of the state`.
-async fn store(db: &Arc<TxnDb>, info: &PreparedInfo, image: &[u8]) -> Result<()> {
+async fn store(db: &Arc<TxnDb>, info: &PreparedInfo, serialized: &[u8]) -> Result<()> {
     let mut txn = db.begin(TxnOptions::default());
     let mut first = vec![0];
     serde_json::to_writer(&mut first, info).map_err(|e| SqlError::internal(e.to_string()))?;
     txn.put(prepared_key(&info.gid, 0), first.into());
-    for (at, part) in image.chunks(CHUNK).enumerate() {
+    for (at, part) in serialized.chunks(CHUNK).enumerate() {
         let row = [&[1], part].concat();
         txn.put(prepared_key(&info.gid, at as u32 + 1), row.into());
         txn.spill_if_needed().await.map_err(txn_error)?;

@@ -213,8 +213,8 @@ async fn update<T>(
         .await
         .map_err(txn_error)?;
     let newest = locked.first().and_then(|l| l.newest.as_ref());
-    let (state, answer) = change(newest.map(|value| SequenceState::decode(value)).transpose()?)?;
+    let (state, result) = change(newest.map(|value| SequenceState::decode(value)).transpose()?)?;
     txn.put(key, state.encode().into());
     txn.commit().await.map_err(txn_error)?;
-    Ok(answer)
+    Ok(result)
 }

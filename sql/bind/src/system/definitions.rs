@@ -32,7 +32,7 @@ pub(super) const TABLE: Table = &[
     ("pg_get_indexdef", index),
     ("pg_get_indexdef_ext", index),
     ("pg_get_partition_constraintdef", |cx, args| {
-        Ok(optional(partition::condition_shown(&cx.names(), oid(args, 0)?)?))
+        Ok(optional(partition::partition_constraint_shown(&cx.names(), oid(args, 0)?)?))
     }),
     ("pg_get_partkeydef", |cx, args| Ok(optional(partition::key_shown(&cx.names(), oid(args, 0)?)))),
     ("pg_get_ruledef", rule_definition),

@@ -37,8 +37,8 @@ pub(super) const TABLE: Table = &[
             1, 3, 3, 3, 4, 3, 4, 4, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1,
             1, 1, 1, 2, 2, 2, 2, 4, 3, 2,
         ];
-        let longest = usize::try_from(int4(args, 0)?).ok().and_then(|at| MAX_CHAR_BYTES.get(at));
-        Ok(longest.map_or(Datum::Null, |bytes| Datum::Int4(*bytes)))
+        let max_bytes = usize::try_from(int4(args, 0)?).ok().and_then(|at| MAX_CHAR_BYTES.get(at));
+        Ok(max_bytes.map_or(Datum::Null, |bytes| Datum::Int4(*bytes)))
     }),
     ("pg_jit_available", |_, _| Ok(Datum::Bool(false))),
     // This server is the primary: it receives and replays no WAL.

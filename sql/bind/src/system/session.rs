@@ -9,7 +9,7 @@ use crate::info::role::check_identity;
 use crate::privilege::disclosure::require_examine;
 use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
-use crate::settings::{Settings, Source};
+use crate::settings::{Settings, SettingSource};
 use crate::shared::activity::Activity;
 use crate::shared::{SequenceState, check_bounds, check_notification};
 use crate::syntax::lexer::MAX_IDENTIFIER;
@@ -109,7 +109,7 @@ fn set_config(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let value = text(&args[1])?;
     let local = !args[2].is_null() && args::boolean(&args[2])?;
     check_identity(cx.session, cx.catalog, name, value)?;
-    let shown = Settings::preview(name, value, Source::Session { superuser: cx.session.superuser })?;
+    let shown = Settings::preview(name, value, SettingSource::Session { superuser: cx.session.superuser })?;
     let change = SettingChange { name: name.to_owned(), value: value.to_owned(), local };
     cx.session.effects.request(Effect::Setting(change));
     Ok(Datum::text(shown))

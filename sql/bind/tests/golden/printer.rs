@@ -51,7 +51,7 @@ fn query(q: &Query, depth: usize) -> String {
     for (i, range) in q.ranges.iter().enumerate() {
         let kind = match &range.kind {
             FromKind::Table(t) => format!("table {}", t.name()),
-            FromKind::PartitionTree(t) => format!("family {}", t.name()),
+            FromKind::PartitionTree(t) => format!("partition tree {}", t.name()),
             FromKind::Virtual(oid) => format!("virtual {oid}"),
             FromKind::Subquery { lateral, .. } => format!("subquery lateral={lateral}"),
             FromKind::Values(rows) => {

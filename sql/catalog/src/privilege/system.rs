@@ -41,14 +41,14 @@ fn protect_object(catalog: &CatalogSnapshot, old: &Descriptor) -> Option<Protect
     if !access.is_system(catalog) {
         return without_references(catalog, catalog.table(old.oid())?);
     }
-    let kept = match access.kind {
+    let allowed = match access.kind {
         ObjectKind::Schema => Privileges::USAGE,
         ObjectKind::View => Privileges::SELECT,
         ObjectKind::Table | ObjectKind::Sequence => Privileges::NONE,
         _ => return None,
     };
     let mut object = old.clone();
-    let mut revoked = revoke(object.acl_mut()?, kept);
+    let mut revoked = revoke(object.acl_mut()?, allowed);
     let (columns, triggers) = match &mut object {
         Descriptor::Table(table) => (&mut table.columns, &mut table.triggers),
         Descriptor::View(view) => {
@@ -59,7 +59,7 @@ fn protect_object(catalog: &CatalogSnapshot, old: &Descriptor) -> Option<Protect
         _ => return Some(Protected { object, revoked, dropped: vec![] }),
     };
     for column in columns {
-        revoked.extend(revoke(&mut column.acl, kept));
+        revoked.extend(revoke(&mut column.acl, allowed));
     }
     let is_untrusted = |trigger: &mut Trigger| {
         is_granted(&access, Privileges::TRIGGER)
@@ -80,15 +80,15 @@ fn is_granted(object: &Object<'_>, privilege: Privileges) -> bool {
         .any(|item| item.grantee != object.owner && item.privileges.contains(privilege))
 }
 
-/// Leaves other roles than the owner only `kept`; returns those that had more.
-fn revoke(acl: &mut Option<Vec<AclItem>>, kept: Privileges) -> Vec<Oid> {
+/// Leaves other roles than the owner only `allowed`; returns those that had more.
+fn revoke(acl: &mut Option<Vec<AclItem>>, allowed: Privileges) -> Vec<Oid> {
     let Some(items) = acl else { return vec![] };
     let mut revoked = vec![];
     items.retain_mut(|item| {
-        if item.grantee != Oid::BOOTSTRAP_ROLE && !kept.contains(item.privileges) {
+        if item.grantee != Oid::BOOTSTRAP_ROLE && !allowed.contains(item.privileges) {
             revoked.push(item.grantee);
-            item.privileges = item.privileges.and(kept);
-            item.grant_options = item.grant_options.and(kept);
+            item.privileges = item.privileges.and(allowed);
+            item.grant_options = item.grant_options.and(allowed);
         }
         !item.privileges.is_empty()
     });

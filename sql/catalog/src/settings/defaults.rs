@@ -1,7 +1,7 @@
 //! Server-wide defaults, which role and session settings override. They come from `--set` and ALTER SYSTEM, which takes
 //! precedence.
 
-use super::{Context, Definition, Layers, Named, SettingId, Settings, Source, Values, find};
+use super::{Context, Definition, Layers, Named, SettingId, Settings, SettingSource, Values, find};
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ impl Defaults {
             let mut values = Values::default();
             for (name, value) in named {
                 if Defaults::check(name, value).is_ok() {
-                    values.put(name, value, Source::Server).expect("it has been checked");
+                    values.put(name, value, SettingSource::Server).expect("it has been checked");
                 }
             }
             // Of these, 0 selects the operating system's value.
@@ -48,7 +48,7 @@ impl Defaults {
     /// Whether all clients' sessions can begin with this value.
     pub fn check(name: &str, value: &str) -> Result<()> {
         Defaults::check_name(name)?;
-        Values::default().put(name, value, Source::Server)?;
+        Values::default().put(name, value, SettingSource::Server)?;
         match find(name).map(SettingId::definition) {
             Some(setting)
                 if matches!(setting.context, Context::Postmaster | Context::Sighup) && !setting.acts() =>

@@ -2,7 +2,7 @@
 //!
 //! `DEFAULTS` are those that differ from PostgreSQL's; `ACTING` names the settings that change something here.
 
-use super::Source;
+use super::SettingSource;
 use crate::registry::table::{self, Row, Table as File};
 use crate::{Result, SqlError, SqlState};
 use std::borrow::Cow;
@@ -100,7 +100,7 @@ impl SettingId {
 
 /// What values a setting takes.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Kind {
+pub enum SettingKind {
     Bool,
     Integer { min: i64, max: i64 },
     Real { min: f64, max: f64 },
@@ -124,7 +124,7 @@ pub enum Context {
 #[derive(Clone, Debug)]
 pub struct Definition {
     pub name: &'static str,
-    pub kind: Kind,
+    pub kind: SettingKind,
     /// The unit of a bare number: `ms`, `kB`, `8kB`, …; empty: none.
     pub unit: &'static str,
     pub context: Context,
@@ -172,7 +172,7 @@ static TABLE: LazyLock<Table> = LazyLock::new(|| {
 const HIDDEN: [Definition; 4] = [
     Definition {
         name: "is_superuser",
-        kind: Kind::Bool,
+        kind: SettingKind::Bool,
         unit: "",
         context: Context::Internal,
         default: "off",
@@ -180,7 +180,7 @@ const HIDDEN: [Definition; 4] = [
     },
     Definition {
         name: "role",
-        kind: Kind::String,
+        kind: SettingKind::String,
         unit: "",
         context: Context::User,
         default: "none",
@@ -188,7 +188,7 @@ const HIDDEN: [Definition; 4] = [
     },
     Definition {
         name: "seed",
-        kind: Kind::Real { min: -1.0, max: 1.0 },
+        kind: SettingKind::Real { min: -1.0, max: 1.0 },
         unit: "",
         context: Context::User,
         default: "0",
@@ -196,7 +196,7 @@ const HIDDEN: [Definition; 4] = [
     },
     Definition {
         name: "session_authorization",
-        kind: Kind::String,
+        kind: SettingKind::String,
         unit: "",
         context: Context::User,
         default: "",
@@ -212,14 +212,14 @@ fn definition(file: &File, row: &Row) -> Definition {
     };
     let (name, min, max) = (field("name"), field("min_val"), field("max_val"));
     let kind = match field("vartype") {
-        "bool" => Kind::Bool,
-        "integer" => Kind::Integer { min: min.parse().unwrap_or(0), max: max.parse().unwrap_or(i64::MAX) },
-        "real" => Kind::Real { min: min.parse().unwrap_or(0.0), max: max.parse().unwrap_or(f64::MAX) },
+        "bool" => SettingKind::Bool,
+        "integer" => SettingKind::Integer { min: min.parse().unwrap_or(0), max: max.parse().unwrap_or(i64::MAX) },
+        "real" => SettingKind::Real { min: min.parse().unwrap_or(0.0), max: max.parse().unwrap_or(f64::MAX) },
         "enum" => {
             let values = field("enumvals").trim_start_matches('{').trim_end_matches('}').split(',');
-            Kind::Enum(values.map(|value| value.trim_matches('"')).collect())
+            SettingKind::Enum(values.map(|value| value.trim_matches('"')).collect())
         }
-        _ => Kind::String,
+        _ => SettingKind::String,
     };
     let context = match field("context") {
         "internal" => Context::Internal,
@@ -273,15 +273,15 @@ impl Definition {
     }
 
     /// Whether `source` may change this setting now.
-    pub fn may_change(&self, source: Source) -> Result<()> {
+    pub fn may_change(&self, source: SettingSource) -> Result<()> {
         let name = self.name;
         let fixed = |text: String| Err(SqlError::new(SqlState::CANT_CHANGE_RUNTIME_PARAM, text));
         let superuser = match source {
-            Source::Server => return Ok(()),
-            Source::Stored => true,
-            Source::Startup { superuser } | Source::Session { superuser } => superuser,
+            SettingSource::Server => return Ok(()),
+            SettingSource::Stored => true,
+            SettingSource::Startup { superuser } | SettingSource::Session { superuser } => superuser,
         };
-        let at_start = matches!(source, Source::Startup { .. });
+        let at_start = matches!(source, SettingSource::Startup { .. });
         match self.context {
             Context::Internal => fixed(format!("parameter \"{name}\" cannot be changed")),
             Context::Postmaster => {

@@ -1,6 +1,6 @@
 use super::*;
 
-const USER: Source = Source::Session { superuser: false };
+const USER: SettingSource = SettingSource::Session { superuser: false };
 
 fn set(settings: &mut Settings, name: &str, value: &str) -> Result<()> {
     settings.set(name, Some(value), false, USER)
@@ -103,7 +103,7 @@ fn local_values_and_undo_follow_the_transaction() {
 #[test]
 fn reset_goes_back_to_what_the_session_began_with() {
     let mut s = Settings::default();
-    s.set_base("application_name", "psql", Source::Startup { superuser: false }).unwrap();
+    s.set_base("application_name", "psql", SettingSource::Startup { superuser: false }).unwrap();
     set(&mut s, "application_name", "other").unwrap();
     set(&mut s, "app.user", "42").unwrap();
     assert_eq!(s.show("APP.user").unwrap(), "42");
@@ -127,10 +127,10 @@ fn every_row_of_the_table_accepts_its_own_default() {
 fn settings_that_are_said_to_do_nothing_are_not_read() {
     for (_, definition) in definitions().filter(|(_, definition)| !definition.acts()) {
         let others = match &definition.kind {
-            Kind::Bool => vec!["on", "off"],
-            Kind::Enum(values) => values.clone(),
-            Kind::Integer { .. } | Kind::Real { .. } => vec!["1", "2"],
-            Kind::String => vec!["other"],
+            SettingKind::Bool => vec!["on", "off"],
+            SettingKind::Enum(values) => values.clone(),
+            SettingKind::Integer { .. } | SettingKind::Real { .. } => vec!["1", "2"],
+            SettingKind::String => vec!["other"],
         };
         for value in others {
             let mut live = Live::default();

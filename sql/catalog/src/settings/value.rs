@@ -1,6 +1,6 @@
 //! Text to a setting's canonical value, and the form SHOW prints.
 
-use super::definition::{Definition, Kind};
+use super::definition::{Definition, SettingKind};
 use crate::{Result, SqlError, SqlState};
 
 /// Units of one family with their size in the family's smallest step, largest first.
@@ -36,16 +36,16 @@ fn invalid(definition: &Definition, text: &str) -> SqlError {
 /// Checks and normalises a value by its setting's type alone.
 pub(super) fn canonical(definition: &Definition, text: &str) -> Result<String> {
     match &definition.kind {
-        Kind::String => Ok(text.to_owned()),
-        Kind::Bool => parse_bool(text).map(|on| if on { "on" } else { "off" }.to_owned()).ok_or_else(|| {
+        SettingKind::String => Ok(text.to_owned()),
+        SettingKind::Bool => parse_bool(text).map(|on| if on { "on" } else { "off" }.to_owned()).ok_or_else(|| {
             SqlError::new(
                 SqlState::INVALID_PARAMETER_VALUE,
                 format!("parameter \"{}\" requires a Boolean value", definition.name),
             )
         }),
-        Kind::Enum(values) => enumerated(definition, values, text),
-        Kind::Integer { min, max } => integer(definition, text, *min, *max),
-        Kind::Real { min, max } => real(definition, text, *min, *max),
+        SettingKind::Enum(values) => enumerated(definition, values, text),
+        SettingKind::Integer { min, max } => integer(definition, text, *min, *max),
+        SettingKind::Real { min, max } => real(definition, text, *min, *max),
     }
 }
 
@@ -158,7 +158,7 @@ fn real(definition: &Definition, text: &str, min: f64, max: f64) -> Result<Strin
 impl Definition {
     /// A canonical value as SHOW prints it: numbers in the largest unit that divides them.
     pub fn display(&self, value: &str) -> String {
-        if !matches!(self.kind, Kind::Integer { .. } | Kind::Real { .. })
+        if !matches!(self.kind, SettingKind::Integer { .. } | SettingKind::Real { .. })
             || self.unit.is_empty()
             || self.is_of_tcp()
         {

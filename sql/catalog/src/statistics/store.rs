@@ -3,7 +3,7 @@
 //! A table without them gets a guess from the bytes that it takes.
 
 use super::TableStatistics;
-use super::tries::SizeProbes;
+use super::size_probes::SizeProbes;
 use crate::catalog::TableDescriptor;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use arc_swap::ArcSwap;

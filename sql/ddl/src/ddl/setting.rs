@@ -6,7 +6,7 @@ use super::{change, names};
 use crate::catalog::{Descriptor, RoleDescriptor};
 use crate::exec::access::ExecContext;
 use crate::info::role::{NONE, may_authorize, may_become};
-use crate::settings::{self, Settings, Source, find, unknown};
+use crate::settings::{self, Settings, SettingSource, find, unknown};
 use crate::syntax::access::{RoleName, SettingOwner};
 use crate::syntax::definition::SettingClause;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -131,7 +131,7 @@ fn reset_all(settings: &mut Vec<(String, String)>, cx: &ExecContext<'_>) {
 fn may_keep(name: &str, cx: &ExecContext<'_>) -> Result<()> {
     let superuser = cx.info.superuser;
     match find(name) {
-        Some(id) => id.definition().may_change(Source::Session { superuser }),
+        Some(id) => id.definition().may_change(SettingSource::Session { superuser }),
         // Whoever reads a setting of an application's own may rely on it.
         None if !superuser && name.contains('.') => {
             Err(denied(&format!("permission denied to set parameter \"{name}\"")))
@@ -143,7 +143,7 @@ fn may_keep(name: &str, cx: &ExecContext<'_>) -> Result<()> {
 /// Rejects what SET rejects. A role that the next session may not become is a notice: it may have the privilege by then.
 fn check_setting(name: &str, value: &str, cx: &mut ExecContext<'_>) -> Result<()> {
     may_keep(name, cx)?;
-    Settings::preview(name, value, Source::Session { superuser: cx.info.superuser })?;
+    Settings::preview(name, value, SettingSource::Session { superuser: cx.info.superuser })?;
     let catalog = cx.txn.catalog().snapshot();
     let (found, what) = match name.to_ascii_lowercase().as_str() {
         "role" if value == NONE => return Ok(()),

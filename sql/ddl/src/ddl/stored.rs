@@ -13,7 +13,7 @@ use crate::catalog::{
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::{Expr, ExprKind};
-use crate::pgcatalog::expression::{Kind, Style, shown};
+use crate::pgcatalog::expression::{StoredExprKind, Style, shown};
 use crate::quote::quote_identifier;
 use crate::types::{Datum, TypeRef};
 use crate::words::Privileges;
@@ -153,7 +153,7 @@ pub(super) fn for_children(cx: &ExecContext<'_>, parent: &TableDescriptor, text:
 /// An expression in PostgreSQL's spelling: two that are written differently and mean the same have the same.
 pub(super) fn spelling(cx: &ExecContext<'_>, table: &TableDescriptor, text: &str) -> String {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
-    shown(&names, table, Kind::Expression, text, Style::Plain)
+    shown(&names, table, StoredExprKind::Expression, text, Style::Plain)
 }
 
 /// Where the identifier that starts at `at` ends.

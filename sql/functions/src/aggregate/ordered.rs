@@ -27,8 +27,8 @@ pub(super) fn kernels() -> impl Iterator<Item = (u32, Box<dyn AggregateKernel>)>
         (FinalFn::Continuous, &[3974, 3976, 3980, 3982][..]),
         (FinalFn::Mode, &[3984][..]),
     ];
-    all.into_iter().flat_map(|(answer, oids)| {
-        oids.iter().map(move |oid| (*oid, Box::new(Start(answer)) as Box<dyn AggregateKernel>))
+    all.into_iter().flat_map(|(final_fn, oids)| {
+        oids.iter().map(move |oid| (*oid, Box::new(Start(final_fn)) as Box<dyn AggregateKernel>))
     })
 }
 
@@ -69,12 +69,12 @@ struct Start(FinalFn);
 
 impl AggregateKernel for Start {
     fn start(&self) -> Box<dyn AggregateState> {
-        Box::new(Sorted { answer: self.0, direct: Datum::Null, values: Vec::new() })
+        Box::new(Sorted { final_fn: self.0, direct: Datum::Null, values: Vec::new() })
     }
 }
 
 struct Sorted {
-    answer: FinalFn,
+    final_fn: FinalFn,
     /// The fraction, or an array of them.
     direct: Datum,
     /// Without nulls.
@@ -96,7 +96,7 @@ impl AggregateState for Sorted {
     }
 
     fn finish(&self, cx: &KernelContext<'_>) -> Result<Datum> {
-        if self.answer == FinalFn::Mode {
+        if self.final_fn == FinalFn::Mode {
             return Ok(mode(cx, &self.values));
         }
         match &self.direct {
@@ -131,7 +131,7 @@ impl Sorted {
         if count == 0 {
             return Ok(Datum::Null);
         }
-        if self.answer == FinalFn::Discrete {
+        if self.final_fn == FinalFn::Discrete {
             let row = (fraction * count as f64).ceil() as usize;
             return Ok(self.values[row.max(1) - 1].clone());
         }

@@ -44,8 +44,8 @@ const COUNT: u32 = 2818;
 
 /// Each aggregate's OID and kernel.
 pub(super) fn kernels() -> impl Iterator<Item = (u32, Box<dyn AggregateKernel>)> {
-    let answers = FINAL_FNS.iter().map(|(oid, result)| (*oid, Some(*result)));
-    answers
+    let final_fns = FINAL_FNS.iter().map(|(oid, result)| (*oid, Some(*result)));
+    final_fns
         .chain([(COUNT, None)])
         .map(|(oid, result)| (oid, Box::new(Start(result)) as Box<dyn AggregateKernel>))
 }

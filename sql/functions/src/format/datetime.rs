@@ -50,7 +50,7 @@ struct Fields {
 }
 
 pub(super) fn timestamp_to_char(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    moment(args::timestamp(&args[0])?, None, args::text(&args[1])?)
+    format_timestamp(args::timestamp(&args[0])?, None, args::text(&args[1])?)
 }
 
 pub(super) fn timestamptz_to_char(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -61,10 +61,10 @@ pub(super) fn timestamptz_to_char(cx: &KernelContext<'_>, args: &[Datum]) -> Res
     let zone = &cx.fmt.time_zone;
     let offset = zone::offset_at(zone, micros);
     let abbreviation = zone::abbreviation_at(zone, micros);
-    moment(zone::to_local(zone, micros), Some((offset.into(), abbreviation)), args::text(&args[1])?)
+    format_timestamp(zone::to_local(zone, micros), Some((offset.into(), abbreviation)), args::text(&args[1])?)
 }
 
-fn moment(micros: i64, zone: Option<(i64, String)>, template: &str) -> Result<Datum> {
+fn format_timestamp(micros: i64, zone: Option<(i64, String)>, template: &str) -> Result<Datum> {
     if template.is_empty() || matches!(micros, i64::MIN | i64::MAX) {
         return Ok(Datum::Null);
     }

@@ -264,17 +264,17 @@ fn round_digits(digits: &str, keep: usize) -> String {
     if digits.len() <= keep {
         return format!("{digits:0<keep$}");
     }
-    let mut kept: Vec<u8> = digits.as_bytes()[..keep].to_vec();
+    let mut retained: Vec<u8> = digits.as_bytes()[..keep].to_vec();
     if digits.as_bytes()[keep] >= b'5' {
-        let nines = kept.iter().rev().take_while(|d| **d == b'9').count();
+        let nines = retained.iter().rev().take_while(|d| **d == b'9').count();
         let at = keep - nines;
-        kept[at..].fill(b'0');
+        retained[at..].fill(b'0');
         match at {
-            0 => kept.insert(0, b'1'),
-            at => kept[at - 1] += 1,
+            0 => retained.insert(0, b'1'),
+            at => retained[at - 1] += 1,
         }
     }
-    kept.into_iter().map(char::from).collect()
+    retained.into_iter().map(char::from).collect()
 }
 
 /// Roman numerals; 15 hashes outside 1 to 3999.

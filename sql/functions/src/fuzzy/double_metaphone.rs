@@ -74,8 +74,8 @@ impl Word {
 
     /// Whether one of the parts appears there.
     fn has(&self, at: isize, parts: &[&str]) -> bool {
-        let stands = |part: &&str| (at..).zip(part.bytes()).all(|(at, letter)| self.at(at) == letter);
-        at >= 0 && parts.iter().any(stands)
+        let matches_at = |part: &&str| (at..).zip(part.bytes()).all(|(at, letter)| self.at(at) == letter);
+        at >= 0 && parts.iter().any(matches_at)
     }
 
     fn begins(&self, parts: &[&str]) -> bool {

@@ -243,8 +243,8 @@ fn strip_text(value: &str, out: &mut Vec<u8>) -> Result<()> {
     match json::parts(value)? {
         Parts::Object(members) => {
             out.push(b'{');
-            let kept = members.iter().filter(|(_, value)| *value != "null");
-            for (at, (key, value)) in kept.enumerate() {
+            let remaining = members.iter().filter(|(_, value)| *value != "null");
+            for (at, (key, value)) in remaining.enumerate() {
                 if at > 0 {
                     out.push(b',');
                 }

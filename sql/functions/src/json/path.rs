@@ -1,14 +1,14 @@
-//! jsonpath: the functions and operators over `engine`, which runs a path. `moment`: its dates and times.
+//! jsonpath: the functions and operators over `engine`, which runs a path. `temporal`: its dates and times.
 
 mod engine;
-mod moment;
+mod temporal;
 mod place;
 
 use super::{stored, tree};
 use crate::args::{boolean, text};
 use crate::{KernelContext, Table};
 use engine::{Failure, Run};
-pub(super) use moment::Zone;
+pub(super) use temporal::Zone;
 use sql_types::types::Datum;
 use sql_types::types::json::Json;
 use sql_types::types::jsonpath::Path;

@@ -92,13 +92,13 @@ fn is_part(c: char) -> bool {
 
 /// The words in order.
 pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
-    let mut pieces = pieces(text);
-    pieces.retain(|piece| piece.class.counts() && piece.text.len() <= MAX_WORD_LENGTH);
-    pieces
+    let mut all_tokens = all_tokens(text);
+    all_tokens.retain(|token| token.class.counts() && token.text.len() <= MAX_WORD_LENGTH);
+    all_tokens
 }
 
 /// Everything that a text is made of, in order.
-pub(super) fn pieces(text: &str) -> Vec<Token<'_>> {
+pub(super) fn all_tokens(text: &str) -> Vec<Token<'_>> {
     let mut found = Vec::new();
     // The start of the current run of non-word characters.
     let mut start = 0;
@@ -162,7 +162,7 @@ mod tests {
     /// The results are those of `ts_debug` in PostgreSQL 15.
     #[test]
     fn parts_texts_as_postgres() {
-        for (text, answer) in [
+        for (text, expected) in [
             ("foo_bar e-mail", "foo bar e-mail e mail"),
             ("http://www.example.com/a/b.html", "www.example.com/a/b.html www.example.com /a/b.html"),
             (
@@ -174,7 +174,7 @@ mod tests {
             ("2024-01-05 a+b C++", "2024 -01 -05 a b C"),
         ] {
             let found: Vec<&str> = tokens(text).iter().map(|token| token.text).collect();
-            assert_eq!(found.join(" "), answer, "{text}");
+            assert_eq!(found.join(" "), expected, "{text}");
         }
     }
 }

@@ -7,7 +7,7 @@ mod fragments;
 mod options;
 
 use super::Config;
-use super::document::{Class, pieces};
+use super::document::{Class, all_tokens};
 use super::matching::matches;
 use crate::KernelContext;
 use crate::args::text;
@@ -46,7 +46,7 @@ impl HeadlineToken<'_> {
 }
 
 struct Headline<'t> {
-    pieces: Vec<HeadlineToken<'t>>,
+    all_tokens: Vec<HeadlineToken<'t>>,
     query: Option<Query>,
     options: Options,
 }
@@ -84,8 +84,8 @@ fn uses(query: &Query, lexeme: &str) -> usize {
 
 fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<HeadlineToken<'t>> {
     let (mut cut, mut place) = (Vec::new(), 0_usize);
-    for token in pieces(text) {
-        let piece = |found, repeated| HeadlineToken {
+    for token in all_tokens(text) {
+        let item = |found, repeated| HeadlineToken {
             text: token.text,
             class: token.class,
             found,
@@ -93,7 +93,7 @@ fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<Headline
             shown: false,
         };
         if matches!(token.class, Class::Space | Class::Markup | Class::Ignored) {
-            cut.push(piece(None, false));
+            cut.push(item(None, false));
             continue;
         }
         place += 1;
@@ -103,22 +103,22 @@ fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<Headline
         let found = word
             .filter(|_| count > 0)
             .map(|word| Lexeme { word, positions: vec![Position { at, weight: 0 }] });
-        cut.push(piece(found.clone(), false));
-        (1..count).for_each(|_| cut.push(piece(found.clone(), true)));
+        cut.push(item(found.clone(), false));
+        (1..count).for_each(|_| cut.push(item(found.clone(), true)));
     }
     cut
 }
 
 impl Headline<'_> {
     /// The first shortest extent from `from` on that satisfies the query.
-    fn cover(&self, from: usize, longest: usize) -> Option<(usize, usize)> {
+    fn cover(&self, from: usize, max_len: usize) -> Option<(usize, usize)> {
         let query = self.query.as_ref()?;
-        let wanted = |from: usize| (from..self.pieces.len()).find(|at| self.pieces[*at].found.is_some());
+        let wanted = |from: usize| (from..self.all_tokens.len()).find(|at| self.all_tokens[*at].found.is_some());
         let mut first = wanted(from);
         while let Some(start) = first {
             let mut last = Some(start);
-            while let Some(end) = last.filter(|end| *end == start || end - start < longest) {
-                let found = self.pieces[start..=end].iter().filter_map(|piece| piece.found.clone());
+            while let Some(end) = last.filter(|end| *end == start || end - start < max_len) {
+                let found = self.all_tokens[start..=end].iter().filter_map(|item| item.found.clone());
                 if matches(&Vector::new(found.collect()), query) {
                     return Some((start, end));
                 }
@@ -130,14 +130,14 @@ impl Headline<'_> {
     }
 
     fn show(&mut self, first: usize, last: usize) {
-        self.pieces[first..=last].iter_mut().for_each(|piece| piece.shown = true);
+        self.all_tokens[first..=last].iter_mut().for_each(|item| item.shown = true);
     }
 
     /// The first words, where nothing fits the query.
     fn show_beginning(&mut self) {
         let (mut count, mut end) = (0, 0);
-        while end < self.pieces.len() && count < self.options.min {
-            count += usize::from(!self.pieces[end].is_no_word());
+        while end < self.all_tokens.len() && count < self.options.min {
+            count += usize::from(!self.all_tokens[end].is_no_word());
             end += 1;
         }
         if end > 0 {
@@ -149,10 +149,10 @@ impl Headline<'_> {
     fn show_best(&mut self) {
         let mut best: Option<(bool, usize, bool, usize, usize)> = None;
         let mut from = 0;
-        while let Some((first, last)) = self.cover(from, self.options.longest_cover()) {
+        while let Some((first, last)) = self.cover(from, self.options.max_cover()) {
             let (start, end, wanted) = self.stretched(first, last);
             let whole = start <= first && end >= last;
-            let good = !self.pieces[end].is_bad_end(self.options.short);
+            let good = !self.all_tokens[end].is_bad_end(self.options.short);
             let better = best.is_none_or(|(known, count, ends_well, ..)| {
                 (whole, wanted) > (known, count) || (whole, wanted) == (known, count) && good && !ends_well
             });
@@ -170,8 +170,8 @@ impl Headline<'_> {
     /// A cover made longer or shorter until it has as many words as are requested: start, end, words of the query.
     fn stretched(&self, first: usize, last: usize) -> (usize, usize, usize) {
         let Options { min, max, short, .. } = self.options;
-        let count = |at: usize| usize::from(!self.pieces[at].is_no_word());
-        let wanted = |at: usize| usize::from(self.pieces[at].is_wanted());
+        let count = |at: usize| usize::from(!self.all_tokens[at].is_no_word());
+        let wanted = |at: usize| usize::from(self.all_tokens[at].is_wanted());
         let (mut length, mut found, mut start, mut end) = (0, 0, first, first);
         let mut at = first;
         while at <= last && length < max {
@@ -183,7 +183,7 @@ impl Headline<'_> {
         if length >= max {
             // Back to a good end.
             let mut at = at.min(last);
-            while length > min && at > first && self.pieces[at].is_bad_end(short) {
+            while length > min && at > first && self.all_tokens[at].is_bad_end(short) {
                 length -= count(at);
                 found -= wanted(at);
                 end = at - 1;
@@ -192,13 +192,13 @@ impl Headline<'_> {
             return (start, end, found);
         }
         at -= 1;
-        while at < self.pieces.len() && length < max {
+        while at < self.all_tokens.len() && length < max {
             if at > last {
                 length += count(at);
                 found += wanted(at);
             }
             end = at;
-            if !self.pieces[at].is_bad_end(short) && length >= min {
+            if !self.all_tokens[at].is_bad_end(short) && length >= min {
                 break;
             }
             at += 1;
@@ -209,7 +209,7 @@ impl Headline<'_> {
             for at in (0..first).rev() {
                 length += count(at);
                 found += wanted(at);
-                if length >= max || !self.pieces[at].is_bad_end(short) && length >= min {
+                if length >= max || !self.all_tokens[at].is_bad_end(short) && length >= min {
                     start = at;
                     break;
                 }
@@ -223,7 +223,7 @@ impl Headline<'_> {
             self.show_fragments();
         } else if !self.options.all {
             self.show_best();
-        } else if let Some(last) = self.pieces.len().checked_sub(1) {
+        } else if let Some(last) = self.all_tokens.len().checked_sub(1) {
             self.show(0, last);
         }
         self.print()
@@ -232,8 +232,8 @@ impl Headline<'_> {
     fn print(&self) -> String {
         let Options { open, close, delimiter, all, .. } = &self.options;
         let (mut out, mut inside, mut fragments) = (String::new(), false, 0);
-        for piece in self.pieces.iter().filter(|piece| !piece.repeated) {
-            if !piece.shown {
+        for item in self.all_tokens.iter().filter(|item| !item.repeated) {
+            if !item.shown {
                 inside = false;
                 continue;
             }
@@ -244,13 +244,13 @@ impl Headline<'_> {
                     out.push_str(delimiter);
                 }
             }
-            match piece.class {
+            match item.class {
                 Class::Markup if !all => out.push(' '),
                 Class::Whole { .. } => {}
-                _ if piece.found.is_some() => {
-                    [open.as_str(), piece.text, close].iter().for_each(|part| out.push_str(part))
+                _ if item.found.is_some() => {
+                    [open.as_str(), item.text, close].iter().for_each(|part| out.push_str(part))
                 }
-                _ => out.push_str(piece.text),
+                _ => out.push_str(item.text),
             }
         }
         out
@@ -268,8 +268,8 @@ pub(super) fn headline(cx: &KernelContext<'_>, args: &[Datum], has_options: bool
     let query = of(query)?.map(|query| plain(&query));
     let options = Options::read(options)?;
     let marked = |value: &str| {
-        let pieces = cut(config, value, query.as_ref());
-        Headline { pieces, query: query.clone(), options: options.clone() }.chosen()
+        let all_tokens = cut(config, value, query.as_ref());
+        Headline { all_tokens, query: query.clone(), options: options.clone() }.chosen()
     };
     match cx.result {
         Oid::JSON | Oid::JSONB => super::json::with_strings(document, &marked),

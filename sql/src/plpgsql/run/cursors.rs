@@ -10,7 +10,7 @@ use crate::info::objects::CursorEntry;
 use crate::ir::OutputColumn;
 use crate::plan::PlanKind;
 use crate::syntax::FetchDirection;
-use crate::syntax::plpgsql::program::{Direction, Slot, Source, Target};
+use crate::syntax::plpgsql::program::{Direction, Slot, QuerySource, Target};
 use crate::types::{Datum, RowShape};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -43,7 +43,7 @@ impl Run {
     ) -> Result<()> {
         let session = self.body.session.clone();
         let fetched = cursor.fetch(&mut cx.with_info(&session), direction, first).await;
-        fetched.map_err(SqlError::past_replanning)?;
+        fetched.map_err(SqlError::without_replanning)?;
         self.body.follow(cx)
     }
 
@@ -88,7 +88,7 @@ impl Run {
     }
 
     /// FOR over the rows of a statement.
-    pub(super) async fn begin_rows(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<()> {
+    pub(super) async fn begin_rows(&mut self, source: QuerySource, cx: &mut ExecContext<'_>) -> Result<()> {
         let ready = self.ready(source, cx).await?;
         let shape = cursor_shape(&ready)?;
         let opened = self.unnamed(&ready, shape.clone(), cx).await;
@@ -138,7 +138,7 @@ impl Run {
     }
 
     /// RETURN QUERY, and the last statement of a body in SQL that returns a set.
-    pub(super) async fn all_results(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<()> {
+    pub(super) async fn all_results(&mut self, source: QuerySource, cx: &mut ExecContext<'_>) -> Result<()> {
         let ready = self.ready(source, cx).await?;
         let count = self.keep_results(&ready, cx).await.map_err(|error| self.failed(error, &ready))?;
         ready.count(count, cx);
@@ -176,7 +176,7 @@ impl Run {
         &mut self,
         variable: Slot,
         scroll: Option<bool>,
-        source: Source,
+        source: QuerySource,
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
         let given = self.given_name(variable)?;

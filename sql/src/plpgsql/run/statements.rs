@@ -10,7 +10,7 @@ use crate::plan::{PlanKind, Planned};
 use crate::quote::quote_identifier;
 use crate::settings::Track;
 use crate::shared::stats::micros_between;
-use crate::syntax::plpgsql::program::{FragmentId, Into, Source, Target};
+use crate::syntax::plpgsql::program::{FragmentId, Into, QuerySource, Target};
 use crate::syntax::{self, Fragment};
 use crate::types::{Datum, now};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -79,18 +79,18 @@ impl Ready {
 
 impl Run {
     /// Plans a statement. Of several that EXECUTE brings all but the last run here.
-    pub(super) async fn ready(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<Ready> {
+    pub(super) async fn ready(&mut self, source: QuerySource, cx: &mut ExecContext<'_>) -> Result<Ready> {
         let empty =
             || SqlError::new(SqlState::INVALID_CURSOR_DEFINITION, "cannot open empty query as cursor");
         self.ready_if_any(source, cx).await?.ok_or_else(empty)
     }
 
     /// `None`: the text of EXECUTE is empty.
-    async fn ready_if_any(&mut self, source: Source, cx: &mut ExecContext<'_>) -> Result<Option<Ready>> {
+    async fn ready_if_any(&mut self, source: QuerySource, cx: &mut ExecContext<'_>) -> Result<Option<Ready>> {
         if self.body.routine.signature.is_volatile && follow_catalog(cx) {
             self.body.follow(cx)?;
         }
-        let Source::Query(fragment) = source else { return self.executed(cx).await };
+        let QuerySource::Query(fragment) = source else { return self.executed(cx).await };
         let ready = self.of_fragment(fragment, cx)?;
         if self.is_outdated(&ready, cx).await? {
             self.of_fragment(fragment, cx).map(Some)
@@ -201,7 +201,7 @@ impl Run {
     pub(super) fn failed(&self, error: SqlError, ready: &Ready) -> SqlError {
         let program = &self.body.routine.program;
         let computes = program.code[self.body.machine.at].value.is_some() && ready.planned.only_computes;
-        let error = error.past_replanning();
+        let error = error.without_replanning();
         if computes { error } else { self.within(error, ready.fragment, &ready.text) }
     }
 
@@ -289,7 +289,7 @@ impl Run {
     /// The value of an expression that takes a statement. ROW_COUNT does not report it.
     pub(super) async fn value(&mut self, fragment: FragmentId, cx: &mut ExecContext<'_>) -> Result<()> {
         let (mut ready, count) = (
-            Ready { began: None, ..self.ready(Source::Query(fragment), cx).await? },
+            Ready { began: None, ..self.ready(QuerySource::Query(fragment), cx).await? },
             self.body.machine.row_count,
         );
         let first = self.run(&mut ready, Some(2), cx).await?;
@@ -299,7 +299,7 @@ impl Run {
     }
 
     pub(super) async fn perform(&mut self, fragment: FragmentId, cx: &mut ExecContext<'_>) -> Result<()> {
-        let mut ready = self.ready(Source::Query(fragment), cx).await?;
+        let mut ready = self.ready(QuerySource::Query(fragment), cx).await?;
         self.run(&mut ready, None, cx).await?;
         self.set_found();
         Ok(())
@@ -313,7 +313,7 @@ impl Run {
     /// A statement as written, or EXECUTE, which leaves FOUND alone.
     pub(super) async fn statement(
         &mut self,
-        source: Source,
+        source: QuerySource,
         into: Option<&Into>,
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
@@ -354,7 +354,7 @@ impl Run {
         fragment: FragmentId,
         cx: &mut ExecContext<'_>,
     ) -> Result<Datum> {
-        let mut ready = self.ready(Source::Query(fragment), cx).await?;
+        let mut ready = self.ready(QuerySource::Query(fragment), cx).await?;
         let first = self.run(&mut ready, Some(1), cx).await?;
         ready
             .rows(first)
@@ -368,7 +368,7 @@ impl Run {
         args: &[Option<Target>],
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
-        let mut ready = self.ready(Source::Query(fragment), cx).await?;
+        let mut ready = self.ready(QuerySource::Query(fragment), cx).await?;
         let (plan, mut targets) = (ready.planned.plan.clone(), vec![]);
         if let PlanKind::Procedure(procedure) = &plan.kind {
             for (at, column) in procedure.results.iter().zip(plan.columns.iter().flatten()) {

@@ -10,7 +10,7 @@ use crate::node::SqlNode;
 use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::run;
-use crate::shared::backup_words::{duration_of, granted, kind, time_of};
+use crate::shared::backup_values::{duration_of, granted, kind, time_of};
 use crate::shared::backups::{BackupRequest, Backups, Schedule, ScheduleAction};
 use crate::syntax::Statement;
 use crate::syntax::backup::{BackupStatement, CreateSchedule, Location};

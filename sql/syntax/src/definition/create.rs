@@ -6,7 +6,7 @@ use super::{
 };
 use crate::access::role_name;
 use crate::cursor::Cursor;
-use crate::place::check_tablespace;
+use crate::tablespace::check_tablespace;
 use crate::words::OnCommit;
 use crate::{Body, Statement, statement};
 use sql_types::quote::quote_identifier;

@@ -75,8 +75,8 @@ impl Parameters {
             return Err(other.unknown(kind));
         }
         let mut all = self.0.iter().enumerate();
-        let again = all.find(|(at, one)| self.0[..*at].iter().any(|before| before.name == one.name));
-        again.map_or(Ok(()), |(_, again)| Err(super::options::conflicting(again.at)))
+        let duplicate = all.find(|(at, one)| self.0[..*at].iter().any(|before| before.name == one.name));
+        duplicate.map_or(Ok(()), |(_, duplicate)| Err(super::options::conflicting(duplicate.at)))
     }
 }
 

@@ -195,14 +195,14 @@ fn retry(c: &mut Cursor<'_>) -> Result<Retry> {
     if c.take_token(&Token::Comma) {
         c.expect(&["backoff"])?;
         let first = duration(c)?;
-        let longest = match c.take_token(&Token::Period) {
+        let max_backoff = match c.take_token(&Token::Period) {
             true => {
                 c.expect_token(&Token::Period)?;
                 duration(c)?
             }
             false => first,
         };
-        pauses = Some((first, longest.max(first)));
+        pauses = Some((first, max_backoff.max(first)));
     }
     c.expect_token(&Token::RParen)?;
     Ok(Retry { max, pauses })

@@ -23,10 +23,10 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     let mut elements = vec![];
     for (start, end) in starts.iter().copied().zip(starts[1..].iter().copied().chain([c.tokens.len()])) {
         c.at = start;
-        let turn = turn(c)?;
-        elements.push((turn, statement(c.text, c.tokens[start..end].to_vec(), c.end)?));
+        let creation_order = creation_order(c)?;
+        elements.push((creation_order, statement(c.text, c.tokens[start..end].to_vec(), c.end)?));
     }
-    elements.sort_by_key(|(turn, _)| *turn);
+    elements.sort_by_key(|(creation_order, _)| *creation_order);
     c.at = c.tokens.len();
     let elements = elements.into_iter().map(|(_, element)| element).collect();
     Ok(Some(Definition::CreateSchema { schema, elements }))
@@ -52,7 +52,7 @@ fn element_starts(c: &Cursor<'_>) -> Vec<usize> {
 }
 
 /// The rank in creation order of the element that begins here.
-fn turn(c: &mut Cursor<'_>) -> Result<usize> {
+fn creation_order(c: &mut Cursor<'_>) -> Result<usize> {
     if !c.take(&["create"]) {
         return Ok(KINDS.len());
     }

@@ -3,7 +3,7 @@
 use super::partition::{ForValues, PartitionBy, for_values, partition_by};
 use super::{Definition, create, options};
 use crate::cursor::Cursor;
-use crate::place::check_tablespace;
+use crate::tablespace::check_tablespace;
 use crate::rewrite::rewritten;
 use crate::shape::check_shape;
 use crate::words::{OnCommit, TableMethod};

@@ -2,7 +2,7 @@
 
 use super::compiler::Compiler;
 use super::fragments::{near, take_assignment, take_mark, token};
-use super::program::{Address, Condition, Declared, Op, Part, Place, Reading, Slot, Target};
+use super::program::{Address, Condition, Declared, Op, Part, SourceLocation, Reading, Slot, Target};
 use super::{state_of, wrong};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
@@ -62,7 +62,7 @@ impl Compiler<'_> {
                 }
             }
         }
-        self.place = Place::Step(self.line(), "statement block");
+        self.place = SourceLocation::Step(self.line(), "statement block");
         self.c.expect(&["begin"])?;
         // Whether there are handlers is known only after the statements.
         let entry = self.emit(Op::Try { handlers: vec![], state: 0 });
@@ -130,7 +130,7 @@ impl Compiler<'_> {
     }
 
     fn declaration(&mut self) -> Result<()> {
-        self.place = Place::Declaration(self.line());
+        self.place = SourceLocation::Declaration(self.line());
         let name = self.new_name()?;
         if self.c.take(&["alias", "for"]) {
             self.alias(name)?;

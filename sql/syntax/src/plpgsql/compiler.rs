@@ -3,7 +3,7 @@
 use super::cursors::BoundCursor;
 use super::fragments::{self, near};
 use super::program::{
-    Address, Declared, FragmentId, Header, Instruction, Op, Part, Place, Program, Reading, ReturnKind,
+    Address, Declared, FragmentId, Header, Instruction, Op, Part, SourceLocation, Program, Reading, ReturnKind,
     SELECT, Slot, Sql, SqlKind, Target, Variable, qualified,
 };
 use super::wrong;
@@ -18,7 +18,7 @@ pub(super) struct Compiler<'a> {
     pub(super) gives: ReturnKind,
     pub(super) reading: Reading,
     /// That of the next instruction.
-    pub(super) place: Place,
+    pub(super) place: SourceLocation,
     /// The function's first, the innermost last.
     pub(super) scopes: Vec<Scope>,
     /// Regions that are open.
@@ -38,7 +38,7 @@ pub(super) struct Scope {
     /// Regions that are open around it.
     pub(super) depth: usize,
     /// Of a loop: the regions that are open in its body.
-    pub(super) turn_depth: Option<usize>,
+    pub(super) body_depth: Option<usize>,
     /// Jumps to its end, and to its next iteration.
     pub(super) exits: Vec<Address>,
     pub(super) continues: Vec<Address>,
@@ -51,7 +51,7 @@ impl<'a> Compiler<'a> {
             program: Program { numbered: header.numbered, ..Program::default() },
             gives: header.gives,
             reading: header.reading,
-            place: Place::Function,
+            place: SourceLocation::Function,
             scopes: vec![],
             depth: 0,
             nesting: 0,
@@ -76,7 +76,7 @@ impl<'a> Compiler<'a> {
 
     /// What follows is a statement of that kind, which begins where the last one did.
     pub(super) fn is_at(&mut self, kind: &'static str) {
-        if let Place::Step(_, named) = &mut self.place {
+        if let SourceLocation::Step(_, named) = &mut self.place {
             *named = kind;
         }
     }

@@ -80,19 +80,19 @@ impl Compiler<'_> {
             Some("foreach") => Some(self.over_elements()?),
             _ => None,
         };
-        let turn = targets.map(|targets| {
+        let iteration = targets.map(|targets| {
             self.depth += 1;
             head = self.here();
             self.emit(Op::Iterate { targets, end: 0 })
         });
-        self.scope().turn_depth = Some(self.depth);
+        self.scope().body_depth = Some(self.depth);
         self.c.expect(&["loop"])?;
         self.steps(&["end"])?;
         self.c.expect(&["end", "loop"])?;
         let continues = std::mem::take(&mut self.scope().continues);
         self.land(continues);
         self.emit(Op::Repeat(head));
-        self.land(turn);
+        self.land(iteration);
         self.end_scope()
     }
 
@@ -168,9 +168,9 @@ impl Compiler<'_> {
         Ok(true)
     }
 
-    /// EXIT, and with `again` CONTINUE.
-    pub(super) fn exit(&mut self, again: bool, begin: usize) -> Result<()> {
-        self.is_at(if again { "CONTINUE" } else { "EXIT" });
+    /// EXIT, and with `is_continue` CONTINUE.
+    pub(super) fn exit(&mut self, is_continue: bool, begin: usize) -> Result<()> {
+        self.is_at(if is_continue { "CONTINUE" } else { "EXIT" });
         let at = self.c.offset();
         let is_labelled = matches!(self.c.peek(), Some(Token::Word(_))) && self.c.word() != Some("when");
         let label = if is_labelled { Some(self.c.label()?) } else { None };
@@ -178,7 +178,7 @@ impl Compiler<'_> {
         // The function's name is no label to leave.
         let found = self.scopes.iter().skip(1).rposition(|scope| match label {
             Some(_) => scope.label == label,
-            None => scope.turn_depth.is_some(),
+            None => scope.body_depth.is_some(),
         });
         let Some(scope) = found.map(|at| at + 1) else {
             return Err(match label {
@@ -188,18 +188,18 @@ impl Compiler<'_> {
                     ),
                     at,
                 ),
-                None if again => wrong("CONTINUE cannot be used outside a loop", begin),
+                None if is_continue => wrong("CONTINUE cannot be used outside a loop", begin),
                 None => wrong("EXIT cannot be used outside a loop, unless it has a label", begin),
             });
         };
-        let depth = if again { self.scopes[scope].turn_depth } else { Some(self.scopes[scope].depth) };
+        let depth = if is_continue { self.scopes[scope].body_depth } else { Some(self.scopes[scope].depth) };
         let Some(depth) = depth else {
             let label = label.unwrap_or_default();
             return Err(wrong(format!("block label \"{label}\" cannot be used in CONTINUE"), at));
         };
         let jump = self.emit_with(when, Op::Leave { depth, to: 0 });
         let scope = &mut self.scopes[scope];
-        let jumps = if again { &mut scope.continues } else { &mut scope.exits };
+        let jumps = if is_continue { &mut scope.continues } else { &mut scope.exits };
         jumps.push(jump);
         Ok(())
     }

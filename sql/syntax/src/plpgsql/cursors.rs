@@ -2,7 +2,7 @@
 
 use super::compiler::Compiler;
 use super::fragments::{between, closing, listed, token, whole, word};
-use super::program::{Command, Declared, Direction, FragmentId, Op, Slot, Source, SqlKind};
+use super::program::{Command, Declared, Direction, FragmentId, Op, Slot, QuerySource, SqlKind};
 use super::wrong;
 use crate::FetchDirection;
 use sql_types::{Result, SqlError, SqlState};
@@ -100,7 +100,7 @@ impl Compiler<'_> {
         for (slot, value) in bound.args.iter().zip(self.cursor_values(bound)?) {
             self.emit_with(value, Op::Declare(*slot));
         }
-        let (cursor, scroll, source) = (bound.slot, bound.scroll, Source::Query(bound.query));
+        let (cursor, scroll, source) = (bound.slot, bound.scroll, QuerySource::Query(bound.query));
         self.emit(Op::Command(Command::Open { cursor, scroll, source }));
         Ok(())
     }

@@ -132,7 +132,7 @@ pub fn qualified(label: &str, variable: &str) -> String {
 
 #[derive(Debug)]
 pub struct Instruction {
-    pub place: Place,
+    pub place: SourceLocation,
     /// The expression whose value `op` works on.
     pub value: Option<FragmentId>,
     pub op: Op,
@@ -140,7 +140,7 @@ pub struct Instruction {
 
 /// Where an instruction is from, for the error context.
 #[derive(Clone, Copy, Debug)]
-pub enum Place {
+pub enum SourceLocation {
     /// A line, and the kind of the statement that begins on it.
     Step(u32, &'static str),
     Declaration(u32),
@@ -212,7 +212,7 @@ pub enum Failure {
 #[derive(Debug)]
 pub enum Command {
     Run {
-        source: Source,
+        source: QuerySource,
         into: Option<Into>,
     },
     /// PERFORM, and the statements of a body in SQL: their rows are discarded.
@@ -220,20 +220,20 @@ pub enum Command {
     /// The last statement of a body in SQL: its first row is the result.
     ReturnRow(FragmentId),
     /// RETURN QUERY: all its rows are returned.
-    ReturnRows(Source),
+    ReturnRows(QuerySource),
     /// CALL, with the variable that each of its values is, where it is one.
     Call {
         fragment: FragmentId,
         args: Vec<Option<Target>>,
     },
     /// A region over the rows of a statement.
-    Rows(Source),
+    Rows(QuerySource),
     /// A region over the rows of an open cursor, which is closed with it.
     Through(Slot),
     Open {
         cursor: Slot,
         scroll: Option<bool>,
-        source: Source,
+        source: QuerySource,
     },
     /// FETCH, and MOVE without targets.
     Fetch {
@@ -253,7 +253,7 @@ pub enum Command {
 
 /// Where rows come from.
 #[derive(Clone, Copy, Debug)]
-pub enum Source {
+pub enum QuerySource {
     Query(FragmentId),
     /// Operands: the text, and the values of its `$n`.
     Execute,

@@ -5,7 +5,7 @@ use super::fragments::{
     between, closing, find, item, listed, near, outside, take_assignment, token, whole, word,
 };
 use super::program::{
-    Command, Diagnostic, Failure, Into, Op, Part, Place, Raise, Reading, SELECT, Source, SqlKind, Target,
+    Command, Diagnostic, Failure, Into, Op, Part, SourceLocation, Raise, Reading, SELECT, QuerySource, SqlKind, Target,
 };
 use super::wrong;
 use crate::lexer::offset_of;
@@ -53,7 +53,7 @@ impl Compiler<'_> {
     /// A flat match over the first words.
     fn step(&mut self) -> Result<()> {
         let label = self.label()?;
-        self.place = Place::Step(self.line(), "LOOP");
+        self.place = SourceLocation::Step(self.line(), "LOOP");
         let (first, begin) = (self.c.word().unwrap_or_default(), self.c.offset());
         match first {
             "begin" | "declare" => return self.block(label),
@@ -259,7 +259,7 @@ impl Compiler<'_> {
         if into.is_none() && self.c.take(&["into"]) {
             into = Some(self.receivers()?);
         }
-        self.command(Command::Run { source: Source::Execute, into })
+        self.command(Command::Run { source: QuerySource::Execute, into })
     }
 
     /// `[USING value, …]` up to one of the words.
@@ -273,14 +273,14 @@ impl Compiler<'_> {
     }
 
     /// A query, or EXECUTE of one, up to one of the words.
-    pub(super) fn source(&mut self, ends: &[&str]) -> Result<Source> {
+    pub(super) fn source(&mut self, ends: &[&str]) -> Result<QuerySource> {
         if !self.c.take(&["execute"]) {
             let query = whole(&mut self.c, ends)?;
-            return self.statement(query).map(Source::Query);
+            return self.statement(query).map(QuerySource::Query);
         }
         let text = whole(&mut self.c, &[&["using"], ends].concat())?;
         self.push(text)?;
-        self.using(ends).map(|()| Source::Execute)
+        self.using(ends).map(|()| QuerySource::Execute)
     }
 
     /// `[STRICT] target, …` after INTO.
@@ -340,7 +340,7 @@ impl Compiler<'_> {
             }
         };
         self.c.at = end;
-        let source = Source::Query(self.statement(&text)?);
+        let source = QuerySource::Query(self.statement(&text)?);
         self.command(Command::Run { source, into })
     }
 }

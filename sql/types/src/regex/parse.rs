@@ -294,13 +294,13 @@ impl Parser<'_> {
     fn repeated(&mut self, atom: Node, min: u32, max: Option<u32>, fixed: bool) -> Result<Node> {
         let lazy = !self.flags.basic && self.eat("?");
         self.skip()?;
-        let again = match self.peek() {
+        let is_repeated = match self.peek() {
             Some('*') => true,
             Some('+' | '?') => !self.flags.basic,
             Some('{') => !self.flags.basic && self.rest[1..].starts_with(|c: char| c.is_ascii_digit()),
             _ => false,
         };
-        if again || matches!(atom, Node::Assertion(_) | Node::Look { .. }) {
+        if is_repeated || matches!(atom, Node::Assertion(_) | Node::Look { .. }) {
             return Err(invalid("quantifier operand invalid"));
         }
         let greediness = match (fixed, lazy) {

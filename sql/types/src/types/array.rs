@@ -235,7 +235,7 @@ impl ArrayParser<'_> {
     /// An element: quoted, or up to a delimiter with blanks trimmed; `NULL` unquoted is null.
     fn element(&mut self) -> Result<Option<String>> {
         let mut out = String::new();
-        let (mut quoted, mut kept) = (false, 0);
+        let (mut quoted, mut trimmed_len) = (false, 0);
         let mut chars = self.rest.char_indices();
         while let Some((at, c)) = chars.next() {
             match c {
@@ -255,17 +255,17 @@ impl ArrayParser<'_> {
                             None => return Err(malformed(self.whole, "Unexpected end of input.")),
                         }
                     }
-                    kept = out.len();
+                    trimmed_len = out.len();
                 }
                 '\\' if !quoted => match chars.next() {
                     Some((_, c)) => {
                         out.push(c);
-                        kept = out.len();
+                        trimmed_len = out.len();
                     }
                     None => return Err(malformed(self.whole, "Unexpected end of input.")),
                 },
-                '}' => return self.finish_element(at, out, quoted, kept),
-                c if c == self.delimiter => return self.finish_element(at, out, quoted, kept),
+                '}' => return self.finish_element(at, out, quoted, trimmed_len),
+                c if c == self.delimiter => return self.finish_element(at, out, quoted, trimmed_len),
                 '{' => return Err(malformed(self.whole, "Unexpected \"{\" character.")),
                 c if is_space(c) => {
                     if !quoted {
@@ -275,7 +275,7 @@ impl ArrayParser<'_> {
                 _ if quoted => return Err(malformed(self.whole, "Unexpected array element.")),
                 c => {
                     out.push(c);
-                    kept = out.len();
+                    trimmed_len = out.len();
                 }
             }
         }
@@ -287,12 +287,12 @@ impl ArrayParser<'_> {
         at: usize,
         mut out: String,
         quoted: bool,
-        kept: usize,
+        trimmed_len: usize,
     ) -> Result<Option<String>> {
         let raw = &self.rest[..at];
         let is_null = !quoted && raw.trim_matches(is_space).eq_ignore_ascii_case("null");
         self.rest = &self.rest[at..];
-        out.truncate(kept);
+        out.truncate(trimmed_len);
         if !quoted && out.is_empty() {
             let c = self.rest.chars().next().unwrap_or('}');
             return Err(malformed(self.whole, &format!("Unexpected \"{c}\" character.")));

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reads_and_prints_both_forms() {
+    fn reads_and_prints_both_formats() {
         assert_eq!(&input("\\xDE ad").unwrap()[..], [0xde, 0xad]);
         assert_eq!(&input("a\\\\b\\001").unwrap()[..], [b'a', b'\\', b'b', 1]);
         assert_eq!(input("\\xg0").unwrap_err().message(), "invalid hexadecimal digit: \"g\"");

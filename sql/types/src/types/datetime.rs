@@ -93,12 +93,12 @@ mod tests {
         for line in include_str!("datetime/cases.txt").lines() {
             let parts: Vec<_> = line.splitn(3, '|').collect();
             let oid = builtin_type_named(parts[0]).unwrap();
-            let answer = match io.input(TypeRef::of(oid), parts[1]) {
+            let actual = match io.input(TypeRef::of(oid), parts[1]) {
                 Ok(value) => io.to_text(oid, &value).unwrap(),
                 Err(error) => format!("!{} {}", error.code().code(), error.message()),
             };
-            if answer != parts[2] {
-                wrong.push(format!("{line}: {answer}"));
+            if actual != parts[2] {
+                wrong.push(format!("{line}: {actual}"));
             }
         }
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));

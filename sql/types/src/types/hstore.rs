@@ -53,7 +53,7 @@ pub fn pairs(value: &Datum) -> Vec<Pair<&str>> {
 /// The value of some pairs; of equal keys the first counts.
 pub fn of<T: AsRef<str>>(mut pairs: Vec<Pair<T>>) -> Datum {
     pairs.sort_by(|(a, _), (b, _)| key_order(a.as_ref(), b.as_ref()));
-    pairs.dedup_by(|later, kept| later.0.as_ref() == kept.0.as_ref());
+    pairs.dedup_by(|later, earlier| later.0.as_ref() == earlier.0.as_ref());
     let (mut out, mut ends) = (vec![], vec![0]);
     ends.extend((pairs.len() as u32).to_be_bytes());
     for (key, value) in &pairs {

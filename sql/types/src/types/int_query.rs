@@ -103,11 +103,11 @@ impl IntQueryParser<'_> {
     }
 
     fn takes(&mut self, sign: char) -> bool {
-        let stands = self.next() == Some(sign);
-        if stands {
+        let is_next = self.next() == Some(sign);
+        if is_next {
             self.rest = &self.rest[sign.len_utf8()..];
         }
-        stands
+        is_next
     }
 
     fn any(&mut self) -> Result<IntQuery> {

@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn reads_and_prints_addresses() {
-        for (text, cidr, answer) in [
+        for (text, cidr, expected) in [
             ("192.168.1.5/24", false, "192.168.1.5/24"),
             ("192.168.1.5", false, "192.168.1.5"),
             ("10.1/16", false, "10.1.0.0/16"),
@@ -338,7 +338,7 @@ mod tests {
             ("2001:DB8::1/64", false, "2001:db8::1/64"),
             ("1.2.3.256", false, "invalid input syntax for type inet: \"1.2.3.256\""),
         ] {
-            assert_eq!(shown(text, cidr), answer, "{text}");
+            assert_eq!(shown(text, cidr), expected, "{text}");
         }
     }
 

@@ -489,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn binary_form_round_trips() {
+    fn binary_format_round_trips() {
         for text in ["0", "0.00", "-1.5", "123456789.123456789", "NaN", "Infinity", "1e100", "0.00001"] {
             let value = Numeric::parse(text).unwrap();
             let mut bytes = Vec::new();

@@ -429,7 +429,7 @@ mod tests {
 
     #[test]
     fn reads_and_prints_as_postgres() {
-        for (ty, text, answer) in [
+        for (ty, text, expected) in [
             (Oid::INT4RANGE, "[1,5]", "[1,6)"),
             (Oid::INT4RANGE, "(1,2)", "empty"),
             (Oid::INT4RANGE, " (, 3 ) ", "(,3)"),
@@ -443,7 +443,7 @@ mod tests {
             (Oid(4451), "{[1,3),[3,5), empty}", "{[1,5)}"),
             (Oid(4451), "{1}", "Expected range start."),
         ] {
-            assert_eq!(shown(ty, text), answer, "{text}");
+            assert_eq!(shown(ty, text), expected, "{text}");
         }
     }
 }

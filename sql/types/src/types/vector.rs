@@ -85,19 +85,19 @@ macro_rules! number {
             #[inline]
             fn from_stored(bytes: &[u8]) -> $ty {
                 const SIGN: $bits = 1 << (<$bits>::BITS - 1);
-                let kept = bits(bytes) as $bits;
-                <$ty>::from_bits(if kept & SIGN == 0 { !kept } else { kept ^ SIGN })
+                let encoded = bits(bytes) as $bits;
+                <$ty>::from_bits(if encoded & SIGN == 0 { !encoded } else { encoded ^ SIGN })
             }
 
             fn push_stored(self, out: &mut Vec<u8>) {
                 const SIGN: $bits = 1 << (<$bits>::BITS - 1);
                 let bits = self.to_bits();
-                let kept = match bits & SIGN {
+                let encoded = match bits & SIGN {
                     0 => bits | SIGN,
                     _ if bits == SIGN => SIGN,
                     _ => !bits,
                 };
-                out.extend(kept.to_be_bytes());
+                out.extend(encoded.to_be_bytes());
             }
         }
     };
@@ -117,18 +117,18 @@ number!(f16, u16, "halfvec", f16::from_f32, f16::to_f32);
 
 /// The numbers of a stored vector.
 #[inline]
-pub fn numbers<N: Number>(kept: &[u8]) -> impl ExactSizeIterator<Item = f32> {
-    kept.chunks_exact(N::BYTES).map(|bytes| N::from_stored(bytes).wide())
+pub fn numbers<N: Number>(encoded: &[u8]) -> impl ExactSizeIterator<Item = f32> {
+    encoded.chunks_exact(N::BYTES).map(|bytes| N::from_stored(bytes).wide())
 }
 
 /// A vector of these numbers. 22000 for none, too many, or a NaN or infinite one.
 pub fn made<N: Number>(numbers: impl ExactSizeIterator<Item = f32>) -> Result<Datum> {
     reject_count::<N>(numbers.len())?;
-    let mut kept = Vec::with_capacity(numbers.len() * N::BYTES);
+    let mut encoded = Vec::with_capacity(numbers.len() * N::BYTES);
     for number in numbers {
-        finite::<N>(number)?.push_stored(&mut kept);
+        finite::<N>(number)?.push_stored(&mut encoded);
     }
-    Ok(Datum::Bytes(Bytes::from(kept)))
+    Ok(Datum::Bytes(Bytes::from(encoded)))
 }
 
 fn wrong(message: impl Into<String>) -> SqlError {
@@ -162,8 +162,8 @@ fn reject_count<N: Number>(count: usize) -> Result<()> {
 }
 
 /// 22000 for a vector that a column with a length does not take.
-pub(super) fn reject_length(ty: Oid, kept: &[u8], length: i32) -> Result<()> {
-    let count = kept.len() / if ty == Oid::HALFVEC { f16::BYTES } else { f32::BYTES };
+pub(super) fn reject_length(ty: Oid, encoded: &[u8], length: i32) -> Result<()> {
+    let count = encoded.len() / if ty == Oid::HALFVEC { f16::BYTES } else { f32::BYTES };
     if usize::try_from(length) == Ok(count) {
         return Ok(());
     }
@@ -225,11 +225,11 @@ fn receive<N: Number>(bytes: &[u8]) -> Result<Datum> {
     made::<N>(numbers.chunks_exact(N::BYTES).map(|bytes| N::from_wire(bytes).wide()))
 }
 
-fn send<N: Number>(kept: &[u8], out: &mut Vec<u8>) {
-    let count = u16::try_from(kept.len() / N::BYTES).unwrap_or_default();
+fn send<N: Number>(encoded: &[u8], out: &mut Vec<u8>) {
+    let count = u16::try_from(encoded.len() / N::BYTES).unwrap_or_default();
     out.extend(count.to_be_bytes());
     out.extend([0, 0]);
-    kept.chunks_exact(N::BYTES).for_each(|bytes| N::from_stored(bytes).push_wire(out));
+    encoded.chunks_exact(N::BYTES).for_each(|bytes| N::from_stored(bytes).push_wire(out));
 }
 
 #[cfg(test)]
@@ -238,13 +238,13 @@ mod tests {
 
     #[test]
     fn vectors_compare_as_their_bytes() {
-        let kept = |text| match read::<f32>(text) {
+        let encoded = |text| match read::<f32>(text) {
             Ok(Datum::Bytes(bytes)) => bytes,
             other => panic!("{other:?}"),
         };
         let sorted = ["[-2]", "[-1,5]", "[-1e-45]", "[0]", "[0,-1]", "[1e-45]", "[1]", "[1,1]", "[2]"];
-        assert!(sorted.map(kept).is_sorted());
-        assert_eq!(kept("[-0]"), kept("[0]"));
+        assert!(sorted.map(encoded).is_sorted());
+        assert_eq!(encoded("[-0]"), encoded("[0]"));
         for number in [-1.5f32, 0.0, 2.25, f32::MAX, f32::MIN] {
             let mut bytes = vec![];
             number.push_stored(&mut bytes);

@@ -4,7 +4,7 @@ use super::{all_tables, database, own_views, sees, sees_column};
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{name, optional, yes};
 use crate::catalog::{Column, Identity, TableDescriptor, virtual_tables};
-use crate::pgcatalog::expression::{self, Kind, Style};
+use crate::pgcatalog::expression::{self, StoredExprKind, Style};
 use crate::pgcatalog::updatable::{self, Triggers};
 use crate::pgcatalog::{CatalogCx, types};
 use crate::privilege::builtin::is_secret;
@@ -265,7 +265,7 @@ fn plain<'a>(
 fn of_table<'a>(cx: &CatalogCx<'_>, table: &'a TableDescriptor, column: &'a Column) -> Shown<'a> {
     let names = cx.names();
     let text = |text: &String| {
-        name(expression::shown(&names, table, Kind::Column(column.number), text, Style::Plain))
+        name(expression::shown(&names, table, StoredExprKind::Column(column.number), text, Style::Plain))
     };
     let identity = column.identity.map(|kind| {
         let sequence = cx.catalog.sequence_of_column(table.oid, column.number);

@@ -6,7 +6,7 @@ use crate::catalog::builtin::value::{name, optional, yes};
 use crate::catalog::{ForeignKey, IndexDescriptor, ReferentialAction, TableDescriptor};
 use crate::pgcatalog::CatalogCx;
 use crate::pgcatalog::deparse::{self, Constraint};
-use crate::pgcatalog::expression::{self, Kind, Style};
+use crate::pgcatalog::expression::{self, StoredExprKind, Style};
 use crate::types::Datum;
 use crate::words::Deferral;
 use crate::{Oid, Result};
@@ -129,7 +129,7 @@ pub(in crate::pgcatalog) fn constraint_column_usage(cx: &CatalogCx<'_>) -> Resul
             add(table, &columns, &index.name);
         }
         for check in &table.checks {
-            let read = expression::bound(&cx.names(), table, Kind::Condition, &check.expr)?;
+            let read = expression::bound(&cx.names(), table, StoredExprKind::Condition, &check.expr)?;
             add(table, &expression::columns_read(&read), &check.name);
         }
         for key in &table.foreign_keys {

@@ -18,17 +18,17 @@ pub struct GuardedSubquery {
 /// Takes the outermost subquery that is evaluated first; DEFAULT, which no scalar expression holds, marks its place. The guard
 /// is a copy of predicates in `e`, which has to allow `Rewrite::Move`.
 pub fn take_subquery(e: &mut Expr) -> Option<GuardedSubquery> {
-    let mut conditions = vec![];
-    let (subquery, ty) = take(e, &mut conditions)?;
-    let guard = match conditions.len() {
-        0 | 1 => conditions.pop(),
-        _ => Some(Expr::new(ExprKind::And(conditions), TypeRef::of(Oid::BOOL))),
+    let mut guards = vec![];
+    let (subquery, ty) = take(e, &mut guards)?;
+    let guard = match guards.len() {
+        0 | 1 => guards.pop(),
+        _ => Some(Expr::new(ExprKind::And(guards), TypeRef::of(Oid::BOOL))),
     };
     Some(GuardedSubquery { subquery, ty, guard })
 }
 
-fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
-    let known = conditions.len();
+fn take(e: &mut Expr, guards: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
+    let known = guards.len();
     let found = match &mut e.kind {
         ExprKind::Subquery(_) => {
             let place = Expr { kind: ExprKind::Default, ty: e.ty, at: e.at };
@@ -38,22 +38,22 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
             }
         }
         ExprKind::Case { operand, arms, otherwise } => {
-            if let Some(found) = operand.as_mut().and_then(|operand| take(operand, conditions)) {
+            if let Some(found) = operand.as_mut().and_then(|operand| take(operand, guards)) {
                 return Some(found);
             }
             let mut found = None;
             for (condition, value) in arms {
-                found = take(condition, conditions).or_else(|| {
-                    let before = conditions.len();
+                found = take(condition, guards).or_else(|| {
+                    let before = guards.len();
                     let condition = &mut condition.clone();
                     if let Some(operand) = operand {
                         set_case_operand(condition, operand).ok()?;
                     }
-                    ask(condition, BoolTest::True, conditions);
-                    let found = take(value, conditions);
+                    push_guard(condition, BoolTest::True, guards);
+                    let found = take(value, guards);
                     if found.is_none() {
-                        conditions.truncate(before);
-                        ask(condition, BoolTest::NotTrue, conditions);
+                        guards.truncate(before);
+                        push_guard(condition, BoolTest::NotTrue, guards);
                     }
                     found
                 });
@@ -61,24 +61,24 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
                     break;
                 }
             }
-            found.or_else(|| otherwise.as_mut().and_then(|value| take(value, conditions)))
+            found.or_else(|| otherwise.as_mut().and_then(|value| take(value, guards)))
         }
         ExprKind::Coalesce(items) => items.iter_mut().find_map(|item| {
-            let found = take(item, conditions);
+            let found = take(item, guards);
             if found.is_none() {
                 let is_null = ExprKind::IsNull { arg: Box::new(item.clone()), negated: false };
-                ask(&Expr::new(is_null, TypeRef::of(Oid::BOOL)), BoolTest::True, conditions);
+                push_guard(&Expr::new(is_null, TypeRef::of(Oid::BOOL)), BoolTest::True, guards);
             }
             found
         }),
-        ExprKind::And(items) => in_order(items, BoolTest::NotFalse, conditions),
-        ExprKind::Or(items) => in_order(items, BoolTest::NotTrue, conditions),
+        ExprKind::And(items) => in_order(items, BoolTest::NotFalse, guards),
+        ExprKind::Or(items) => in_order(items, BoolTest::NotTrue, guards),
         _ => {
             let mut found = None;
             // The walk cannot fail: the closure does not.
             let _ = children(e, &mut |child| {
                 if found.is_none() {
-                    found = take(child, conditions);
+                    found = take(child, guards);
                 }
                 Ok(())
             });
@@ -86,7 +86,7 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
         }
     };
     if found.is_none() {
-        conditions.truncate(known);
+        guards.truncate(known);
     }
     found
 }
@@ -95,24 +95,24 @@ fn take(e: &mut Expr, conditions: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)>
 fn in_order(
     items: &mut [Expr],
     goes_on: BoolTest,
-    conditions: &mut Vec<Expr>,
+    guards: &mut Vec<Expr>,
 ) -> Option<(Subquery, TypeRef)> {
     for item in items {
-        if let Some(found) = take(item, conditions) {
+        if let Some(found) = take(item, guards) {
             return Some(found);
         }
-        ask(item, goes_on, conditions);
+        push_guard(item, goes_on, guards);
     }
     None
 }
 
-fn ask(condition: &Expr, test: BoolTest, conditions: &mut Vec<Expr>) {
+fn push_guard(condition: &Expr, test: BoolTest, guards: &mut Vec<Expr>) {
     // These nodes are valid only in their original position.
-    let tells = !any(condition, &|e| {
+    let is_movable = !any(condition, &|e| {
         matches!(e.kind, ExprKind::CaseOperand | ExprKind::SetCall { .. } | ExprKind::Default)
     });
-    if tells {
+    if is_movable {
         let kind = ExprKind::BoolTest { arg: Box::new(condition.clone()), test };
-        conditions.push(Expr::new(kind, TypeRef::of(Oid::BOOL)));
+        guards.push(Expr::new(kind, TypeRef::of(Oid::BOOL)));
     }
 }

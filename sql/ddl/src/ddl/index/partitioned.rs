@@ -8,7 +8,7 @@ use crate::ddl::stored::stored_text;
 use crate::ddl::{change, names, unique_key};
 use crate::exec::access::ExecContext;
 use crate::pgcatalog::deparse;
-use crate::pgcatalog::expression::{self, Kind, Style};
+use crate::pgcatalog::expression::{self, StoredExprKind, Style};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 
@@ -130,7 +130,7 @@ fn part_for(
     let table = current(cx, index.table)?;
     let catalog = cx.txn.catalog().snapshot();
     // One that names its table is rewritten.
-    let text = |text: &String, kind: Kind| match bind_stored_expr(catalog, text, Some(partition), None) {
+    let text = |text: &String, kind: StoredExprKind| match bind_stored_expr(catalog, text, Some(partition), None) {
         Ok(_) => Ok(text.clone()),
         Err(_) => {
             let names = Names { catalog, session: cx.info };
@@ -140,7 +140,7 @@ fn part_for(
     let column = |column: &IndexColumn| {
         Ok(IndexColumn {
             column: partition.numbers_of(&table, &[column.column]).pop().unwrap_or(0),
-            expr: column.expr.as_ref().map(|expr| text(expr, Kind::Expression)).transpose()?,
+            expr: column.expr.as_ref().map(|expr| text(expr, StoredExprKind::Expression)).transpose()?,
             ..column.clone()
         })
     };
@@ -152,7 +152,7 @@ fn part_for(
         primary: index.primary,
         constraint: index.constraint,
         deferral: index.deferral,
-        predicate: index.predicate.as_ref().map(|predicate| text(predicate, Kind::Condition)).transpose()?,
+        predicate: index.predicate.as_ref().map(|predicate| text(predicate, StoredExprKind::Condition)).transpose()?,
         nulls_not_distinct: index.nulls_not_distinct,
         options: index.options.clone(),
         parent: index.oid,

@@ -10,7 +10,7 @@ use crate::ddl::stored::spelling;
 use crate::ddl::{change, index, inherit};
 use crate::exec::access::ExecContext;
 use crate::pgcatalog::expression::columns_read;
-use crate::pgcatalog::partition::condition_text;
+use crate::pgcatalog::partition::partition_constraint_text;
 use crate::syntax::definition::{Detaching, ForValues};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
@@ -145,7 +145,7 @@ async fn keep_bounds(cx: &mut ExecContext<'_>, table: &mut TableDescriptor) -> R
     if is_hashed(table) || catalog.partitioned_above(table).any(is_hashed) {
         return Ok(());
     }
-    let Some(expr) = condition_text(catalog, table)? else { return Ok(()) };
+    let Some(expr) = partition_constraint_text(catalog, table)? else { return Ok(()) };
     let spelled = spelling(cx, table, &expr);
     if table.checks.iter().any(|check| !check.not_valid && spelling(cx, table, &check.expr) == spelled) {
         return Ok(());

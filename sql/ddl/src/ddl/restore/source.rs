@@ -13,7 +13,7 @@ use crate::ddl::names::no_database;
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store::spans as large_objects;
 use crate::shared::SequenceState;
-use crate::shared::backup_words::ts_of;
+use crate::shared::backup_values::ts_of;
 use crate::shared::backups::{BackupSnapshot, Backups, DataSnapshot, DatabaseScope, RestoreTarget};
 use crate::syntax::backup::{Restore, Restored};
 use crate::types::{Datum, TypeRef};

@@ -33,7 +33,7 @@ pub async fn run_inner(
     lock::lock_tables(cx, &plan).await?;
     cx.txn.start_statement();
     let mut rows = AllRows::default();
-    let tag = cx.runner.run_plan(&plan, values, cx, &mut rows).await.map_err(SqlError::past_replanning)?;
+    let tag = cx.runner.run_plan(&plan, values, cx, &mut rows).await.map_err(SqlError::without_replanning)?;
     // Tags of statements with rows end in their number.
     let count = tag.rsplit(' ').next().and_then(|n| n.parse().ok()).unwrap_or(0);
     Ok(StatementResult { columns: plan.columns.clone(), rows: rows.0, count })

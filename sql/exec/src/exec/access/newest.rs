@@ -50,7 +50,7 @@ impl Restart {
 
     /// An error of a statement that has begun, as the session is to see it.
     pub fn passed_on(self, error: SqlError) -> SqlError {
-        if self == Restart::Requested { error } else { error.past_replanning() }
+        if self == Restart::Requested { error } else { error.without_replanning() }
     }
 }
 

@@ -4,7 +4,7 @@
 //! not raised, as in PostgreSQL. In the lax mode arrays are unwrapped where a step wants their elements, and missing items are
 //! skipped; the strict mode reports both.
 
-use super::moment::{self, Zone};
+use super::temporal::{self, Zone};
 use super::place;
 use crate::KernelContext;
 use crate::format::{DateTimeValue, Template};
@@ -33,11 +33,11 @@ enum Flow {
 #[derive(Clone, Copy)]
 struct Item<'j> {
     value: &'j Json,
-    moment: Option<DateTimeValue>,
+    temporal: Option<DateTimeValue>,
 }
 
 fn plain(value: &Json) -> Item<'_> {
-    Item { value, moment: None }
+    Item { value, temporal: None }
 }
 
 /// An owned item.
@@ -161,7 +161,7 @@ impl Run<'_> {
                 Json::Array(items) if self.path.lax => {
                     found.extend(items.iter().map(|item| (item.clone(), None)))
                 }
-                value => found.push((value.clone(), item.moment)),
+                value => found.push((value.clone(), item.temporal)),
             }
             Ok(Flow::More)
         })?;
@@ -212,8 +212,8 @@ impl Run<'_> {
             return each(items, &mut |item| self.steps(steps, plain(item), scope, false, sink));
         }
         // Steps that hand on the item itself hand on its meaning too.
-        let same = |value: &Json| found.moment.filter(|_| std::ptr::eq(value, item));
-        let mut next = |value: &Json| self.steps(rest, Item { value, moment: same(value) }, scope, lax, sink);
+        let same = |value: &Json| found.temporal.filter(|_| std::ptr::eq(value, item));
+        let mut next = |value: &Json| self.steps(rest, Item { value, temporal: same(value) }, scope, lax, sink);
         match (step, item) {
             (Step::Key(key), Json::Object(members)) => match members.iter().find(|(own, _)| own == key) {
                 Some((_, value)) => next(value),
@@ -243,7 +243,7 @@ impl Run<'_> {
             (Step::AnyLevel(first, last), item) => {
                 let scope = Scope { lenient: true, ..scope };
                 let mut next =
-                    |value: &Json| self.steps(rest, Item { value, moment: same(value) }, scope, lax, sink);
+                    |value: &Json| self.steps(rest, Item { value, temporal: same(value) }, scope, lax, sink);
                 if *first == 0 && next(item)? == Flow::Enough {
                     return Ok(Flow::Enough);
                 }
@@ -267,9 +267,9 @@ impl Run<'_> {
                 })
             }
             (Step::DateTime(template), _) => {
-                let moment = datetime(found, template.as_deref())?;
-                let value = &Json::String(moment::shown(self.cx, moment));
-                self.steps(rest, Item { value, moment: Some(moment) }, scope, lax, sink)
+                let temporal = datetime(found, template.as_deref())?;
+                let value = &Json::String(temporal::shown(self.cx, temporal));
+                self.steps(rest, Item { value, temporal: Some(temporal) }, scope, lax, sink)
             }
             (Step::Method(method), _) => match self.method(*method, found, scope)? {
                 Some(value) => next(&value),
@@ -327,8 +327,8 @@ impl Run<'_> {
         };
         let item = found.value;
         Ok(Some(match (method, item) {
-            (Method::Type, _) if let Some(moment) = found.moment => {
-                Json::String(moment::type_name(moment).to_owned())
+            (Method::Type, _) if let Some(temporal) = found.temporal => {
+                Json::String(temporal::type_name(temporal).to_owned())
             }
             (Method::Type, item) => Json::String(crate::json::access::type_name(item).to_owned()),
             (Method::Size, Json::Array(items)) => Json::Number(Numeric::from_i64(items.len() as i64)),
@@ -338,7 +338,7 @@ impl Run<'_> {
             (Method::Abs, Json::Number(number)) => Json::Number(number.abs()),
             (Method::Floor, Json::Number(number)) => Json::Number(number.floor().map_err(Failure::Soft)?),
             (Method::Ceiling, Json::Number(number)) => Json::Number(number.ceil().map_err(Failure::Soft)?),
-            (Method::Double, Json::Number(_) | Json::String(_)) if found.moment.is_none() => double(item)?,
+            (Method::Double, Json::Number(_) | Json::String(_)) if found.temporal.is_none() => double(item)?,
             (Method::Double, _) => {
                 return Err(wrong(SqlState::NON_NUMERIC_SQL_JSON_ITEM, "a string or numeric value"));
             }
@@ -399,7 +399,7 @@ impl Run<'_> {
             ((Json::Null, _), (Json::Null, _)) => Some(std::cmp::Ordering::Equal),
             ((Json::Null, _), _) | (_, (Json::Null, _)) => return Ok(Some(operator == Operator::NotEqual)),
             ((_, Some(a)), (_, Some(b))) => {
-                moment::compare(self.cx, self.zone, *a, *b).map_err(Failure::Hard)?
+                temporal::compare(self.cx, self.zone, *a, *b).map_err(Failure::Hard)?
             }
             ((Json::Bool(a), _), (Json::Bool(b), _)) => Some(a.cmp(b)),
             ((Json::Number(a), _), (Json::Number(b), _)) => Some(a.compare(b)),
@@ -510,12 +510,12 @@ fn double(item: &Json) -> Found<Json> {
 
 /// `.datetime()`. A template that is wrong is no fault of the value.
 fn datetime(item: Item<'_>, template: Option<&str>) -> Found<DateTimeValue> {
-    let (Json::String(text), None) = (item.value, item.moment) else {
+    let (Json::String(text), None) = (item.value, item.temporal) else {
         let message = "jsonpath item method .datetime() can only be applied to a string";
         return Err(soft(SqlState::INVALID_ARGUMENT_FOR_SQL_JSON_DATETIME_FUNCTION, message));
     };
     match template {
         Some(template) => Template::new(template).map_err(Failure::Hard)?.read(text).map_err(Failure::Soft),
-        None => moment::recognized(text).map_err(Failure::Soft),
+        None => temporal::recognized(text).map_err(Failure::Soft),
     }
 }

@@ -38,7 +38,7 @@ impl Headline<'_> {
     fn extents(&self) -> Vec<Extent> {
         let mut extents = Vec::new();
         let mut from = 0;
-        while let Some((first, last)) = self.cover(from, self.options.longest_cover()) {
+        while let Some((first, last)) = self.cover(from, self.options.max_cover()) {
             let mut start = first;
             while start <= last {
                 let extent = self.next_extent(start, last);
@@ -51,11 +51,11 @@ impl Headline<'_> {
     }
 
     fn next_extent(&self, start: usize, last: usize) -> Extent {
-        let wanted = |at: &usize| self.pieces[*at].is_wanted();
+        let wanted = |at: &usize| self.all_tokens[*at].is_wanted();
         let first = (start..=last).find(wanted).unwrap_or(last);
         let (mut words, mut found, mut end) = (0, 0, first);
         while end <= last && words < self.options.max {
-            words += usize::from(!self.pieces[end].is_no_word());
+            words += usize::from(!self.all_tokens[end].is_no_word());
             found += usize::from(wanted(&end));
             end += 1;
         }
@@ -65,7 +65,7 @@ impl Headline<'_> {
         // Back to a word of the query.
         let mut at = end;
         while at > first && !wanted(&at) {
-            words = words.saturating_sub(usize::from(!self.pieces[at].is_no_word()));
+            words = words.saturating_sub(usize::from(!self.all_tokens[at].is_no_word()));
             at -= 1;
         }
         Extent { first, last: at, words, wanted: found, taken: false }
@@ -80,20 +80,20 @@ impl Headline<'_> {
             return (first, last);
         }
         let (room, mut added) = ((max - words) / 2, 0);
-        while first > 0 && added < room && !self.pieces[first - 1].shown {
+        while first > 0 && added < room && !self.all_tokens[first - 1].shown {
             first -= 1;
-            added += usize::from(!self.pieces[first].is_no_word());
+            added += usize::from(!self.all_tokens[first].is_no_word());
         }
         words += added;
-        while first < extent.first && self.pieces[first].is_bad_end(short) {
-            words -= usize::from(!self.pieces[first].is_no_word());
+        while first < extent.first && self.all_tokens[first].is_bad_end(short) {
+            words -= usize::from(!self.all_tokens[first].is_no_word());
             first += 1;
         }
-        while last + 1 < self.pieces.len() && words < max && !self.pieces[last + 1].shown {
+        while last + 1 < self.all_tokens.len() && words < max && !self.all_tokens[last + 1].shown {
             last += 1;
-            words += usize::from(!self.pieces[last].is_no_word());
+            words += usize::from(!self.all_tokens[last].is_no_word());
         }
-        while last > extent.last && self.pieces[last].is_bad_end(short) {
+        while last > extent.last && self.all_tokens[last].is_bad_end(short) {
             last -= 1;
         }
         (first, last)

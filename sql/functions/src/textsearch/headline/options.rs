@@ -62,7 +62,7 @@ impl Options {
     }
 
     /// Longer extents are not looked at.
-    pub(super) fn longest_cover(&self) -> usize {
+    pub(super) fn max_cover(&self) -> usize {
         (self.max * 10).max(100).saturating_mul(self.fragments.max(1))
     }
 }

@@ -10,7 +10,7 @@ use crate::cancel::CancelToken;
 use crate::error::Notice;
 use crate::expr::CallContext;
 use crate::expr::call::stack_address;
-use crate::syntax::plpgsql::program::{Command, FragmentId, Op, Source};
+use crate::syntax::plpgsql::program::{Command, FragmentId, Op, QuerySource};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use parking_lot::Mutex;
@@ -154,7 +154,7 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
             let rows = read(machine, env, fragment, 2)?;
             machine.take_value(&program.fragments[fragment], rows)?;
         }
-        (Stop::Command, Op::Command(Command::Run { source: Source::Query(fragment), into: Some(into) })) => {
+        (Stop::Command, Op::Command(Command::Run { source: QuerySource::Query(fragment), into: Some(into) })) => {
             let rows = read(machine, env, *fragment, env.rows_wanted(into))?;
             machine.row_count = rows.rows.len() as u64;
             machine.set_found(env.routine, !rows.rows.is_empty());
@@ -166,7 +166,7 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
             machine.row_count = read(machine, env, *fragment, MAX_ROWS)?.rows.len() as u64;
             machine.set_found(env.routine, machine.row_count > 0);
         }
-        (Stop::Command, Op::Command(Command::Rows(Source::Query(fragment)))) => {
+        (Stop::Command, Op::Command(Command::Rows(QuerySource::Query(fragment)))) => {
             let rows = read(machine, env, *fragment, MAX_ROWS)?;
             machine.begin_rows(rows, false);
         }

@@ -4,14 +4,14 @@ use super::{Env, Machine, Value};
 use crate::error::Notice;
 use crate::expr::CallContext;
 use crate::info::SessionInfo;
-use crate::syntax::plpgsql::program::{Diagnostic, Place, Raise, Target};
+use crate::syntax::plpgsql::program::{Diagnostic, SourceLocation, Raise, Target};
 use crate::syntax::plpgsql::state_of;
 use crate::types::{Datum, TypeLookup, TypeRef};
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// A place in a function, or in a DO, as a line of an error's context.
-pub fn shown_place(cx: &CallContext<'_>, function: Option<Oid>, place: Place) -> String {
+pub fn shown_place(cx: &CallContext<'_>, function: Option<Oid>, place: SourceLocation) -> String {
     let function = match function.and_then(|function| cx.catalog.function(function)) {
         None => "PL/pgSQL function inline_code_block".to_owned(),
         Some(function) if function.language == FunctionLanguage::Sql => {
@@ -23,12 +23,12 @@ pub fn shown_place(cx: &CallContext<'_>, function: Option<Oid>, place: Place) ->
         }
     };
     match place {
-        Place::Step(line, kind) => format!("{function} line {line} at {kind}"),
-        Place::Declaration(line) => {
+        SourceLocation::Step(line, kind) => format!("{function} line {line} at {kind}"),
+        SourceLocation::Declaration(line) => {
             format!("{function} line {line} during statement block local variable initialization")
         }
-        Place::Statement(number) => format!("{function} statement {number}"),
-        Place::Function => function,
+        SourceLocation::Statement(number) => format!("{function} statement {number}"),
+        SourceLocation::Function => function,
     }
 }
 

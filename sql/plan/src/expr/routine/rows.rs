@@ -2,7 +2,7 @@
 
 use super::{Env, Machine, Typed, Value, shown_place};
 use crate::expr::CallContext;
-use crate::syntax::plpgsql::program::{Into, Place, ReturnKind, Sql, Target};
+use crate::syntax::plpgsql::program::{Into, SourceLocation, ReturnKind, Sql, Target};
 use crate::types::{Datum, RowField, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
@@ -155,7 +155,7 @@ impl Machine {
         env.answer(value, "returned record type does not match expected record type").map_err(|error| {
             self.regions.clear();
             self.is_placed = true;
-            let function = shown_place(&env.call, env.routine.signature.function, Place::Function);
+            let function = shown_place(&env.call, env.routine.signature.function, SourceLocation::Function);
             error.within(format!("{function} while casting return value to function's return type"))
         })
     }

@@ -17,9 +17,9 @@ pub(super) enum Field {
     Signed(String),
 }
 
-/// Cuts a text of at most `longest` bytes into fields, in lower case; `None` if it has no such form.
-pub(super) fn split(text: &str, longest: usize) -> Option<Vec<Field>> {
-    if text.len() > longest || !text.is_ascii() {
+/// Cuts a text of at most `max_bytes` bytes into fields, in lower case; `None` if it has no such form.
+pub(super) fn split(text: &str, max_bytes: usize) -> Option<Vec<Field>> {
+    if text.len() > max_bytes || !text.is_ascii() {
         return None;
     }
     let lower = text.to_ascii_lowercase();

@@ -212,9 +212,9 @@ impl DateTimeParser<'_> {
         let runs = runs(text).ok_or(Fault::Format)?;
         let (mut known, mut text_month) = (self.given, false);
         let add = |known: &mut Parts, part: Parts| {
-            let again = *known & part != 0;
+            let is_repeated = *known & part != 0;
             *known |= part;
-            if again { Err(Fault::Format) } else { Ok(()) }
+            if is_repeated { Err(Fault::Format) } else { Ok(()) }
         };
         let (numbers, names): (Vec<&str>, Vec<&str>) =
             runs.into_iter().partition(|run| run.starts_with(|c: char| c.is_ascii_digit()));
@@ -446,7 +446,7 @@ impl DateTimeParser<'_> {
                 self.label = Some(label);
                 0
             }
-            Word::SpecialTime(moment) => self.moment(moment)?,
+            Word::SpecialTime(special_time) => self.special_time(special_time)?,
         })
     }
 
@@ -475,10 +475,10 @@ impl DateTimeParser<'_> {
         if was_day { DAY } else { MONTH }
     }
 
-    fn moment(&mut self, moment: SpecialTime) -> Result<Parts, Fault> {
+    fn special_time(&mut self, special_time: SpecialTime) -> Result<Parts, Fault> {
         let now = now(self.io);
         let local = zone::to_local(&self.io.fmt.time_zone, now);
-        let days = match moment {
+        let days = match special_time {
             SpecialTime::Now => {
                 self.set_time(local.rem_euclid(MICROS_PER_DAY));
                 if self.wanted == Wanted::Time {
@@ -497,7 +497,7 @@ impl DateTimeParser<'_> {
             SpecialTime::Yesterday => -1,
             SpecialTime::Tomorrow => 1,
             SpecialTime::Epoch | SpecialTime::Infinity | SpecialTime::NegInfinity => {
-                self.meant = match moment {
+                self.meant = match special_time {
                     SpecialTime::Epoch => Meant::Epoch,
                     SpecialTime::Infinity => Meant::Infinity,
                     _ => Meant::NegInfinity,
@@ -508,7 +508,7 @@ impl DateTimeParser<'_> {
         let (year, month, day) = calendar::civil_of_days(local.div_euclid(MICROS_PER_DAY) + days);
         self.civil = Civil { year, month, day, ..self.civil };
         self.meant = Meant::Fields;
-        Ok(if moment == SpecialTime::Now { DATE | TIME | ZONE } else { DATE })
+        Ok(if special_time == SpecialTime::Now { DATE | TIME | ZONE } else { DATE })
     }
 
     /// Checks and completes the parts.

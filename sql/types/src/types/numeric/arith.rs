@@ -234,8 +234,8 @@ impl Numeric {
         let unit = 10u16.pow((DIGIT_WIDTH - part) as u32);
         let last = self.digits[whole];
         let up = round && (u32::from(last % unit) * 2 >= u32::from(unit));
-        let kept = last - last % unit;
-        digits.push(kept);
+        let truncated = last - last % unit;
+        digits.push(truncated);
         let mut weight = self.weight;
         if up {
             let mut carry = if part == 0 { 0 } else { unit };

@@ -37,8 +37,8 @@ pub(super) fn recognized(text: &str) -> Result<DateTimeValue> {
 }
 
 /// As `.type()` names it.
-pub(super) fn type_name(moment: DateTimeValue) -> &'static str {
-    match (moment.date, moment.time, moment.offset) {
+pub(super) fn type_name(temporal: DateTimeValue) -> &'static str {
+    match (temporal.date, temporal.time, temporal.offset) {
         (_, None, _) => "date",
         (None, _, None) => "time without time zone",
         (None, ..) => "time with time zone",
@@ -48,15 +48,15 @@ pub(super) fn type_name(moment: DateTimeValue) -> &'static str {
 }
 
 /// In ISO 8601, with the offset that it was written with.
-pub(super) fn shown(cx: &KernelContext<'_>, moment: DateTimeValue) -> String {
-    let mut text = match (moment.date, moment.time) {
+pub(super) fn shown(cx: &KernelContext<'_>, temporal: DateTimeValue) -> String {
+    let mut text = match (temporal.date, temporal.time) {
         (Some(days), None) => iso(cx, Oid::DATE, &Datum::Date(days as i32)),
         (Some(days), Some(micros)) => {
             iso(cx, Oid::TIMESTAMP, &Datum::Timestamp(days * MICROS_PER_DAY + micros))
         }
         (None, micros) => iso(cx, Oid::TIME, &Datum::Time(micros.unwrap_or(0))),
     };
-    if let Some(offset) = moment.offset {
+    if let Some(offset) = temporal.offset {
         let (sign, minutes) = (if offset < 0 { '-' } else { '+' }, offset.abs() / 60);
         let end = text.strip_suffix(" BC").map_or(text.len(), str::len);
         text.insert_str(end, &format!("{sign}{:02}:{:02}", minutes / 60, minutes % 60));
@@ -86,13 +86,13 @@ pub(super) fn compare(
 }
 
 /// Microseconds; dates reach further than timestamps.
-fn local(moment: DateTimeValue) -> i128 {
-    i128::from(moment.date.unwrap_or(0)) * i128::from(MICROS_PER_DAY) + i128::from(moment.time.unwrap_or(0))
+fn local(temporal: DateTimeValue) -> i128 {
+    i128::from(temporal.date.unwrap_or(0)) * i128::from(MICROS_PER_DAY) + i128::from(temporal.time.unwrap_or(0))
 }
 
-fn zoned(cx: &KernelContext<'_>, rule: Zone, moment: DateTimeValue) -> Result<DateTimeValue> {
+fn zoned(cx: &KernelContext<'_>, rule: Zone, temporal: DateTimeValue) -> Result<DateTimeValue> {
     if rule == Zone::Rejected {
-        let (from, to) = match (moment.date, moment.time) {
+        let (from, to) = match (temporal.date, temporal.time) {
             (None, _) => ("time", "timetz"),
             (_, None) => ("date", "timestamptz"),
             _ => ("timestamp", "timestamptz"),
@@ -104,7 +104,7 @@ fn zoned(cx: &KernelContext<'_>, rule: Zone, moment: DateTimeValue) -> Result<Da
     let session = &cx.fmt.time_zone;
     let today = zone::to_local(session, cx.caller.transaction_start()).div_euclid(MICROS_PER_DAY);
     // A date beyond all timestamps is later than each of them in any zone.
-    let at = i64::try_from(local(DateTimeValue { date: moment.date.or(Some(today)), ..moment })).ok();
+    let at = i64::try_from(local(DateTimeValue { date: temporal.date.or(Some(today)), ..temporal })).ok();
     let at = at.filter(|at| sql_types::types::datetime::calendar::timestamp_is_valid(*at));
-    Ok(DateTimeValue { offset: Some(at.map_or(0, |at| zone::offset_of_local(session, at).into())), ..moment })
+    Ok(DateTimeValue { offset: Some(at.map_or(0, |at| zone::offset_of_local(session, at).into())), ..temporal })
 }

@@ -1,6 +1,6 @@
 //! A session's settings as names and canonical values, for another node.
 
-use super::{Context, Defaults, Settings, Source, Values, find};
+use super::{Context, Defaults, Settings, SettingSource, Values, find};
 use crate::Result;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -70,14 +70,14 @@ impl Settings {
     }
 
     /// Restores serialized settings, which the client already knows. Privileges were checked when they were set.
-    pub fn resume(&mut self, image: &SerializedSettings) -> Result<()> {
-        let [options, stored] = &image.defaults;
+    pub fn resume(&mut self, serialized: &SerializedSettings) -> Result<()> {
+        let [options, stored] = &serialized.defaults;
         self.begin_with_defaults(Arc::new(Defaults::of(options, stored)));
-        for (name, value) in &image.base {
-            self.set_base(name, value, Source::Server)?;
+        for (name, value) in &serialized.base {
+            self.set_base(name, value, SettingSource::Server)?;
         }
-        for (name, value) in &image.session {
-            self.set(name, Some(value), false, Source::Server)?;
+        for (name, value) in &serialized.session {
+            self.set(name, Some(value), false, SettingSource::Server)?;
         }
         self.all_reports();
         Ok(())

@@ -1,6 +1,6 @@
 //! Conversions between SQL values and the types of `backups`, and the privilege check for backups.
 
-use super::backups::{Backups, MaybeBackups, Place};
+use super::backups::{Backups, MaybeBackups, BackupLocation};
 use crate::syntax::backup::Location;
 use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
 use crate::types::{Datum, Interval};
@@ -23,9 +23,9 @@ pub fn granted(backups: &MaybeBackups, superuser: bool, command: &str) -> Result
     backups.clone().ok_or_else(|| SqlError::not_built(format!("{command} on this node")))
 }
 
-impl From<&Location> for Place {
-    fn from(location: &Location) -> Place {
-        Place { location: location.text.clone(), passphrase_file: location.passphrase_file.clone() }
+impl From<&Location> for BackupLocation {
+    fn from(location: &Location) -> BackupLocation {
+        BackupLocation { location: location.text.clone(), passphrase_file: location.passphrase_file.clone() }
     }
 }
 

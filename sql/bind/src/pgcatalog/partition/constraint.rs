@@ -8,12 +8,12 @@ use crate::types::{self, Io};
 use std::cmp::Ordering;
 
 /// Over all levels, the highest first; `None`: any row may be there.
-pub fn condition_text(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Result<Option<String>> {
+pub fn partition_constraint_text(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Result<Option<String>> {
     let mut levels = vec![];
     let mut below = table;
     for above in catalog.partitioned_above(table) {
         if let Some(Partition { bound, .. }) = &below.partition {
-            levels.push(conditions(catalog, above, bound)?);
+            levels.push(predicates(catalog, above, bound)?);
         }
         below = above;
     }
@@ -22,7 +22,7 @@ pub fn condition_text(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Res
 }
 
 /// The conjuncts of one level.
-fn conditions(
+fn predicates(
     catalog: &CatalogSnapshot,
     parent: &TableDescriptor,
     bound: &PartitionBound,
@@ -51,8 +51,8 @@ fn conditions(
     })
 }
 
-fn joined(conditions: &[String], word: &str) -> String {
-    format!("({})", conditions.join(&format!(" {word} ")))
+fn joined(predicates: &[String], word: &str) -> String {
+    format!("({})", predicates.join(&format!(" {word} ")))
 }
 
 fn present(key: &[String]) -> impl Iterator<Item = String> {
@@ -153,13 +153,13 @@ fn limit(
     end: &[RangeEdge],
     operator: fn(Option<&RangeEdge>) -> &'static str,
 ) -> Option<String> {
-    let (mut equal, mut ways) = (vec![], vec![]);
+    let (mut equal, mut disjuncts) = (vec![], vec![]);
     for (at, (part, edge)) in key.iter().zip(end).enumerate() {
         let RangeEdge::Value(value) = edge else { break };
         let value = quote_literal(value);
         let decides = format!("{part} {} {value}", operator(end.get(at + 1)));
-        ways.push(joined(&[&equal[..], &[decides]].concat(), "AND"));
+        disjuncts.push(joined(&[&equal[..], &[decides]].concat(), "AND"));
         equal.push(format!("{part} = {value}"));
     }
-    (!ways.is_empty()).then(|| joined(&ways, "OR"))
+    (!disjuncts.is_empty()).then(|| joined(&disjuncts, "OR"))
 }
