@@ -143,7 +143,11 @@ mod tests {
 
     fn stays(contents: &Contents, horizon: u64) -> String {
         let (retained, archive) = needed(contents, at(horizon));
-        format!("{} | {}", retained.into_iter().map(|id| id.0).collect::<Vec<_>>().join(" "), archive.millis())
+        format!(
+            "{} | {}",
+            retained.into_iter().map(|id| id.0).collect::<Vec<_>>().join(" "),
+            archive.millis()
+        )
     }
 
     #[test]

@@ -203,7 +203,11 @@ mod tests {
 
         env.0.store(2_500, SeqCst);
         let first = tso.next().unwrap();
-        assert_eq!((first.millis(), requested.load(SeqCst)), (2_500, 1), "the oracle follows the clock while a request is pending");
+        assert_eq!(
+            (first.millis(), requested.load(SeqCst)),
+            (2_500, 1),
+            "the oracle follows the clock while a request is pending"
+        );
 
         env.0.store(60_000, SeqCst);
         let after_pause = tso.next().unwrap();

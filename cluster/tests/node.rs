@@ -216,7 +216,10 @@ fn a_full_disk_gets_room_from_a_checkpoint() {
             break;
         }
     }
-    assert!(done == 100 && rejected > 0, "{done} done, {rejected} rejected: 4 MB went through a log of 1 MiB");
+    assert!(
+        done == 100 && rejected > 0,
+        "{done} done, {rejected} rejected: 4 MB went through a log of 1 MiB"
+    );
     assert!(node.metrics().checkpoints > 0);
 }
 

@@ -14,8 +14,8 @@ use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::store::{abandoned_records, read_abandoned};
 use sql::shared::backups::{
-    BackupRequest, BackupSnapshot, Backups, BackupLocation, ProgressRow, RestoreTarget, Schedule, ScheduleAction,
-    ScheduleRow, Taken,
+    BackupLocation, BackupRequest, BackupSnapshot, Backups, ProgressRow, RestoreTarget, Schedule,
+    ScheduleAction, ScheduleRow, Taken,
 };
 use sql::{Oid, Result, SqlError, SqlState};
 use std::path::{Path, PathBuf};
@@ -85,7 +85,11 @@ impl Backups for LeaderBackups {
         .boxed()
     }
 
-    fn open(&self, place: BackupLocation, target: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>> {
+    fn open(
+        &self,
+        place: BackupLocation,
+        target: RestoreTarget,
+    ) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>> {
         let target = backup::RestoreTarget {
             at: target.at,
             backup: target.backup.map(BackupId),

@@ -45,7 +45,7 @@ mod statements;
 mod threads;
 
 pub(crate) use cancel::Cancels;
-pub(crate) use listener::{Listener, Shared, LoginConfig};
+pub(crate) use listener::{Listener, LoginConfig, Shared};
 pub(crate) use local::SocketFile;
 pub(crate) use mock::MockVerifiers;
 pub use threads::NetworkThreads;

@@ -96,8 +96,9 @@ impl Server {
         if let Some((net, rpc)) = node.net.as_ref().zip(rpc) {
             net.serve(&node.cluster, rpc, Box::new(RpcHost(Arc::downgrade(&listener))));
         }
-        let accepting =
-            AbortOnDropHandle::new(listener.threads.accept_runtime().spawn(Listener::clone(&listener).run(sql, unix)));
+        let accepting = AbortOnDropHandle::new(
+            listener.threads.accept_runtime().spawn(Listener::clone(&listener).run(sql, unix)),
+        );
         status.get_or_init(|| shared.clone());
         let (password, read) = (shared.role.password.lock().take(), read.clone());
         Ok(Server {

@@ -152,7 +152,8 @@ async fn sampled_key_ranges_of_a_large_table_represent_all_its_rows() {
         one(&client, "select reltuples from pg_class where relname = 'line'").await.parse().unwrap();
     assert!((75_000.0..133_000.0).contains(&rows), "{rows}");
     for (column, real) in [("tenant", 1000.0), ("ord", 25_000.0), ("nr", 4.0), ("item", 997.0)] {
-        let estimate = one(&client, &format!("select n_distinct from pg_stats where attname = '{column}'")).await;
+        let estimate =
+            one(&client, &format!("select n_distinct from pg_stats where attname = '{column}'")).await;
         let estimate: f64 = estimate.parse().unwrap();
         let distinct = if estimate < 0.0 { -estimate * rows } else { estimate };
         assert!((real / 2.0..real * 2.0).contains(&distinct), "{column}: {distinct}");

@@ -151,7 +151,10 @@ async fn what_a_role_says_of_its_later_sessions_makes_it_nobody_else() {
     app.query_rows("alter role app set session_authorization = 'postgres'").await;
     let later = world.guest("app", "postgres", "").await.unwrap();
     assert_eq!(later.query_rows(WHO).await, "app|app|none|off");
-    assert_eq!(later.take_notices(), ["WARNING 42501 permission denied to set session authorization \"postgres\""]);
+    assert_eq!(
+        later.take_notices(),
+        ["WARNING 42501 permission denied to set session authorization \"postgres\""]
+    );
 
     let own = world.guest("own", "mine", "").await.unwrap();
     own.query_rows("alter database mine set role = 'postgres'").await;

@@ -4,7 +4,7 @@ mod generator;
 
 use crate::support::{connect, one, options, query_rows, start};
 use futures::SinkExt;
-use generator::{COLUMNS, INDEXES, Generator};
+use generator::{COLUMNS, Generator, INDEXES};
 use server::start::Server;
 use std::pin::pin;
 use tempfile::TempDir;

@@ -47,7 +47,8 @@ fn unpack(name: &str, into: &Path) {
 
 /// The names of the fixtures with a suffix; at least one.
 fn names(ending: &str) -> Vec<String> {
-    let files = fs::read_dir(fixtures()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let files =
+        fs::read_dir(fixtures()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let names: Vec<String> = files.filter_map(|name| Some(name.strip_suffix(ending)?.to_owned())).collect();
     assert!(!names.is_empty());
     names

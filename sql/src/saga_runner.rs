@@ -3,8 +3,8 @@
 //! All state is in the tables. A saga belongs to the node incarnation that claimed it (`owner`); a new incarnation releases the
 //! sagas of earlier ones. The runner is woken when a transaction that started sagas commits.
 
-mod pool;
 mod env;
+mod pool;
 
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::exec::access::ExecContext;
@@ -20,9 +20,9 @@ use crate::shared::Sessions;
 use crate::syntax::Isolation;
 use crate::types::now;
 use crate::{Oid, Result};
+use env::DatabaseEnv;
 use futures::FutureExt;
 use pool::Pool;
-use env::DatabaseEnv;
 use std::collections::HashSet;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -138,7 +138,8 @@ impl Runner {
                 // The next saga to finish wakes the runner.
                 return Ok(None);
             }
-            let QueryResult::Claimed(sagas, due) = self.run_query(database, RunnerQuery::Claim(max)).await? else {
+            let QueryResult::Claimed(sagas, due) = self.run_query(database, RunnerQuery::Claim(max)).await?
+            else {
                 return Ok(None);
             };
             let count = sagas.len();
@@ -159,7 +160,9 @@ impl Runner {
         let mut sums = [0; 3];
         for database in databases {
             for (sum, state) in sums.iter_mut().zip(states) {
-                if let Ok(QueryResult::Count(count)) = self.run_query(*database, RunnerQuery::Count(state)).await {
+                if let Ok(QueryResult::Count(count)) =
+                    self.run_query(*database, RunnerQuery::Count(state)).await
+                {
                     *sum += count;
                 }
             }
@@ -217,7 +220,8 @@ impl Runner {
         let QueryResult::Saga(found) = read.map_err(|()| Lost)? else { return Ok(None) };
         let (definition, record, steps) = *found;
         let claim = Claim { saga, owner: self.owner, revision: record.revision };
-        let (env, mut log) = DatabaseEnv::new(self.clone(), database, claim, definition.clone(), record, steps);
+        let (env, mut log) =
+            DatabaseEnv::new(self.clone(), database, claim, definition.clone(), record, steps);
         let wakes = drive(&definition.shape, &mut log, &env).await?;
         Ok(wakes.map(|then| (then, claim)))
     }

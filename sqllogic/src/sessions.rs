@@ -24,8 +24,8 @@
 //! Nothing here is timed: the server is polled for blocked sessions (`pg_blocking_pids`). [`script`] reads and writes the
 //! files, [`client`] holds the sessions, [`result`] formats responses as lines.
 
-pub mod result;
 pub mod client;
+pub mod result;
 pub mod script;
 
 use std::fs;

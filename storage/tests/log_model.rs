@@ -434,8 +434,17 @@ fn crashes_lose_nothing_synced_and_flips_never_pass() {
             break;
         }
     }
-    let Coverage { cases, crash_cases, unsynced_survivors, second_crashes, flips, flip_seeds, eio, fatal_eio, .. } =
-        coverage;
+    let Coverage {
+        cases,
+        crash_cases,
+        unsynced_survivors,
+        second_crashes,
+        flips,
+        flip_seeds,
+        eio,
+        fatal_eio,
+        ..
+    } = coverage;
     let faults = coverage.faults;
     eprintln!(
         "raft log model: {cases} cases; {} of {points} crash points hit, {crash_cases} crashes, \

@@ -62,7 +62,10 @@ pub(super) async fn write_message(to: &mut (impl AsyncWrite + Unpin), payload: &
 }
 
 /// Reads no byte beyond the message.
-pub(super) async fn read_message(from: &mut (impl AsyncRead + Unpin), max_bytes: usize) -> io::Result<Vec<u8>> {
+pub(super) async fn read_message(
+    from: &mut (impl AsyncRead + Unpin),
+    max_bytes: usize,
+) -> io::Result<Vec<u8>> {
     let header = from.read_u64_le().await?;
     let (length, sum) = (header as u32 as usize, (header >> 32) as u32);
     if length > max_bytes {

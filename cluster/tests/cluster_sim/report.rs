@@ -73,10 +73,6 @@ impl Times {
 impl fmt::Display for Times {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [min, median, p90, p99, max] = [0, 50, 90, 99, 100].map(|p| self.percentile(p) / 1000);
-        write!(
-            f,
-            "{} times, ms: min {min}, median {median}, p90 {p90}, p99 {p99}, max {max}",
-            self.0.len()
-        )
+        write!(f, "{} times, ms: min {min}, median {median}, p90 {p90}, p99 {p99}, max {max}", self.0.len())
     }
 }

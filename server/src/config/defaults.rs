@@ -1,7 +1,7 @@
 //! `--set NAME=VALUE`: the default settings of client sessions.
 
 use super::{ConfigError, wrong};
-use sql::settings::{Settings, SettingSource, find};
+use sql::settings::{SettingSource, Settings, find};
 
 /// Names and values, each of which a superuser could give when connecting. Of two values of a name the later one counts.
 pub(super) fn checked(pairs: &[String]) -> Result<Vec<(String, String)>, ConfigError> {

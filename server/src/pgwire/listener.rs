@@ -156,7 +156,8 @@ impl Listener {
     }
 
     fn take_relayed(self, stream: Stream, thread_handle: ThreadHandle) {
-        let (accept_runtime, pass) = (self.threads.accept_runtime().clone(), self.shared.connection_limit.enter());
+        let (accept_runtime, pass) =
+            (self.threads.accept_runtime().clone(), self.shared.connection_limit.enter());
         accept_runtime.spawn(async move {
             let received = self.shared.while_unknown(&pass, self.receive_relayed(stream, &pass)).await;
             self.assign(&thread_handle, received, pass);

@@ -181,7 +181,11 @@ impl ClientConnection {
     pub(crate) async fn send_away(mut self, error: &SqlError) -> io::Result<()> {
         let trace =
             connection_log::rejected(&connection_log::stranger(&self.handshake), &error.clone().into());
-        tokio::time::timeout(FINAL_MESSAGE_TIMEOUT, auth::reject(&mut self.socket, &mut self.out, error, trace)).await?
+        tokio::time::timeout(
+            FINAL_MESSAGE_TIMEOUT,
+            auth::reject(&mut self.socket, &mut self.out, error, trace),
+        )
+        .await?
     }
 
     async fn send_away_silently(mut self) -> io::Result<()> {

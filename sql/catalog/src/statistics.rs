@@ -8,12 +8,12 @@
 //! - `estimate`: the selectivity of predicates.
 
 mod estimate;
-mod store;
 mod size_probes;
+mod store;
 
+pub use size_probes::Size;
 pub use store::StatisticsStore;
 pub use store::{GUESSED_ROW, TableId};
-pub use size_probes::Size;
 
 use crate::Oid;
 use crate::catalog::TableDescriptor;

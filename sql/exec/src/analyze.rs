@@ -155,9 +155,10 @@ fn columns_of(codec: &TableCodec, sample: &mut Sample, option: &str) -> BTreeMap
     for column in codec.table.live_columns().filter(|_| !sampled.is_empty()) {
         let at = column.number as usize - 1;
         let mut statistics = column_statistics(codec.column_type(at), at, sampled, rows);
-        let told = column.options.iter().find(|(name, _)| name == option);
-        let told = told.and_then(|(_, count)| count.parse::<f64>().ok()).filter(|count| *count != 0.0);
-        statistics.distinct = told.unwrap_or(statistics.distinct);
+        let configured = column.options.iter().find(|(name, _)| name == option);
+        let configured =
+            configured.and_then(|(_, count)| count.parse::<f64>().ok()).filter(|count| *count != 0.0);
+        statistics.distinct = configured.unwrap_or(statistics.distinct);
         columns.insert(column.number, statistics);
     }
     columns
@@ -169,8 +170,8 @@ fn statistics_of(codec: &TableCodec, sample: &mut Sample, with_children: Option<
     let own = if codec.table.partitioned.is_some() { INHERITED } else { "n_distinct" };
     let columns = columns_of(codec, sample, own);
     let (rows, sampled) = (sample.rows, sample.sampled());
-    let asked = codec.table.statistics.iter();
-    let groups =
-        asked.filter_map(|asked| Some((asked.oid.0, group_statistics(codec, asked, sampled, rows)?)));
+    let requested = codec.table.statistics.iter();
+    let groups = requested
+        .filter_map(|requested| Some((requested.oid.0, group_statistics(codec, requested, sampled, rows)?)));
     TableStatistics { rows: rows as f64, columns, inherited, groups: groups.collect(), ..Default::default() }
 }

@@ -53,7 +53,7 @@ pub use call::{CallPlan, ProcedurePlan};
 pub use catalog_read::{CatalogKey, CatalogRead};
 pub use choose::{begins_in_batch, may_be_short};
 pub use constant::has_failing_constant;
-pub use cost::{AccessPath, Reader};
+pub use cost::{AccessPath, ReaderKind};
 pub use cost_class::CostClass;
 pub use cursor::prepare_cursor;
 pub use explain::scan::{Shown, scan};

@@ -3,7 +3,7 @@
 //! Each round runs all due tasks concurrently and waits for them, so nothing is in flight when the state machine is next
 //! consulted.
 
-use crate::machine::{Entry, Failure, StepKind, Log, Next, Shape, SagaState, Task, Timestamp};
+use crate::machine::{Entry, Failure, Log, Next, SagaState, Shape, StepKind, Task, Timestamp};
 use futures::future::join_all;
 
 /// The saga has another owner now, or the outcome of the last log write is unknown. The log must be reread before continuing.

@@ -3,7 +3,9 @@
 //! resumed from the log alone.
 
 use crate::drive::{Lost, Report, SagaEnv, StepError, drive};
-use crate::machine::{Direction, Entry, Failure, StepKind, Log, Retry, Shape, SagaState, StepShape, Task, Timestamp};
+use crate::machine::{
+    Direction, Entry, Failure, Log, Retry, SagaState, Shape, StepKind, StepShape, Task, Timestamp,
+};
 use futures::FutureExt;
 use parking_lot::Mutex;
 use std::time::Duration;
@@ -250,7 +252,9 @@ fn extend(so_far: &mut Vec<StepShape>, left: usize, stage: usize, all: &mut Vec<
     for width in 1..=left {
         for calls in 0..=width {
             let before = so_far.len();
-            so_far.extend((0..width).map(|at| step(stage, if at < calls { StepKind::Call } else { StepKind::Sql })));
+            so_far.extend(
+                (0..width).map(|at| step(stage, if at < calls { StepKind::Call } else { StepKind::Sql })),
+            );
             extend(so_far, left - width, stage + 1, all);
             so_far.truncate(before);
         }
@@ -313,7 +317,8 @@ fn pauses_double_up_to_the_maximum() {
     let ms = Duration::from_millis;
     let retry = Retry { max: 9, first_pause: ms(100), max_pause: ms(500) };
     let shape = Shape(vec![StepShape { retry, must_retry: retry, ..step(0, StepKind::Call) }]);
-    let (log, task) = (Log::new(1, SagaState::Running, None), Task { step: 0, direction: Direction::Forward });
+    let (log, task) =
+        (Log::new(1, SagaState::Running, None), Task { step: 0, direction: Direction::Forward });
     let why = Failure { message: String::new(), is_final: false, is_uncertain: false };
     let due = |attempts| shape.failed(&log, task, Entry { attempts, ..Entry::default() }, &why, 0).due;
     assert_eq!([1, 2, 3, 4, 8].map(due), [100_000, 200_000, 400_000, 500_000, 500_000]);

@@ -34,7 +34,7 @@ pub(super) fn stored_columns(plan: &CopyPlan, modify: &ModifyPlan) -> Vec<Option
     if plan.filter.is_some()
         || is_seen
         || modify.partition_tree.is_some()
-        || modify.partition_constraint.asks()
+        || modify.partition_constraint.can_fail()
     {
         return stored;
     }

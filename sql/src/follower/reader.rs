@@ -69,7 +69,8 @@ impl Drop for Running {
 impl QueryServer {
     /// Threads and catalog entries come with the first statement. Of `options` only the bounds of memory count.
     pub fn new(replica: Arc<Replica>, options: SqlOptions) -> QueryServer {
-        let shared = Shared { replica, catalog_cache: FollowerCatalogCache::default(), statements: AtomicU64::new(0) };
+        let shared =
+            Shared { replica, catalog_cache: FollowerCatalogCache::default(), statements: AtomicU64::new(0) };
         QueryServer { shared: Arc::new(shared), options, node: Mutex::new(Started::NotYet) }
     }
 

@@ -4,7 +4,7 @@ use super::wire::{self, broken};
 use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
 use crate::info::identity::Modes;
-use crate::settings::{Named, ReadFrom, Settings, SettingSource, isolation};
+use crate::settings::{Named, ReadFrom, SettingSource, Settings, isolation};
 use crate::types::Datum;
 use crate::{Oid, Result};
 use bytes::Bytes;

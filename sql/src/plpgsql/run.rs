@@ -15,7 +15,7 @@ use crate::expr::routine::{Calls, Env, Machine, Routine, Stop, shown_place};
 use crate::info::SessionInfo;
 use crate::info::effects::EffectsMark;
 use crate::resources::Spool;
-use crate::syntax::plpgsql::program::{Command, Op, ReturnKind, QuerySource, Target};
+use crate::syntax::plpgsql::program::{Command, Op, QuerySource, ReturnKind, Target};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -128,7 +128,7 @@ pub(crate) async fn call(body: Body, cx: &mut ExecContext<'_>) -> Result<Returne
     cx.txn.resume(outer);
     cx.depth -= 1;
     let value = value?;
-    Ok(match run.body.routine.signature.answer.gives {
+    Ok(match run.body.routine.signature.result.gives {
         ReturnKind::Set | ReturnKind::SetOfOuts => Returned::Set(run.results),
         ReturnKind::Procedure => Returned::Nothing,
         _ => Returned::Value(value),

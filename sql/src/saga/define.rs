@@ -1,8 +1,8 @@
 //! CREATE SAGA, and what EXPLAIN SAGA shows.
 
 use super::definition::{Column, Definition, NameScope, Statement, Types, call_columns, statement, steps_of};
-use super::machine::{StepKind, Retry};
-use super::store::{Fields, run_query, ensure, int4, oid, text};
+use super::machine::{Retry, StepKind};
+use super::store::{Fields, ensure, int4, oid, run_query, text};
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
 use crate::plan::prepare::resolve_type;

@@ -4,7 +4,7 @@
 //! `define` infers each step's result columns when the saga is created. `Types` stores them, so that a running saga reads its
 //! values as they were written, even if the tables change.
 
-use super::machine::{Direction, StepKind, Retry, Shape, StepShape, Task};
+use super::machine::{Direction, Retry, Shape, StepKind, StepShape, Task};
 use crate::bind::ParamTypes;
 use crate::plan::Plans;
 use crate::syntax::definition::{CreateSaga, Retry as Declared, SagaStep, Work};

@@ -3,7 +3,7 @@
 
 use super::define::plan_text;
 use super::definition::Definition;
-use super::store::{Fields, run_query, int8, oid, text, timestamp};
+use super::store::{Fields, int8, oid, run_query, text, timestamp};
 use super::values::Values;
 use super::{export, upgrade};
 use crate::bind::Names;
@@ -118,8 +118,11 @@ pub(super) async fn current(
     cx: &mut ExecContext<'_>,
 ) -> Result<(i64, Arc<Definition>)> {
     let key = [text(Some(&saga.name)), oid(saga.scope)];
-    let row =
-        run_query(Statements::of(cx).current, &key, cx).await?.rows.pop().ok_or_else(|| no_saga(&saga.name))?;
+    let row = run_query(Statements::of(cx).current, &key, cx)
+        .await?
+        .rows
+        .pop()
+        .ok_or_else(|| no_saga(&saga.name))?;
     let id = Fields::of(row).required_number()?;
     Ok((id, definition(id, cx).await?))
 }
@@ -289,8 +292,12 @@ async fn intervene(
     let update = "UPDATE pg_saga.saga SET state = $2, compensates = $3, revision = revision + 1,
             next_run = CASE WHEN owner IS NULL THEN $4 END WHERE id = $1";
     let now = timestamp(Some(now()));
-    run_query(update, &[int8(Some(id)), text(Some(state)), (Oid::BOOL, Datum::Bool(will_compensate)), now.clone()], cx)
-        .await?;
+    run_query(
+        update,
+        &[int8(Some(id)), text(Some(state)), (Oid::BOOL, Datum::Bool(will_compensate)), now.clone()],
+        cx,
+    )
+    .await?;
     let audit = "INSERT INTO pg_saga.audit (saga, at, role, action, reason) VALUES ($1, $2, $3, $4, $5)";
     let who = text(Some(&*caller.role_name));
     run_query(audit, &[int8(Some(id)), now, who, text(Some(command.name())), text(Some(reason))], cx).await?;

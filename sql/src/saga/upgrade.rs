@@ -5,7 +5,7 @@
 //!    all nodes know descriptors of sagas. Until then sagas start and run, but their definitions cannot change.
 
 use super::functions::Statements;
-use super::store::{Fields, SAGAS_VIEW, VISIBLE_SAGAS_VIEW, run_query, define_all};
+use super::store::{Fields, SAGAS_VIEW, VISIBLE_SAGAS_VIEW, define_all, run_query};
 use crate::catalog::feature::SAGA_OBJECTS;
 use crate::catalog::sagas::{is_protected, is_upgraded};
 use crate::exec::access::{ExecContext, Steps};

@@ -9,7 +9,7 @@ use crate::saga::call::{CallError, Request, Response};
 use crate::saga::definition::{Definition, Statement};
 use crate::saga::drive::{Lost, Report, SagaEnv, StepError};
 use crate::saga::log::{self, Claim, Line, Record, Steps};
-use crate::saga::machine::{Direction, Entry, Failure, StepKind, Log, SagaState, Task, Timestamp};
+use crate::saga::machine::{Direction, Entry, Failure, Log, SagaState, StepKind, Task, Timestamp};
 use crate::saga::values::{StepResult, Values};
 use crate::syntax::Isolation;
 use crate::types::now;

@@ -45,9 +45,7 @@ impl Session {
 
     /// Up to the end of its query string, or to Sync, such a transaction takes no statement that means another timestamp.
     pub(super) fn check_as_of(&self, statement: &Statement) -> Result<()> {
-        if self.txn.as_of.is_none()
-            || self.txn.phase != Phase::Implicit
-            || self.txn.as_of == statement.as_of
+        if self.txn.as_of.is_none() || self.txn.phase != Phase::Implicit || self.txn.as_of == statement.as_of
         {
             return Ok(());
         }

@@ -175,7 +175,10 @@ impl Session {
         }
         // Only this session ever takes the lock.
         let mut counted = prepared.counted.lock();
-        if counted.cached.as_ref().is_none_or(|(stats, _)| stats.is_gone() || stats.key.role != self.info.role)
+        if counted
+            .cached
+            .as_ref()
+            .is_none_or(|(stats, _)| stats.is_gone() || stats.key.role != self.info.role)
         {
             counted.cached = self.find_counters(prepared, counted.parameters);
         }

@@ -217,7 +217,8 @@ impl Session {
             Some(savepoint) => {
                 self.settings.restore(savepoint.settings.clone());
                 self.txn.deferred.truncate(savepoint.deferred);
-                if let (Some(handle), Some(txn_savepoint)) = (&mut self.txn.handle, &savepoint.txn_savepoint) {
+                if let (Some(handle), Some(txn_savepoint)) = (&mut self.txn.handle, &savepoint.txn_savepoint)
+                {
                     // A savepoint the store has lost stays failed: the client can only roll back.
                     let _ = handle.rollback_to(txn_savepoint);
                 }

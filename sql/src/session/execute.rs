@@ -331,7 +331,12 @@ impl Session {
             Effect::Setting(change) => {
                 if !self.set_special(&change.name, Some(&change.value), change.local)? {
                     // The privilege was checked at the request, possibly under another role.
-                    self.settings.set(&change.name, Some(&change.value), change.local, SettingSource::Server)?;
+                    self.settings.set(
+                        &change.name,
+                        Some(&change.value),
+                        change.local,
+                        SettingSource::Server,
+                    )?;
                 }
             }
         }

@@ -16,7 +16,7 @@ use crate::info::locks::SessionLocks;
 use crate::info::{SecurityContext, SessionInfo, usable_schemas};
 use crate::node::SqlNode;
 use crate::privilege::member;
-use crate::settings::{Settings, SettingSource};
+use crate::settings::{SettingSource, Settings};
 use crate::shared::session_registry::SessionEntry;
 use crate::shared::stats::DatabaseCount;
 use crate::shared::{Phase, SessionHandle};
@@ -91,7 +91,9 @@ impl Session {
         let configured = start.entry.sessions.configured().settings;
         let configured = configured.iter().map(|(name, value)| (*name, value.as_str()));
         for (name, value) in server.into_iter().chain(configured) {
-            settings.set_base(name, value, SettingSource::Server).expect("the server's own settings are valid");
+            settings
+                .set_base(name, value, SettingSource::Server)
+                .expect("the server's own settings are valid");
         }
         let info = SessionInfo {
             catalog: Arc::default(),

@@ -9,7 +9,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::error::Notice;
 use crate::info::role::{NONE, may_authorize, may_become};
 use crate::privilege::member;
-use crate::settings::{Settings, SettingSource, find};
+use crate::settings::{SettingSource, Settings, find};
 use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;

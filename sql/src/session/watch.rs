@@ -101,7 +101,8 @@ async fn log_waits(session: Arc<SessionHandle>, locks: Weak<SessionLocks>, text:
         if blockers.is_empty() {
             continue;
         }
-        let wait = seen.get_or_insert_with(|| Wait { since: Instant::now(), blockers: vec![], logged_for: None });
+        let wait =
+            seen.get_or_insert_with(|| Wait { since: Instant::now(), blockers: vec![], logged_for: None });
         wait.blockers = blockers;
         if wait.logged_for.is_none() && wait.since.elapsed() >= long {
             session_line!(

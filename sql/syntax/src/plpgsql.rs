@@ -15,7 +15,7 @@ use crate::Cursor;
 use crate::lexer::tokens;
 use crate::words::FunctionLanguage;
 use compiler::Compiler;
-use program::{Command, Failure, Fragment, Header, Op, SourceLocation, Program, ReturnKind, QuerySource};
+use program::{Command, Failure, Fragment, Header, Op, Program, QuerySource, ReturnKind, SourceLocation};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 use std::sync::Arc;

@@ -6,7 +6,7 @@ use super::errors::{from_parser, syntax, too_deep};
 use super::lexer::{end_of, offset_of, tokens};
 use super::rewrite::rewritten;
 use super::shape::check_shape;
-use super::{Body, Statement, access, as_of, backup, copy, definition, explain, tablespace, session};
+use super::{Body, Statement, access, as_of, backup, copy, definition, explain, session, tablespace};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};

@@ -57,7 +57,9 @@ impl Follower {
         }
         let mut log = self.log.lock();
         for (range, apply_state) in applied_indexes {
-            for (_, _, batch) in log.extract_if(.., |(of, index, _)| *of == range && *index <= apply_state.applied) {
+            for (_, _, batch) in
+                log.extract_if(.., |(of, index, _)| *of == range && *index <= apply_state.applied)
+            {
                 self.engine.apply(&[(range, &batch, apply_state)]).unwrap();
                 self.replica.applied(range, &batch);
             }

@@ -117,7 +117,8 @@ impl<'a> Scene<'a> {
                 results.insert(name, result::lines(&reply, &self.processes));
                 continue;
             }
-            let blocked = self.all_blocked().map_err(|error| format!("polling for blocked sessions: {error}"))?;
+            let blocked =
+                self.all_blocked().map_err(|error| format!("polling for blocked sessions: {error}"))?;
             if blocked && must_finish.is_none_or(|name| results.contains_key(name)) {
                 return Ok(results);
             }

@@ -156,7 +156,9 @@ impl HybridEngine {
         let last = lsm_batches.pop().expect("one of them touches the tree");
         self.write_both(writer, (last, for_btree), |last| {
             let lsm_batches = batches.iter().zip(lsm_batches.iter().chain([last]));
-            self.lsm.apply(&lsm_batches.map(|((range, _, state), rest)| (*range, rest, *state)).collect::<Vec<_>>())
+            self.lsm.apply(
+                &lsm_batches.map(|((range, _, state), rest)| (*range, rest, *state)).collect::<Vec<_>>(),
+            )
         })
     }
 

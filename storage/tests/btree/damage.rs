@@ -46,7 +46,8 @@ fn flipped_bytes() {
                     assert!(found == contents, "seed {seed}: byte {offset} has changed the contents")
                 }
                 Err(error) => {
-                    let extent = reported_offset(&error)..reported_offset(&error) + 16 * run.options.page_bytes as u64;
+                    let extent =
+                        reported_offset(&error)..reported_offset(&error) + 16 * run.options.page_bytes as u64;
                     assert!(extent.contains(&offset), "byte {offset}: {error}");
                     rejected += 1;
                 }

@@ -29,7 +29,8 @@ fn random_operations() {
             (0..10).for_each(|_| compare_reads(&mut run, &snapshot, &shown));
             open_snapshots.push((snapshot, shown));
             if open_snapshots.len() > 3 {
-                let (snapshot, shown) = open_snapshots.swap_remove(run.rng.random_range(0..open_snapshots.len()));
+                let (snapshot, shown) =
+                    open_snapshots.swap_remove(run.rng.random_range(0..open_snapshots.len()));
                 assert!(Model::of(&snapshot).unwrap() == shown, "seed {seed}: a snapshot has changed");
             }
         }

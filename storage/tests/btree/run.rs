@@ -183,7 +183,8 @@ impl Run {
             "seed {seed}: less than was persisted"
         );
         let found = self.durable.iter().find(|model| model.applied == applied);
-        self.model = found.unwrap_or_else(|| panic!("seed {seed}: iteration {applied} is no checkpoint")).clone();
+        self.model =
+            found.unwrap_or_else(|| panic!("seed {seed}: iteration {applied} is no checkpoint")).clone();
         self.durable = vec![self.model.clone()];
         self.compare();
     }

@@ -135,7 +135,9 @@ impl Model {
                     }
                     Op::DeleteRange { space, lo, hi } => self.spaces[space as usize]
                         .retain(|k, _| &k[..] < lo || !hi.is_empty() && &k[..] >= hi),
-                    Op::Load { .. } | Op::Purge { .. } => unreachable!("iterations have no files and no versions"),
+                    Op::Load { .. } | Op::Purge { .. } => {
+                        unreachable!("iterations have no files and no versions")
+                    }
                 }
             }
             self.states.insert(*range, *state);

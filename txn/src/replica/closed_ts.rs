@@ -19,7 +19,9 @@ impl ClosedTimestamp {
     /// Whether all that these states hold lies within the applied indexes.
     pub(super) fn covers(&self, states: &[(RangeId, ApplyState)]) -> bool {
         states.iter().all(|(range, state)| {
-            self.applied_indexes.iter().any(|(range_id, required)| range_id == range && required.applied >= state.applied)
+            self.applied_indexes
+                .iter()
+                .any(|(range_id, required)| range_id == range && required.applied >= state.applied)
         })
     }
 }

@@ -48,8 +48,11 @@ fn a_follower_reads_what_the_leader_reads() {
 
 #[test]
 fn a_replica_that_reads_stale_memory_is_caught() {
-    let variants =
-        [(Bug::ReplicaNotNotified, "by key"), (Bug::ReplicaNotNotified, "cached"), (Bug::ReplicaStartsInformed, "cached")];
+    let variants = [
+        (Bug::ReplicaNotNotified, "by key"),
+        (Bug::ReplicaNotNotified, "cached"),
+        (Bug::ReplicaStartsInformed, "cached"),
+    ];
     for (bug, variant) in variants {
         let shows = |seed: &u64| {
             run(*seed, Some(bug), &mut Seen::default()).is_err_and(|why| why.starts_with(variant))

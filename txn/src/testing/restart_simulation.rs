@@ -152,8 +152,10 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
     report.add("seeds", 1);
     report.add("virtual seconds", world.durable_state.clock.now().as_secs());
     report.add("commits", history.committed.len() as u64);
-    report
-        .add("commits tried", report.get("unacknowledged commits") + (history.committed.len() + rejected) as u64);
+    report.add(
+        "commits tried",
+        report.get("unacknowledged commits") + (history.committed.len() + rejected) as u64,
+    );
     report.trace(&[history.trace, world.durable_state.vfs.ops()]);
     Ok(report)
 }

@@ -13,7 +13,9 @@ const STATE: &str =
 fn unpack() -> Workspace {
     let (workspace, archive) =
         (Workspace::new(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/older/overloads/kept.tar.gz"));
-    assert!(Command::new("tar").args(["-xzf", archive, "-C", &workspace.path("")]).status().unwrap().success());
+    assert!(
+        Command::new("tar").args(["-xzf", archive, "-C", &workspace.path("")]).status().unwrap().success()
+    );
     workspace
 }
 

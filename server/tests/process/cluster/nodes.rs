@@ -53,7 +53,11 @@ impl Nodes {
     pub(super) fn start(&mut self, id: u64) {
         let words = self.words();
         let server = Server::start(&self.dir(id), &words.iter().map(String::as_str).collect::<Vec<_>>());
-        assert!(server.status_block.contains(&format!("node        {id} of cluster")), "{}", server.status_block);
+        assert!(
+            server.status_block.contains(&format!("node        {id} of cluster")),
+            "{}",
+            server.status_block
+        );
         self.running.insert(id, server);
     }
 

@@ -7,7 +7,7 @@ use crate::ir::{Expr, ExprKind, Properties, rewrite};
 use crate::registry::{ProcRow, Registry};
 use crate::syntax::lexer::tokens;
 use crate::syntax::parse_function;
-use crate::syntax::plpgsql::program::{Command, Header, Op, Program, Reading, ReturnKind, QuerySource};
+use crate::syntax::plpgsql::program::{Command, Header, Op, Program, QuerySource, Reading, ReturnKind};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlState};

@@ -18,7 +18,7 @@ use crate::ir::{
 };
 use crate::registry::Registry;
 use crate::syntax::lexer::offset_of;
-use crate::syntax::traversal::{Cycle, WithItem, Search, SearchOrder};
+use crate::syntax::traversal::{Cycle, Search, SearchOrder, WithItem};
 use crate::types::{Datum, TypeRef, record};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Ident;

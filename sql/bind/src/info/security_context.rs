@@ -5,7 +5,7 @@ use super::role::check_identity;
 use super::{SessionInfo, schemas_of};
 use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::privilege::member::is_superuser;
-use crate::settings::{Settings, SettingSource};
+use crate::settings::{SettingSource, Settings};
 use crate::{Oid, Result};
 use std::sync::Arc;
 

@@ -142,7 +142,10 @@ fn excluded(names: &Names<'_>, table: &TableDescriptor, index: &IndexDescriptor,
     }
     text += &options(index);
     if let Some(predicate) = &index.predicate {
-        text += &format!(" WHERE ({})", expression::shown(names, table, StoredExprKind::Condition, predicate, style));
+        text += &format!(
+            " WHERE ({})",
+            expression::shown(names, table, StoredExprKind::Condition, predicate, style)
+        );
     }
     text
 }
@@ -193,7 +196,10 @@ pub fn index(names: &Names<'_>, index: &IndexDescriptor, table: &TableDescriptor
     }
     text += &options(index);
     if let Some(predicate) = &index.predicate {
-        text += &format!(" WHERE {}", expression::shown(names, table, StoredExprKind::Condition, predicate, style));
+        text += &format!(
+            " WHERE {}",
+            expression::shown(names, table, StoredExprKind::Condition, predicate, style)
+        );
     }
     text
 }

@@ -80,7 +80,12 @@ pub(super) fn node_list(texts: &[&str]) -> Datum {
 }
 
 /// Binds a stored expression of a table.
-pub(super) fn bound(names: &Names<'_>, table: &TableDescriptor, kind: StoredExprKind, text: &str) -> Result<Expr> {
+pub(super) fn bound(
+    names: &Names<'_>,
+    table: &TableDescriptor,
+    kind: StoredExprKind,
+    text: &str,
+) -> Result<Expr> {
     let want = match kind {
         StoredExprKind::Column(number) => table.column(number).map(|c| c.ty),
         StoredExprKind::Condition => Some(TypeRef::of(Oid::BOOL)),
@@ -97,7 +102,13 @@ pub(super) fn bound(names: &Names<'_>, table: &TableDescriptor, kind: StoredExpr
 }
 
 /// A stored expression in PostgreSQL's spelling. One that no longer binds is shown as it was written.
-pub fn shown(names: &Names<'_>, table: &TableDescriptor, kind: StoredExprKind, text: &str, style: Style) -> String {
+pub fn shown(
+    names: &Names<'_>,
+    table: &TableDescriptor,
+    kind: StoredExprKind,
+    text: &str,
+    style: Style,
+) -> String {
     match bound(names, table, kind, text) {
         Ok(expr) => print(names, table, &expr, style),
         Err(_) => text.to_owned(),

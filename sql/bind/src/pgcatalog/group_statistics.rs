@@ -26,7 +26,12 @@ fn each(
             continue;
         };
         for stats_object in &table.statistics {
-            rows.extend(statistics.groups.get(&stats_object.oid.0).map(|found| row(table, stats_object, texts(found))));
+            rows.extend(
+                statistics
+                    .groups
+                    .get(&stats_object.oid.0)
+                    .map(|found| row(table, stats_object, texts(found))),
+            );
         }
     }
     rows

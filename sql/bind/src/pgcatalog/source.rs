@@ -241,7 +241,10 @@ const INFORMATION_SCHEMA: &[(&str, VirtualSource)] = &[
 /// The source of a relation; a relation without an entry is not implemented.
 pub fn of(table: &VirtualTable) -> VirtualSource {
     let lines = if table.schema == Oid::PG_CATALOG { PG_CATALOG } else { INFORMATION_SCHEMA };
-    lines.iter().find(|(relation, _)| *relation == table.name).map_or(VirtualSource::NotBuilt, |(_, source)| *source)
+    lines
+        .iter()
+        .find(|(relation, _)| *relation == table.name)
+        .map_or(VirtualSource::NotBuilt, |(_, source)| *source)
 }
 
 /// Whether only PostgreSQL and extensions have rows in it.

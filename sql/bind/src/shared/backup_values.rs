@@ -1,6 +1,6 @@
 //! Conversions between SQL values and the types of `backups`, and the privilege check for backups.
 
-use super::backups::{Backups, MaybeBackups, BackupLocation};
+use super::backups::{BackupLocation, Backups, MaybeBackups};
 use crate::syntax::backup::Location;
 use crate::types::datetime::calendar::UNIX_EPOCH_MICROS;
 use crate::types::{Datum, Interval};

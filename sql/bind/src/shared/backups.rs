@@ -16,7 +16,11 @@ pub trait Backups: Send + Sync {
     /// Ends when the backup is complete at its location.
     fn take(&self, order: BackupRequest) -> BoxFuture<'_, Result<Taken>>;
     /// Opens the backups that hold the state at `target`.
-    fn open(&self, place: BackupLocation, target: RestoreTarget) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>>;
+    fn open(
+        &self,
+        place: BackupLocation,
+        target: RestoreTarget,
+    ) -> BoxFuture<'_, Result<Box<dyn BackupSnapshot>>>;
     /// Tests the location, stores the schedule in a transaction of its own, and starts it. 42710 if the name or the location
     /// has one.
     fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>>;

@@ -9,7 +9,7 @@ use crate::info::role::check_identity;
 use crate::privilege::disclosure::require_examine;
 use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
-use crate::settings::{Settings, SettingSource};
+use crate::settings::{SettingSource, Settings};
 use crate::shared::activity::Activity;
 use crate::shared::{SequenceState, check_bounds, check_notification};
 use crate::syntax::lexer::MAX_IDENTIFIER;

@@ -1,7 +1,7 @@
 //! Server-wide defaults, which role and session settings override. They come from `--set` and ALTER SYSTEM, which takes
 //! precedence.
 
-use super::{Context, Definition, Layers, Named, SettingId, Settings, SettingSource, Values, find};
+use super::{Context, Definition, Layers, Named, SettingId, SettingSource, Settings, Values, find};
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
 

@@ -213,7 +213,9 @@ fn definition(file: &File, row: &Row) -> Definition {
     let (name, min, max) = (field("name"), field("min_val"), field("max_val"));
     let kind = match field("vartype") {
         "bool" => SettingKind::Bool,
-        "integer" => SettingKind::Integer { min: min.parse().unwrap_or(0), max: max.parse().unwrap_or(i64::MAX) },
+        "integer" => {
+            SettingKind::Integer { min: min.parse().unwrap_or(0), max: max.parse().unwrap_or(i64::MAX) }
+        }
         "real" => SettingKind::Real { min: min.parse().unwrap_or(0.0), max: max.parse().unwrap_or(f64::MAX) },
         "enum" => {
             let values = field("enumvals").trim_start_matches('{').trim_end_matches('}').split(',');

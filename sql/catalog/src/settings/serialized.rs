@@ -1,6 +1,6 @@
 //! A session's settings as names and canonical values, for another node.
 
-use super::{Context, Defaults, Settings, SettingSource, Values, find};
+use super::{Context, Defaults, SettingSource, Settings, Values, find};
 use crate::Result;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;

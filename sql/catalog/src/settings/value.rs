@@ -37,12 +37,14 @@ fn invalid(definition: &Definition, text: &str) -> SqlError {
 pub(super) fn canonical(definition: &Definition, text: &str) -> Result<String> {
     match &definition.kind {
         SettingKind::String => Ok(text.to_owned()),
-        SettingKind::Bool => parse_bool(text).map(|on| if on { "on" } else { "off" }.to_owned()).ok_or_else(|| {
-            SqlError::new(
-                SqlState::INVALID_PARAMETER_VALUE,
-                format!("parameter \"{}\" requires a Boolean value", definition.name),
-            )
-        }),
+        SettingKind::Bool => {
+            parse_bool(text).map(|on| if on { "on" } else { "off" }.to_owned()).ok_or_else(|| {
+                SqlError::new(
+                    SqlState::INVALID_PARAMETER_VALUE,
+                    format!("parameter \"{}\" requires a Boolean value", definition.name),
+                )
+            })
+        }
         SettingKind::Enum(values) => enumerated(definition, values, text),
         SettingKind::Integer { min, max } => integer(definition, text, *min, *max),
         SettingKind::Real { min, max } => real(definition, text, *min, *max),

@@ -121,14 +121,14 @@ impl ParameterReader<'_, '_> {
         }
         let no_integer =
             |_| SqlError::new(SqlState::SYNTAX_ERROR, format!("{sspace} requires an integer value"));
-        let ways = [("READ_ONLY", 'r'), ("SHAREABLE", 's'), ("READ_WRITE", 'w')];
+        let choices = [("READ_ONLY", 'r'), ("SHAREABLE", 's'), ("READ_WRITE", 'w')];
         let mode = AggregateMode {
             state,
             initial,
             transition: transition.oid,
             finish: finish.map(|finish| finish.oid),
             finish_extra,
-            finish_modify: letter(given, &modify, ways)?.unwrap_or('r'),
+            finish_modify: letter(given, &modify, choices)?.unwrap_or('r'),
             space: given.text(&sspace).map_or(Ok(0), str::parse).map_err(no_integer)?,
         };
         Ok((mode, finish.map_or(state, |finish| finish.returns)))
@@ -136,8 +136,8 @@ impl ParameterReader<'_, '_> {
 
     fn check_state(&self, state: Oid, initial: Option<&str>) -> Result<()> {
         if is_polymorphic(state) {
-            let is_told = self.args.iter().any(|arg| is_polymorphic(*arg));
-            return if is_told { Ok(()) } else { Err(invalid("cannot determine transition data type")) };
+            let is_deducible = self.args.iter().any(|arg| is_polymorphic(*arg));
+            return if is_deducible { Ok(()) } else { Err(invalid("cannot determine transition data type")) };
         }
         match Registry::get().type_by_oid(state).filter(|row| row.category == 'P').map(|row| row.name) {
             Some("internal") if self.cx.info.superuser => {
@@ -177,13 +177,13 @@ impl ParameterReader<'_, '_> {
                 Err(invalid(format!("aggregate {name} must not be specified without mstype")))
             });
         }
-        let (mode, answer) = self.mode("m")?;
+        let (mode, moving_result) = self.mode("m")?;
         let inverse = self.given.object("minvfunc");
         let inverse = inverse
             .ok_or_else(|| invalid("aggregate minvfunc must be specified when mstype is specified"))?;
         let inverse = self.to_state("inverse transition", inverse, mode.state, self.args)?;
-        if answer != returns {
-            let (moving, plain) = (self.shown(answer), self.shown(returns));
+        if moving_result != returns {
+            let (moving, plain) = (self.shown(moving_result), self.shown(returns));
             return Err(invalid(format!(
                 "moving-aggregate implementation returns type {moving}, but plain implementation returns type {plain}"
             )));

@@ -375,7 +375,7 @@ async fn validate_key(cx: &mut ExecContext<'_>, oid: Oid, name: &str) -> Result<
         if table.foreign_keys[at].not_valid {
             let parent = index::current(cx, table.foreign_keys[at].referenced_table)?;
             change::pin_table_schema(cx, &parent).await?;
-            foreign_key::validate(cx, oid, table.foreign_keys[at].clone(), Hold::Kept).await?;
+            foreign_key::validate(cx, oid, table.foreign_keys[at].clone(), Hold::EnforcedByWriters).await?;
             foreign_key::partitioned::validate_copies(cx, &table, &table.foreign_keys[at]).await?;
             table.foreign_keys[at].not_valid = false;
         }

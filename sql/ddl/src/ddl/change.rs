@@ -64,9 +64,9 @@ pub(super) async fn note_children(cx: &mut ExecContext<'_>, parent: &TableDescri
 /// Writes the descriptors of a table and of all below it as they are: their writers finish first, and those with an older
 /// catalog replan.
 pub(super) async fn renew_partition_tree(cx: &mut ExecContext<'_>, table: Oid) -> Result<()> {
-    for member in partition_tree::members(cx, table, false) {
-        let member = index::current(cx, member)?;
-        write(cx, Descriptor::Table(member)).await?;
+    for relation in partition_tree::relations(cx, table, false) {
+        let relation = index::current(cx, relation)?;
+        write(cx, Descriptor::Table(relation)).await?;
     }
     Ok(())
 }

@@ -183,10 +183,10 @@ fn holders(
     check: &CheckConstraint,
     alone: Option<String>,
 ) -> Result<Vec<Oid>> {
-    let members = partition_tree::members(cx, table, check.no_inherit);
+    let relations = partition_tree::relations(cx, table, check.no_inherit);
     match alone {
-        Some(message) if members.len() > 1 => Err(rejected(message)),
-        _ => Ok(members),
+        Some(message) if relations.len() > 1 => Err(rejected(message)),
+        _ => Ok(relations),
     }
 }
 
@@ -203,8 +203,8 @@ pub(super) async fn validate(
     }
     let alone = only.then(|| "constraint must be validated on child tables too".to_owned());
     let mut validated = vec![];
-    for member in holders(cx, oid, check, alone)? {
-        let mut table = current(cx, member)?;
+    for relation in holders(cx, oid, check, alone)? {
+        let mut table = current(cx, relation)?;
         change::exclude_ddl(cx, &table).await?;
         let Some(own) = named(&table, &check.name).filter(|own| own.not_valid).cloned() else { continue };
         check_rows(cx, &table, &own).await?;
@@ -231,12 +231,12 @@ pub(super) async fn rename(
 ) -> Result<()> {
     let old = &check.name;
     let alone = only.then(|| format!("inherited constraint \"{old}\" must be renamed in child tables too"));
-    let members = holders(cx, oid, check, alone)?;
-    if Inheritable::Check(old).first_from_outside(cx, &members).is_some() {
+    let relations = holders(cx, oid, check, alone)?;
+    if Inheritable::Check(old).first_from_outside(cx, &relations).is_some() {
         return Err(rejected(format!("cannot rename inherited constraint \"{old}\"")));
     }
-    for member in members.into_iter().rev() {
-        let mut table = partition_tree::take(cx, member).await?;
+    for relation in relations.into_iter().rev() {
+        let mut table = partition_tree::take(cx, relation).await?;
         reject_taken(cx, &table, new)?;
         table.checks.iter_mut().filter(|own| own.name == *old).for_each(|own| new.clone_into(&mut own.name));
         table.checks.sort_by(|a, b| a.name.cmp(&b.name));
@@ -253,7 +253,7 @@ pub(super) async fn drop(
     only: bool,
 ) -> Result<()> {
     let (name, inheritable) = (&check.name, Inheritable::Check(&check.name));
-    if !inheritable.givers(cx, table).is_empty() {
+    if !inheritable.providing_parents(cx, table).is_empty() {
         return Err(rejected(format!(
             "cannot drop inherited constraint \"{name}\" of relation \"{}\"",
             table.name

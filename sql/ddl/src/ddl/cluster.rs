@@ -37,7 +37,9 @@ async fn choose_parts(table: &TableDescriptor, index: &Ident, cx: &mut ExecConte
     let (catalog, name) = (cx.txn.catalog().shared().clone(), fold(index));
     let index = catalog.indexes_of(table.oid).find(|index| index.name == name);
     let index = index.ok_or_else(|| no_index(&name, table))?;
-    for leaf in catalog.partition_tree(table.oid).into_iter().filter(|member| member.partitioned.is_none()) {
+    for leaf in
+        catalog.partition_tree(table.oid).into_iter().filter(|relation| relation.partitioned.is_none())
+    {
         if let Some(part) = catalog.index_within(index.oid, leaf.oid) {
             choose(leaf, Some(&Ident::with_quote('"', part.name.clone())), cx).await?;
         }

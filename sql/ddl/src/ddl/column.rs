@@ -63,7 +63,7 @@ pub(super) async fn drop(
     if table.column_named(name).is_none() {
         return names::missing(no_column(table, name), if_exists, cx);
     }
-    if !Inheritable::Column(name).givers(cx, table).is_empty() {
+    if !Inheritable::Column(name).providing_parents(cx, table).is_empty() {
         return Err(rejected(format!("cannot drop inherited column \"{name}\"")));
     }
     partition::reject_key_column(cx, table.oid, name, "drop")?;
@@ -109,12 +109,12 @@ pub(super) async fn alter(
                 ..
             }
         );
-    for member in partition_tree::members(cx, table.oid, only) {
-        let mut member = partition_tree::lock(cx, member, lock_mode::of(action)).await?;
-        change_one(cx, &mut member, name, action).await?;
+    for relation in partition_tree::relations(cx, table.oid, only) {
+        let mut relation = partition_tree::lock(cx, relation, lock_mode::of(action)).await?;
+        change_one(cx, &mut relation, name, action).await?;
         match action {
-            AlterAction::Hint { .. } => change::annotate(cx, Descriptor::Table(member)).await?,
-            _ => change::replace(cx, Descriptor::Table(member)).await?,
+            AlterAction::Hint { .. } => change::annotate(cx, Descriptor::Table(relation)).await?,
+            _ => change::replace(cx, Descriptor::Table(relation)).await?,
         }
     }
     Ok(())
@@ -134,7 +134,9 @@ fn reject_apart(
             let message = "ALTER TABLE / DROP EXPRESSION must be applied to child tables too";
             Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
         }
-        AlterAction::DropExpression { .. } if !Inheritable::Column(name).givers(cx, table).is_empty() => {
+        AlterAction::DropExpression { .. }
+            if !Inheritable::Column(name).providing_parents(cx, table).is_empty() =>
+        {
             Err(rejected("cannot drop generation expression from inherited column"))
         }
         _ if !leaves_out || table.partitioned.is_none() => Ok(()),
@@ -143,11 +145,12 @@ fn reject_apart(
         }
         AlterAction::NotNull { on: true, .. } => {
             let mut below = cx.txn.catalog().snapshot().partition_tree(table.oid).into_iter().skip(1);
-            let Some(member) = below.find(|it| it.column_named(name).is_some_and(|own| !own.not_null)) else {
+            let Some(relation) = below.find(|it| it.column_named(name).is_some_and(|own| !own.not_null))
+            else {
                 return Ok(());
             };
             let detail =
-                format!("Column \"{name}\" of relation \"{}\" is not already NOT NULL.", member.name);
+                format!("Column \"{name}\" of relation \"{}\" is not already NOT NULL.", relation.name);
             Err(not_only("constraint must be added to child tables too").with_detail(detail))
         }
         _ => Ok(()),

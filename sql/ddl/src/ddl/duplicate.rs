@@ -38,27 +38,27 @@ pub(super) fn add_elsewhere(object: Descriptor, cx: &mut ExecContext<'_>) -> Res
 
 /// Copies the rows of a table, and the entries of the indexes that `catalog` has for it, to the storage of `to`.
 pub(super) async fn copy_rows(
-    image: &dyn DataSnapshot,
+    data_snapshot: &dyn DataSnapshot,
     (catalog, from): (&CatalogSnapshot, &TableDescriptor),
     to: &TableDescriptor,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let indexes = catalog.indexes_of(from.oid).map(|index| entries_prefix(from, index));
     let wanted: Vec<_> = std::iter::once(table_prefix(from.storage_id, 0)).chain(indexes).collect();
-    copy_span(image, &storage_of(from), &wanted, &storage_of(to), cx).await
+    copy_span(data_snapshot, &storage_of(from), &wanted, &storage_of(to), cx).await
 }
 
 /// Copies the keys of a span that begin as one of `wanted` does to a span that begins otherwise. Each of `wanted` must lie
 /// within one index: a load finds where it has written from the first and last key under each number.
 pub(super) async fn copy_span(
-    image: &dyn DataSnapshot,
+    data_snapshot: &dyn DataSnapshot,
     from: &Span,
     wanted: &[Vec<u8>],
     to: &Span,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let mut filler = Filler::new(cx, vec![Oid::NONE; wanted.len()]);
-    let mut scan = image.scan(from.clone());
+    let mut scan = data_snapshot.scan(from.clone());
     let (mut block, mut key) = (KvBlock::default(), vec![]);
     while scan.next_block(&mut block).await? {
         for (old, row) in block.iter() {

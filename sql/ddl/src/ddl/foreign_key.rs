@@ -344,9 +344,9 @@ pub(super) async fn revalidate_column(cx: &mut ExecContext<'_>, table: Oid, colu
 
 /// Whether some columns have the same types in all partitions of a table.
 fn is_uniform(cx: &ExecContext<'_>, table: &TableDescriptor, columns: &[i16]) -> bool {
-    let agrees = |member: &&TableDescriptor| {
+    let agrees = |relation: &&TableDescriptor| {
         let mut columns = columns.iter().filter_map(|number| table.column(*number));
-        columns.all(|column| member.column_named(&column.name).is_some_and(|own| own.ty == column.ty))
+        columns.all(|column| relation.column_named(&column.name).is_some_and(|own| own.ty == column.ty))
     };
     table.partitioned.is_none() || cx.txn.catalog().snapshot().partition_tree(table.oid).iter().all(agrees)
 }

@@ -272,12 +272,12 @@ fn reject_same_names(args: &[Argument]) -> Result<()> {
         args.iter().filter(move |arg| wanted(arg.mode)).filter_map(|arg| arg.name.as_ref()).map(fold)
     };
     let given = names(|mode| mode != ArgumentMode::Out);
-    let answered = names(|mode| matches!(mode, ArgumentMode::Out | ArgumentMode::InOut));
+    let output_names = names(|mode| matches!(mode, ArgumentMode::Out | ArgumentMode::InOut));
     let twice = |mut names: Vec<String>| {
         names.sort_unstable();
         names.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| pair[0].clone())
     };
-    let Some(name) = twice(given.collect()).or_else(|| twice(answered.collect())) else { return Ok(()) };
+    let Some(name) = twice(given.collect()).or_else(|| twice(output_names.collect())) else { return Ok(()) };
     let message = format!("parameter name \"{name}\" used more than once");
     Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message))
 }

@@ -72,13 +72,13 @@ fn check_column_option(name: &str, value: &str) -> Result<()> {
     }
 }
 
-pub(super) fn set_options(kept: &mut Vec<(String, String)>, new: &[(String, String)]) {
-    kept.retain(|(name, _)| !new.iter().any(|(set, _)| set == name));
-    kept.extend(new.iter().cloned());
+pub(super) fn set_options(stored: &mut Vec<(String, String)>, new: &[(String, String)]) {
+    stored.retain(|(name, _)| !new.iter().any(|(set, _)| set == name));
+    stored.extend(new.iter().cloned());
 }
 
-pub(super) fn reset_options(kept: &mut Vec<(String, String)>, names: &[String]) {
-    kept.retain(|(name, _)| !names.contains(name));
+pub(super) fn reset_options(stored: &mut Vec<(String, String)>, names: &[String]) {
+    stored.retain(|(name, _)| !names.contains(name));
 }
 
 /// ALTER INDEX … ALTER COLUMN … SET STATISTICS.

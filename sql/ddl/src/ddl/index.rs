@@ -100,7 +100,7 @@ fn reject_options(create: &CreateIndex, method: AccessMethod) -> Result<()> {
         (create.columns.len() > 1 && has_one_column, "multicolumn indexes"),
         (create.columns.iter().any(ordered), "ASC/DESC options"),
     ];
-    match lacks.iter().find(|(asked, _)| *asked) {
+    match lacks.iter().find(|(requested, _)| *requested) {
         None => Ok(()),
         Some((_, what)) => {
             let message = format!("access method \"{}\" does not support {what}", method.name());

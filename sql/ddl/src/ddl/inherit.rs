@@ -97,9 +97,9 @@ pub(super) async fn add(
     reject_parent(cx, &parent, &child)?;
     change::note_children(cx, &parent).await?;
     // A cycle may also be closed by two transactions, each at another place.
-    for member in partition_tree::members(cx, child.oid, false) {
-        let member = super::index::current(cx, member)?;
-        change::pin_table_schema(cx, &member).await?;
+    for relation in partition_tree::relations(cx, child.oid, false) {
+        let relation = super::index::current(cx, relation)?;
+        change::pin_table_schema(cx, &relation).await?;
     }
     partition_tree::reject_circle(cx, &parent, &child)?;
     partition_tree::reject_transitions(&child, "an inheritance child", "in inheritance hierarchies")?;

@@ -24,8 +24,8 @@ pub(super) fn fold(ident: &Ident) -> String {
     name
 }
 
-fn cut(name: &mut String, longest: usize) {
-    let mut end = longest.min(name.len());
+fn cut(name: &mut String, max_bytes: usize) {
+    let mut end = max_bytes.min(name.len());
     while !name.is_char_boundary(end) {
         end -= 1;
     }

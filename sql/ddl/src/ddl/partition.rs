@@ -102,10 +102,10 @@ async fn require_belonging(
     message: fn(&str) -> String,
 ) -> Result<()> {
     change::renew_partition_tree(cx, partition).await?;
-    for member in partition_tree::members(cx, partition, false) {
-        let table = index::current(cx, member)?;
+    for relation in partition_tree::relations(cx, partition, false) {
+        let table = index::current(cx, relation)?;
         let partition_constraint = PartitionConstraint::of(cx.txn.catalog().snapshot(), &table)?;
-        let codec = rewrite::codec(cx, member)?;
+        let codec = rewrite::codec(cx, relation)?;
         let mut rows = TableReader::all(&codec, cx)?;
         while rows.refill(&codec).await? {
             cx.cancel.check()?;

@@ -19,21 +19,27 @@ pub(super) fn has_children(cx: &ExecContext<'_>, table: Oid) -> bool {
 }
 
 /// A table, and unless `only` all below it, level by level.
-pub(super) fn members(cx: &ExecContext<'_>, table: Oid, only: bool) -> Vec<Oid> {
+pub(super) fn relations(cx: &ExecContext<'_>, table: Oid, only: bool) -> Vec<Oid> {
     match only {
         true => vec![table],
-        false => cx.txn.catalog().snapshot().partition_tree(table).iter().map(|member| member.oid).collect(),
+        false => {
+            cx.txn.catalog().snapshot().partition_tree(table).iter().map(|relation| relation.oid).collect()
+        }
     }
 }
 
 /// Locks a child table exclusively, to change it along with its parent. Only its owner may.
-pub(super) async fn take(cx: &mut ExecContext<'_>, member: Oid) -> Result<TableDescriptor> {
-    lock(cx, member, TableMode::AccessExclusive).await
+pub(super) async fn take(cx: &mut ExecContext<'_>, relation: Oid) -> Result<TableDescriptor> {
+    lock(cx, relation, TableMode::AccessExclusive).await
 }
 
 /// As `take`, in any mode.
-pub(super) async fn lock(cx: &mut ExecContext<'_>, member: Oid, mode: TableMode) -> Result<TableDescriptor> {
-    let table = index::current(cx, member)?;
+pub(super) async fn lock(
+    cx: &mut ExecContext<'_>,
+    relation: Oid,
+    mode: TableMode,
+) -> Result<TableDescriptor> {
+    let table = index::current(cx, relation)?;
     change::require_owner(cx, "table", &table.name, table.owner)?;
     if is_of_other_session(cx, &table) {
         let message = "cannot alter temporary tables of other sessions";
@@ -85,7 +91,7 @@ pub(super) fn reject_circle(
     parent: &TableDescriptor,
     child: &TableDescriptor,
 ) -> Result<()> {
-    if !members(cx, child.oid, false).contains(&parent.oid) {
+    if !relations(cx, child.oid, false).contains(&parent.oid) {
         return Ok(());
     }
     Err(SqlError::new(SqlState::DUPLICATE_TABLE, "circular inheritance not allowed")
@@ -124,7 +130,7 @@ pub(super) enum Inheritable<'n> {
 
 impl Inheritable<'_> {
     /// The parents that a table inherits it from.
-    pub(super) fn givers(self, cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<Oid> {
+    pub(super) fn providing_parents(self, cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<Oid> {
         let catalog = cx.txn.catalog().snapshot();
         match self {
             Inheritable::Column(name) => catalog.parents_with_column(table, name).collect(),
@@ -145,12 +151,17 @@ impl Inheritable<'_> {
     }
 
     /// The first of some child tables that has it from a table outside of them.
-    pub(super) fn first_from_outside(self, cx: &ExecContext<'_>, members: &[Oid]) -> Option<Oid> {
-        let inside: FxHashSet<Oid> = members.iter().copied().collect();
+    pub(super) fn first_from_outside(self, cx: &ExecContext<'_>, relations: &[Oid]) -> Option<Oid> {
+        let inside: FxHashSet<Oid> = relations.iter().copied().collect();
         let catalog = cx.txn.catalog().snapshot();
-        let has_it_so =
-            |member: &&TableDescriptor| self.givers(cx, member).iter().any(|it| !inside.contains(it));
-        members.iter().filter_map(|member| catalog.table(*member)).find(has_it_so).map(|member| member.oid)
+        let has_it_so = |relation: &&TableDescriptor| {
+            self.providing_parents(cx, relation).iter().any(|it| !inside.contains(it))
+        };
+        relations
+            .iter()
+            .filter_map(|relation| catalog.table(*relation))
+            .find(has_it_so)
+            .map(|relation| relation.oid)
     }
 
     /// The tables that lose it when `top` drops it, `top` first: those that have it only from others that lose it. With
@@ -161,7 +172,7 @@ impl Inheritable<'_> {
         while let Some(parent) = losers.get(at).copied() {
             for child in children(cx, parent) {
                 let mut table = take(cx, child).await?;
-                let has_others = self.givers(cx, &table).iter().any(|giver| !lost.contains(giver));
+                let has_others = self.providing_parents(cx, &table).iter().any(|giver| !lost.contains(giver));
                 let Some(inherited) = self.flag(&mut table).filter(|inherited| **inherited) else { continue };
                 if only {
                     *inherited = false;

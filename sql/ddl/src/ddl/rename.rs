@@ -105,14 +105,14 @@ async fn in_partition_tree(
         return Err(rejected(format!("inherited column \"{old}\" must be renamed in child tables too")));
     }
     columns::reject_system(table, old, "rename")?;
-    let members = partition_tree::members(cx, table.oid, false);
+    let relations = partition_tree::relations(cx, table.oid, false);
     if table.column_named(old).is_some()
-        && Inheritable::Column(old).first_from_outside(cx, &members).is_some()
+        && Inheritable::Column(old).first_from_outside(cx, &relations).is_some()
     {
         return Err(rejected(format!("cannot rename inherited column \"{old}\"")));
     }
-    for member in members {
-        let mut table = partition_tree::take(cx, member).await?;
+    for relation in relations {
+        let mut table = partition_tree::take(cx, relation).await?;
         reject_taken(table.live_columns().map(|c| &*c.name), &table.name, old, new)?;
         columns::reject_system_name(new)?;
         let number = table.column_named(old).map_or(0, |c| c.number);

@@ -40,7 +40,7 @@ pub(super) async fn alter(
     actions: &[&AlterAction],
     only: bool,
 ) -> Result<()> {
-    let members = partition_tree::members(cx, table.oid, false);
+    let relations = partition_tree::relations(cx, table.oid, false);
     let mut changes: Vec<ColumnChange<'_>> = vec![];
     for action in actions {
         let AlterAction::SetType { column, ty, collation, using } = action else { continue };
@@ -51,29 +51,29 @@ pub(super) async fn alter(
             return Err(SqlError::new(SqlState::INVALID_COLUMN_DEFINITION, message)
                 .with_detail(format!("Column \"{name}\" is a generated column.")));
         }
-        reject_column(cx, table, &name, &members, only)?;
+        reject_column(cx, table, &name, &relations, only)?;
         if changes.iter().any(|known| known.name == name) {
             let message = format!("cannot alter type of column \"{name}\" twice");
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
-        if members.len() > 1 {
+        if relations.len() > 1 {
             using = using.map(|text| stored::for_children(cx, table, &text)).transpose()?;
         }
         changes.push(ColumnChange { name, ty, collation: collation.as_ref(), using });
     }
-    if members.len() > 1 {
+    if relations.len() > 1 {
         // No snapshot may see two types in one partition tree.
         cx.txn.steps = Steps::One;
-        for member in &members {
-            partition_tree::take(cx, *member).await?;
+        for relation in &relations {
+            partition_tree::take(cx, *relation).await?;
         }
     }
     let mut rewritten = vec![];
-    for member in members {
-        rewritten.push((member, alter_one(cx, member, &changes).await?));
+    for relation in relations {
+        rewritten.push((relation, alter_one(cx, relation, &changes).await?));
     }
-    for (member, columns) in rewritten.into_iter().filter(|(_, columns)| !columns.is_empty()) {
-        recheck_rows(cx, member, &columns).await?;
+    for (relation, columns) in rewritten.into_iter().filter(|(_, columns)| !columns.is_empty()) {
+        recheck_rows(cx, relation, &columns).await?;
     }
     Ok(())
 }
@@ -100,24 +100,24 @@ fn reject_column(
     cx: &ExecContext<'_>,
     table: &TableDescriptor,
     name: &str,
-    members: &[Oid],
+    relations: &[Oid],
     only: bool,
 ) -> Result<()> {
     let inheritable = Inheritable::Column(name);
-    if !inheritable.givers(cx, table).is_empty() {
+    if !inheritable.providing_parents(cx, table).is_empty() {
         return Err(rejected(format!("cannot alter inherited column \"{name}\"")));
     }
     partition::reject_key_column(cx, table.oid, name, "alter")?;
-    if only && members.len() > 1 {
+    if only && relations.len() > 1 {
         return Err(rejected(format!(
             "type of inherited column \"{name}\" must be changed in child tables too"
         )));
     }
-    if let Some(member) = inheritable.first_from_outside(cx, members) {
-        let member = index::current(cx, member)?.name;
-        return Err(rejected(format!("cannot alter inherited column \"{name}\" of relation \"{member}\"")));
+    if let Some(relation) = inheritable.first_from_outside(cx, relations) {
+        let relation = index::current(cx, relation)?.name;
+        return Err(rejected(format!("cannot alter inherited column \"{name}\" of relation \"{relation}\"")));
     }
-    members.iter().try_for_each(|member| partition::reject_key_column(cx, *member, name, "alter"))
+    relations.iter().try_for_each(|relation| partition::reject_key_column(cx, *relation, name, "alter"))
 }
 
 /// The new values of a column.

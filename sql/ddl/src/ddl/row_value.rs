@@ -98,11 +98,11 @@ impl RowValue {
         let whole = Datum::Record(Arc::new(types::Record { fields, names }));
         let values = each().chain([whole]).chain(each()).collect();
         let outer = cx.txn.outer_statement();
-        let answered =
+        let result =
             Box::pin(run_inner(&statement.plans, &statement.text, statement.params.clone(), values, cx))
                 .await;
         cx.txn.resume(outer);
-        let value = answered?.rows.pop().and_then(|mut row| row.pop()).unwrap_or(Datum::Null);
+        let value = result?.rows.pop().and_then(|mut row| row.pop()).unwrap_or(Datum::Null);
         let catalog = cx.txn.catalog().snapshot();
         let domain = catalog.domain(statement.to.oid).map(|_| statement.to.oid);
         let value = types::apply_typmod(catalog.base_type(statement.to), value, Coercion::Assignment)?;

@@ -6,7 +6,7 @@ use super::{change, names};
 use crate::catalog::{Descriptor, RoleDescriptor};
 use crate::exec::access::ExecContext;
 use crate::info::role::{NONE, may_authorize, may_become};
-use crate::settings::{self, Settings, SettingSource, find, unknown};
+use crate::settings::{self, SettingSource, Settings, find, unknown};
 use crate::syntax::access::{RoleName, SettingOwner};
 use crate::syntax::definition::SettingClause;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -106,7 +106,7 @@ pub(super) fn change_clause(
 
 fn put(settings: &mut Vec<(String, String)>, name: &str, value: String) {
     match settings.iter_mut().find(|(known, _)| name.eq_ignore_ascii_case(known)) {
-        Some((_, kept)) => *kept = value,
+        Some((_, stored)) => *stored = value,
         None => {
             let name = find(name).map_or(name, |id| id.definition().name);
             settings.push((name.to_owned(), value));

@@ -65,16 +65,16 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
         comment: None,
         parent: Oid::NONE,
     };
-    if let Some((kept, written)) = trigger.condition.as_ref().zip(create.condition.as_ref()) {
+    if let Some((stored_text, written)) = trigger.condition.as_ref().zip(create.condition.as_ref()) {
         let catalog = cx.txn.catalog().snapshot();
         let check = |text: &str, tree: &Expr| check_condition(&trigger, &table, (text, tree), catalog, role);
         // Only what was written has places in the statement.
-        syntax::with_expression(kept, |tree| check(kept, tree)).map_err(|fault| {
-            match check("", written) {
+        syntax::with_expression(stored_text, |tree| check(stored_text, tree)).map_err(
+            |fault| match check("", written) {
                 Err(placed) if placed.code() == fault.code() => placed,
                 _ => fault.unplaced(),
-            }
-        })?;
+            },
+        )?;
     }
     cloned::reject_new(&table, &trigger, create.or_replace)?;
     let oid = table.oid;

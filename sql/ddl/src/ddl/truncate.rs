@@ -21,11 +21,11 @@ pub(super) async fn tables(truncate: &Truncate, cx: &mut ExecContext<'_>) -> Res
         let table = names::table(&target.name, cx)?;
         reject_table(cx, &table, target.only)?;
         all.add(table.oid);
-        for member in
+        for relation in
             cx.txn.catalog().snapshot().partition_tree(table.oid).into_iter().filter(|_| !target.only)
         {
-            if !partition_tree::is_of_other_session(cx, member) {
-                all.add(member.oid);
+            if !partition_tree::is_of_other_session(cx, relation) {
+                all.add(relation.oid);
             }
         }
     }

@@ -82,15 +82,15 @@ async fn forbid_nulls_below(
     }
     let numbers: Vec<i16> = columns.iter().map(|column| column.column).collect();
     let below = cx.txn.catalog().snapshot().partition_tree(table.oid).into_iter().skip(1);
-    for mut member in below.cloned().collect::<Vec<_>>() {
-        let numbers = member.numbers_of(table, &numbers);
+    for mut relation in below.cloned().collect::<Vec<_>>() {
+        let numbers = relation.numbers_of(table, &numbers);
         let nullable =
-            numbers.iter().filter_map(|number| member.column(*number)).find(|column| !column.not_null);
+            numbers.iter().filter_map(|number| relation.column(*number)).find(|column| !column.not_null);
         let Some(nullable) = nullable else { continue };
         if only {
             let detail = format!(
                 "Column \"{}\" of relation \"{}\" is not already NOT NULL.",
-                nullable.name, member.name
+                nullable.name, relation.name
             );
             return Err(SqlError::new(
                 SqlState::INVALID_TABLE_DEFINITION,
@@ -99,8 +99,8 @@ async fn forbid_nulls_below(
             .with_detail(detail)
             .with_hint("Do not specify the ONLY keyword."));
         }
-        super::partition_tree::take(cx, member.oid).await?;
-        forbid_nulls(cx, &mut member, &numbers).await?;
+        super::partition_tree::take(cx, relation.oid).await?;
+        forbid_nulls(cx, &mut relation, &numbers).await?;
     }
     Ok(())
 }

@@ -119,15 +119,18 @@ pub(super) async fn set_default(
 
 /// The query of a new view or table, and what to keep of it. Parameters have no place there.
 pub(super) fn bound(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, StoredQuery)> {
-    kept(cx, with_binder(cx, |bind_cx| bind_stored(bind_cx, query))?)
+    for_storage(cx, with_binder(cx, |bind_cx| bind_stored(bind_cx, query))?)
 }
 
 /// The same for a query that does not run now.
 pub(super) fn unread(cx: &ExecContext<'_>, query: &Statement) -> Result<(Query, StoredQuery)> {
-    kept(cx, with_binder(cx, |bind_cx| bind_unread(bind_cx, query))?)
+    for_storage(cx, with_binder(cx, |bind_cx| bind_unread(bind_cx, query))?)
 }
 
-fn kept(cx: &ExecContext<'_>, (query, mut stored): (Query, StoredQuery)) -> Result<(Query, StoredQuery)> {
+fn for_storage(
+    cx: &ExecContext<'_>,
+    (query, mut stored): (Query, StoredQuery),
+) -> Result<(Query, StoredQuery)> {
     query.targets.iter().try_for_each(|target| require_usage(cx, target.expr.ty.oid))?;
     respell::fix_times(cx, &mut stored);
     Ok((query, stored))

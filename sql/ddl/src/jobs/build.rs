@@ -43,10 +43,10 @@ pub async fn run(
 async fn early_end(job: &Job, cancel: &CancelToken) -> SqlError {
     let mut orders = job.order.subscribe();
     let ends = |order: &JobRequest| matches!(order, JobRequest::Cancel | JobRequest::Stop);
-    let told = orders.wait_for(ends).await.map(|order| *order);
+    let requested = orders.wait_for(ends).await.map(|order| *order);
     // Who holds it off is polled before this, in the same task.
     poll_fn(|_| if cancel.is_held_off() { Poll::Pending } else { Poll::Ready(()) }).await;
-    match told {
+    match requested {
         Ok(order) => ended_by(order),
         Err(_) => std::future::pending().await,
     }
@@ -153,9 +153,9 @@ pub(super) fn table_of(record: &JobRecord) -> LockObject {
 /// took before they looked at its schema.
 async fn await_writers(job: &Job, locks: &LockSession, lock_timeout: Option<Duration>) -> Result<()> {
     job.progress.lock().phase = Phase::AwaitingWriters;
-    let tell = |holders| job.progress.lock().holders = holders;
+    let on_progress = |holders| job.progress.lock().holders = holders;
     let table = table_of(&job.record.lock());
-    locks.await_holders(table, TableMode::Share, lock_timeout, tell).await.map_err(txn_error)?;
+    locks.await_holders(table, TableMode::Share, lock_timeout, on_progress).await.map_err(txn_error)?;
     job.is_stored.store(true, Ordering::Release);
     Ok(())
 }

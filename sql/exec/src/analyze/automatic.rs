@@ -72,7 +72,7 @@ struct Rounds {
 pub fn start(node: &Arc<SqlNode>) {
     let mut rounds = Rounds { watched: FxHashMap::default(), seen: node.statistics.tables().collect() };
     let (stops, node) = (node.stops(), Arc::downgrade(node));
-    let turns = async move {
+    let periodic = async move {
         loop {
             sleep(TICK).await;
             let Some(node) = node.upgrade() else { return };
@@ -85,7 +85,7 @@ pub fn start(node: &Arc<SqlNode>) {
         tokio::select! {
             biased;
             () = stops => {}
-            () = turns => {}
+            () = periodic => {}
         }
     });
 }

@@ -15,16 +15,16 @@ type Numbers = Vec<u32>;
 /// `None`: there is nothing to find out, or a column's values cannot be compared.
 pub(super) fn group_statistics(
     codec: &TableCodec,
-    asked: &ExtendedStatistics,
+    requested: &ExtendedStatistics,
     sample: &[SampledRow],
     rows: u64,
 ) -> Option<GroupStatistics> {
-    let columns = &asked.columns;
+    let columns = &requested.columns;
     if columns.len() < 2 || sample.is_empty() {
         return None;
     }
     let numbers = combinations(codec, columns, sample)?;
-    let members = |set: usize| -> Vec<i16> {
+    let columns_of = |set: usize| -> Vec<i16> {
         columns
             .iter()
             .enumerate()
@@ -33,16 +33,20 @@ pub(super) fn group_statistics(
             .collect()
     };
     let mut sets: Vec<usize> = (1..numbers.len()).collect();
-    sets.sort_by_key(|set| (set.count_ones(), members(*set)));
+    sets.sort_by_key(|set| (set.count_ones(), columns_of(*set)));
     let mut found = GroupStatistics::default();
     for set in sets {
-        if asked.kinds.contains(&'d') && set.count_ones() > 1 {
-            found.distinct.push((members(set), distinct_of(&numbers[set], &members(set), sample, rows)));
+        if requested.kinds.contains(&'d') && set.count_ones() > 1 {
+            found
+                .distinct
+                .push((columns_of(set), distinct_of(&numbers[set], &columns_of(set), sample, rows)));
         }
-        for at in (0..columns.len()).filter(|at| asked.kinds.contains(&'f') && set & (1_usize << *at) == 0) {
+        for at in
+            (0..columns.len()).filter(|at| requested.kinds.contains(&'f') && set & (1_usize << *at) == 0)
+        {
             let degree = degree(&numbers[set], &numbers[1 << at]);
             if degree > 0.0 {
-                found.dependencies.push(Dependency { from: members(set), to: columns[at], degree });
+                found.dependencies.push(Dependency { from: columns_of(set), to: columns[at], degree });
             }
         }
     }

@@ -49,13 +49,13 @@ pub(super) fn start(node: &Arc<SqlNode>) {
 }
 
 /// An interrupted round is equivalent to one that ended in a crash.
-fn spawn(node: &SqlNode, turns: impl Future<Output = ()> + Send + 'static) {
+fn spawn(node: &SqlNode, periodic: impl Future<Output = ()> + Send + 'static) {
     let stops = node.stops();
     tokio::spawn(async move {
         tokio::select! {
             biased;
             () = stops => {}
-            () = turns => {}
+            () = periodic => {}
         }
     });
 }

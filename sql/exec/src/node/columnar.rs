@@ -45,9 +45,9 @@ impl SqlNode {
         let Some(copies) = self.db.copies() else { return Ok(()) };
         let mut unused = copies.segments(&txn::lasting());
         let used = std::mem::take(&mut self.columnar.state.lock().used);
-        let kept = used.iter().flat_map(|prefix| copies.segments(&prefix_span(prefix)));
-        let kept: FxHashSet<u64> = kept.map(|segment| segment.id).collect();
-        unused.retain(|segment| !kept.contains(&segment.id));
+        let in_use = used.iter().flat_map(|prefix| copies.segments(&prefix_span(prefix)));
+        let in_use: FxHashSet<u64> = in_use.map(|segment| segment.id).collect();
+        unused.retain(|segment| !in_use.contains(&segment.id));
         if !unused.is_empty() {
             tracing::info!(segments = unused.len(), "columnar copies that nobody reads are dropped");
             copies.discard(&unused)?;
@@ -58,7 +58,7 @@ impl SqlNode {
 
 impl ColumnarWork {
     /// Notes a scan of a table without a copy; returns whether it had one before.
-    pub(crate) fn is_scanned_again(&self, codec: &TableCodec) -> bool {
+    pub(crate) fn is_rescanned(&self, codec: &TableCodec) -> bool {
         let mut state = self.state.lock();
         if state.seen.len() >= MAX_SEEN {
             state.seen.clear();

@@ -99,11 +99,11 @@ impl ColumnStore {
     }
 
     /// Evicts the column that was least recently used; returns its bytes. `None`: there is none.
-    pub(super) fn give_up_oldest(&self) -> Option<usize> {
+    pub(super) fn evict_oldest(&self) -> Option<usize> {
         self.give_up_unused_since(u64::MAX)
     }
 
-    /// As `give_up_oldest`, but only one that no scan has wanted since `scan`.
+    /// As `evict_oldest`, but only one that no scan has wanted since `scan`.
     pub(super) fn give_up_unused_since(&self, scan: u64) -> Option<usize> {
         let tables = self.tables.lock();
         let oldest = tables.values().filter_map(|table| table.oldest().map(|found| (found, table)));

@@ -63,7 +63,7 @@ pub struct Engine {
     /// For queries over large tables.
     parallel: SessionState,
     /// Those that may run at once: more would only take memory and CPUs from each other.
-    turns: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     calls: Semaphore,
     /// The maximum length of a join's array.
     array_places: usize,
@@ -111,12 +111,12 @@ impl Engine {
         let mut short = single.clone();
         short.config_mut().options_mut().optimizer.join_reordering = false;
         let parallel = state(&runtime, cores, Some(single.clone()), planner);
-        let turns = Arc::new(Semaphore::new((memory / 2 / MEMORY_OF_ONE).max(cores)));
+        let slots = Arc::new(Semaphore::new((memory / 2 / MEMORY_OF_ONE).max(cores)));
         Ok(Engine {
             short,
             single,
             parallel,
-            turns,
+            slots,
             calls: Semaphore::new(MAX_CALLS),
             array_places: memory / ARRAY_PART / size_of::<u32>(),
             normal: ThreadSet::new(Priority::Normal, cores, MAX_CALLS)?,
@@ -169,10 +169,10 @@ impl Engine {
     ) -> Result<Batches> {
         let (sender, rows) = mpsc::channel(BATCHES_AHEAD);
         let context = self.context(threads, max_rows);
-        let turns = (threads == Threads::All).then(|| self.turns.clone());
+        let slots = (threads == Threads::All).then(|| self.slots.clone());
         let run = async move {
-            let mut turn = match turns {
-                Some(turns) => tokio::time::timeout(TIMEOUT, turns.acquire_owned()).await.ok(),
+            let mut slot = match slots {
+                Some(slots) => tokio::time::timeout(TIMEOUT, slots.acquire_owned()).await.ok(),
                 None => None,
             };
             let mut stream = match execute_stream(plan, context) {
@@ -183,14 +183,14 @@ impl Engine {
                 let place = match tokio::time::timeout(UNREAD, sender.reserve()).await {
                     Ok(place) => place,
                     Err(_) => {
-                        turn = None;
+                        slot = None;
                         sender.reserve().await
                     }
                 };
                 let Ok(place) = place else { return };
                 place.send(batch);
             }
-            drop(turn);
+            drop(slot);
         };
         let task = match priority {
             Priority::Normal => self.spawn(run)?,

@@ -70,7 +70,7 @@ impl QueryMemory {
     pub(super) fn others_hold(&self, bytes: usize) {
         self.state.lock().others = bytes;
         while self.state.lock().sum() > self.size {
-            match self.columns.give_up_oldest() {
+            match self.columns.evict_oldest() {
                 Some(freed) => self.give_up(freed),
                 None => return,
             }
@@ -133,7 +133,7 @@ impl MemoryPool for QueryMemory {
             let left = match self.take(reservation, additional) {
                 Ok(()) => return Ok(()),
                 Err(Rejected::Full(left)) => left,
-                Err(Rejected::Columns) => match self.columns.give_up_oldest() {
+                Err(Rejected::Columns) => match self.columns.evict_oldest() {
                     Some(bytes) => {
                         self.give_up(bytes);
                         continue;

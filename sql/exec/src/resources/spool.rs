@@ -77,7 +77,7 @@ impl Spool {
         let path = file.path().ok_or_else(|| SqlError::internal("a temporary file without a path"))?;
         let mut reader = BufReader::new(File::open(path).map_err(failed)?);
         let next = move |_: u64| -> Result<Datum> {
-            let (_kept_until_the_end, mut length) = (&file, [0; 8]);
+            let (_guard, mut length) = (&file, [0; 8]);
             reader.read_exact(&mut length).map_err(failed)?;
             encoded.clear();
             reader.by_ref().take(u64::from_le_bytes(length)).read_to_end(&mut encoded).map_err(failed)?;

@@ -78,8 +78,8 @@ fn lower_priority() -> impl Fn() + Send + Sync {
         // SAFETY: takes plain numbers. One beyond the lowest priority means the lowest.
         if unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, low) } != 0 {
             let error = std::io::Error::last_os_error();
-            static TOLD: std::sync::Once = std::sync::Once::new();
-            TOLD.call_once(|| tracing::warn!(%error, "large queries run at the priority of transactions"));
+            static WARNED: std::sync::Once = std::sync::Once::new();
+            WARNED.call_once(|| tracing::warn!(%error, "large queries run at the priority of transactions"));
         }
     }
 }

@@ -1,18 +1,18 @@
 //! jsonpath: the functions and operators over `engine`, which runs a path. `temporal`: its dates and times.
 
 mod engine;
-mod temporal;
 mod place;
+mod temporal;
 
 use super::{stored, tree};
 use crate::args::{boolean, text};
 use crate::{KernelContext, Table};
 use engine::{Failure, Run};
-pub(super) use temporal::Zone;
 use sql_types::types::Datum;
 use sql_types::types::json::Json;
 use sql_types::types::jsonpath::Path;
 use sql_types::{Result, SqlError, SqlState};
+pub(super) use temporal::Zone;
 
 /// Target, path, and where they are given: variables and whether errors of the path's structure are silent.
 struct Call<'c> {

@@ -113,7 +113,8 @@ impl Headline<'_> {
     /// The first shortest extent from `from` on that satisfies the query.
     fn cover(&self, from: usize, max_len: usize) -> Option<(usize, usize)> {
         let query = self.query.as_ref()?;
-        let wanted = |from: usize| (from..self.all_tokens.len()).find(|at| self.all_tokens[*at].found.is_some());
+        let wanted =
+            |from: usize| (from..self.all_tokens.len()).find(|at| self.all_tokens[*at].found.is_some());
         let mut first = wanted(from);
         while let Some(start) = first {
             let mut last = Some(start);

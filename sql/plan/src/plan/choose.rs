@@ -1,7 +1,7 @@
 //! Which executor runs a query. Both decisions are here: `plan_query` goes by its shape when it is planned, `begins_in_batch`
 //! and `may_be_short` by the sizes of its tables and the values of its parameters each time that it starts.
 
-use super::cost::{LARGE_TABLE, Reader};
+use super::cost::{LARGE_TABLE, ReaderKind};
 use super::nested::plan_nested;
 use super::prepare::PlanContext;
 use super::pull_up::pull_up;
@@ -83,7 +83,7 @@ pub fn begins_in_batch(
 ) -> Result<bool> {
     match (&plan.kind, plan.batch()) {
         (PlanKind::Nested(nested), _) => begins_with_many(&nested.query, store, view, eval),
-        _ if Reader::of_batches(view) != Reader::Batch => Ok(false),
+        _ if ReaderKind::of_batches(view) != ReaderKind::Batch => Ok(false),
         (PlanKind::Select(select @ SelectPlan { read: Some(read), .. }), Some(batch)) => {
             let contents = match read.access.is_whole() {
                 true => Some(Contents::of(store, view, &read.codec, eval)?),
@@ -115,7 +115,7 @@ fn wanted_rows(select: &SelectPlan, eval: &EvalContext<'_>, max_rows: Option<u64
 }
 
 /// What reading all its rows costs by the cheapest access path; `None`: that is not known.
-fn min_cost(read: &TableRead, contents: &Contents<'_>, reader: Reader) -> Option<f64> {
+fn min_cost(read: &TableRead, contents: &Contents<'_>, reader: ReaderKind) -> Option<f64> {
     let (cost, named) = contents.cost(&read.access, reader);
     if cost < BATCH_START {
         return Some(cost);
@@ -125,7 +125,7 @@ fn min_cost(read: &TableRead, contents: &Contents<'_>, reader: Reader) -> Option
 }
 
 fn gains(read: &TableRead, query: &Query, contents: &Contents<'_>, wanted: Option<f64>) -> bool {
-    let Some(by_rows) = min_cost(read, contents, Reader::Row).filter(|cost| *cost >= BATCH_START) else {
+    let Some(by_rows) = min_cost(read, contents, ReaderKind::Row).filter(|cost| *cost >= BATCH_START) else {
         return false;
     };
     if wanted.is_some() && !contents.is_analyzed() {
@@ -134,8 +134,8 @@ fn gains(read: &TableRead, query: &Query, contents: &Contents<'_>, wanted: Optio
     let predicates: Vec<&Expr> = query.filter.iter().flat_map(conjuncts_of).collect();
     let passing = (contents.rows * contents.share_passing(&predicates)).max(1.0);
     let given = wanted.map_or(passing, |wanted| wanted.min(passing));
-    let scan = contents.cost_of_scan(contents.rows, Reader::Batch);
-    let all = min_cost(read, contents, Reader::Batch).map_or(scan, |cost| cost.min(scan));
+    let scan = contents.cost_of_scan(contents.rows, ReaderKind::Batch);
+    let all = min_cost(read, contents, ReaderKind::Batch).map_or(scan, |cost| cost.min(scan));
     // The batch executor knows no order of a table: it reads all before it gives the first row.
     let by_batches = if query.order_by.is_empty() { all * given / passing } else { all + passing * SORT };
     BATCH_START + by_batches + given * HAND_OVER < by_rows * given / passing

@@ -27,17 +27,17 @@ const MAX_ASSUMED: f64 = 10_000.0;
 
 /// Who reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reader {
+pub enum ReaderKind {
     Row,
     /// The row executor under a LIMIT: it is not known in advance how soon a wider access path finds the first rows.
     FirstRows,
     Batch,
 }
 
-impl Reader {
+impl ReaderKind {
     /// A SERIALIZABLE transaction conflicts with all that it reads: a wide scan is costly for it.
-    pub fn of_batches(view: &ReadView) -> Reader {
-        if view.remembers_reads() { Reader::Row } else { Reader::Batch }
+    pub fn of_batches(view: &ReadView) -> ReaderKind {
+        if view.remembers_reads() { ReaderKind::Row } else { ReaderKind::Batch }
     }
 }
 
@@ -46,17 +46,17 @@ pub type AccessPath = Option<usize>;
 
 impl Contents<'_> {
     /// Of reading so many rows in the order of their keys.
-    pub(super) fn cost_of_scan(&self, rows: f64, reader: Reader) -> f64 {
-        match reader == Reader::Batch && self.rows >= LARGE_TABLE {
+    pub(super) fn cost_of_scan(&self, rows: f64, reader: ReaderKind) -> f64 {
+        match reader == ReaderKind::Batch && self.rows >= LARGE_TABLE {
             true => rows.min(OPEN_COLUMNS + rows * IN_COLUMNS),
             false => rows,
         }
     }
 
-    pub(super) fn cost(&self, access: &Access, reader: Reader) -> (f64, Named) {
+    pub(super) fn cost(&self, access: &Access, reader: ReaderKind) -> (f64, Named) {
         let named = self.named(access);
         let cost = match access {
-            _ if reader == Reader::FirstRows => named.rows * FETCH,
+            _ if reader == ReaderKind::FirstRows => named.rows * FETCH,
             Access::Rows(_) => self.cost_of_scan(named.rows, reader),
             Access::List(list) if list.index.is_none() && !list.whole => named.rows,
             _ => named.rows * FETCH,
@@ -68,20 +68,20 @@ impl Contents<'_> {
         &self,
         planned: &Access,
         rivals: impl Iterator<Item = &'a Access>,
-        reader: Reader,
+        reader: ReaderKind,
     ) -> AccessPath {
         let (cost, named) = self.cost(planned, reader);
         let (mut min, mut path) = (cost - WORTH, None);
         if min <= 0.0 {
             return None;
         }
-        let is_wide = named.is_known || (reader == Reader::Batch && named.rows > MAX_ASSUMED);
+        let is_wide = named.is_known || (reader == ReaderKind::Batch && named.rows > MAX_ASSUMED);
         // An index is read by one thread, a scan of columns by all: the batch executor needs no safety margin for an alternative.
-        let margin = if reader == Reader::Batch { 1.0 } else { 2.0 };
+        let margin = if reader == ReaderKind::Batch { 1.0 } else { 2.0 };
         for (at, rival) in rivals.enumerate() {
             let (cost, named) = self.cost(rival, reader);
             let is_whole = rival.is_whole() && rival.index().is_none();
-            let cost = margin * cost + if is_whole && reader != Reader::Batch { GROWN } else { 0.0 };
+            let cost = margin * cost + if is_whole && reader != ReaderKind::Batch { GROWN } else { 0.0 };
             if cost < min && (is_wide || (named.is_known && !is_whole && cost <= WORTH)) {
                 (min, path) = (cost, Some(at));
             }
@@ -102,7 +102,7 @@ impl TableRead {
             return Ok(None);
         }
         let Some(contents) = Contents::analyzed(store, view, &self.codec, eval)? else { return Ok(None) };
-        let reader = if self.limited { Reader::FirstRows } else { Reader::Row };
+        let reader = if self.limited { ReaderKind::FirstRows } else { ReaderKind::Row };
         Ok(contents.cheapest(&self.access, self.rivals.iter().map(|rival| &rival.access), reader))
     }
 

@@ -309,8 +309,8 @@ pub fn plan_modify(
 ) -> Result<(ModifyPlan, Option<Vec<OutputColumn>>)> {
     let catalog = &cx.catalog;
     let listed = listed::as_list(modify)?;
-    if let Some((asked, first)) = take_first(listed.as_ref().unwrap_or(modify), catalog)? {
-        let (plan, columns) = plan_modify(cx, &asked, around)?;
+    if let Some((rewritten, first)) = take_first(listed.as_ref().unwrap_or(modify), catalog)? {
+        let (plan, columns) = plan_modify(cx, &rewritten, around)?;
         if plan.action.read().is_some() {
             return Ok((ModifyPlan { first: Some(first), ..plan }, columns));
         }

@@ -8,7 +8,7 @@ mod range;
 
 use super::TermSearch;
 use super::access::{Access, RangeBound, TableRead};
-use super::cost::Reader;
+use super::cost::ReaderKind;
 use super::predicate::conjunction;
 use super::size::Contents;
 use crate::bind::{conjuncts_of, is_implied, same_over};
@@ -102,7 +102,7 @@ pub fn reach_cheapest(
     range: FromIndex,
     conjuncts: &[Expr],
     contents: &Contents<'_>,
-    reader: Reader,
+    reader: ReaderKind,
 ) -> Result<Reached> {
     reach_by(codec, range, conjuncts, |planned, others| {
         contents.cheapest(&planned.access, others.iter().map(|other| &other.access), reader)

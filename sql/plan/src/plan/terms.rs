@@ -20,7 +20,7 @@ pub struct TermSearch {
 #[derive(Debug)]
 enum Predicate {
     /// The operand sees no row.
-    Asks {
+    Operator {
         column: u8,
         class: Class,
         operator: Operator,
@@ -62,7 +62,7 @@ impl Predicate {
         let each =
             |parts: &[Predicate]| parts.iter().map(|part| part.terms(eval)).collect::<Result<Vec<_>>>();
         match self {
-            Predicate::Asks { column, class, operator, operand } => {
+            Predicate::Operator { column, class, operator, operand } => {
                 let threshold = |setting: &str| trigram::threshold(&eval.call, setting);
                 // The filter decides whether its error is raised.
                 let Ok(operand) = operand.eval(eval, &[]) else { return Ok(Search::Everything) };
@@ -122,7 +122,7 @@ impl Matcher<'_> {
                 continue;
             }
             let operand = Box::new(compile(operand, &|_| None)?);
-            return Ok(Some(Predicate::Asks { column, class, operator, operand }));
+            return Ok(Some(Predicate::Operator { column, class, operator, operand }));
         }
         Ok(None)
     }

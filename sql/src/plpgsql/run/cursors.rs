@@ -10,7 +10,7 @@ use crate::info::objects::CursorEntry;
 use crate::ir::OutputColumn;
 use crate::plan::PlanKind;
 use crate::syntax::FetchDirection;
-use crate::syntax::plpgsql::program::{Direction, Slot, QuerySource, Target};
+use crate::syntax::plpgsql::program::{Direction, QuerySource, Slot, Target};
 use crate::types::{Datum, RowShape};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -3,9 +3,9 @@
 use super::partition::{ForValues, PartitionBy, for_values, partition_by};
 use super::{Definition, create, options};
 use crate::cursor::Cursor;
-use crate::tablespace::check_tablespace;
 use crate::rewrite::rewritten;
 use crate::shape::check_shape;
+use crate::tablespace::check_tablespace;
 use crate::words::{OnCommit, TableMethod};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOptionDef, DataType, ObjectName, TableConstraint};

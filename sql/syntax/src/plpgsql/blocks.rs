@@ -2,7 +2,7 @@
 
 use super::compiler::Compiler;
 use super::fragments::{near, take_assignment, take_mark, token};
-use super::program::{Address, Condition, Declared, Op, Part, SourceLocation, Reading, Slot, Target};
+use super::program::{Address, Condition, Declared, Op, Part, Reading, Slot, SourceLocation, Target};
 use super::{state_of, wrong};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;

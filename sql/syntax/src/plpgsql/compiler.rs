@@ -3,8 +3,8 @@
 use super::cursors::BoundCursor;
 use super::fragments::{self, near};
 use super::program::{
-    Address, Declared, FragmentId, Header, Instruction, Op, Part, SourceLocation, Program, Reading, ReturnKind,
-    SELECT, Slot, Sql, SqlKind, Target, Variable, qualified,
+    Address, Declared, FragmentId, Header, Instruction, Op, Part, Program, Reading, ReturnKind, SELECT, Slot,
+    SourceLocation, Sql, SqlKind, Target, Variable, qualified,
 };
 use super::wrong;
 use crate::Cursor;

@@ -2,7 +2,7 @@
 
 use super::compiler::Compiler;
 use super::fragments::{between, closing, listed, token, whole, word};
-use super::program::{Command, Declared, Direction, FragmentId, Op, Slot, QuerySource, SqlKind};
+use super::program::{Command, Declared, Direction, FragmentId, Op, QuerySource, Slot, SqlKind};
 use super::wrong;
 use crate::FetchDirection;
 use sql_types::{Result, SqlError, SqlState};

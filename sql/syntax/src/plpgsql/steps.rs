@@ -5,7 +5,8 @@ use super::fragments::{
     between, closing, find, item, listed, near, outside, take_assignment, token, whole, word,
 };
 use super::program::{
-    Command, Diagnostic, Failure, Into, Op, Part, SourceLocation, Raise, Reading, SELECT, QuerySource, SqlKind, Target,
+    Command, Diagnostic, Failure, Into, Op, Part, QuerySource, Raise, Reading, SELECT, SourceLocation,
+    SqlKind, Target,
 };
 use super::wrong;
 use crate::lexer::offset_of;

@@ -8,7 +8,10 @@ use crate::types::{self, Io};
 use std::cmp::Ordering;
 
 /// Over all levels, the highest first; `None`: any row may be there.
-pub fn partition_constraint_text(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Result<Option<String>> {
+pub fn partition_constraint_text(
+    catalog: &CatalogSnapshot,
+    table: &TableDescriptor,
+) -> Result<Option<String>> {
     let mut levels = vec![];
     let mut below = table;
     for above in catalog.partitioned_above(table) {

@@ -92,11 +92,7 @@ fn take(e: &mut Expr, guards: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
 }
 
 /// Short-circuit evaluation: each item is evaluated only if the earlier ones have not decided the result.
-fn in_order(
-    items: &mut [Expr],
-    goes_on: BoolTest,
-    guards: &mut Vec<Expr>,
-) -> Option<(Subquery, TypeRef)> {
+fn in_order(items: &mut [Expr], goes_on: BoolTest, guards: &mut Vec<Expr>) -> Option<(Subquery, TypeRef)> {
     for item in items {
         if let Some(found) = take(item, guards) {
             return Some(found);

@@ -122,7 +122,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
 /// Fails with 2BP01 when users of the objects are left, or the notice of what CASCADE takes along.
 pub(in crate::ddl) fn confirm(
     cx: &mut ExecContext<'_>,
-    asked: &[Object],
+    requested: &[Object],
     all: &[Dependent],
     cascade: bool,
 ) -> crate::Result<()> {
@@ -131,11 +131,11 @@ pub(in crate::ddl) fn confirm(
     let users = all.iter().rev().filter(|d| d.dependency_kind == DependencyKind::Use && d.on.is_some());
     let whole: HashSet<Oid> = all.iter().filter_map(|d| d.object.whole()).collect();
     // Parts of a dropped object are not reported.
-    let is_told = |object: Object| match object {
+    let is_reported = |object: Object| match object {
         Object::Column(of, _) | Object::Constraint(of, _) | Object::Trigger(of, _) => !whole.contains(&of),
         _ => true,
     };
-    let users = users.filter(|d| !asked.contains(&d.object) && is_told(d.object));
+    let users = users.filter(|d| !requested.contains(&d.object) && is_reported(d.object));
     let users: Vec<&Dependent> = users.collect();
     if users.is_empty() {
         return Ok(());
@@ -163,10 +163,10 @@ pub(in crate::ddl) fn confirm(
         };
         format!("{} depends on {on}", describe(&names, d.object))
     };
-    let message = match asked {
+    let message = match requested {
         [one] => {
-            let asked = constraint_of(&names, *one).unwrap_or_else(|| describe(&names, *one));
-            format!("cannot drop {asked} because other objects depend on it")
+            let requested = constraint_of(&names, *one).unwrap_or_else(|| describe(&names, *one));
+            format!("cannot drop {requested} because other objects depend on it")
         }
         _ => "cannot drop desired object(s) because other objects depend on them".to_owned(),
     };

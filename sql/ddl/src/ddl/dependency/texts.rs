@@ -70,11 +70,11 @@ pub(super) fn of_cast(catalog: &CatalogSnapshot, cast: Oid, add: &mut dyn FnMut(
 
 /// The objects that store an expression that calls a function.
 pub(super) fn of_call(catalog: &CatalogSnapshot, function: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {
-    let kept = function_oid_name(function);
+    let stored_name = function_oid_name(function);
     let calls = |text: &str, kind: TextKind<'_>| {
         // Older builds stored the name in the condition of a trigger.
         let by_name = || stored_mentions(catalog, text, kind).functions.iter().any(|(_, it)| *it == function);
-        text.contains(&kept)
+        text.contains(&stored_name)
             || matches!(kind, TextKind::Trigger(_)) && may_name(catalog, text, function) && by_name()
     };
     of_texts(catalog, &calls, add);

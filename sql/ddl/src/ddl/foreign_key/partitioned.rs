@@ -91,7 +91,7 @@ pub(in crate::ddl) async fn release(cx: &mut ExecContext<'_>, parent: Oid, child
 }
 
 /// A table, and its partitions at all levels.
-fn members(cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<TableDescriptor> {
+fn relations(cx: &ExecContext<'_>, table: &TableDescriptor) -> Vec<TableDescriptor> {
     match table.partitioned {
         Some(_) => cx.txn.catalog().snapshot().partition_tree(table.oid).into_iter().cloned().collect(),
         None => vec![table.clone()],
@@ -103,8 +103,8 @@ pub(in crate::ddl) async fn rewrite_descriptors(
     cx: &mut ExecContext<'_>,
     table: &TableDescriptor,
 ) -> Result<()> {
-    for member in members(cx, table) {
-        change::replace(cx, Descriptor::Table(member)).await?;
+    for relation in relations(cx, table) {
+        change::replace(cx, Descriptor::Table(relation)).await?;
     }
     Ok(())
 }
@@ -114,7 +114,7 @@ pub(in crate::ddl) async fn validate_all(cx: &mut ExecContext<'_>, keys: Made) -
     let mut hold = Hold::Table;
     for (table, key) in keys {
         validate(cx, table, key, hold).await?;
-        hold = Hold::Kept;
+        hold = Hold::EnforcedByWriters;
     }
     Ok(())
 }
@@ -129,7 +129,7 @@ pub(in crate::ddl) async fn validate_copies(
     let copies: Made =
         copies.filter(|(_, copy)| copy.not_valid).map(|(it, copy)| (it.oid, copy.clone())).collect();
     for (partition, copy) in &copies {
-        validate(cx, *partition, copy.clone(), Hold::Kept).await?;
+        validate(cx, *partition, copy.clone(), Hold::EnforcedByWriters).await?;
     }
     for (partition, copy) in copies {
         let mut partition = current(cx, partition)?;

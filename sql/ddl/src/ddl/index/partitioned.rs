@@ -130,13 +130,14 @@ fn part_for(
     let table = current(cx, index.table)?;
     let catalog = cx.txn.catalog().snapshot();
     // One that names its table is rewritten.
-    let text = |text: &String, kind: StoredExprKind| match bind_stored_expr(catalog, text, Some(partition), None) {
-        Ok(_) => Ok(text.clone()),
-        Err(_) => {
-            let names = Names { catalog, session: cx.info };
-            stored_text(cx, expression::shown(&names, &table, kind, text, Style::Plain), Some(partition))
-        }
-    };
+    let text =
+        |text: &String, kind: StoredExprKind| match bind_stored_expr(catalog, text, Some(partition), None) {
+            Ok(_) => Ok(text.clone()),
+            Err(_) => {
+                let names = Names { catalog, session: cx.info };
+                stored_text(cx, expression::shown(&names, &table, kind, text, Style::Plain), Some(partition))
+            }
+        };
     let column = |column: &IndexColumn| {
         Ok(IndexColumn {
             column: partition.numbers_of(&table, &[column.column]).pop().unwrap_or(0),
@@ -152,7 +153,11 @@ fn part_for(
         primary: index.primary,
         constraint: index.constraint,
         deferral: index.deferral,
-        predicate: index.predicate.as_ref().map(|predicate| text(predicate, StoredExprKind::Condition)).transpose()?,
+        predicate: index
+            .predicate
+            .as_ref()
+            .map(|predicate| text(predicate, StoredExprKind::Condition))
+            .transpose()?,
         nulls_not_distinct: index.nulls_not_distinct,
         options: index.options.clone(),
         parent: index.oid,

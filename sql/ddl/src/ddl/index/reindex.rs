@@ -108,10 +108,10 @@ fn named(what: Reindexed, name: &ObjectName, concurrently: bool, cx: &ExecContex
         return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
     }
     let mut indexes = vec![];
-    for member in if partitioned { catalog.partition_tree(table.oid) } else { vec![&table] } {
+    for relation in if partitioned { catalog.partition_tree(table.oid) } else { vec![&table] } {
         match index {
-            Some(index) => indexes.extend(catalog.index_within(index, member.oid).map(|part| part.oid)),
-            None => indexes.extend(catalog.indexes_of(member.oid).map(|index| index.oid)),
+            Some(index) => indexes.extend(catalog.index_within(index, relation.oid).map(|part| part.oid)),
+            None => indexes.extend(catalog.indexes_of(relation.oid).map(|index| index.oid)),
         }
     }
     Ok(Named { indexes, partitioned })

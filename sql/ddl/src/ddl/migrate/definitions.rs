@@ -16,18 +16,18 @@ use crate::shared::backups::DataSnapshot;
 use crate::{Oid, Result};
 
 /// Makes the partitions of `whole` tables of their own in `catalog`, and returns what is new or changed there, each table
-/// before its indexes. The rows are still where `image` has them, in the storage of `whole`.
+/// before its indexes. The rows are still where `data_snapshot` has them, in the storage of `whole`.
 pub(in crate::ddl) async fn separate(
     catalog: &mut CatalogSnapshot,
     whole: &TableDescriptor,
-    image: &dyn DataSnapshot,
+    data_snapshot: &dyn DataSnapshot,
     cx: &ExecContext<'_>,
 ) -> Result<Vec<Descriptor>> {
     let mut changed = vec![];
     for partition in catalog.children(whole.oid).cloned().collect::<Vec<_>>() {
         changed.extend(equip(catalog, whole, partition, cx.node).await?);
     }
-    if has_strays(image, catalog, whole, cx).await? {
+    if has_strays(data_snapshot, catalog, whole, cx).await? {
         let rest = default_partition(catalog, whole, cx).await?;
         tracing::warn!(
             table = &*whole.name,

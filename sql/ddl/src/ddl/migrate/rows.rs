@@ -27,7 +27,7 @@ pub(in crate::ddl) fn partition_of(
 
 /// Whether the table has a row that none of its partitions takes.
 pub(super) async fn has_strays(
-    image: &dyn DataSnapshot,
+    data_snapshot: &dyn DataSnapshot,
     catalog: &CatalogSnapshot,
     whole: &TableDescriptor,
     cx: &ExecContext<'_>,
@@ -38,7 +38,7 @@ pub(super) async fn has_strays(
     }
     let eval = EvalContext { call: CallContext::new(cx.info, catalog), params: &[] };
     let (wanted, mut values) = (key_columns(&partitions), vec![Datum::Null; codec.width()]);
-    let (mut scan, mut block) = (image.scan(codec.span()), KvBlock::default());
+    let (mut scan, mut block) = (data_snapshot.scan(codec.span()), KvBlock::default());
     while scan.next_block(&mut block).await? {
         cx.cancel.check()?;
         for (key, row) in block.iter() {
@@ -81,7 +81,7 @@ pub(super) async fn spread(
         places,
         skipped: storage_of(whole).lo.len(),
         key: vec![],
-        told: Instant::now(),
+        last_report: Instant::now(),
     };
     let rows = spreader.rows(cx).await?;
     for (at, index) in codec.indexes.iter().enumerate().filter(|(_, index)| is_computed(index)) {
@@ -109,7 +109,7 @@ struct Spreader<'s> {
     /// The bytes of an old key that name the storage.
     skipped: usize,
     key: Vec<u8>,
-    told: Instant,
+    last_report: Instant,
 }
 
 impl Spreader<'_> {
@@ -178,8 +178,8 @@ impl Spreader<'_> {
     }
 
     fn report(&mut self, part: &str, done: u64) {
-        if self.told.elapsed() >= REPORT_INTERVAL {
-            self.told = Instant::now();
+        if self.last_report.elapsed() >= REPORT_INTERVAL {
+            self.last_report = Instant::now();
             tracing::info!(table = &*self.codec.table.name, part, done, "the migration of a table goes on");
         }
     }

@@ -89,8 +89,8 @@ pub(in crate::ddl) async fn detach(
     require_partitioned(parent)?;
     change::note_children(cx, parent).await?;
     let child = partition_named(cx, parent, name, how)?;
-    for member in partition_tree::members(cx, child, false) {
-        let table = index::current(cx, member)?;
+    for relation in partition_tree::relations(cx, child, false) {
+        let table = index::current(cx, relation)?;
         change::reject_waiting(cx, &table, "ALTER TABLE")?;
         match how {
             Detaching::Concurrently => change::exclude_gently(cx, &table, TableMode::AccessExclusive).await?,
@@ -154,12 +154,12 @@ async fn keep_bounds(cx: &mut ExecContext<'_>, table: &mut TableDescriptor) -> R
         [only] => table.column(only).map(|column| column.name.as_str()),
         _ => None,
     };
-    let members = catalog.partition_tree(table.oid);
-    let taken = |name: &str| members.iter().any(|member| has_constraint(cx, member, name));
+    let relations = catalog.partition_tree(table.oid);
+    let taken = |name: &str| relations.iter().any(|relation| has_constraint(cx, relation, name));
     let name = made_up(catalog, table.schema, &table.name, column.as_slice(), "check", taken);
     let check = CheckConstraint { name, expr, ..Default::default() };
-    for member in partition_tree::members(cx, table.oid, false).into_iter().skip(1) {
-        let mut below = index::current(cx, member)?;
+    for relation in partition_tree::relations(cx, table.oid, false).into_iter().skip(1) {
+        let mut below = index::current(cx, relation)?;
         below.checks.push(CheckConstraint {
             oid: cx.node.next_oid().await?,
             inherited: true,

@@ -61,8 +61,8 @@ pub(super) async fn restore(source: &RestoreSource, name: &str, cx: &mut ExecCon
     Ok(())
 }
 
-fn about_sagas(database: &str, are_kept: bool) -> SqlError {
-    let (message, detail) = match are_kept {
+fn about_sagas(database: &str, are_restored: bool) -> SqlError {
+    let (message, detail) = match are_restored {
         true => ("go on where the backup has them", "Steps that have run since then run again."),
         false => ("are left out", "They name roles and types by OIDs that mean others in this cluster."),
     };
@@ -99,7 +99,7 @@ async fn add_large_objects(
         (large_objects(source.catalog.database), large_objects(database));
     add_owners(source, &objects, &new_objects, roles, cx).await?;
     for (from, to) in rest.iter().zip(&new_rest) {
-        copy_span(&*source.image, from, std::slice::from_ref(&from.lo), to, cx).await?;
+        copy_span(&*source.data_snapshot, from, std::slice::from_ref(&from.lo), to, cx).await?;
     }
     Ok(())
 }
@@ -113,7 +113,7 @@ async fn add_owners(
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let mut filler = Filler::new(cx, vec![Oid::NONE]);
-    let (mut scan, mut block) = (source.image.scan(from.clone()), KvBlock::default());
+    let (mut scan, mut block) = (source.data_snapshot.scan(from.clone()), KvBlock::default());
     while scan.next_block(&mut block).await? {
         for (key, row) in block.iter() {
             cx.node.options.requirements.require(&LARGE_OBJECTS_FEATURE)?;

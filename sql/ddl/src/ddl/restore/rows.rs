@@ -47,7 +47,7 @@ impl Translation<'_> {
                 None => {
                     let new = self.here.table(self.oids.of(old.oid));
                     let new = new.ok_or_else(|| SqlError::internal("a restored table is not there"))?;
-                    copy_rows(&*self.source.image, (then, old), new, cx).await?;
+                    copy_rows(&*self.source.data_snapshot, (then, old), new, cx).await?;
                 }
             }
         }
@@ -76,7 +76,7 @@ impl Translation<'_> {
         let owner = self.here.table(self.oids.of(stored)).or(targets.values().next().map(|it| &it.1.table));
         let owner = cx.info.of_owner(self.here, owner.map_or(old.table.owner, |table| table.owner));
         let eval = EvalContext { call: CallContext::new(&owner, self.here), params: &[] };
-        let (mut scan, mut block) = (self.source.image.scan(old.span()), KvBlock::default());
+        let (mut scan, mut block) = (self.source.data_snapshot.scan(old.span()), KvBlock::default());
         let mut values = vec![Datum::Null; old.width()];
         while scan.next_block(&mut block).await? {
             for at in 0..block.len() {

@@ -24,7 +24,7 @@ use storage::key::prefix_span;
 use txn::{KvBlock, ReadView};
 
 pub(super) struct RestoreSource {
-    pub(super) image: Box<dyn DataSnapshot>,
+    pub(super) data_snapshot: Box<dyn DataSnapshot>,
     /// Without what jobs were still building.
     pub(super) catalog: CatalogSnapshot,
     /// A notice for each of those, with its table.
@@ -48,20 +48,20 @@ impl RestoreSource {
             _ => Err(SqlError::internal("a time that is none")),
         };
         let at = restore.at.as_deref().map(time).transpose()?;
-        let moment = RestoreTarget { at, backup: restore.backup.clone(), database: database.to_owned() };
-        let mut image = backups.open((&restore.from).into(), moment).await?;
-        let catalog = checked_catalog(&mut *image, &restore.what, database, cx).await;
-        cx.notices.extend(image.notices());
+        let target = RestoreTarget { at, backup: restore.backup.clone(), database: database.to_owned() };
+        let mut data_snapshot = backups.open((&restore.from).into(), target).await?;
+        let catalog = checked_catalog(&mut *data_snapshot, &restore.what, database, cx).await;
+        cx.notices.extend(data_snapshot.notices());
         let mut catalog = catalog?;
         let unfinished = take_unfinished(&mut catalog);
         for (key, value) in
-            read(&*image, counters_span(), |key, value| Ok((key.to_vec(), value.to_vec()))).await?
+            read(&*data_snapshot, counters_span(), |key, value| Ok((key.to_vec(), value.to_vec()))).await?
         {
             cx.node.count_beyond(&key, &value).await?;
         }
         let count = |key: &[u8], value: &[u8]| Ok((key.to_vec(), SequenceState::decode(value)?));
-        let counts = read(&*image, sequences_span(), count).await?.into_iter().collect();
-        Ok(RestoreSource { image, catalog, unfinished, counts, holders: HashSet::new() })
+        let counts = read(&*data_snapshot, sequences_span(), count).await?.into_iter().collect();
+        Ok(RestoreSource { data_snapshot, catalog, unfinished, counts, holders: HashSet::new() })
     }
 
     /// Gives the partitions of a table the catalog entries of today, if an older build has stored it.
@@ -73,7 +73,7 @@ impl RestoreSource {
         for partition in passing.map(|it| it.oid).collect::<Vec<_>>() {
             self.catalog.remove(partition);
         }
-        separate(&mut self.catalog, &whole, &*self.image, cx).await?;
+        separate(&mut self.catalog, &whole, &*self.data_snapshot, cx).await?;
         self.holders.insert(table);
         Ok(())
     }
@@ -89,18 +89,18 @@ impl RestoreSource {
     }
 }
 
-/// The catalog of a database. Afterwards `image` is one that needs no fallback while `what` is read.
+/// The catalog of a database. Afterwards `data_snapshot` is one that needs no fallback while `what` is read.
 async fn checked_catalog(
-    image: &mut dyn BackupSnapshot,
+    data_snapshot: &mut dyn BackupSnapshot,
     what: &Restored,
     database: &str,
     cx: &ExecContext<'_>,
 ) -> Result<CatalogSnapshot> {
     loop {
-        if !image.check(vec![catalog_span(), counters_span(), sequences_span()]).await? {
+        if !data_snapshot.check(vec![catalog_span(), counters_span(), sequences_span()]).await? {
             continue;
         }
-        let catalog = definitions(image, database).await?.ok_or_else(|| {
+        let catalog = definitions(data_snapshot, database).await?.ok_or_else(|| {
             let message = format!("database \"{database}\" does not exist in the backup");
             SqlError::new(SqlState::INVALID_CATALOG_NAME, message)
         })?;
@@ -117,7 +117,7 @@ async fn checked_catalog(
                     .collect()
             }
         };
-        if image.check(spans).await? {
+        if data_snapshot.check(spans).await? {
             return Ok(catalog);
         }
     }
@@ -141,22 +141,22 @@ fn database_spans(catalog: &CatalogSnapshot) -> Vec<Span> {
 }
 
 /// The catalog of a database; `None`: the snapshot has none of that name, or no more than its name.
-async fn definitions(image: &dyn DataSnapshot, database: &str) -> Result<Option<CatalogSnapshot>> {
+async fn definitions(data_snapshot: &dyn DataSnapshot, database: &str) -> Result<Option<CatalogSnapshot>> {
     let descriptor = |key: &[u8], value: &[u8]| decode(key, value).map(|(_, object)| object);
-    let shared = read(image, descriptors_span(Oid::NONE), descriptor).await?;
+    let shared = read(data_snapshot, descriptors_span(Oid::NONE), descriptor).await?;
     let is_it = |object: &&Descriptor| matches!(object, Descriptor::Database(it) if it.name == database);
     let Some(oid) = shared.iter().find(is_it).map(Descriptor::oid) else { return Ok(None) };
-    let own = read(image, descriptors_span(oid), descriptor).await?;
+    let own = read(data_snapshot, descriptors_span(oid), descriptor).await?;
     Ok((!own.is_empty()).then(|| CatalogSnapshot::of(oid, shared.into_iter().chain(own))))
 }
 
 /// For spans of the catalog, which is in memory anyway.
 async fn read<T: Send>(
-    image: &dyn DataSnapshot,
+    data_snapshot: &dyn DataSnapshot,
     span: Span,
     decode: impl Fn(&[u8], &[u8]) -> Result<T> + Send,
 ) -> Result<Vec<T>> {
-    let (mut scan, mut block, mut found) = (image.scan(span), KvBlock::default(), vec![]);
+    let (mut scan, mut block, mut found) = (data_snapshot.scan(span), KvBlock::default(), vec![]);
     while scan.next_block(&mut block).await? {
         for (key, value) in block.iter() {
             found.push(decode(key, value)?);

@@ -106,16 +106,16 @@ impl Cursor {
     }
 
     /// Takes the cursor of a name from the session; `bring_back` has to follow.
-    pub fn take(kept: &SessionObjects, name: &str) -> Result<Box<Cursor>> {
-        Cursor::of_state(kept.take_cursor(name)?)
+    pub fn take(objects: &SessionObjects, name: &str) -> Result<Box<Cursor>> {
+        Cursor::of_state(objects.take_cursor(name)?)
     }
 
     pub fn of_state(state: CursorState) -> Result<Box<Cursor>> {
         state.downcast().map_err(|_| SqlError::internal("a cursor that is none"))
     }
 
-    pub fn bring_back(self: Box<Cursor>, kept: &SessionObjects) {
-        kept.return_cursor(&self.name.clone(), self);
+    pub fn bring_back(self: Box<Cursor>, objects: &SessionObjects) {
+        objects.return_cursor(&self.name.clone(), self);
     }
 
     pub fn is_scrollable(&self) -> bool {
@@ -207,8 +207,8 @@ impl Cursor {
     async fn fill(&mut self, cx: &mut ExecContext<'_>, count: usize) -> Result<()> {
         let mut rows = std::mem::take(&mut self.rows);
         let mut read = Ok(Progress::Paused);
-        while rows.kept.len() < count && matches!(read, Ok(Progress::Paused | Progress::Suspended)) {
-            let wanted = u64::try_from(count - rows.kept.len()).ok().filter(|_| count != usize::MAX);
+        while rows.stored.len() < count && matches!(read, Ok(Progress::Paused | Progress::Suspended)) {
+            let wanted = u64::try_from(count - rows.stored.len()).ok().filter(|_| count != usize::MAX);
             let node = cx.node;
             read = self.read(cx, wanted, &mut Keep { rows: &mut rows, node }).await;
         }
@@ -255,7 +255,7 @@ struct Keep<'a> {
 impl RowSink for Keep<'_> {
     fn row(&mut self, row: &[Datum]) -> Result<()> {
         self.rows.held.add(&self.node.engine, row)?;
-        self.rows.kept.push(row.to_vec());
+        self.rows.stored.push(row.to_vec());
         Ok(())
     }
 

@@ -46,8 +46,8 @@ pub async fn queried(text: &str, cx: &mut ExecContext<'_>) -> Result<Vec<Datum>>
     let ran = run_inner(&Plans::default(), &text.into(), ParamTypes::default(), vec![], cx).await;
     cx.txn.set_options(options)?;
     cx.txn.resume(outer);
-    let answered = ran?;
-    let columns = answered.columns.ok_or_else(|| SqlError::not_built("a function over what is no query"))?;
+    let result = ran?;
+    let columns = result.columns.ok_or_else(|| SqlError::not_built("a function over what is no query"))?;
     let row = |row: Vec<Datum>| Datum::record(columns.iter().map(|column| column.ty.oid).zip(row).collect());
-    Ok(answered.rows.into_iter().map(row).collect())
+    Ok(result.rows.into_iter().map(row).collect())
 }

@@ -18,7 +18,7 @@ pub struct Forward {
 /// Positions count rows from 1; 0 is before the first, one past the last is after.
 #[derive(Default)]
 pub(crate) struct CursorRows {
-    pub kept: Vec<Vec<Datum>>,
+    pub stored: Vec<Vec<Datum>>,
     /// Their memory.
     pub held: HeldRows,
     pub position: usize,
@@ -43,7 +43,7 @@ impl CursorRows {
 
     /// The row that a scrolling cursor is on.
     pub(crate) fn row(&self) -> Option<&Vec<Datum>> {
-        self.position.checked_sub(1).and_then(|at| self.kept.get(at))
+        self.position.checked_sub(1).and_then(|at| self.stored.get(at))
     }
 
     /// The part of a FETCH that a forward-only cursor can do; 55000 for the rest.
@@ -75,7 +75,7 @@ impl CursorRows {
             FetchDirection::Forward(n) => self.ahead(n.map(|n| n as u64)),
             FetchDirection::Backward(n) => self.backward(n.map(|n| n as u64)),
             FetchDirection::Absolute(n) if n >= 0 => self.jump(n),
-            FetchDirection::Absolute(n) => self.jump((self.kept.len() as i64 + 1).saturating_add(n)),
+            FetchDirection::Absolute(n) => self.jump((self.stored.len() as i64 + 1).saturating_add(n)),
             FetchDirection::Relative(n) => self.jump(at.saturating_add(n)),
         }
     }
@@ -87,24 +87,24 @@ impl CursorRows {
     fn ahead(&mut self, count: Option<u64>) -> Vec<Vec<Datum>> {
         let count = count.map_or(usize::MAX, |n| usize::try_from(n).unwrap_or(usize::MAX));
         let end = self.position.saturating_add(count);
-        let from = self.position.min(self.kept.len());
-        let to = end.min(self.kept.len());
-        self.position = if to < end { self.kept.len() + 1 } else { end };
-        self.kept[from..to].to_vec()
+        let from = self.position.min(self.stored.len());
+        let to = end.min(self.stored.len());
+        self.position = if to < end { self.stored.len() + 1 } else { end };
+        self.stored[from..to].to_vec()
     }
 
     fn backward(&mut self, count: Option<u64>) -> Vec<Vec<Datum>> {
         let count = count.map_or(usize::MAX, |n| usize::try_from(n).unwrap_or(usize::MAX));
         let to = self.position.saturating_sub(1);
         let from = to.saturating_sub(count);
-        let rows = self.kept[from..to].iter().rev().cloned().collect();
+        let rows = self.stored[from..to].iter().rev().cloned().collect();
         self.position = self.position.saturating_sub(count);
         rows
     }
 
     fn jump(&mut self, to: i64) -> Vec<Vec<Datum>> {
         let to = usize::try_from(to.max(0)).unwrap_or(usize::MAX - 1);
-        self.position = to.min(self.kept.len() + 1);
+        self.position = to.min(self.stored.len() + 1);
         self.current()
     }
 }

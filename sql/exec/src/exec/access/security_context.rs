@@ -34,11 +34,11 @@ impl ExecContext<'_> {
             return work(self).await;
         }
         let info = Arc::new(self.info.of_function(function, self.txn.catalog().snapshot())?);
-        let told = self.notices.len();
+        let notice_count = self.notices.len();
         let done = work(&mut self.with_info(&info)).await;
         self.info.end_function(&info, function);
         if let Some((_, level)) = function.settings.iter().find(|(name, _)| name == "client_min_messages") {
-            let (min, since) = (notice_level(level), self.notices.split_off(told));
+            let (min, since) = (notice_level(level), self.notices.split_off(notice_count));
             self.notices.extend(since.into_iter().filter(|n| NoticeLevel::of(n.severity) >= min));
         }
         done

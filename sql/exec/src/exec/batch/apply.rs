@@ -3,7 +3,7 @@
 use super::column::ColumnReader;
 use super::env::QueryEnv;
 use super::leaf::{BatchBuilder, PlanColumn, adapt_df, properties_of};
-use super::subplan::{Kind, Runner, SubPlan, df};
+use super::subplan::{Runner, SubPlan, SubPlanKind, df};
 use crate::resources::error::from_df;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
@@ -206,7 +206,7 @@ impl Recipe {
     fn is_constant(&self) -> bool {
         self.outer.is_empty()
             && self.guard.is_none()
-            && matches!(self.sub.kind, Kind::Scalar | Kind::Exists | Kind::Array(_))
+            && matches!(self.sub.kind, SubPlanKind::Scalar | SubPlanKind::Exists | SubPlanKind::Array(_))
     }
 }
 
@@ -304,7 +304,7 @@ impl Running {
             let batch = batch.map_err(from_df)?;
             let batch = match self.recipe.sub.kind {
                 _ if batch.num_rows() == 0 => continue,
-                Kind::Lateral { outer } if self.recipe.sub.has_effects && batch.num_rows() == 1 => {
+                SubPlanKind::Lateral { outer } if self.recipe.sub.has_effects && batch.num_rows() == 1 => {
                     self.unread = Some((batch.clone(), self.runner.start(&self.outer_values(&batch, 0)?)?));
                     match self.next_unread().await? {
                         Some(joined) => joined,
@@ -312,7 +312,7 @@ impl Running {
                         None => continue,
                     }
                 }
-                Kind::Lateral { outer } => self.lateral(&batch, outer).await?,
+                SubPlanKind::Lateral { outer } => self.lateral(&batch, outer).await?,
                 _ if self.recipe.is_constant() => self.constant(&batch).await?,
                 _ => self.values(&batch).await?,
             };

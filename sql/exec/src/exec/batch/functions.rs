@@ -22,8 +22,8 @@ impl UserFunctions for QueryEnv {
         if self.session.is_driver() {
             return Err(SqlError::not_built("calling a user-defined function in this context"));
         }
-        let request = |answer| Request::Call { function, types: types.to_vec(), args: args.to_vec(), answer };
-        self.wait(self.session.ask(request))?
+        let request = |reply| Request::Call { function, types: types.to_vec(), args: args.to_vec(), reply };
+        self.wait(self.session.send_request(request))?
     }
 
     fn read(
@@ -79,7 +79,7 @@ impl QueryEnv {
         if tables().all(|table| self.session.locked.read().contains(&table)) {
             return Ok(());
         }
-        self.wait(self.session.ask(|answer| Request::Tables { plan: plan.clone(), answer }))??;
+        self.wait(self.session.send_request(|reply| Request::Tables { plan: plan.clone(), reply }))??;
         self.session.locked.write().extend(tables());
         Ok(())
     }

@@ -23,8 +23,8 @@ pub(super) async fn run_init_plans(query: &mut Query, env: &Arc<QueryEnv>, engin
         if !places.is_empty() {
             let mut conjuncts: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
             for place in places {
-                let answered = answer(&conjuncts[place], query, &around, env, engine).await?;
-                conjuncts[place] = answered;
+                let rewritten = evaluate(&conjuncts[place], query, &around, env, engine).await?;
+                conjuncts[place] = rewritten;
             }
             query.filter = Some(Expr::new(ExprKind::And(conjuncts), TypeRef::of(Oid::BOOL)));
         }
@@ -67,7 +67,7 @@ fn can_run_first(subquery: &Query, query: &Query, catalog: &CatalogSnapshot) -> 
 }
 
 /// The conjunct with its subquery's result.
-async fn answer(
+async fn evaluate(
     conjunct: &Expr,
     query: &Query,
     around: &[Vec<Cte>],
@@ -93,11 +93,11 @@ async fn answer(
         return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message));
     }
     let value = Expr::constant(values.into_iter().next().unwrap_or(Datum::Null), ty);
-    let mut answered = conjunct.clone();
-    if let ExprKind::Call { args, .. } = &mut answered.kind {
+    let mut rewritten = conjunct.clone();
+    if let ExprKind::Call { args, .. } = &mut rewritten.kind {
         args[1] = value;
     }
-    Ok(answered)
+    Ok(rewritten)
 }
 
 async fn first_column(query: &Query, max: usize, env: &Arc<QueryEnv>, engine: &Engine) -> Result<Vec<Datum>> {

@@ -51,7 +51,7 @@ pub(super) fn schema_of(columns: &[PlanColumn]) -> SchemaRef {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Source {
+pub(super) enum LeafInput {
     Table(TableSource),
     /// The rows, and how many of them are evaluated at once.
     Values(Arc<Vec<Vec<Compiled>>>, usize),
@@ -90,11 +90,11 @@ pub(super) struct ShownScan {
 }
 
 impl TableSource {
-    /// A scan that gives the columns `kept`, for rows that pass `more` too.
+    /// A scan that gives the columns `projected`, for rows that pass `more` too.
     fn scan(
         &self,
         columns: &[PlanColumn],
-        kept: Vec<usize>,
+        projected: Vec<usize>,
         more: &[Expr],
         env: &Arc<QueryEnv>,
         state: &dyn Session,
@@ -102,8 +102,9 @@ impl TableSource {
         let filters: Vec<&Expr> = self.filters.iter().chain(more).collect();
         let reads =
             |at: &usize| filters.iter().any(|f| f.column_refs().iter().any(|c| c.name == columns[*at].name));
-        let decoded: Vec<usize> = (0..columns.len()).filter(|at| kept.contains(at) || reads(at)).collect();
-        let place = |at: &usize| decoded.iter().position(|d| d == at).expect("decoded because it is kept");
+        let decoded: Vec<usize> =
+            (0..columns.len()).filter(|at| projected.contains(at) || reads(at)).collect();
+        let place = |at: &usize| decoded.iter().position(|d| d == at).expect("a projected column is decoded");
         let columns: Vec<PlanColumn> = decoded.iter().map(|at| columns[*at].clone()).collect();
         let schema = DFSchema::try_from(schema_of(&columns))?;
         let filters = filters.into_iter().map(|f| {
@@ -114,7 +115,7 @@ impl TableSource {
             partition_tree: self.partition_tree.clone(),
             positions: decoded.iter().map(|at| self.positions[*at]).collect(),
             filters: filters.collect::<DfResult<_>>()?,
-            output: kept.iter().map(place).collect(),
+            output: projected.iter().map(place).collect(),
             columns,
             dynamic_filters: vec![],
             size: self.size.clone(),
@@ -127,7 +128,7 @@ impl TableSource {
 /// One entry of FROM, as a table that DataFusion can scan.
 #[derive(Debug)]
 pub(super) struct Leaf {
-    pub(super) source: Source,
+    pub(super) source: LeafInput,
     pub(super) columns: Vec<PlanColumn>,
     pub(super) env: Arc<QueryEnv>,
 }
@@ -143,7 +144,7 @@ impl TableProvider for Leaf {
 
     fn supports_filters_pushdown(&self, filters: &[&Expr]) -> DfResult<Vec<TableProviderFilterPushDown>> {
         let taken = match self.source {
-            Source::Table(_) => TableProviderFilterPushDown::Exact,
+            LeafInput::Table(_) => TableProviderFilterPushDown::Exact,
             _ => TableProviderFilterPushDown::Unsupported,
         };
         Ok(vec![taken; filters.len()])
@@ -178,20 +179,24 @@ impl Leaf {
         filters: &[Expr],
     ) -> DfResult<Arc<dyn ExecutionPlan>> {
         let all = (0..self.columns.len()).collect();
-        let kept = projection.cloned().unwrap_or(all);
-        let columns: Vec<PlanColumn> = kept.iter().map(|i| self.columns[*i].clone()).collect();
+        let projected = projection.cloned().unwrap_or(all);
+        let columns: Vec<PlanColumn> = projected.iter().map(|i| self.columns[*i].clone()).collect();
         let source = match &self.source {
-            Source::Table(table) => {
-                return Ok(Arc::new(table.scan(&self.columns, kept, filters, &self.env, state)?));
+            LeafInput::Table(table) => {
+                return Ok(Arc::new(table.scan(&self.columns, projected, filters, &self.env, state)?));
             }
-            Source::Shared(shared) => LeafSource::Shared { shared: shared.plan(state).await?, kept },
-            Source::WorkTable(table) => LeafSource::WorkTable { table: table.clone(), kept },
-            Source::Values(rows, step) => LeafSource::Values { step: *step, rows: rows.clone(), kept },
-            Source::Functions { calls, ordinality } => {
-                LeafSource::Functions { calls: calls.clone(), ordinality: *ordinality, kept }
+            LeafInput::Shared(shared) => LeafSource::Shared { shared: shared.plan(state).await?, projected },
+            LeafInput::WorkTable(table) => LeafSource::WorkTable { table: table.clone(), projected },
+            LeafInput::Values(rows, step) => {
+                LeafSource::Values { step: *step, rows: rows.clone(), projected }
             }
-            Source::Rows(rows, cte) => LeafSource::Rows { rows: rows.clone(), cte: cte.clone(), kept },
-            Source::Virtual(read) => LeafSource::Virtual { read: read.clone(), kept },
+            LeafInput::Functions { calls, ordinality } => {
+                LeafSource::Functions { calls: calls.clone(), ordinality: *ordinality, projected }
+            }
+            LeafInput::Rows(rows, cte) => {
+                LeafSource::Rows { rows: rows.clone(), cte: cte.clone(), projected }
+            }
+            LeafInput::Virtual(read) => LeafSource::Virtual { read: read.clone(), projected },
         };
         Ok(Arc::new(LeafExec::new(source, columns, self.env.clone())))
     }
@@ -200,12 +205,12 @@ impl Leaf {
 /// A source with the columns that are requested.
 #[derive(Debug)]
 enum LeafSource {
-    Values { rows: Arc<Vec<Vec<Compiled>>>, step: usize, kept: Vec<usize> },
-    Functions { calls: Arc<Vec<SetFunction>>, ordinality: bool, kept: Vec<usize> },
-    Shared { shared: Arc<Shared>, kept: Vec<usize> },
-    WorkTable { table: Arc<WorkTable>, kept: Vec<usize> },
-    Rows { rows: Arc<Vec<Vec<Datum>>>, cte: Option<String>, kept: Vec<usize> },
-    Virtual { read: Arc<VirtualRead>, kept: Vec<usize> },
+    Values { rows: Arc<Vec<Vec<Compiled>>>, step: usize, projected: Vec<usize> },
+    Functions { calls: Arc<Vec<SetFunction>>, ordinality: bool, projected: Vec<usize> },
+    Shared { shared: Arc<Shared>, projected: Vec<usize> },
+    WorkTable { table: Arc<WorkTable>, projected: Vec<usize> },
+    Rows { rows: Arc<Vec<Vec<Datum>>>, cte: Option<String>, projected: Vec<usize> },
+    Virtual { read: Arc<VirtualRead>, projected: Vec<usize> },
 }
 
 /// Reads one source. May run many times, with other parameters each time.
@@ -281,12 +286,12 @@ impl ExecutionPlan for LeafExec {
         let env = self.env.clone();
         let params = env.params();
         Ok(match &self.source {
-            LeafSource::Values { rows, step, kept } => {
-                let (rows, step, kept, mut builder) = (rows.clone(), *step, kept.clone(), builder);
+            LeafSource::Values { rows, step, projected } => {
+                let (rows, step, projected, mut builder) = (rows.clone(), *step, projected.clone(), builder);
                 let batches = (0..rows.len()).step_by(step).map(move |first| {
                     values_batch(
                         &rows[first..rows.len().min(first + step)],
-                        &kept,
+                        &projected,
                         &env,
                         &params,
                         &mut builder,
@@ -294,30 +299,33 @@ impl ExecutionPlan for LeafExec {
                 });
                 adapt(schema, stream::iter(batches))
             }
-            LeafSource::Functions { calls, ordinality, kept } => {
-                let (calls, ordinality, kept) = (calls.clone(), *ordinality, kept.clone());
+            LeafSource::Functions { calls, ordinality, projected } => {
+                let (calls, ordinality, projected) = (calls.clone(), *ordinality, projected.clone());
                 // The functions are called when the first row is requested.
                 let batches = async move {
                     let rows = side_by_side(&calls, ordinality, &env.eval(&params), &[])?;
-                    let state = FunctionScan { rows, kept, env, builder };
+                    let state = FunctionScan { rows, projected, env, builder };
                     Ok::<_, SqlError>(stream::try_unfold(state, |scan| std::future::ready(scan.next())))
                 };
                 adapt(schema, stream::once(batches).try_flatten())
             }
-            LeafSource::Rows { rows, kept, .. } => {
-                adapt(schema, stream::iter([rows_batch(rows, kept, builder)]))
+            LeafSource::Rows { rows, projected, .. } => {
+                adapt(schema, stream::iter([rows_batch(rows, projected, builder)]))
             }
-            LeafSource::Virtual { read, kept } => {
-                let (read, kept) = (read.clone(), kept.clone());
-                let batch = async move { read.batch(&kept, &env, &params, builder).await };
+            LeafSource::Virtual { read, projected } => {
+                let (read, projected) = (read.clone(), projected.clone());
+                let batch = async move { read.batch(&projected, &env, &params, builder).await };
                 adapt(schema, stream::once(batch))
             }
-            LeafSource::WorkTable { table, kept } => {
-                adapt_df(schema, stream::iter(project(&table.batches(), kept)))
+            LeafSource::WorkTable { table, projected } => {
+                adapt_df(schema, stream::iter(project(&table.batches(), projected)))
             }
-            LeafSource::Shared { shared, kept } => {
-                let kept = kept.clone();
-                adapt_df(schema, shared.clone().read(context).map(move |batch| Ok(batch?.project(&kept)?)))
+            LeafSource::Shared { shared, projected } => {
+                let projected = projected.clone();
+                adapt_df(
+                    schema,
+                    shared.clone().read(context).map(move |batch| Ok(batch?.project(&projected)?)),
+                )
             }
         })
     }
@@ -341,8 +349,8 @@ where
     Box::pin(RecordBatchStreamAdapter::new(schema, stream.boxed()))
 }
 
-fn project(batches: &[RecordBatch], kept: &[usize]) -> Vec<DfResult<RecordBatch>> {
-    batches.iter().map(|batch| Ok(batch.project(kept)?)).collect()
+fn project(batches: &[RecordBatch], projected: &[usize]) -> Vec<DfResult<RecordBatch>> {
+    batches.iter().map(|batch| Ok(batch.project(projected)?)).collect()
 }
 
 /// Builds batches from rows of values.
@@ -385,7 +393,7 @@ impl BatchBuilder {
 
 fn values_batch(
     rows: &[Vec<Compiled>],
-    kept: &[usize],
+    projected: &[usize],
     env: &QueryEnv,
     params: &[Datum],
     builder: &mut BatchBuilder,
@@ -393,14 +401,14 @@ fn values_batch(
     let eval = env.eval(params);
     for row in rows {
         let values = row.iter().map(|e| e.eval(&eval, &[])).collect::<Result<Vec<_>>>()?;
-        builder.push(kept.iter().map(|i| &values[*i]))?;
+        builder.push(projected.iter().map(|i| &values[*i]))?;
     }
     builder.finish()
 }
 
-fn rows_batch(rows: &[Vec<Datum>], kept: &[usize], mut builder: BatchBuilder) -> Result<RecordBatch> {
+fn rows_batch(rows: &[Vec<Datum>], projected: &[usize], mut builder: BatchBuilder) -> Result<RecordBatch> {
     for row in rows {
-        builder.push(kept.iter().map(|i| &row[*i]))?;
+        builder.push(projected.iter().map(|i| &row[*i]))?;
     }
     builder.finish()
 }
@@ -408,7 +416,7 @@ fn rows_batch(rows: &[Vec<Datum>], kept: &[usize], mut builder: BatchBuilder) ->
 /// Running calls of functions in FROM.
 struct FunctionScan {
     rows: SideBySide,
-    kept: Vec<usize>,
+    projected: Vec<usize>,
     env: Arc<QueryEnv>,
     builder: BatchBuilder,
 }
@@ -418,7 +426,7 @@ impl FunctionScan {
         self.env.cancel.check()?;
         for row in self.rows.by_ref().take(BATCH_ROWS) {
             let row = row?;
-            self.builder.push(self.kept.iter().map(|i| &row[*i]))?;
+            self.builder.push(self.projected.iter().map(|i| &row[*i]))?;
         }
         match self.builder.rows() {
             0 => Ok(None),

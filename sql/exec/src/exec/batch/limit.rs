@@ -54,7 +54,7 @@ impl LimitRun {
     ) -> Result<(RecordBatch, bool)> {
         let readers = reads.iter().map(|(at, ty)| ColumnReader::new(batch.column(*at), *ty));
         let readers = readers.collect::<Result<Vec<_>>>()?;
-        let (counts, mut kept) = (self.counts, vec![]);
+        let (counts, mut selected) = (self.counts, vec![]);
         for row in 0..batch.num_rows() {
             let number = self.seen;
             self.seen += 1;
@@ -63,7 +63,7 @@ impl LimitRun {
             }
             let within = number < counts.end;
             if !within && !work.ties {
-                return Ok((take(batch, kept)?, false));
+                return Ok((take(batch, selected)?, false));
             }
             if work.ties {
                 let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
@@ -71,14 +71,14 @@ impl LimitRun {
                 let mut key = vec![];
                 row_key(&typed, &mut key)?;
                 if !within && self.last.as_ref() != Some(&key) {
-                    return Ok((take(batch, kept)?, false));
+                    return Ok((take(batch, selected)?, false));
                 }
                 self.last = Some(key);
             }
-            kept.push(row as u32);
+            selected.push(row as u32);
         }
         let has_more = work.ties || self.seen < counts.end;
-        Ok((take(batch, kept)?, has_more))
+        Ok((take(batch, selected)?, has_more))
     }
 }
 

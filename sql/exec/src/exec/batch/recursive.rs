@@ -223,14 +223,14 @@ impl Rounds {
         }
         let columns = self.step.columns.iter().zip(batch.columns());
         let readers = columns.map(|(c, a)| ColumnReader::new(a, c.ty.oid)).collect::<Result<Vec<_>>>()?;
-        let mut kept = Vec::with_capacity(batch.num_rows());
+        let mut selected = Vec::with_capacity(batch.num_rows());
         for row in 0..batch.num_rows() {
             let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
             let typed: Vec<_> = self.step.columns.iter().map(|c| c.ty.oid).zip(&values).collect();
             let mut key = vec![];
             row_key(&typed, &mut key)?;
-            kept.push(self.seen.insert(key));
+            selected.push(self.seen.insert(key));
         }
-        filter_record_batch(&batch, &BooleanArray::from(kept)).map_err(|e| from_df(e.into()))
+        filter_record_batch(&batch, &BooleanArray::from(selected)).map_err(|e| from_df(e.into()))
     }
 }

@@ -37,15 +37,15 @@ pub(super) struct SessionRequests {
 /// What only the driver can do.
 pub(super) enum Request {
     /// Locks the row of a relation in `pg_class`; `false`: the row is left out.
-    Definition { relation: Oid, lock: RowLock, answer: oneshot::Sender<Result<bool>> },
+    Definition { relation: Oid, lock: RowLock, reply: oneshot::Sender<Result<bool>> },
     /// Locks one row.
-    Lock { table: Arc<TableCodec>, key: Key, lock: RowLock, answer: oneshot::Sender<Result<Taken>> },
+    Lock { table: Arc<TableCodec>, key: Key, lock: RowLock, reply: oneshot::Sender<Result<Taken>> },
     /// Runs a function's body.
-    Call { function: Oid, types: Vec<Oid>, args: Vec<Datum>, answer: oneshot::Sender<Result<Values>> },
+    Call { function: Oid, types: Vec<Oid>, args: Vec<Datum>, reply: oneshot::Sender<Result<Values>> },
     /// Waits for the advisory lock or the sleep that a call has begun, and stores what `setval` has set.
-    Settle { answer: oneshot::Sender<Result<()>> },
+    Settle { reply: oneshot::Sender<Result<()>> },
     /// Locks the tables of a query in a function.
-    Tables { plan: Arc<Plan>, answer: oneshot::Sender<Result<()>> },
+    Tables { plan: Arc<Plan>, reply: oneshot::Sender<Result<()>> },
 }
 
 impl SessionRequests {
@@ -70,16 +70,16 @@ impl SessionRequests {
     }
 
     pub(super) async fn lock(&self, table: &Arc<TableCodec>, key: Key, lock: RowLock) -> Result<Taken> {
-        self.ask(|answer| Request::Lock { table: table.clone(), key, lock, answer }).await
+        self.send_request(|reply| Request::Lock { table: table.clone(), key, lock, reply }).await
     }
 
-    pub(super) async fn ask<T>(
+    pub(super) async fn send_request<T>(
         &self,
         request: impl FnOnce(oneshot::Sender<Result<T>>) -> Request,
     ) -> Result<T> {
-        let (answer, answered) = oneshot::channel();
-        self.requests.send(request(answer)).map_err(|_| gone())?;
-        answered.await.map_err(|_| gone())?
+        let (reply, response) = oneshot::channel();
+        self.requests.send(request(reply)).map_err(|_| gone())?;
+        response.await.map_err(|_| gone())?
     }
 
     pub(super) fn is_driver(&self) -> bool {
@@ -95,29 +95,29 @@ impl Request {
     pub(super) async fn serve(self, cx: &mut ExecContext<'_>) {
         // Nobody waits any more when the query has ended.
         match self {
-            Request::Definition { relation, lock, answer } => {
-                let _ = answer.send(take_definition(cx, relation, &lock).await);
+            Request::Definition { relation, lock, reply } => {
+                let _ = reply.send(take_definition(cx, relation, &lock).await);
             }
-            Request::Lock { table, key, lock, answer } => {
+            Request::Lock { table, key, lock, reply } => {
                 let taken = take_selected(cx, &table, &key, &lock).await;
-                let _ = answer.send(taken);
+                let _ = reply.send(taken);
             }
-            Request::Settle { answer } => {
+            Request::Settle { reply } => {
                 let settled = match cx.info.settle().await {
                     Ok(()) => store_set(cx).await,
                     failed => failed,
                 };
-                let _ = answer.send(settled);
+                let _ = reply.send(settled);
             }
-            Request::Tables { plan, answer } => {
+            Request::Tables { plan, reply } => {
                 let outer = cx.txn.outer_statement();
                 let locked = lock_tables(cx, &plan).await;
                 cx.txn.keep_snapshot(outer);
-                let _ = answer.send(locked);
+                let _ = reply.send(locked);
             }
-            Request::Call { function, types, args, answer } => {
+            Request::Call { function, types, args, reply } => {
                 let results = cx.runner.call_function(function, &types, args, cx).await;
-                let _ = answer.send(results);
+                let _ = reply.send(results);
             }
         }
     }

@@ -124,9 +124,9 @@ impl ProgramRun {
         };
         let readers = recipe.reads.iter().map(|(at, ty)| ColumnReader::new(batch.column(*at), *ty));
         let readers = readers.collect::<Result<Vec<_>>>()?;
-        let (mut added, mut kept) = (BatchBuilder::new(&recipe.added), vec![]);
+        let (mut added, mut selected) = (BatchBuilder::new(&recipe.added), vec![]);
         let (demand, params) = (recipe.demand(), recipe.env.params());
-        while *at < batch.num_rows() && kept.len() < demand && error.is_none() {
+        while *at < batch.num_rows() && selected.len() < demand && error.is_none() {
             recipe.env.cancel.check()?;
             row.slots.fill(Datum::Null);
             row.results.fill(None);
@@ -136,14 +136,14 @@ impl ProgramRun {
             match row.run(&program.steps, &recipe.env, &params).await {
                 Ok(true) => {
                     added.push(program.outputs.iter().map(|slot| &row.slots[*slot]))?;
-                    kept.push(*at as u32);
+                    selected.push(*at as u32);
                 }
                 Ok(false) => {}
                 Err(failure) => *error = Some(failure),
             }
             *at += 1;
         }
-        let rows = if kept.len() == batch.num_rows() { batch.clone() } else { take(batch, kept)? };
+        let rows = if selected.len() == batch.num_rows() { batch.clone() } else { take(batch, selected)? };
         glue(schema, &rows, &added.finish()?)
     }
 }
@@ -171,7 +171,7 @@ impl RowState {
                         *calls += 1;
                     }
                 }
-                Step::Settle => env.session.ask(|answer| Request::Settle { answer }).await?,
+                Step::Settle => env.session.send_request(|reply| Request::Settle { reply }).await?,
             }
         }
         Ok(true)

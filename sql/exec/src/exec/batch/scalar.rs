@@ -127,8 +127,8 @@ impl RowExpression {
             memo.hold_for(&params);
             for at in 0..rows {
                 self.env.cancel.check()?;
-                let answer = memo.answer(reader, at, |value| self.compiled.eval(&eval, &[value]))?;
-                builder.push(&answer)?;
+                let result = memo.result(reader, at, |value| self.compiled.eval(&eval, &[value]))?;
+                builder.push(&result)?;
             }
             return Ok(builder.finish());
         }
@@ -151,7 +151,7 @@ impl Memo {
         }
     }
 
-    fn answer(
+    fn result(
         &mut self,
         reader: &ColumnReader<'_>,
         row: usize,
@@ -159,14 +159,14 @@ impl Memo {
     ) -> Result<Datum> {
         let value = reader.get(row)?;
         let Some(key) = reader.integer(row).filter(|_| !value.is_null()) else { return compute(value) };
-        if let Some(answer) = self.results.get(&key) {
-            return Ok(answer.clone());
+        if let Some(result) = self.results.get(&key) {
+            return Ok(result.clone());
         }
-        let answer = compute(value)?;
+        let result = compute(value)?;
         if self.results.len() < MEMO {
-            self.results.insert(key, answer.clone());
+            self.results.insert(key, result.clone());
         }
-        Ok(answer)
+        Ok(result)
     }
 }
 

@@ -120,8 +120,8 @@ async fn each<T: Send + 'static>(
 ) -> DfResult<Vec<T>> {
     if work.len() == 1 || context.session_config().target_partitions() == 1 {
         let mut done = vec![];
-        for piece in work {
-            done.push(piece.await?);
+        for pending in work {
+            done.push(pending.await?);
         }
         return Ok(done);
     }

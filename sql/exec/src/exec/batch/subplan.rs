@@ -29,7 +29,7 @@ const MEMO: usize = 10_000;
 
 /// What the rows of a subquery become.
 #[derive(Clone, Debug)]
-pub(super) enum Kind {
+pub(super) enum SubPlanKind {
     /// The value of its only row; null without a row.
     Scalar,
     Exists,
@@ -51,7 +51,7 @@ pub(super) enum Kind {
 /// A subquery ready to be planned.
 #[derive(Debug)]
 pub(super) struct SubPlan {
-    pub(super) kind: Kind,
+    pub(super) kind: SubPlanKind,
     pub(super) logical: LogicalPlan,
     /// Its own environment: the parameters of the query around it, then the outer values.
     pub(super) env: Arc<QueryEnv>,
@@ -66,9 +66,9 @@ impl SubPlan {
     pub(super) async fn physical(&self, state: &dyn Session) -> DfResult<Arc<dyn ExecutionPlan>> {
         let plan = state.create_physical_plan(&self.logical).await?;
         let may_stop_early = match self.kind {
-            Kind::Scalar | Kind::Exists => true,
-            Kind::Array(_) => false,
-            Kind::Quantified { .. } | Kind::Lateral { .. } => self.has_effects,
+            SubPlanKind::Scalar | SubPlanKind::Exists => true,
+            SubPlanKind::Array(_) => false,
+            SubPlanKind::Quantified { .. } | SubPlanKind::Lateral { .. } => self.has_effects,
         };
         Ok(if may_stop_early { plan } else { gathered(plan, None) })
     }
@@ -115,7 +115,7 @@ impl Runner {
         }
         let mut key = vec![];
         outer.iter().for_each(|v| opaque::encode(v, &mut key));
-        if let Kind::Quantified { .. } = &self.sub.kind {
+        if let SubPlanKind::Quantified { .. } = &self.sub.kind {
             let rows = match self.rows.get(&key) {
                 Some(rows) => rows.clone(),
                 None => {
@@ -142,8 +142,8 @@ impl Runner {
 
     async fn compute(&self, outer: &[Datum]) -> Result<Datum> {
         match self.sub.kind {
-            Kind::Exists => Ok(Datum::Bool(!self.run(outer, |_| Ok(true)).await?.is_empty())),
-            Kind::Scalar => match &self.run(outer, |rows| Ok(rows.len() == 2)).await?[..] {
+            SubPlanKind::Exists => Ok(Datum::Bool(!self.run(outer, |_| Ok(true)).await?.is_empty())),
+            SubPlanKind::Scalar => match &self.run(outer, |rows| Ok(rows.len() == 2)).await?[..] {
                 [] => Ok(Datum::Null),
                 [row] => Ok(row.first().cloned().unwrap_or(Datum::Null)),
                 _ => Err(SqlError::new(
@@ -151,7 +151,7 @@ impl Runner {
                     "more than one row returned by a subquery used as an expression",
                 )),
             },
-            Kind::Array(element) => {
+            SubPlanKind::Array(element) => {
                 let rows = self.run(outer, |_| Ok(false)).await?;
                 let values: Vec<Datum> = rows.into_iter().filter_map(|row| row.into_iter().next()).collect();
                 let of_arrays = self.sub.columns.first().is_some_and(|c| is_array(c.ty.oid));
@@ -160,7 +160,7 @@ impl Runner {
                 }
                 Ok(Datum::array(element, values))
             }
-            Kind::Quantified { .. } | Kind::Lateral { .. } => {
+            SubPlanKind::Quantified { .. } | SubPlanKind::Lateral { .. } => {
                 Err(SqlError::internal("subquery without a value"))
             }
         }
@@ -213,7 +213,8 @@ impl Runner {
 
     /// Whether the last of the rows decides a quantified comparison.
     fn is_decided(&self, rows: &[Vec<Datum>], left: &[Datum]) -> Result<bool> {
-        let (Kind::Quantified { all, comparison, .. }, Some(row)) = (&self.sub.kind, rows.last()) else {
+        let (SubPlanKind::Quantified { all, comparison, .. }, Some(row)) = (&self.sub.kind, rows.last())
+        else {
             return Ok(false);
         };
         let verdict =
@@ -223,7 +224,7 @@ impl Runner {
 
     async fn quantified_rows(&self, outer: &[Datum], left: &[Datum]) -> Result<Rows> {
         let values = self.run(outer, |rows| Ok(self.sub.has_effects && self.is_decided(rows, left)?)).await?;
-        let Kind::Quantified { hashed: true, .. } = self.sub.kind else {
+        let SubPlanKind::Quantified { hashed: true, .. } = self.sub.kind else {
             return Ok(Rows { values, keys: FxHashSet::default(), has_null: false });
         };
         let mut rows = Rows { values: vec![], keys: FxHashSet::default(), has_null: false };
@@ -255,7 +256,7 @@ impl Runner {
 
     /// SQL's three-valued quantifiers over the rows.
     fn quantified(&self, rows: &Rows, left: &[Datum]) -> Result<Datum> {
-        let Kind::Quantified { all, negated, comparison, hashed, .. } = &self.sub.kind else {
+        let SubPlanKind::Quantified { all, negated, comparison, hashed, .. } = &self.sub.kind else {
             return Err(SqlError::internal("subquery without a quantifier"));
         };
         let found = match hashed.then(|| self.hashed(rows, left)).transpose()?.flatten() {

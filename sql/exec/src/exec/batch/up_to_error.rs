@@ -73,10 +73,10 @@ impl Work {
             }
             Work::Filter(condition, columns) => {
                 let passes = condition.evaluate(batch)?.into_array(rows)?;
-                let kept = filter_record_batch(batch, as_boolean_array(&passes)?)?;
+                let selected = filter_record_batch(batch, as_boolean_array(&passes)?)?;
                 Ok(match columns {
-                    Some(columns) => kept.project(columns)?,
-                    None => kept,
+                    Some(columns) => selected.project(columns)?,
+                    None => selected,
                 })
             }
         }

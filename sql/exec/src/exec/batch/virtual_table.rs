@@ -34,10 +34,10 @@ impl fmt::Debug for VirtualRead {
 }
 
 impl VirtualRead {
-    /// The rows that pass; `kept`: positions among `columns`.
+    /// The rows that pass; `projected`: positions among `columns`.
     pub(super) async fn batch(
         &self,
-        kept: &[usize],
+        projected: &[usize],
         env: &QueryEnv,
         params: &[Datum],
         mut builder: BatchBuilder,
@@ -53,7 +53,7 @@ impl VirtualRead {
                 Ok(())
             })?;
             for relation in found {
-                if !env.session.ask(|answer| Request::Definition { relation, lock, answer }).await? {
+                if !env.session.send_request(|reply| Request::Definition { relation, lock, reply }).await? {
                     left_out.insert(relation);
                 }
             }
@@ -62,7 +62,7 @@ impl VirtualRead {
             if oid_of(row).is_some_and(|oid| left_out.contains(&oid)) {
                 return Ok(());
             }
-            builder.push(kept.iter().map(|at| value(row, self.columns[*at], &tableoid)))
+            builder.push(projected.iter().map(|at| value(row, self.columns[*at], &tableoid)))
         })?;
         builder.finish()
     }

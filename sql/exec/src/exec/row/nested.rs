@@ -71,8 +71,8 @@ pub async fn run(
     if state.rows.is_none() {
         let (call, view) = (CallContext::new(cx.info, &plan.catalog), cx.txn.view(cx.node));
         let store = &cx.node.statistics;
-        let doubtful = large_reads(nested, &plan.catalog, &view, store)?;
-        if !doubtful.iter().all(|table| store.tries.is_due(*table)) {
+        let maybe_large = large_reads(nested, &plan.catalog, &view, store)?;
+        if !maybe_large.iter().all(|table| store.tries.is_due(*table)) {
             return Ok(None);
         }
         let mut search = Search {
@@ -88,9 +88,9 @@ pub async fn run(
         };
         let mut first = params.to_vec();
         first.resize(nested.query.given, Datum::Null);
-        match search.answer(&nested.query, first, u64::MAX).await {
+        match search.run_query(&nested.query, first, u64::MAX).await {
             Ok(rows) => {
-                store.tries.report(&doubtful, Size::Small);
+                store.tries.report(&maybe_large, Size::Small);
                 let mut read = search.child_tables;
                 read.sort_unstable_by_key(|child_table| child_table.table);
                 read.dedup();
@@ -98,7 +98,7 @@ pub async fn run(
                 state.rows = Some(rows.into_iter());
             }
             Err(Stop::TooMany) => {
-                store.tries.report(&doubtful, Size::Large);
+                store.tries.report(&maybe_large, Size::Large);
                 return Ok(None);
             }
             // The client gets the rows before one that cannot be computed.
@@ -158,7 +158,7 @@ impl<'s> Search<'s, '_> {
     }
 
     /// The rows of a query's result, `max` at most; `first` is what each of its rows begins with.
-    fn answer<'f>(&'f mut self, query: &'f NestedQuery, first: Row, max: u64) -> Finding<'f, Vec<Row>> {
+    fn run_query<'f>(&'f mut self, query: &'f NestedQuery, first: Row, max: u64) -> Finding<'f, Vec<Row>> {
         Box::pin(async move {
             let skip = row_count(query.offset.as_ref(), &self.over(&first), "OFFSET")?.unwrap_or(0);
             let limit = row_count(query.limit.as_ref(), &self.over(&first), "LIMIT")?.unwrap_or(u64::MAX);
@@ -213,7 +213,7 @@ impl<'s> Search<'s, '_> {
     /// Of rows with the same values of `keys` the first.
     fn each_once(&self, keys: &[(Compiled, Oid)], mut rows: Vec<Row>) -> Result<Vec<Row>> {
         let mut seen = FxHashSet::default();
-        let mut kept = Vec::with_capacity(rows.len());
+        let mut selected = Vec::with_capacity(rows.len());
         for row in &rows {
             let eval = self.over(row);
             let values = keys.iter().map(|(key, ty)| Ok((*ty, key.eval(&eval, &[])?)));
@@ -221,10 +221,10 @@ impl<'s> Search<'s, '_> {
             let typed: Vec<(Oid, &Datum)> = values.iter().map(|(ty, value)| (*ty, value)).collect();
             let mut key = vec![];
             row_key(&typed, &mut key)?;
-            kept.push(seen.insert(key));
+            selected.push(seen.insert(key));
         }
-        let mut kept = kept.into_iter();
-        rows.retain(|_| kept.next() == Some(true));
+        let mut selected = selected.into_iter();
+        rows.retain(|_| selected.next() == Some(true));
         Ok(rows)
     }
 

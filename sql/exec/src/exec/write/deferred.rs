@@ -19,12 +19,12 @@ pub async fn check_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
 
 async fn check_keys(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
     let waiting = std::mem::take(&mut cx.txn.constraints.waiting);
-    let mut kept = WaitingKeys::default();
+    let mut remaining = WaitingKeys::default();
     for missing in waiting.iter() {
         let missing = missing?;
         let key = &missing.reference.key;
         if !all && cx.txn.constraints.timing(key.oid, key.deferral()) == Timing::Deferred {
-            kept.push(&missing);
+            remaining.push(&missing);
             continue;
         }
         cx.cancel.check()?;
@@ -32,7 +32,7 @@ async fn check_keys(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
         let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
         foreign_key::settle(&missing, &eval, cx).await?;
     }
-    cx.txn.constraints.waiting = kept;
+    cx.txn.constraints.waiting = remaining;
     shared_key::settle(cx, 0, all).await?;
     exclusion::check_deferrable(cx, 0, all).await?;
     if all { exclusion::require(cx).await } else { Ok(()) }

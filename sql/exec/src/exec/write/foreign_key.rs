@@ -357,7 +357,7 @@ pub async fn check_all_references(
         }
     }
     let mut references = References::new(&cx.node.db, only, hold);
-    if hold == Hold::Kept {
+    if hold == Hold::EnforcedByWriters {
         references.look_in(view.clone());
     }
     let mut rows = table_cursor(view, child.span());

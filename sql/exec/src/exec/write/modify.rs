@@ -115,8 +115,8 @@ pub async fn run(
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
     if state.done.is_none() {
-        let answered = prepare(plan, modify, params, cx).await?;
-        let params = answered.as_deref().unwrap_or(params);
+        let all_params = prepare(plan, modify, params, cx).await?;
+        let params = all_params.as_deref().unwrap_or(params);
         let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
         let mut after = AfterQueue::new(&cx.txn.constraints);
         let mut change = ModifyExecutor::new(plan, modify, eval, cx, &mut after);
@@ -148,7 +148,7 @@ async fn prepare(
     cx.txn.write(cx.node, modify.command())?;
     constraint::pin_schema(plan, modify, cx).await?;
     let Some(first) = &modify.first else { return Ok(None) };
-    Box::pin(first::answer(first, plan, params, cx)).await.map(Some)
+    Box::pin(first::evaluate(first, plan, params, cx)).await.map(Some)
 }
 
 /// Sends RETURNING rows.

@@ -34,7 +34,7 @@ pub enum Hold {
     /// The transaction requires them all already.
     Table,
     /// No lock: writers enforce the foreign key, so a check that passed in one snapshot remains valid.
-    Kept,
+    EnforcedByWriters,
 }
 
 /// A key's values in their own bytes; two integers stay out of the heap.
@@ -281,7 +281,7 @@ async fn is_routed_there(
     let key: Vec<&Datum> = values.iter().collect();
     match hold {
         Hold::Each => parent_exists(reference, &key, cx).await,
-        Hold::Table | Hold::Kept => is_in_partition(reference, &key, &catalog, view).await,
+        Hold::Table | Hold::EnforcedByWriters => is_in_partition(reference, &key, &catalog, view).await,
     }
 }
 

@@ -270,12 +270,12 @@ pub async fn truncated(table: Oid, timing: Timing, cx: &mut ExecContext<'_>) -> 
 
 /// Fires the pending triggers that are no longer deferred, or with `all` every one. Returns whether any fired.
 pub(super) async fn run_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<bool> {
-    let (mut kept, mut ran) = (vec![], false);
+    let (mut remaining, mut ran) = (vec![], false);
     for waiting in cx.txn.constraints.triggers.take() {
         let constraint = waiting.plan.trigger.constraint.as_ref();
         let timing = constraint.map(|c| cx.txn.constraints.timing(c.oid, c.deferral));
         if !all && timing == Some(deferred::Timing::Deferred) {
-            kept.push(waiting);
+            remaining.push(waiting);
             continue;
         }
         cx.cancel.check()?;
@@ -290,7 +290,7 @@ pub(super) async fn run_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<b
         ran = true;
     }
     let since = cx.txn.constraints.triggers.take();
-    kept.into_iter().chain(since).for_each(|waiting| cx.txn.constraints.triggers.push(waiting));
+    remaining.into_iter().chain(since).for_each(|waiting| cx.txn.constraints.triggers.push(waiting));
     Ok(ran)
 }
 

@@ -4,8 +4,8 @@
 //! not raised, as in PostgreSQL. In the lax mode arrays are unwrapped where a step wants their elements, and missing items are
 //! skipped; the strict mode reports both.
 
-use super::temporal::{self, Zone};
 use super::place;
+use super::temporal::{self, Zone};
 use crate::KernelContext;
 use crate::format::{DateTimeValue, Template};
 use sql_types::types::json::Json;
@@ -213,7 +213,8 @@ impl Run<'_> {
         }
         // Steps that hand on the item itself hand on its meaning too.
         let same = |value: &Json| found.temporal.filter(|_| std::ptr::eq(value, item));
-        let mut next = |value: &Json| self.steps(rest, Item { value, temporal: same(value) }, scope, lax, sink);
+        let mut next =
+            |value: &Json| self.steps(rest, Item { value, temporal: same(value) }, scope, lax, sink);
         match (step, item) {
             (Step::Key(key), Json::Object(members)) => match members.iter().find(|(own, _)| own == key) {
                 Some((_, value)) => next(value),

@@ -87,7 +87,8 @@ pub(super) fn compare(
 
 /// Microseconds; dates reach further than timestamps.
 fn local(temporal: DateTimeValue) -> i128 {
-    i128::from(temporal.date.unwrap_or(0)) * i128::from(MICROS_PER_DAY) + i128::from(temporal.time.unwrap_or(0))
+    i128::from(temporal.date.unwrap_or(0)) * i128::from(MICROS_PER_DAY)
+        + i128::from(temporal.time.unwrap_or(0))
 }
 
 fn zoned(cx: &KernelContext<'_>, rule: Zone, temporal: DateTimeValue) -> Result<DateTimeValue> {
@@ -106,5 +107,8 @@ fn zoned(cx: &KernelContext<'_>, rule: Zone, temporal: DateTimeValue) -> Result<
     // A date beyond all timestamps is later than each of them in any zone.
     let at = i64::try_from(local(DateTimeValue { date: temporal.date.or(Some(today)), ..temporal })).ok();
     let at = at.filter(|at| sql_types::types::datetime::calendar::timestamp_is_valid(*at));
-    Ok(DateTimeValue { offset: Some(at.map_or(0, |at| zone::offset_of_local(session, at).into())), ..temporal })
+    Ok(DateTimeValue {
+        offset: Some(at.map_or(0, |at| zone::offset_of_local(session, at).into())),
+        ..temporal
+    })
 }

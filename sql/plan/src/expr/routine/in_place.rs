@@ -57,16 +57,16 @@ impl<'a> Calls<'a> {
         std::mem::take(self.notices.get_mut())
     }
 
-    pub(super) fn tell(&self, notice: Notice) {
+    pub(super) fn push_notice(&self, notice: Notice) {
         self.notices.lock().push(notice);
     }
 
-    pub(super) fn told(&self) -> usize {
+    pub(super) fn notice_count(&self) -> usize {
         self.notices.lock().len()
     }
 
-    pub(super) fn forget_since(&self, told: usize) {
-        self.notices.lock().truncate(told);
+    pub(super) fn forget_since(&self, notice_count: usize) {
+        self.notices.lock().truncate(notice_count);
     }
 
     pub(super) fn is_given_up(&self) -> bool {
@@ -108,10 +108,10 @@ pub(in crate::expr) fn call(
     // The session knows of settings that earlier calls of this statement have changed.
     if let Some(routine) = routine.filter(|_| cx.users.is_none() || cx.session.is_current()) {
         let mut calls = Calls::new(&routine, cx.users.map(|users| users.cancel()));
-        let answer = run(&routine, args, cx, &calls);
+        let result = run(&routine, args, cx, &calls);
         if !calls.is_given_up() || cx.users.is_none() {
             calls.take_notices().into_iter().for_each(|notice| cx.session.effects.add_notice(notice));
-            return answer;
+            return result;
         }
     }
     Ok(cx.results(function, types, args)?.next().transpose()?.unwrap_or(Datum::Null))
@@ -154,7 +154,10 @@ fn serve(machine: &mut Machine, env: &Env<'_>, stop: Stop) -> Result<Option<Datu
             let rows = read(machine, env, fragment, 2)?;
             machine.take_value(&program.fragments[fragment], rows)?;
         }
-        (Stop::Command, Op::Command(Command::Run { source: QuerySource::Query(fragment), into: Some(into) })) => {
+        (
+            Stop::Command,
+            Op::Command(Command::Run { source: QuerySource::Query(fragment), into: Some(into) }),
+        ) => {
             let rows = read(machine, env, *fragment, env.rows_wanted(into))?;
             machine.row_count = rows.rows.len() as u64;
             machine.set_found(env.routine, !rows.rows.is_empty());

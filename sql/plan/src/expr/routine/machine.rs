@@ -115,11 +115,11 @@ impl Machine {
     pub(super) fn computed(&self, env: &Env<'_>, fragment: FragmentId) -> Result<Option<Value>> {
         let bound = self.frame.bound(env, fragment)?;
         let EvalMode::Computed { value, ty, calls, .. } = &bound.eval_mode else { return Ok(None) };
-        let told = if *calls { env.calls.told() } else { 0 };
+        let notice_count = if *calls { env.calls.notice_count() } else { 0 };
         match value.eval(&EvalContext { call: env.call, params: &self.frame.values }, &[]) {
             Ok(value) => Ok(Some((value, *ty))),
             Err(_) if *calls && env.calls.is_given_up() => {
-                env.calls.forget_since(told);
+                env.calls.forget_since(notice_count);
                 Ok(None)
             }
             Err(error) => Err(error),

@@ -4,7 +4,7 @@ use super::{Env, Machine, Value};
 use crate::error::Notice;
 use crate::expr::CallContext;
 use crate::info::SessionInfo;
-use crate::syntax::plpgsql::program::{Diagnostic, SourceLocation, Raise, Target};
+use crate::syntax::plpgsql::program::{Diagnostic, Raise, SourceLocation, Target};
 use crate::syntax::plpgsql::state_of;
 use crate::types::{Datum, TypeLookup, TypeRef};
 use crate::words::FunctionLanguage;
@@ -34,7 +34,7 @@ pub fn shown_place(cx: &CallContext<'_>, function: Option<Oid>, place: SourceLoc
 
 /// Which of `extra_errors` and `extra_warnings` requests a check.
 pub fn extra_check(session: &SessionInfo, check: &str) -> Option<&'static str> {
-    let asks = |list: &String| {
+    let is_enabled_in = |list: &String| {
         list.split(',')
             .map(str::trim)
             .any(|item| item.eq_ignore_ascii_case(check) || item.eq_ignore_ascii_case("all"))
@@ -42,7 +42,7 @@ pub fn extra_check(session: &SessionInfo, check: &str) -> Option<&'static str> {
     let settings = [("plpgsql.extra_errors", "extra_errors"), ("plpgsql.extra_warnings", "extra_warnings")];
     settings
         .into_iter()
-        .find(|(setting, _)| session.settings.get(setting).is_some_and(asks))
+        .find(|(setting, _)| session.settings.get(setting).is_some_and(is_enabled_in))
         .map(|(_, name)| name)
 }
 
@@ -67,7 +67,7 @@ impl Env<'_> {
         if setting == "extra_errors" {
             return Err(error);
         }
-        self.calls.tell(Notice { severity: "WARNING", error });
+        self.calls.push_notice(Notice { severity: "WARNING", error });
         Ok(())
     }
 
@@ -123,7 +123,7 @@ impl Machine {
         });
         let error = raised(raise, message, values.collect())?;
         let Some(severity) = raise.severity else { return Err(error) };
-        env.calls.tell(Notice { severity, error });
+        env.calls.push_notice(Notice { severity, error });
         Ok(())
     }
 

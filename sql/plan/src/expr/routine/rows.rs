@@ -2,7 +2,7 @@
 
 use super::{Env, Machine, Typed, Value, shown_place};
 use crate::expr::CallContext;
-use crate::syntax::plpgsql::program::{Into, SourceLocation, ReturnKind, Sql, Target};
+use crate::syntax::plpgsql::program::{Into, ReturnKind, SourceLocation, Sql, Target};
 use crate::types::{Datum, RowField, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use smol_str::SmolStr;
@@ -152,28 +152,31 @@ impl Machine {
     #[inline]
     pub(super) fn give_back(&mut self, env: &Env<'_>, value: Option<Value>) -> Result<Datum> {
         let Some(value) = value else { return Ok(self.own_result(env)) };
-        env.answer(value, "returned record type does not match expected record type").map_err(|error| {
-            self.regions.clear();
-            self.is_placed = true;
-            let function = shown_place(&env.call, env.routine.signature.function, SourceLocation::Function);
-            error.within(format!("{function} while casting return value to function's return type"))
-        })
+        env.convert_result(value, "returned record type does not match expected record type").map_err(
+            |error| {
+                self.regions.clear();
+                self.is_placed = true;
+                let function =
+                    shown_place(&env.call, env.routine.signature.function, SourceLocation::Function);
+                error.within(format!("{function} while casting return value to function's return type"))
+            },
+        )
     }
 
     /// RETURN NEXT.
     pub(super) fn next_result(&self, env: &Env<'_>, value: Option<Value>) -> Result<Datum> {
         match value {
-            Some(value) => env.answer(value, "wrong record type supplied in RETURN NEXT"),
+            Some(value) => env.convert_result(value, "wrong record type supplied in RETURN NEXT"),
             None => Ok(self.own_result(env)),
         }
     }
 
     /// The result that the variables make.
     fn own_result(&self, env: &Env<'_>) -> Datum {
-        let answer = &env.routine.signature.answer;
+        let result = &env.routine.signature.result;
         let value = |slot: &usize| self.frame.values[*slot].clone();
-        match (&answer.variables[..], &answer.typed.row) {
-            ([], _) if answer.gives == ReturnKind::Void && !env.routine.signature.is_sql => Datum::text(""),
+        match (&result.variables[..], &result.typed.row) {
+            ([], _) if result.gives == ReturnKind::Void && !env.routine.signature.is_sql => Datum::text(""),
             ([only], _) => value(only),
             (several @ [_, ..], Some(shape)) => shape.row(several.iter().map(value)),
             _ => Datum::Null,
@@ -189,27 +192,27 @@ impl Env<'_> {
 
     /// The value of an expression as a result. `mismatch`: the message for a row with other fields.
     #[inline]
-    fn answer(&self, value: Value, mismatch: &str) -> Result<Datum> {
-        let answer = &self.routine.signature.answer;
-        match (&value.0, &answer.typed.row) {
-            _ if answer.gives == ReturnKind::Trigger => return Ok(value.0),
+    fn convert_result(&self, value: Value, mismatch: &str) -> Result<Datum> {
+        let result = &self.routine.signature.result;
+        match (&value.0, &result.typed.row) {
+            _ if result.gives == ReturnKind::Trigger => return Ok(value.0),
             (Datum::Record(row), Some(shape)) => {
                 check_fields(&self.call, row.iter().map(|(ty, _)| *ty), &types_of(shape), mismatch)?;
             }
-            (Datum::Record(_), None) if answer.typed.is_record => return Ok(value.0),
+            (Datum::Record(_), None) if result.typed.is_record => return Ok(value.0),
             (Datum::Null, _) => {}
-            _ if answer.typed.is_row() => {
+            _ if result.typed.is_row() => {
                 let message = "cannot return non-composite value from function returning composite type";
                 return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
             }
             _ => {}
         }
-        self.converted(value, &answer.typed)
+        self.converted(value, &result.typed)
     }
 
     /// Rejects a query whose rows cannot be results. In SQL the values are converted.
     pub fn check_results(&self, shape: &RowShape) -> Result<()> {
-        let typed = &self.routine.signature.answer.typed;
+        let typed = &self.routine.signature.result.typed;
         let wanted = match &typed.row {
             _ if typed.is_record || self.is_whole_result(shape) => return Ok(()),
             Some(own) => types_of(own),
@@ -228,14 +231,14 @@ impl Env<'_> {
 
     /// Whether the only column of a body in SQL is the row that it returns.
     fn is_whole_result(&self, shape: &RowShape) -> bool {
-        let typed = &self.routine.signature.answer.typed;
+        let typed = &self.routine.signature.result.typed;
         let is_one = |ty: Oid| ty == typed.ty.oid || ty == Oid::RECORD && typed.is_row();
         self.routine.program.is_sql && matches!(&shape.fields[..], [only] if is_one(only.base.oid))
     }
 
     /// A row of a query as a result, after `check_results`.
     pub fn row_as_result(&self, shape: &RowShape, row: Vec<Datum>) -> Result<Datum> {
-        let typed = &self.routine.signature.answer.typed;
+        let typed = &self.routine.signature.result.typed;
         match (&typed.row, self.is_whole_result(shape)) {
             (Some(own), false) => {
                 let row = self.row(own, typed_values(shape, row))?;

@@ -26,13 +26,13 @@ pub struct Signature {
     pub(super) variables: Vec<Typed>,
     /// Those that a call gives.
     pub(super) inputs: Vec<Slot>,
-    pub answer: Answer,
+    pub result: ResultSpec,
     /// The linguistic collation of the call, which its collatable variables take.
     pub(super) collation: Option<Oid>,
 }
 
 #[derive(Debug)]
-pub struct Answer {
+pub struct ResultSpec {
     pub(super) typed: Typed,
     /// The variables that make it: OUT arguments and the columns of TABLE.
     pub(super) variables: Vec<Slot>,
@@ -85,7 +85,7 @@ impl Signature {
             variables,
             inputs,
             collation: types.get(function.args.len()).copied(),
-            answer: Answer { typed, variables: outputs, gives: gives(function) },
+            result: ResultSpec { typed, variables: outputs, gives: gives(function) },
         })
     }
 
@@ -99,7 +99,7 @@ impl Signature {
             reading: Reading::ToCheck,
         };
         let program = parse_function(FunctionLanguage::PlPgSql, body, &header)?;
-        let answer = Answer {
+        let result = ResultSpec {
             typed: Typed::plain(TypeRef::of(Oid::VOID)),
             variables: vec![],
             gives: ReturnKind::Void,
@@ -113,7 +113,7 @@ impl Signature {
             variables: undeclared(&program),
             inputs: vec![],
             collation: None,
-            answer,
+            result,
         };
         Ok((program, signature))
     }

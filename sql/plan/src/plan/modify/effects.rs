@@ -149,8 +149,8 @@ pub(super) fn compute_ahead(
             return elsewhere.add(e.clone()).map(Some);
         }
         // Of a conditional, only the first operand is evaluated for every row.
-        let mut kept = e.clone();
-        let first = match &mut kept.kind {
+        let mut remaining = e.clone();
+        let first = match &mut remaining.kind {
             ExprKind::Case { operand: Some(operand), .. } => Some(&mut **operand),
             ExprKind::Case { arms, .. } => arms.first_mut().map(|(condition, _)| condition),
             ExprKind::Coalesce(items) | ExprKind::And(items) | ExprKind::Or(items) => items.first_mut(),
@@ -161,6 +161,6 @@ pub(super) fn compute_ahead(
             return elsewhere.add(e.clone()).map(Some);
         }
         first.map_or(Ok(()), |first| compute_ahead(first, elsewhere, catalog))?;
-        Ok(Some(kept))
+        Ok(Some(remaining))
     })
 }

@@ -48,21 +48,21 @@ pub(super) fn take_first(modify: &Modify, catalog: &CatalogSnapshot) -> Result<O
         let Some(select) = plan_select(&subquery.query, catalog)? else { continue };
         let ty = subquery.query.targets.iter().find(|target| !target.junk).map(|target| target.expr.ty);
         let ty = ty.ok_or_else(|| SqlError::internal("a subquery without a column"))?;
-        let answer = parameter(first.params + first.queries.len())?;
-        let answered = match &subquery.kind {
+        let result = parameter(first.params + first.queries.len())?;
+        let rewritten = match &subquery.kind {
             SubqueryKind::Quantified { functions, .. } => {
-                in_list(column, ty, functions, |array| Expr::new(answer, TypeRef::of(array)))?
+                in_list(column, ty, functions, |array| Expr::new(result, TypeRef::of(array)))?
             }
             _ => {
-                let mut answered = conjunct.clone();
-                if let ExprKind::Call { args, .. } = &mut answered.kind {
-                    args[1] = Expr::new(answer, ty);
+                let mut rewritten = conjunct.clone();
+                if let ExprKind::Call { args, .. } = &mut rewritten.kind {
+                    args[1] = Expr::new(result, ty);
                 }
-                answered
+                rewritten
             }
         };
         let query = subquery.query.clone();
-        *conjunct = answered;
+        *conjunct = rewritten;
         first.queries.push(FirstQuery { select, query, all: list.then_some(ty.oid) });
     }
     if first.queries.is_empty() {

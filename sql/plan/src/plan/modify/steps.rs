@@ -132,11 +132,12 @@ impl StepBuilder<'_> {
                 }
                 otherwise.iter_mut().try_for_each(|value| self.evaluate(value, guard).map(drop))
             }
-            ExprKind::Coalesce(items) => {
-                self.in_turn(items, guard, |e| ExprKind::IsNull { arg: Box::new(e.clone()), negated: false })
-            }
-            ExprKind::And(items) => self.in_turn(items, guard, |e| test(e, BoolTest::NotFalse)),
-            ExprKind::Or(items) => self.in_turn(items, guard, |e| test(e, BoolTest::NotTrue)),
+            ExprKind::Coalesce(items) => self.short_circuit(items, guard, |e| ExprKind::IsNull {
+                arg: Box::new(e.clone()),
+                negated: false,
+            }),
+            ExprKind::And(items) => self.short_circuit(items, guard, |e| test(e, BoolTest::NotFalse)),
+            ExprKind::Or(items) => self.short_circuit(items, guard, |e| test(e, BoolTest::NotTrue)),
             _ => {
                 let mut is_operand = false;
                 rewrite::replace(expr, &mut |e| {
@@ -152,7 +153,7 @@ impl StepBuilder<'_> {
     }
 
     /// Operands of which each is reached while `goes_on` holds for those before it.
-    fn in_turn(
+    fn short_circuit(
         &mut self,
         items: &mut [Expr],
         mut guard: Option<usize>,

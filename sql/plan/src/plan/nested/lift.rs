@@ -7,24 +7,24 @@ use crate::ir::{
 };
 
 /// Replaces a subquery that is an operand of its own in a predicate or call; what is deeper may not be evaluated at all.
-/// `asker`: the item that the predicate is about. A subquery that references its rows stays.
+/// `subject`: the item that the predicate is about. A subquery that references its rows stays.
 pub(super) fn lift(
     e: &mut Expr,
-    asker: Option<FromIndex>,
+    subject: Option<FromIndex>,
     known: &mut u32,
     items: &mut Vec<FromEntry>,
 ) -> Result<()> {
     let (ExprKind::Call { args, .. } | ExprKind::SetCall { args, .. }) = &mut e.kind else { return Ok(()) };
     for arg in args {
-        if !matches!(arg.kind, ExprKind::Subquery(_)) || reads(arg, asker)? {
+        if !matches!(arg.kind, ExprKind::Subquery(_)) || reads(arg, subject)? {
             continue;
         }
         let column = ColumnRef { levels_up: 0, range: FromIndex(*known), column: 1 };
-        let answer = Expr { kind: ExprKind::Column(column), ..arg.clone() };
-        let mut asked = std::mem::replace(arg, answer);
-        rewrite::sink(&mut asked, 1)?;
-        let columns = vec![FromColumn { name: String::new(), ty: asked.ty, number: 1 }];
-        let query = Box::new(Query { targets: vec![Target::of(asked)], ..Query::default() });
+        let result = Expr { kind: ExprKind::Column(column), ..arg.clone() };
+        let mut lifted = std::mem::replace(arg, result);
+        rewrite::sink(&mut lifted, 1)?;
+        let columns = vec![FromColumn { name: String::new(), ty: lifted.ty, number: 1 }];
+        let query = Box::new(Query { targets: vec![Target::of(lifted)], ..Query::default() });
         let kind = FromKind::Subquery { query, lateral: true };
         items.push(FromEntry { kind, alias: String::new(), columns });
         *known += 1;

@@ -373,17 +373,17 @@ fn settle_system_columns(query: &mut Query, open: &mut [Open]) -> Result<()> {
         range: FromIndex,
         relation: Oid,
         /// A column that every row has, of a LEFT JOIN: null where there is no row.
-        tells: Option<(i16, TypeRef)>,
+        null_marker: Option<(i16, TypeRef)>,
     }
     let catalogs = open.iter().filter_map(|open| {
         let entry = query.ranges.get(open.range.0 as usize)?;
         let FromKind::Virtual(relation) = entry.kind else { return None };
         let oid = || entry.columns.iter().find(|column| column.name == "oid");
-        let tells = match open.optional {
+        let null_marker = match open.optional {
             Some(_) => Some(oid().map(|column| (column.number, column.ty))?),
             None => None,
         };
-        Some(Catalog { range: open.range, relation, tells })
+        Some(Catalog { range: open.range, relation, null_marker })
     });
     let catalogs: Vec<Catalog> = catalogs.collect();
     if catalogs.is_empty() {
@@ -392,13 +392,13 @@ fn settle_system_columns(query: &mut Query, open: &mut [Open]) -> Result<()> {
     let settle = |e: &mut Expr, depth: u16, own: Option<FromIndex>| {
         let ExprKind::Column(c) = e.kind else { return Ok(()) };
         let catalog = catalogs.iter().find(|catalog| c.levels_up == depth && catalog.range == c.range);
-        let Some(Catalog { relation, tells, .. }) = catalog else { return Ok(()) };
+        let Some(Catalog { relation, null_marker, .. }) = catalog else { return Ok(()) };
         let value = match c.column {
             TABLE_OID => ExprKind::Const(Datum::Oid(*relation)),
             XMIN => ExprKind::Const(Datum::Oid(Oid(1))),
             _ => return Ok(()),
         };
-        e.kind = match tells.filter(|_| own != Some(c.range)) {
+        e.kind = match null_marker.filter(|_| own != Some(c.range)) {
             None => value,
             Some((column, ty)) => {
                 let arg = Box::new(Expr::new(ExprKind::Column(ColumnRef { column, ..c }), ty));

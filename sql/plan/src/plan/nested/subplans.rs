@@ -66,25 +66,29 @@ impl SubPlanBuilder<'_> {
     ) -> Result<Option<Vec<NestedSubPlan>>> {
         let mut taken = vec![];
         for e in exprs {
-            while let Some(asked) = rewrite::take_subquery(e) {
-                let Some(answer) = self.answer(asked, &mut taken)? else { return Ok(None) };
+            while let Some(guarded) = rewrite::take_subquery(e) {
+                let Some(result_param) = self.result_param(guarded, &mut taken)? else { return Ok(None) };
                 rewrite::replace(e, &mut |e| {
                     let is_place = matches!(e.kind, ExprKind::Default);
-                    Ok(is_place.then(|| Expr { kind: answer.clone(), ..e.clone() }))
+                    Ok(is_place.then(|| Expr { kind: result_param.clone(), ..e.clone() }))
                 })?;
             }
         }
         Ok(Some(taken))
     }
 
-    fn answer(&mut self, asked: GuardedSubquery, taken: &mut Vec<NestedSubPlan>) -> Result<Option<ExprKind>> {
-        let GuardedSubquery { subquery, ty, guard } = asked;
+    fn result_param(
+        &mut self,
+        guarded: GuardedSubquery,
+        taken: &mut Vec<NestedSubPlan>,
+    ) -> Result<Option<ExprKind>> {
+        let GuardedSubquery { subquery, ty, guard } = guarded;
         let print = guard.as_ref().map(rewrite::fingerprint).transpose()?;
         let same = |of: &&(SubqueryId, Option<String>, ExprKind)| {
             of.0 == subquery.id && (of.1.is_none() || of.1 == print)
         };
-        if let Some((.., answer)) = self.results.iter().find(same) {
-            return Ok(Some(answer.clone()));
+        if let Some((.., result_param)) = self.results.iter().find(same) {
+            return Ok(Some(result_param.clone()));
         }
         // The rows of a group are not known before its aggregates are.
         let of_group = |e: &Expr| rewrite::any(e, &|e| matches!(e.kind, ExprKind::Aggregate(_)));
@@ -98,10 +102,10 @@ impl SubPlanBuilder<'_> {
         let reads = reads_of(&subquery.query, self.known)?;
         let guard = guard.as_ref().map(constant).transpose()?;
         taken.push(NestedSubPlan { question, guard, query, reads });
-        let answer = parameter(self.known)?;
+        let result_param = parameter(self.known)?;
         self.known += 1;
-        self.results.push((subquery.id, print, answer.clone()));
-        Ok(Some(answer))
+        self.results.push((subquery.id, print, result_param.clone()));
+        Ok(Some(result_param))
     }
 
     fn question(

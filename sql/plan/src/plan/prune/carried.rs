@@ -11,12 +11,13 @@ const MAX_EQUALITIES: usize = 64;
 /// What `conjuncts`, which hold together, say of the columns of a range through other ranges.
 pub fn carried_to(range: FromIndex, conjuncts: &[&Expr]) -> Vec<Expr> {
     let equalities: Vec<_> = conjuncts.iter().copied().filter_map(equality).take(MAX_EQUALITIES).collect();
-    let both_ways = || equalities.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]);
+    let both_directions = || equalities.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]);
     // A column of the range, and one that equals it.
-    let mut equal: Vec<(ColumnRef, ColumnRef)> = both_ways().filter(|(own, _)| own.range == range).collect();
+    let mut equal: Vec<(ColumnRef, ColumnRef)> =
+        both_directions().filter(|(own, _)| own.range == range).collect();
     let mut at = 0;
     while let Some((own, other)) = equal.get(at).copied() {
-        for (_, next) in both_ways().filter(|(from, _)| *from == other) {
+        for (_, next) in both_directions().filter(|(from, _)| *from == other) {
             if next != own && !equal.contains(&(own, next)) {
                 equal.push((own, next));
             }

@@ -36,7 +36,7 @@ pub(super) fn passing(
     };
     for child_table in partition_tree.iter().filter(is_seen) {
         let checked = Checked::of(child_table, eval)?;
-        let both = Both { asked: &columns, checked: &checked.columns, eval };
+        let both = Both { queried: &columns, checked: &checked.columns, eval };
         if !both.exclude(test, &checked.test) {
             found.push(child_table.oid);
         }
@@ -71,20 +71,20 @@ fn columns_of(operands: &[Operand], table: &TableDescriptor) -> Vec<Option<Compa
 
 /// The operands of a query's test and of a table's.
 struct Both<'a> {
-    asked: &'a [Option<Compared>],
+    queried: &'a [Option<Compared>],
     checked: &'a [Option<Compared>],
     eval: &'a EvalContext<'a>,
 }
 
 impl Both<'_> {
     /// Whether no row meets both tests.
-    fn exclude(&self, asked: &Test, checked: &Test) -> bool {
-        match (asked, checked) {
+    fn exclude(&self, queried: &Test, checked: &Test) -> bool {
+        match (queried, checked) {
             (Test::Any(items), _) => items.iter().all(|item| self.exclude(item, checked)),
-            (_, Test::Any(items)) => items.iter().all(|item| self.exclude(asked, item)),
+            (_, Test::Any(items)) => items.iter().all(|item| self.exclude(queried, item)),
             (Test::All(items), _) if items.iter().any(|item| self.exclude(item, checked)) => true,
             (Test::All(_), _) => false,
-            (_, Test::All(items)) => items.iter().any(|item| self.exclude(asked, item)),
+            (_, Test::All(items)) => items.iter().any(|item| self.exclude(queried, item)),
             (Test::Null { operand, is_null }, Test::Null { operand: own, is_null: must }) => {
                 is_null != must && self.common(*operand, *own).is_some()
             }
@@ -109,8 +109,8 @@ impl Both<'_> {
     }
 
     /// The type in whose order both compare one column, if they do.
-    fn common(&self, asked: usize, checked: usize) -> Option<Oid> {
-        let ((name, ty), (own, own_ty)) = (self.asked[asked].as_ref()?, self.checked[checked].as_ref()?);
+    fn common(&self, queried: usize, checked: usize) -> Option<Oid> {
+        let ((name, ty), (own, own_ty)) = (self.queried[queried].as_ref()?, self.checked[checked].as_ref()?);
         (name == own && is_same_order(*ty, *own_ty)).then_some(*ty)
     }
 }

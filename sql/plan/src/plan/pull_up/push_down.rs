@@ -87,16 +87,16 @@ fn move_side_effects(
     if filter.as_ref().is_none_or(|filter| filter.own_properties(Some(catalog)).allows(Rewrite::Prefetch)) {
         return Ok(filter);
     }
-    let (mut moved, mut kept) = (vec![], vec![]);
+    let (mut moved, mut remaining) = (vec![], vec![]);
     for predicate in filter.iter().flat_map(conjuncts_of) {
         match inside(predicate, range, inner, catalog)? {
             Some(predicate) => moved.push(predicate),
             None if rewrite::any(predicate, &|e| is_foreign(e, range)) => return Ok(filter.clone()),
-            None => kept.push(predicate.clone()),
+            None => remaining.push(predicate.clone()),
         }
     }
     inner.filter = both(inner.filter.take(), all_of(moved));
-    Ok(all_of(kept))
+    Ok(all_of(remaining))
 }
 
 /// Whether a node depends on other rows than that of `range`.

@@ -31,7 +31,7 @@ impl Contents<'_> {
                 Some(column) if !has_volatile(predicate) => {
                     by_column.entry(column).or_default().push(predicate)
                 }
-                _ => share *= self.share_by_form(predicate),
+                _ => share *= self.share_by_shape(predicate),
             }
         }
         let mut equal = vec![];
@@ -96,10 +96,10 @@ impl Contents<'_> {
             })
         });
         between
-            * tested.unwrap_or_else(|| restrictions.others.iter().map(|e| self.share_by_form(e)).product())
+            * tested.unwrap_or_else(|| restrictions.others.iter().map(|e| self.share_by_shape(e)).product())
     }
 
-    fn share_by_form(&self, predicate: &Expr) -> f64 {
+    fn share_by_shape(&self, predicate: &Expr) -> f64 {
         let of = |part: &Expr| self.share_passing(&conjuncts_of(part));
         if let Some(values) = self.single_values(predicate) {
             return (EQUAL * values as f64).min(1.0);

@@ -36,7 +36,7 @@ impl PartitionConstraint {
     }
 
     /// Whether there are rows for which it does not hold.
-    pub fn asks(&self) -> bool {
+    pub fn can_fail(&self) -> bool {
         !self.levels.is_empty()
     }
 

@@ -74,15 +74,15 @@ pub(super) async fn write(cx: &mut ExecContext<'_>, object: Oid, from: u64, byte
     while !left.is_empty() {
         cx.cancel.check()?;
         let (page, start) = split(at)?;
-        let (piece, rest) = left.split_at(left.len().min(PAGE - start));
+        let (chunk, rest) = left.split_at(left.len().min(PAGE - start));
         change_page(cx, object, page, |old| {
-            if old.len() < start + piece.len() {
-                old.resize(start + piece.len(), 0);
+            if old.len() < start + chunk.len() {
+                old.resize(start + chunk.len(), 0);
             }
-            old[start..start + piece.len()].copy_from_slice(piece);
+            old[start..start + chunk.len()].copy_from_slice(chunk);
         })
         .await?;
-        at += piece.len() as u64;
+        at += chunk.len() as u64;
         left = rest;
     }
     Ok(())

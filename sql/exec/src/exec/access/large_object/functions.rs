@@ -159,9 +159,9 @@ fn view_of(descriptor: i32, cx: &mut ExecContext<'_>) -> Result<(Oid, u64, ReadV
 async fn read(descriptor: i32, count: i32, cx: &mut ExecContext<'_>) -> Result<Vec<u8>> {
     let (object, at, view) = view_of(descriptor, cx)?;
     let count = usize::try_from(count).unwrap_or(0).min(MAX_BYTES);
-    let piece = bytes::read(&view, object, (at, count), cx).await?;
-    cx.txn.large_objects.get(descriptor)?.at += piece.len() as u64;
-    Ok(piece)
+    let chunk = bytes::read(&view, object, (at, count), cx).await?;
+    cx.txn.large_objects.get(descriptor)?.at += chunk.len() as u64;
+    Ok(chunk)
 }
 
 /// The object behind a descriptor that may write, and where it is located.
@@ -174,11 +174,11 @@ fn to_write(descriptor: i32, cx: &mut ExecContext<'_>) -> Result<(Oid, u64)> {
     Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message))
 }
 
-async fn write(descriptor: i32, piece: &[u8], cx: &mut ExecContext<'_>) -> Result<i32> {
+async fn write(descriptor: i32, chunk: &[u8], cx: &mut ExecContext<'_>) -> Result<i32> {
     let (object, at) = to_write(descriptor, cx)?;
-    bytes::write(cx, object, at, piece).await?;
-    cx.txn.large_objects.get(descriptor)?.at = at + piece.len() as u64;
-    i32::try_from(piece.len()).map_err(|_| SqlError::internal("a value beyond its bound"))
+    bytes::write(cx, object, at, chunk).await?;
+    cx.txn.large_objects.get(descriptor)?.at = at + chunk.len() as u64;
+    i32::try_from(chunk.len()).map_err(|_| SqlError::internal("a value beyond its bound"))
 }
 
 /// A place in an object: 22023 for one that no object has.
@@ -238,11 +238,11 @@ async fn get(object: Oid, from: i64, count: Option<usize>, cx: &mut ExecContext<
         let message = "large object read request is too large";
         return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
     }
-    bytes::read(&view, object, (from, count), cx).await.map(|piece| Datum::Bytes(piece.into()))
+    bytes::read(&view, object, (from, count), cx).await.map(|chunk| Datum::Bytes(chunk.into()))
 }
 
-async fn put(object: Oid, at: i64, piece: &[u8], cx: &mut ExecContext<'_>) -> Result<Datum> {
+async fn put(object: Oid, at: i64, chunk: &[u8], cx: &mut ExecContext<'_>) -> Result<Datum> {
     writable(object, "lo_put()", cx).await?;
-    bytes::write(cx, object, place(at, "seek")?, piece).await?;
+    bytes::write(cx, object, place(at, "seek")?, chunk).await?;
     Ok(Datum::text(""))
 }

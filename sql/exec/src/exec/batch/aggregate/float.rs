@@ -1,6 +1,6 @@
 //! Aggregates of one float argument over columns: each partition collects moments of its rows, which are merged.
 
-use super::numeric::kept;
+use super::numeric::selection_mask;
 use super::one::{Grouped, OneGroup};
 use crate::functions::aggregate::{FloatWork, Moments};
 use crate::resources::error::to_df;
@@ -107,7 +107,7 @@ impl GroupsAccumulator for Floats {
     ) -> DfResult<()> {
         self.resize(total_num_groups);
         let values = floats(&values[0])?;
-        let nulls = kept(values.nulls(), opt_filter);
+        let nulls = selection_mask(values.nulls(), opt_filter);
         for (row, group) in group_indices.iter().enumerate() {
             if nulls.as_ref().is_none_or(|nulls| nulls.is_valid(row)) {
                 self.work.add(&mut self.groups[*group], values.value(row)).map_err(to_df)?;
@@ -120,7 +120,7 @@ impl GroupsAccumulator for Floats {
         let taken = emit_to.take_needed(&mut self.groups);
         let results = taken.iter().map(|moments| self.work.finish(moments));
         Ok(match self.single {
-            true => Arc::new(Float32Array::from_iter(results.map(|answer| answer.map(|v| v as f32)))),
+            true => Arc::new(Float32Array::from_iter(results.map(|result| result.map(|v| v as f32)))),
             false => Arc::new(Float64Array::from_iter(results)),
         })
     }
@@ -149,7 +149,7 @@ impl GroupsAccumulator for Floats {
         opt_filter: Option<&BooleanArray>,
     ) -> DfResult<Vec<ArrayRef>> {
         let values = floats(&values[0])?;
-        let nulls = kept(values.nulls(), opt_filter);
+        let nulls = selection_mask(values.nulls(), opt_filter);
         let mut rows = vec![self.work.start(); values.len()];
         for (row, moments) in rows.iter_mut().enumerate() {
             if nulls.as_ref().is_none_or(|nulls| nulls.is_valid(row)) {

@@ -114,7 +114,7 @@ struct Sums {
 impl Sums {
     /// Adds a column of numerics or of bigints.
     fn add(&mut self, array: &ArrayRef, groups: &[usize], filter: Option<&BooleanArray>) -> Result<()> {
-        let nulls = kept(array.nulls(), filter);
+        let nulls = selection_mask(array.nulls(), filter);
         let counts = |row: &usize| nulls.as_ref().is_none_or(|nulls| nulls.is_valid(*row));
         let mut rows = (0..groups.len()).filter(counts);
         if let Some(integers) = array.as_primitive_opt::<Int64Type>() {
@@ -183,7 +183,10 @@ fn whole(count: i64) -> Units {
 }
 
 /// Nulls, and rows that a FILTER does not let through.
-pub(super) fn kept(nulls: Option<&NullBuffer>, filter: Option<&BooleanArray>) -> Option<NullBuffer> {
+pub(super) fn selection_mask(
+    nulls: Option<&NullBuffer>,
+    filter: Option<&BooleanArray>,
+) -> Option<NullBuffer> {
     let passed = filter.map(|filter| {
         let passed = NullBuffer::new(filter.values().clone());
         NullBuffer::union(Some(&passed), filter.nulls()).unwrap_or(passed)
@@ -256,7 +259,7 @@ impl GroupsAccumulator for Sums {
 
 /// The column with nulls for the rows that a filter does not let through.
 fn masked(array: &ArrayRef, filter: Option<&BooleanArray>) -> DfResult<ArrayRef> {
-    Ok(match kept(None, filter) {
+    Ok(match selection_mask(None, filter) {
         Some(passed) => nullif(array, &BooleanArray::from(!passed.inner()))?,
         None => array.clone(),
     })
@@ -290,7 +293,7 @@ impl Extremes {
 
     fn add(&mut self, array: &ArrayRef, groups: &[usize], filter: Option<&BooleanArray>) -> Result<()> {
         let values = Numerics::new(array, false)?;
-        let nulls = kept(array.nulls(), filter);
+        let nulls = selection_mask(array.nulls(), filter);
         let keeps = if self.kind == NumericAggregateKind::Max { Ordering::Greater } else { Ordering::Less };
         for (row, group) in groups.iter().enumerate() {
             if nulls.as_ref().is_some_and(|nulls| nulls.is_null(row)) {

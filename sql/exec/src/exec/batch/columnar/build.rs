@@ -34,12 +34,12 @@ pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, key_range: &mut K
     let Some(copies) = node.db.copies().filter(|_| key_range.span.lo < key_range.span.hi) else {
         return Ok(false);
     };
-    let (form, old) = (codec.columnar_format(), std::mem::take(&mut key_range.old));
+    let (format, old) = (codec.columnar_format(), std::mem::take(&mut key_range.old));
     // What has grown a little stays in one piece.
     let had: usize = old.iter().map(|segment| segment.contents.rows).sum();
-    let is_one =
-        old.last().is_some_and(|last| last.span.hi == key_range.span.hi) && had <= form.segment_rows / 4 * 5;
-    let max = if is_one { form.segment_rows / 2 * 3 } else { form.segment_rows };
+    let is_one = old.last().is_some_and(|last| last.span.hi == key_range.span.hi)
+        && had <= format.segment_rows / 4 * 5;
+    let max = if is_one { format.segment_rows / 2 * 3 } else { format.segment_rows };
     let mut segment_builder = copies.segment_builder(&key_range.span)?;
     let gathered = gather(&mut segment_builder, codec, max)?;
     if gathered.rows == 0 {
@@ -50,7 +50,7 @@ pub(super) fn next_segment(node: &SqlNode, codec: &TableCodec, key_range: &mut K
     let is_last = key_range.span.hi == codec.span().hi;
     let hi = if is_last { [&gathered.last_key[..], &[0]].concat() } else { key_range.span.hi.clone() };
     key_range.span.lo = segment_builder.peek()?.map_or_else(|| key_range.span.hi.clone(), <[u8]>::to_vec);
-    let is_taken = copies.publish(segment_builder, &hi, form.shape, &gathered.into_columns(codec))?;
+    let is_taken = copies.publish(segment_builder, &hi, format.shape, &gathered.into_columns(codec))?;
     node.columnar.segments_built.fetch_add(u64::from(is_taken), Ordering::Relaxed);
     Ok(is_taken)
 }

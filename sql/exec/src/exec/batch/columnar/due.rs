@@ -39,22 +39,22 @@ pub(in crate::exec::batch) fn is_worn(segment: &Segment) -> bool {
 }
 
 /// Rows between segments from which on they are due.
-pub(in crate::exec::batch) fn min_rows(form: &ColumnarFormat) -> usize {
-    FEW_ROWS.min(form.segment_rows / 2)
+pub(in crate::exec::batch) fn min_rows(format: &ColumnarFormat) -> usize {
+    FEW_ROWS.min(format.segment_rows / 2)
 }
 
 /// Ascending. The segments of a table that wants none are dropped.
 pub(super) fn key_ranges(db: &TxnDb, codec: &TableCodec, care: RebuildScope) -> Result<Vec<KeyRange>> {
     let Some(copies) = db.copies() else { return Ok(vec![]) };
-    let (form, whole) = (codec.columnar_format(), codec.span());
+    let (format, whole) = (codec.columnar_format(), codec.span());
     let segments = copies.segments(&whole);
-    if form.mode == Columnar::Off {
+    if format.mode == Columnar::Off {
         if !segments.is_empty() {
             copies.discard(&segments)?;
         }
         return Ok(vec![]);
     }
-    let min = if care == RebuildScope::All || segments.is_empty() { 1 } else { min_rows(form) };
+    let min = if care == RebuildScope::All || segments.is_empty() { 1 } else { min_rows(format) };
     let (mut due, mut from) = (vec![], whole.lo.clone());
     // A small segment goes into the key range behind it.
     let mut small: Option<KeyRange> = None;
@@ -69,12 +69,12 @@ pub(super) fn key_ranges(db: &TxnDb, codec: &TableCodec, care: RebuildScope) -> 
         let Some(segment) = segment else { break };
         let (before, own) =
             (small.take(), KeyRange { span: segment.span.clone(), old: vec![segment.clone()] });
-        if segment.shape != form.shape
+        if segment.shape != format.shape
             || is_worn(segment)
             || care == RebuildScope::All && segment.changed().is_some()
         {
             due.push(joined(before, own));
-        } else if segment.contents.rows < form.segment_rows / 2 {
+        } else if segment.contents.rows < format.segment_rows / 2 {
             small = Some(own);
         }
         from.clone_from(&segment.span.hi);
@@ -110,8 +110,8 @@ pub(super) fn shares(
             all.push(key_range);
             continue;
         }
-        let pieces = view.split_span(&key_range.span, threads).map_err(txn_error)?;
-        all.extend(pieces.into_iter().map(|span| KeyRange { span, old: vec![] }));
+        let spans = view.split_span(&key_range.span, threads).map_err(txn_error)?;
+        all.extend(spans.into_iter().map(|span| KeyRange { span, old: vec![] }));
     }
     let mut shares: Vec<Vec<KeyRange>> = (0..threads.min(all.len())).map(|_| vec![]).collect();
     all.into_iter().enumerate().for_each(|(at, key_range)| shares[at % threads].push(key_range));

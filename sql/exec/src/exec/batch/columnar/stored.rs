@@ -33,8 +33,8 @@ fn as_units(batches: &[ArrayRef]) -> Option<(u8, Vec<ArrayRef>)> {
 }
 
 /// A batch that has been read, as the executor wants it.
-pub(in crate::exec::batch) fn from_file(ty: Oid, form: u8, batch: ArrayRef) -> Result<ArrayRef> {
-    if let Some(scale) = form.checked_sub(1) {
+pub(in crate::exec::batch) fn from_file(ty: Oid, format: u8, batch: ArrayRef) -> Result<ArrayRef> {
+    if let Some(scale) = format.checked_sub(1) {
         let counts = batch.as_primitive_opt::<Int64Type>();
         let counts = counts.ok_or_else(|| SqlError::internal("units of another Arrow type"))?;
         let mut values = NumericBuilder::with_capacity(counts.len());

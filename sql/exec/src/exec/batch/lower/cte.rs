@@ -2,7 +2,7 @@
 
 use super::effects::is_lazy;
 use super::{Cte, Lowered, Lowerer, Rel};
-use crate::exec::batch::leaf::{PlanColumn, Source};
+use crate::exec::batch::leaf::{LeafInput, PlanColumn};
 use crate::exec::batch::shared::SharedPlan;
 use crate::ir::{CteBody, ExprKind, FromIndex, FromKind, Properties, Query, Rewrite, rewrite};
 use crate::{Result, SqlError};
@@ -75,29 +75,30 @@ impl Lowerer {
         let frame = (self.frames.len() - 1).checked_sub(usize::from(levels_up));
         let found = frame.and_then(|f| self.frames[f].get(index as usize)).cloned().flatten();
         let is_recursive = matches!(found, Some(Cte::Recursive(..)));
-        let (mut rel, properties) =
-            match found.ok_or_else(|| SqlError::internal("reference to a WITH query that is not there"))? {
-                Cte::Inline(body, frames) | Cte::Recursive(body, frames) => {
-                    let around = self.frames.split_off(frames);
-                    let lowered = match is_recursive {
-                        true => self.recursive(&body, index as usize),
-                        false => self.query(&body),
-                    };
-                    self.frames.extend(around);
-                    (self.derived(range, lowered?, query)?, self.query_properties(&body))
+        let (mut rel, properties) = match found
+            .ok_or_else(|| SqlError::internal("reference to a WITH query that is not there"))?
+        {
+            Cte::Inline(body, frames) | Cte::Recursive(body, frames) => {
+                let around = self.frames.split_off(frames);
+                let lowered = match is_recursive {
+                    true => self.recursive(&body, index as usize),
+                    false => self.query(&body),
+                };
+                self.frames.extend(around);
+                (self.derived(range, lowered?, query)?, self.query_properties(&body))
+            }
+            Cte::Shared(shared, columns, properties) => {
+                let mut rel = self.leaf(range, LeafInput::Shared(shared), self.renamed(&columns), query)?;
+                rel.scope.is_ordered = properties.is_ordered && self.order_is_seen;
+                if rel.scope.is_ordered {
+                    self.cost_class.stay_single();
                 }
-                Cte::Shared(shared, columns, properties) => {
-                    let mut rel = self.leaf(range, Source::Shared(shared), self.renamed(&columns), query)?;
-                    rel.scope.is_ordered = properties.is_ordered && self.order_is_seen;
-                    if rel.scope.is_ordered {
-                        self.cost_class.stay_single();
-                    }
-                    (rel, properties)
-                }
-                Cte::Work(table, columns) => {
-                    return self.leaf(range, Source::WorkTable(table), self.renamed(&columns), query);
-                }
-            };
+                (rel, properties)
+            }
+            Cte::Work(table, columns) => {
+                return self.leaf(range, LeafInput::WorkTable(table), self.renamed(&columns), query);
+            }
+        };
         // A volatile WITH query runs as it is written, without the predicates of its reader.
         if !properties.allows(Rewrite::Move) {
             if !is_lazy(&rel.plan) {

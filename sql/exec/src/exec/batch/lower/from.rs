@@ -11,7 +11,9 @@ use super::row_program::may_wait;
 use super::{Lowered, Lowerer, Rel, Scope};
 use crate::catalog::Descriptor;
 use crate::exec::batch::decode::system_type;
-use crate::exec::batch::leaf::{BATCH_ROWS, Leaf, PlanColumn, ROW_KEY_SLOT, ShownScan, Source, TableSource};
+use crate::exec::batch::leaf::{
+    BATCH_ROWS, Leaf, LeafInput, PlanColumn, ROW_KEY_SLOT, ShownScan, TableSource,
+};
 use crate::exec::batch::rounds::PartitionRounds;
 use crate::expr::{compile, table_function};
 use crate::ir::{
@@ -19,7 +21,7 @@ use crate::ir::{
     rewrite,
 };
 use crate::plan::{
-    Access, Contents, Indexes, Reached, Reader, conjuncts_of, predicate_cost, reach, reach_cheapest,
+    Access, Contents, Indexes, Reached, ReaderKind, conjuncts_of, predicate_cost, reach, reach_cheapest,
     table_size,
 };
 use crate::resources::error::from_df;
@@ -140,9 +142,9 @@ impl Lowerer {
         let effects =
             rows.iter().flatten().map(|e| self.properties(e)).find(|value| !value.allows(Rewrite::Prefetch));
         let Some(effects) = effects else {
-            return self.leaf(range, Source::Values(compiled, BATCH_ROWS), columns, query);
+            return self.leaf(range, LeafInput::Values(compiled, BATCH_ROWS), columns, query);
         };
-        let rel = self.leaf(range, Source::Values(compiled, 1), columns, query)?;
+        let rel = self.leaf(range, LeafInput::Values(compiled, 1), columns, query)?;
         self.fenced(self.input_for(rel, effects)?)
     }
 
@@ -313,7 +315,7 @@ impl Lowerer {
                     return self.functions_over(empty, range, false, query);
                 }
                 let calls = calls.iter().map(|f| table_function(f, &|_| None)).collect::<Result<_>>()?;
-                let source = Source::Functions { calls: Arc::new(calls), ordinality: *ordinality };
+                let source = LeafInput::Functions { calls: Arc::new(calls), ordinality: *ordinality };
                 self.leaf(range, source, all, query)
             }
             FromKind::Subquery { query: inner, .. } => {
@@ -325,7 +327,7 @@ impl Lowerer {
             }
             FromKind::Given(slot) => {
                 let cte = matches!(slot, GivenSlot::With(_)).then(|| entry.alias.clone());
-                self.leaf(range, Source::Rows(self.env.given.get(*slot)?, cte), all, query)
+                self.leaf(range, LeafInput::Rows(self.env.given.get(*slot)?, cte), all, query)
             }
             FromKind::Join { .. } => Err(SqlError::internal("the columns of a join in FROM")),
         }
@@ -350,7 +352,7 @@ impl Lowerer {
         }
         let value = |pin: &FxHashMap<i16, Datum>, number| pin.get(number).cloned().unwrap_or(Datum::Null);
         let rows = pin.iter().map(|pin| numbers.iter().map(|number| value(pin, number)).collect()).collect();
-        let leaf = Leaf { source: Source::Rows(Arc::new(rows), None), columns, env: self.env.clone() };
+        let leaf = Leaf { source: LeafInput::Rows(Arc::new(rows), None), columns, env: self.env.clone() };
         Ok(Rel { plan: self.scan(leaf)?, scope })
     }
 
@@ -379,7 +381,7 @@ impl Lowerer {
     pub(super) fn leaf(
         &self,
         range: FromIndex,
-        source: Source,
+        source: LeafInput,
         columns: Vec<PlanColumn>,
         query: &Query,
     ) -> Result<Rel> {
@@ -461,7 +463,7 @@ impl Lowerer {
         if !is_partition_tree && matches!(read.access, Access::Rows(_)) {
             self.cost_class.scans(size.all as u64);
         }
-        let source = Source::Table(TableSource {
+        let source = LeafInput::Table(TableSource {
             read: Arc::new(read),
             partition_tree,
             positions,
@@ -487,7 +489,7 @@ impl Lowerer {
     ) -> Result<Reached> {
         let (env, eval) = (&self.env, self.env.eval(&self.client));
         let contents = Contents::of(&env.session.node.statistics, &env.view, codec, &eval)?;
-        reach_cheapest(codec, range, predicates, &contents, Reader::of_batches(&env.view))
+        reach_cheapest(codec, range, predicates, &contents, ReaderKind::of_batches(&env.view))
     }
 
     /// Predicates of a scan in their order: those that cannot fail pass over whole columns; from the first other one on they

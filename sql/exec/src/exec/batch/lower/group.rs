@@ -356,7 +356,7 @@ impl Lowerer {
                 }
             }
         }
-        let kept: Vec<DfExpr> = outputs
+        let projected: Vec<DfExpr> = outputs
             .iter()
             .filter_map(|e| match e {
                 DfExpr::Alias(alias) if !last.iter().any(|l| reads(l, &alias.name)) => {
@@ -365,7 +365,7 @@ impl Lowerer {
                 _ => None,
             })
             .collect();
-        last.extend(kept);
+        last.extend(projected);
         // Rows without columns are all the same, and there is none of no rows.
         if group.is_empty() {
             let same = self.name("x");

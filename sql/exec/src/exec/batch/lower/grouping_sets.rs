@@ -34,8 +34,8 @@ impl Lowerer {
         let mut added: Vec<PlanColumn> = keys.iter().map(|key| column(key.ty)).collect();
         added.push(column(TypeRef::of(Oid::INT4)));
         added.push(column(TypeRef::of(Oid::BOOL)));
-        let kept = |set: &Vec<u32>| (0..keys.len() as u32).map(|key| set.contains(&key)).collect();
-        let work = Work::GroupingSets(sets.iter().map(kept).collect());
+        let selected = |set: &Vec<u32>| (0..keys.len() as u32).map(|key| set.contains(&key)).collect();
+        let work = Work::GroupingSets(sets.iter().map(selected).collect());
         let builder = LogicalPlanBuilder::from(rel.plan.clone()).project(projected).map_err(from_df)?;
         let builder = self.unary(builder, work, reads, added.clone())?;
         rel.plan = builder.build().map_err(from_df)?;
@@ -65,8 +65,8 @@ pub(super) fn grouping_value(
     let equals =
         Registry::get().operators_named("=").iter().find(|o| (o.left, o.right) == (Oid::INT4, Oid::INT4));
     let equals = equals.ok_or_else(|| SqlError::internal("no equality of integers"))?;
-    let arms = sets.iter().enumerate().map(|(number, kept)| {
-        let bits = positions.iter().fold(0, |bits, key| bits << 1 | i32::from(!kept.contains(key)));
+    let arms = sets.iter().enumerate().map(|(number, selected)| {
+        let bits = positions.iter().fold(0, |bits, key| bits << 1 | i32::from(!selected.contains(key)));
         let args = vec![set.clone(), Expr::constant(Datum::Int4(number as i32), int4)];
         let call = ExprKind::Call { function: equals.function, operator: equals.oid, args };
         (Expr::new(call, TypeRef::of(Oid::BOOL)), Expr::constant(Datum::Int4(bits), int4))

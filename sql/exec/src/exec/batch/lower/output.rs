@@ -199,9 +199,9 @@ impl Lowerer {
         if matches!(query.distinct, Distinct::All) {
             // What is sorted by belongs to the output, or is a key of what does: it makes no further rows.
             let sorted = list.order.iter().map(|(at, _)| at).filter(|at| !list.visible.contains(at));
-            let kept: Vec<PlanColumn> =
+            let projected: Vec<PlanColumn> =
                 list.visible.iter().chain(sorted).map(|at| out.columns[*at].clone()).collect();
-            out.rows = self.distinct(out.rows, &kept)?;
+            out.rows = self.distinct(out.rows, &projected)?;
             if out.scope.is_ordered && list.order.is_empty() {
                 self.cost_class.stay_single();
             }

@@ -52,7 +52,7 @@ fn drop_dependent_keys(query: &mut Query, catalog: &CatalogSnapshot) -> Result<(
     // A key's error is still due if every group computes it for the select list.
     let shown = query.targets.iter().filter(|target| !target.junk && query.having.is_none());
     let shown = shown.map(|target| fingerprint(&target.expr)).collect::<Result<Vec<_>>>()?;
-    let mut kept = vec![];
+    let mut remaining = vec![];
     for key in std::mem::take(&mut query.group_by) {
         let follows = match key.kind {
             ExprKind::Column(_) => false,
@@ -64,10 +64,10 @@ fn drop_dependent_keys(query: &mut Query, catalog: &CatalogSnapshot) -> Result<(
             }
         };
         if !follows {
-            kept.push(key);
+            remaining.push(key);
         }
     }
-    query.group_by = kept;
+    query.group_by = remaining;
     Ok(())
 }
 

@@ -8,7 +8,7 @@ use super::{Lowerer, Rel, Scope};
 use crate::exec::batch::apply::{ApplyNode, OuterColumn, OuterColumns};
 use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::leaf::PlanColumn;
-use crate::exec::batch::subplan::{Kind, SubPlan};
+use crate::exec::batch::subplan::{SubPlan, SubPlanKind};
 use crate::exec::batch::unary::{SetCalls, Work};
 use crate::expr::row_comparison;
 use crate::expr::set_function::set_function;
@@ -104,14 +104,16 @@ impl Lowerer {
         let (lowered, env) = self.nested(&query, matches!(kind, SubqueryKind::Array))?;
         let mut compared = vec![];
         let kind = match kind {
-            SubqueryKind::Scalar => Kind::Scalar,
-            SubqueryKind::Exists => Kind::Exists,
+            SubqueryKind::Scalar => SubPlanKind::Scalar,
+            SubqueryKind::Exists => SubPlanKind::Exists,
             SubqueryKind::Array => {
                 let element = Registry::get().type_by_oid(ty.oid).map(|t| t.elem).or_else(|| {
                     let element = self.env.catalog.user_array_element(ty.oid)?;
                     (lowered.columns.first()?.ty.oid == element).then_some(element)
                 });
-                Kind::Array(element.ok_or_else(|| SqlError::not_built("ARRAY(SELECT ...) of this type"))?)
+                SubPlanKind::Array(
+                    element.ok_or_else(|| SqlError::not_built("ARRAY(SELECT ...) of this type"))?,
+                )
             }
             SubqueryKind::Quantified { all, left, op, functions, negated } => {
                 let types: Vec<TypeRef> = left.iter().map(|e| e.ty).collect();
@@ -125,7 +127,7 @@ impl Lowerer {
                 let rights: Vec<TypeRef> = lowered.columns.iter().map(|c| c.ty).collect();
                 let comparison = row_comparison(&types, &rights, op, &functions)?;
                 compared = left;
-                Kind::Quantified { all, negated, comparison, hashed }
+                SubPlanKind::Quantified { all, negated, comparison, hashed }
             }
         };
         // An uncorrelated subquery runs once, even a volatile one. The body of a function runs for each call.
@@ -238,7 +240,7 @@ impl Lowerer {
     /// The plan of a subquery whose rows are read as they are.
     pub(super) fn row_subplan(&self, query: &Query, outer_join: bool) -> Result<Arc<SubPlan>> {
         let (lowered, env) = self.nested(query, self.order_is_seen)?;
-        let kind = Kind::Lateral { outer: outer_join };
+        let kind = SubPlanKind::Lateral { outer: outer_join };
         let has_effects = !self.query_properties(query).allows(Rewrite::Move);
         Ok(Arc::new(SubPlan {
             kind,

@@ -35,7 +35,7 @@ impl Lowerer {
         conjunct: &Expr,
         around: &Query,
     ) -> Result<Option<Rel>> {
-        let (subquery, kept) = match &conjunct.kind {
+        let (subquery, is_semi) = match &conjunct.kind {
             ExprKind::Subquery(subquery) => (subquery, true),
             ExprKind::Not(arg) => match &arg.kind {
                 ExprKind::Subquery(subquery) => (subquery, false),
@@ -48,17 +48,17 @@ impl Lowerer {
                 let Some(cut) = self.cut(&subquery.query)?.filter(|cut| !cut.ties.is_empty()) else {
                     return Ok(None);
                 };
-                self.semi_join(rel, cut, kept)
+                self.semi_join(rel, cut, is_semi)
             }
             SubqueryKind::Quantified { all: false, left, functions, negated, .. } => {
-                let kept = kept != *negated;
+                let is_semi = is_semi != *negated;
                 // A null among the rows makes NOT IN unknown: no join says that.
                 let no_nulls = never_null(left, around) && outputs_never_null(&subquery.query);
-                if !(kept || no_nulls) {
+                if !(is_semi || no_nulls) {
                     return Ok(None);
                 }
                 let Some(cut) = self.cut_in(subquery, left, functions)? else { return Ok(None) };
-                self.semi_join(rel, cut, kept)
+                self.semi_join(rel, cut, is_semi)
             }
             _ => Ok(None),
         }
@@ -135,7 +135,7 @@ impl Lowerer {
         Ok((!deeper && !query.is_correlated()).then_some(Cut { query, ties }))
     }
 
-    fn semi_join(&mut self, rel: &Rel, cut: Cut, kept: bool) -> Result<Option<Rel>> {
+    fn semi_join(&mut self, rel: &Rel, cut: Cut, is_semi: bool) -> Result<Option<Rel>> {
         let Cut { mut query, ties } = cut;
         let outputs = query.targets.iter().filter(|t| !t.junk).count();
         let inner = inner_columns(&ties);
@@ -167,7 +167,7 @@ impl Lowerer {
             lower_tie(&mut tie, &made)?;
             predicates.push(self.expr(&tie, &scope)?);
         }
-        let kind = if kept { JoinType::LeftSemi } else { JoinType::LeftAnti };
+        let kind = if is_semi { JoinType::LeftSemi } else { JoinType::LeftAnti };
         let joined = LogicalPlanBuilder::from(rel.plan.clone()).join_on(lowered.plan, kind, predicates);
         let plan = joined.and_then(LogicalPlanBuilder::build).map_err(from_df)?;
         Ok(Some(Rel { plan, scope: rel.scope.clone() }))
@@ -216,11 +216,11 @@ impl Lowerer {
             lower_tie(&mut tie, &[])?;
             predicates.push(self.expr(&tie, &scope)?);
         }
-        let kept: Vec<DfExpr> = rel.plan.schema().columns().into_iter().map(DfExpr::Column).collect();
+        let projected: Vec<DfExpr> = rel.plan.schema().columns().into_iter().map(DfExpr::Column).collect();
         let value = &lowered.columns[0].name;
         let plan = LogicalPlanBuilder::from(rel.plan.clone())
             .join_on(lowered.plan, JoinType::Left, predicates)
-            .and_then(|joined| joined.project(kept.into_iter().chain([column(value)])))
+            .and_then(|joined| joined.project(projected.into_iter().chain([column(value)])))
             .and_then(LogicalPlanBuilder::build);
         rel.plan = plan.map_err(from_df)?;
         let mut scope = std::mem::take(&mut rel.scope);

@@ -4,7 +4,7 @@ use super::expr::{is_volatile, ranges};
 use super::from::{FromCx, has_subquery};
 use super::{Lowerer, Rel, Scope};
 use crate::catalog::builtin::PG_CLASS;
-use crate::exec::batch::leaf::{Leaf, PlanColumn, Source};
+use crate::exec::batch::leaf::{Leaf, LeafInput, PlanColumn};
 use crate::exec::batch::virtual_table::VirtualRead;
 use crate::ir::{Expr, ExprKind, FromIndex, Query, rewrite};
 use crate::plan::CatalogRead;
@@ -40,7 +40,7 @@ impl Lowerer {
         }
         let lock = query.lock_on(range).copied().filter(|_| relation == PG_CLASS);
         let read = VirtualRead { read, columns: numbers, lock, all: Default::default() };
-        let source = Source::Virtual(Arc::new(read));
+        let source = LeafInput::Virtual(Arc::new(read));
         let plan = self.scan(Leaf { source, columns, env: self.env.clone() })?;
         Ok(Rel { plan, scope })
     }

@@ -50,9 +50,9 @@ pub(super) fn copy_of(codec: &TableCodec, env: &QueryEnv) -> Vec<Arc<Segment>> {
 
 /// Whether a segment has the columns at `positions`.
 pub(super) fn serves(segment: &Segment, codec: &TableCodec, positions: &[usize]) -> bool {
-    let form = codec.columnar_format();
-    let has = |at: &usize| form.column(*at).is_some_and(|id| segment.contents.chunk(id).is_some());
-    form.mode != Columnar::Off && positions.iter().all(has)
+    let format = codec.columnar_format();
+    let has = |at: &usize| format.column(*at).is_some_and(|id| segment.contents.chunk(id).is_some());
+    format.mode != Columnar::Off && positions.iter().all(has)
 }
 
 pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Result<Cut> {
@@ -85,10 +85,10 @@ pub(super) async fn cut(part: &Part, env: &QueryEnv, memory: &QueryMemory) -> Re
 
 /// One scan does not make a copy worth its space.
 fn wants_work(part: &Part, copy: &[Arc<Segment>], env: &QueryEnv) -> bool {
-    let (codec, form) = (&part.read.codec, part.read.codec.columnar_format());
+    let (codec, format) = (&part.read.codec, part.read.codec.columnar_format());
     match copy {
-        [] => form.is_wanted(part.rows) && env.session.node.columnar.is_scanned_again(codec),
-        _ => form.mode == Columnar::Off || copy.iter().any(|segment| segment.shape != form.shape),
+        [] => format.is_wanted(part.rows) && env.session.node.columnar.is_rescanned(codec),
+        _ => format.mode == Columnar::Off || copy.iter().any(|segment| segment.shape != format.shape),
     }
 }
 

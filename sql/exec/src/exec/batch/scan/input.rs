@@ -66,11 +66,11 @@ pub(super) struct ScanMode {
 
 impl ScanMode {
     fn by_morsels(self, Part { read, positions, rows, .. }: &Part) -> bool {
-        let asks = read.codec.columnar_format().mode == Columnar::On
+        let is_requested = read.codec.columnar_format().mode == Columnar::On
             && !shows_writers(positions, read.codec.width());
         // A part of a table may be a few rows, read repeatedly by one thread.
         let is_long = self.large && ((self.parallel && *rows >= ONE_PARTITION) || read.access.is_whole());
-        matches!(read.access, Access::Rows(_)) && (is_long || asks)
+        matches!(read.access, Access::Rows(_)) && (is_long || is_requested)
     }
 
     /// Whether a scan that began now would read segments of the table, or of a child table.

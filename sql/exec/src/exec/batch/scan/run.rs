@@ -87,10 +87,10 @@ impl Running {
 
     fn count(&self, Filtered { batches, rows, origin }: &Filtered) {
         let passed: usize = batches.iter().map(RecordBatch::num_rows).sum();
-        let [removed, kept, read, skipped] = &self.counts;
+        let [removed, cached, read, skipped] = &self.counts;
         removed.add(rows - passed);
         if matches!(origin, Origin::CachedRows | Origin::CachedSegment) {
-            kept.add(*rows);
+            cached.add(*rows);
         }
         read.add(usize::from(matches!(origin, Origin::Segment | Origin::CachedSegment)));
         skipped.add(usize::from(matches!(origin, Origin::Skipped)));

@@ -71,7 +71,7 @@ impl Step {
     /// Takes rows out of `chosen` for which the predicate is not true: all of them, unless it is a dynamic filter.
     pub(super) fn narrow(&self, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
         let Some(now) = zone::current(&self.predicate) else {
-            return self.ask(&self.predicate, chosen, fetch);
+            return self.apply_predicate(&self.predicate, chosen, fetch);
         };
         if zone::truth(&now) == Some(true) {
             return Ok(());
@@ -84,7 +84,7 @@ impl Step {
                 *rest -= 1;
                 continue;
             }
-            self.ask(part, chosen, fetch)?;
+            self.apply_predicate(part, chosen, fetch)?;
             if before - chosen.count < before / WORTH_PART {
                 *rest = REST;
             }
@@ -92,7 +92,7 @@ impl Step {
         Ok(())
     }
 
-    fn ask(&self, predicate: &Expr, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
+    fn apply_predicate(&self, predicate: &Expr, chosen: &mut Chosen, fetch: Fetch<'_>) -> Result<()> {
         let (all, left) = (chosen.rows.len(), chosen.count);
         if left == 0 {
             return Ok(());

@@ -96,7 +96,7 @@ async fn every_kind_of_join_gives_the_same_rows_in_parts() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rows_come_in_the_partitions_that_were_promised() {
+async fn rows_arrive_in_the_declared_partitions() {
     let by_key = Partitioning::Hash(vec![key()], PARTITIONS);
     let right: Plan = Arc::new(RepartitionExec::try_new(side(3000, 1, Some), by_key).unwrap());
     let plain = join(&side(3000, 1, Some), &right, JoinType::RightSemi, PartitionMode::CollectLeft)

@@ -87,11 +87,11 @@ impl Running {
                 (Work::Sample, Some(batch)) => Some(self.sample(&batch)?),
                 (Work::Limit(work), Some(batch)) => {
                     let recipe = &self.recipe;
-                    let (kept, more) = self.limit.push(work, &recipe.reads, &batch)?;
+                    let (selected, more) = self.limit.push(work, &recipe.reads, &batch)?;
                     if !more {
                         self.input = None;
                     }
-                    Some(self.glue(&kept, None)?)
+                    Some(self.glue(&selected, None)?)
                 }
                 (Work::Number, Some(batch)) => Some(self.number(&batch)?),
                 (Work::ProjectSet(calls), Some(batch)) => Some(self.project_set(calls, &batch)?),
@@ -136,18 +136,18 @@ impl Running {
 
     fn first_of_run(&mut self, batch: &RecordBatch) -> Result<RecordBatch> {
         let readers = self.readers(batch)?;
-        let mut kept = vec![];
+        let mut selected = vec![];
         for row in 0..batch.num_rows() {
             let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
             let typed: Vec<_> = self.recipe.reads.iter().map(|(_, ty)| *ty).zip(&values).collect();
             let mut key = vec![];
             row_key(&typed, &mut key)?;
             if self.before.as_ref() != Some(&key) {
-                kept.push(row as u32);
+                selected.push(row as u32);
                 self.before = Some(key);
             }
         }
-        self.glue(&take(batch, kept)?, None)
+        self.glue(&take(batch, selected)?, None)
     }
 
     fn repeat(&self, batch: &RecordBatch) -> Result<RecordBatch> {
@@ -165,7 +165,7 @@ impl Running {
 
     fn sample(&self, batch: &RecordBatch) -> Result<RecordBatch> {
         let readers = self.readers(batch)?;
-        let mut kept = vec![];
+        let mut selected = vec![];
         for row in 0..batch.num_rows() {
             let values = readers.iter().map(|r| r.get(row)).collect::<Result<Vec<_>>>()?;
             let [Datum::Bytes(key), Datum::Float4(percent), Datum::Float8(seed)] = &values[..] else {
@@ -181,17 +181,17 @@ impl Running {
             // The upper half of the hash is the well mixed one.
             let chance = (hasher.finish() >> 32) as f64 / f64::from(u32::MAX);
             if chance * 100.0 < f64::from(*percent) || *percent == 100.0 {
-                kept.push(row as u32);
+                selected.push(row as u32);
             }
         }
-        self.glue(&take(batch, kept)?, None)
+        self.glue(&take(batch, selected)?, None)
     }
 
     fn repeat_for_sets(&self, sets: &[Vec<bool>], batch: &RecordBatch) -> Result<RecordBatch> {
         let rows = batch.num_rows();
-        let parts = sets.iter().enumerate().map(|(number, kept)| {
+        let parts = sets.iter().enumerate().map(|(number, selected)| {
             let mut columns = batch.columns().to_vec();
-            for ((at, _), keep) in self.recipe.reads.iter().zip(kept) {
+            for ((at, _), keep) in self.recipe.reads.iter().zip(selected) {
                 let key = batch.column(*at);
                 columns.push(if *keep { key.clone() } else { new_null_array(key.data_type(), rows) });
             }
@@ -205,8 +205,11 @@ impl Running {
 
     /// One row for each set without keys; what is in its other columns is not looked at.
     fn groups_of_nothing(&self, sets: &[Vec<bool>]) -> Result<RecordBatch> {
-        let empty: Vec<i32> =
-            (0..).zip(sets).filter(|(_, kept)| !kept.contains(&true)).map(|(number, _)| number).collect();
+        let empty: Vec<i32> = (0..)
+            .zip(sets)
+            .filter(|(_, selected)| !selected.contains(&true))
+            .map(|(number, _)| number)
+            .collect();
         let rows = empty.len();
         let width = self.schema.fields().len();
         let mut columns = Vec::with_capacity(width);

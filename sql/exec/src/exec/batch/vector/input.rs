@@ -118,12 +118,12 @@ impl<'a> Input<'a> {
         compute: impl Fn(A) -> Option<R>,
     ) -> Option<Vec<R>> {
         let mut failed = false;
-        let answer = |operand| {
+        let result = |operand| {
             let value = compute(operand);
             failed |= value.is_none();
             value.unwrap_or(fill)
         };
-        let values: Vec<R> = operands.clone().map(answer).collect();
+        let values: Vec<R> = operands.clone().map(result).collect();
         let fails = |(row, operand)| !self.is_null(row) && compute(operand).is_none();
         (!failed || !operands.enumerate().any(fails)).then_some(values)
     }
@@ -173,9 +173,9 @@ impl<'a> Input<'a> {
     pub(super) fn tested(&self, mut test: impl FnMut(usize) -> Option<bool>) -> Option<ArrayRef> {
         let mut failed = false;
         let values = self.booleans(|row| {
-            let answer = if failed || self.is_null(row) { Some(false) } else { test(row) };
-            failed |= answer.is_none();
-            answer == Some(true)
+            let result = if failed || self.is_null(row) { Some(false) } else { test(row) };
+            failed |= result.is_none();
+            result == Some(true)
         });
         (!failed).then_some(values)
     }

@@ -237,9 +237,9 @@ impl Search<'_, '_> {
     }
 
     fn keep(&self, filter: &Compiled, rows: &mut Vec<Row>) -> Result<()> {
-        let kept = rows.iter().map(|row| filter.passes(&self.over(row), &[]));
-        let mut kept = kept.collect::<Result<Vec<bool>>>()?.into_iter();
-        rows.retain(|_| kept.next() == Some(true));
+        let selected = rows.iter().map(|row| filter.passes(&self.over(row), &[]));
+        let mut selected = selected.collect::<Result<Vec<bool>>>()?.into_iter();
+        rows.retain(|_| selected.next() == Some(true));
         Ok(())
     }
 }

@@ -17,8 +17,8 @@ impl Search<'_, '_> {
     pub(super) async fn eval_subplans(&mut self, subplans: &[NestedSubPlan], rows: &mut [Row]) -> Found<()> {
         for row in rows {
             for question in subplans {
-                let answer = self.subplan_result(question, row).await?;
-                row.push(answer);
+                let result = self.subplan_result(question, row).await?;
+                row.push(result);
             }
             self.check()?;
         }
@@ -95,7 +95,7 @@ impl Search<'_, '_> {
             if let Some(rows) = self.memory.0.get(&key) {
                 return Ok::<_, Stop>(rows.clone());
             }
-            let rows = Arc::new(self.answer(query, row.clone(), max).await?);
+            let rows = Arc::new(self.run_query(query, row.clone(), max).await?);
             self.memory.0.insert(key, rows.clone());
             Ok(rows)
         })

@@ -118,7 +118,7 @@ impl<'e> ModifyExecutor<'e, '_> {
 
     /// Whether a changed row is outside the bounds of the current table.
     pub(super) fn leaves_partition(&self, values: &mut [Datum]) -> Result<bool> {
-        if !self.modify.partition_constraint.asks() {
+        if !self.modify.partition_constraint.can_fail() {
             return Ok(false);
         }
         // A partition may generate a column of the key.

@@ -7,21 +7,21 @@ use crate::types::Datum;
 use crate::{Result, SqlError, SqlState};
 
 /// The parameters of the statement with the results behind them.
-pub(super) async fn answer(
+pub(super) async fn evaluate(
     first: &First,
     plan: &Plan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Vec<Datum>> {
-    let mut answered = params.to_vec();
-    answered.resize(first.params, Datum::Null);
+    let mut all_params = params.to_vec();
+    all_params.resize(first.params, Datum::Null);
     for query in &first.queries {
         let (mut state, mut found) = (SelectState::default(), AllRows::default());
         // One row more than there may be shows that there are too many.
         let max = if query.all.is_some() { None } else { Some(2) };
         select::run(&mut state, plan, &query.select, params, cx, max, &mut found).await?;
         let mut values = found.0.into_iter().filter_map(|mut row| row.pop());
-        answered.push(match query.all {
+        all_params.push(match query.all {
             Some(ty) => Datum::array(ty, values.collect()),
             None => {
                 let value = values.next().unwrap_or(Datum::Null);
@@ -33,5 +33,5 @@ pub(super) async fn answer(
             }
         });
     }
-    Ok(answered)
+    Ok(all_params)
 }

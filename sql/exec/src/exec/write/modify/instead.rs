@@ -16,11 +16,11 @@ impl ModifyExecutor<'_, '_> {
         new: Option<Vec<Datum>>,
         elsewhere: &[Datum],
     ) -> Result<()> {
-        let answer = match self.cx.info.plan_settings().is_replica {
+        let result = match self.cx.info.plan_settings().is_replica {
             true => Some(new.unwrap_or_default()),
             false => self.pass_row(TriggerTiming::InsteadOf, event, old, new).await?,
         };
-        let Some(row) = answer else { return Ok(()) };
+        let Some(row) = result else { return Ok(()) };
         if let (TriggerEvent::Delete, Some(old)) = (event, old) {
             return self.count(old, elsewhere).await;
         }

@@ -55,7 +55,7 @@ impl<'e> PartsContext<'e> {
         piped: &[Part],
         cx: &mut ExecContext<'_>,
     ) -> Result<Vec<(String, Vec<Vec<Datum>>)>> {
-        let answered = prepare(self.plan, modify, self.eval.params, cx).await?;
+        let all_params = prepare(self.plan, modify, self.eval.params, cx).await?;
         let mut reader = None;
         for part in piped.iter().rev() {
             let (PlanKind::Modify(insert), Some(stage)) = (&part.kind, &part.piped) else {
@@ -64,7 +64,7 @@ impl<'e> PartsContext<'e> {
             prepare(self.plan, insert, self.eval.params, cx).await?;
             reader = Some(PipedInsert::new(insert, stage, self.eval, reader));
         }
-        let eval = EvalContext { params: answered.as_deref().unwrap_or(self.eval.params), ..self.eval };
+        let eval = EvalContext { params: all_params.as_deref().unwrap_or(self.eval.params), ..self.eval };
         let mut change = ModifyExecutor::new(self.plan, modify, eval, cx, &mut self.after);
         (change.is_part, change.reader) = (true, reader);
         change.given = self.given.clone();
