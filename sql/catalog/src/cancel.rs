@@ -28,7 +28,7 @@ pub struct CancelToken(Arc<Cancel>, Option<QueryEnded>);
 type QueryEnded = Arc<AtomicBool>;
 
 /// Stops the threads of a query when it is dropped.
-pub(crate) struct QueryGuard(QueryEnded);
+pub struct QueryGuard(QueryEnded);
 
 impl Drop for QueryGuard {
     fn drop(&mut self) {
@@ -63,7 +63,7 @@ const IDLE: u8 = u8::MAX;
 
 impl CancelToken {
     /// A token that is cancelled with this one, and for good when the guard is dropped.
-    pub(crate) fn for_query(&self) -> (CancelToken, QueryGuard) {
+    pub fn for_query(&self) -> (CancelToken, QueryGuard) {
         let ended = QueryEnded::default();
         (CancelToken(self.0.clone(), Some(ended.clone())), QueryGuard(ended))
     }

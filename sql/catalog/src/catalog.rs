@@ -277,7 +277,7 @@ impl CatalogSnapshot {
     }
 
     /// `ArrayValue::element_for` of a declared element type.
-    pub(crate) fn value_element(&self, declared: Oid) -> Oid {
+    pub fn value_element(&self, declared: Oid) -> Oid {
         crate::types::ArrayValue::element_for(declared, self.base_type(TypeRef::of(declared)).oid)
     }
 
@@ -427,7 +427,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.extensions).insert(name, oid);
             }
             Descriptor::ShadowTable(s) => {
-                drop(Arc::make_mut(&mut self.shadow_tables).insert(s.table.oid, oid))
+                Arc::make_mut(&mut self.shadow_tables).insert(s.table.oid, oid);
             }
         }
         Arc::make_mut(&mut self.objects).insert(oid, Arc::new(descriptor));

@@ -24,7 +24,7 @@ mod inverted;
 mod nested;
 mod partitions;
 mod shadow_table;
-pub(crate) mod stale_index;
+pub mod stale_index;
 mod stats;
 mod system;
 mod value;

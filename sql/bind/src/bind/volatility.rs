@@ -45,7 +45,7 @@ pub fn changes(expr: &Expr, is_immutable: &dyn Fn(Oid) -> bool) -> bool {
 }
 
 /// The types whose input or output function an expression calls for values other than literals.
-pub(crate) fn text_cast_types(expr: &Expr) -> Vec<Oid> {
+pub fn text_cast_types(expr: &Expr) -> Vec<Oid> {
     let mut types = vec![];
     expr.walk(&mut |e| match &e.kind {
         ExprKind::Call { function: TEXT_AND_ANY | ANY_AND_TEXT, args, .. } => {

@@ -40,7 +40,7 @@ pub const PREPARED_SERIALIZABLE: Feature = Feature { name: "prepared-serializabl
 pub const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, _| false };
 
 /// Older builds would compute other entries for some expression indexes (`table::stale_index`).
-pub(crate) const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is_in: |_, _| false };
+pub const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is_in: |_, _| false };
 
 /// The rows of a partition would be looked for in its partitioned table, those of a child not at all. Tables that are not
 /// migrated yet do not have it: older members of a cluster may still become leader.

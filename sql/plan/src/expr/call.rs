@@ -57,7 +57,7 @@ impl<'a> CallContext<'a> {
 
     /// Runs `work` under the settings and the role that earlier calls of the statement have left.
     #[inline]
-    pub(crate) fn with_current<T>(&self, work: impl FnOnce(&CallContext<'_>) -> T) -> T {
+    pub fn with_current<T>(&self, work: impl FnOnce(&CallContext<'_>) -> T) -> T {
         match self.session.updated(self.catalog) {
             None => work(self),
             Some(session) => work(&CallContext { session: &session, fmt: &session.format, ..*self }),

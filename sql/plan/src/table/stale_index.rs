@@ -11,7 +11,7 @@ use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::ir::{Expr, ExprKind, rewrite};
 use crate::registry::Registry;
 
-pub(crate) fn is_stale(
+pub fn is_stale(
     index: &IndexDescriptor,
     table: &TableDescriptor,
     catalog: &CatalogSnapshot,
@@ -21,7 +21,7 @@ pub(crate) fn is_stale(
 }
 
 /// Whether an older build may compute other entries for the index.
-pub(crate) fn depends_on_version(
+pub fn depends_on_version(
     index: &IndexDescriptor,
     table: &TableDescriptor,
     catalog: &CatalogSnapshot,

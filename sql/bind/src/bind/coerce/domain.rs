@@ -17,7 +17,7 @@ struct DomainTrace<'q> {
 }
 
 impl ParamTypes {
-    pub(crate) fn with_domains(self, domains: Vec<Oid>) -> ParamTypes {
+    pub fn with_domains(self, domains: Vec<Oid>) -> ParamTypes {
         ParamTypes { domains, ..self }
     }
 }

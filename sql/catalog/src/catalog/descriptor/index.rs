@@ -66,7 +66,7 @@ pub struct IndexDescriptor {
 }
 
 impl IndexDescriptor {
-    pub(crate) const EXPRESSION_VERSION: u8 = 1;
+    pub const EXPRESSION_VERSION: u8 = 1;
 
     /// Whether it has an entry for every row, so that queries may read it.
     pub fn is_valid(&self) -> bool {

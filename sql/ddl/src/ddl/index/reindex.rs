@@ -54,7 +54,7 @@ pub(in crate::ddl) async fn run(
 }
 
 /// Rebuilds an index that has entries, under an exclusive lock on its table.
-pub(crate) async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+pub async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
     let mut table = current(cx, index.table)?;
     let mut index = for_build(cx, &table, index)?;

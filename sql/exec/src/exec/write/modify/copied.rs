@@ -38,7 +38,7 @@ impl CopiedRows {
     }
 
     /// Evaluates a default that runs statements.
-    pub(crate) async fn default_value(
+    pub async fn default_value(
         &mut self,
         plan: &Plan,
         modify: &ModifyPlan,
