@@ -84,6 +84,9 @@ impl Language {
             Algorithm::English => word.is_ascii(),
             _ => word.len() <= MAX_STEMMED_BYTES,
         };
+        // PostgreSQL's newer Snowball treats the two Russian spellings as one.
+        let folded = (is_stemmed && self.algorithm == Algorithm::Russian).then(|| word.replace('ё', "е"));
+        let word = folded.as_deref().unwrap_or(word);
         // The Greek stemmer of rust-stemmers 1.2 slices out of bounds on a few words. Such a word stays unstemmed, in
         // documents and queries alike, so that it can still be stored and found.
         let stemmer = Stemmer::create(self.algorithm);
