@@ -95,10 +95,15 @@ impl Origin {
 
 impl Writer {
     /// Makes this cluster the owner, or fails with `Error::NotOwner`. For the owner it costs one read.
-    pub(crate) fn claim(&self, work: &Work, repository: &Repository, claim: OwnershipPolicy) -> Result<()> {
+    pub(crate) fn claim(
+        &self,
+        work: &Work,
+        repository: &Repository,
+        ownership: OwnershipPolicy,
+    ) -> Result<()> {
         let owner = match Owner::read(work, repository) {
             Ok(Some(owner)) if owner.cluster == self.cluster => return Ok(()),
-            Err(Error::Damaged { .. }) if claim == OwnershipPolicy::TakeOver => None,
+            Err(Error::Damaged { .. }) if ownership == OwnershipPolicy::TakeOver => None,
             owner => owner?,
         };
         let (mut previous, is_free): (Vec<_>, _) = match owner {
@@ -108,7 +113,7 @@ impl Writer {
                 (contents.clusters().collect(), self.may_adopt(repository, &contents))
             }
         };
-        let mode = match claim {
+        let mode = match ownership {
             OwnershipPolicy::TakeOver => PutMode::Overwrite,
             OwnershipPolicy::IfFree if is_free => PutMode::Create,
             OwnershipPolicy::IfFree if self.is_successor(work, repository)? => PutMode::Overwrite,

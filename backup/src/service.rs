@@ -113,12 +113,12 @@ impl Service {
     async fn claim(
         &self,
         place: &RepositoryConfig,
-        claim: OwnershipPolicy,
+        ownership: OwnershipPolicy,
     ) -> Result<(Repository, ClusterId)> {
         let (writer, place, features) = (self.state.writer().await?, place.clone(), self.features.clone());
         Work::run(move |work| {
             let repository = Repository::open(work, &place, features)?;
-            writer.claim(work, &repository, claim).map(|()| (repository, writer.cluster))
+            writer.claim(work, &repository, ownership).map(|()| (repository, writer.cluster))
         })
         .await
     }
@@ -128,14 +128,18 @@ impl Service {
     }
 
     /// Begins a repository at the schedule's place, if there is none.
-    pub async fn add_schedule(self: &Arc<Self>, schedule: Schedule, claim: OwnershipPolicy) -> Result<()> {
+    pub async fn add_schedule(
+        self: &Arc<Self>,
+        schedule: Schedule,
+        ownership: OwnershipPolicy,
+    ) -> Result<()> {
         let target =
             Target { location: Location::parse(&schedule.place.location)?.identity(), database: None };
         let mut scheduled =
             Scheduled { schedule, target, repository: None, is_paused: false, archived: None };
         check_room(&self.state.get().schedules, &scheduled)?;
         create(scheduled.schedule.place.clone()).await?;
-        scheduled.repository = Some(self.claim(&scheduled.schedule.place, claim).await?.0.id);
+        scheduled.repository = Some(self.claim(&scheduled.schedule.place, ownership).await?.0.id);
         let service = self.clone();
         Uncancellable::new(async move {
             let added = scheduled.clone();

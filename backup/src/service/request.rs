@@ -22,7 +22,7 @@ const MAX_CHAIN_LENGTH: usize = 32;
 
 pub struct TakeRequest {
     pub place: RepositoryConfig,
-    pub claim: OwnershipPolicy,
+    pub ownership: OwnershipPolicy,
     /// If the target's last backup is at the place, and its chain has room.
     pub incremental: bool,
     /// `None`: everything, as it is when the backup begins.
@@ -75,7 +75,7 @@ impl Service {
         if request.schedule.is_none() {
             super::create(request.place.clone()).await?;
         }
-        let (repository, cluster) = self.claim(&request.place, request.claim).await?;
+        let (repository, cluster) = self.claim(&request.place, request.ownership).await?;
         let epoch = self.epoch_of(&target).await;
         let (ts, spans) = match &request.database {
             Some(only) => (only.view.ts(), in_order(only.spans.clone())),

@@ -83,9 +83,10 @@ async fn is_lost(service: &Service, run: &Run) -> bool {
 
 async fn back_up(service: &Arc<Service>, run: &Run, due: Due) -> Result<()> {
     let (place, incremental) = (run.schedule.place.clone(), matches!(due, Due::Incremental));
-    let (schedule, claim) = (Some(run.schedule.id), OwnershipPolicy::IfFree);
-    let taken =
-        service.take(TakeRequest { place, claim, incremental, database: None, pid: None, schedule }).await;
+    let (schedule, ownership) = (Some(run.schedule.id), OwnershipPolicy::IfFree);
+    let taken = service
+        .take(TakeRequest { place, ownership, incremental, database: None, pid: None, schedule })
+        .await;
     // Also after a failure: the location may be full.
     taken.and(prune_expired(service, run).await)
 }

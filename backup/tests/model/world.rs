@@ -152,7 +152,7 @@ impl World {
     pub(crate) async fn back_up(&self, incremental: bool) -> Manifest {
         let request = TakeRequest {
             place: self.place.clone(),
-            claim: OwnershipPolicy::IfFree,
+            ownership: OwnershipPolicy::IfFree,
             incremental,
             database: None,
             pid: None,

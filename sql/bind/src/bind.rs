@@ -79,8 +79,7 @@ pub use names::function::shown as function_shown;
 pub use procedure::bind_call;
 pub use scope::{not_assigned, system_column_name, system_column_number, system_column_type};
 pub use security::{bind_policy, bind_policy_shown, names_in_policy, reject_silence};
-pub use stored::bind_unread;
-pub use stored::{bind_stored_shown, bind_stored, rebind_stored};
+pub use stored::{bind_stored, bind_unread, rebind_stored};
 pub(crate) use stored::{bind_view_shown, bind_view_unread};
 pub use support::{SupportFunction, aggregate_steps, support_function};
 pub use updatable::Layer;
@@ -410,7 +409,7 @@ pub fn bind_stored_expr(
 }
 
 /// As `bind_shown`, with the same meaning to every session.
-pub(crate) fn bind_stored_shown(
+pub fn bind_stored_shown(
     catalog: &CatalogSnapshot,
     text: &str,
     table: Option<&TableDescriptor>,

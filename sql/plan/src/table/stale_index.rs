@@ -11,11 +11,7 @@ use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::ir::{Expr, ExprKind, rewrite};
 use crate::registry::Registry;
 
-pub fn is_stale(
-    index: &IndexDescriptor,
-    table: &TableDescriptor,
-    catalog: &CatalogSnapshot,
-) -> Result<bool> {
+pub fn is_stale(index: &IndexDescriptor, table: &TableDescriptor, catalog: &CatalogSnapshot) -> Result<bool> {
     Ok(index.expression_version < IndexDescriptor::EXPRESSION_VERSION
         && depends_on_version(index, table, catalog)?)
 }
