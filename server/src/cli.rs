@@ -43,10 +43,10 @@ pub enum Command {
 pub struct Demo {
     #[command(flatten)]
     pub options: Options,
-    /// Leave the sample data out, and the orders that keep coming in a cluster
+    /// Load no sample data and, in a cluster, generate no orders
     #[arg(long)]
     pub no_load: bool,
-    /// Number of nodes, up to 7: each a process, which keys kill and start again
+    /// Number of nodes, up to 7; enter a node's number to kill or restart its process
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=7))]
     pub nodes: u32,
 }
@@ -181,7 +181,7 @@ pub struct Restore {
     /// The point in time, like '2026-12-23 10:15:07', in UTC unless it has an offset [default: the newest there is]
     #[arg(long, value_name = "TIME")]
     pub to: Option<String>,
-    /// Begin with this backup, or follow its cluster; without --to, restore just that
+    /// Restore this backup; with --to, restore the cluster that made it to that time
     #[arg(long, value_name = "ID")]
     pub backup: Option<String>,
     /// A file with the passphrase of encrypted backups

@@ -53,7 +53,7 @@ pub struct Options {
     /// Address of the HTTP port [default: 127.0.0.1:8080]
     #[arg(long, env = "PHANTOMDB_HTTP_ADDR", value_name = "HOST:PORT")]
     pub http_addr: Option<String>,
-    /// Address of the port for other nodes; without it, --advertise-addr and --join the node is alone [default: 127.0.0.1:7432]
+    /// Address of the port for other nodes; the node runs alone unless this, --advertise-addr or --join is given [default: 127.0.0.1:7432]
     #[arg(long, env = "PHANTOMDB_RPC_ADDR", value_name = "HOST:PORT")]
     pub rpc_addr: Option<String>,
     /// Where other nodes reach this one [default: the address of --rpc-addr]
