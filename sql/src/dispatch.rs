@@ -1,11 +1,11 @@
 //! Dispatches a plan to its executor. `start` makes an `Execution`; `Execution::run` continues until the sink is full,
 //! `max_rows` are out, or the statement is done.
 //!
-//! - `function`, `procedure`: calls of user-defined functions, and CALL. `definition`: statements without a plan.
+//! - `function`, `procedure`: calls of user-defined functions, and CALL. `ddl`: statements without a plan.
 //! - `utility`: those of the session that functions can run too.
 //! - `runner`: the same for statements inside statements.
 
-mod definition;
+mod ddl;
 mod function;
 mod procedure;
 mod runner;
@@ -163,7 +163,7 @@ impl Execution {
                 Box::pin(modifying_cte::run(state, plan, parts, params, cx, max_rows, sink))
             }
             (ExecutionState::Ddl, PlanKind::Ddl(statement)) => {
-                Box::pin(definition::run(statement, cx).map_ok(Progress::Done))
+                Box::pin(ddl::run(statement, cx).map_ok(Progress::Done))
             }
             (ExecutionState::Explain(state), PlanKind::Explain(explained)) => {
                 Box::pin(explain::run(state, explained, params, cx, max_rows, sink))

@@ -2,7 +2,7 @@
 //!
 //! The front end (the server's pgwire loop) calls a `Session` and writes what it returns:
 //! - simple query: `batch` splits the text, then per statement `open` → `run` until done → `finish`;
-//!   `end_batch` commits what is left.
+//!   `sync` commits what is left.
 //! - extended query: `parse`, `bind`, `describe_…`, `run` with a portal, `close_…`, `sync`.
 //! - any error goes to `fail`, which rolls back or marks the block as failed.
 //!

@@ -58,7 +58,7 @@ pub use attribute::type_storage;
 pub use cache::CatalogCache;
 pub use cache::{CatalogRows, KeyValues};
 pub use deparse::index_columns;
-pub use expression::{condition, query_expression};
+pub use expression::{predicate_text, query_expression};
 pub use index::{class_for, class_name, class_of, class_shown, operator_family};
 pub use views::bound_view;
 pub(crate) use views::{builtin_index_definition, view_definition};

@@ -16,7 +16,7 @@ mod temporary;
 
 pub use columnar::ColumnarWork;
 pub(crate) use followers::Followers;
-pub use followers::{Fenced, Line};
+pub use followers::{ClosedSnapshot, Line};
 pub(crate) use pending_rows::{PendingRows, Published};
 pub use sagas::{SagaMetrics, Sagas};
 

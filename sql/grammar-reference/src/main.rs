@@ -1,5 +1,5 @@
 //! `grammar-reference FILE…`: for each statement line of the files, prints `ok` or PostgreSQL's syntax
-//! error, tab, the statement. The output is the golden file of `sql/tests/parse_grammar.rs`.
+//! error, tab, the statement. The output is the golden file of `sql/syntax/tests/grammar.rs`.
 
 fn main() {
     for path in std::env::args().skip(1) {

@@ -21,7 +21,7 @@ pub use builtin::is_built;
 pub use call::{CallContext, UserFunctions};
 pub use compile::row_comparison;
 pub use compile::{Slots, compile};
-pub(crate) use domain::domain_condition;
+pub(crate) use domain::domain_predicate;
 pub use domain::{DomainCheck, DomainRules, bind_domain_check};
 pub use eval::{Compiled, EvalContext};
 pub use set_function::{SetFunction, side_by_side, table_function};

@@ -2,16 +2,16 @@
 
 use crate::exec::access::{AllRows, ExecContext};
 use crate::plan::{Plan, PlanKind};
-use crate::syntax::definition::CreateTableAs;
-use crate::syntax::{Body, Definition};
+use crate::syntax::ddl::CreateTableAs;
+use crate::syntax::{Body, DdlStatement};
 use crate::{Result, SqlError, SqlState};
 use std::sync::Arc;
 
 /// The statement's name, if IF NOT EXISTS leaves it nothing to do; 42P07 where the relation's name is taken otherwise.
 pub(super) fn skipped(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<Option<&'static str>> {
     let PlanKind::Ddl(statement) = &plan.kind else { return Ok(None) };
-    let Body::Definition(definition) = &statement.body else { return Ok(None) };
-    let Definition::CreateTableAs(create) = &**definition else { return Ok(None) };
+    let Body::OwnDdl(definition) = &statement.body else { return Ok(None) };
+    let DdlStatement::CreateTableAs(create) = &**definition else { return Ok(None) };
     let Some(name) = taken(create, cx) else { return Ok(None) };
     let message = format!("relation \"{name}\" already exists");
     if !create.if_not_exists {

@@ -100,7 +100,7 @@ fn in_memory(explain: &ExplainPlan, of: &NestedTable, cx: &ExecContext<'_>) -> N
                 let (schema, name) = (table.schema_name().to_owned(), table.name.to_owned());
                 node.relation = node.relation.map(|relation| Relation { schema, name, ..relation });
             }
-            let keys: Vec<Expr> = keys.iter().map(|key| key.condition.clone()).collect();
+            let keys: Vec<Expr> = keys.iter().map(|key| key.predicate.clone()).collect();
             match &keys[..] {
                 [] => node,
                 [key] => node.detail("Index Cond", text(key)),

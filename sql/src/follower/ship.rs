@@ -6,7 +6,7 @@ use crate::catalog::TableDescriptor;
 use crate::error::Notice;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::identity::Modes;
-use crate::node::{Fenced, Line, SqlNode};
+use crate::node::{ClosedSnapshot, Line, SqlNode};
 use crate::plan::Plan;
 use crate::settings::Named;
 use crate::syntax::Statement;
@@ -68,9 +68,9 @@ pub(crate) async fn ship(
     cx: &mut ExecContext<'_>,
 ) -> Result<Option<RunningRemoteQuery>> {
     let method = method_of(remote_query.plan);
-    let Some((snapshot, fenced)) = close_timestamp(&remote_query, method, cx).await? else { return Ok(None) };
+    let Some((snapshot, closed)) = close_timestamp(&remote_query, method, cx).await? else { return Ok(None) };
     let (node, offset) = (cx.node, remote_query.statement.range.start);
-    let (params, request) = (remote_query.params, request(remote_query, &fenced, cx));
+    let (params, request) = (remote_query.params, request(remote_query, &closed, cx));
     let Ok(message) = request.message(params) else { return Ok(None) };
     let Some(line) = line(node).await else { return Ok(None) };
     let follower = line.node;
@@ -118,9 +118,9 @@ async fn close_timestamp(
     remote_query: &RemoteQuery<'_>,
     method: TableMethod,
     cx: &mut ExecContext<'_>,
-) -> Result<Option<(ReadView, Arc<Fenced>)>> {
+) -> Result<Option<(ReadView, Arc<ClosedSnapshot>)>> {
     let node = cx.node;
-    let recent = remote_query.staleness.and_then(|age| node.followers.fence_within(age));
+    let recent = remote_query.staleness.and_then(|age| node.followers.closed_within(age));
     let oldest = remote_query.plan.catalog.version.max(safe_point(node, method));
     if let Some(recent) = recent.filter(|recent| recent.closed_ts.ts >= oldest) {
         return Ok(Some((node.db.view(recent.closed_ts.ts).pinned(), recent)));
@@ -130,18 +130,18 @@ async fn close_timestamp(
     let Some(closed_ts) = node.db.close_timestamp(snapshot.ts()).await.map_err(txn_error)? else {
         return Ok(None);
     };
-    let fenced = Arc::new(Fenced { closed_ts, statistics, made });
+    let closed = Arc::new(ClosedSnapshot { closed_ts, statistics, made });
     if remote_query.staleness.is_some() {
-        node.followers.keep(fenced.clone());
+        node.followers.keep(closed.clone());
     }
-    Ok(Some((snapshot, fenced)))
+    Ok(Some((snapshot, closed)))
 }
 
-fn request(remote_query: RemoteQuery<'_>, fenced: &Fenced, cx: &ExecContext<'_>) -> Request {
+fn request(remote_query: RemoteQuery<'_>, closed: &ClosedSnapshot, cx: &ExecContext<'_>) -> Request {
     let RemoteQuery { plan, statement, settings, modes, .. } = remote_query;
     // Catalog entries that have not changed for long cannot be read at their own timestamp any more.
     let version = plan.catalog.version;
-    let catalog_at = if cx.node.catalog.is_unchanged_since(version) { fenced.closed_ts.ts } else { version };
+    let catalog_at = if cx.node.catalog.is_unchanged_since(version) { closed.closed_ts.ts } else { version };
     Request {
         version: cluster::version::full().to_owned(),
         context: Context::of(cx.info, &plan.catalog, settings),
@@ -149,7 +149,7 @@ fn request(remote_query: RemoteQuery<'_>, fenced: &Fenced, cx: &ExecContext<'_>)
         params: plan.params.clone(),
         columns: plan.columns.iter().flatten().map(|column| column.ty.oid).collect(),
         transaction: Transaction::of(cx.info, modes),
-        snapshot: Snapshot::of(&fenced.closed_ts, catalog_at, fenced.statistics),
+        snapshot: Snapshot::of(&closed.closed_ts, catalog_at, closed.statistics),
     }
 }
 

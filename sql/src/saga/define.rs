@@ -7,7 +7,7 @@ use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
 use crate::plan::prepare::resolve_type;
 use crate::plan::{Plans, plan_inner};
-use crate::syntax::definition::{CreateSaga, SagaStep, Work};
+use crate::syntax::ddl::{CreateSaga, SagaStep, Work};
 use crate::syntax::{self, Body, Isolation};
 use crate::{Oid, Result, SqlError, SqlState, ddl};
 use futures::future::BoxFuture;

@@ -7,9 +7,9 @@
 use super::machine::{Direction, Retry, Shape, StepKind, StepShape, Task};
 use crate::bind::ParamTypes;
 use crate::plan::Plans;
-use crate::syntax::definition::{CreateSaga, Retry as Declared, SagaStep, Work};
+use crate::syntax::ddl::{CreateSaga, Retry as Declared, SagaStep, Work};
 use crate::syntax::lexer::{end_of, offset_of, tokens_with_names};
-use crate::syntax::{self, Body, Definition as Parsed, Fragment, Isolation};
+use crate::syntax::{self, Body, DdlStatement, Fragment, Isolation};
 use crate::{Oid, Result, SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 use sqlparser::tokenizer::Token;
@@ -87,8 +87,8 @@ impl Definition {
             |what: String| SqlError::new(SqlState::DATA_CORRUPTED, format!("saga definition: {what}"));
         let types: Types = serde_json::from_str(types).map_err(|error| damaged(error.to_string()))?;
         let parsed = syntax::parse(source)?.pop().map(|statement| statement.body);
-        let Some(Body::Definition(parsed)) = parsed else { return Err(damaged("no CREATE SAGA".into())) };
-        let Parsed::CreateSaga(create) = *parsed else { return Err(damaged("no CREATE SAGA".into())) };
+        let Some(Body::OwnDdl(parsed)) = parsed else { return Err(damaged("no CREATE SAGA".into())) };
+        let DdlStatement::CreateSaga(create) = *parsed else { return Err(damaged("no CREATE SAGA".into())) };
         let declared = steps_of(&create);
         let steps = declared.iter().enumerate().map(|(at, (stage, step))| {
             let sight = NameScope { steps: &declared, types: &types, stage: *stage, own: None };

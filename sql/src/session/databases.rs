@@ -3,8 +3,8 @@
 use super::lifecycle::Session;
 use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
 use crate::syntax::alone::runs_alone;
-use crate::syntax::definition::ObjectKind;
-use crate::syntax::{Body, Definition, Statement};
+use crate::syntax::ddl::ObjectKind;
+use crate::syntax::{Body, DdlStatement, Statement};
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
 use std::pin::pin;
@@ -22,15 +22,15 @@ impl Session {
             if let Some(what) = runs_alone(statement) {
                 self.txn.prevent_block(what)?;
             }
-            let Body::Definition(definition) = &statement.body else { return Ok(()) };
+            let Body::OwnDdl(definition) = &statement.body else { return Ok(()) };
             match &**definition {
-                Definition::Drop { kind: ObjectKind::Database, names, force, .. } => {
+                DdlStatement::Drop { kind: ObjectKind::Database, names, force, .. } => {
                     for name in names.iter().filter_map(|name| name.0.last()?.as_ident()) {
                         self.empty_database(&name.value, "database", *force).await?;
                     }
                     Ok(())
                 }
-                Definition::CreateDatabase { options, .. } => {
+                DdlStatement::CreateDatabase { options, .. } => {
                     let template = options.iter().find(|(name, _)| name == "template");
                     match template.filter(|(_, name)| !crate::ddl::is_template(name)) {
                         Some((_, template)) => self.empty_database(template, "source database", false).await,

@@ -2,7 +2,7 @@
 
 use super::lifecycle::Session;
 use crate::settings::Statements;
-use crate::syntax::{Body, Definition, SessionStatement, Statement};
+use crate::syntax::{Body, DdlStatement, SessionStatement, Statement};
 use sqlparser::ast::{SetExpr, Statement as Ast};
 
 impl Session {
@@ -27,10 +27,10 @@ impl Session {
         match &statement.body {
             Body::Bindable(tree) if changes_rows(tree) => Statements::Mod,
             Body::Ddl(tree) if matches!(**tree, Ast::Truncate(_)) => Statements::Mod,
-            Body::Definition(it) if matches!(**it, Definition::Do(_) | Definition::Reindex { .. }) => {
+            Body::OwnDdl(it) if matches!(**it, DdlStatement::Do(_) | DdlStatement::Reindex { .. }) => {
                 Statements::All
             }
-            Body::Ddl(_) | Body::Definition(_) | Body::Access(_) => Statements::Ddl,
+            Body::Ddl(_) | Body::OwnDdl(_) | Body::Access(_) => Statements::Ddl,
             Body::Copy(copy) if copy.from => Statements::Mod,
             Body::Explain(explain) if explain.analyze => self.min_to_log(&explain.statement),
             Body::Session(session) => match &**session {

@@ -88,7 +88,7 @@ pub(super) fn is_lasting(text: &str, prepared: &Prepared) -> bool {
         return false;
     }
     let body = prepared.statement.as_ref().map(|statement| &statement.body);
-    if matches!(body, Some(Body::Explain(explain)) if matches!(explain.statement.body, Body::Session(_) | Body::Definition(_)))
+    if matches!(body, Some(Body::Explain(explain)) if matches!(explain.statement.body, Body::Session(_) | Body::OwnDdl(_)))
     {
         return false;
     }

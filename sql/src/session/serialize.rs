@@ -68,7 +68,7 @@ struct SerializedColumn {
 
 impl std::fmt::Debug for SerializedSession {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("SessionImage").field("pid", &self.pid).finish_non_exhaustive()
+        f.debug_struct("SerializedSession").field("pid", &self.pid).finish_non_exhaustive()
     }
 }
 

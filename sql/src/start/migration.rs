@@ -5,7 +5,7 @@
 
 use crate::analyze::analyze;
 use crate::cancel::CancelToken;
-use crate::catalog::feature::FAMILIES;
+use crate::catalog::feature::PARTITION_TREES;
 use crate::catalog::{CatalogSnapshot, TableDescriptor, schema_name};
 use crate::node::SqlNode;
 use crate::privilege::disclosure::is_subject;
@@ -90,7 +90,7 @@ fn obstacle(node: &SqlNode, catalog: &CatalogSnapshot, table: &TableDescriptor) 
     if prepared && is_in_use(node, catalog, table) {
         return Some("a prepared transaction may have used it: end those in pg_prepared_xacts".to_owned());
     }
-    node.options.requirements.require(&FAMILIES).err().map(|error| error.to_string())
+    node.options.requirements.require(&PARTITION_TREES).err().map(|error| error.to_string())
 }
 
 /// A prepared transaction names rows by their old keys. Through a foreign key it does so without a lock on their table.

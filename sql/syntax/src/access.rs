@@ -4,7 +4,7 @@
 mod role;
 
 use super::cursor::Cursor;
-use super::definition::{RoutineKind, RoutineName, routine_kind, routine_name};
+use super::ddl::{RoutineKind, RoutineName, routine_kind, routine_name};
 use crate::words::{ObjectKind, Privileges};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;

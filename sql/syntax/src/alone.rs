@@ -1,14 +1,14 @@
 //! Statements that cannot run inside a transaction block, and those that may end one.
 
 use crate::backup::{Restore, Restored};
-use crate::definition::{AlterAction, Detaching, ObjectKind, Reindexed};
-use crate::{Body, Definition, SessionStatement, Statement};
+use crate::ddl::{AlterAction, Detaching, ObjectKind, Reindexed};
+use crate::{Body, DdlStatement, SessionStatement, Statement};
 use sqlparser::ast::Statement as Ast;
 
 /// Whether a statement is a body that may end transactions, or call a procedure that does.
 pub fn may_end(statement: &Statement) -> bool {
-    let Body::Definition(definition) = &statement.body else { return false };
-    matches!(&**definition, Definition::Do(body) if body_may_end(body))
+    let Body::OwnDdl(definition) = &statement.body else { return false };
+    matches!(&**definition, DdlStatement::Do(body) if body_may_end(body))
 }
 
 /// Whether a body may end the transaction, judging by its keywords.
@@ -24,22 +24,24 @@ pub fn runs_alone(statement: &Statement) -> Option<&'static str> {
             Ast::CreateIndex(create) if create.concurrently => Some("CREATE INDEX CONCURRENTLY"),
             _ => None,
         },
-        Body::Definition(definition) => match &**definition {
-            Definition::CreateDatabase { .. } => Some("CREATE DATABASE"),
-            Definition::Restore(Restore { what: Restored::Database { .. }, .. }) => Some("RESTORE DATABASE"),
-            Definition::Drop { kind: ObjectKind::Database, .. } => Some("DROP DATABASE"),
-            Definition::Alter { actions, .. } => match actions[..] {
+        Body::OwnDdl(definition) => match &**definition {
+            DdlStatement::CreateDatabase { .. } => Some("CREATE DATABASE"),
+            DdlStatement::Restore(Restore { what: Restored::Database { .. }, .. }) => {
+                Some("RESTORE DATABASE")
+            }
+            DdlStatement::Drop { kind: ObjectKind::Database, .. } => Some("DROP DATABASE"),
+            DdlStatement::Alter { actions, .. } => match actions[..] {
                 [AlterAction::Detach { how: Detaching::Concurrently, .. }] => {
                     Some("ALTER TABLE ... DETACH CONCURRENTLY")
                 }
                 _ => None,
             },
-            Definition::Cluster { table: None, .. } => Some("CLUSTER"),
-            Definition::Drop { concurrently: true, .. } => Some("DROP INDEX CONCURRENTLY"),
-            Definition::Reindex { what: Reindexed::Schema, .. } => Some("REINDEX SCHEMA"),
-            Definition::Reindex { what: Reindexed::Database, .. } => Some("REINDEX DATABASE"),
-            Definition::Reindex { what: Reindexed::System, .. } => Some("REINDEX SYSTEM"),
-            Definition::Reindex { concurrently: true, .. } => Some("REINDEX CONCURRENTLY"),
+            DdlStatement::Cluster { table: None, .. } => Some("CLUSTER"),
+            DdlStatement::Drop { concurrently: true, .. } => Some("DROP INDEX CONCURRENTLY"),
+            DdlStatement::Reindex { what: Reindexed::Schema, .. } => Some("REINDEX SCHEMA"),
+            DdlStatement::Reindex { what: Reindexed::Database, .. } => Some("REINDEX DATABASE"),
+            DdlStatement::Reindex { what: Reindexed::System, .. } => Some("REINDEX SYSTEM"),
+            DdlStatement::Reindex { concurrently: true, .. } => Some("REINDEX CONCURRENTLY"),
             _ => None,
         },
         Body::Session(session) => match &**session {

@@ -1,7 +1,7 @@
 //! BACKUP, RESTORE, and CREATE and DROP BACKUP SCHEDULE. Times and intervals stay text: the session reads them.
 
 use super::cursor::Cursor;
-use super::{Body, Definition, SessionStatement};
+use super::{Body, DdlStatement, SessionStatement};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
@@ -82,7 +82,7 @@ pub(super) fn backup(c: &mut Cursor<'_>) -> Result<Option<Body>> {
         let if_exists = c.take(&["if", "exists"]);
         of_session(BackupStatement::DropSchedule { name: c.name()?, if_exists })
     } else if c.take(&["restore"]) {
-        Body::Definition(Box::new(Definition::Restore(restore(c)?)))
+        Body::OwnDdl(Box::new(DdlStatement::Restore(restore(c)?)))
     } else {
         return Ok(None);
     };

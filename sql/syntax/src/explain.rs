@@ -1,7 +1,7 @@
 //! EXPLAIN: its options in both syntaxes, and the statement it explains.
 
 use super::cursor::Cursor;
-use super::{Body, Definition, Explain, ExplainFormat, statement};
+use super::{Body, DdlStatement, Explain, ExplainFormat, statement};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
@@ -38,8 +38,8 @@ pub(super) fn explain(c: &mut Cursor<'_>) -> Result<Explain> {
     let inner = statement(c.text, c.tokens[start..].to_vec(), c.end)?;
     let explainable = match &inner.body {
         Body::Bindable(tree) => !matches!(**tree, sqlparser::ast::Statement::Call(_)),
-        Body::Definition(definition) => {
-            matches!(**definition, Definition::CreateTableAs(_) | Definition::Refresh { .. })
+        Body::OwnDdl(definition) => {
+            matches!(**definition, DdlStatement::CreateTableAs(_) | DdlStatement::Refresh { .. })
         }
         Body::Session(session) => {
             matches!(

@@ -8,7 +8,7 @@
 //! - `as_of`: AS OF SYSTEM TIME. `tablespace`: TABLESPACE. `keys`: what it does not read of indexes and keys.
 //! - `shape`: rejects what only `sqlparser` takes; `form`: what PostgreSQL requires of its own forms.
 //! - `dialect`: precedence, reserved words and expression forms for `sqlparser`.
-//! - `session`, `explain`, `copy`, `access`, `backup`, `definition`: the statements read by hand, over a `cursor`.
+//! - `session`, `explain`, `copy`, `access`, `backup`, `ddl`: the statements read by hand, over a `cursor`.
 //! - `plpgsql`: bodies of functions. `alone`: statements that no transaction block may hold.
 //! - `secrets`: statements as a log may show them. `normal`: statements without their constants.
 //! - `words`: the small enums that statements and the catalog have in common.
@@ -23,7 +23,7 @@ pub mod backup;
 mod conflict;
 mod copy;
 mod cursor;
-pub mod definition;
+pub mod ddl;
 mod dialect;
 mod element;
 mod errors;
@@ -51,7 +51,7 @@ pub mod xml;
 
 pub use conflict::{ConflictElement, conflict_element};
 pub use cursor::Cursor;
-pub use definition::Definition;
+pub use ddl::DdlStatement;
 pub use element::subscripts_of;
 pub use errors::too_deep;
 pub use identity::sequence_name;
@@ -90,7 +90,7 @@ pub enum Body {
     /// DDL that `sqlparser` parses: CREATE INDEX, TRUNCATE, …
     Ddl(Box<sqlparser::ast::Statement>),
     /// DDL that our own parser handles.
-    Definition(Box<Definition>),
+    OwnDdl(Box<DdlStatement>),
     /// GRANT, REVOKE, roles.
     Access(Box<access::AccessStatement>),
     Explain(Box<Explain>),

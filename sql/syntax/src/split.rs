@@ -6,7 +6,7 @@ use super::errors::{from_parser, syntax, too_deep};
 use super::lexer::{end_of, offset_of, tokens};
 use super::rewrite::rewritten;
 use super::shape::check_shape;
-use super::{Body, Statement, access, as_of, backup, copy, definition, explain, session, tablespace};
+use super::{Body, Statement, access, as_of, backup, copy, ddl, explain, session, tablespace};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
@@ -126,13 +126,13 @@ fn body(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<B
     }
     match cursor.word() {
         Some("explain") if cursor.word_at(1) == Some("saga") => {
-            return definition::saga::explain(&mut cursor);
+            return ddl::saga::explain(&mut cursor);
         }
         Some("explain") => return Ok(Body::Explain(Box::new(explain::explain(&mut cursor)?))),
         Some("copy") => return Ok(Body::Copy(Box::new(copy::copy(&mut cursor)?))),
         Some("select" | "with") => {
-            if let Some(definition) = definition::select_into(&cursor)? {
-                return Ok(Body::Definition(Box::new(definition)));
+            if let Some(definition) = ddl::select_into(&cursor)? {
+                return Ok(Body::OwnDdl(Box::new(definition)));
             }
         }
         Some("values" | "table" | "insert" | "update" | "delete") => {}
@@ -150,8 +150,8 @@ fn body(text: &Arc<str>, mut tokens: Vec<TokenWithSpan>, end: usize) -> Result<B
             if let Some(statement) = access::access(&mut cursor)? {
                 return Ok(Body::Access(Box::new(statement)));
             }
-            if let Some(definition) = definition::definition(&mut cursor)? {
-                return Ok(Body::Definition(Box::new(definition)));
+            if let Some(definition) = ddl::statement(&mut cursor)? {
+                return Ok(Body::OwnDdl(Box::new(definition)));
             }
             if let Some(statement) = session::session(&mut cursor)? {
                 return Ok(Body::Session(Box::new(statement)));

@@ -25,7 +25,7 @@ async fn values_of_every_kind_come_back_as_they_are() {
     let (mut leader, mut client) = (pair.client("leader"), pair.client("follower"));
     leader.rows(MANY_TYPES).await;
     let settings = "SET TimeZone = 'Asia/Kolkata'; SET DateStyle = 'SQL, DMY'; SET IntervalStyle = iso_8601";
-    for executor in ["auto", "relational"] {
+    for executor in ["auto", "batch"] {
         for session in [&mut leader, &mut client] {
             session.rows(&format!("{settings}; SET phantom.executor = {executor}")).await;
         }

@@ -223,6 +223,6 @@ impl CatalogCache {
 
 impl std::fmt::Debug for CatalogCache {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("CatalogShelf")
+        f.write_str("CatalogCache")
     }
 }

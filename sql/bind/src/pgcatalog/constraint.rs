@@ -239,7 +239,7 @@ fn of_check<'a>(
     table: &'a TableDescriptor,
     check: &'a CheckConstraint,
 ) -> Constraint<'a> {
-    let columns = match expression::bound(&cx.names(), table, StoredExprKind::Condition, &check.expr) {
+    let columns = match expression::bound(&cx.names(), table, StoredExprKind::Predicate, &check.expr) {
         Ok(expr) => smallints(expression::columns_read(&expr)),
         Err(_) => Datum::Null,
     };
@@ -252,7 +252,7 @@ fn of_check<'a>(
         index: Oid::NONE,
         no_inherit: check.no_inherit,
         columns,
-        expr: node_tree(StoredExprKind::Condition, &check.expr),
+        expr: node_tree(StoredExprKind::Predicate, &check.expr),
         deferral: Deferral::Never,
         operators: &[],
         foreign: None,

@@ -62,7 +62,7 @@ fn columns(table: &TableDescriptor, numbers: impl IntoIterator<Item = i16>) -> S
 pub fn constraint(names: &Names<'_>, found: &Constraint<'_>, style: Style) -> String {
     match found {
         Constraint::Check(table, check) => {
-            checked(expression::shown(names, table, StoredExprKind::Condition, &check.expr, style), check)
+            checked(expression::shown(names, table, StoredExprKind::Predicate, &check.expr, style), check)
         }
         Constraint::Domain(domain, check) => {
             checked(expression::domain_check(names, domain, &check.expr, style), check)
@@ -144,7 +144,7 @@ fn excluded(names: &Names<'_>, table: &TableDescriptor, index: &IndexDescriptor,
     if let Some(predicate) = &index.predicate {
         text += &format!(
             " WHERE ({})",
-            expression::shown(names, table, StoredExprKind::Condition, predicate, style)
+            expression::shown(names, table, StoredExprKind::Predicate, predicate, style)
         );
     }
     text
@@ -198,7 +198,7 @@ pub fn index(names: &Names<'_>, index: &IndexDescriptor, table: &TableDescriptor
     if let Some(predicate) = &index.predicate {
         text += &format!(
             " WHERE {}",
-            expression::shown(names, table, StoredExprKind::Condition, predicate, style)
+            expression::shown(names, table, StoredExprKind::Predicate, predicate, style)
         );
     }
     text

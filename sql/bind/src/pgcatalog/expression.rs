@@ -36,7 +36,7 @@ use crate::{Oid, Result};
 pub enum StoredExprKind {
     /// Default or generation expression of the column of that number.
     Column(i16),
-    Condition,
+    Predicate,
     Expression,
 }
 
@@ -51,7 +51,7 @@ pub enum Style {
 pub(super) fn node_tree(kind: StoredExprKind, text: &str) -> Datum {
     Datum::text(match kind {
         StoredExprKind::Column(number) => format!("{{DEFAULT {number} {text}}}"),
-        StoredExprKind::Condition => format!("{{CONDITION {text}}}"),
+        StoredExprKind::Predicate => format!("{{CONDITION {text}}}"),
         StoredExprKind::Expression => format!("{{EXPR {text}}}"),
     })
 }
@@ -65,7 +65,7 @@ pub(crate) fn read_node_tree(tree: &str) -> Option<(StoredExprKind, &str)> {
             let (number, text) = rest.split_once(' ')?;
             Some((StoredExprKind::Column(number.parse().ok()?), text))
         }
-        "CONDITION" => Some((StoredExprKind::Condition, rest)),
+        "CONDITION" => Some((StoredExprKind::Predicate, rest)),
         "EXPR" => Some((StoredExprKind::Expression, rest)),
         _ => None,
     }
@@ -88,7 +88,7 @@ pub(super) fn bound(
 ) -> Result<Expr> {
     let want = match kind {
         StoredExprKind::Column(number) => table.column(number).map(|c| c.ty),
-        StoredExprKind::Condition => Some(TypeRef::of(Oid::BOOL)),
+        StoredExprKind::Predicate => Some(TypeRef::of(Oid::BOOL)),
         StoredExprKind::Expression => None,
     };
     let mut params = ParamTypes::default();
@@ -201,7 +201,7 @@ fn print_over(
 }
 
 /// A predicate over one table as EXPLAIN prints it, its columns behind `prefix` if there is one.
-pub fn condition(
+pub fn predicate_text(
     catalog: &CatalogSnapshot,
     session: &SessionInfo,
     table: &TableDescriptor,

@@ -187,6 +187,6 @@ fn row(catalog: &CatalogSnapshot, index: &IndexDescriptor, table: &TableDescript
         ),
         int2vector(index.columns.iter().map(option)),
         node_list(&exprs),
-        index.predicate.as_ref().map_or(Datum::Null, |text| node_tree(StoredExprKind::Condition, text)),
+        index.predicate.as_ref().map_or(Datum::Null, |text| node_tree(StoredExprKind::Predicate, text)),
     ]
 }

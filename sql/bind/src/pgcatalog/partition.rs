@@ -111,7 +111,7 @@ fn part_shown(names: &Names<'_>, table: &TableDescriptor, part: &IndexColumn) ->
 pub(crate) fn partition_constraint_shown(names: &Names<'_>, table: Oid) -> Result<Option<String>> {
     let Some(table) = names.catalog.table(table) else { return Ok(None) };
     let text = partition_constraint_text(names.catalog, table)?;
-    Ok(text.map(|text| expression::shown(names, table, StoredExprKind::Condition, &text, Style::Plain)))
+    Ok(text.map(|text| expression::shown(names, table, StoredExprKind::Predicate, &text, Style::Plain)))
 }
 
 /// The bounds of a partition as they come after `PARTITION OF`.

@@ -44,7 +44,7 @@ pub const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is
 
 /// The rows of a partition would be looked for in its partitioned table, those of a child not at all. Tables that are not
 /// migrated yet do not have it: older members of a cluster may still become leader.
-pub const FAMILIES: Feature = Feature {
+pub const PARTITION_TREES: Feature = Feature {
     name: "families-of-tables",
     is_in: |object, _| {
         table_of(object).is_some_and(|table| {
@@ -143,7 +143,7 @@ pub const FEATURES: &[Feature] = &[
         name: "inverted-indexes",
         is_in: |object, _| matches!(object, Descriptor::Index(index) if index.inverted),
     },
-    FAMILIES,
+    PARTITION_TREES,
     SAGA_OBJECTS,
     Feature {
         // All columns of the key would be set.

@@ -9,7 +9,7 @@ use crate::types::xml::XmlOption;
 use jiff::tz::{Offset, TimeZone};
 use std::time::Duration;
 
-/// Kept in step with the values by `apply`; reading a field costs nothing.
+/// Synchronized with the values by `apply`; reading a field costs nothing.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Live {
     pub format: OutputFormat,

@@ -1,6 +1,6 @@
 //! The settings that say what is counted for the `pg_stat_…` views.
 
-/// Kept in step with the values by `apply`.
+/// Synchronized with the values by `apply`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tracking {
     /// `track_counts`: rows of tables and indexes.

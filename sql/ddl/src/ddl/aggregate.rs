@@ -9,7 +9,7 @@ use crate::exec::access::ExecContext;
 use crate::expr::is_built;
 use crate::ir::ExprKind;
 use crate::registry::Registry;
-use crate::syntax::definition::{ArgumentMode, CreateAggregate, Parameters};
+use crate::syntax::ddl::{ArgumentMode, CreateAggregate, Parameters};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;

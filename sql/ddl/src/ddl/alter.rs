@@ -14,7 +14,7 @@ use crate::catalog::Descriptor;
 use crate::exec::access::{ExecContext, Steps};
 use crate::exec::write::Hold;
 use crate::syntax::access::RoleName;
-use crate::syntax::definition::{AlterAction, ObjectKind};
+use crate::syntax::ddl::{AlterAction, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 use txn::TableMode;
@@ -231,8 +231,8 @@ async fn other(found: &Descriptor, action: &AlterAction, cx: &mut ExecContext<'_
     match (found, action) {
         (Descriptor::Sequence(found), AlterAction::Sequence(options)) => {
             let owner = cx.txn.catalog().snapshot().identity_of(found).map(|(table, _)| table.name.clone());
-            let takes_owner = |o: &crate::syntax::definition::SequenceOption| {
-                matches!(o, crate::syntax::definition::SequenceOption::OwnedBy(_))
+            let takes_owner = |o: &crate::syntax::ddl::SequenceOption| {
+                matches!(o, crate::syntax::ddl::SequenceOption::OwnedBy(_))
             };
             if let Some(table) = owner.filter(|_| options.iter().any(takes_owner)) {
                 let message = "cannot change ownership of identity sequence";

@@ -7,7 +7,7 @@ use crate::catalog::{DatabaseDescriptor, Descriptor, FunctionDescriptor, UserCas
 use crate::exec::access::ExecContext;
 use crate::privilege::member::has_privileges_of;
 use crate::registry::Registry;
-use crate::syntax::definition::{CastBy, CreateCast, RoutineKind};
+use crate::syntax::ddl::{CastBy, CreateCast, RoutineKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::DataType;
 

@@ -7,7 +7,7 @@ use crate::catalog::{CollationDescriptor, CollationProvider, Descriptor};
 use crate::exec::access::ExecContext;
 use crate::functions::check_locale;
 use crate::registry::Registry;
-use crate::syntax::definition::{AlterAction, Parameters};
+use crate::syntax::ddl::{AlterAction, Parameters};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;

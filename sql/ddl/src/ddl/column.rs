@@ -18,7 +18,7 @@ use super::{change, drop as dropping, hint, index, names, partition, retype, rew
 use crate::bind::system_column_number;
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::{AlterAction, ColumnHint};
+use crate::syntax::ddl::{AlterAction, ColumnHint};
 use crate::types::{self, Datum, TypeRef};
 use crate::{Result, SqlError, SqlState};
 

@@ -4,7 +4,7 @@ use super::names::{display, find, fold, no_relation, parts};
 use super::{cast, change, collation, composite, dependency, drop, role, routine, statistics, types};
 use crate::catalog::{Column, Descriptor, Trigger, TypeDefinition};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::{CommentOn, ObjectKind};
+use crate::syntax::ddl::{CommentOn, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
 

@@ -7,7 +7,7 @@ use super::{alter, change, owner, rename, retype, temporary, typed};
 use crate::catalog::{CatalogSnapshot, Column, CompositeDescriptor, Descriptor, TableDescriptor, has_key};
 use crate::exec::access::ExecContext;
 use crate::oid::derived::row_type;
-use crate::syntax::definition::AlterAction;
+use crate::syntax::ddl::AlterAction;
 use crate::table::storable;
 use crate::types::{TypeRef, format_type};
 use crate::{Oid, Result, SqlError, SqlState};

@@ -12,7 +12,7 @@ use crate::ir::{
 };
 use crate::plan::{Around, CostClass, Locks, ModifyPlan, Plan, PlanContext, PlanKind, plan_modify};
 use crate::privilege::need;
-use crate::syntax::definition::CreateTableAs;
+use crate::syntax::ddl::CreateTableAs;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;

@@ -7,7 +7,7 @@ use crate::catalog::{DatabaseDescriptor, Descriptor, storage_of};
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store::spans as large_objects;
 use crate::syntax::access::RoleName;
-use crate::syntax::definition::AlterAction;
+use crate::syntax::ddl::AlterAction;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 

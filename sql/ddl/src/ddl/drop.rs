@@ -9,7 +9,7 @@ use crate::exec::access::ExecContext;
 use crate::privilege::member::has_privileges_of;
 use crate::registry::RangeRow;
 use crate::registry::extension::PLPGSQL;
-use crate::syntax::definition::ObjectKind;
+use crate::syntax::ddl::ObjectKind;
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
 use sqlparser::ast::ObjectName;

@@ -58,7 +58,7 @@ pub(super) async fn add(cx: &mut ExecContext<'_>, oid: Oid, exclude: &ExcludeCon
         exclusion,
         include: included(&table, &exclude.include)?,
         options: index::key_options(method, &exclude.include)?,
-        predicate: predicate.map(|expr| index::condition(cx, &table, expr)).transpose()?,
+        predicate: predicate.map(|expr| index::predicate_text(cx, &table, expr)).transpose()?,
         constraint: cx.node.next_oid().await?,
         deferral: foreign_key::deferral(exclude.characteristics.as_ref())?,
         ..Default::default()

@@ -7,8 +7,8 @@ use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
 use crate::privilege::Object;
 use crate::registry::extension::{self, Known, PLPGSQL};
-use crate::syntax::definition::{AlterAction, CreateExtension, CreateFunction, CreateView};
-use crate::syntax::{self, Body, Definition};
+use crate::syntax::ddl::{AlterAction, CreateExtension, CreateFunction, CreateView};
+use crate::syntax::{self, Body, DdlStatement};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName};
@@ -72,8 +72,8 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
 async fn run_script(known: &Known, extension: Oid, schema: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     for definition in script_of(known)? {
         match definition {
-            Definition::CreateFunction(create) => add_function(&create, extension, schema, cx).await?,
-            Definition::CreateView(create) => add_view(&create, extension, schema, cx).await?,
+            DdlStatement::CreateFunction(create) => add_function(&create, extension, schema, cx).await?,
+            DdlStatement::CreateView(create) => add_view(&create, extension, schema, cx).await?,
             _ => return Err(SqlError::internal("an extension's script makes more than functions and views")),
         }
     }
@@ -202,9 +202,9 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<ExtensionDescrip
 }
 
 /// The statements of an extension's script.
-fn script_of(known: &Known) -> Result<Vec<Definition>> {
+fn script_of(known: &Known) -> Result<Vec<DdlStatement>> {
     let made = |statement: syntax::Statement| match statement.body {
-        Body::Definition(definition) => Ok(*definition),
+        Body::OwnDdl(definition) => Ok(*definition),
         _ => Err(SqlError::internal("an extension's script has statements other than DDL")),
     };
     syntax::parse(known.script)?.into_iter().map(made).collect()
@@ -240,7 +240,7 @@ mod tests {
     fn scripts_make_functions_that_are_not_missing() {
         for known in ALL {
             for definition in script_of(known).unwrap() {
-                let Definition::CreateFunction(function) = definition else { continue };
+                let DdlStatement::CreateFunction(function) = definition else { continue };
                 assert!(lacking(&function.name.to_string()).is_none(), "{}", function.name);
             }
         }

@@ -11,7 +11,7 @@ use crate::exec::access::ExecContext;
 use crate::expr::routine::extra_check;
 use crate::privilege::need::require_execute;
 use crate::registry::Registry;
-use crate::syntax::definition::{Argument, ArgumentMode, CreateFunction, Returned};
+use crate::syntax::ddl::{Argument, ArgumentMode, CreateFunction, Returned};
 use crate::syntax::plpgsql::program::Reading;
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;

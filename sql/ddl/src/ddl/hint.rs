@@ -7,7 +7,7 @@ use crate::bind::Names;
 use crate::catalog::{Descriptor, IndexDescriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::pgcatalog::type_storage;
-use crate::syntax::definition::ColumnHint;
+use crate::syntax::ddl::ColumnHint;
 use crate::words::ReplicaIdentity;
 use crate::{Result, SqlError, SqlState};
 

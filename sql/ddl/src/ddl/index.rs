@@ -52,7 +52,7 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
         cx.notice(SqlError::new(SqlState::DUPLICATE_TABLE, message));
         return done();
     }
-    let predicate = create.predicate.as_ref().map(|expr| condition(cx, &table, expr)).transpose()?;
+    let predicate = create.predicate.as_ref().map(|expr| predicate_text(cx, &table, expr)).transpose()?;
     let index = IndexDescriptor {
         name,
         method,
@@ -261,7 +261,7 @@ fn reject_changing(
     Ok(())
 }
 
-pub(super) fn condition(cx: &ExecContext<'_>, table: &TableDescriptor, expr: &Expr) -> Result<String> {
+pub(super) fn predicate_text(cx: &ExecContext<'_>, table: &TableDescriptor, expr: &Expr) -> Result<String> {
     let text = granted_text(cx, expr.to_string(), Some(table))?;
     let bound = bind_stored_predicate(cx.txn.catalog().snapshot(), &text, table, PredicateKind::Predicate)?;
     reject_changing(cx, table, &text, &bound, "predicate")?;

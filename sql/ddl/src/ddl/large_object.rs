@@ -4,7 +4,7 @@ use super::{owner, role};
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::missing;
 use crate::exec::access::large_object::store::{self, LargeObject};
-use crate::syntax::definition::LargeObjectChange;
+use crate::syntax::ddl::LargeObjectChange;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use txn::{LockMode, ReadView};

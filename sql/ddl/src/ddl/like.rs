@@ -15,7 +15,7 @@ use crate::exec::access::ExecContext;
 use crate::oid::derived;
 use crate::pgcatalog::type_storage;
 use crate::privilege::Object;
-use crate::syntax::definition::LikePart;
+use crate::syntax::ddl::LikePart;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{CheckConstraint, Ident, ObjectName, TableConstraint};

@@ -19,7 +19,7 @@ use super::{change, index, inherit, rewrite};
 use crate::catalog::{Partition, PartitionBound, TableDescriptor, schema_name};
 use crate::exec::access::{ExecContext, TableReader};
 use crate::expr::EvalContext;
-use crate::syntax::definition::ForValues;
+use crate::syntax::ddl::ForValues;
 use crate::table::PartitionConstraint;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;

@@ -9,7 +9,7 @@ use crate::bind::{TextKind, bind_policy_shown, names_in_policy};
 use crate::catalog::{Descriptor, Policy, StoredRelation, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::syntax::access::RoleName;
-use crate::syntax::definition::{CreatePolicy, PolicyTerms};
+use crate::syntax::ddl::{CreatePolicy, PolicyTerms};
 use crate::words::PolicyCommand;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};

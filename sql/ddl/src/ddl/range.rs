@@ -8,7 +8,7 @@ use crate::catalog::{AccessMethod, FunctionArg, FunctionDescriptor, TypeDefiniti
 use crate::exec::access::ExecContext;
 use crate::pgcatalog::class_for;
 use crate::registry::{RangeRow, Registry};
-use crate::syntax::definition::Parameters;
+use crate::syntax::ddl::Parameters;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;

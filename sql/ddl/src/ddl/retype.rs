@@ -18,7 +18,7 @@ use crate::expr::compile;
 use crate::ir::Expr;
 use crate::ir::expand::expand_own_row;
 use crate::plan::ColumnSource;
-use crate::syntax::definition::{AlterAction, SequenceOption};
+use crate::syntax::ddl::{AlterAction, SequenceOption};
 use crate::table::ShadowTable;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};

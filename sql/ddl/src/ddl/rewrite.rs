@@ -109,7 +109,7 @@ pub(super) async fn write_row(
 pub(super) async fn check_rows(
     cx: &mut ExecContext<'_>,
     table: Oid,
-    condition: &Compiled,
+    predicate: &Compiled,
     error: impl Fn() -> SqlError,
 ) -> Result<()> {
     let codec = codec(cx, table)?;
@@ -117,7 +117,7 @@ pub(super) async fn check_rows(
     while rows.refill(&codec).await? {
         cx.cancel.check()?;
         while let Some((_, values)) = rows.next_row(&codec)? {
-            let verdict = condition.eval(&EvalContext { call: cx.call(), params: &[] }, &values)?;
+            let verdict = predicate.eval(&EvalContext { call: cx.call(), params: &[] }, &values)?;
             if matches!(verdict, Datum::Bool(false)) {
                 return Err(error());
             }

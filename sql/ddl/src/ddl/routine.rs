@@ -8,7 +8,7 @@ use crate::bind::Names;
 use crate::catalog::{Descriptor, FunctionDescriptor};
 use crate::exec::access::ExecContext;
 use crate::registry::Registry;
-use crate::syntax::definition::{AlterAction, RoutineAction, RoutineKind, RoutineName, RoutineOptions};
+use crate::syntax::ddl::{AlterAction, RoutineAction, RoutineKind, RoutineName, RoutineOptions};
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn alter(

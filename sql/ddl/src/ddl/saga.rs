@@ -9,7 +9,7 @@ use crate::exec::access::{ExecContext, run_inner};
 use crate::plan::Plans;
 use crate::privilege::object::require_schema;
 use crate::privilege::system::{self, Protected};
-use crate::syntax::definition::{AlterAction, CreateSaga};
+use crate::syntax::ddl::{AlterAction, CreateSaga};
 use crate::types::Datum;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError};

@@ -7,9 +7,9 @@ use crate::exec::access::ExecContext;
 use crate::info::{SecurityContext, SessionInfo};
 use crate::privilege::Object;
 use crate::syntax::access::RoleName;
-use crate::syntax::definition::AlterAction;
+use crate::syntax::ddl::AlterAction;
 use crate::syntax::keys::unmarked;
-use crate::syntax::{Body, Definition, Statement};
+use crate::syntax::{Body, DdlStatement, Statement};
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Ident, ObjectName, SchemaName, Statement as Ast};
@@ -77,12 +77,12 @@ pub(super) fn reject_elsewhere(element: &Statement, schema: Oid, cx: &ExecContex
             Ast::CreateIndex(create) => (unmarked(&create.table_name).1, false),
             _ => return Ok(()),
         },
-        Body::Definition(definition) => match &**definition {
-            Definition::CreateView(create) => (create.name.clone(), create.temporary),
-            Definition::CreateTable(create) => (create.name.clone(), create.temporary),
-            Definition::CreateTableAs(create) => (create.name.clone(), create.temporary),
-            Definition::CreateSequence { name, temporary, .. } => (name.clone(), *temporary),
-            Definition::CreateTrigger(create) => (create.table.clone(), false),
+        Body::OwnDdl(definition) => match &**definition {
+            DdlStatement::CreateView(create) => (create.name.clone(), create.temporary),
+            DdlStatement::CreateTable(create) => (create.name.clone(), create.temporary),
+            DdlStatement::CreateTableAs(create) => (create.name.clone(), create.temporary),
+            DdlStatement::CreateSequence { name, temporary, .. } => (name.clone(), *temporary),
+            DdlStatement::CreateTrigger(create) => (create.table.clone(), false),
             _ => return Ok(()),
         },
         _ => return Ok(()),

@@ -6,7 +6,7 @@ use super::{change, temporary};
 use crate::catalog::sequences::{Given, Purpose, bounds, invalid, type_bounds};
 use crate::catalog::{Descriptor, SequenceDescriptor, SequencePosition};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::SequenceOption;
+use crate::syntax::ddl::SequenceOption;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, ObjectName, SequenceOptions, UnaryOperator, Value};
 

@@ -8,7 +8,7 @@ use crate::exec::access::ExecContext;
 use crate::info::role::{NONE, may_authorize, may_become};
 use crate::settings::{self, SettingSource, Settings, find, unknown};
 use crate::syntax::access::{RoleName, SettingOwner};
-use crate::syntax::definition::SettingClause;
+use crate::syntax::ddl::SettingClause;
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) async fn keep(

@@ -11,8 +11,8 @@ use super::{
 };
 use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::access::AccessStatement;
-use crate::syntax::definition::{AlterAction, ObjectKind};
-use crate::syntax::{Body, Definition, Statement};
+use crate::syntax::ddl::{AlterAction, ObjectKind};
+use crate::syntax::{Body, DdlStatement, Statement};
 use crate::{Result, SqlError};
 use sqlparser::ast::{ObjectName, Statement as Ast};
 use std::pin::Pin;
@@ -21,7 +21,7 @@ use std::pin::Pin;
 pub async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
     match &statement.body {
         Body::Ddl(ast) => read_by_crate(ast, cx).await,
-        Body::Definition(definition) => read_by_us(definition, cx).await,
+        Body::OwnDdl(definition) => read_by_us(definition, cx).await,
         Body::Access(access) => access_change(access, cx).await.map(str::to_owned),
         _ => Err(SqlError::internal("not a DDL statement")),
     }
@@ -81,104 +81,108 @@ async fn access_change(statement: &AccessStatement, cx: &mut ExecContext<'_>) ->
     Ok("ALTER ROLE")
 }
 
-async fn read_by_us(definition: &Definition, cx: &mut ExecContext<'_>) -> Result<String> {
+async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Result<String> {
     let tag = match definition {
-        Definition::CreateDatabase { name, owner, options } => {
+        DdlStatement::CreateDatabase { name, owner, options } => {
             database::create(name, owner.as_ref(), options, cx).await?
         }
-        Definition::Restore(what) => Box::pin(restore::run(what, cx)).await?,
-        Definition::CreateView(create) => view::create(create, cx).await.map(|()| "CREATE VIEW")?,
-        Definition::CreateTable(create) => {
+        DdlStatement::Restore(what) => Box::pin(restore::run(what, cx)).await?,
+        DdlStatement::CreateView(create) => view::create(create, cx).await.map(|()| "CREATE VIEW")?,
+        DdlStatement::CreateTable(create) => {
             Box::pin(table::create(create, cx)).await.map(|()| "CREATE TABLE")?
         }
-        Definition::CreateTableAs(create) => return create_as::create(create, cx).await,
-        Definition::CreateSchema { schema, elements } => {
+        DdlStatement::CreateTableAs(create) => return create_as::create(create, cx).await,
+        DdlStatement::CreateSchema { schema, elements } => {
             Box::pin(filled_schema(schema, elements, cx)).await.map(|()| "CREATE SCHEMA")?
         }
-        Definition::CreateSequence { name, temporary, unlogged, if_not_exists, options } => {
+        DdlStatement::CreateSequence { name, temporary, unlogged, if_not_exists, options } => {
             sequence::create(name, (*temporary, *unlogged), *if_not_exists, options, cx).await?
         }
-        Definition::CreateEnum { name, labels } => {
+        DdlStatement::CreateEnum { name, labels } => {
             create_enum(name, labels, cx).await.map(|()| "CREATE TYPE")?
         }
-        Definition::CreateComposite { name, attributes } => {
+        DdlStatement::CreateComposite { name, attributes } => {
             composite::create(name, attributes, cx).await.map(|()| "CREATE TYPE")?
         }
-        Definition::CreateDomain(create) => create_domain(create, cx).await.map(|()| "CREATE DOMAIN")?,
-        Definition::CreateRange { name, parameters } => {
+        DdlStatement::CreateDomain(create) => create_domain(create, cx).await.map(|()| "CREATE DOMAIN")?,
+        DdlStatement::CreateRange { name, parameters } => {
             range::create(name, parameters, cx).await.map(|()| "CREATE TYPE")?
         }
-        Definition::CreateAggregate(create) => {
+        DdlStatement::CreateAggregate(create) => {
             aggregate::create(create, cx).await.map(|()| "CREATE AGGREGATE")?
         }
-        Definition::CreateCollation { name, if_not_exists, parameters } => {
+        DdlStatement::CreateCollation { name, if_not_exists, parameters } => {
             collation::create(name, *if_not_exists, parameters, cx).await.map(|()| "CREATE COLLATION")?
         }
-        Definition::Alter { kind, name, if_exists, only, actions } => {
+        DdlStatement::Alter { kind, name, if_exists, only, actions } => {
             alter_object(*kind, name, *if_exists, *only, actions, cx).await?;
             return Ok(format!("ALTER {}", kind.tag()));
         }
-        Definition::Drop { kind, concurrently, if_exists, names, cascade, .. } => {
+        DdlStatement::Drop { kind, concurrently, if_exists, names, cascade, .. } => {
             if *concurrently {
                 await_users(names, *cascade, cx).await?;
             }
             return drop::objects(*kind, *if_exists, names, *cascade, cx).await;
         }
-        Definition::Comment { on, text } => comment::set(on, text.as_ref(), cx).await.map(|()| "COMMENT")?,
-        Definition::CreateCast(create) => cast::create(create, cx).await.map(|()| "CREATE CAST")?,
-        Definition::DropCast { source, target, if_exists, cascade } => {
+        DdlStatement::Comment { on, text } => {
+            comment::set(on, text.as_ref(), cx).await.map(|()| "COMMENT")?
+        }
+        DdlStatement::CreateCast(create) => cast::create(create, cx).await.map(|()| "CREATE CAST")?,
+        DdlStatement::DropCast { source, target, if_exists, cascade } => {
             cast::drop(source, target, *if_exists, *cascade, cx).await.map(|()| "DROP CAST")?
         }
-        Definition::CreateExtension(create) => {
+        DdlStatement::CreateExtension(create) => {
             extension::create(create, cx).await.map(|()| "CREATE EXTENSION")?
         }
-        Definition::CreateFunction(create) => {
+        DdlStatement::CreateFunction(create) => {
             function::create(create, cx).await?;
             if create.is_procedure { "CREATE PROCEDURE" } else { "CREATE FUNCTION" }
         }
-        Definition::AlterRoutine { kind, name, action } => {
+        DdlStatement::AlterRoutine { kind, name, action } => {
             routine::alter(*kind, name, action, cx).await?;
             return Ok(format!("ALTER {}", kind.word().to_uppercase()));
         }
-        Definition::DropRoutine { kind, routines, if_exists, cascade } => {
+        DdlStatement::DropRoutine { kind, routines, if_exists, cascade } => {
             routine::drop(*kind, routines, *if_exists, *cascade, cx).await?;
             return Ok(format!("DROP {}", kind.word().to_uppercase()));
         }
-        Definition::CreateTrigger(create) => trigger::create(create, cx).await.map(|()| "CREATE TRIGGER")?,
-        Definition::RenameTrigger { name, table, to } => {
+        DdlStatement::CreateTrigger(create) => {
+            trigger::create(create, cx).await.map(|()| "CREATE TRIGGER")?
+        }
+        DdlStatement::RenameTrigger { name, table, to } => {
             trigger::cloned::rename(name, table, to, cx).await.map(|()| "ALTER TRIGGER")?
         }
-        Definition::DropTrigger { name, table, if_exists } => {
+        DdlStatement::DropTrigger { name, table, if_exists } => {
             trigger::drop(name, table, *if_exists, cx).await.map(|()| "DROP TRIGGER")?
         }
-        Definition::CreatePolicy(create) => policy::create(create, cx).await.map(|()| "CREATE POLICY")?,
-        Definition::AlterPolicy { name, table, rename, terms } => {
+        DdlStatement::CreatePolicy(create) => policy::create(create, cx).await.map(|()| "CREATE POLICY")?,
+        DdlStatement::AlterPolicy { name, table, rename, terms } => {
             policy::alter(name, table, rename.as_ref(), terms, cx).await.map(|()| "ALTER POLICY")?
         }
-        Definition::DropPolicy { name, table, if_exists } => {
+        DdlStatement::DropPolicy { name, table, if_exists } => {
             policy::drop(name, table, *if_exists, cx).await.map(|()| "DROP POLICY")?
         }
-        Definition::CreateStatistics(create) => {
+        DdlStatement::CreateStatistics(create) => {
             statistics::create(create, cx).await.map(|()| "CREATE STATISTICS")?
         }
-        Definition::AlterStatistics { name, if_exists, change } => {
+        DdlStatement::AlterStatistics { name, if_exists, change } => {
             statistics::alter(name, *if_exists, change, cx).await.map(|()| "ALTER STATISTICS")?
         }
-        Definition::DropStatistics { names, if_exists } => {
+        DdlStatement::DropStatistics { names, if_exists } => {
             statistics::drop(names, *if_exists, cx).await.map(|()| "DROP STATISTICS")?
         }
-        Definition::CreateSaga(_) | Definition::Do(_) => {
+        DdlStatement::CreateSaga(_) | DdlStatement::Do(_) => {
             return Err(SqlError::internal("no change of the catalog"));
         }
-        Definition::LargeObject { number, change } => large_object::change(number, change, cx).await?,
+        DdlStatement::LargeObject { number, change } => large_object::change(number, change, cx).await?,
 
-        Definition::Reindex { what, name, concurrently } => {
+        DdlStatement::Reindex { what, name, concurrently } => {
             index::reindex::run(*what, name, *concurrently, cx).await.map(|()| "REINDEX")?
         }
-        Definition::Cluster { table, index } => {
+        DdlStatement::Cluster { table, index } => {
             cluster::table(table.as_ref(), index.as_ref(), cx).await.map(|()| "CLUSTER")?
         }
-        Definition::Refresh { name, concurrently, with_data } => {
+        DdlStatement::Refresh { name, concurrently, with_data } => {
             create_as::refresh(name, *concurrently, *with_data, cx).await?
         }
     };

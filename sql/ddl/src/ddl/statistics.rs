@@ -6,7 +6,7 @@ use super::{change, index, owner, role};
 use crate::bind::bind_stored_expr;
 use crate::catalog::{Descriptor, ExtendedStatistics, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::{CreateStatistics, StatisticsChange};
+use crate::syntax::ddl::{CreateStatistics, StatisticsChange};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
 

@@ -5,7 +5,7 @@ use super::inherit::{self, InheritedColumns};
 use super::{change, check, constraint, index, like, method, partition, temporary, typed};
 use crate::catalog::{Descriptor, Persistence, RowLayout, TableDescriptor};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::{CreateTable, TableElement, TableOrigin};
+use crate::syntax::ddl::{CreateTable, TableElement, TableOrigin};
 use crate::syntax::lexer::offset_of;
 use crate::table::Partitions;
 use crate::words::TableMethod;

@@ -102,7 +102,7 @@ pub async fn at_commit(cx: &mut ExecContext<'_>) -> Result<()> {
                 Box::pin(super::drop::remove(all, cx)).await?;
             }
             _ => {
-                reject_kept_children(table, cx)?;
+                reject_preserved_references(table, cx)?;
                 let codec = super::rewrite::codec(cx, table)?;
                 // All rows are of this transaction: most often they are still with it.
                 cx.txn.open(cx.node).forget_writes(&codec.storage_span());
@@ -136,7 +136,7 @@ fn reject_lasting_users(schema: Oid, cx: &ExecContext<'_>) -> Result<()> {
 }
 
 /// Reports 0A000 for a table that is emptied while one that refers to it keeps its rows.
-fn reject_kept_children(table: Oid, cx: &ExecContext<'_>) -> Result<()> {
+fn reject_preserved_references(table: Oid, cx: &ExecContext<'_>) -> Result<()> {
     let mut children = cx.txn.catalog().snapshot().referencing(table);
     match children.any(|child| child.on_commit == OnCommit::PreserveRows) {
         true => Err(SqlError::new(

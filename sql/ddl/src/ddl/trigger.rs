@@ -10,7 +10,7 @@ use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger, TriggerConstrain
 use crate::exec::access::ExecContext;
 use crate::ir::{ExprKind, FromIndex};
 use crate::plan::trigger_condition;
-use crate::syntax::definition::CreateTrigger;
+use crate::syntax::ddl::CreateTrigger;
 use crate::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState, bind, privilege, syntax};
 use sqlparser::ast::{Expr, Ident, ObjectName};

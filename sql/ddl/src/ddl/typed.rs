@@ -4,7 +4,7 @@ use super::names::display;
 use super::{alter, change, column, partition_tree, types};
 use crate::catalog::{Column, CompositeDescriptor, Descriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, Steps};
-use crate::syntax::definition::AlterAction;
+use crate::syntax::ddl::AlterAction;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 

@@ -8,7 +8,7 @@ use crate::catalog::{
 };
 use crate::exec::access::{ExecContext, TableReader};
 use crate::expr::EvalContext;
-use crate::syntax::definition::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
+use crate::syntax::ddl::{AlterAction, CreateDomain, ObjectKind, ValuePlace};
 use crate::types::EnumValue;
 
 use super::binding::{self, bind_default, usable_type};

@@ -9,7 +9,7 @@ use crate::exec::access::ExecContext;
 use crate::ir::Query;
 use crate::pgcatalog::bound_view;
 use crate::syntax::Statement;
-use crate::syntax::definition::CreateView;
+use crate::syntax::ddl::CreateView;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState, settings};
 use sqlparser::ast::{Expr, Ident};

@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use txn::TxnOptions;
 
-/// Rounds within the time that history is kept.
+/// Rounds within the time that history is retained.
 const ROUNDS: u32 = 20;
 /// The same for the B+tree: each may cost an entry of the log.
 const BTREE_ROUNDS: u32 = 10;
@@ -78,7 +78,7 @@ async fn erase_abandoned(node: &SqlNode) -> Result<()> {
     if given_up.is_empty() {
         return Ok(());
     }
-    // A record that went in an earlier round is seen there for as long as history is kept.
+    // A record that went in an earlier round is seen there for as long as history is retained.
     let left = store::abandoned(&db.view(db.snapshot_ts())).await?;
     let (keys, spans): (Vec<_>, Vec<_>) = given_up.into_iter().filter(|record| left.contains(record)).unzip();
     if spans.is_empty() {

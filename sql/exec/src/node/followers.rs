@@ -25,7 +25,7 @@ pub struct Line {
 }
 
 /// A closed timestamp, with what was true when it was made.
-pub struct Fenced {
+pub struct ClosedSnapshot {
     pub closed_ts: ClosedTimestamp,
     /// The version of the statistics.
     pub statistics: u64,
@@ -35,7 +35,7 @@ pub struct Fenced {
 pub struct Followers {
     places: Arc<Semaphore>,
     idle: Mutex<Vec<Line>>,
-    last: Mutex<Option<Arc<Fenced>>>,
+    last: Mutex<Option<Arc<ClosedSnapshot>>>,
 }
 
 impl Default for Followers {
@@ -74,12 +74,12 @@ impl Followers {
     }
 
     /// The last closed timestamp that was cached, if it is younger than `age`.
-    pub fn fence_within(&self, age: Duration) -> Option<Arc<Fenced>> {
-        self.last.lock().clone().filter(|fenced| fenced.made.elapsed() < age)
+    pub fn closed_within(&self, age: Duration) -> Option<Arc<ClosedSnapshot>> {
+        self.last.lock().clone().filter(|closed| closed.made.elapsed() < age)
     }
 
     /// Keeps a closed timestamp of the snapshot that was the newest when it was made.
-    pub fn keep(&self, fenced: Arc<Fenced>) {
-        *self.last.lock() = Some(fenced);
+    pub fn keep(&self, closed: Arc<ClosedSnapshot>) {
+        *self.last.lock() = Some(closed);
     }
 }

@@ -97,7 +97,7 @@ impl fmt::Debug for Engine {
 }
 
 impl Engine {
-    /// `memory` bytes for queries, cached columns and what the store holds (`store_holds`). Half of it is for the operators of
+    /// `memory` bytes for queries, cached columns and what the store holds (`others_hold`). Half of it is for the operators of
     /// all running queries together; what does not fit spills to the system's temporary directory, or fails with 53200.
     pub fn new(memory: usize, planner: MakePlanner) -> Result<Engine> {
         let memory = memory.max(MIN_MEMORY);

@@ -29,7 +29,7 @@ impl OptimizerRule for PushDown {
                 _ => self.0.rewrite(node, config),
             })
         };
-        if !plan.exists(|node| Ok(condition(node).is_some_and(Expr::is_volatile)))? {
+        if !plan.exists(|node| Ok(predicate(node).is_some_and(Expr::is_volatile)))? {
             return push(plan);
         }
         push(with_keys(plan, |key| key.alias("key"))?)?.map_data(|plan| with_keys(plan, Expr::unalias))
@@ -46,7 +46,7 @@ fn has_row_without_input(node: &LogicalPlan) -> bool {
     }
 }
 
-fn condition(node: &LogicalPlan) -> Option<&Expr> {
+fn predicate(node: &LogicalPlan) -> Option<&Expr> {
     match node {
         LogicalPlan::Filter(filter) => Some(&filter.predicate),
         LogicalPlan::Join(join) => join.filter.as_ref(),

@@ -53,10 +53,10 @@ impl DomainCheck {
 
 /// Binds the text of a domain's check; in it, `value` is the value.
 pub fn bind_domain_check(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<DomainCheck> {
-    compile(&domain_condition(catalog, base, text)?, &|_| Some(0)).map(DomainCheck)
+    compile(&domain_predicate(catalog, base, text)?, &|_| Some(0)).map(DomainCheck)
 }
 
-pub(crate) fn domain_condition(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<Expr> {
+pub(crate) fn domain_predicate(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<Expr> {
     bind_stored_predicate(catalog, text, &domain_row(base), PredicateKind::Check)
 }
 

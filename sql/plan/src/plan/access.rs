@@ -148,7 +148,7 @@ impl TableRead {
     /// The whole predicate on a row that changed since it was found: an index access guaranteed some conjuncts of the old row
     /// only.
     pub fn fits(&self, eval: &EvalContext<'_>, values: &[Datum]) -> Result<bool> {
-        let condition = self.recheck.as_ref().or(self.filter.as_ref());
-        condition.map_or(Ok(true), |condition| condition.passes(eval, values))
+        let predicate = self.recheck.as_ref().or(self.filter.as_ref());
+        predicate.map_or(Ok(true), |predicate| predicate.passes(eval, values))
     }
 }

@@ -28,7 +28,7 @@ pub struct CatalogKey {
     pub value: Compiled,
     pub listed: bool,
     /// What it comes from, as EXPLAIN shows it.
-    pub condition: Expr,
+    pub predicate: Expr,
 }
 
 impl CatalogRead {
@@ -38,7 +38,7 @@ impl CatalogRead {
         let key = |e: &Expr| {
             let (position, value, listed) = equality(e, range)?;
             let value = compile(value, &|_| None);
-            Some(value.map(|value| CatalogKey { position, value, listed, condition: e.clone() }))
+            Some(value.map(|value| CatalogKey { position, value, listed, predicate: e.clone() }))
         };
         let keys = predicates.iter().filter_map(key).collect::<Result<_>>()?;
         let filter = match predicates.is_empty() {
@@ -91,8 +91,8 @@ pub(super) fn expected(relation: Oid, range: FromIndex, predicates: &[&Expr]) ->
     let size = table.usual_size() as f64;
     let mut looks = size;
     let mut share = 1.0;
-    for condition in predicates {
-        let Some((position, _, listed)) = equality(condition, range) else {
+    for predicate in predicates {
+        let Some((position, _, listed)) = equality(predicate, range) else {
             share *= OTHER;
             continue;
         };
@@ -111,8 +111,8 @@ const FEW: f64 = 8.0;
 const OTHER: f64 = 0.5;
 
 /// Whether a predicate names rows by the value of a column.
-pub(super) fn is_key(condition: &Expr, range: FromIndex) -> bool {
-    equality(condition, range).is_some()
+pub(super) fn is_key(predicate: &Expr, range: FromIndex) -> bool {
+    equality(predicate, range).is_some()
 }
 
 /// `column = value`, `value = column` and `column = ANY (array)`, with values that need no row.

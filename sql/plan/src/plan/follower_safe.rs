@@ -4,7 +4,7 @@
 use super::PlanContext;
 use super::table_read::is_volatile;
 use crate::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
-use crate::expr::domain_condition;
+use crate::expr::domain_predicate;
 use crate::info::SessionInfo;
 use crate::ir::{
     ArrayElementCast, Bound, CastKind, CteBody, Expr, ExprKind, FromKind, Query, SubqueryKind, TABLE_OID,
@@ -143,8 +143,8 @@ impl<'c> Look<'c> {
             let Descriptor::Type(ty) = &**object else { continue };
             let TypeDefinition::Domain(domain) = &ty.definition else { continue };
             for check in &domain.checks {
-                match domain_condition(catalog, domain.base, &check.expr) {
-                    Ok(condition) => self.expr(&condition),
+                match domain_predicate(catalog, domain.base, &check.expr) {
+                    Ok(predicate) => self.expr(&predicate),
                     Err(_) => self.passes = false,
                 }
             }

@@ -91,7 +91,7 @@ fn needs_session(statement: &Statement) -> bool {
                 | SessionStatement::SetConstraints { .. }
         ),
         Body::Copy(_) => true,
-        Body::Bindable(_) | Body::Ddl(_) | Body::Definition(_) | Body::Access(_) | Body::Explain(_) => false,
+        Body::Bindable(_) | Body::Ddl(_) | Body::OwnDdl(_) | Body::Access(_) | Body::Explain(_) => false,
     }
 }
 

@@ -12,7 +12,7 @@ use crate::catalog::CatalogSnapshot;
 use crate::info::SessionInfo;
 use crate::ir::{Bound, OutputColumn, Target};
 use crate::privilege::need;
-use crate::syntax::{Body, Definition, Explain, ExplainFormat, Statement};
+use crate::syntax::{Body, DdlStatement, Explain, ExplainFormat, Statement};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
 use sqlparser::ast::Statement as Tree;
@@ -74,7 +74,7 @@ pub(crate) fn prepare_with(
                 }
             }
         }
-        Body::Ddl(_) | Body::Definition(_) | Body::Access(_) | Body::Session(_) => {
+        Body::Ddl(_) | Body::OwnDdl(_) | Body::Access(_) | Body::Session(_) => {
             (PlanKind::Ddl(Box::new(statement.clone())), None)
         }
         Body::Explain(_) | Body::Copy(_) => {
@@ -129,7 +129,7 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, mut types: ParamTypes) -
         return Err(SqlError::not_built("EXPLAIN of EXECUTE and of DECLARE"));
     }
     let (statement, creation) = match &explain.statement.body {
-        Body::Definition(definition) if let Definition::CreateTableAs(create) = &**definition => {
+        Body::OwnDdl(definition) if let DdlStatement::CreateTableAs(create) = &**definition => {
             if matches!(create.query.body, Body::Session(_)) {
                 return Err(SqlError::not_built("CREATE TABLE AS EXECUTE in a function"));
             }

@@ -115,8 +115,9 @@ impl IndexCodec {
             Some(_) => exclusion::sorted(index, table, catalog)?.columns,
         };
         let parts = columns.iter().map(|column| part(column, table, catalog));
-        let condition = |text: &String| IndexExpr::new(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
-        let predicate = index.predicate.as_ref().map(condition).transpose()?;
+        let compile_predicate =
+            |text: &String| IndexExpr::new(text, Some(TypeRef::of(Oid::BOOL)), table, catalog);
+        let predicate = index.predicate.as_ref().map(compile_predicate).transpose()?;
         let prefix = entries_prefix(table, index);
         let inverted = || Inverted::new(index, table, catalog, predicate.as_ref(), prefix.clone());
         let inverted = index.inverted.then(inverted).transpose()?;

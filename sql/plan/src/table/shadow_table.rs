@@ -46,9 +46,9 @@ impl ColumnChange {
         table: &TableDescriptor,
         catalog: &CatalogSnapshot,
     ) -> Result<ColumnChange> {
-        let (next, condition) = (&shadow_table.table, Some(TypeRef::of(Oid::BOOL)));
+        let (next, boolean) = (&shadow_table.table, Some(TypeRef::of(Oid::BOOL)));
         let checks = next.checks.iter().filter(|check| !check.not_valid).map(|check| {
-            let compiled = IndexExpr::new(&check.expr, condition, next, catalog)?.into_compiled();
+            let compiled = IndexExpr::new(&check.expr, boolean, next, catalog)?.into_compiled();
             Ok((compiled, check_violated(catalog, next, check)))
         });
         let value = IndexExpr::new(&shadow_table.value, Some(next.columns[column].ty), table, catalog)?;
@@ -185,8 +185,8 @@ impl Part {
             IndexSource::Column(column) => Some(column),
             IndexSource::Expression(_) => None,
         });
-        let condition = index.predicate.as_ref().map(|_| None);
-        let may_meet = shadow_table.may_meet(columns.chain(condition));
+        let predicate = index.predicate.as_ref().map(|_| None);
+        let may_meet = shadow_table.may_meet(columns.chain(predicate));
         entries.iter_mut().for_each(|entry| entry.exclusive &= may_meet);
         Ok(entries)
     }

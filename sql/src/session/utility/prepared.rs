@@ -11,7 +11,7 @@ use crate::session::lifecycle::Session;
 use crate::session::portals::PortalState;
 use crate::session::{run, statements};
 use crate::syntax::lexer::{end_of, offset_of, tokens};
-use crate::syntax::{self, Body, Definition, Explain, SessionStatement, Statement};
+use crate::syntax::{self, Body, DdlStatement, Explain, SessionStatement, Statement};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, dispatch};
 use sqlparser::tokenizer::Token;
@@ -107,8 +107,8 @@ impl Session {
 
     /// CREATE TABLE AS EXECUTE with the prepared query, whose arguments are computed once.
     fn created_from(&mut self, statement: &Statement, info: &Arc<SessionInfo>) -> Result<Option<Statement>> {
-        let Body::Definition(definition) = &statement.body else { return Ok(None) };
-        let Definition::CreateTableAs(create) = &**definition else { return Ok(None) };
+        let Body::OwnDdl(definition) = &statement.body else { return Ok(None) };
+        let DdlStatement::CreateTableAs(create) = &**definition else { return Ok(None) };
         let Body::Session(session) = &create.query.body else { return Ok(None) };
         let SessionStatement::Execute { name, args } = &**session else { return Ok(None) };
         if create.materialized {
@@ -137,7 +137,7 @@ impl Session {
             .columns
             .extend(unnamed.map(|column| sqlparser::ast::Ident::with_quote('"', column.name.clone())));
         Ok(Some(Statement {
-            body: Body::Definition(Box::new(Definition::CreateTableAs(create))),
+            body: Body::OwnDdl(Box::new(DdlStatement::CreateTableAs(create))),
             ..statement.clone()
         }))
     }

@@ -129,7 +129,7 @@ pub(in crate::pgcatalog) fn constraint_column_usage(cx: &CatalogCx<'_>) -> Resul
             add(table, &columns, &index.name);
         }
         for check in &table.checks {
-            let read = expression::bound(&cx.names(), table, StoredExprKind::Condition, &check.expr)?;
+            let read = expression::bound(&cx.names(), table, StoredExprKind::Predicate, &check.expr)?;
             add(table, &expression::columns_read(&read), &check.name);
         }
         for key in &table.foreign_keys {

@@ -1,4 +1,4 @@
-//! The partition constraint, as SQL in the shape that PostgreSQL gives it. Rows are checked by `table::Belonging`, not by this
+//! The partition constraint, as SQL in the shape that PostgreSQL gives it. Rows are checked by `PartitionConstraint`, not by this
 //! text.
 
 use crate::Result;

@@ -10,7 +10,7 @@ use crate::ddl::stored::{self, StoredText, for_children};
 use crate::ddl::{composite, constraint, sequence, volatility};
 use crate::exec::access::ExecContext;
 use crate::pgcatalog::expression::columns_read;
-use crate::syntax::definition::SequenceOption;
+use crate::syntax::ddl::SequenceOption;
 use crate::syntax::sequence_name;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -5,7 +5,7 @@ use crate::catalog::{Descriptor, Identity, SequenceDescriptor, TableDescriptor};
 use crate::ddl::dependency::Object;
 use crate::ddl::{change, drop as dropping, names, sequence};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::SequenceOption;
+use crate::syntax::ddl::SequenceOption;
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// Reports 22023 for a type that no sequence counts in.

@@ -156,7 +156,7 @@ fn part_for(
         predicate: index
             .predicate
             .as_ref()
-            .map(|predicate| text(predicate, StoredExprKind::Condition))
+            .map(|predicate| text(predicate, StoredExprKind::Predicate))
             .transpose()?,
         nulls_not_distinct: index.nulls_not_distinct,
         options: index.options.clone(),

@@ -5,7 +5,7 @@ use crate::catalog::Descriptor;
 use crate::ddl::names::{self, parts};
 use crate::ddl::{change, online, rewrite, truncate};
 use crate::exec::access::{ExecContext, Steps};
-use crate::syntax::definition::Reindexed;
+use crate::syntax::ddl::Reindexed;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 

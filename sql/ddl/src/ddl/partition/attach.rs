@@ -11,7 +11,7 @@ use crate::ddl::{change, index, inherit};
 use crate::exec::access::ExecContext;
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::partition::partition_constraint_text;
-use crate::syntax::definition::{Detaching, ForValues};
+use crate::syntax::ddl::{Detaching, ForValues};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use txn::TableMode;

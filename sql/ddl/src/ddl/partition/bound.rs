@@ -11,7 +11,7 @@ use crate::ddl::stored::{granted_text, spelling};
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::pgcatalog::partition::range_end;
-use crate::syntax::definition::{BoundValues, ForValues, Placed};
+use crate::syntax::ddl::{BoundValues, ForValues, Placed};
 use crate::table::{Bounds, KeyRange, Partitions};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};

@@ -15,7 +15,7 @@ use crate::exec::access::ExecContext;
 use crate::functions::is_hashable;
 use crate::pgcatalog::expression::columns_read;
 use crate::pgcatalog::{class_for, class_of};
-use crate::syntax::definition::{KeyElement, PartitionBy};
+use crate::syntax::ddl::{KeyElement, PartitionBy};
 use crate::table::storable;
 use crate::types::{Datum, TypeRef, format_type};
 use crate::{Oid, Result, SqlError, SqlState};

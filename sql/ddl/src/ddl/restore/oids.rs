@@ -238,18 +238,18 @@ impl Visitor<'_> {
     }
 
     fn between(&mut self, text: &mut String, before: &str, after: &str) {
-        let mut pieces = text.split(before);
-        let mut new = pieces.next().unwrap_or_default().to_owned();
-        for piece in pieces {
+        let mut parts = text.split(before);
+        let mut new = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
             new.push_str(before);
             let number =
-                piece.split_once(after).and_then(|(digits, rest)| Some((Oid(digits.parse().ok()?), rest)));
+                part.split_once(after).and_then(|(digits, rest)| Some((Oid(digits.parse().ok()?), rest)));
             match number {
                 Some((mut oid, rest)) => {
                     (self.0)(&mut oid);
                     new.extend([&*oid.0.to_string(), after, rest]);
                 }
-                None => new.push_str(piece),
+                None => new.push_str(part),
             }
         }
         *text = new;

@@ -8,7 +8,7 @@ use crate::ddl::index::current;
 use crate::ddl::names::fold;
 use crate::ddl::{change, foreign_key};
 use crate::exec::access::ExecContext;
-use crate::syntax::definition::Triggers;
+use crate::syntax::ddl::Triggers;
 use crate::words::{Fires, Privileges};
 use crate::{Oid, Result, SqlError, SqlState, privilege};
 use sqlparser::ast::{Ident, ObjectName};

@@ -5,7 +5,7 @@ use crate::ddl::dependency::kind_word;
 use crate::ddl::names::{find, fold, no_relation};
 use crate::exec::access::ExecContext;
 use crate::privilege::Object;
-use crate::syntax::definition::CreateTrigger;
+use crate::syntax::ddl::CreateTrigger;
 use crate::words::{Privileges, TriggerEvent, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;

@@ -67,7 +67,7 @@ pub(super) fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Syn
     let sorts =
         rules.iter().position(|rule| rule.name() == "EnsureRequirements").expect("DataFusion has this rule");
     rules.insert(sorts + 1, Arc::new(Rule("no_fences", without_barrier)));
-    rules.insert(sorts, Arc::new(Rule("doubt", with_barriers)));
+    rules.insert(sorts, Arc::new(Rule("ordering_barrier", with_barriers)));
     rules
 }
 

@@ -58,7 +58,7 @@ impl Work {
     fn exprs(&self) -> &[Arc<dyn PhysicalExpr>] {
         match self {
             Work::Project(exprs) => exprs,
-            Work::Filter(condition, _) => std::slice::from_ref(condition),
+            Work::Filter(predicate, _) => std::slice::from_ref(predicate),
         }
     }
 
@@ -71,8 +71,8 @@ impl Work {
                 let options = RecordBatchOptions::new().with_row_count(Some(rows));
                 Ok(RecordBatch::try_new_with_options(schema.clone(), columns, &options)?)
             }
-            Work::Filter(condition, columns) => {
-                let passes = condition.evaluate(batch)?.into_array(rows)?;
+            Work::Filter(predicate, columns) => {
+                let passes = predicate.evaluate(batch)?.into_array(rows)?;
                 let selected = filter_record_batch(batch, as_boolean_array(&passes)?)?;
                 Ok(match columns {
                     Some(columns) => selected.project(columns)?,

@@ -6,7 +6,7 @@
 //! authoritative.
 //!
 //! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer.
-//! - `first`: subqueries that run before. `targets`: the rows to change; `claim`: their locks and newest versions.
+//! - `first`: subqueries that run before. `targets`: the rows to change; `row_lock`: their locks and newest versions.
 //! - `conflict`: ON CONFLICT. `part`: a modification in a statement with data-modifying CTEs; `pipe`: two that alternate.
 //! - `merge`: MERGE, which does all three. `child_tables`: partitions and inheritance children, and rows that move between partitions.
 //! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views require of rows.
@@ -15,7 +15,6 @@
 //! - `expressions`: SET, RETURNING and the like; `steps`: those with subqueries or side effects.
 
 mod child_tables;
-mod claim;
 mod conflict;
 mod copied;
 mod deferrable;
@@ -27,6 +26,7 @@ mod merge;
 mod part;
 mod pipe;
 mod row_check;
+mod row_lock;
 mod steps;
 mod store;
 mod targets;
@@ -47,8 +47,8 @@ use crate::resources::HeldRows;
 use crate::table::TableCodec;
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
-use claim::ChangedKeys;
 use pipe::PipedInsert;
+use row_lock::ChangedKeys;
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use storage::Ts;

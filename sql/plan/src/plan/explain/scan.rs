@@ -5,7 +5,7 @@ use crate::Oid;
 use crate::catalog::{CatalogSnapshot, schema_name};
 use crate::info::SessionInfo;
 use crate::ir::{Expr, ExprKind};
-use crate::pgcatalog::condition;
+use crate::pgcatalog::predicate_text;
 use crate::plan::TableRead;
 use crate::plan::size::TableSize;
 use crate::table::Through;
@@ -48,7 +48,7 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
     for (name, predicates) in [("Index Cond", shown.bounds), ("Filter", shown.rest)] {
         if let Some(all) = all_of(predicates) {
             node.details
-                .push((name.to_owned(), Detail::Text(condition(catalog, session, table, &all, prefix))));
+                .push((name.to_owned(), Detail::Text(predicate_text(catalog, session, table, &all, prefix))));
         }
     }
     let width = shown.read.codec.table.live_columns().map(|c| width_of(c.ty)).sum::<usize>();

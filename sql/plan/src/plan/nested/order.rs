@@ -256,8 +256,8 @@ impl JoinOrderState<'_> {
             Ok(())
         };
         rewrite::query(&mut self.rest, 0, &mut change)?;
-        for condition in self.open.iter_mut().filter_map(|open| open.optional.as_mut()).flatten() {
-            rewrite::expr(condition, 0, &mut change)?;
+        for predicate in self.open.iter_mut().filter_map(|open| open.optional.as_mut()).flatten() {
+            rewrite::expr(predicate, 0, &mut change)?;
         }
         Ok(())
     }
@@ -319,15 +319,15 @@ fn flatten(query: &mut Query) -> Option<Vec<Open>> {
 fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>) -> Result<()> {
     let (mut known, mut items) = (query.ranges.len() as u32, vec![]);
     for Open { range, optional } in open.iter_mut() {
-        for condition in optional.iter_mut().flatten() {
-            lift(condition, Some(*range), &mut known, &mut items)?;
+        for predicate in optional.iter_mut().flatten() {
+            lift(predicate, Some(*range), &mut known, &mut items)?;
         }
     }
     // A value that rules out partitions is needed before they are read.
     if query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::PartitionTree(_))) {
         let mut predicates: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
-        for condition in predicates.iter_mut().filter(|condition| names_partitions(query, condition)) {
-            lift(condition, None, &mut known, &mut items)?;
+        for predicate in predicates.iter_mut().filter(|predicate| names_partitions(query, predicate)) {
+            lift(predicate, None, &mut known, &mut items)?;
         }
         query.filter = all_of(predicates);
     }
@@ -345,8 +345,8 @@ fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>) -> Result<()> {
 }
 
 /// Whether a predicate compares the key of a partition tree with a subquery that can run first.
-fn names_partitions(query: &Query, condition: &Expr) -> bool {
-    let Some((Expr { kind: ExprKind::Column(key), .. }, _, false)) = key_subquery(query, condition) else {
+fn names_partitions(query: &Query, predicate: &Expr) -> bool {
+    let Some((Expr { kind: ExprKind::Column(key), .. }, _, false)) = key_subquery(query, predicate) else {
         return false;
     };
     entry(query, key.range).is_ok_and(|entry| matches!(entry.kind, FromKind::PartitionTree(_)))
@@ -411,8 +411,8 @@ fn settle_system_columns(query: &mut Query, open: &mut [Open]) -> Result<()> {
     };
     rewrite::query(query, 0, &mut |e, depth| settle(e, depth, None))?;
     for Open { range, optional } in open.iter_mut() {
-        for condition in optional.iter_mut().flatten() {
-            rewrite::expr(condition, 0, &mut |e, depth| settle(e, depth, Some(*range)))?;
+        for predicate in optional.iter_mut().flatten() {
+            rewrite::expr(predicate, 0, &mut |e, depth| settle(e, depth, Some(*range)))?;
         }
     }
     Ok(())
@@ -433,8 +433,8 @@ fn wanted(query: &Query, open: &[Open]) -> Result<FxHashMap<FromIndex, Vec<i16>>
         Ok(())
     };
     rewrite::query(&mut query.clone(), 0, &mut visit)?;
-    for condition in open.iter().filter_map(|open| open.optional.as_ref()).flatten() {
-        rewrite::expr(&mut condition.clone(), 0, &mut visit)?;
+    for predicate in open.iter().filter_map(|open| open.optional.as_ref()).flatten() {
+        rewrite::expr(&mut predicate.clone(), 0, &mut visit)?;
     }
     Ok(wanted)
 }

@@ -61,11 +61,11 @@ impl Lowerer {
         }
         let mut values = vec![];
         for call in calls.iter_mut().filter(|call| self.is_pinned(call)) {
-            let is_kept = match call.kind {
+            let stays_in_place = match call.kind {
                 ExprKind::Call { function, .. } => function.runs_statements() || call.ty.oid == Oid::RECORD,
                 ref kind => matches!(kind, ExprKind::SetCall { .. }),
             };
-            if !is_kept {
+            if !stays_in_place {
                 values.push(call);
             } else if let ExprKind::Call { args, .. } | ExprKind::SetCall { args, .. } = &mut call.kind {
                 values.extend(args.iter_mut().filter(|arg| has_subquery(arg) || self.is_pinned(arg)));

@@ -24,7 +24,7 @@ pub(super) struct Morsels {
 
 impl std::fmt::Debug for Morsels {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Pieces")
+        f.write_str("Morsels")
     }
 }
 

@@ -27,46 +27,48 @@ pub(super) const FALLIBLE: &[Line] = &[
 
 fn is_like(input: &Input<'_>, wanted: bool) -> Option<ArrayRef> {
     let (texts, pattern) = (input.texts(0)?, input.constant_text(1)?);
-    match Pieces::new(pattern) {
-        Some(pieces) => Some(input.booleans(|row| pieces.match_whole(texts.value(row).as_bytes()) == wanted)),
+    match Literals::new(pattern) {
+        Some(literals) => {
+            Some(input.booleans(|row| literals.match_whole(texts.value(row).as_bytes()) == wanted))
+        }
         None => input.tested(|row| Some(like(texts.value(row), pattern).ok()? == wanted)),
     }
 }
 
 fn is_like_in_any_case(input: &Input<'_>, wanted: bool) -> Option<ArrayRef> {
     let (texts, pattern) = (input.texts(0)?, input.constant_text(1)?.to_ascii_lowercase());
-    let (pieces, mut lower) = (Pieces::new(&pattern), String::new());
+    let (literals, mut lower) = (Literals::new(&pattern), String::new());
     input.tested(|row| {
         lower.clear();
         lower.push_str(texts.value(row));
         lower.make_ascii_lowercase();
-        let found = match &pieces {
-            Some(pieces) => pieces.match_whole(lower.as_bytes()),
+        let found = match &literals {
+            Some(literals) => literals.match_whole(lower.as_bytes()),
             None => like(&lower, &pattern).ok()?,
         };
         Some(found == wanted)
     })
 }
 
-/// A pattern of literal pieces between `%`.
-struct Pieces<'p> {
+/// A pattern of literals between `%`.
+struct Literals<'p> {
     first: &'p [u8],
     middle: Vec<Finder<'p>>,
     /// `None`: the pattern has no `%`, and `first` is all of it.
     last: Option<&'p [u8]>,
 }
 
-impl<'p> Pieces<'p> {
+impl<'p> Literals<'p> {
     /// `None` for a pattern with `_` or an escape.
-    fn new(pattern: &'p str) -> Option<Pieces<'p>> {
+    fn new(pattern: &'p str) -> Option<Literals<'p>> {
         if pattern.contains(['_', '\\']) {
             return None;
         }
-        let mut pieces = pattern.split('%').map(str::as_bytes);
-        let first = pieces.next().unwrap_or_default();
-        let last = pieces.next_back();
-        let middle = pieces.filter(|piece| !piece.is_empty()).map(Finder::new).collect();
-        Some(Pieces { first, middle, last })
+        let mut literals = pattern.split('%').map(str::as_bytes);
+        let first = literals.next().unwrap_or_default();
+        let last = literals.next_back();
+        let middle = literals.filter(|literal| !literal.is_empty()).map(Finder::new).collect();
+        Some(Literals { first, middle, last })
     }
 
     fn match_whole(&self, value: &[u8]) -> bool {
@@ -75,9 +77,9 @@ impl<'p> Pieces<'p> {
         let rest = if self.first.is_empty() { Some(value) } else { value.strip_prefix(self.first) };
         let rest = if last.is_empty() { rest } else { rest.and_then(|rest| rest.strip_suffix(last)) };
         let Some(mut rest) = rest else { return false };
-        for piece in &self.middle {
-            let Some(at) = piece.find(rest) else { return false };
-            rest = &rest[at + piece.needle().len()..];
+        for literal in &self.middle {
+            let Some(at) = literal.find(rest) else { return false };
+            rest = &rest[at + literal.needle().len()..];
         }
         true
     }

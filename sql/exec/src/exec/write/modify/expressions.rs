@@ -34,8 +34,8 @@ impl ModifyExecutor<'_, '_> {
     }
 
     /// Whether a single expression is true for a row.
-    pub(super) async fn holds(&mut self, condition: &RowExprs, row: &[Datum]) -> Result<bool> {
-        Ok(matches!(self.row_values(condition, row).await?[..], [Datum::Bool(true)]))
+    pub(super) async fn holds(&mut self, predicate: &RowExprs, row: &[Datum]) -> Result<bool> {
+        Ok(matches!(self.row_values(predicate, row).await?[..], [Datum::Bool(true)]))
     }
 
     /// The row that a query makes of some `columns` of a row.

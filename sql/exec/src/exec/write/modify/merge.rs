@@ -1,7 +1,7 @@
 //! MERGE: the first step that fits each row of the source.
 
 use super::ModifyExecutor;
-use super::claim::Claimed;
+use super::row_lock::LockOutcome;
 use super::targets::{Found, Targets};
 use crate::ir::CheckedRow;
 use crate::plan::{MergeStep, MergeStepAction, TargetRows};
@@ -46,9 +46,9 @@ impl ModifyExecutor<'_, '_> {
         let deletes = |action: &MergeStepAction| matches!(action, MergeStepAction::Delete);
         let mode = if deletes(action) { LockMode::Update } else { LockMode::NoKeyUpdate };
         match self.lock_found(rows, &key, &row, mode).await? {
-            Claimed::Unchanged => {}
-            Claimed::Gone => return Ok(Some(self.as_named(&row).into_owned())),
-            Claimed::Newer(now, newest) => {
+            LockOutcome::Unchanged => {}
+            LockOutcome::Gone => return Ok(Some(self.as_named(&row).into_owned())),
+            LockOutcome::Newer(now, newest) => {
                 let Some(restart) = self.change_for(steps, &newest).await? else { return Ok(None) };
                 (key, row, action) = (now, newest, restart);
                 if deletes(action) {

@@ -1,7 +1,7 @@
 //! A modification that is one part of a statement with data-modifying CTEs.
 
-use super::claim::ChangedKeys;
 use super::pipe::PipedInsert;
+use super::row_lock::ChangedKeys;
 use super::{ModifyExecutor, prepare};
 use crate::exec::access::ExecContext;
 use crate::exec::batch::GivenRows;

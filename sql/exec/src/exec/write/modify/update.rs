@@ -24,7 +24,7 @@ impl ModifyExecutor<'_, '_> {
         let mut targets = Targets::open(self, rows).await?;
         while let Some(batch) = targets.next(self, rows, mode).await? {
             for found in batch {
-                let Some((key, row)) = self.claim(rows, found, mode).await? else { continue };
+                let Some((key, row)) = self.lock_target(rows, found, mode).await? else { continue };
                 let (old, elsewhere) = row.split_at(self.codec().width());
                 let values = self.assigned(old, columns, set, &self.as_named(&row)).await?;
                 if self.is_first_change(rows, &key, "updated").await? {
@@ -78,7 +78,7 @@ impl ModifyExecutor<'_, '_> {
         let mut targets = Targets::open(self, rows).await?;
         while let Some(batch) = targets.next(self, rows, LockMode::Update).await? {
             for found in batch {
-                if let Some((key, row)) = self.claim(rows, found, LockMode::Update).await?
+                if let Some((key, row)) = self.lock_target(rows, found, LockMode::Update).await?
                     && self.is_first_change(rows, &key, "deleted").await?
                 {
                     self.remove(&key, row).await?;

@@ -1,7 +1,7 @@
 //! Objects that are defined by a list of `name = value`: aggregates, collations and range types.
 
 use super::function::{Argument, ArgumentMode, aggregate_arguments};
-use super::{Definition, option_value};
+use super::{DdlStatement, option_value};
 use crate::cursor::Cursor;
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, Ident, ObjectName};
@@ -142,7 +142,7 @@ fn operator(c: &mut Cursor<'_>) -> Result<String> {
 }
 
 /// Parses what follows CREATE AGGREGATE. The older form has its one argument among the parameters.
-pub(super) fn aggregate(c: &mut Cursor<'_>, or_replace: bool) -> Result<Definition> {
+pub(super) fn aggregate(c: &mut Cursor<'_>, or_replace: bool) -> Result<DdlStatement> {
     let name = c.object_name()?;
     let is_older = c.tokens.get(c.at + 2).is_some_and(|third| third.token == Token::Eq);
     let listed = if is_older { None } else { Some(aggregate_arguments(c)?) };
@@ -157,11 +157,11 @@ pub(super) fn aggregate(c: &mut Cursor<'_>, or_replace: bool) -> Result<Definiti
         (None, None) => return wrong("aggregate input type must be specified"),
         (Some(_), Some(_)) => return wrong("basetype is redundant with aggregate input type specification"),
     };
-    Ok(Definition::CreateAggregate(CreateAggregate { name, or_replace, args, parameters }))
+    Ok(DdlStatement::CreateAggregate(CreateAggregate { name, or_replace, args, parameters }))
 }
 
 /// Parses what follows CREATE COLLATION.
-pub(super) fn collation(c: &mut Cursor<'_>) -> Result<Definition> {
+pub(super) fn collation(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     let (name, at) = (c.object_name()?, c.offset());
     let parameters = match c.take(&["from"]) {
@@ -170,5 +170,5 @@ pub(super) fn collation(c: &mut Cursor<'_>) -> Result<Definition> {
         }
         false => list(c)?,
     };
-    Ok(Definition::CreateCollation { name, if_not_exists, parameters })
+    Ok(DdlStatement::CreateCollation { name, if_not_exists, parameters })
 }

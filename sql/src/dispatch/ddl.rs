@@ -3,14 +3,14 @@
 use crate::exec::access::ExecContext;
 use crate::log::audit::Entry;
 use crate::syntax::access::{AccessStatement, Grant, Targets};
-use crate::syntax::definition::{CommentOn, ObjectKind};
-use crate::syntax::{Body, Definition, Statement};
+use crate::syntax::ddl::{CommentOn, ObjectKind};
+use crate::syntax::{Body, DdlStatement, Statement};
 use crate::{Result, ddl, plpgsql, saga, words};
 
 /// Runs one; its command tag.
 pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
-    if let Body::Definition(definition) = &statement.body
-        && let Definition::Do(text) = &**definition
+    if let Body::OwnDdl(definition) = &statement.body
+        && let DdlStatement::Do(text) = &**definition
     {
         let body = plpgsql::Body::of_block(text, cx)?;
         return plpgsql::call(body, cx).await.map(|_| "DO".into());
@@ -30,8 +30,8 @@ async fn define(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<Strin
     if names_saga(&statement.body) {
         saga::upgrade::complete(cx).await?;
     }
-    if let Body::Definition(definition) = &statement.body
-        && let Definition::CreateSaga(create) = &**definition
+    if let Body::OwnDdl(definition) = &statement.body
+        && let DdlStatement::CreateSaga(create) = &**definition
     {
         return saga::create(create, cx).await.map(|()| "CREATE SAGA".into());
     }
@@ -40,11 +40,11 @@ async fn define(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<Strin
 
 fn names_saga(body: &Body) -> bool {
     match body {
-        Body::Definition(definition) => match &**definition {
-            Definition::Drop { kind, .. }
-            | Definition::Alter { kind, .. }
-            | Definition::Comment { on: CommentOn::Object { kind, .. }, .. } => *kind == ObjectKind::Saga,
-            other => matches!(other, Definition::CreateSaga(_)),
+        Body::OwnDdl(definition) => match &**definition {
+            DdlStatement::Drop { kind, .. }
+            | DdlStatement::Alter { kind, .. }
+            | DdlStatement::Comment { on: CommentOn::Object { kind, .. }, .. } => *kind == ObjectKind::Saga,
+            other => matches!(other, DdlStatement::CreateSaga(_)),
         },
         Body::Access(access) => match &**access {
             AccessStatement::Grant(Grant {

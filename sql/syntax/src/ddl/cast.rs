@@ -1,7 +1,7 @@
 //! CREATE CAST and DROP CAST.
 
 use super::function::routine_name;
-use super::{Definition, RoutineName};
+use super::{DdlStatement, RoutineName};
 use crate::cursor::Cursor;
 use sql_types::Result;
 use sqlparser::ast::DataType;
@@ -25,7 +25,7 @@ pub enum CastBy {
 }
 
 /// Parses what follows CREATE; `None`: another object is created.
-pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if !c.take(&["cast"]) {
         return Ok(None);
     }
@@ -45,17 +45,17 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     } else {
         'e'
     };
-    Ok(Some(Definition::CreateCast(CreateCast { source, target, method, context })))
+    Ok(Some(DdlStatement::CreateCast(CreateCast { source, target, method, context })))
 }
 
 /// Parses what follows DROP; `None`: another object is dropped.
-pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if !c.take(&["cast"]) {
         return Ok(None);
     }
     let if_exists = c.take(&["if", "exists"]);
     let (source, target) = types(c)?;
-    Ok(Some(Definition::DropCast { source, target, if_exists, cascade: c.cascade() }))
+    Ok(Some(DdlStatement::DropCast { source, target, if_exists, cascade: c.cascade() }))
 }
 
 /// `(source AS target)`.

@@ -1,7 +1,7 @@
 //! ALTER of relations, types, domains, schemas and databases.
 
 use super::{
-    AlterAction, ColumnHint, Definition, ObjectKind, Triggers, ValuePlace, attribute, function, kind,
+    AlterAction, ColumnHint, DdlStatement, ObjectKind, Triggers, ValuePlace, attribute, function, kind,
     options, partition, policy, sequence_options, table,
 };
 use crate::access::role_name;
@@ -13,7 +13,7 @@ use sqlparser::ast::Ident;
 use sqlparser::tokenizer::Token;
 
 /// Parses the ALTER statements of this module; `None` for any other.
-pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     c.expect(&["alter"])?;
     if c.take(&["statistics"]) {
         return super::statistics::alter(c).map(Some);
@@ -28,7 +28,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
         let number = c.number()?;
         c.expect(&["owner", "to"])?;
         let change = super::LargeObjectChange::Owner(role_name(c)?);
-        return Ok(Some(Definition::LargeObject { number, change }));
+        return Ok(Some(DdlStatement::LargeObject { number, change }));
     }
     let Some(kind) = kind(c) else { return function::alter(c) };
     let if_exists = c.take(&["if", "exists"]);
@@ -43,7 +43,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     if kind == ObjectKind::Table
         && let Some(action) = partition::action(c)?
     {
-        return Ok(Some(Definition::Alter { kind, name, if_exists, only, actions: vec![action] }));
+        return Ok(Some(DdlStatement::Alter { kind, name, if_exists, only, actions: vec![action] }));
     }
     let actions = match shared(c)? {
         Some(action @ AlterAction::RenameColumn { .. }) if kind == ObjectKind::Type => {
@@ -89,7 +89,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
             }
         },
     };
-    Ok(Some(Definition::Alter { kind, name, if_exists, only, actions }))
+    Ok(Some(DdlStatement::Alter { kind, name, if_exists, only, actions }))
 }
 
 /// An extension's version: a word or a string.

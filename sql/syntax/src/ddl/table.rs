@@ -1,7 +1,7 @@
 //! CREATE TABLE with columns of its own, of a type or of a partitioned table.
 
 use super::partition::{ForValues, PartitionBy, for_values, partition_by};
-use super::{Definition, create, options};
+use super::{DdlStatement, create, options};
 use crate::cursor::Cursor;
 use crate::rewrite::rewritten;
 use crate::shape::check_shape;
@@ -75,14 +75,14 @@ impl LikePart {
 }
 
 /// Reads all that follows CREATE TABLE.
-pub(super) fn table(c: &mut Cursor<'_>, temporary: bool, unlogged: bool) -> Result<Definition> {
+pub(super) fn table(c: &mut Cursor<'_>, temporary: bool, unlogged: bool) -> Result<DdlStatement> {
     check_shape(c.text, c.tokens, c.end)?;
     let tokens = rewritten(c.text, c.tokens.to_vec());
     let mut rest = Cursor { text: c.text, tokens: &tokens, at: c.at, end: c.end };
     let table = CreateTable { temporary, unlogged, ..clauses(&mut rest)? };
     rest.finish()?;
     c.at = c.tokens.len();
-    Ok(Definition::CreateTable(table))
+    Ok(DdlStatement::CreateTable(table))
 }
 
 fn clauses(c: &mut Cursor<'_>) -> Result<CreateTable> {

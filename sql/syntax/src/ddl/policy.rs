@@ -1,6 +1,6 @@
 //! CREATE, ALTER and DROP POLICY.
 
-use super::{Definition, create};
+use super::{DdlStatement, create};
 use crate::access::{RoleName, role_name};
 use crate::cursor::Cursor;
 use crate::words::PolicyCommand;
@@ -26,9 +26,9 @@ pub struct PolicyTerms {
 }
 
 /// Parses what follows CREATE; `None`: another object is created.
-pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if c.take(&["policy"]) {
-        return policy(c).map(|create| Some(Definition::CreatePolicy(create)));
+        return policy(c).map(|create| Some(DdlStatement::CreatePolicy(create)));
     }
     Ok(None)
 }
@@ -67,7 +67,7 @@ fn terms(c: &mut Cursor<'_>) -> Result<PolicyTerms> {
 }
 
 /// Parses what follows ALTER; `None`: another object is altered.
-pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if !c.take(&["policy"]) {
         return Ok(None);
     }
@@ -75,18 +75,18 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     c.expect(&["on"])?;
     let table = c.object_name()?;
     let rename = if c.take(&["rename", "to"]) { Some(c.ident()?) } else { None };
-    Ok(Some(Definition::AlterPolicy { name, table, rename, terms: terms(c)? }))
+    Ok(Some(DdlStatement::AlterPolicy { name, table, rename, terms: terms(c)? }))
 }
 
 /// Parses what follows DROP; `None`: another object is dropped.
-pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if c.take(&["policy"]) {
         let if_exists = c.take(&["if", "exists"]);
         let name = c.ident()?;
         c.expect(&["on"])?;
         let table = c.object_name()?;
         c.cascade();
-        return Ok(Some(Definition::DropPolicy { name, table, if_exists }));
+        return Ok(Some(DdlStatement::DropPolicy { name, table, if_exists }));
     }
     Ok(None)
 }

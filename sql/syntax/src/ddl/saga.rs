@@ -1,6 +1,6 @@
 //! CREATE and EXPLAIN SAGA.
 
-use super::Definition;
+use super::DdlStatement;
 use crate::cursor::Cursor;
 use crate::lexer::{end_of, offset_of};
 use crate::session::isolation;
@@ -59,7 +59,7 @@ pub struct Retry {
 }
 
 /// Parses what follows CREATE [OR REPLACE] SAGA.
-pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Definition> {
+pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<DdlStatement> {
     let start = c.tokens.first().and_then(|token| offset_of(token.span)).unwrap_or(0);
     let mut qualifiers = c.qualified()?;
     let name = qualifiers.pop().unwrap_or_default();
@@ -82,7 +82,7 @@ pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Definition>
     let body_end = c.tokens.get(c.at - 1).and_then(|token| end_of(token.span)).unwrap_or(c.end);
     let body = c.text[body_start..body_end].to_owned();
     let source = c.text[start..c.end].trim_end().to_owned();
-    Ok(Definition::CreateSaga(CreateSaga {
+    Ok(DdlStatement::CreateSaga(CreateSaga {
         qualifiers,
         name,
         or_replace,

@@ -1,7 +1,7 @@
 //! CREATE DATABASE, CREATE EXTENSION, CREATE VIEW, CREATE TABLE AS, SELECT INTO, CREATE SEQUENCE, CREATE TYPE, CREATE DOMAIN.
 
 use super::{
-    CreateDomain, CreateExtension, CreateTableAs, CreateView, Definition, alter, attribute, cast, function,
+    CreateDomain, CreateExtension, CreateTableAs, CreateView, DdlStatement, alter, attribute, cast, function,
     option_value, options, parameters, policy, saga, sequence_options, table,
 };
 use crate::access::role_name;
@@ -15,7 +15,7 @@ use sqlparser::ast::ColumnOption;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
 /// Parses the CREATE statements of this module.
-pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     c.expect(&["create"])?;
     if c.word() == Some("schema") {
         return super::schema::create(c);
@@ -47,16 +47,16 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     } else if c.take(&["recursive", "view"]) {
         Some(recursive_view(c, or_replace, temporary)?)
     } else if c.take(&["materialized", "view"]) {
-        Some(Definition::CreateTableAs(CreateTableAs { materialized: true, ..table_as(c)? }))
+        Some(DdlStatement::CreateTableAs(CreateTableAs { materialized: true, ..table_as(c)? }))
     } else if c.word() == Some("table") && is_from_query(c) {
         c.at += 1;
-        Some(Definition::CreateTableAs(CreateTableAs { temporary, unlogged, ..table_as(c)? }))
+        Some(DdlStatement::CreateTableAs(CreateTableAs { temporary, unlogged, ..table_as(c)? }))
     } else if c.take(&["table"]) {
         Some(table::table(c, temporary, unlogged)?)
     } else if c.take(&["sequence"]) {
         let if_not_exists = c.take(&["if", "not", "exists"]);
         let name = c.object_name()?;
-        Some(Definition::CreateSequence {
+        Some(DdlStatement::CreateSequence {
             name,
             temporary,
             unlogged,
@@ -108,7 +108,7 @@ fn outside(tokens: &[TokenWithSpan], word: &str) -> Option<usize> {
 }
 
 /// `CREATE DATABASE name [WITH] [option [=] value …]`.
-fn database(c: &mut Cursor<'_>) -> Result<Definition> {
+fn database(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let name = c.object_name()?;
     c.take(&["with"]);
     let (mut owner, mut options) = (None, vec![]);
@@ -122,11 +122,11 @@ fn database(c: &mut Cursor<'_>) -> Result<Definition> {
             _ => options.push((option, option_value(c)?)),
         }
     }
-    Ok(Definition::CreateDatabase { name, owner, options })
+    Ok(DdlStatement::CreateDatabase { name, owner, options })
 }
 
 /// `CREATE EXTENSION [IF NOT EXISTS] name [WITH] [SCHEMA schema] [VERSION version] [CASCADE]`.
-fn extension(c: &mut Cursor<'_>) -> Result<Definition> {
+fn extension(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     let name = c.ident()?;
     c.take(&["with"]);
@@ -140,10 +140,10 @@ fn extension(c: &mut Cursor<'_>) -> Result<Definition> {
             return Err(c.error());
         }
     }
-    Ok(Definition::CreateExtension(CreateExtension { name, if_not_exists, schema, version }))
+    Ok(DdlStatement::CreateExtension(CreateExtension { name, if_not_exists, schema, version }))
 }
 
-fn view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<Definition> {
+fn view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<DdlStatement> {
     let name = c.object_name()?;
     let columns = column_names(c)?;
     let mut options = if c.take(&["with"]) { options(c)? } else { vec![] };
@@ -170,18 +170,18 @@ fn view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<Definit
     }
     let query = query(c, end)?;
     c.at = c.tokens.len();
-    Ok(Definition::CreateView(CreateView { name, or_replace, temporary, columns, options, query }))
+    Ok(DdlStatement::CreateView(CreateView { name, or_replace, temporary, columns, options, query }))
 }
 
 /// A view whose query is the only one of a WITH RECURSIVE, under the view's name.
-fn recursive_view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<Definition> {
+fn recursive_view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<DdlStatement> {
     let start = c.at;
     let name = c.qualified()?.pop().unwrap_or_default();
     c.expect_token(&Token::LParen)?;
     let columns: Vec<String> = c.names()?.iter().map(|column| quote_identifier(column)).collect();
     c.at = start;
     let mut definition = view(c, or_replace, temporary)?;
-    if let Definition::CreateView(CreateView { query, .. }) = &mut definition {
+    if let DdlStatement::CreateView(CreateView { query, .. }) = &mut definition {
         let (name, columns) = (quote_identifier(&name), columns.join(", "));
         let head = format!("WITH RECURSIVE {name}({columns}) AS (");
         // The query keeps its place in the text, for errors.
@@ -275,7 +275,7 @@ pub(super) fn on_commit(c: &mut Cursor<'_>) -> Result<OnCommit> {
 }
 
 /// `SELECT … INTO table FROM …`: the query without its INTO, and the table.
-pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<Definition>> {
+pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<DdlStatement>> {
     let Some(at) = outside(c.tokens, "into") else { return Ok(None) };
     // `INSERT INTO` after a WITH is not SELECT INTO, nor is a column label INTO, which follows AS.
     let before = at.checked_sub(1).map(|before| &c.tokens[before].token);
@@ -300,7 +300,7 @@ pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<Definition>> {
     target.take(&["table"]);
     let name = target.object_name()?;
     let tokens = c.tokens[..at].iter().chain(&c.tokens[target.at..]).cloned().collect();
-    Ok(Some(Definition::CreateTableAs(CreateTableAs {
+    Ok(Some(DdlStatement::CreateTableAs(CreateTableAs {
         name,
         if_not_exists: false,
         temporary,
@@ -315,22 +315,22 @@ pub(crate) fn select_into(c: &Cursor<'_>) -> Result<Option<Definition>> {
     })))
 }
 
-fn new_type(c: &mut Cursor<'_>) -> Result<Definition> {
+fn new_type(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let name = c.object_name()?;
     if !c.take(&["as"]) {
         return Err(sql_types::SqlError::not_built("a base type or shell type"));
     }
     if c.take(&["range"]) {
-        return Ok(Definition::CreateRange { name, parameters: parameters::list(c)? });
+        return Ok(DdlStatement::CreateRange { name, parameters: parameters::list(c)? });
     }
     let is_enum = c.take(&["enum"]);
     if !is_enum {
-        return Ok(Definition::CreateComposite { name, attributes: c.items_in_parentheses(attribute)? });
+        return Ok(DdlStatement::CreateComposite { name, attributes: c.items_in_parentheses(attribute)? });
     }
-    Ok(Definition::CreateEnum { name, labels: c.items_in_parentheses(Cursor::string)? })
+    Ok(DdlStatement::CreateEnum { name, labels: c.items_in_parentheses(Cursor::string)? })
 }
 
-fn domain(c: &mut Cursor<'_>) -> Result<Definition> {
+fn domain(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let name = c.object_name()?;
     c.take(&["as"]);
     let base = c.part(|p| p.parse_data_type())?;
@@ -347,7 +347,7 @@ fn domain(c: &mut Cursor<'_>) -> Result<Definition> {
             _ => return Err(c.error()),
         }
     }
-    Ok(Definition::CreateDomain(domain))
+    Ok(DdlStatement::CreateDomain(domain))
 }
 
 /// `( expression )`.

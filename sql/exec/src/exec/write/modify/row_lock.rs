@@ -34,7 +34,7 @@ impl ChangedKeys {
 }
 
 /// What a found row is once it is locked.
-pub(super) enum Claimed {
+pub(super) enum LockOutcome {
     Unchanged,
     /// Its key and newest version, which meets the predicate too.
     Newer(Key, Vec<Datum>),
@@ -44,7 +44,7 @@ pub(super) enum Claimed {
 
 impl ModifyExecutor<'_, '_> {
     /// The locked row that an UPDATE or DELETE changes, whose table becomes the current one; `None`: the row is left alone.
-    pub(super) async fn claim(
+    pub(super) async fn lock_target(
         &mut self,
         rows: &TargetRows,
         found: Found,
@@ -60,9 +60,9 @@ impl ModifyExecutor<'_, '_> {
             return Ok(None);
         }
         Ok(match self.lock_found(rows, &key, &row, mode).await? {
-            Claimed::Unchanged => Some((key, row)),
-            Claimed::Newer(key, row) => self.passes_filter(&row).await?.then_some((key, row)),
-            Claimed::Gone => None,
+            LockOutcome::Unchanged => Some((key, row)),
+            LockOutcome::Newer(key, row) => self.passes_filter(&row).await?.then_some((key, row)),
+            LockOutcome::Gone => None,
         })
     }
 
@@ -79,10 +79,10 @@ impl ModifyExecutor<'_, '_> {
         key: &Key,
         row: &[Datum],
         mode: LockMode,
-    ) -> Result<Claimed> {
+    ) -> Result<LockOutcome> {
         let locked = self.lock_seen(key, mode).await?;
         if !locked.changed_since_snapshot {
-            return Ok(Claimed::Unchanged);
+            return Ok(LockOutcome::Unchanged);
         }
         Box::pin(self.recheck(rows, key, row, mode)).await
     }
@@ -93,12 +93,12 @@ impl ModifyExecutor<'_, '_> {
         key: &Key,
         row: &[Datum],
         mode: LockMode,
-    ) -> Result<Claimed> {
-        let Some(key) = self.follow_row(key, mode).await? else { return Ok(Claimed::Gone) };
+    ) -> Result<LockOutcome> {
+        let Some(key) = self.follow_row(key, mode).await? else { return Ok(LockOutcome::Gone) };
         if self.wrote(&key).await? {
-            return Ok(Claimed::Newer(key, row.to_vec()));
+            return Ok(LockOutcome::Newer(key, row.to_vec()));
         }
-        let Some(newest) = self.latest(&key).await? else { return Ok(Claimed::Gone) };
+        let Some(newest) = self.latest(&key).await? else { return Ok(LockOutcome::Gone) };
         let mut newest = self.decode(&key, &newest)?;
         newest.extend_from_slice(&row[self.codec().width()..]);
         let fits = match rows {
@@ -106,7 +106,7 @@ impl ModifyExecutor<'_, '_> {
             TargetRows::ChildTables(read) => read.fits(&self.eval, &self.as_named(&newest))?,
             TargetRows::Query(query) => self.recheck_joined(query, &key, &mut newest).await?,
         };
-        Ok(if fits { Claimed::Newer(key, newest) } else { Claimed::Gone })
+        Ok(if fits { LockOutcome::Newer(key, newest) } else { LockOutcome::Gone })
     }
 
     /// Whether the newest version of a row meets a query's predicate. Updates what the query had computed from the row.

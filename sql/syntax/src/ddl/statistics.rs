@@ -1,6 +1,6 @@
 //! CREATE, ALTER and DROP STATISTICS.
 
-use super::Definition;
+use super::DdlStatement;
 use crate::access::{RoleName, role_name};
 use crate::cursor::Cursor;
 use sql_types::Result;
@@ -25,7 +25,7 @@ pub enum StatisticsChange {
 }
 
 /// Parses what follows CREATE STATISTICS.
-pub(super) fn create(c: &mut Cursor<'_>) -> Result<Definition> {
+pub(super) fn create(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     if c.word() == Some("on") {
         return Err(c.error());
@@ -39,7 +39,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Definition> {
     c.expect(&["on"])?;
     let columns = c.list(|c| c.part(|p| p.parse_expr()))?;
     c.expect(&["from"])?;
-    Ok(Definition::CreateStatistics(CreateStatistics {
+    Ok(DdlStatement::CreateStatistics(CreateStatistics {
         name,
         if_not_exists,
         kinds,
@@ -49,7 +49,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Definition> {
 }
 
 /// Parses what follows ALTER STATISTICS.
-pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Definition> {
+pub(super) fn alter(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let if_exists = c.take(&["if", "exists"]);
     let name = c.object_name()?;
     let change = match () {
@@ -61,13 +61,13 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Definition> {
             StatisticsChange::Target(c.integer()?.ok_or_else(|| c.error())?)
         }
     };
-    Ok(Definition::AlterStatistics { name, if_exists, change })
+    Ok(DdlStatement::AlterStatistics { name, if_exists, change })
 }
 
 /// Parses what follows DROP STATISTICS.
-pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Definition> {
+pub(super) fn drop(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let if_exists = c.take(&["if", "exists"]);
     let names = c.list(Cursor::object_name)?;
     c.cascade();
-    Ok(Definition::DropStatistics { names, if_exists })
+    Ok(DdlStatement::DropStatistics { names, if_exists })
 }

@@ -1,6 +1,6 @@
 //! CREATE SCHEMA with the objects that the schema begins with.
 
-use super::Definition;
+use super::DdlStatement;
 use crate::cursor::Cursor;
 use crate::rewrite::word_at;
 use crate::statement;
@@ -11,7 +11,7 @@ use sqlparser::tokenizer::Token;
 const KINDS: [&str; 5] = ["sequence", "table", "view", "index", "trigger"];
 
 /// At SCHEMA; `None`: nothing but the schema is made.
-pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     let starts = element_starts(c);
     let Some(first) = starts.first().copied() else { return Ok(None) };
     if c.word_at(1) == Some("if") {
@@ -29,7 +29,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     elements.sort_by_key(|(creation_order, _)| *creation_order);
     c.at = c.tokens.len();
     let elements = elements.into_iter().map(|(_, element)| element).collect();
-    Ok(Some(Definition::CreateSchema { schema, elements }))
+    Ok(Some(DdlStatement::CreateSchema { schema, elements }))
 }
 
 fn element_starts(c: &Cursor<'_>) -> Vec<usize> {

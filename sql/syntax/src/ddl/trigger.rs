@@ -1,6 +1,6 @@
 //! CREATE and ALTER TRIGGER.
 
-use super::{Definition, create, option_value};
+use super::{DdlStatement, create, option_value};
 use crate::cursor::Cursor;
 use crate::words::{Deferral, TriggerEvent, TriggerTiming};
 use sql_types::{Result, SqlError, SqlState};
@@ -26,7 +26,7 @@ pub struct CreateTrigger {
 }
 
 /// Parses what follows CREATE [OR REPLACE]; `None`: it is not a trigger.
-pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<Definition>> {
+pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<DdlStatement>> {
     let is_constraint = c.take(&["constraint", "trigger"]);
     if !is_constraint && !c.take(&["trigger"]) {
         return Ok(None);
@@ -74,7 +74,7 @@ pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<Defi
     }
     let function = c.object_name()?;
     let args = c.items_in_parentheses(option_value)?;
-    Ok(Some(Definition::CreateTrigger(CreateTrigger {
+    Ok(Some(DdlStatement::CreateTrigger(CreateTrigger {
         name,
         or_replace,
         constraint,
@@ -92,7 +92,7 @@ pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<Defi
 }
 
 /// Parses what follows ALTER; `None`: it is not a trigger.
-pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if !c.take(&["trigger"]) {
         return Ok(None);
     }
@@ -103,7 +103,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
         return Err(SqlError::not_built("ALTER TRIGGER ... DEPENDS ON EXTENSION"));
     }
     c.expect(&["rename", "to"])?;
-    Ok(Some(Definition::RenameTrigger { name, table, to: c.ident()? }))
+    Ok(Some(DdlStatement::RenameTrigger { name, table, to: c.ident()? }))
 }
 
 fn events(c: &mut Cursor<'_>) -> Result<(Vec<TriggerEvent>, Vec<Ident>)> {

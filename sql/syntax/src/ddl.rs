@@ -49,7 +49,7 @@ pub use table::{CreateTable, LikePart, TableElement, TableOrigin};
 pub use trigger::CreateTrigger;
 
 #[derive(Clone, Debug)]
-pub enum Definition {
+pub enum DdlStatement {
     /// Without an owner it belongs to its creator. The other options by name; `DEFAULT` is not kept.
     CreateDatabase {
         name: ObjectName,
@@ -507,7 +507,7 @@ pub enum CommentOn {
 }
 
 /// Parses a DDL statement; `None` leaves it to the `sqlparser` crate.
-pub(super) fn definition(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn statement(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     let start = c.at;
     let read = match c.word() {
         Some("create") => create::create(c)?,
@@ -553,7 +553,7 @@ fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
     WORDS.iter().find(|(words, _)| c.take(words)).map(|(_, kind)| *kind)
 }
 
-fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     c.expect(&["drop"])?;
     if c.take(&["statistics"]) {
         return statistics::drop(c).map(Some);
@@ -577,10 +577,10 @@ fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
             c.expect_token(&Token::RParen)?;
             force = true;
         }
-        return Ok(Some(Definition::Drop { kind, concurrently, if_exists, names, cascade: false, force }));
+        return Ok(Some(DdlStatement::Drop { kind, concurrently, if_exists, names, cascade: false, force }));
     }
     let cascade = c.cascade();
-    Ok(Some(Definition::Drop { kind, concurrently, if_exists, names, cascade, force }))
+    Ok(Some(DdlStatement::Drop { kind, concurrently, if_exists, names, cascade, force }))
 }
 
 /// `name type [COLLATE …]`, an attribute of a composite type.
@@ -592,12 +592,12 @@ fn attribute(c: &mut Cursor<'_>) -> Result<ColumnDef> {
     }
 }
 
-fn comment(c: &mut Cursor<'_>) -> Result<Definition> {
+fn comment(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     c.expect(&["comment", "on"])?;
     if c.take(&["large", "object"]) {
         let number = c.number()?;
         let change = LargeObjectChange::Comment(comment_text(c)?);
-        return Ok(Definition::LargeObject { number, change });
+        return Ok(DdlStatement::LargeObject { number, change });
     }
     let on = if c.take(&["column"]) {
         let mut table = c.object_name()?;
@@ -629,7 +629,7 @@ fn comment(c: &mut Cursor<'_>) -> Result<Definition> {
             }
         }
     };
-    Ok(Definition::Comment { on, text: comment_text(c)? })
+    Ok(DdlStatement::Comment { on, text: comment_text(c)? })
 }
 
 fn comment_text(c: &mut Cursor<'_>) -> Result<Option<String>> {
@@ -638,7 +638,7 @@ fn comment_text(c: &mut Cursor<'_>) -> Result<Option<String>> {
     Ok(text.filter(|text| !text.is_empty()))
 }
 
-fn reindex(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+fn reindex(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     c.expect(&["reindex"])?;
     let options = utility_options(c, "REINDEX", &["verbose", "concurrently", "tablespace"])?;
     let is_on = |value: &str| matches!(value, "true" | "on" | "1");
@@ -655,7 +655,7 @@ fn reindex(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
     };
     let concurrently = c.take(&["concurrently"])
         || options.iter().any(|(name, value)| name == "concurrently" && is_on(value));
-    Ok(Some(Definition::Reindex { what, name: c.object_name()?, concurrently }))
+    Ok(Some(DdlStatement::Reindex { what, name: c.object_name()?, concurrently }))
 }
 
 /// `(name [value], …)` after the first word of a command; nothing where no parenthesis is.
@@ -677,24 +677,24 @@ fn utility_options(c: &mut Cursor<'_>, command: &str, known: &[&str]) -> Result<
     Ok(options)
 }
 
-fn cluster(c: &mut Cursor<'_>) -> Result<Definition> {
+fn cluster(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     c.expect(&["cluster"])?;
     utility_options(c, "CLUSTER", &["verbose"])?;
     c.take(&["verbose"]);
     if c.at_end() {
-        return Ok(Definition::Cluster { table: None, index: None });
+        return Ok(DdlStatement::Cluster { table: None, index: None });
     }
     let mut name = c.object_name()?;
     if c.take(&["on"]) {
         // The older form names the index first.
         let index = name.0.pop().and_then(|part| part.as_ident().cloned());
-        return Ok(Definition::Cluster { table: Some(c.object_name()?), index });
+        return Ok(DdlStatement::Cluster { table: Some(c.object_name()?), index });
     }
     let index = if c.take(&["using"]) { Some(c.ident()?) } else { None };
-    Ok(Definition::Cluster { table: Some(name), index })
+    Ok(DdlStatement::Cluster { table: Some(name), index })
 }
 
-fn refresh(c: &mut Cursor<'_>) -> Result<Definition> {
+fn refresh(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     c.expect(&["refresh", "materialized", "view"])?;
     let concurrently = c.take(&["concurrently"]);
     let name = c.object_name()?;
@@ -702,7 +702,7 @@ fn refresh(c: &mut Cursor<'_>) -> Result<Definition> {
     if !no_data {
         c.take(&["with", "data"]);
     }
-    Ok(Definition::Refresh { name, concurrently, with_data: !no_data })
+    Ok(DdlStatement::Refresh { name, concurrently, with_data: !no_data })
 }
 
 /// `( name [= value], … )`: storage parameters and the like.

@@ -2,7 +2,7 @@
 
 use super::alter::shared;
 use super::options::{RoutineOptions, conflicting};
-use super::{AlterAction, Definition, trigger};
+use super::{AlterAction, DdlStatement, trigger};
 use crate::cursor::Cursor;
 use crate::words::FunctionLanguage;
 use sql_types::{Result, SqlError, SqlState};
@@ -87,11 +87,11 @@ pub enum ArgumentMode {
 }
 
 /// Parses what follows CREATE [OR REPLACE]; `None`: another object is created.
-pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<Definition>> {
+pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<DdlStatement>> {
     let is_procedure = c.take(&["procedure"]);
     if is_procedure || c.take(&["function"]) {
         let create = function(c, is_procedure, or_replace)?;
-        return Ok(Some(Definition::CreateFunction(create)));
+        return Ok(Some(DdlStatement::CreateFunction(create)));
     }
     trigger::create(c, or_replace)
 }
@@ -232,11 +232,11 @@ fn mode(c: &mut Cursor<'_>) -> Result<Option<ArgumentMode>> {
 }
 
 /// Parses what follows DROP; `None`: another object is dropped.
-pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if let Some(kind) = routine_kind(c) {
         let if_exists = c.take(&["if", "exists"]);
         let routines = c.list(routine_name)?;
-        return Ok(Some(Definition::DropRoutine { kind, routines, if_exists, cascade: c.cascade() }));
+        return Ok(Some(DdlStatement::DropRoutine { kind, routines, if_exists, cascade: c.cascade() }));
     }
     if c.take(&["trigger"]) {
         let if_exists = c.take(&["if", "exists"]);
@@ -244,13 +244,13 @@ pub(super) fn drop(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
         c.expect(&["on"])?;
         let table = c.object_name()?;
         c.cascade();
-        return Ok(Some(Definition::DropTrigger { name, table, if_exists }));
+        return Ok(Some(DdlStatement::DropTrigger { name, table, if_exists }));
     }
     Ok(None)
 }
 
 /// ALTER of a function or procedure; `None`: of something else.
-pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
+pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     let Some(kind) = routine_kind(c) else { return Ok(None) };
     let name = routine_name(c)?;
     let action = match shared(c)? {
@@ -260,7 +260,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<Definition>> {
         Some(_) => return Err(c.error()),
         None => own_action(c)?,
     };
-    Ok(Some(Definition::AlterRoutine { kind, name, action }))
+    Ok(Some(DdlStatement::AlterRoutine { kind, name, action }))
 }
 
 fn own_action(c: &mut Cursor<'_>) -> Result<RoutineAction> {
@@ -298,7 +298,7 @@ pub(crate) fn routine_name(c: &mut Cursor<'_>) -> Result<RoutineName> {
 }
 
 /// `DO [LANGUAGE plpgsql] 'body'`.
-pub(super) fn block(c: &mut Cursor<'_>) -> Result<Definition> {
+pub(super) fn block(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     c.expect(&["do"])?;
     let mut named = None;
     if c.take(&["language"]) {
@@ -309,7 +309,7 @@ pub(super) fn block(c: &mut Cursor<'_>) -> Result<Definition> {
         named = Some(c.label()?);
     }
     match named.as_deref().map(language).transpose()? {
-        None | Some(FunctionLanguage::PlPgSql) => Ok(Definition::Do(body)),
+        None | Some(FunctionLanguage::PlPgSql) => Ok(DdlStatement::Do(body)),
         Some(_) => Err(SqlError::new(
             SqlState::FEATURE_NOT_SUPPORTED,
             "language \"sql\" does not support inline code execution",
