@@ -153,7 +153,7 @@ mod tests {
         assert_eq!(open("name", |_| true, Some(&key("one")), file.clone()).unwrap(), b"secret");
         assert_eq!(open("name", |_| true, Some(&key("two")), file.clone()), Err(Fault::OtherKey));
         assert_eq!(open("name", |_| true, None, file), Err(Fault::OtherKey));
-        let plain = close("name", &[], None, b"planted");
+        let plain = close("name", &[], None, b"spoofed");
         assert_eq!(open("name", |_| true, Some(&key("one")), plain), Err(Fault::OtherKey));
     }
 }

@@ -7,7 +7,7 @@
 //! - all rows together have its keys: rows were only changed;
 //! - otherwise some may be gone, and the chunk is written whole.
 //!
-//! That requires nothing of the time between two backups: no history is kept for it, and any node can take the next one.
+//! That requires nothing of the time between two backups: no history is retained for it, and any node can take the next one.
 
 pub(crate) mod chunk;
 mod pace;

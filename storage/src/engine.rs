@@ -1,6 +1,6 @@
 //! Row engines: ordered byte maps that apply replicated batches.
 //!
-//! The contract, kept by every implementation and tested by one conformance suite:
+//! The contract, met by every implementation and tested by one conformance suite:
 //! 1. A batch is atomic and visible when `apply` returns; it is not durable, and `apply` never syncs.
 //! 2. After a crash an engine's state equals some prefix of the applied batches.
 //! 3. `ApplyState` is written in the same atom as the data it belongs to; `persisted` reads it from

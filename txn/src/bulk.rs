@@ -190,7 +190,7 @@ impl Run {
 pub struct Load {
     run: Run,
     /// In place of `run`, until it is written.
-    claimed: Option<BulkLock>,
+    bulk_lock: Option<BulkLock>,
     /// The run is written at the latest when it has so many bytes.
     max: usize,
     memory: Share,
@@ -208,13 +208,13 @@ impl Load {
     pub fn new(db: &TxnDb, indexes: usize) -> Load {
         let memory = db.participant.memory.share();
         let (run, max) = (Run::new(indexes), FIRST_RUN);
-        let (claimed, large, running, free) = (None, None, None, None);
-        Load { run, claimed, max, memory, noted: 0, full: false, large, running, free }
+        let (bulk_lock, large, running, free) = (None, None, None, None);
+        Load { run, bulk_lock, max, memory, noted: 0, full: false, large, running, free }
     }
 
     /// Adds a write to an index.
     pub fn push(&mut self, index: usize, write: RunWrite<'_>) {
-        debug_assert!(self.claimed.is_none(), "a run that is claimed is written next");
+        debug_assert!(self.bulk_lock.is_none(), "a run that is locked is written next");
         self.run.push(index, write);
     }
 
@@ -251,13 +251,13 @@ impl Load {
             return Ok(());
         }
         let run = Arc::new(std::mem::take(&mut self.run));
-        let bulk_lock = self.claimed.insert(BulkLock::publish(&txn.db, &spill::spill_area_of(txn)?, run));
+        let bulk_lock = self.bulk_lock.insert(BulkLock::publish(&txn.db, &spill::spill_area_of(txn)?, run));
         bulk_lock.settle(txn, timeout).await
     }
 
     /// What has been pushed since the last write.
     pub fn run(&self) -> &Run {
-        self.claimed.as_ref().map_or(&self.run, BulkLock::run)
+        self.bulk_lock.as_ref().map_or(&self.run, BulkLock::run)
     }
 
     /// Whether all there is goes through the transaction's buffer.
@@ -281,7 +281,7 @@ impl Load {
         (self.max, self.noted, self.full) = (self.max.saturating_mul(2), 0, false);
         let indexes = self.run().entries.len();
         let next = self.free.take().unwrap_or_else(|| Run::new(indexes));
-        let run = Sorted { bulk_lock: self.claimed.take(), run: std::mem::replace(&mut self.run, next) };
+        let run = Sorted { bulk_lock: self.bulk_lock.take(), run: std::mem::replace(&mut self.run, next) };
         let at = txn.buffer.write().spilled_run();
         for index in run.get().indexes() {
             let mut writes = run.get().index(index);
@@ -308,7 +308,7 @@ impl Load {
     /// Writes the last run, sorted as the others, and waits for all of them. Few writes go through the
     /// transaction's buffer, and commit in one round.
     pub async fn finish(mut self, txn: &mut Transaction) -> Result<()> {
-        if self.claimed.is_none() && self.is_small() {
+        if self.bulk_lock.is_none() && self.is_small() {
             txn.write_run(&self.run);
             return Ok(());
         }

@@ -142,7 +142,7 @@ impl TxnDb {
         Ok(())
     }
 
-    /// How long old versions are kept.
+    /// How long old versions are retained.
     pub fn gc_ttl(&self) -> Duration {
         self.limits.gc_ttl
     }

@@ -103,7 +103,7 @@ impl InjectedBug {
     }
 
     #[cfg(test)]
-    pub(crate) fn plant(&self, bug: Option<Bug>) {
+    pub(crate) fn inject(&self, bug: Option<Bug>) {
         *self.bug.lock() = bug;
     }
 }

@@ -52,7 +52,7 @@ fn last_key(iter: &mut AnyIter, span: &Span) -> Result<Option<Vec<u8>>> {
     })
 }
 
-/// `pieces - 1` byte strings at equal distances between two keys.
+/// `key_ranges - 1` byte strings at equal distances between two keys.
 fn between(first: &[u8], last: &[u8], key_ranges: usize) -> Vec<Vec<u8>> {
     let same = first.iter().zip(last).take_while(|(a, b)| a == b).count();
     let number = |key: &[u8]| {

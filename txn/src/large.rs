@@ -320,7 +320,7 @@ pub(crate) struct LargeTxns {
     count: AtomicUsize,
     list: RwLock<Vec<Arc<Large>>>,
     /// Bulk locks made so far; locked while one is published (`bulk_locks`).
-    claimed: Mutex<u64>,
+    last_bulk_lock: Mutex<u64>,
 }
 
 impl LargeTxns {

@@ -1,4 +1,4 @@
-//! The location of backups, as users write it: `/a/folder`, or `s3://bucket/prefix?endpoint=…`, `gs://…`, `az://…`.
+//! The location of backups, as users write it: `/a/directory`, or `s3://bucket/prefix?endpoint=…`, `gs://…`, `az://…`.
 //!
 //! A location is shown in views and logs, so it holds no secret: keys come from the environment of the process.
 

@@ -28,7 +28,7 @@ pub struct LogOptions {
     /// Bytes of a segment; a segment takes the records that wait when it fills up, so it may end
     /// larger. Smaller segments are let go sooner, larger ones are created less often.
     pub segment_bytes: u64,
-    /// Bytes of entry data kept in memory for readers.
+    /// Bytes of entry data cached in memory for readers.
     pub cache_bytes: usize,
     /// Bytes of all segments above which [`RaftLog::pressure`] names the groups that hold the
     /// oldest ones. Bounds disk use and the time of a restart.

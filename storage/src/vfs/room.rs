@@ -16,7 +16,7 @@ const SCARCE_BYTES: u64 = 4 << 30;
 /// Bytes of a file system.
 #[derive(Clone, Copy, Debug)]
 pub struct DiskSpace {
-    /// Without what is kept back for root.
+    /// Without what is reserved for root.
     pub free: u64,
     pub total: u64,
 }

@@ -52,7 +52,7 @@ impl Default for BtreeGc {
 }
 
 impl BtreeGc {
-    /// Keeps what a view at `ts` sees in the B+tree for as long as it is kept in the LSM.
+    /// Keeps what a view at `ts` sees in the B+tree for as long as it is retained in the LSM.
     pub(crate) fn hold(&self, ts: Ts) -> Pin {
         self.views.pin(ts)
     }
@@ -99,7 +99,7 @@ impl TxnDb {
         Ok(())
     }
 
-    /// How long old versions are kept in the B+tree.
+    /// How long old versions are retained in the B+tree.
     pub fn btree_gc_ttl(&self) -> Duration {
         self.limits.btree_gc_ttl.min(self.limits.gc_ttl)
     }

@@ -29,10 +29,10 @@ pub(crate) struct BulkLock {
 impl BulkLock {
     pub(crate) fn publish(db: &TxnDb, large: &Arc<Large>, run: Arc<Run>) -> BulkLock {
         // Under the lock: whoever gets a higher number sees this one.
-        let mut claimed = db.participant.large.claimed.lock();
-        *claimed += 1;
-        large.bulk_locks.write().push((*claimed, run.clone()));
-        BulkLock { large: large.clone(), number: *claimed, run }
+        let mut last_bulk_lock = db.participant.large.last_bulk_lock.lock();
+        *last_bulk_lock += 1;
+        large.bulk_locks.write().push((*last_bulk_lock, run.clone()));
+        BulkLock { large: large.clone(), number: *last_bulk_lock, run }
     }
 
     pub(crate) fn run(&self) -> &Run {
@@ -79,8 +79,8 @@ impl BulkLock {
         let (db, other, run) = (db.clone(), other.clone(), self.run.clone());
         off_thread(move || {
             for index in run.indexes() {
-                let claimed = |key: &&[u8]| bulk_locks.iter().any(|bulk_lock| bulk_lock.makes(key));
-                if let Some(key) = run.new_keys(index).find(claimed) {
+                let is_locked = |key: &&[u8]| bulk_locks.iter().any(|bulk_lock| bulk_lock.makes(key));
+                if let Some(key) = run.new_keys(index).find(is_locked) {
                     return Ok(Some(Key::copy_from_slice(key)));
                 }
                 if let Some(key) = first_in_spill_area(&db, &other, &run, index)? {

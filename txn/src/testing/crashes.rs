@@ -2,7 +2,7 @@
 //!
 //! The process ends at the step that a case is about, mostly with the power, and begins again until it finds nothing
 //! left to do. What must hold:
-//! 1. The rows are all new or all old; all new, if the client was told so.
+//! 1. The rows are all new or all old; all new, if the commit was acknowledged.
 //! 2. What one start has shown, every later one shows.
 //! 3. In the end there is no lock and no record.
 //!

@@ -208,7 +208,7 @@ impl Follower {
 
 fn replica(engine: &MemEngine, limits: &Limits, bug: Option<Bug>) -> Arc<Replica> {
     let replica = Replica::new(Arc::new(engine.clone().into()), limits.clone());
-    replica.db().participant.injected.plant(bug);
+    replica.db().participant.injected.inject(bug);
     replica
 }
 

@@ -190,7 +190,7 @@ fn an_erased_span_is_empty_and_its_neighbours_are_not() {
     assert_eq!(block_on(db.view(db.snapshot_ts()).get(&key(ROWS - 1))).unwrap(), None, "not from the cache");
 }
 
-/// Columns that are kept in memory go by the stamp of their rows.
+/// Columns that are cached in memory go by the stamp of their rows.
 #[test]
 fn erasing_a_span_leaves_alone_what_is_remembered_of_others() {
     let (_, db) = TestNode::start(&limits());

@@ -59,7 +59,7 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<(), String> {
     let (mut rng, limits) = (StdRng::seed_from_u64(seed), Limits::default());
     let start_leader = |engine, floor| {
         let participant = Participant::new(&limits);
-        participant.injected.plant(bug);
+        participant.injected.inject(bug);
         TestNode::restart_with(engine, &limits, floor, participant)
     };
     let (mut node, mut db) = start_leader(MemEngine::new(), Ts(100));

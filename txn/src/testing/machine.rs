@@ -151,7 +151,7 @@ impl Machine {
         let tso = Arc::new(Tso::new(durable_state.clock.clone(), Box::new(move || bell.store(true, SeqCst))));
         let engine = Arc::new(AnyEngine::from(durable_state.engine.clone()));
         let participant = Participant::new(&durable_state.limits);
-        participant.injected.plant(durable_state.bug);
+        participant.injected.inject(durable_state.bug);
         let mut driver = Driver::open(Parts {
             node: NodeId(1),
             engine: engine.clone(),

@@ -164,7 +164,7 @@ pub(super) fn run(seed: u64, bug: Option<Bug>) -> Result<(History, usize), Strin
     let splits = [0, 0, 3][rng.random_range(0..3)];
     let (node, db) = TestNode::start(&limits);
     (0..splits).for_each(|_| node.split(format!("k{}", rng.random_range(0..KEYS)).as_bytes()));
-    node.participant.injected.plant(bug);
+    node.participant.injected.inject(bug);
     let history = Arc::new(Mutex::new(History::default()));
     node.hold(true);
     let mut clients: Vec<BoxFuture<'static, ()>> = (0..CLIENTS)

@@ -48,7 +48,7 @@ fn crash_after(survive: u64, bug: Option<Bug>) -> (Vec<String>, bool, bool) {
     block_on(write(&db, "old")).unwrap();
     node.run_jobs();
     assert_eq!(node.intents(), 0, "resolved");
-    node.participant.injected.plant(bug);
+    node.participant.injected.inject(bug);
     node.lose_after(survive);
     let mut commit = Box::pin(write(&db, "new"));
     let acknowledged = (&mut commit).now_or_never().is_some_and(|outcome| outcome.is_ok());
@@ -57,7 +57,7 @@ fn crash_after(survive: u64, bug: Option<Bug>) -> (Vec<String>, bool, bool) {
     node.run_jobs_until_lost();
     let finished = !node.is_lost();
     let participant = crate::Participant::new(&Limits::default());
-    participant.injected.plant(bug);
+    participant.injected.inject(bug);
     let (node, db) = TestNode::restart_with(engine, &Limits::default(), node.last_ts(), participant);
     let after = rows(&db);
     node.run_jobs();
@@ -130,7 +130,7 @@ fn a_rejected_part_takes_the_others_back() {
 /// Rejects a part of a commit whose other part is durable already, and collects garbage.
 fn rows_after_a_rejection(bug: Option<Bug>) -> Vec<String> {
     let (node, db) = start(MemEngine::new(), Ts(100));
-    node.participant.injected.plant(bug);
+    node.participant.injected.inject(bug);
     block_on(write(&db, "old")).unwrap();
     node.run_jobs();
     node.hold(true);

@@ -53,10 +53,10 @@ fn a_closed_ts_waits_for_what_commits_below_it_and_keeps_later_commits_above() {
     assert!((&mut early).now_or_never().is_none() && (&mut late).now_or_never().is_none());
     assert!(node.apply_nth(1));
     let ts = db.snapshot_ts();
-    let mut fencing = db.close_timestamp(ts).boxed();
-    assert!((&mut fencing).now_or_never().is_none(), "the earlier commit is not applied");
+    let mut closing = db.close_timestamp(ts).boxed();
+    assert!((&mut closing).now_or_never().is_none(), "the earlier commit is not applied");
     node.hold(false);
-    assert_eq!(block_on(fencing).unwrap().unwrap().applied_indexes, node.engine.ranges().unwrap());
+    assert_eq!(block_on(closing).unwrap().unwrap().applied_indexes, node.engine.ranges().unwrap());
 
     let taken_before = Ts(node.last_ts().0 + 1);
     node.last_ts.store(taken_before.0, SeqCst);

@@ -141,7 +141,7 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
         world.report.add("unacknowledged commits", history.lock().settle(&db) as u64);
         check(&history.lock(), &db)?;
         world.live(&machine, &db, &history);
-        world.report.add("lives", 1);
+        world.report.add("restarts", 1);
         world.report.add("commits of several ranges", db.metrics().range_spanning_commits);
         world.report.add("large commits", db.metrics().large_commits);
         world.end();

@@ -70,7 +70,7 @@ fn the_scripts_match_their_goldens() {
 /// The script with its results. An injected bug ends it where it shows: what follows would make no sense.
 pub(super) fn play(text: &str, cache_bytes: usize, bug: Option<Bug>) -> String {
     let (node, db) = TestNode::start(&Limits { cache_bytes, ..Limits::default() });
-    node.participant.injected.plant(bug);
+    node.participant.injected.inject(bug);
     let mut stage = Stage { node, db, sessions: BTreeMap::new(), late: None };
     let mut out = String::new();
     for line in text.lines().filter(|line| !line.starts_with("=>") && !line.starts_with("   =>")) {
@@ -99,7 +99,7 @@ impl Stage {
             ["node", "counts"] => writeln!(out, "=> {}", self.counts()).unwrap(),
             ["node", "split", key] => self.node.split(key.as_bytes()),
             ["node", "resolve"] => drop(self.node.run_jobs()),
-            ["node", "refuse"] => assert!(self.node.reject_next(), "nothing is held"),
+            ["node", "reject"] => assert!(self.node.reject_next(), "nothing is held"),
             ["node", "forget_locks"] => self.node.participant.locks.forget_all(),
             [name, ref command @ ..] => {
                 let session = self.sessions.entry(name.to_string()).or_default();
