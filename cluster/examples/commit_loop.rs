@@ -59,7 +59,7 @@ impl Loop {
             Loop::Parts(sender, _) => {
                 let (reply, replied) = oneshot::channel();
                 sender.send((batch, reply)).expect("the loop runs");
-                replied.await.expect("answered");
+                replied.await.expect("a reply");
             }
         }
     }

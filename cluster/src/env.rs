@@ -39,7 +39,7 @@ impl Env for SystemEnv {
         since_boot().saturating_sub(self.start)
     }
 
-    #[expect(clippy::disallowed_methods, reason = "this is the wall clock's one door")]
+    #[expect(clippy::disallowed_methods, reason = "this is the wall clock's one entry point")]
     fn wall_millis(&self) -> u64 {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         u64::try_from(since.as_millis()).unwrap_or(u64::MAX)

@@ -77,7 +77,7 @@ pub struct Options {
     /// Memory of the node: a size (4GiB) or a share of the machine's or its container's [default: 25%]
     #[arg(long, env = "PHANTOMDB_MEMORY", value_name = "SIZE|PERCENT")]
     pub memory: Option<String>,
-    /// How long old row versions are kept: a time with unit (ms, s, min, h, d) [default: 10min]
+    /// How long old row versions are retained: a time with unit (ms, s, min, h, d) [default: 10min]
     #[arg(long, env = "PHANTOMDB_GC_TTL", value_name = "TIME")]
     pub gc_ttl: Option<String>,
     /// The same for tables with access method btree, if it is shorter [default: 10s]

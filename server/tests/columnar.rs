@@ -38,7 +38,7 @@ async fn start(dir: &Path) -> (Server, Client) {
 
 async fn session(server: &Server) -> Client {
     let client = support::connect(server).await;
-    run(&client, "set phantom.executor = relational").await;
+    run(&client, "set phantom.executor = batch").await;
     client
 }
 

@@ -84,7 +84,7 @@ async fn many_rows_go_to_the_batch_executor_at_once(client: &Client) {
     ] {
         let mut shown = vec![];
         let mut results = vec![];
-        for executor in ["relational", "auto"] {
+        for executor in ["batch", "auto"] {
             query_rows(client, &format!("set phantom.executor = {executor}")).await.unwrap();
             let lines =
                 query_rows(client, &format!("explain (analyze, costs off, timing off, summary off) {query}"))

@@ -40,7 +40,7 @@ async fn compare(client: &Client, generator: &mut Generator, each: usize) {
             let predicate = generator.predicate(index);
             let scanned =
                 run(client, &format!("select id from doc where ({predicate}) is true order by id")).await;
-            let executor = if round % 4 == 3 { "relational" } else { "auto" };
+            let executor = if round % 4 == 3 { "batch" } else { "auto" };
             let query = format!("select id from doc where {predicate} order by id");
             let found = format!("set phantom.executor = {executor}; {query}; reset phantom.executor");
             assert_eq!(run(client, &found).await, scanned, "{executor}: {query}");
@@ -207,7 +207,7 @@ async fn only_rows_with_all_terms_are_fetched() {
     let (_dir, server, client) = started().await;
     fill_wide(&client).await;
     let few = r#"body @> '{"common": true, "rare": true}'"#;
-    for executor in ["auto", "relational"] {
+    for executor in ["auto", "batch"] {
         run(&client, &format!("set phantom.executor = {executor}")).await;
         for (predicate, rows) in [
             (few, 6),

@@ -55,17 +55,17 @@ fn names(ending: &str) -> Vec<String> {
 }
 
 /// Runs the queries of a fixture file, one per line.
-async fn results_of(questions: &str, client: &Client) -> String {
+async fn results_of(queries: &str, client: &Client) -> String {
     let mut results = String::new();
-    for query in fs::read_to_string(fixtures().join(questions)).unwrap().lines() {
+    for query in fs::read_to_string(fixtures().join(queries)).unwrap().lines() {
         results += &query_rows(client, query).await;
     }
     results
 }
 
 async fn assert_results(name: &str, client: &Client) {
-    let results = results_of("questions.sql", client).await;
-    let expected = fs::read_to_string(fixtures().join(format!("{name}.answers"))).unwrap();
+    let results = results_of("queries.sql", client).await;
+    let expected = fs::read_to_string(fixtures().join(format!("{name}.expected"))).unwrap();
     let differs = results.lines().zip(expected.lines()).find(|(now, then)| now != then);
     assert_eq!(differs, None, "{name}: now and then");
     assert_eq!(results.len(), expected.len(), "{name}");
@@ -94,7 +94,7 @@ async fn backups_of_earlier_builds_are_restored() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn directories_of_earlier_builds_return_the_same_results() {
-    for name in names(".answers") {
+    for name in names(".expected") {
         let dir = tempfile::tempdir().unwrap();
         unpack(&name, dir.path());
         let server = Server::start(&options(dir.path()).load().unwrap()).await.unwrap();

@@ -58,7 +58,7 @@ async fn a_query_reads_no_partition_that_it_does_not_need() {
         .concat();
     assert!(plan.contains("Subplans Removed: 9") && plan.contains("on day_0 day_1"), "{plan}");
 
-    client.batch_execute("set phantom.executor = relational").await.unwrap();
+    client.batch_execute("set phantom.executor = batch").await.unwrap();
     for (query, result, partitions) in by_values.into_iter().chain(by_order.into_iter().take(2)) {
         assert_eq!(read(&client, query).await, (result.to_owned(), partitions.to_owned()), "{query}");
     }

@@ -253,7 +253,7 @@ mod tests {
     use super::*;
 
     fn code<T>(result: Result<T>) -> SqlState {
-        result.err().expect("refused").code()
+        result.err().expect("rejected").code()
     }
 
     #[test]

@@ -40,7 +40,7 @@ impl NetworkThreads {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let accept_runtime = Builder::new_multi_thread()
             .worker_threads(cores.max(MIN_ACCEPT_THREADS))
-            .thread_name("door")
+            .thread_name("accept")
             .enable_all()
             .build()?;
         let connections = (0..cores).map(|_| Thread::start()).collect::<io::Result<_>>()?;

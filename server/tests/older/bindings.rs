@@ -5,7 +5,7 @@ use crate::support::{connect, one, options, query_rows, start};
 #[tokio::test(flavor = "multi_thread")]
 async fn expressions_get_their_bindings_at_a_rename() {
     let dir = tempfile::tempdir().unwrap();
-    super::unpack("bindings/kept", dir.path());
+    super::unpack("bindings/fixture", dir.path());
     let data = dir.path().join("data");
     let has_feature = || std::fs::read_to_string(data.join("FEATURES")).unwrap().contains("renamed-objects");
     let server = start(options(&data)).await;

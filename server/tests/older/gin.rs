@@ -5,7 +5,7 @@ use crate::support::{connect, one, options, query_rows, start};
 #[tokio::test(flavor = "multi_thread")]
 async fn an_index_without_entries_is_not_read_until_it_is_built() {
     let dir = tempfile::tempdir().unwrap();
-    super::unpack("gin/kept", dir.path());
+    super::unpack("gin/fixture", dir.path());
     let server = start(options(&dir.path().join("data"))).await;
     let client = connect(&server).await;
     let rows = async |sql: &str| query_rows(&client, sql).await.unwrap().join(" ");

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# make-data.sh DIRECTORY BINARY [PORT]: runs the SQL on standard input, and packs the data as DIRECTORY/kept.tar.gz.
+# make-data.sh DIRECTORY BINARY [PORT]: runs the SQL on standard input, and packs the data as DIRECTORY/fixture.tar.gz.
 set -eu
 here=$(cd "$1" && pwd) binary=$2 port=${3:-22433}
 place=$(mktemp -d /var/tmp/phantomdb-older-XXXXXX)
@@ -19,4 +19,4 @@ rm -f data/LOCK data/lsm/LOCK data/lsm/LOG data/lsm/LOG.old.*
 for segment in data/log/*.log; do
   truncate -s "$(perl -0777 -ne 's/\0+\z//; print length($_) + 4096' "$segment")" "$segment"
 done
-tar --sort=name --owner=0 --group=0 --mtime=@0 -cf - data | gzip -9n > "$here/kept.tar.gz"
+tar --sort=name --owner=0 --group=0 --mtime=@0 -cf - data | gzip -9n > "$here/fixture.tar.gz"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# make.sh BINARY NAME [PORT]: a data directory that this build wrote, as NAME.tar.gz, and what it returns for questions.sql,
-# as NAME.answers. tests/older.rs lets every later build open it.
+# make.sh BINARY NAME [PORT]: a data directory that this build wrote, as NAME.tar.gz, and what it returns for queries.sql,
+# as NAME.expected. tests/older.rs lets every later build open it.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd) binary=$1 name=$2 port=${3:-22433}
 place=$(mktemp -d /var/tmp/phantomdb-older-XXXXXX)
@@ -32,4 +32,4 @@ done
 tar --sort=name --owner=0 --group=0 --mtime=@0 -cf - . | gzip -9n > "$here/$name.tar.gz"
 
 start
-ask -v ON_ERROR_STOP=0 -Ate -v VERBOSITY=sqlstate < "$here/questions.sql" > "$here/$name.answers" 2>&1
+ask -v ON_ERROR_STOP=0 -Ate -v VERBOSITY=sqlstate < "$here/queries.sql" > "$here/$name.expected" 2>&1

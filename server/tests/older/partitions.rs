@@ -12,7 +12,7 @@ use tokio_postgres::Client;
 /// A directory with `data` and `backups`.
 pub(crate) fn unpacked() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
-    super::unpack("partitions/kept", dir.path());
+    super::unpack("partitions/fixture", dir.path());
     dir
 }
 
@@ -35,8 +35,8 @@ pub(crate) async fn is_migrated(client: &Client) {
                  where attrelid = 'reading_24'::regclass and attnum > 0 and not attisdropped and attislocal";
     assert_eq!(rows(local).await, "0");
 
-    let expected = fs::read_to_string(fixtures().join("partitions/answers")).unwrap();
-    assert_eq!(results_of("partitions/questions.sql", client).await, expected);
+    let expected = fs::read_to_string(fixtures().join("partitions/expected")).unwrap();
+    assert_eq!(results_of("partitions/queries.sql", client).await, expected);
     assert_eq!(rows("select what from heard").await, "ROW remark_rest");
 
     rows("alter table reading detach partition reading_30; drop table wide_a; truncate reading_30").await;

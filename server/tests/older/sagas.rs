@@ -52,7 +52,7 @@ async fn assert_upgraded(client: &Client) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_directory_and_a_restored_database_lose_the_grants_and_keep_the_sagas() {
     let dir = tempfile::tempdir().unwrap();
-    super::unpack("sagas/kept", dir.path());
+    super::unpack("sagas/fixture", dir.path());
     let server = start(options(&dir.path().join("data"))).await;
     let client = connect(&server).await;
     assert_upgraded(&client).await;
@@ -70,7 +70,7 @@ async fn a_directory_and_a_restored_database_lose_the_grants_and_keep_the_sagas(
 #[tokio::test(flavor = "multi_thread")]
 async fn sagas_run_and_their_tables_reject_writes_while_the_upgrade_waits() {
     let dir = tempfile::tempdir().unwrap();
-    super::unpack("sagas/kept", dir.path());
+    super::unpack("sagas/fixture", dir.path());
     let server = start(options(&dir.path().join("data"))).await;
     let client = connect_to(&server, "delayed").await;
     let (defined, keyed) =

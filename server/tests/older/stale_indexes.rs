@@ -5,7 +5,7 @@ use crate::support::{connect, one, options, query_rows, start};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stale_index_is_rebuilt_or_not_read() {
     let dir = tempfile::tempdir().unwrap();
-    super::unpack("stale_indexes/kept", dir.path());
+    super::unpack("stale_indexes/fixture", dir.path());
     let server = start(options(&dir.path().join("data"))).await;
     let client = connect(&server).await;
     let rows_and_scans = async |index: &str, predicate: &str| {
@@ -31,7 +31,7 @@ async fn a_stale_index_is_rebuilt_or_not_read() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_label_whose_text_is_stored_keeps_its_name() {
     let dir = tempfile::tempdir().unwrap();
-    super::unpack("stale_indexes/kept", dir.path());
+    super::unpack("stale_indexes/fixture", dir.path());
     let server = start(options(&dir.path().join("data"))).await;
     let client = connect(&server).await;
     let rename = "alter type mood rename value 'low' to 'down'";

@@ -34,7 +34,7 @@ async fn loops_hold_up_nobody() {
     // A timeout ends a loop beside them.
     another.batch_execute("set statement_timeout = '100ms'").await.unwrap();
     for endless in LOOPS {
-        let ended = timeout(TIMEOUT, another.batch_execute(endless)).await.expect("the timeout is kept");
+        let ended = timeout(TIMEOUT, another.batch_execute(endless)).await.expect("the timeout is enforced");
         assert_eq!(code(&ended.unwrap_err()), "57014");
     }
     for (_, cancel, running) in busy {

@@ -26,7 +26,7 @@ pub(super) struct MultiplexerState {
     frames: Vec<u8>,
     carrier: Option<Waker>,
     /// Heartbeats that this end has sent since it last heard the other one.
-    unanswered: u32,
+    missed_heartbeats: u32,
     is_closed: bool,
 }
 
@@ -86,8 +86,8 @@ impl MultiplexerState {
     /// Returns for how many heartbeats the other end has been silent.
     pub(super) fn heartbeat(&mut self) -> u32 {
         self.say(StreamId::default(), Frame::Heartbeat);
-        self.unanswered = self.unanswered.saturating_add(1);
-        self.unanswered
+        self.missed_heartbeats = self.missed_heartbeats.saturating_add(1);
+        self.missed_heartbeats
     }
 
     /// Swaps the buffer of sent frames with the buffer of pending frames.
@@ -103,7 +103,7 @@ impl MultiplexerState {
     }
 
     pub(super) fn hear(&mut self, id: StreamId, frame: Frame<'_>) -> io::Result<()> {
-        self.unanswered = 0;
+        self.missed_heartbeats = 0;
         match (self.streams.get_mut(&id), frame) {
             (Some(lane), _) => return lane.hear(frame),
             (None, Frame::Open) => drop(self.streams.insert(id, StreamState::default())),

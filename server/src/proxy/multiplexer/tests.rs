@@ -104,9 +104,9 @@ async fn an_end_comes_behind_the_bytes_and_shows_before_they_are_read() {
     later_far.read_u8().await.unwrap();
     assert!(has_ended());
     assert_eq!(rest_of(&mut far).await, b"question");
-    far.write_all(b"answer").await.unwrap();
+    far.write_all(b"result").await.unwrap();
     drop(far);
-    assert_eq!(rest_of(&mut near).await, b"answer");
+    assert_eq!(rest_of(&mut near).await, b"result");
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# make.sh BINARY [PORT]: kept.tar.gz, with the directory `data` of commit 0b71ab0, whose stored expressions have no bindings.
+# make.sh BINARY [PORT]: fixture.tar.gz, with the directory `data` of commit 0b71ab0, whose stored expressions have no bindings.
 here=$(dirname "$0")
 exec "$here/../make-data.sh" "$here" "$@" <<'SQL'
 CREATE TYPE tone AS ENUM ('soft');

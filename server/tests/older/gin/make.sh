@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# make.sh BINARY [PORT]: kept.tar.gz, with the directory `data` of a build whose GIN indexes have no entries.
+# make.sh BINARY [PORT]: fixture.tar.gz, with the directory `data` of a build whose GIN indexes have no entries.
 here=$(dirname "$0")
 exec "$here/../make-data.sh" "$here" "$@" <<'SQL'
 CREATE TABLE doc (id int PRIMARY KEY, body jsonb, tags int[]);

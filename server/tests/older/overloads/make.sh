@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# make.sh BINARY [PORT]: kept.tar.gz, with the directories `data` and `backups` of commit 0b71ab0. Functions get and lose
+# make.sh BINARY [PORT]: fixture.tar.gz, with the directories `data` and `backups` of commit 0b71ab0. Functions get and lose
 # overloads before the full backup, before the incremental one, and in the archive.
 set -eu
 here=$(cd "$(dirname "$0")" && pwd) binary=$1 port=${2:-22433}
@@ -29,4 +29,4 @@ rm -f data/LOCK data/lsm/LOCK data/lsm/LOG data/lsm/LOG.old.*
 for segment in data/log/*.log; do
   truncate -s "$(perl -0777 -ne 's/\0+\z//; print length($_) + 4096' "$segment")" "$segment"
 done
-tar --sort=name --owner=0 --group=0 --mtime=@0 -cf - backups data | gzip -9n > "$here/kept.tar.gz"
+tar --sort=name --owner=0 --group=0 --mtime=@0 -cf - backups data | gzip -9n > "$here/fixture.tar.gz"

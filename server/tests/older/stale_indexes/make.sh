@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# make.sh BINARY [PORT]: kept.tar.gz, with the data of commit 0b71ab0, whose regular expressions ignore the collation.
+# make.sh BINARY [PORT]: fixture.tar.gz, with the data of commit 0b71ab0, whose regular expressions ignore the collation.
 here=$(dirname "$0")
 exec "$here/../make-data.sh" "$here" "$@" <<'SQL'
 CREATE TABLE town (id int PRIMARY KEY, name text COLLATE "sv-x-icu");

@@ -12,7 +12,7 @@ const STATE: &str =
 
 fn unpack() -> Workspace {
     let (workspace, archive) =
-        (Workspace::new(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/older/overloads/kept.tar.gz"));
+        (Workspace::new(), concat!(env!("CARGO_MANIFEST_DIR"), "/tests/older/overloads/fixture.tar.gz"));
     assert!(
         Command::new("tar").args(["-xzf", archive, "-C", &workspace.path("")]).status().unwrap().success()
     );
