@@ -71,7 +71,7 @@ pub fn run(target: &Target, protocol: Protocol, mode: Mode, path: &Path) -> Resu
     runner.with_column_validator(strict_column_validator);
     if target.options.contains("phantom.executor=batch") {
         // For `skipif`.
-        runner.add_label("relational");
+        runner.add_label("batch");
     }
     match mode {
         Mode::Check => runner.run_file(path).map_err(|error| error.to_string()),

@@ -33,7 +33,7 @@ const UNSYNCED: &str = "printf cccc >> a; printf dddd > c; mv b e; rm a";
 fn what_is_synced_stays_and_the_rest_may_go() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let harness = harness(&dir);
-    let (mut lost, mut kept) = (0, 0);
+    let (mut lost, mut persisted) = (0, 0);
     for seed in 0..60 {
         shell(&harness, Syncs::Honest, &format!("rm -f a b c e; sync .; {SYNCED}"));
         shell(&harness, Syncs::Honest, UNSYNCED);
@@ -43,7 +43,7 @@ fn what_is_synced_stays_and_the_rest_may_go() {
             assert!(text == "aaaa" || text == "aaaacccc", "seed {seed}: a is {text:?}");
             lost += 1;
         } else {
-            kept += 1;
+            persisted += 1;
         }
         let (b, e) = (read(&harness, "b"), read(&harness, "e"));
         assert!(
@@ -55,7 +55,10 @@ fn what_is_synced_stays_and_the_rest_may_go() {
             assert!(text.is_empty() || text == "dddd", "seed {seed}: c is {text:?}");
         }
     }
-    assert!(lost > 0 && kept > 0, "both outcomes of an unsynced deletion are seen: {lost} lost, {kept} kept");
+    assert!(
+        lost > 0 && persisted > 0,
+        "both outcomes of an unsynced deletion are seen: {lost} lost, {persisted} persisted"
+    );
 }
 
 #[test]
@@ -78,7 +81,7 @@ fn overwritten_bytes_come_back() {
         assert!(text[..512].bytes().chain(text[2560..].bytes()).all(|byte| byte == b'x'), "seed {seed}");
         lost += usize::from(written == 0);
     }
-    assert!((1..30).contains(&lost), "some writes are lost, some are kept: {lost} of 30 lost");
+    assert!((1..30).contains(&lost), "some writes are lost, some are persisted: {lost} of 30 lost");
 }
 
 /// What RocksDB does when it closes a file: space that it had allocated behind the end goes back.

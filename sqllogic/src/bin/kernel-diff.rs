@@ -156,7 +156,7 @@ fn compare<E: std::error::Error + 'static>(
     let mut open = 0;
     for (name, count, examples) in &report.findings {
         match accepted.iter().find(|(own, _)| own == name) {
-            Some((_, reason)) => println!("KEPT  {name}: {count} differences: {reason}"),
+            Some((_, reason)) => println!("KNOWN  {name}: {count} differences: {reason}"),
             None => {
                 open += usize::from(*count > 0);
                 println!("{}  {name}: {count}\n{examples}", if *count > 0 { "DIFF" } else { "text" });

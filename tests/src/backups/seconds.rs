@@ -95,7 +95,7 @@ impl Living<'_> {
         let (mut iterations, mut location, mut instants) = (Vec::new(), String::new(), Vec::new());
         let mut before = load.watch(window)?;
         for iteration in 1..=self.plan.iterations {
-            location = store.location(&format!("turn{iteration}"));
+            location = store.location(&format!("round{iteration}"));
             let backup = load.during(|| {
                 schedule::create(target, &location)?;
                 schedule::wait_backup(target)

@@ -8,9 +8,9 @@ use launcher::wire::WireError;
 
 use super::session::{Session, is_conflict};
 
-const WITH_COPY: &str = "SET LOCAL phantom.columnar = on; SET LOCAL phantom.executor = relational";
-const WITHOUT_COPY: &str = "SET LOCAL phantom.columnar = off; SET LOCAL phantom.executor = relational";
-const BY_ROWS: &str = "SET LOCAL phantom.columnar = off; SET LOCAL phantom.executor = point";
+const WITH_COPY: &str = "SET LOCAL phantom.columnar = on; SET LOCAL phantom.executor = batch";
+const WITHOUT_COPY: &str = "SET LOCAL phantom.columnar = off; SET LOCAL phantom.executor = batch";
+const BY_ROWS: &str = "SET LOCAL phantom.columnar = off; SET LOCAL phantom.executor = row";
 const READ: &str = "phantomdb_columnar_segments_read_total";
 const SKIPPED: &str = "phantomdb_columnar_segments_skipped_total";
 /// Of so many queries one is watched in the metrics, which take longer than it does.

@@ -25,10 +25,10 @@ pub(super) fn query(table: &Table, random: &mut StdRng) -> String {
             format!("SELECT {key}, {} FROM t WHERE {filter} GROUP BY 1", several(table, random, aggregate))
         }
         10..13 if compare >= Compare::Order => {
-            let way = pick(random, &["", " DESC", " NULLS FIRST", " DESC NULLS LAST"]);
+            let direction = pick(random, &["", " DESC", " NULLS FIRST", " DESC NULLS LAST"]);
             let (values, limit) = (several(table, random, value), pick(random, &[1, 5, 40]));
             format!(
-                "SELECT id, {name}, {values} FROM t WHERE {filter} ORDER BY t.{name}{way}, t.id LIMIT {limit}"
+                "SELECT id, {name}, {values} FROM t WHERE {filter} ORDER BY t.{name}{direction}, t.id LIMIT {limit}"
             )
         }
         13 if compare >= Compare::Equality => format!(

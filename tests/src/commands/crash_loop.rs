@@ -77,7 +77,7 @@ fn run(options: &Options, dir: &Path) -> Result<(), String> {
     let node = Node::new(options.binary.as_deref(), dir).map_err(|error| error.to_string())?;
     let mut memory = Memory::new(options.workers);
     let mut sum = load::Stats::default();
-    let (mut kept, mut prepared, mut slowest) = (0, 0, Duration::ZERO);
+    let (mut survived, mut prepared, mut slowest) = (0, 0, Duration::ZERO);
     let began = Instant::now();
     for round in 1..=options.rounds {
         let starting = Instant::now();
@@ -96,7 +96,7 @@ fn run(options: &Options, dir: &Path) -> Result<(), String> {
             }
         }
         let verdict = check(&server, &mut memory, round)?;
-        (kept, prepared) = (kept + verdict.open_kept, prepared + verdict.prepared);
+        (survived, prepared) = (survived + verdict.open_survived, prepared + verdict.prepared);
         let stats = loaded_until_killed(options, &mut server, &mut memory)?;
         sum.acknowledged += stats.acknowledged;
         sum.retried += stats.retried;
@@ -107,14 +107,14 @@ fn run(options: &Options, dir: &Path) -> Result<(), String> {
     }
     let server = node.start().map_err(|error| error.to_string())?;
     let verdict = check(&server, &mut memory, options.rounds)?;
-    (kept, prepared) = (kept + verdict.open_kept, prepared + verdict.prepared);
+    (survived, prepared) = (survived + verdict.open_survived, prepared + verdict.prepared);
     load::end_prepared(&server.target, &mut memory.slots)
         .map_err(|error| format!("ending the prepared transactions: {error}"))?;
     if sum.acknowledged < u64::from(options.rounds) {
         return Err(format!("only {} commits were acknowledged: this run proves nothing", sum.acknowledged));
     }
     println!(
-        "{} rounds, {} commits acknowledged, {} retried, {} open at a kill of which {kept} were kept, {prepared} prepared \
+        "{} rounds, {} commits acknowledged, {} retried, {} open at a kill of which {survived} survived, {prepared} prepared \
          transactions found again, slowest restart {} ms, {:.0} s",
         options.rounds,
         sum.acknowledged,

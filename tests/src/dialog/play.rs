@@ -13,7 +13,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Silence after which `Quiet` ends.
 const SILENCE: Duration = Duration::from_millis(300);
 /// Time for a statement to be under way before it is cancelled.
-const UNDER_WAY: Duration = Duration::from_millis(200);
+const START_DELAY: Duration = Duration::from_millis(200);
 
 /// Plays a case on fresh connections and returns the transcript: the steps, and below each reading step the messages.
 pub fn play(target: &Target, case: &Case) -> Result<Vec<String>, WireError> {
@@ -44,7 +44,7 @@ pub fn play(target: &Target, case: &Case) -> Result<Vec<String>, WireError> {
 }
 
 fn cancel(target: &Target, wire: &Wire) -> Result<(), WireError> {
-    std::thread::sleep(UNDER_WAY);
+    std::thread::sleep(START_DELAY);
     let (pid, secret) = wire.cancel_key.ok_or_else(|| WireError::Protocol("no BackendKeyData".into()))?;
     let mut other = Wire::open(target, RESPONSE_TIMEOUT)?;
     other.send(&frontend::cancel(pid, secret))?;

@@ -73,7 +73,7 @@ impl Queries {
 
     fn over_one(&mut self, depth: u32) -> Relation {
         let Relation { sql: from, rows } = self.below(depth, u64::MAX);
-        let ([x, y, z], order, way) = (self.columns(), self.order(""), self.way());
+        let ([x, y, z], order, direction) = (self.columns(), self.order(""), self.direction());
         let (query, rows) = match self.0.random_range(0..12) {
             0 => (format!("SELECT a, b, c FROM {from} t WHERE {}", self.predicate("")), rows),
             1 => (format!("SELECT {} FROM {from} t", self.values("", "")), rows),
@@ -81,13 +81,14 @@ impl Queries {
                 let cuts = ["LIMIT 5", "LIMIT 100", "LIMIT 30 OFFSET 4", "OFFSET 3", "LIMIT (SELECT 9000)"];
                 (format!("SELECT a, b, c FROM {from} t ORDER BY {order} {}", self.pick(&cuts)), rows)
             }
-            4 => {
-                (format!("SELECT a, b, c FROM {from} t ORDER BY {x}{way} FETCH FIRST 9 ROWS WITH TIES"), rows)
-            }
+            4 => (
+                format!("SELECT a, b, c FROM {from} t ORDER BY {x}{direction} FETCH FIRST 9 ROWS WITH TIES"),
+                rows,
+            ),
             5 | 6 => (self.groups(&from), 3 * rows + 1),
             7 => (format!("SELECT DISTINCT a, b, c FROM {from} t"), rows),
             8 => {
-                let order = format!("{x}{way}, {y}{}, {z}", self.way());
+                let order = format!("{x}{direction}, {y}{}, {z}", self.direction());
                 (format!("SELECT DISTINCT ON ({x}) a, b, c FROM {from} t ORDER BY {order}"), rows)
             }
             9 => (format!("SELECT {x}, {y}, generate_series(1, 2) {z} FROM {from} t"), 2 * rows),
@@ -110,7 +111,7 @@ impl Queries {
                 format!("SELECT {x}, {y}, count(*)::int {z} FROM {from} t GROUP BY {sets} ({x}, {y})")
             }
             2 => {
-                let second = format!("(array_agg({z} ORDER BY {y}{}, {z}))[2]", self.way());
+                let second = format!("(array_agg({z} ORDER BY {y}{}, {z}))[2]", self.direction());
                 format!("SELECT {x}, {extreme}({y}) {y}, {second} {z} FROM {from} t GROUP BY 1")
             }
             _ => format!("SELECT min(a) a, max(b) b, {extreme}(c) c FROM {from} t"),
@@ -129,7 +130,7 @@ impl Queries {
             1 => (self.pick(&["count(*)", "max(@)", "sum(@ % 9)"]), String::new()),
             _ => {
                 let functions = ["rank()", "dense_rank()", "count(@)", "min(@)", "max(@)", "sum(@ % 9)"];
-                (self.pick(&functions), format!("ORDER BY {y}{}", self.way()))
+                (self.pick(&functions), format!("ORDER BY {y}{}", self.direction()))
             }
         };
         format!(
@@ -236,10 +237,10 @@ impl Queries {
 
     /// By all columns.
     fn order(&mut self, of: &str) -> String {
-        self.columns().map(|column| format!("{of}{column}{}", self.way())).join(", ")
+        self.columns().map(|column| format!("{of}{column}{}", self.direction())).join(", ")
     }
 
-    fn way(&mut self) -> &'static str {
+    fn direction(&mut self) -> &'static str {
         self.pick(&["", "", " DESC", " NULLS FIRST", " DESC NULLS LAST"])
     }
 

@@ -17,7 +17,7 @@ use super::nested::{Queries, tables};
 use super::server::{Outcome, Sessions};
 
 /// The executor that the planner chooses, and DataFusion's for everything.
-const EXECUTORS: [&str; 2] = ["auto", "relational"];
+const EXECUTORS: [&str; 2] = ["auto", "batch"];
 /// Cases between two VACUUMs of PostgreSQL, whose tables fill with rows that were rolled back.
 const VACUUM_INTERVAL: usize = 200;
 /// Rows or notices that are shown from the first difference on.

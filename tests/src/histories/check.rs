@@ -116,15 +116,15 @@ fn step(op: &Op, interner: &mut Interner) -> Mop {
 
 /// Numbers of committed transactions that are not in the lists as they are at the end.
 pub fn lost(transactions: &[Record<Vec<Op>>], finals: &[Op]) -> Vec<String> {
-    let mut kept = std::collections::HashSet::new();
+    let mut present = std::collections::HashSet::new();
     for op in finals {
         if let Op::List { list, numbers } = op {
-            kept.extend(numbers.iter().map(|number| (*list, *number)));
+            present.extend(numbers.iter().map(|number| (*list, *number)));
         }
     }
     let committed = transactions.iter().filter(|transaction| transaction.outcome == Outcome::Committed);
     let gone = committed.flat_map(|transaction| &transaction.seen).filter_map(|op| match op {
-        Op::Append { list, number } if !kept.contains(&(*list, *number)) => {
+        Op::Append { list, number } if !present.contains(&(*list, *number)) => {
             Some(format!("lost: {number}, appended to list {list} and committed, is not there at the end"))
         }
         _ => None,

@@ -204,7 +204,7 @@ fn session<T: Default>(
 
 #[derive(PartialEq, Eq)]
 enum Connection {
-    Kept,
+    Open,
     Lost,
 }
 
@@ -225,11 +225,11 @@ impl Client<'_> {
         }
         match self.wire.simple("COMMIT") {
             Ok(results) if results.iter().any(|result| result.tag == "COMMIT") => {
-                Ok((Outcome::Committed, Connection::Kept))
+                Ok((Outcome::Committed, Connection::Open))
             }
             Ok(_) => Err(WireError::Protocol("COMMIT returned another command tag".into())),
             Err(error) => match self.read(&error) {
-                ErrorClass::Retry => Ok((Outcome::Aborted, Connection::Kept)),
+                ErrorClass::Retry => Ok((Outcome::Aborted, Connection::Open)),
                 ErrorClass::Gone => Ok((Outcome::Open, Connection::Lost)),
                 ErrorClass::Fault => Err(error),
             },
@@ -238,7 +238,7 @@ impl Client<'_> {
 
     fn roll_back(&mut self) -> Result<(Outcome, Connection), WireError> {
         match self.run("ROLLBACK") {
-            Ok(()) => Ok((Outcome::Aborted, Connection::Kept)),
+            Ok(()) => Ok((Outcome::Aborted, Connection::Open)),
             Err(error) if classify(&error) == ErrorClass::Gone => Ok((Outcome::Aborted, Connection::Lost)),
             Err(error) => Err(error),
         }

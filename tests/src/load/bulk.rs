@@ -87,6 +87,6 @@ pub(super) fn check(wire: &mut Wire, state: &mut Bulk, verdict: &mut Verdict) ->
             return Ok(());
         }
     }
-    verdict.open_kept += 1;
+    verdict.open_survived += 1;
     Ok(())
 }

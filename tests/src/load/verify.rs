@@ -16,7 +16,7 @@ pub struct Verdict {
     /// Each violated guarantee in a sentence.
     pub faults: Vec<String>,
     /// Open commits that turned out to be there.
-    pub open_kept: u64,
+    pub open_survived: u64,
     /// Lines in the ledger.
     pub lines: usize,
     /// Prepared transactions that were found.
@@ -69,7 +69,7 @@ fn check_counters(counters: &BTreeMap<i64, i64>, memory: &mut Memory, verdict: &
             Some(found) if found == known => {}
             Some(found) if open == 1 && found == known + 1 => {
                 worker.counter = found;
-                verdict.open_kept += 1;
+                verdict.open_survived += 1;
             }
             _ => {
                 verdict.faults.push(format!("counter {id}: {found:?}, acknowledged {known}, open {open}"));
@@ -98,7 +98,7 @@ fn check_ledger(lines: &[Line], memory: &mut Memory, verdict: &mut Verdict) {
             [] => {}
             [only] if only == worker.seq + 1 && worker.open == Some(Open::Transfer) => {
                 worker.seq = only;
-                verdict.open_kept += 1;
+                verdict.open_survived += 1;
             }
             _ => verdict.faults.push(format!("ledger of worker {id}: lines {beyond:?} were never committed")),
         }

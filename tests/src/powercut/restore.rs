@@ -37,7 +37,7 @@ pub fn restore(records: &[Record], places: &[&Path], rng: &mut impl Rng) -> Resu
         undo_bytes(record, *fate, &files, &mut loss, rng)?;
     }
     for (record, fate) in records.iter().zip(&fates).rev() {
-        if *fate != Fate::Kept {
+        if *fate != Fate::Persisted {
             undo_name(&record.change, &mut loss)?;
         }
     }
@@ -46,7 +46,7 @@ pub fn restore(records: &[Record], places: &[&Path], rng: &mut impl Rng) -> Resu
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Fate {
-    Kept,
+    Persisted,
     Torn,
     Lost,
 }
@@ -60,7 +60,7 @@ fn decide(records: &[Record], rng: &mut impl Rng, loss: &mut Loss) -> Vec<Fate> 
             _ => unsynced.entry(record.object).or_default().push(at),
         }
     }
-    let mut fates = vec![Fate::Kept; records.len()];
+    let mut fates = vec![Fate::Persisted; records.len()];
     for changes in unsynced.values() {
         let keep = if rng.random_bool(0.5) { 0 } else { rng.random_range(0..=changes.len()) };
         loss.survived += keep;
@@ -106,12 +106,12 @@ fn undo_bytes(
         _ => 0,
     };
     // A torn write keeps its first sectors: only the rest is taken back.
-    let kept = if fate == Fate::Torn { torn_at(offset, extent, rng) } else { 0 };
+    let persisted = if fate == Fate::Torn { torn_at(offset, extent, rng) } else { 0 };
     let undo = || -> std::io::Result<()> {
         let file = File::options().write(true).open(path)?;
-        file.set_len(size.max(if kept > 0 { offset + kept } else { 0 }))?;
-        if let Some(rest) = old.get(usize::try_from(kept).unwrap_or(usize::MAX)..) {
-            file.write_all_at(rest, offset + kept)?;
+        file.set_len(size.max(if persisted > 0 { offset + persisted } else { 0 }))?;
+        if let Some(rest) = old.get(usize::try_from(persisted).unwrap_or(usize::MAX)..) {
+            file.write_all_at(rest, offset + persisted)?;
         }
         Ok(())
     };
@@ -129,7 +129,7 @@ fn undo_name(change: &Change, loss: &mut Loss) -> Result<(), String> {
     let done = match change {
         Change::Create(path) => tolerate_missing(fs::remove_file(path)),
         Change::Rename { from, to, overwritten } => tolerate_missing(fs::rename(to, from)).and_then(|()| {
-            overwritten.as_ref().map_or(Ok(()), |kept| tolerate_missing(fs::rename(kept, to)))
+            overwritten.as_ref().map_or(Ok(()), |saved| tolerate_missing(fs::rename(saved, to)))
         }),
         Change::Unlink { path, trash } => tolerate_missing(fs::rename(trash, path)),
         Change::Mkdir(path) => tolerate_missing(fs::remove_dir_all(path)),
