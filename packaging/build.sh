@@ -5,7 +5,7 @@
 #   phantomdb_VERSION_ARCHITECTURE.deb       the same, with the scripts of debian/
 #   phantomdb-VERSION-linux-MACHINE.debug    what was stripped: beside the binary it gives backtraces names and lines
 set -eu
-: "${2:?usage: build.sh PATH-OF-PHANTOMDB FOLDER}"
+: "${2:?usage: build.sh PATH-OF-PHANTOMDB DIRECTORY}"
 umask 022
 here=$(cd "$(dirname "$0")" && pwd)
 binary=$(realpath "$1")

@@ -47,13 +47,13 @@ def linked() -> list[Package]:
 
 def texts(package: Package) -> dict[str, str]:
     """By the place in the crate."""
-    folder = Path(package["manifest_path"]).parent
-    files = {path.relative_to(folder) for path in folder.rglob("*") if NOTICE.match(path.name) and path.is_file()}
+    directory = Path(package["manifest_path"]).parent
+    files = {path.relative_to(directory) for path in directory.rglob("*") if NOTICE.match(path.name) and path.is_file()}
     files = {path for path in files if UNUSED.isdisjoint(path.parts)}
     if package["license_file"]:
         files.add(Path(package["license_file"]))
     if files:
-        return {str(path): (folder / path).read_text(encoding="utf-8", errors="replace") for path in sorted(files)}
+        return {str(path): (directory / path).read_text(encoding="utf-8", errors="replace") for path in sorted(files)}
     # That licence is the same for everybody: others name their holder in their text.
     if "Apache-2.0" not in re.split(r"/| OR ", package["license"] or ""):
         sys.exit(f"notices.py: {package['name']} {package['version']} ({package['license']}) has no file with its licence")

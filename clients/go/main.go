@@ -60,9 +60,9 @@ func main() {
 		value(ctx, conn, mode, "numeric", "1.10")
 		value(ctx, conn, mode, "uuid", "a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11")
 		var at time.Time
-		moment := time.Date(2024, 2, 29, 1, 2, 3, 456789000, time.UTC)
-		check(conn.QueryRow(ctx, "select $1::timestamptz", mode, moment).Scan(&at))
-		same("timestamptz", at.UTC(), moment)
+		instant := time.Date(2024, 2, 29, 1, 2, 3, 456789000, time.UTC)
+		check(conn.QueryRow(ctx, "select $1::timestamptz", mode, instant).Scan(&at))
+		same("timestamptz", at.UTC(), instant)
 	}
 	_, err = conn.Exec(ctx, "drop table if exists drv_pgx; create table drv_pgx (a int primary key, b text)")
 	check(err)

@@ -109,13 +109,13 @@ public class Hibernate {
     }
 
     /** The constraint that a change runs into. */
-    static String refused(SessionFactory factory, Object entity) {
+    static String rejected(SessionFactory factory, Object entity) {
         try {
             factory.inTransaction(session -> session.persist(entity));
         } catch (ConstraintViolationException error) {
             return error.getConstraintName();
         }
-        throw new AssertionError("nothing was refused");
+        throw new AssertionError("nothing was rejected");
     }
 
     /** Relations, JSON, arrays, enums, upserts, versions and constraints. */
@@ -127,7 +127,7 @@ public class Hibernate {
             session.persist(ann);
             session.persist(new Customer("bob@example.org", "Bob"));
         });
-        same(refused(factory, new Order(ann, "-1")), "total_is_positive", "a check");
+        same(rejected(factory, new Order(ann, "-1")), "total_is_positive", "a check");
 
         factory.inTransaction(session -> {
             Customer found = session.createSelectionQuery(

@@ -61,8 +61,8 @@ public class Main {
                 same(value(conn, "text", "żółć ' \\"), "żółć ' \\", "text");
                 same(value(conn, "bool", true), true, "bool");
                 same(value(conn, "date", java.sql.Date.valueOf("2024-02-29")), java.sql.Date.valueOf("2024-02-29"), "date");
-                Timestamp moment = Timestamp.valueOf("2024-02-29 01:02:03.456789");
-                same(value(conn, "timestamp", moment), moment, "timestamp");
+                Timestamp instant = Timestamp.valueOf("2024-02-29 01:02:03.456789");
+                same(value(conn, "timestamp", instant), instant, "timestamp");
                 UUID id = UUID.fromString("a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11");
                 same(value(conn, "uuid", id), id, "uuid");
             }
@@ -79,7 +79,7 @@ public class Main {
                 same(insert.executeBatch().length, 20, "batch");
                 insert.setInt(1, 50);
                 insert.setNull(2, Types.VARCHAR);
-                same(insert.executeUpdate(), 1, "executeUpdate"); // fails if NoData is not answered
+                same(insert.executeUpdate(), 1, "executeUpdate"); // fails if NoData is not sent
             }
             fails(() -> statement.execute("insert into drv_jdbc values (1, 'y')"), "23505");
             fails(() -> statement.execute("select 1/0"), "22012");

@@ -7,7 +7,7 @@ import pg from 'pg';
 const [CHAR, NAME, TEXT, NAME_ARRAY, TEXT_ARRAY] = [18, 19, 25, 1003, 1009];
 const AS_TEXT = { [CHAR]: TEXT, [NAME]: TEXT, [NAME_ARRAY]: TEXT_ARRAY };
 
-/** The adapter refuses the catalog's types that Prisma's own migrations read, from PostgreSQL too: call them text. */
+/** The adapter rejects the catalog's types that Prisma's own migrations read, from PostgreSQL too: call them text. */
 class Client extends pg.Client {
   constructor(config) {
     super(config);
@@ -21,7 +21,7 @@ const { PGDATABASE, PGHOST, PGSSLROOTCERT } = process.env;
 const ssl = PGSSLROOTCERT && { ca: readFileSync(PGSSLROOTCERT, 'utf8'), host: PGHOST };
 const config = { Client, ssl, allowExitOnIdle: true };
 
-/** The adapter drops its shadow database before it has left it, which PostgreSQL refuses too. */
+/** The adapter drops its shadow database before it has left it, which PostgreSQL rejects too. */
 class Adapter extends PrismaPg {
   /** Makes and drops the database by the statements of Prisma's native engine. */
   async connectToShadowDb() {

@@ -1,5 +1,5 @@
 // Prisma: `migrate dev` there and back, `db pull`, and what the generated client does with the rows.
-// It runs in a copy of this folder: like a developer it edits the schema, and Prisma writes migrations.
+// It runs in a copy of this directory: like a developer it edits the schema, and Prisma writes migrations.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';

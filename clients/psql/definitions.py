@@ -2,7 +2,7 @@
 """Definitions survive pg_dump and a restore, at the server that PGHOST, PGPORT and PGUSER name and in PostgreSQL 15.
 
 Each script (replay.py) and each batch of generated expressions (expressions.py) fills a database here, whose dump is restored
-on both servers. The restores must report no error, and the copies must have the same objects and answers as the original:
+on both servers. The restores must report no error, and the copies must have the same objects and results as the original:
 the rows of tables and views, the values of checks, index expressions and policies on those rows, the definitions of functions
 and keys. definitions.accepted lists the differences that stay. Use servers that are thrown away: the scripts leave roles.
 """
@@ -70,7 +70,7 @@ def database(server: str) -> Iterator[str]:
         admin.rows("DROP DATABASE definitions WITH (FORCE)")
 
 
-def answer(session: Session, expression: str, relation: str) -> str:
+def result(session: Session, expression: str, relation: str) -> str:
     # As jsonb: a restore may change the order of inherited columns.
     row = f"to_jsonb({expression})" if expression.endswith(".*") else f"ROW({expression})"
     try:
@@ -79,8 +79,8 @@ def answer(session: Session, expression: str, relation: str) -> str:
         return f"error {error.state}"
 
 
-def answers(place: str) -> dict[str, tuple[str, str]]:
-    """For each object its answer and its definition."""
+def results(place: str) -> dict[str, tuple[str, str]]:
+    """For each object its result and its definition."""
     found = {}
     with contextlib.closing(Session(place)) as session:
         session.rows("SET default_transaction_read_only = on")
@@ -89,7 +89,7 @@ def answers(place: str) -> dict[str, tuple[str, str]]:
                 if "pg_temp" not in name:
                     text = f"{definition} {expression}"
                     is_evaluated = expression and not UNSTABLE.search(text)
-                    value = answer(session, expression, relation) if is_evaluated else "exists" if expression else definition
+                    value = result(session, expression, relation) if is_evaluated else "exists" if expression else definition
                     found[f"{kind} {name}"] = (value, " ".join(text.split()))
     return found
 
@@ -109,7 +109,7 @@ def round_trip(fill: Callable[[Session], Iterator[str]], servers: dict[str, str]
                 if session.error(f"REFRESH MATERIALIZED VIEW {view}"):
                     session.rows(f"REFRESH MATERIALIZED VIEW {view} WITH NO DATA")
             roles = session.rows("SELECT DISTINCT quote_ident(r) FROM pg_policies, unnest(roles) r WHERE r <> 'public'")
-        expected = answers(original)
+        expected = results(original)
         if all(name.startswith("table ") for name in expected):
             return
         dump, errors = program("pg_dump", "--no-owner", "--no-privileges", "--no-table-access-method", original)
@@ -124,7 +124,7 @@ def round_trip(fill: Callable[[Session], Iterator[str]], servers: dict[str, str]
                 for (role,) in roles:
                     session.error(f"CREATE ROLE {role}")
             _, errors = program("psql", "-Xqb", "-v", "VERBOSITY=terse", copy, text=b"SET synchronous_commit = off;\n" + dump)
-            found = answers(copy)
+            found = results(copy)
         yield from (f"{label}: {' '.join(error.split())}" for error in errors.split("ERROR:")[1:][:MAX_ERRORS])
         for name, (value, definition) in expected.items():
             restored, _ = found.get(name, ("nothing", ""))

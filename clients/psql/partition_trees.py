@@ -3,10 +3,10 @@
 
     partition_trees.py [POSTGRES]      POSTGRES is a PostgreSQL 15, as in "host=127.0.0.1 port=5432"
 
-The database of partition_trees.sql is made in PostgreSQL and restored here, from a script and from a directory with two jobs; a dump
-of this server goes back. Without POSTGRES all of it happens here. Each copy must dump like the original, have the same rows
-in each table, and end like it after the same changes; the entries of our archive must wait for what those of the original's
-wait for. Databases named family_… come and go.
+The database of partition_trees.sql is made in PostgreSQL and restored here, from a script and from a directory with two jobs;
+a dump of this server goes back. Without POSTGRES all of it happens here. Each copy must dump like the original, have the same
+rows in each table, and end like it after the same changes; the entries of our archive must wait for what those of the original's
+wait for. Databases named tree_… come and go.
 """
 import re
 import sys
@@ -37,11 +37,11 @@ ALTER TABLE vessel DROP COLUMN draught;
 
 
 def content(place: str) -> list[str]:
-    """Definitions, the rows of each table, and what the views answer."""
+    """Definitions, the rows of each table, and what the views return."""
     return dump(place, "--schema-only") + sql(place, ROWS + PROOFS).splitlines()
 
 
-def lives(place: str) -> tuple[list[str], list[str]]:
+def behavior(place: str) -> tuple[list[str], list[str]]:
     """The content before and after the changes."""
     before = content(place)
     sql(place, CHANGES)
@@ -55,14 +55,14 @@ def as_script(source: str, target: str) -> None:
 def as_directory(source: str, target: str) -> None:
     # Two jobs can deadlock in PostgreSQL 15, whoever made the archive: ALTER INDEX … ATTACH PARTITION locks the tables of
     # several levels upwards, CREATE TRIGGER downwards.
-    copy(source, target, ["--format=directory", "-j2"], jobs=1 if target.endswith("family_back") else 2)
+    copy(source, target, ["--format=directory", "-j2"], jobs=1 if target.endswith("tree_back") else 2)
 
 
 def needs(place: str) -> list[str]:
     """What each entry of an archive waits for when several jobs restore it."""
-    with tempfile.TemporaryDirectory() as folder:
-        run("pg_dump", "--format=custom", "-f", f"{folder}/archive", place)
-        listed = run("pg_restore", "--list", "--verbose", f"{folder}/archive")
+    with tempfile.TemporaryDirectory() as directory:
+        run("pg_dump", "--format=custom", "-f", f"{directory}/archive", place)
+        listed = run("pg_restore", "--list", "--verbose", f"{directory}/archive")
     entries = re.findall(r"^(\d+); \d+ \d+ (.*)\n(?:;\s+depends on: (.*))?", listed, re.MULTILINE)
     names = {number: name for number, name, _ in entries}
     return sorted({f"{name} needs {names[other]}" for _, name, others in entries for other in others.split() if other in names})
@@ -72,19 +72,19 @@ def main() -> None:
     there = sys.argv[1] if len(sys.argv) > 1 else HERE
     utf8 = ("-T", "template0", "-E", "UTF8")
     found = {}
-    with database(there, "family_original", *utf8) as original:
+    with database(there, "tree_original", *utf8) as original:
         sql(original, Path(screens.path("partition_trees.sql")).read_text(encoding="utf-8"))
-        for way in (as_script, as_directory):
-            with database(HERE, "family_copy", *utf8) as here, database(there, "family_back", *utf8) as back:
-                way(original, here)
-                way(here, back)
-                compare(f"{way.__name__}, the archive's order", needs(original), needs(here))
-                found[f"{way.__name__}, here"] = lives(here)
-                found[f"{way.__name__}, back"] = lives(back)
+        for method in (as_script, as_directory):
+            with database(HERE, "tree_copy", *utf8) as here, database(there, "tree_back", *utf8) as back:
+                method(original, here)
+                method(here, back)
+                compare(f"{method.__name__}, the archive's order", needs(original), needs(here))
+                found[f"{method.__name__}, here"] = behavior(here)
+                found[f"{method.__name__}, back"] = behavior(back)
         # PostgreSQL's own copy is the measure: a restore changes the order of the columns of some tables that inherit.
-        with database(there, "family_back", *utf8) as twin:
+        with database(there, "tree_back", *utf8) as twin:
             as_script(original, twin)
-            expected = lives(twin)
+            expected = behavior(twin)
     for what, (before, after) in found.items():
         compare(what, expected[0], before)
         if before == expected[0]:

@@ -43,8 +43,8 @@ def make(base):
     psql(f"{base}/postgres", "-c", f"drop database if exists {DATABASE}")
     for role in ("screens_clerk", "screens_reader"):
         psql(f"{base}/postgres", "-c", f"drop role if exists {role}")
-    answer = psql(f"{base}/postgres", "-c", f"create database {DATABASE}")
-    return answer + psql(f"{base}/{DATABASE}", "-v", "VERBOSITY=terse", "-f", path("screens.sql"))
+    output = psql(f"{base}/postgres", "-c", f"create database {DATABASE}")
+    return output + psql(f"{base}/{DATABASE}", "-v", "VERBOSITY=terse", "-f", path("screens.sql"))
 
 
 def screens(base):

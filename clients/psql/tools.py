@@ -4,7 +4,7 @@
     tools.py [POSTGRES]      POSTGRES is a PostgreSQL 15, as in "host=127.0.0.1 port=5432"
 
 The database is made in PostgreSQL, restored here, and from here restored there again; without POSTGRES all of it
-happens here. Every copy must dump and answer like the original. Databases and a role named tool_… come and go.
+happens here. Every copy must have the same dump and query results as the original. Databases and a role named tool_… come and go.
 """
 import contextlib
 import difflib
@@ -55,7 +55,7 @@ def dump(place, *options):
 
 
 def content(place):
-    """What a database holds, and what its views answer."""
+    """What a database holds, and what its views return."""
     return dump(place) + sql(place, PROOFS).splitlines()
 
 
@@ -67,9 +67,9 @@ def compare(what, expected, found):
 
 def copy(source, target, dump_options, restore_options=(), jobs=2):
     """Dumps into an archive and restores that."""
-    with tempfile.TemporaryDirectory() as folder:
-        run("pg_dump", *dump_options, "-f", f"{folder}/archive", source)
-        run("pg_restore", *restore_options, f"-j{jobs}", "-d", target, f"{folder}/archive")
+    with tempfile.TemporaryDirectory() as directory:
+        run("pg_dump", *dump_options, "-f", f"{directory}/archive", source)
+        run("pg_restore", *restore_options, f"-j{jobs}", "-d", target, f"{directory}/archive")
 
 
 def round_trips(original, there):
@@ -83,7 +83,7 @@ def round_trips(original, there):
             compare(f"{options[0]}, back", expected, content(back))
 
 
-def upkeep(original):
+def run_maintenance(original):
     """The other programs leave a database as it is."""
     with database(HERE, "tool_copy") as here:
         copy(original, here, ["--format=custom"])
@@ -106,9 +106,9 @@ def forced_drop():
         session = subprocess.Popen([PROGRAMS / "psql", "-XqAt", busy], env=screens.ENV, text=True, **pipes)
         print("BEGIN; CREATE TABLE t (a int); SELECT 1;", file=session.stdin, flush=True)
         session.stdout.readline()
-    answer, _ = session.communicate("COMMIT;", timeout=60)
-    if "terminating connection" not in answer:
-        faults.append(f"after dropdb -f a session was told: {answer}")
+    output, _ = session.communicate("COMMIT;", timeout=60)
+    if "terminating connection" not in output:
+        faults.append(f"after dropdb -f a session received: {output}")
 
 
 def main():
@@ -119,7 +119,7 @@ def main():
     with database(there, "tool_original") as original:
         sql(original, Path(screens.path("tools.sql")).read_text(encoding="utf-8"))
         round_trips(original, there)
-        upkeep(original)
+        run_maintenance(original)
     forced_drop()
     for server in servers:
         sql(server, "DROP ROLE tool_clerk")

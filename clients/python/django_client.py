@@ -1,4 +1,4 @@
-"""Django: migrations there and back, and what the mapper does with their tables.
+"""Django: migrations there and back, and what the ORM does with their tables.
 
 Those of its own applications come with it; those of `shop` are written by `makemigrations`.
 """
@@ -56,14 +56,14 @@ def migrate(*arguments: str) -> float:
     return time.perf_counter() - began
 
 
-def refused(change) -> str:
+def rejected(change) -> str:
     """The constraint that a change runs into; the transaction around it goes on."""
     try:
         with transaction.atomic():
             change()
     except IntegrityError as error:
         return error.__cause__.diag.constraint_name
-    raise AssertionError("nothing was refused")
+    raise AssertionError("nothing was rejected")
 
 
 def use_users() -> None:
@@ -76,7 +76,7 @@ def use_users() -> None:
     assert [user.username for user in names] == ["ann", "bob", "Cid"], list(names)
     assert Group.objects.annotate(size=Count("user")).get().size == 3
     assert User.objects.select_related().prefetch_related("groups").get(username="ann").groups.count() == 1
-    assert refused(lambda: User.objects.create(username="ann")) == "auth_user_username_key"
+    assert rejected(lambda: User.objects.create(username="ann")) == "auth_user_username_key"
     with transaction.atomic():
         User.objects.select_for_update().get(username="Cid").delete()
     assert User.objects.count() == 2
@@ -94,8 +94,8 @@ def use_shop() -> None:
         order = Order.objects.create(customer=ann, labels=["gift", "fragile"])
         order.lines.create(product="cup", pieces=6, price=Decimal("2.50"))
         order.lines.create(product="pot", pieces=1, price=Decimal("19.99"))
-    assert refused(lambda: Order.objects.create(customer=ann)) == "one_open_order"
-    assert refused(lambda: order.lines.create(product="lid", pieces=0, price=1)) == "some_pieces"
+    assert rejected(lambda: Order.objects.create(customer=ann)) == "one_open_order"
+    assert rejected(lambda: order.lines.create(product="lid", pieces=0, price=1)) == "some_pieces"
 
     assert Customer.objects.get(settings__langs__contains=["pl"], settings__news=True) == ann
     assert Customer.objects.get(orders__labels__overlap=["gift", "heavy"]) == ann

@@ -1,4 +1,4 @@
-"""SQLAlchemy with Alembic: migrations from the models, there and back, and what the mapper does with their tables."""
+"""SQLAlchemy with Alembic: migrations from the models, there and back, and what the ORM does with their tables."""
 
 import os
 import shutil
@@ -68,7 +68,7 @@ class Order(Base):
     customer: Mapped[Customer] = relationship(back_populates="orders")
 
 
-def refused(session: Session, change: Callable[[], object]) -> str:
+def rejected(session: Session, change: Callable[[], object]) -> str:
     """The constraint that a change runs into; the transaction around it goes on."""
     try:
         with session.begin_nested():
@@ -76,7 +76,7 @@ def refused(session: Session, change: Callable[[], object]) -> str:
             session.flush()
     except IntegrityError as error:
         return error.orig.diag.constraint_name
-    raise AssertionError("nothing was refused")
+    raise AssertionError("nothing was rejected")
 
 
 def use_models(engine: sa.Engine) -> None:
@@ -86,8 +86,8 @@ def use_models(engine: sa.Engine) -> None:
         ann.orders = [Order(labels=["gift", "fragile"], total=Decimal("34.99")), Order(total=Decimal("5"))]
         session.add_all([ann, Customer(email="bob@example.org", name="Bob")])
         session.flush()
-        assert refused(session, lambda: session.add(Customer(email=ann.email, name="Anna"))) == "uq_customer_email"
-        assert refused(session, lambda: session.add(Order(customer=ann, total=-1))) == "ck_order_total"
+        assert rejected(session, lambda: session.add(Customer(email=ann.email, name="Anna"))) == "uq_customer_email"
+        assert rejected(session, lambda: session.add(Order(customer=ann, total=-1))) == "ck_order_total"
 
     with Session(engine) as session:
         find = sa.select(Customer).options(selectinload(Customer.orders))
@@ -110,14 +110,14 @@ def use_models(engine: sa.Engine) -> None:
         assert session.scalar(sa.select(sa.func.count()).select_from(Order)) == 0
 
 
-def migrations(engine: sa.Engine, folder: Path) -> Config:
-    """A new set of migrations in a folder."""
+def migrations(engine: sa.Engine, directory: Path) -> Config:
+    """A new set of migrations in a directory."""
     template = Path(alembic.__file__).with_name("templates") / "generic" / "script.py.mako"
-    shutil.copy(template, folder)
-    (folder / "env.py").write_text(ENVIRONMENT)
-    (folder / "versions").mkdir()
+    shutil.copy(template, directory)
+    (directory / "env.py").write_text(ENVIRONMENT)
+    (directory / "versions").mkdir()
     config = Config(attributes={"engine": engine, "metadata": Base.metadata})
-    config.set_main_option("script_location", str(folder))
+    config.set_main_option("script_location", str(directory))
     return config
 
 
@@ -125,8 +125,8 @@ def main() -> None:
     """From nothing there, through two versions of the tables, and back."""
     url = sa.URL.create("postgresql+psycopg", database=os.environ.get("PGDATABASE", "postgres"))
     engine = sa.create_engine(url)
-    with tempfile.TemporaryDirectory() as folder:
-        config = migrations(engine, Path(folder))
+    with tempfile.TemporaryDirectory() as directory:
+        config = migrations(engine, Path(directory))
         command.revision(config, "tables", autogenerate=True)
         command.upgrade(config, "head")
         use_models(engine)

@@ -11,7 +11,7 @@ class Cluster:
     """Started nodes with a table, to which every write adds the next number."""
 
     def __init__(self, nodes: list[Node], tls: dict[str, str], password: str) -> None:
-        """`tls` are libpq's variables that say how a node's certificate is judged."""
+        """`tls` are libpq's variables that say how a node's certificate is verified."""
         self.nodes = list(nodes)
         self.rows = 0
         self.start_all()
@@ -29,13 +29,13 @@ class Cluster:
         where = {"PGHOSTADDR": node.address, "PGPORT": str(node.container.sql_port)}
         return run(["psql", "-XAtqw", "-c", sql], self.env | where | env)
 
-    def refuses_wrong_password(self) -> None:
+    def rejects_wrong_password(self) -> None:
         for node in self.nodes:
             try:
-                answer = self.psql(node, "SELECT 'let in'", PGPASSWORD="wrong")
+                output = self.psql(node, "SELECT 'let in'", PGPASSWORD="wrong")
             except Failure as failure:
-                answer = str(failure)
-            check("password authentication failed" in answer, f"{node.name} and a wrong password: {answer}")
+                output = str(failure)
+            check("password authentication failed" in output, f"{node.name} and a wrong password: {output}")
 
     def write_and_read(self) -> None:
         """Writes through each node, and finds each write through all."""
@@ -97,5 +97,5 @@ class Cluster:
 def metrics(node: Node) -> str:
     page = node.get(node.container.metrics)
     if page is None:
-        raise Failure(f"{node.name} does not answer {node.container.metrics.path}")
+        raise Failure(f"{node.name} does not serve {node.container.metrics.path}")
     return page

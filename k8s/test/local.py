@@ -1,7 +1,7 @@
 """Containers as processes of this machine.
 
 Only what Kubernetes or Docker would provide is replaced: a container's DNS name and 0.0.0.0 become a loopback address of its
-own, its mounts become temporary folders. Options, ports and probes stay as the deployment has them.
+own, its mounts become temporary directories. Options, ports and probes stay as the deployment has them.
 """
 
 import errno
@@ -20,7 +20,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 # Seconds after which something counts as hanging. No measure of speed: the machine may be busy.
-PATIENCE = 90
+TIMEOUT = 90
 # The machine's settings for the server, for libpq or for Helm must not stand in for those of the deployment.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("PHANTOMDB_", "PG", "HELM_"))}
 
@@ -37,7 +37,7 @@ def check(holds: object, otherwise: str) -> None:
 def run(command: list[str], env: dict[str, str] | None = None, stdin: str = "") -> str:
     """The output of a command that has to succeed."""
     env = ENVIRONMENT | (env or {})
-    done = subprocess.run(command, env=env, input=stdin, capture_output=True, text=True, timeout=PATIENCE)
+    done = subprocess.run(command, env=env, input=stdin, capture_output=True, text=True, timeout=TIMEOUT)
     check(done.returncode == 0, f"{' '.join(command)}: exit code {done.returncode}\n{done.stdout}{done.stderr}")
     return done.stdout.strip()
 
@@ -69,22 +69,22 @@ class Container:
 
 
 class Node:
-    """The process of a container. Its folders outlive a restart."""
+    """The process of a container. Its directories outlive a restart."""
 
     def __init__(self, network: "Network", container: Container) -> None:
         self.network = network
         self.container = container
         self.name = container.host.split(".")[0]
         self.address = network.addresses[container.host]
-        self.root = network.folder / self.name
-        self.log = network.folder / f"{self.name}.log"
+        self.root = network.directory / self.name
+        self.log = network.directory / f"{self.name}.log"
         self.process: subprocess.Popen[bytes] | None = None
         for path, files in container.mounts.items():
-            folder = Path(self.translate(path))
-            folder.mkdir(parents=True)
+            directory = Path(self.translate(path))
+            directory.mkdir(parents=True)
             for name, content in files.items():
-                (folder / name).write_bytes(content)
-                (folder / name).chmod(0o440)
+                (directory / name).write_bytes(content)
+                (directory / name).chmod(0o440)
 
     def translate(self, text: str) -> str:
         """An argument or a variable of the container, for this machine."""
@@ -114,8 +114,8 @@ class Node:
         return run([self.network.binary, *map(self.translate, args)], self.variables())
 
     def get(self, probe: Probe) -> str | None:
-        """The page, if the node answers with 200."""
-        connection = http.client.HTTPConnection(self.address, probe.port, timeout=PATIENCE)
+        """The page, if the node responds with 200."""
+        connection = http.client.HTTPConnection(self.address, probe.port, timeout=TIMEOUT)
         try:
             connection.request("GET", probe.path)
             response = connection.getresponse()
@@ -126,7 +126,7 @@ class Node:
             connection.close()
 
     def wait(self, what: str, happened: Callable[[], object]) -> None:
-        end = time.monotonic() + PATIENCE
+        end = time.monotonic() + TIMEOUT
         while not happened():
             check(self.process and self.process.poll() is None, f"{self.name} has ended before {what}")
             check(time.monotonic() < end, f"{self.name}: waited in vain until {what}")
@@ -143,8 +143,8 @@ class Node:
         """As Kubernetes and Docker do it."""
         assert self.process
         self.process.terminate()
-        code = self.process.wait(PATIENCE)
-        check(code == 0, f"{self.name} answers SIGTERM with exit code {code}")
+        code = self.process.wait(TIMEOUT)
+        check(code == 0, f"{self.name} responds to SIGTERM with exit code {code}")
 
     def kill(self) -> None:
         if self.process:
@@ -155,9 +155,9 @@ class Node:
 class Network:
     """Containers that know each other's names."""
 
-    def __init__(self, binary: str, folder: Path, prefix: str, containers: list[Container]) -> None:
+    def __init__(self, binary: str, directory: Path, prefix: str, containers: list[Container]) -> None:
         self.binary = binary
-        self.folder = folder
+        self.directory = directory
         self.addresses = {container.host: f"{prefix}.{number}" for number, container in enumerate(containers, 1)}
         # A headless Service's name resolves to all its pods. Here it represents the first.
         first = containers[0].host
@@ -188,8 +188,8 @@ def deployed(binary: str, containers: list[Container]) -> Iterator[list[Node]]:
     """The nodes, not started yet. None survives the block, and a failure shows the ends of their logs."""
     listening = [container.option(name) for container in containers for name in ("sql-addr", "http-addr", "rpc-addr")]
     ports = {int(address.split(":")[1]) for address in listening if address}
-    with tempfile.TemporaryDirectory(prefix="phantomdb-deploy-") as folder, loopback_prefix(ports) as prefix:
-        nodes = Network(binary, Path(folder), prefix, containers).nodes
+    with tempfile.TemporaryDirectory(prefix="phantomdb-deploy-") as directory, loopback_prefix(ports) as prefix:
+        nodes = Network(binary, Path(directory), prefix, containers).nodes
         try:
             yield nodes
         except Exception:

@@ -41,7 +41,7 @@ CUSTOM: chart.Object = {
     "priorityClassName": "high",
     "podAnnotations": {"prometheus.io/port": "8080"},
 }
-REFUSED: list[chart.Object] = [
+REJECTED: list[chart.Object] = [
     {"replicas": 0},
     {"replicas": "three"},
     {"replica": 3},
@@ -59,12 +59,12 @@ REFUSED: list[chart.Object] = [
 def chart_values(_binary: str) -> None:
     for values in ({}, CUSTOM, {"password": None, "rollout": None, "joinPods": None}):
         chart.helm("lint", "--strict", values=values)
-    for values in REFUSED:
+    for values in REJECTED:
         try:
-            answer = chart.helm("template", chart.RELEASE, values=values)
+            output = chart.helm("template", chart.RELEASE, values=values)
         except Failure as failure:
-            answer = str(failure)
-        check("specifications of the schema" in answer, f"the schema does not refuse {values}")
+            output = str(failure)
+        check("specifications of the schema" in output, f"the schema does not reject {values}")
     three, five = (chart.one(chart.render({"replicas": count}), "StatefulSet")["spec"]["template"] for count in (3, 5))
     check(three == five, "more replicas would restart the pods that run")
 
@@ -74,7 +74,7 @@ def chart_defaults(binary: str) -> None:
     with deployed(binary, chart.containers(objects, {})) as nodes:
         check(len(nodes) == 3, f"{len(nodes)} pods")
         cluster = Cluster(nodes, ENCRYPTED, chart.password(objects))
-        cluster.refuses_wrong_password()
+        cluster.rejects_wrong_password()
         cluster.write_and_read()
         cluster.lose_leader()
         # An upgrade, in the order of the rollout Job.
@@ -112,11 +112,11 @@ def chart_custom(binary: str) -> None:
     objects = chart.render(CUSTOM)
     check(all(each["kind"] != "Secret" for each in objects), "the chart makes a Secret beside the user's")
     service = f"{chart.one(objects, 'StatefulSet')['metadata']['name']}.{chart.NAMESPACE}.svc"
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as directory:
         own = {"token": secrets.token_hex(16).encode() + b"\n", "clients": b"77"}
         login = {"password": PASSWORD.encode() + b"\n"}
-        existing = {"own": own, "login": login, "certificate": certificate(Path(folder), service)}
-        verified = {"PGHOST": service, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": f"{folder}/tls.crt"}
+        existing = {"own": own, "login": login, "certificate": certificate(Path(directory), service)}
+        verified = {"PGHOST": service, "PGSSLMODE": "verify-full", "PGSSLROOTCERT": f"{directory}/tls.crt"}
         with deployed(binary, chart.containers(objects, existing)) as nodes:
             cluster = Cluster(nodes[:3], verified, PASSWORD)
             check(cluster.psql(nodes[1], "SHOW max_connections") == "77", "extraEnv does not reach the server")
@@ -126,12 +126,12 @@ def chart_custom(binary: str) -> None:
             cluster.remove(nodes[3])
 
 
-def certificate(folder: Path, host: str) -> dict[str, bytes]:
+def certificate(directory: Path, host: str) -> dict[str, bytes]:
     """The files of a Secret of type kubernetes.io/tls."""
     request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1".split()
     names = ["-subj", f"/CN={host}", "-addext", f"subjectAltName=DNS:{host}"]
-    run([*request, *names, "-keyout", f"{folder}/tls.key", "-out", f"{folder}/tls.crt"])
-    return {name: (folder / name).read_bytes() for name in ("tls.crt", "tls.key")}
+    run([*request, *names, "-keyout", f"{directory}/tls.key", "-out", f"{directory}/tls.crt"])
+    return {name: (directory / name).read_bytes() for name in ("tls.crt", "tls.key")}
 
 
 def chart_one_node(binary: str) -> None:
@@ -145,7 +145,7 @@ def chart_one_node(binary: str) -> None:
 def compose_one_node(binary: str) -> None:
     with deployed(binary, compose.containers("compose.yaml", {"PHANTOMDB_PASSWORD": PASSWORD})) as nodes:
         cluster = Cluster(nodes, ENCRYPTED, PASSWORD)
-        cluster.refuses_wrong_password()
+        cluster.rejects_wrong_password()
         cluster.write_and_read()
         cluster.restart(nodes[0])
 
@@ -157,7 +157,7 @@ def compose_cluster(binary: str) -> None:
     check(compose.scraped() == targets, f"Prometheus scrapes {compose.scraped()}, the nodes are {targets}")
     with deployed(binary, containers) as nodes:
         cluster = Cluster(nodes, ENCRYPTED, PASSWORD)
-        cluster.refuses_wrong_password()
+        cluster.rejects_wrong_password()
         cluster.write_and_read()
         cluster.lose_leader()
         for node in nodes:

@@ -66,18 +66,18 @@ class Handler(BaseHTTPRequestHandler):
     def ordinal(self) -> int:
         return int(self.path.split("?")[0].removesuffix("/eviction").rsplit("-", 1)[1])
 
-    def answer(self, body: chart.Object) -> None:
+    def respond(self, body: chart.Object) -> None:
         self.send_response_only(200)
         self.end_headers()
         self.wfile.write(json.dumps(body, separators=(",", ":")).encode())
 
     def do_GET(self) -> None:
-        self.answer(self.server.stateful_set() if "/statefulsets/" in self.path else self.server.pod(self.ordinal()))
+        self.respond(self.server.stateful_set() if "/statefulsets/" in self.path else self.server.pod(self.ordinal()))
 
     def do_POST(self) -> None:
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         self.server.replace(self.ordinal(), evicted=body.get("kind") == "Eviction")
-        self.answer({})
+        self.respond({})
 
     def do_DELETE(self) -> None:
         self.do_POST()

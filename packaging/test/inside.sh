@@ -40,11 +40,11 @@ echo "ok    installed, started, connected to"
 
 back_up() { sql "BACKUP CLUSTER TO '/var/backups/phantomdb'" >/dev/null; }
 install -d -o phantomdb -m 700 /var/backups/phantomdb
-! back_up 2>/dev/null || fail "the service writes to a folder that it did not find at its start"
+! back_up 2>/dev/null || fail "the service writes to a directory that it did not find at its start"
 systemctl restart phantomdb
 back_up
 phantomdb backup verify /var/backups/phantomdb >/dev/null
-echo "ok    backed up to its folder"
+echo "ok    backed up to its directory"
 
 # The steps of docs/backups.md.
 sql "DROP TABLE kept"
@@ -60,7 +60,7 @@ sql "CREATE BACKUP SCHEDULE nightly TO '/var/backups/phantomdb' WITH (take_over)
 back_up
 phantomdb backup verify /var/backups/phantomdb >/dev/null
 sql "DROP BACKUP SCHEDULE nightly"
-echo "ok    restored, and backed up to the same folder"
+echo "ok    restored, and backed up to the same directory"
 
 systemctl reload phantomdb
 comes has_logged "reloading the configuration"
@@ -127,6 +127,6 @@ is "the archive's server" "$(sql 'SELECT 1')" 1
 apt install /test/new.deb
 grep -q "did not start" /test/apt.log || fail "no word of the start that failed"
 comes has_logged "cannot listen on 127.0.0.1:5432"
-echo "ok    the archive runs; a taken port is told, and fails no installation"
+echo "ok    the archive runs; a taken port is reported, and fails no installation"
 
 touch /test/passed

@@ -4,7 +4,7 @@
 #
 # $3 is the version to upgrade from, a .deb or a binary; without it, the same binary under a lower number.
 set -eu
-: "${2:?usage: run.sh PATH-OF-PHANTOMDB FOLDER [OLDER]}"
+: "${2:?usage: run.sh PATH-OF-PHANTOMDB DIRECTORY [OLDER]}"
 [ "$(id -u)" -eq 0 ] || { echo "test-package: needs root" >&2; exit 1; }
 here=$(cd "$(dirname "$0")" && pwd)
 version=$("$1" --version | cut -d' ' -f2 | cut -d+ -f1)

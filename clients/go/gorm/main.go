@@ -55,10 +55,10 @@ func same(got, want any, what string) {
 	}
 }
 
-// refused tells the constraint that a change runs into.
-func refused(err error) string {
-	if refusal, ok := err.(*pgconn.PgError); ok {
-		return refusal.ConstraintName
+// rejected returns the constraint that a change runs into.
+func rejected(err error) string {
+	if pgErr, ok := err.(*pgconn.PgError); ok {
+		return pgErr.ConstraintName
 	}
 	return fmt.Sprint(err)
 }
@@ -73,13 +73,13 @@ func useModels(db *gorm.DB) {
 	must(db.Create([]*Customer{{Email: "bob@example.org", Name: "Bob"}, {Email: "cid@example.org", Name: "Cid"}}).Error)
 	err := db.Transaction(func(tx *gorm.DB) error {
 		must(tx.Model(&ann).Update("name", "Anna").Error)
-		same(refused(tx.Transaction(func(inner *gorm.DB) error {
+		same(rejected(tx.Transaction(func(inner *gorm.DB) error {
 			return inner.Create(&Order{CustomerID: ann.ID, Status: "lost"}).Error
 		})), "status_known", "a check within a savepoint")
 		return gorm.ErrInvalidTransaction
 	})
 	same(err, gorm.ErrInvalidTransaction, "rollback")
-	same(refused(db.Create(&Order{CustomerID: 99}).Error), "fk_customers_orders", "an order of nobody")
+	same(rejected(db.Create(&Order{CustomerID: 99}).Error), "fk_customers_orders", "an order of nobody")
 
 	var found Customer
 	must(db.Preload("Orders", func(orders *gorm.DB) *gorm.DB { return orders.Order("total") }).
