@@ -10,7 +10,7 @@ use std::sync::Arc;
 pub(super) enum Region {
     Loop {
         over: Over,
-        has_turned: bool,
+        has_iterated: bool,
     },
     /// With the address of its `Op::Try`.
     Try(Address),
@@ -42,7 +42,7 @@ pub(super) enum Over {
 
 impl Machine {
     fn begin_loop(&mut self, over: Over) {
-        self.regions.push(Region::Loop { over, has_turned: false });
+        self.regions.push(Region::Loop { over, has_iterated: false });
     }
 
     pub(super) fn count(&mut self, env: &Env<'_>, reverse: bool) -> Result<()> {
@@ -120,23 +120,23 @@ impl Machine {
         targets: &[Target],
         end: Address,
     ) -> Result<Option<Stop>> {
-        let Some(Region::Loop { over, has_turned }) = self.regions.last_mut() else {
+        let Some(Region::Loop { over, has_iterated }) = self.regions.last_mut() else {
             return Err(SqlError::internal("an iteration outside its loop"));
         };
         match over {
             Over::Numbers { next, last, step } if (*last - *next) * step.signum() >= 0 => {
                 self.frame.values[targets[0].slot] = Datum::Int4(*next as i32);
-                (*next, *has_turned) = (*next + *step, true);
+                (*next, *has_iterated) = (*next + *step, true);
             }
             Over::Elements { array, ty, slice, next } if *next < array.items.len() => {
                 let (value, size) = part(array, *slice, *next);
                 let value = (value, *ty);
-                (*next, *has_turned) = (*next + size, true);
+                (*next, *has_iterated) = (*next + size, true);
                 self.put_value(env, targets, value)?;
             }
             Over::Rows { shape, rows, has_more } => match rows.next() {
                 Some(row) => {
-                    *has_turned = true;
+                    *has_iterated = true;
                     let shape = shape.clone();
                     self.put_row(env, targets, &shape, Some(row))?;
                 }
@@ -144,7 +144,13 @@ impl Machine {
                     self.next = self.at;
                     return Ok(Some(Stop::Rows));
                 }
-                None => self.next = end,
+                None if *has_iterated => self.next = end,
+                // A query without rows sets the targets to null.
+                None => {
+                    let shape = shape.clone();
+                    self.put_row(env, targets, &shape, None)?;
+                    self.next = end;
+                }
             },
             _ => self.next = end,
         }
@@ -155,8 +161,8 @@ impl Machine {
     #[inline]
     pub(super) fn leave(&mut self, env: &Env<'_>, depth: usize) -> Option<Stop> {
         while self.regions.len() > depth {
-            if let Some(Region::Loop { has_turned, .. }) = self.regions.pop() {
-                self.set_found(env.routine, has_turned);
+            if let Some(Region::Loop { has_iterated, .. }) = self.regions.pop() {
+                self.set_found(env.routine, has_iterated);
             }
         }
         (depth < self.watched).then_some(Stop::Left)

@@ -100,7 +100,12 @@ impl Machine {
         }
         match whole.zip(own) {
             Some((slot, own)) => {
-                let value = (env.row(&own, typed_values(shape, row))?, self.frame.types[slot].ty);
+                let row = match has_row {
+                    true => env.row(&own, typed_values(shape, row))?,
+                    // The domains of the fields are not checked, so that NOT FOUND can be tested.
+                    false => own.row(vec![Datum::Null; own.fields.len()]),
+                };
+                let value = (row, self.frame.types[slot].ty);
                 self.frame.set(env, slot, value)
             }
             None => self.put_each(env, targets, typed_values(shape, row)),
