@@ -375,6 +375,8 @@ async fn check_rows(
             continue;
         }
         change::exclude_users(cx, &table).await?;
+        // A writer with an older snapshot learns of the constraint from the table's new version.
+        change::write(cx, Descriptor::Table(table.clone())).await?;
         let codec = rewrite::codec(cx, table.oid)?;
         let mut rows = TableReader::all(&codec, cx)?;
         while rows.refill(&codec).await? {
