@@ -29,6 +29,7 @@ pub use raise::{extra_check, shown_place};
 pub use rows::Rows;
 pub(super) use rows::check_fields;
 pub use rows::shape_of;
+pub(crate) use rows::shape_of_result;
 pub use store::Routine;
 pub(super) use store::Site;
 

@@ -2,7 +2,7 @@
 
 use crate::bind::ParamTypes;
 use crate::catalog::CatalogSnapshot;
-use crate::expr::routine::shape_of;
+use crate::expr::routine::shape_of_result;
 use crate::info::{PlanCacheKey, SessionInfo};
 use crate::plan::{self, Plan, PlanContext, PlanKind};
 use crate::quote::quote_literal;
@@ -154,8 +154,7 @@ pub(super) fn planned(
     if plans.len() >= MAX_VIEWS {
         plans.remove(0);
     }
-    let shape =
-        plan.columns.as_ref().map(|columns| shape_of(columns.iter().map(|c| (c.name.as_str(), c.ty))));
+    let shape = plan.columns.as_ref().map(|columns| shape_of_result(columns, catalog));
     let only_computes = plan.locks.tables.is_empty();
     let planned =
         Arc::new(Planned { params, plan_cache_key, plan, shape, only_computes, keyed: OnceLock::new() });

@@ -1,7 +1,9 @@
 //! What becomes of the rows of statements and the values of RETURN: variables, and results of the declared type.
 
 use super::{Env, Machine, Typed, Value, shown_place};
+use crate::catalog::CatalogSnapshot;
 use crate::expr::CallContext;
+use crate::ir::OutputColumn;
 use crate::syntax::plpgsql::program::{Into, ReturnKind, SourceLocation, Sql, Target};
 use crate::types::{Datum, RowField, RowShape, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -21,6 +23,23 @@ pub fn shape_of<'c>(columns: impl Iterator<Item = (&'c str, TypeRef)>) -> Arc<Ro
         columns.map(|(name, ty)| (SmolStr::from(name), ty)).unzip();
     let fields = (1..).zip(types).map(|(number, ty)| RowField { number, ty, base: ty }).collect();
     Arc::new(RowShape { fields, slots: names.len(), names: names.into() })
+}
+
+/// The fields of a statement's rows. A plain column of a table or view keeps its domain.
+pub(crate) fn shape_of_result(columns: &[OutputColumn], catalog: &CatalogSnapshot) -> Arc<RowShape> {
+    let domain = |(relation, number): (Oid, i16)| {
+        let of_view = || catalog.view(relation).map(|view| &view.columns);
+        let columns = catalog.table(relation).map(|table| &table.columns).or_else(of_view)?;
+        let ty = columns.get(usize::try_from(number - 1).ok()?)?.ty;
+        catalog.domain(ty.oid).map(|_| ty)
+    };
+    let fields = (1..).zip(columns).map(|(number, column)| RowField {
+        number,
+        ty: column.origin.and_then(domain).unwrap_or(column.ty),
+        base: column.ty,
+    });
+    let names = columns.iter().map(|column| SmolStr::from(column.name.as_str())).collect();
+    Arc::new(RowShape { fields: fields.collect(), slots: columns.len(), names })
 }
 
 fn typed_values(shape: &RowShape, row: Vec<Datum>) -> impl ExactSizeIterator<Item = Value> {
@@ -101,7 +120,7 @@ impl Machine {
         match whole.zip(own) {
             Some((slot, own)) => {
                 let row = match has_row {
-                    true => env.row(&own, typed_values(shape, row))?,
+                    true => env.converted_row(&own, shape, row)?,
                     // The domains of the fields are not checked, so that NOT FOUND can be tested.
                     false => own.row(vec![Datum::Null; own.fields.len()]),
                 };
@@ -241,12 +260,27 @@ impl Env<'_> {
         self.routine.program.is_sql && matches!(&shape.fields[..], [only] if is_one(only.base.oid))
     }
 
+    /// A statement's row as a row of `to`. A null that already has its field's domain comes from an outer join, and is not
+    /// checked.
+    fn converted_row(&self, to: &RowShape, from: &RowShape, row: Vec<Datum>) -> Result<Datum> {
+        let mut values = row.into_iter().zip(&from.fields);
+        let fields = to.fields.iter().map(|field| {
+            let value = match values.next() {
+                Some((Datum::Null, source)) if source.ty.oid == field.ty.oid => return Ok(Datum::Null),
+                Some((value, source)) => (value, source.base),
+                None => (Datum::Null, field.base),
+            };
+            self.converted(value, &Typed::of_part(self.call.catalog, field.ty))
+        });
+        Ok(to.row(fields.collect::<Result<Vec<_>>>()?))
+    }
+
     /// A row of a query as a result, after `check_results`.
     pub fn row_as_result(&self, shape: &RowShape, row: Vec<Datum>) -> Result<Datum> {
         let typed = &self.routine.signature.result.typed;
         match (&typed.row, self.is_whole_result(shape)) {
             (Some(own), false) => {
-                let row = self.row(own, typed_values(shape, row))?;
+                let row = self.converted_row(own, shape, row)?;
                 self.check_domain(typed.domain, &row).map(|()| row)
             }
             (None, false) if typed.is_record => Ok(shape.row(row)),
