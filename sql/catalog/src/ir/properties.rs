@@ -10,7 +10,8 @@ use crate::catalog::CatalogSnapshot;
 use crate::registry::{ProcRow, Registry, Volatility};
 
 // Prefixes of the volatile built-in functions that change nothing. All others count as having side effects.
-const GENERATORS: [&str; 5] = ["clock_timestamp", "gen_random_", "random", "timeofday", "uuid_generate_"];
+const CLOCKS: [&str; 2] = ["clock_timestamp", "timeofday"];
+const GENERATORS: [&str; 3] = ["gen_random_", "random", "uuid_generate_"];
 const SEQUENCE_READERS: [&str; 2] = ["currval", "lastval"];
 const MONITORS: [&str; 7] = [
     "pg_blocking_pids",
@@ -29,6 +30,8 @@ pub struct Properties {
     pub is_volatile: bool,
     /// It is volatile, and not only because it monitors the server.
     pub counts_calls: bool,
+    /// It is volatile, and not only because it reads the clock.
+    pub varies_beyond_clock: bool,
     /// It is volatile, and not only because it reads the clock or draws random numbers.
     pub uses_session: bool,
     pub has_side_effects: bool,
@@ -56,6 +59,8 @@ pub struct Properties {
 pub enum Rewrite {
     /// Evaluate it in another place, or another number of times: inline, copy, drop, cache, decorrelate, use as an index bound.
     Move,
+    /// Evaluate a correlated EXISTS or IN once for all outer rows.
+    SemiJoin,
     /// Evaluate it at any level of a nested loop, and again if the statement restarts in the batch executor.
     Repeat,
     /// Evaluate it for rows that CASE, COALESCE, AND or OR would have excluded.
@@ -77,6 +82,7 @@ impl Properties {
     pub fn allows(self, rewrite: Rewrite) -> bool {
         match rewrite {
             Rewrite::Move => !self.is_volatile && !self.locks_rows,
+            Rewrite::SemiJoin => !self.varies_beyond_clock && !self.locks_rows,
             Rewrite::Repeat => !self.counts_calls,
             Rewrite::Unguard => self.allows(Rewrite::Move) && !self.may_fail,
             Rewrite::Prefetch => !self.has_side_effects && !self.locks_rows && !self.may_be_endless,
@@ -89,7 +95,9 @@ impl Properties {
 
     /// Reading a setting is volatile in a statement that may change it.
     pub fn within(mut self, statement: Properties) -> Properties {
-        self.is_volatile |= self.reads_settings && statement.changes_settings;
+        if self.reads_settings && statement.changes_settings {
+            (self.is_volatile, self.varies_beyond_clock) = (true, true);
+        }
         self
     }
 
@@ -119,7 +127,7 @@ impl Properties {
 
     fn add_unknown_effects(&mut self) {
         (self.is_volatile, self.counts_calls, self.uses_session) = (true, true, true);
-        (self.has_side_effects, self.changes_settings) = (true, true);
+        (self.varies_beyond_clock, self.has_side_effects, self.changes_settings) = (true, true, true);
     }
 
     fn add_builtin(&mut self, row: &ProcRow) {
@@ -131,7 +139,9 @@ impl Properties {
             }
             Volatility::Volatile => {
                 let is_among = |prefixes: &[&str]| prefixes.iter().any(|prefix| row.name.starts_with(prefix));
-                let (generates, monitors) = (is_among(&GENERATORS), is_among(&MONITORS));
+                let (is_clock, monitors) = (is_among(&CLOCKS), is_among(&MONITORS));
+                let generates = is_clock || is_among(&GENERATORS);
+                self.varies_beyond_clock |= !is_clock;
                 self.is_volatile = true;
                 self.counts_calls |= !monitors;
                 self.uses_session |= !generates;

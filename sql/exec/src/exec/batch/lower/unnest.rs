@@ -108,7 +108,7 @@ impl Lowerer {
     }
 
     fn cut_where(&self, query: &Query) -> Result<Option<Cut>> {
-        if !self.query_properties(query).allows(Rewrite::Move) {
+        if !self.query_properties(query).allows(Rewrite::SemiJoin) {
             return Ok(None);
         }
         let mut query = query.clone();
