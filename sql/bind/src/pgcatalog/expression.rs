@@ -509,10 +509,15 @@ impl<'a> Printer<'a> {
         if !explicit && (!implicit || is_row) && !is_literal {
             return self.operand(arg, false, expr, true);
         }
-        // A length coercion after a cast is one cast to the type with its modifier.
+        // A length coercion after a cast is one cast to the type with its modifier, unless that cast rounds or checks too.
+        let constrains = |inner: &CastKind| match inner {
+            CastKind::Length | CastKind::Domain(_) => explicit,
+            CastKind::Function(_) => explicit && arg.ty.typmod >= 0,
+            _ => false,
+        };
         let arg = match (&arg.kind, kind) {
-            (ExprKind::Cast { arg: inner, explicit: inner_explicit, .. }, CastKind::Length)
-                if arg.ty.oid == expr.ty.oid && *inner_explicit == explicit =>
+            (ExprKind::Cast { arg: inner, explicit: inner_explicit, kind: inner_kind }, CastKind::Length)
+                if arg.ty.oid == expr.ty.oid && *inner_explicit == explicit && !constrains(inner_kind) =>
             {
                 inner
             }
