@@ -202,7 +202,8 @@ SCHEMA_DUMP = $(BIN)/with-server -- sh -c '$(WITH) -- python3 -B clients/psql/de
 test-dumps:
 ifneq ($(wildcard $(PG_BIN)/postgres),)
 	$(BIN)/with-server -- sh -c '$(PARTITION_DUMP) "host=$$PGHOST port=$$PGPORT user=$$PGUSER"'
-	$(SCHEMA_DUMP) --expressions 300 sqllogic/suites/ddl/bindings.slt sqllogic/suites/ddl/printed_definitions.slt
+	$(SCHEMA_DUMP) --expressions 300 sqllogic/suites/ddl/bindings.slt sqllogic/suites/ddl/printed_definitions.slt \
+	  sqllogic/suites/dml/default_calls.slt
 else ifneq ($(wildcard $(PG_BIN)/pg_dump),)
 	$(PARTITION_DUMP)
 else

@@ -78,10 +78,15 @@ pub fn leaves_trace(row: &ProcRow) -> bool {
 
 /// Binds a column's default. Unlike other stored expressions it may run statements; its functions are then not inlined.
 pub fn bind_default_text(cx: &mut BindContext<'_>, text: &str, ty: TypeRef) -> Result<Expr> {
+    // A restore creates a default before the objects that its function's body names. If they stay missing, the call fails.
+    const NOT_INLINED: [SqlState; 4] = [
+        SqlState::FEATURE_NOT_SUPPORTED,
+        SqlState::UNDEFINED_TABLE,
+        SqlState::UNDEFINED_FUNCTION,
+        SqlState::UNDEFINED_OBJECT,
+    ];
     match bind_expr_text(cx, text, None, Some(ty)) {
-        Err(error) if error.code() == SqlState::FEATURE_NOT_SUPPORTED => {
-            bind_with_calls(cx, text, None, Some(ty))
-        }
+        Err(error) if NOT_INLINED.contains(&error.code()) => bind_with_calls(cx, text, None, Some(ty)),
         inlined => inlined,
     }
 }
