@@ -27,6 +27,8 @@ EXPRESSIONS_PER_DUMP = 500
 EXPRESSIONS_PER_TABLE = 20
 # Of one restore: the later ones mostly follow from the first.
 MAX_ERRORS = 10
+# Ends a view that recurses for ever. Of a larger table, two servers may return different rows.
+MAX_ROWS = 100_000
 # Expressions whose values depend on the database or the time.
 UNSTABLE = re.compile(
     r"(?i)\b(random|now|nextval|currval|current_(time|data|cat)\w*|localtime\w*|\w+_timestamp|(table)?oid|ctid|xmin|pg_\w+"
@@ -74,7 +76,7 @@ def result(session: Session, expression: str, relation: str) -> str:
     # As jsonb: a restore may change the order of inherited columns.
     row = f"to_jsonb({expression})" if expression.endswith(".*") else f"ROW({expression})"
     try:
-        return str(sorted(session.rows(f"SELECT {row}::text FROM ONLY {relation} LIMIT 10000")))
+        return str(sorted(session.rows(f"SELECT {row}::text FROM ONLY {relation} LIMIT {MAX_ROWS}")))
     except SqlError as error:
         return f"error {error.state}"
 
