@@ -27,8 +27,8 @@ EXPRESSIONS_PER_DUMP = 500
 EXPRESSIONS_PER_TABLE = 20
 # Of one restore: the later ones mostly follow from the first.
 MAX_ERRORS = 10
-# Ends a view that recurses for ever. Of a larger table, two servers may return different rows.
-MAX_ROWS = 100_000
+# Ends a view that recurses for ever.
+MAX_VIEW_ROWS = 100_000
 # Expressions whose values depend on the database or the time.
 UNSTABLE = re.compile(
     r"(?i)\b(random|now|nextval|currval|current_(time|data|cat)\w*|localtime\w*|\w+_timestamp|(table)?oid|ctid|xmin|pg_\w+"
@@ -72,11 +72,12 @@ def database(server: str) -> Iterator[str]:
         admin.rows("DROP DATABASE definitions WITH (FORCE)")
 
 
-def result(session: Session, expression: str, relation: str) -> str:
+def result(session: Session, kind: str, expression: str, relation: str) -> str:
     # As jsonb: a restore may change the order of inherited columns.
     row = f"to_jsonb({expression})" if expression.endswith(".*") else f"ROW({expression})"
+    limit = MAX_VIEW_ROWS if kind == "view" else "ALL"
     try:
-        return str(sorted(session.rows(f"SELECT {row}::text FROM ONLY {relation} LIMIT {MAX_ROWS}")))
+        return str(sorted(session.rows(f"SELECT {row}::text FROM ONLY {relation} LIMIT {limit}")))
     except SqlError as error:
         return f"error {error.state}"
 
@@ -91,7 +92,7 @@ def results(place: str) -> dict[str, tuple[str, str]]:
                 if "pg_temp" not in name:
                     text = f"{definition} {expression}"
                     is_evaluated = expression and not UNSTABLE.search(text)
-                    value = result(session, expression, relation) if is_evaluated else "exists" if expression else definition
+                    value = result(session, kind, expression, relation) if is_evaluated else "exists" if expression else definition
                     found[f"{kind} {name}"] = (value, " ".join(text.split()))
     return found
 
