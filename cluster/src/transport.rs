@@ -36,7 +36,7 @@ impl Frame {
                 FIXED + message.entries.iter().map(|entry| FIXED + entry.data.len()).sum::<usize>()
             }
             Frame::Campaign(_) => FIXED,
-            Frame::TruncationPoint(line) => FIXED + size_of_val(&line[..]),
+            Frame::TruncationPoint(point) => FIXED + size_of_val(&point[..]),
         }
     }
 }

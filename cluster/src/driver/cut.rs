@@ -55,8 +55,8 @@ impl<W> Driver<W> {
                 .bytes_after(group.range, self.needed_from(group, KeepFor::All).min(group.last_index()))
         };
         let frees_space = self.disk.is_worth_releasing(self.groups.values().map(retained).sum());
-        self.take_own_line();
-        self.pass_line();
+        self.take_truncation_point();
+        self.advance_truncation_point();
         for (range, durable) in std::mem::take(&mut self.work.durable) {
             let Some(group) = self.groups.get(&range) else { continue };
             // A full disk may have stopped an iteration of which the engine holds a part.
@@ -85,8 +85,8 @@ impl<W> Driver<W> {
     }
 
     /// A leader sends its truncation point to its followers.
-    pub(super) fn draw_line(&mut self) {
-        let Some((point, network)) = self.take_own_line().zip(self.network.as_ref()) else { return };
+    pub(super) fn send_truncation_point(&mut self) {
+        let Some((point, network)) = self.take_truncation_point().zip(self.network.as_ref()) else { return };
         for (node, _) in self.shared.followers.load().iter().filter(|(_, follower)| follower.is_live) {
             // The next truncation point supersedes a lost one.
             let _ = network.transport.send(*node, vec![Frame::TruncationPoint(point.clone())]);
@@ -94,12 +94,12 @@ impl<W> Driver<W> {
     }
 
     pub(super) fn on_truncation_point(&mut self, point: TruncationPoint) {
-        self.pass_line();
+        self.advance_truncation_point();
         self.truncation_points.next.get_or_insert(point);
-        self.pass_line();
+        self.advance_truncation_point();
     }
 
-    fn take_own_line(&mut self) -> Option<TruncationPoint> {
+    fn take_truncation_point(&mut self) -> Option<TruncationPoint> {
         self.lease().filter(|lease| lease.is_valid())?;
         let point = self.applied();
         self.truncation_points = TruncationPoints { reached: point.iter().copied().collect(), next: None };
@@ -107,7 +107,7 @@ impl<W> Driver<W> {
     }
 
     /// Notes the next truncation point as reached, if it is.
-    fn pass_line(&mut self) {
+    fn advance_truncation_point(&mut self) {
         let has = |(range, index): &(RangeId, u64)| {
             self.groups.get(range).is_some_and(|group| *index <= group.applied_index())
         };

@@ -67,10 +67,10 @@ impl<W> Driver<W> {
             self.pass_on_leads();
             self.follow_up();
             self.yield_if_stalled();
-            self.draw_line();
+            self.send_truncation_point();
             self.place_replicas();
             self.name_spares();
-            self.rest_if_quiet(peer_views);
+            self.quiesce_if_quiet(peer_views);
         }
     }
 
@@ -246,13 +246,13 @@ impl<W> Driver<W> {
             matches!(message.msg_type, MessageType::MsgRequestVote | MessageType::MsgRequestPreVote);
         // The reply to its own pre-vote makes a node vote for itself.
         let may_vote = is_vote_request || message.msg_type == MessageType::MsgRequestPreVoteResponse;
-        let is_order = message.msg_type == MessageType::MsgTimeoutNow;
+        let is_timeout_now = message.msg_type == MessageType::MsgTimeoutNow;
         let stagger = if may_vote { self.delay(LeaseAck::default(), now) } else { Duration::ZERO };
         let step = |group: &mut Group<W>| group.receive(message, now, stagger);
         match range {
             META if may_vote => self.vote(step),
-            META if is_order => {}
-            _ if is_order && matches!(self.lease_state, LeaseState::Following) => {}
+            META if is_timeout_now => {}
+            _ if is_timeout_now && matches!(self.lease_state, LeaseState::Following) => {}
             _ if is_vote_request && self.would_disturb(from) => {}
             _ => self.with_group(range, step),
         }

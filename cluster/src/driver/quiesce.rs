@@ -61,7 +61,7 @@ impl<W> Driver<W> {
     }
 
     /// Called at the end of a check that began with these `peer_views`.
-    pub(super) fn rest_if_quiet(&mut self, peer_views: Vec<PeerView>) {
+    pub(super) fn quiesce_if_quiet(&mut self, peer_views: Vec<PeerView>) {
         let has_its_part = |group: &Group<W>| match self.lease_state {
             LeaseState::Following => !group.leads(),
             _ => group.leads() && group.leadership == Leadership::Served,

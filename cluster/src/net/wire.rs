@@ -100,9 +100,9 @@ fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
 pub(super) fn put_frame(out: &mut Vec<u8>, frame: &Frame) {
     let (range, retained, m) = match frame {
         Frame::Campaign(range) => return put_numbers(out, &[1, range.0]),
-        Frame::TruncationPoint(line) => {
-            put_numbers(out, &[2, line.len() as u64]);
-            return line.iter().for_each(|(range, index)| put_numbers(out, &[range.0, *index]));
+        Frame::TruncationPoint(point) => {
+            put_numbers(out, &[2, point.len() as u64]);
+            return point.iter().for_each(|(range, index)| put_numbers(out, &[range.0, *index]));
         }
         Frame::Raft { range, retained, message } => (range, retained, message),
     };
@@ -178,8 +178,8 @@ impl MessageReader {
             }),
             1 => Some(Frame::Campaign(RangeId(self.number()?))),
             2 => {
-                let line = (0..self.number()?).map(|_| Some((RangeId(self.number()?), self.number()?)));
-                line.collect::<Option<_>>().map(Frame::TruncationPoint)
+                let point = (0..self.number()?).map(|_| Some((RangeId(self.number()?), self.number()?)));
+                point.collect::<Option<_>>().map(Frame::TruncationPoint)
             }
             _ => None,
         }
@@ -280,8 +280,8 @@ mod tests {
         assert!((1..bytes.len() - 2).all(|cut| frames(bytes[..cut].to_vec()).is_err()));
         bytes[3] = MessageType::MsgPropose as u8;
         assert!(frames(bytes).is_err(), "nobody proposes over the network");
-        let line = Frame::TruncationPoint(vec![(RangeId(2), 9)]);
-        assert_eq!(frames(b"\x02\x01\x02\x09".to_vec()).unwrap(), [line]);
+        let point = Frame::TruncationPoint(vec![(RangeId(2), 9)]);
+        assert_eq!(frames(b"\x02\x01\x02\x09".to_vec()).unwrap(), [point]);
     }
 
     #[test]

@@ -155,7 +155,10 @@ fn followers_that_have_cut_their_logs_elect_a_leader() {
     let injected = Some(InjectedBug::CutPastTruncationPoint);
     let mut broken =
         (0..BUG_SEEDS).filter_map(|seed| run(seed, injected, World::leader_dies_after_cuts).err());
-    eprintln!("without lines: {}", broken.find(|why| why.contains("nobody serves")).expect("no leader"));
+    eprintln!(
+        "without truncation points: {}",
+        broken.find(|why| why.contains("nobody serves")).expect("no leader")
+    );
 }
 
 #[test]
@@ -195,7 +198,7 @@ fn an_idle_cluster_quiesces() {
         world.befall(away, LeaderFault::Kill, 60 * SECOND)?;
         world.idle()?;
         world.heal();
-        world.come_to_rest()
+        world.quiesce()
     });
 }
 

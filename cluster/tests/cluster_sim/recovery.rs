@@ -22,7 +22,7 @@ impl World {
         self.recover(survivor)?;
         self.write_off(survivor, survivor == leader)?;
         self.after(0, Due::Start(survivor));
-        self.come_to_rest()
+        self.quiesce()
     }
 
     /// The first attempts meet a power cut.

@@ -27,7 +27,7 @@ impl World {
             self.run_for(OUTAGE)?;
             self.heal();
             self.run_for(SECOND)?;
-            self.come_to_rest()?;
+            self.quiesce()?;
         }
         Ok(self.availability.degraded_checks)
     }

@@ -42,7 +42,7 @@ impl World {
             self.storm(lasts)?;
             self.lull()?;
         }
-        self.come_to_rest()?;
+        self.quiesce()?;
         self.run_for(RUN.saturating_sub(self.now))?;
         Ok(self.report.clone())
     }
@@ -70,7 +70,7 @@ impl World {
     }
 
     /// The votes are where they belong, and all members hold the same.
-    pub(crate) fn come_to_rest(&mut self) -> Verdict {
+    pub(crate) fn quiesce(&mut self) -> Verdict {
         self.wait(PLACED_WITHIN, World::lacks_placement)?;
         self.wait_for_commits(COMMITS_WITHIN)?;
         self.load.is_quiet = true;
@@ -81,12 +81,12 @@ impl World {
 
     /// An idle cluster with a few ranges.
     pub(crate) fn found(&mut self) -> Verdict {
-        self.come_to_rest()?;
+        self.quiesce()?;
         for _ in 0..self.random(0..4) {
             self.split()?;
             self.run_for(100 * MS)?;
         }
-        self.come_to_rest()
+        self.quiesce()
     }
 
     pub(crate) fn leading_node(&self) -> Verdict<NodeId> {
@@ -102,7 +102,7 @@ impl World {
         let took = self.wait_for_commits(COMMITS_WITHIN)?;
         self.heal();
         self.run_for(5 * SECOND)?;
-        self.come_to_rest()?;
+        self.quiesce()?;
         Ok(took)
     }
 
@@ -126,7 +126,7 @@ impl World {
         let (node, lasts) = (self.pick(&others).expect("there are three"), self.random(MS..8 * SECOND));
         self.befall(node, leader_fault, lasts)?;
         self.run_for(lasts + 2 * SECOND)?;
-        self.come_to_rest()?;
+        self.quiesce()?;
         match self.ledger.serving() == term {
             true => Ok(()),
             false => Err(format!("{leader_fault:?} of follower {} has cost the lease", node.0)),
@@ -140,7 +140,7 @@ impl World {
             self.befall(node, leader_fault, 8 * SECOND)?;
         }
         self.run_for(9 * SECOND)?;
-        self.come_to_rest()?;
+        self.quiesce()?;
         match self.ledger.serving() == term {
             true => Ok(()),
             false => Err(format!("{leader_fault:?} of all followers has cost the lease")),
@@ -157,7 +157,7 @@ impl World {
         self.end(leader, Ending::PowerCut, RUN)?;
         self.wait_for_commits(COMMITS_WITHIN)?;
         self.heal();
-        self.come_to_rest()
+        self.quiesce()
     }
 
     /// Without load no frame travels and no node looks at its groups; also while a follower is away.
