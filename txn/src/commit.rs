@@ -205,7 +205,7 @@ async fn validate_writes(db: &Arc<TxnDb>, work: &Work, tag: TxnTag) -> Result<Op
         if work.is_own(at) {
             continue;
         }
-        let newest = db.read_fenced(key::hash(key), key, Ts::MAX).await?;
+        let newest = db.read_closed(key::hash(key), key, Ts::MAX).await?;
         if newest.tag == tag && newest.ts > Ts::ZERO {
             return Ok(Some(newest.ts));
         }
@@ -283,7 +283,7 @@ pub(crate) async fn validate_reads(
             }
             db.await_commit(&commit).await;
         }
-        check_required(key, &db.read_fenced(hash, key, ts).await?, *require)?;
+        check_required(key, &db.read_closed(hash, key, ts).await?, *require)?;
     }
     for required in spans.iter().filter(|_| !injected.has(Bug::SpansUnchecked)) {
         close_ts_for_span(db, slot, &required.span, ts).await;

@@ -181,7 +181,7 @@ impl TxnDb {
         while let Some(commit) = self.participant.close_ts_for_key(hash, key, ts) {
             self.await_commit(&commit).await;
         }
-        self.read_fenced(hash, key, ts).await
+        self.read_closed(hash, key, ts).await
     }
 
     /// The newest committed version of `key`, after every commit of it that is in progress now.
@@ -194,7 +194,7 @@ impl TxnDb {
         while let Some(large) = self.participant.large.blocker(key, Ts::MAX) {
             self.await_commit(&large.slot).await;
         }
-        self.read_fenced(key::hash(key), key, Ts::MAX).await
+        self.read_closed(key::hash(key), key, Ts::MAX).await
     }
 
     /// Whether nobody can have changed a key since a snapshot that saw it; the caller has locked it. `false` says
@@ -207,7 +207,7 @@ impl TxnDb {
     }
 
     /// As `read`, for a caller that has closed its timestamp for the key, or holds its latch.
-    pub(crate) async fn read_fenced(self: &Arc<Self>, hash: u64, key: &[u8], ts: Ts) -> Result<Newest> {
+    pub(crate) async fn read_closed(self: &Arc<Self>, hash: u64, key: &[u8], ts: Ts) -> Result<Newest> {
         if let Some(newest) = self.participant.cache.get(hash, key)
             && newest.ts <= ts
             && !self.btree_gc.has_lost(key, ts)

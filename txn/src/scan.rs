@@ -33,7 +33,7 @@ const PAGE: usize = 256;
 pub struct Scan {
     /// Away only while a block is being read on another thread.
     core: Option<Box<Core>>,
-    fenced: bool,
+    is_ts_closed: bool,
     first: bool,
 }
 
@@ -101,7 +101,7 @@ impl Scan {
             last: None,
             reads: view.reads().map(|reads| (reads.clone(), reads.begin_span())),
         };
-        Scan { core: Some(Box::new(core)), fenced: false, first: true }
+        Scan { core: Some(Box::new(core)), is_ts_closed: false, first: true }
     }
 
     /// Replaces `out` by the next pairs, up to `max_rows`, and as soon as they have `max_bytes`.
@@ -132,7 +132,7 @@ impl Scan {
     /// As `next_block`, for a thread that may wait for the disk; await `close_timestamp` before the first one when
     /// the thread belongs to a runtime.
     pub fn next_block_blocking(&mut self, rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<bool> {
-        if !self.fenced {
+        if !self.is_ts_closed {
             futures::executor::block_on(self.close_timestamp());
         }
         self.first = false;
@@ -156,7 +156,7 @@ impl Scan {
     /// Waits for the commits in progress that the scan must see. `next_block` does it by itself.
     pub async fn close_timestamp(&mut self) {
         let Some(core) = &self.core else { return };
-        if std::mem::replace(&mut self.fenced, true) {
+        if std::mem::replace(&mut self.is_ts_closed, true) {
             return;
         }
         let coverage = key::coverage(&core.span);

@@ -74,7 +74,7 @@ impl BtreeGc {
 }
 
 impl TxnDb {
-    /// Removes from the B+tree what has been dead for long enough; `now` is the time of a monotonic clock. Must be called
+    /// Removes from the B+tree the versions that have long been obsolete; `now` is the time of a monotonic clock. Must be called
     /// several times within `btree_gc_ttl`, by one caller.
     pub async fn collect_btree_garbage(self: &Arc<Self>, now: Duration) -> Result<()> {
         let gc = &self.btree_gc;

@@ -251,7 +251,7 @@ async fn of_two_loads_that_share_a_key_the_second_waits() {
 }
 
 #[test]
-fn rows_are_followed_through_any_moves_of_one_transaction() {
+fn rows_are_followed_through_any_key_changes_of_one_transaction() {
     use rand::{Rng, SeedableRng};
     for seed in 0..200 {
         let mut random = rand::rngs::StdRng::seed_from_u64(seed);

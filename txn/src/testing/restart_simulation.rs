@@ -146,7 +146,7 @@ fn run(seed: u64, bug: Option<Bug>) -> Result<Report, String> {
         world.report.add("large commits", db.metrics().large_commits);
         world.end();
     }
-    world.rest(&history)?;
+    world.quiesce(&history)?;
     let (history, mut report) = (history.lock(), world.report);
     let rejected = history.conflicts + history.deadlocks + history.duplicates;
     report.add("seeds", 1);
@@ -261,7 +261,7 @@ impl World {
     }
 
     /// A last run, in which nobody does anything new.
-    fn rest(&mut self, history: &Mutex<History>) -> Result<(), String> {
+    fn quiesce(&mut self, history: &Mutex<History>) -> Result<(), String> {
         self.durable_state.vfs.set_faults(Faults::default());
         let (machine, db) = self.start()?;
         self.report.add("unacknowledged commits", history.lock().settle(&db) as u64);

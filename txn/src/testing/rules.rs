@@ -13,7 +13,7 @@ const RULES: [(&str, &[Bug]); 9] = [
     // A statement sees all that was acknowledged before it.
     ("newest.txt", &[Bug::SnapshotStepsBack, Bug::ReadsPassCommits]),
     // Every kind of read keeps later commits above itself, and waits for those below.
-    ("fences.txt", &[Bug::HighWaterIgnored, Bug::ReadsPassCommits, Bug::ScansPassCommits]),
+    ("closed_timestamps.txt", &[Bug::HighWaterIgnored, Bug::ReadsPassCommits, Bug::ScansPassCommits]),
     // Nobody sees or builds upon what may still be lost.
     ("not_durable.txt", &[Bug::SeenBeforeDurable]),
     // What was read counts, also when a savepoint is rolled back.
