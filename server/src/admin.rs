@@ -110,12 +110,12 @@ async fn request_state(node: &OneNode, state: MemberState, done: &str) -> Result
     Ok(())
 }
 
-fn has_followed(status: &Status, id: NodeId, ordered: MemberState) -> Result<bool, StartError> {
+fn has_followed(status: &Status, id: NodeId, requested: MemberState) -> Result<bool, StartError> {
     let Some(node) = status.nodes.iter().find(|node| node.id == id).filter(|_| status.leader.is_some())
     else {
         return Ok(false);
     };
-    match (ordered, node.state) {
+    match (requested, node.state) {
         (MemberState::Decommissioning, MemberState::Removed) | (MemberState::Active, MemberState::Active) => {
             Ok(true)
         }

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use reqwest::{Certificate, Client, Url, redirect};
-use sql::saga::call::{CallError, Caller, Request, Response};
+use sql::saga::call::{CallError, HttpClient, Request, Response};
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ const MAX_RESPONSE_BYTES: usize = 1 << 20;
 /// Per host.
 const MAX_IDLE_CONNECTIONS: usize = 64;
 
-pub(crate) struct HttpCaller(RwLock<Arc<SagaTargets>>);
+pub(crate) struct SagaHttpClient(RwLock<Arc<SagaTargets>>);
 
 /// The services that sagas may call, by name.
 pub(crate) struct SagaTargets {
@@ -26,9 +26,9 @@ pub(crate) struct SagaTargets {
     headers: BTreeMap<String, HeaderMap>,
 }
 
-impl HttpCaller {
-    pub(crate) fn new(targets: SagaTargets) -> HttpCaller {
-        HttpCaller(RwLock::new(Arc::new(targets)))
+impl SagaHttpClient {
+    pub(crate) fn new(targets: SagaTargets) -> SagaHttpClient {
+        SagaHttpClient(RwLock::new(Arc::new(targets)))
     }
 
     /// Calls in flight finish with the previous targets.
@@ -37,7 +37,7 @@ impl HttpCaller {
     }
 }
 
-impl Caller for HttpCaller {
+impl HttpClient for SagaHttpClient {
     fn post(&self, request: Request) -> BoxFuture<'static, Result<Response, CallError>> {
         let targets = self.0.read().clone();
         Box::pin(async move { targets.post(request).await })

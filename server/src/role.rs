@@ -12,7 +12,7 @@ mod resumption;
 mod view;
 
 use crate::config::Config;
-use crate::http_client::{HttpCaller, SagaTargets};
+use crate::http_client::{SagaHttpClient, SagaTargets};
 use crate::node::Node;
 use cluster::members::MemberState;
 use cluster::{Leader, Leaseholder, NodeId, Term};
@@ -46,7 +46,7 @@ pub(crate) enum Serving {
 pub(crate) struct Role {
     pub(crate) node: Node,
     pub(crate) config: Config,
-    pub(crate) saga_client: Arc<HttpCaller>,
+    pub(crate) saga_client: Arc<SagaHttpClient>,
     /// What sessions show of the configuration.
     configured: RwLock<Configured>,
     serving: watch::Sender<Serving>,
@@ -73,7 +73,7 @@ impl Role {
         Arc::new(Role {
             node,
             config,
-            saga_client: Arc::new(HttpCaller::new(saga_targets)),
+            saga_client: Arc::new(SagaHttpClient::new(saga_targets)),
             configured: RwLock::new(configured),
             serving: watch::Sender::new(Serving::Nobody),
             following: RwLock::default(),

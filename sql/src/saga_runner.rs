@@ -10,7 +10,7 @@ use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::exec::access::ExecContext;
 use crate::node::{Sagas, SqlNode};
 use crate::privilege::system::reject_untrusted;
-use crate::saga::call::{CallError, Caller, Request, Response};
+use crate::saga::call::{CallError, HttpClient, Request, Response};
 use crate::saga::definition::Definition;
 use crate::saga::drive::{Lost, drive};
 use crate::saga::functions::definition;
@@ -48,14 +48,14 @@ pub(super) struct Runner {
     pub(super) sagas: Arc<Sagas>,
     pub(super) pool: Pool,
     node: Arc<SqlNode>,
-    caller: Arc<dyn Caller>,
+    http_client: Arc<dyn HttpClient>,
     owner: i64,
     driven: Arc<Semaphore>,
     calls: Semaphore,
 }
 
 /// Starts running the node's sagas. Their sessions are among `sessions`.
-pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, caller: Arc<dyn Caller>) {
+pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, http_client: Arc<dyn HttpClient>) {
     let (node, sessions) = (node.clone(), sessions.clone());
     tokio::spawn(async move {
         let owner = loop {
@@ -75,7 +75,7 @@ pub fn start(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, caller: Arc<dyn Call
             sagas: node.sagas.clone(),
             pool: Pool::new(node.clone(), sessions),
             node,
-            caller,
+            http_client,
             owner,
             driven: Arc::new(Semaphore::new(MAX_DRIVEN)),
             calls: Semaphore::new(MAX_CALLS),
@@ -239,7 +239,7 @@ impl Runner {
     /// Calls an external system. The wait for a call slot does not count toward the timeout.
     pub(super) async fn call(&self, request: Request, limit: Duration) -> Result<Response, CallError> {
         let _place = self.calls.acquire().await;
-        let called = tokio::time::timeout(limit, self.caller.post(request)).await;
+        let called = tokio::time::timeout(limit, self.http_client.post(request)).await;
         called.unwrap_or_else(|_| {
             Err(CallError::NoResponse(format!("no response within {} s", limit.as_secs_f64())))
         })

@@ -3,7 +3,7 @@
 use crate::support::{Client, comes, options, sessions, store, store_with};
 use futures::future::BoxFuture;
 use sql::node::SqlNode;
-use sql::saga::call::{CallError, Caller, Request, Response};
+use sql::saga::call::{CallError, HttpClient, Request, Response};
 use sql::shared::{Sessions, SingleNode};
 use std::sync::Arc;
 use storage::engine::AnyEngine;
@@ -14,7 +14,7 @@ use txn::{Limits, TxnDb};
 /// An external system that never responds.
 struct Silent;
 
-impl Caller for Silent {
+impl HttpClient for Silent {
     fn post(&self, _: Request) -> BoxFuture<'static, Result<Response, CallError>> {
         Box::pin(std::future::pending())
     }

@@ -61,7 +61,7 @@ pub(crate) struct Connection {
     pub(super) place: ThreadKind,
     origin: Origin,
     pub(crate) leading: Arc<Leading>,
-    pub(crate) rest: IdleState,
+    pub(crate) idle_state: IdleState,
 }
 
 /// Why the message loop on the network thread has returned.
@@ -69,7 +69,7 @@ enum Next {
     /// A message may take long.
     Apart(Frame, Left),
     /// The session continues at the next leader.
-    Moves(ClientRequest),
+    Migrates(ClientRequest),
     Ends,
 }
 
@@ -118,7 +118,7 @@ async fn behind_others() {
 impl Connection {
     pub(super) fn new(client_conn: ClientConnection, session: Session, leading: Arc<Leading>) -> Connection {
         let ClientConnection { mut socket, input, out, handshake, .. } = client_conn;
-        let rest = IdleState::after(&handshake.cancels, session.handle());
+        let idle_state = IdleState::after(&handshake.cancels, session.handle());
         socket.lease = Some(leading.lease.clone());
         Connection {
             socket,
@@ -135,7 +135,7 @@ impl Connection {
             place: ThreadKind::Network,
             origin: handshake.origin,
             leading,
-            rest,
+            idle_state,
         }
     }
 
@@ -152,7 +152,7 @@ impl Connection {
                         break Err(error);
                     }
                 }
-                Ok(Next::Moves(want)) => break Ok(Some(want)),
+                Ok(Next::Migrates(want)) => break Ok(Some(want)),
                 Ok(Next::Ends) => break Ok(None),
                 Err(error) => break Err(error),
             }
@@ -176,7 +176,7 @@ impl Connection {
         loop {
             while !self.ending {
                 if self.has_to_go() {
-                    return Ok(Box::pin(self.go()).await?.map_or(Next::Ends, Next::Moves));
+                    return Ok(Box::pin(self.go()).await?.map_or(Next::Ends, Next::Migrates));
                 }
                 match self.input.frame() {
                     Ok(Some(frame)) if frame.kind == b'X' => {
@@ -184,7 +184,7 @@ impl Connection {
                     }
                     Ok(Some(frame)) => {
                         self.session.handle().cancel.begin();
-                        self.rest.wake(frame.kind, self.input.body(&frame), self.session.handle());
+                        self.idle_state.wake(frame.kind, self.input.body(&frame), self.session.handle());
                         if let Some(left) = self.message_now(&frame) {
                             self.flush_due().await?;
                             if !self.is_short(&frame, &left) {
@@ -230,7 +230,7 @@ impl Connection {
     /// Another leader has sent the startup messages; the migration must be invisible to the client.
     pub(super) async fn go_on(&mut self) -> io::Result<()> {
         self.session.idle();
-        self.rest();
+        self.note_idle();
         self.send().await
     }
 
@@ -276,8 +276,8 @@ impl Connection {
             self.fatal(&terminated());
         } else if self.session.txn().phase() == Phase::Idle && handle.has_mail() {
             self.push_notifications();
-            if self.rest.is_idle {
-                self.rest();
+            if self.idle_state.is_idle {
+                self.note_idle();
             }
             self.send().await?;
         }
@@ -528,7 +528,7 @@ impl Connection {
         if !self.ending {
             self.session.idle();
             encode::ready(&mut self.out, self.session.txn().status());
-            self.rest();
+            self.note_idle();
         }
         self.due = true;
     }

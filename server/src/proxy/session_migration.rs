@@ -49,13 +49,14 @@ impl IdleState {
 
 impl Connection {
     /// ReadyForQuery is in the output, or has been sent by another node.
-    pub(crate) fn rest(&mut self) {
-        self.rest.is_idle = self.session.txn().phase() == Phase::Idle && !self.rest.awaits_execute;
-        if !self.socket.is_relayed() || !self.rest.is_idle {
+    pub(crate) fn note_idle(&mut self) {
+        self.idle_state.is_idle =
+            self.session.txn().phase() == Phase::Idle && !self.idle_state.awaits_execute;
+        if !self.socket.is_relayed() || !self.idle_state.is_idle {
             return;
         }
         let version = self.session.state_version();
-        if self.rest.reported.replace(version) != Some(version) {
+        if self.idle_state.reported.replace(version) != Some(version) {
             ControlMessage::SessionState(self.serialized_state()).put(&mut self.out);
         }
         ControlMessage::IdleState(self.input.taken()).put(&mut self.out);
@@ -69,13 +70,13 @@ impl Connection {
     pub(crate) fn revoke_if_ended_here(&self) {
         let handle = self.session.handle();
         let is_cut_off = !self.has_to_go() && (handle.is_terminated() || self.socket.has_lost_relay());
-        if self.socket.is_relayed() && self.rest.is_idle && (self.ending || is_cut_off) {
+        if self.socket.is_relayed() && self.idle_state.is_idle && (self.ending || is_cut_off) {
             self.leading.resumption.revoke(handle.pid);
         }
     }
 
     pub(crate) fn has_to_go(&self) -> bool {
-        self.rest.is_idle && self.leading.is_leaving()
+        self.idle_state.is_idle && self.leading.is_leaving()
     }
 
     /// Migrates or ends the session. Returns the request for the next leader, if this node has to send it.

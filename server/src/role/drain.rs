@@ -1,6 +1,6 @@
 //! Drains the sessions of a leader before a planned leadership transfer, without making all clients wait for the slowest one.
 //!
-//! While a long transaction is open, the leader serves everybody as usual. Then it *pauses*: each session moves at the end of
+//! While a long transaction is open, the leader serves everybody as usual. Then it *pauses*: a session migrates at the end of
 //! its transaction, and waits for the next leader. If a session outlasts the pause, the leader takes the others back and retries.
 //! After `DRAIN` it terminates the long transactions, and then the sessions that outlast the pause.
 

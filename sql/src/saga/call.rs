@@ -30,7 +30,7 @@ pub enum CallError {
 }
 
 /// The client for external systems.
-pub trait Caller: Send + Sync + 'static {
+pub trait HttpClient: Send + Sync + 'static {
     /// Sends a request and waits for the whole response.
     fn post(&self, request: Request) -> BoxFuture<'static, Result<Response, CallError>>;
 }

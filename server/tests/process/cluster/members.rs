@@ -84,7 +84,7 @@ async fn the_spare_that_a_leaving_voter_waits_for_stays() {
     let mut waits =
         Command::new(binary()).args(["node", "decommission", "3", "--data-dir"]).arg(dir).spawn().unwrap();
     let state = "SELECT state FROM pg_nodes WHERE id = 3";
-    comes("the order", async || (nodes.value(1, state).await != "active").then_some(())).await;
+    comes("the request", async || (nodes.value(1, state).await != "active").then_some(())).await;
     waits.kill().unwrap();
     waits.wait().unwrap();
     assert!(nodes.admin(1, &["decommission", "4"]).unwrap_err().contains("fewer than 3 nodes would be left"));
