@@ -508,7 +508,7 @@ pub enum LockWait {
 
 impl Query {
     /// For a row security subquery, the table that it filters, which is its only range.
-    pub fn allowed_of(&self) -> Option<&Arc<crate::catalog::Descriptor>> {
+    pub fn secured_table(&self) -> Option<&Arc<crate::catalog::Descriptor>> {
         self.ranges.first().filter(|_| self.secured && self.view.is_none())?.kind.table()
     }
 

@@ -95,7 +95,9 @@ impl Binder<'_> {
         let entry = level.and_then(|level| level.query.ranges.get_mut(column.range.0 as usize));
         let (Some(entry), Some(shape)) = (entry, self.catalog.row_shape(row.ty.oid)) else { return row };
         let columns = match &mut entry.kind {
-            FromKind::Subquery { query, .. } if query.allowed_of().is_some() => &mut query.ranges[0].columns,
+            FromKind::Subquery { query, .. } if query.secured_table().is_some() => {
+                &mut query.ranges[0].columns
+            }
             _ => &mut entry.columns,
         };
         let added = shape.fields.iter().skip(columns.len());

@@ -152,7 +152,7 @@ impl Binder<'_> {
                 self.reject_unpopulated(table)?;
                 let columns = self.table_columns(&dotted, table);
                 let kind = self.rows_named(&descriptor, at);
-                if let Some(query) = self.allowed_rows(&kind, &columns)? {
+                if let Some(query) = self.row_security_query(&kind, &columns)? {
                     let columns = output_columns(&query);
                     let kind = FromKind::Subquery { query: Box::new(query), lateral: false };
                     let entry = FromEntry { kind, alias: shown, columns };

@@ -331,14 +331,14 @@ fn ungrouped(expr: &Expr, query: &Query, rely: &mut dyn FnMut(Oid)) -> Option<(C
 /// A column is functionally dependent if the grouping keys include its table's whole primary key. Returns that key's index.
 fn grouped_key(column: ColumnRef, query: &Query) -> Option<Oid> {
     // Under row security a subquery stands for the table.
-    let (table, allowed) = match &query.ranges.get(column.range.0 as usize)?.kind {
-        FromKind::Subquery { query, .. } => (query.allowed_of()?, Some(query)),
+    let (table, secured) = match &query.ranges.get(column.range.0 as usize)?.kind {
+        FromKind::Subquery { query, .. } => (query.secured_table()?, Some(query)),
         other => (other.table()?, None),
     };
     let Descriptor::Table(table) = &**table else { return None };
     let table_column = |number: i16| {
-        let Some(allowed) = allowed else { return Some(number) };
-        match allowed.targets.get(usize::try_from(number - 1).ok()?)?.expr.kind {
+        let Some(secured) = secured else { return Some(number) };
+        match secured.targets.get(usize::try_from(number - 1).ok()?)?.expr.kind {
             ExprKind::Column(c) => Some(c.column),
             _ => None,
         }

@@ -13,8 +13,12 @@ use crate::privilege::is_subject;
 use crate::words::PolicyCommand;
 
 impl Binder<'_> {
-    /// The query that reads a table's allowed rows; `None`: all are. Its columns are those given.
-    pub(super) fn allowed_rows(&self, rows: &FromKind, columns: &[FromColumn]) -> Result<Option<Query>> {
+    /// A table's row security subquery; `None`: all rows are visible. Its columns are those given.
+    pub(super) fn row_security_query(
+        &self,
+        rows: &FromKind,
+        columns: &[FromColumn],
+    ) -> Result<Option<Query>> {
         let Some(Descriptor::Table(table)) = rows.table().map(|table| &**table) else { return Ok(None) };
         if self.as_written || self.is_unread || !is_subject(self.catalog, self.role, table) {
             return Ok(None);
@@ -24,7 +28,7 @@ impl Binder<'_> {
         Ok(Some(Query { secured: true, ..some_rows(rows.clone(), table, columns, filter) }))
     }
 
-    /// Where a system column or the whole row of allowed rows is named, makes it one more column of their query.
+    /// Where a system column or the whole row is named under row security, makes it one more column of the subquery.
     pub(super) fn handed_out(&mut self, named: Expr) -> Expr {
         let ExprKind::Column(column @ ColumnRef { column: ..=0, .. }) = named.kind else { return named };
         let named = self.with_current_fields(named, column);
@@ -33,7 +37,7 @@ impl Binder<'_> {
         let Some(FromEntry { kind: FromKind::Subquery { query, .. }, columns, .. }) = entry else {
             return named;
         };
-        if query.allowed_of().is_none() {
+        if query.secured_table().is_none() {
             return named;
         }
         let own = ColumnRef { levels_up: 0, range: FromIndex(0), column: column.column };
@@ -49,7 +53,7 @@ impl Binder<'_> {
 
     /// Locked rows must also satisfy the UPDATE policies.
     pub(super) fn keep_to_updatable(&mut self, query: &mut Query) -> Result<()> {
-        if let Some(Descriptor::Table(table)) = query.allowed_of().map(|table| &**table) {
+        if let Some(Descriptor::Table(table)) = query.secured_table().map(|table| &**table) {
             let updatable = all_of(self.visible(table, PolicyCommand::Update)?);
             query.filter = Some(both(updatable, query.filter.take()));
             return Ok(());
@@ -74,11 +78,11 @@ impl Binder<'_> {
 /// Adds TABLESAMPLE to a table of a query. Policies see the rows that it has chosen.
 pub(super) fn add_sample(query: &mut Query, mut sample: Sample) -> Result<()> {
     match &mut query.ranges[sample.range.0 as usize].kind {
-        FromKind::Subquery { query: allowed, .. } => {
+        FromKind::Subquery { query: secured, .. } => {
             std::iter::once(&mut sample.percent)
                 .chain(&mut sample.seed)
                 .try_for_each(|e| rewrite::sink(e, 1))?;
-            allowed.samples.push(Sample { range: FromIndex(0), ..sample });
+            secured.samples.push(Sample { range: FromIndex(0), ..sample });
         }
         _ => query.samples.push(sample),
     }

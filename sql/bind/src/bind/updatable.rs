@@ -64,14 +64,14 @@ impl Layer {
         }
         let mut rows = query.ranges[0].kind.clone();
         // The policies of the modifying command apply, not those of SELECT.
-        if let FromKind::Subquery { query: allowed, .. } = &rows
-            && allowed.allowed_of().is_some()
+        if let FromKind::Subquery { query: secured, .. } = &rows
+            && secured.secured_table().is_some()
         {
-            let columns: Vec<Expr> = allowed.targets.iter().map(|target| target.expr.clone()).collect();
-            if let Some(why) = unfit(allowed) {
+            let columns: Vec<Expr> = secured.targets.iter().map(|target| target.expr.clone()).collect();
+            if let Some(why) = unfit(secured) {
                 return Ok(Err(why));
             }
-            query.ranges[0].kind = allowed.ranges[0].kind.clone();
+            query.ranges[0].kind = secured.ranges[0].kind.clone();
             rewrite::query(&mut query, 0, &mut |e, depth| substitute(e, depth, TARGET, &columns))?;
             rows = query.ranges[0].kind.clone();
         }

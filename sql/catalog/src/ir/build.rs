@@ -21,13 +21,13 @@ impl Target {
 }
 
 impl Query {
-    /// A system column of a table in FROM. Under row security the query of the allowed rows gets it as one more output.
+    /// A system column of a table in FROM. Under row security its subquery gets it as one more output.
     pub fn system_column(&mut self, range: FromIndex, mut column: i16, ty: TypeRef) -> Expr {
         let entry = &mut self.ranges[range.0 as usize];
-        if let FromKind::Subquery { query: allowed, .. } = &mut entry.kind {
-            let inner = allowed.system_column(FromIndex(0), column, ty);
-            allowed.targets.push(Target::of(inner));
-            column = allowed.targets.len() as i16;
+        if let FromKind::Subquery { query: secured, .. } = &mut entry.kind {
+            let inner = secured.system_column(FromIndex(0), column, ty);
+            secured.targets.push(Target::of(inner));
+            column = secured.targets.len() as i16;
             entry.columns.push(FromColumn { name: String::new(), ty, number: column });
         }
         Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column }), ty)

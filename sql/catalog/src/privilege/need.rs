@@ -143,7 +143,7 @@ impl<'q> Needs<'q> {
                     }
                 },
                 FromKind::Subquery { query, .. } => {
-                    let relation = query.view.as_ref().or(query.allowed_of());
+                    let relation = query.view.as_ref().or(query.secured_table());
                     relation.map(|relation| self.add(Relation::Own(relation.clone()), privileges))
                 }
                 _ => None,
@@ -179,7 +179,7 @@ impl<'q> Needs<'q> {
             self.role = self.caller;
         }
         // What policies read of their table needs no privilege; the query around them has been checked for what it reads.
-        let privileges = if query.allowed_of().is_some() { Privileges::NONE } else { Privileges::SELECT };
+        let privileges = if query.secured_table().is_some() { Privileges::NONE } else { Privileges::SELECT };
         self.enter(query, privileges, None);
         for lock in &query.locking {
             self.locked(lock.range);
@@ -359,7 +359,7 @@ impl<'q> Needs<'q> {
             let need = &mut self.list[need];
             need.privileges = need.privileges.with(Privileges::SELECT);
             need.read
-                .insert(ranges.get(at).and_then(|range| allowed_column(range, column)).unwrap_or(column));
+                .insert(ranges.get(at).and_then(|range| secured_column(range, column)).unwrap_or(column));
         } else if let Some(FromKind::Join { merged }) = ranges.get(at).map(|range| &range.kind) {
             let read = (1..).zip(merged).filter(|(number, _)| column == WHOLE_ROW || column == *number);
             read.for_each(|(_, e)| self.expr_at(e, level));
@@ -379,9 +379,9 @@ impl<'q> Needs<'q> {
 }
 
 /// The number in its table of a column of the rows that policies allow.
-fn allowed_column(range: &FromEntry, column: i16) -> Option<i16> {
+fn secured_column(range: &FromEntry, column: i16) -> Option<i16> {
     let FromKind::Subquery { query, .. } = &range.kind else { return None };
-    query.allowed_of()?;
+    query.secured_table()?;
     match &query.targets.get(usize::try_from(column - 1).ok()?)?.expr.kind {
         ExprKind::Column(own) => Some(own.column),
         _ => None,

@@ -68,7 +68,7 @@ fn tables_of(query: &Query) -> Vec<(FromIndex, Oid)> {
             Descriptor::Table(table) => Some((FromIndex(at as u32), table.oid)),
             _ => None,
         },
-        FromKind::Subquery { query, .. } => Some((FromIndex(at as u32), query.allowed_of()?.oid())),
+        FromKind::Subquery { query, .. } => Some((FromIndex(at as u32), query.secured_table()?.oid())),
         _ => None,
     };
     query.ranges.iter().enumerate().filter_map(table).collect()

@@ -287,7 +287,7 @@ impl Lowerer {
         if let Some(pin) = cx.pins.get(&range).cloned() {
             match &entry.kind {
                 // Policies are checked again on the table's row.
-                FromKind::Subquery { query, .. } if query.allowed_of().is_some() => {
+                FromKind::Subquery { query, .. } if query.secured_table().is_some() => {
                     self.pins = Pins::from_iter([(FromIndex(0), pin)])
                 }
                 _ => return self.pinned(range, pin, query, cx),

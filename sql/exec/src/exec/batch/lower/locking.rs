@@ -57,7 +57,7 @@ impl Lowerer {
     pub(super) fn mark_rows(&self, query: &mut Query) -> Result<Option<Marked>> {
         let is_table = |range: FromIndex| stored(&query.ranges[range.0 as usize].kind).table().is_some();
         // Rows that policies allow are locked by the query that names their table.
-        if query.allowed_of().is_some() || !query.locking.iter().any(|lock| is_table(lock.range)) {
+        if query.secured_table().is_some() || !query.locking.iter().any(|lock| is_table(lock.range)) {
             return Ok(None);
         }
         self.env.session.holds_locks.store(true, std::sync::atomic::Ordering::Relaxed);
@@ -133,7 +133,7 @@ impl Requery {
 /// An item of FROM, or under row security the table behind it.
 fn stored(kind: &FromKind) -> &FromKind {
     match kind {
-        FromKind::Subquery { query, .. } if query.allowed_of().is_some() => &query.ranges[0].kind,
+        FromKind::Subquery { query, .. } if query.secured_table().is_some() => &query.ranges[0].kind,
         _ => kind,
     }
 }
