@@ -8,7 +8,7 @@
 //! - `mention`: the positions of literals and of names in stored expressions; `bindings`: what those names are bound to.
 //! - `support`: support functions of user-defined aggregates and range types.
 //! - `resolve`: overload resolution of functions and operators; `coerce`: casts and common types, `ancestor`: casts to a parent's row type; `collation` and
-//!   `language`: the order of texts.
+//!   `locale`: the order of texts.
 //! - `xml`: the functions of SQL/XML. `typename`: type names; `literal`: constants; `implied`: when one predicate implies another.
 //! - `select`, `with` and its `traversal`, `from` with `table_function`, `group`, `dml` with `assign`, `element` and `conflict`, `merge`:
 //!   whole statements; `stored`: those of views, `updatable` and `view_update`: changes through one; `subfield`: changes of a column's
@@ -33,8 +33,8 @@ mod from;
 mod group;
 mod implied;
 mod inline;
-mod language;
 mod literal;
+mod locale;
 mod locking;
 mod membership;
 mod mention;
@@ -71,8 +71,8 @@ pub use coerce::{declared_type, is_polymorphic};
 pub use collation::{collated, no_collation, output_type};
 pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied};
-pub(crate) use language::without_collation;
-pub use language::{call_collation, call_types, with_language};
+pub(crate) use locale::without_collation;
+pub use locale::{call_collation, call_types, locale_collation};
 pub use mention::{Mentions, TextKind, mentions, stored_mentions};
 pub use names::Names;
 pub use names::function::shown as function_shown;

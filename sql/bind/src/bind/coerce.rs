@@ -7,7 +7,7 @@ pub use domain::declared_type;
 pub(super) use domain::without_base_cast;
 
 use super::Binder;
-use super::language::under_language;
+use super::locale::under_collation;
 use super::row_key::record_of;
 use crate::catalog::{FunctionDescriptor, UserCastMethod};
 use crate::ir::{ArrayElementCast, CastKind, Expr, ExprKind, Offset};
@@ -241,7 +241,7 @@ impl Binder<'_> {
     pub(super) fn cast(&mut self, expr: Expr, target: TypeRef) -> Result<Expr> {
         if self.catalog.domain(target.oid).is_some() {
             let value = self.cast(expr, self.base_type(target))?;
-            let ty = under_language(value.ty, self.base_type(target).collation);
+            let ty = under_collation(value.ty, self.base_type(target).collation);
             return Ok(Expr { ty, ..checked(value, target.oid, true) });
         }
         if let Some(interval) = self.interval_literal(&expr, target)? {

@@ -1,7 +1,7 @@
-//! Collation derivation, as in PostgreSQL 15 (chapter 24.2). `language` applies the derived collation to comparisons.
+//! Collation derivation, as in PostgreSQL 15 (chapter 24.2). `locale` applies the derived collation to comparisons.
 
 use super::coerce::place;
-use super::language::with_language;
+use super::locale::locale_collation;
 use super::names::Names;
 use super::{BindContext, Binder};
 use crate::catalog::CatalogSnapshot;
@@ -42,7 +42,7 @@ impl Derived {
                 Derived::common(arms.iter().map(|(_, result)| result).chain(otherwise.as_deref()))
             }
             // The collation of a domain, or of a call.
-            ExprKind::Cast { arg, .. } if with_language(own).is_some() => match Derived::of(arg) {
+            ExprKind::Cast { arg, .. } if locale_collation(own).is_some() => match Derived::of(arg) {
                 explicit @ (Derived::Explicit(_) | Derived::Clash(..)) => explicit,
                 _ => Derived::Implicit(own),
             },

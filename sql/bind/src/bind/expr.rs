@@ -2,7 +2,7 @@
 
 use super::Binder;
 use super::coerce::place;
-use super::language::Compared;
+use super::locale::Compared;
 use super::membership::join;
 use super::row::{check_row_lengths, constructor_fields, null_value_test, row_compare_op, row_fields};
 use super::scope::Clause;

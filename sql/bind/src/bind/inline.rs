@@ -4,7 +4,7 @@
 //! parameters. Any other body runs statements, so its call is not inlined (`user_call`).
 
 use super::coerce::place;
-use super::language::with_call_collation;
+use super::locale::with_call_collation;
 use super::row::null_value_test;
 use super::scope::Clause;
 use super::volatility::may_change;

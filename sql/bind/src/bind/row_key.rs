@@ -1,10 +1,10 @@
 //! Rows that are compared or sorted as one value. Under a linguistic collation their texts are replaced by collation keys, as
-//! texts on their own are (`language`).
+//! texts on their own are (`locale`).
 
 use super::Binder;
 use super::coerce::place;
 use super::collation::output_type;
-use super::language::{indeterminate, with_language};
+use super::locale::{indeterminate, locale_collation};
 use crate::ir::{CastKind, Expr, ExprKind, ROW_COLLATION_KEY};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -12,7 +12,7 @@ use crate::{Oid, Result, SqlError};
 /// The type `record`. Its collation is the first linguistic one among the fields, if any, so code that cannot see the fields
 /// knows that byte order is wrong.
 pub(super) fn record_of(fields: impl IntoIterator<Item = TypeRef>) -> TypeRef {
-    let collation = fields.into_iter().find_map(|field| with_language(field.collation));
+    let collation = fields.into_iter().find_map(|field| locale_collation(field.collation));
     TypeRef { collation: collation.unwrap_or(Oid::NONE), ..TypeRef::of(Oid::RECORD) }
 }
 
@@ -23,48 +23,48 @@ impl Binder<'_> {
 
     /// The comparison keys of rows.
     pub(super) fn row_keys(&self, rows: Vec<Expr>) -> Result<Vec<Expr>> {
-        let languages = rows.iter().map(|row| self.row_languages(row)).collect::<Result<Vec<_>>>()?;
-        if languages.windows(2).any(|pair| pair[0] != pair[1]) {
+        let collations = rows.iter().map(|row| self.row_collations(row)).collect::<Result<Vec<_>>>()?;
+        if collations.windows(2).any(|pair| pair[0] != pair[1]) {
             return Err(indeterminate("string comparison"));
         }
-        let keys = rows.into_iter().zip(languages);
+        let keys = rows.into_iter().zip(collations);
         Ok(keys
-            .map(|(row, languages)| if languages.is_empty() { row } else { row_key(row, languages) })
+            .map(|(row, collations)| if collations.is_empty() { row } else { row_key(row, collations) })
             .collect())
     }
 
     /// The linguistic collation of each field, `Oid::NONE` for fields without; empty when no field has one.
-    fn row_languages(&self, row: &Expr) -> Result<Vec<Oid>> {
+    fn row_collations(&self, row: &Expr) -> Result<Vec<Oid>> {
         let fields: Vec<TypeRef> = match &row.kind {
             ExprKind::Row(fields) => fields.iter().map(output_type).collect(),
             ExprKind::Cast { kind: CastKind::Relabel, arg, .. } if row.ty.oid == Oid::RECORD => {
-                return self.row_languages(arg);
+                return self.row_collations(arg);
             }
             _ => self.fields_of(row).into_iter().flatten().map(|(_, field)| field.ty).collect(),
         };
         if fields.is_empty() && row.ty.collation != Oid::NONE {
             return Err(self.no_order(row.ty, row));
         }
-        let mut languages = Vec::with_capacity(fields.len());
+        let mut collations = Vec::with_capacity(fields.len());
         for field in fields {
-            languages.push(match self.language_in(field) {
+            collations.push(match self.locale_collation_in(field) {
                 Some(_) if !self.has_collation_key(field) => return Err(self.no_order(field, row)),
-                language => language.unwrap_or(Oid::NONE),
+                collation => collation.unwrap_or(Oid::NONE),
             });
         }
-        if languages.iter().all(|language| *language == Oid::NONE) {
-            languages.clear();
+        if collations.iter().all(|collation| *collation == Oid::NONE) {
+            collations.clear();
         }
-        Ok(languages)
+        Ok(collations)
     }
 
     /// A linguistic collation that texts in values of a type have.
-    pub(super) fn language_in(&self, ty: TypeRef) -> Option<Oid> {
+    pub(super) fn locale_collation_in(&self, ty: TypeRef) -> Option<Oid> {
         let in_row = || {
             let fields = self.row_columns(self.element_of(ty.oid).unwrap_or(ty.oid))?;
-            fields.into_iter().find_map(|(_, field)| self.language_in(field))
+            fields.into_iter().find_map(|(_, field)| self.locale_collation_in(field))
         };
-        with_language(ty.collation).or_else(|| if self.is_user_defined(ty.oid) { in_row() } else { None })
+        locale_collation(ty.collation).or_else(|| if self.is_user_defined(ty.oid) { in_row() } else { None })
     }
 
     /// 0A000 for values that are sorted by their bytes only.
@@ -74,10 +74,10 @@ impl Binder<'_> {
     }
 }
 
-fn row_key(row: Expr, languages: Vec<Oid>) -> Expr {
+fn row_key(row: Expr, collations: Vec<Oid>) -> Expr {
     let at = row.at;
-    let languages = Datum::array(Oid::REGCOLLATION, languages.into_iter().map(Datum::Oid).collect());
-    let args = vec![row, Expr::constant(languages, TypeRef::of(Oid::REGCOLLATION_ARRAY))];
+    let collations = Datum::array(Oid::REGCOLLATION, collations.into_iter().map(Datum::Oid).collect());
+    let args = vec![row, Expr::constant(collations, TypeRef::of(Oid::REGCOLLATION_ARRAY))];
     let kind = ExprKind::Call { function: ROW_COLLATION_KEY, operator: Oid::NONE, args };
     Expr::new(kind, TypeRef::of(Oid::RECORD)).with_at(at)
 }

@@ -79,7 +79,7 @@ fn key_part(
     part.class = operator_class(cx, table, &part, strategy, element)?;
     let collation = if under.is_some() { part.collation } else { base.collation };
     match strategy {
-        PartitionStrategy::Range if bind::with_language(collation).is_some() => {
+        PartitionStrategy::Range if bind::locale_collation(collation).is_some() => {
             Err(SqlError::not_built("ranges of texts that are sorted by a linguistic collation")
                 .with_hint("Write COLLATE \"C\" behind the column of the key."))
         }

@@ -101,7 +101,7 @@ impl Vector {
 
     /// Whether this collation of an argument changes the result. The vectorized implementations know only collation C.
     pub(super) fn depends_on(&self, collation: Oid) -> bool {
-        crate::bind::with_language(collation).is_some() && functions::regexp::takes_pattern(self.row)
+        crate::bind::locale_collation(collation).is_some() && functions::regexp::takes_pattern(self.row)
     }
 
     /// The function in a plan of DataFusion.

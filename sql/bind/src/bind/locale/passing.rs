@@ -3,7 +3,7 @@
 //! The binder relabels each collatable argument with the collation of the call. Planning may replace what is below the
 //! label, but keeps its type; the compiler of expressions reads the collation there.
 
-use super::with_language;
+use super::locale_collation;
 use crate::Oid;
 use crate::bind::collation::{Derived, is_collatable};
 use crate::bind::{Binder, ParamTypes};
@@ -20,7 +20,7 @@ impl Binder<'_> {
     /// The type of parameter `n`, with the collation of its variable.
     pub(in crate::bind) fn param_type(&self, n: u16, oid: Oid) -> TypeRef {
         let ty = self.base_type(self.ty(oid));
-        self.params.collations.get(usize::from(n) - 1).map_or(ty, |collation| under_language(ty, *collation))
+        self.params.collations.get(usize::from(n) - 1).map_or(ty, |collation| under_collation(ty, *collation))
     }
 
     /// Labels the arguments of a call, if a linguistic collation is among them.
@@ -30,7 +30,7 @@ impl Binder<'_> {
             Oid::NONE => Oid::DEFAULT_COLLATION,
             collation => collation,
         };
-        if self.as_written || with_language(collation).or_else(|| call_collation(&*args)).is_none() {
+        if self.as_written || locale_collation(collation).or_else(|| call_collation(&*args)).is_none() {
             return;
         }
         for arg in args.iter_mut().filter(|arg| is_collatable(arg.ty)) {
@@ -47,8 +47,10 @@ fn labeled(value: Expr, collation: Oid) -> Expr {
 }
 
 /// A collatable type under a linguistic collation; in any other case the type as it is.
-pub(in crate::bind) fn under_language(ty: TypeRef, collation: Oid) -> TypeRef {
-    with_language(collation).filter(|_| is_collatable(ty)).map_or(ty, |collation| TypeRef { collation, ..ty })
+pub(in crate::bind) fn under_collation(ty: TypeRef, collation: Oid) -> TypeRef {
+    locale_collation(collation)
+        .filter(|_| is_collatable(ty))
+        .map_or(ty, |collation| TypeRef { collation, ..ty })
 }
 
 /// The result of an inlined body has the collation of the call.
@@ -61,7 +63,7 @@ pub(in crate::bind) fn with_call_collation(result: Expr, args: &[Expr]) -> Expr 
 
 /// The linguistic collation of a call with labeled arguments.
 pub fn call_collation<'e>(args: impl IntoIterator<Item = &'e Expr>) -> Option<Oid> {
-    args.into_iter().filter(|arg| is_collatable(arg.ty)).find_map(|arg| with_language(arg.ty.collation))
+    args.into_iter().filter(|arg| is_collatable(arg.ty)).find_map(|arg| locale_collation(arg.ty.collation))
 }
 
 /// What the body of a user's function is compiled for: the type of each argument, then the call's linguistic collation

@@ -7,7 +7,7 @@
 mod passing;
 
 pub use passing::{call_collation, call_types};
-pub(super) use passing::{under_language, with_call_collation};
+pub(super) use passing::{under_collation, with_call_collation};
 
 use super::Binder;
 use super::aggregate::{AggregateShape, Callee};
@@ -49,7 +49,7 @@ pub(crate) fn without_collation(function: Oid) -> Oid {
 }
 
 /// The collation, if its order may differ from byte order. A user-defined collation is looked up when its keys are computed.
-pub fn with_language(collation: Oid) -> Option<Oid> {
+pub fn locale_collation(collation: Oid) -> Option<Oid> {
     if matches!(collation, Oid::NONE | Oid::DEFAULT_COLLATION | Oid::C_COLLATION) {
         return None;
     }
@@ -83,7 +83,7 @@ impl Binder<'_> {
             return plain(args);
         }
         let what = if by_collation.is_some() { "ILIKE" } else { "string comparison" };
-        let Some(collation) = self.language(&args, what)? else { return plain(args) };
+        let Some(collation) = self.common_locale_collation(&args, what)? else { return plain(args) };
         if let Some((_, function)) = by_collation {
             let args = args.into_iter().chain([constant(collation)]).collect();
             return Ok(Compared { function: *function, operator: row.oid, args });
@@ -103,20 +103,20 @@ impl Binder<'_> {
         if is_pattern_match(row) {
             self.pass_collation(operands);
         }
-        if !is_order(row) || self.language(&operands[..], "string comparison")?.is_none() {
+        if !is_order(row) || self.common_locale_collation(&operands[..], "string comparison")?.is_none() {
             return Ok(());
         }
         Err(place(SqlError::not_built(format!("{} ANY/ALL (array) by collation", row.name)), operands[0].at))
     }
 
     /// The common collation of the values, if it is linguistic. Fails with 42P22 if it is indeterminate.
-    fn language(&self, values: &[Expr], what: &str) -> Result<Option<Oid>> {
+    fn common_locale_collation(&self, values: &[Expr], what: &str) -> Result<Option<Oid>> {
         if values.iter().all(|value| value.ty.collation == Oid::NONE && !is_text(value.ty.oid)) {
-            return Ok(values.iter().find_map(|value| self.language_in(value.ty)));
+            return Ok(values.iter().find_map(|value| self.locale_collation_in(value.ty)));
         }
         match Derived::common(values).reject_clash(self.catalog)? {
             Derived::Nowhere | Derived::Torn(..) => Err(indeterminate(what)),
-            derived => Ok(with_language(derived.settled())),
+            derived => Ok(locale_collation(derived.settled())),
         }
     }
 
@@ -126,7 +126,7 @@ impl Binder<'_> {
             return Ok(self.row_keys(vec![value])?.remove(0));
         }
         Derived::of(&value).reject_torn(self.catalog)?;
-        match self.language(from_ref(&value), "string comparison")? {
+        match self.common_locale_collation(from_ref(&value), "string comparison")? {
             Some(collation) => self.key(value, collation),
             None => Ok(value),
         }
@@ -149,7 +149,7 @@ impl Binder<'_> {
 
     /// The keys of values of which one is chosen, and the type under which `chosen` has its text again.
     pub(super) fn keys(&self, values: Vec<Expr>, ty: TypeRef) -> Result<(Vec<Expr>, Option<TypeRef>)> {
-        match self.language(&values, "string comparison")? {
+        match self.common_locale_collation(&values, "string comparison")? {
             None => Ok((values, None)),
             Some(_) if !is_text(ty.oid) => Err(self.no_order(ty, &values[0])),
             Some(collation) => {
@@ -203,7 +203,7 @@ impl Binder<'_> {
 
     /// 0A000 for a function that would compare texts bytewise despite a linguistic collation.
     fn reject_bytes(&self, row: &ProcRow, args: &[Expr]) -> Result<()> {
-        if !compares(row.oid) || self.language(args, "string comparison")?.is_none() {
+        if !compares(row.oid) || self.common_locale_collation(args, "string comparison")?.is_none() {
             return Ok(());
         }
         Err(SqlError::not_built(format!("{}() by collation", row.name)))
@@ -218,7 +218,7 @@ impl Binder<'_> {
             }
             return Ok(row.oid);
         };
-        let Some(collation) = self.language(args, &format!("{}() function", row.name))? else {
+        let Some(collation) = self.common_locale_collation(args, &format!("{}() function", row.name))? else {
             return Ok(row.oid);
         };
         args.push(constant(collation));
