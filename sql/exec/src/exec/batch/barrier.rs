@@ -66,7 +66,7 @@ pub(super) fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Syn
     let mut rules = PhysicalOptimizer::new().rules;
     let sorts =
         rules.iter().position(|rule| rule.name() == "EnsureRequirements").expect("DataFusion has this rule");
-    rules.insert(sorts + 1, Arc::new(Rule("no_fences", without_barrier)));
+    rules.insert(sorts + 1, Arc::new(Rule("remove_ordering_barrier", without_barrier)));
     rules.insert(sorts, Arc::new(Rule("ordering_barrier", with_barriers)));
     rules
 }
@@ -112,8 +112,8 @@ fn unordered(node: Plan) -> Plan {
 }
 
 fn without_barrier(node: Plan) -> DfResult<Transformed<Plan>> {
-    let fenced = node.downcast_ref::<WrapExec<OrderingBarrier>>().map(|fence| fence.input.clone());
-    Ok(fenced.map_or(Transformed::no(node), Transformed::yes))
+    let input = node.downcast_ref::<WrapExec<OrderingBarrier>>().map(|barrier| barrier.input.clone());
+    Ok(input.map_or(Transformed::no(node), Transformed::yes))
 }
 
 /// A name, and what is done to each operator from the leaves up.

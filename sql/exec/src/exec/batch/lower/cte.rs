@@ -104,7 +104,7 @@ impl Lowerer {
             if !is_lazy(&rel.plan) {
                 rel = self.input_for(rel, properties)?;
             }
-            rel = self.fenced(rel)?;
+            rel = self.with_barrier(rel)?;
         }
         Ok(rel)
     }

@@ -129,7 +129,7 @@ impl Lowerer {
     }
 
     /// Rows of which no column is pruned, and below which no predicate is pushed.
-    pub(super) fn fenced(&self, rel: Rel) -> Result<Rel> {
+    pub(super) fn with_barrier(&self, rel: Rel) -> Result<Rel> {
         let reads = rel.plan.schema().columns().into_iter().map(|column| (column, Oid::UNKNOWN)).collect();
         let rows = self.unary(rel.plan.into(), Work::Barrier, reads, vec![])?;
         Ok(Rel { plan: rows.build().map_err(from_df)?, scope: rel.scope })

@@ -145,7 +145,7 @@ impl Lowerer {
             return self.leaf(range, LeafInput::Values(compiled, BATCH_ROWS), columns, query);
         };
         let rel = self.leaf(range, LeafInput::Values(compiled, 1), columns, query)?;
-        self.fenced(self.input_for(rel, effects)?)
+        self.with_barrier(self.input_for(rel, effects)?)
     }
 
     /// VALUES with subqueries or sequences: each row a query of its own.

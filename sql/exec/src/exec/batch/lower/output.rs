@@ -74,8 +74,8 @@ impl Lowerer {
             list.order.iter().take(query.order_by.len()).map(|(at, _)| &out.columns[*at]).collect();
         out.rows = self.limit(out.rows, &query, &keys)?;
         // DataFusion would remove OFFSET 0, and move the divisions below the sort again.
-        let is_fenced = query.offset.is_some() && self.max_rows(&query)?.is_none() && !self.is_root();
-        if query.secured || is_fenced || !after_limit.is_empty() {
+        let needs_barrier = query.offset.is_some() && self.max_rows(&query)?.is_none() && !self.is_root();
+        if query.secured || needs_barrier || !after_limit.is_empty() {
             out.rows = self.unary(out.rows, Work::Barrier, vec![], vec![])?;
         }
         if !after_limit.is_empty() {

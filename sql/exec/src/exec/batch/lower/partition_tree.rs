@@ -88,7 +88,7 @@ impl Lowerer {
             rel = self.group(rel, query)?;
             // DataFusion would replace an aggregate that nobody reads, and its input, by one empty row.
             if query.group_by.is_empty() && !self.is_root() && !self.statement.allows(Rewrite::Prefetch) {
-                rel = self.fenced(rel)?;
+                rel = self.with_barrier(rel)?;
             }
         }
         self.in_rounds(rel, rounds.filter(|_| groups_too))

@@ -29,7 +29,7 @@ const FEW_PART: usize = 16;
 const SHORT_LIST: usize = 4;
 /// A part of a dynamic filter that removes less than this part of a batch is skipped for this many batches.
 const WORTH_PART: usize = 4;
-const REST: u8 = 15;
+const SKIPPED_BATCHES: u8 = 15;
 
 pub(super) struct Step {
     predicate: Expr,
@@ -37,7 +37,7 @@ pub(super) struct Step {
     inputs: Vec<Option<usize>>,
     schema: SchemaRef,
     /// Of a dynamic filter, by operand of its AND: the batches for which that is not evaluated.
-    rests: Mutex<Vec<u8>>,
+    skips: Mutex<Vec<u8>>,
 }
 
 impl Step {
@@ -58,7 +58,7 @@ impl Step {
         Step {
             inputs: (0..width).map(|at| read.contains(&at).then(|| decoded[at])).collect(),
             schema: Arc::new(Schema::new((0..width).map(field).collect::<Vec<_>>())),
-            rests: Mutex::default(),
+            skips: Mutex::default(),
             predicate,
         }
     }
@@ -76,17 +76,17 @@ impl Step {
         if zone::truth(&now) == Some(true) {
             return Ok(());
         }
-        let (parts, mut rests) = (split_conjunction(&now), self.rests.lock());
-        rests.resize(parts.len(), 0);
-        for (part, rest) in parts.into_iter().zip(rests.iter_mut()) {
+        let (parts, mut skips) = (split_conjunction(&now), self.skips.lock());
+        skips.resize(parts.len(), 0);
+        for (part, skip) in parts.into_iter().zip(skips.iter_mut()) {
             let before = chosen.count;
-            if *rest > 0 {
-                *rest -= 1;
+            if *skip > 0 {
+                *skip -= 1;
                 continue;
             }
             self.apply_predicate(part, chosen, fetch)?;
             if before - chosen.count < before / WORTH_PART {
-                *rest = REST;
+                *skip = SKIPPED_BATCHES;
             }
         }
         Ok(())
