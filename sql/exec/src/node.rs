@@ -16,7 +16,7 @@ mod temporary;
 
 pub use columnar::ColumnarWork;
 pub(crate) use followers::Followers;
-pub use followers::{ClosedSnapshot, Line};
+pub use followers::{ClosedSnapshot, FollowerConnection};
 pub(crate) use pending_rows::{PendingRows, Published};
 pub use sagas::{SagaMetrics, Sagas};
 

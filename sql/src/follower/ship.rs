@@ -6,7 +6,7 @@ use crate::catalog::TableDescriptor;
 use crate::error::Notice;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::identity::Modes;
-use crate::node::{ClosedSnapshot, Line, SqlNode};
+use crate::node::{ClosedSnapshot, FollowerConnection, SqlNode};
 use crate::plan::Plan;
 use crate::settings::Named;
 use crate::syntax::Statement;
@@ -41,7 +41,7 @@ pub(crate) struct RemoteQuery<'s> {
 /// A query that a follower has begun to execute. Dropping it closes the stream, which ends the follower's work.
 pub struct RunningRemoteQuery {
     /// `None` once the follower has sent its last message.
-    line: Option<Line>,
+    connection: Option<FollowerConnection>,
     inbox: Inbox,
     /// Keeps the versions that the follower reads.
     snapshot: ReadView,
@@ -72,10 +72,10 @@ pub(crate) async fn ship(
     let (node, offset) = (cx.node, remote_query.statement.range.start);
     let (params, request) = (remote_query.params, request(remote_query, &closed, cx));
     let Ok(message) = request.message(params) else { return Ok(None) };
-    let Some(line) = line(node).await else { return Ok(None) };
-    let follower = line.node;
+    let Some(connection) = connection(node).await else { return Ok(None) };
+    let follower = connection.node;
     let mut shipped = RunningRemoteQuery {
-        line: Some(line),
+        connection: Some(connection),
         inbox: Inbox::default(),
         snapshot,
         method,
@@ -153,31 +153,36 @@ fn request(remote_query: RemoteQuery<'_>, closed: &ClosedSnapshot, cx: &ExecCont
     }
 }
 
-async fn line(node: &SqlNode) -> Option<Line> {
+async fn connection(node: &SqlNode) -> Option<FollowerConnection> {
     if let Some(idle) = node.followers.take() {
         return Some(idle);
     }
     let place = node.followers.place()?;
     let (follower, stream) = timeout(TIMEOUT, node.options.cluster.follower()).await.ok()??;
-    Some(Line { node: follower, opened: Instant::now(), stream: Mutex::new(stream), _place: place })
+    Some(FollowerConnection {
+        node: follower,
+        opened: Instant::now(),
+        stream: Mutex::new(stream),
+        _place: place,
+    })
 }
 
 impl RunningRemoteQuery {
     async fn begin(&mut self, node: &SqlNode, message: &[u8]) -> Result<()> {
-        let line = self.line.as_mut().expect("present until the response has ended");
-        timeout(TIMEOUT, wire::send(line.stream.get_mut(), message)).await.map_err(broken)??;
+        let connection = self.connection.as_mut().expect("present until the response has ended");
+        timeout(TIMEOUT, wire::send(connection.stream.get_mut(), message)).await.map_err(broken)??;
         self.receive(node, TIMEOUT).await
     }
 
     /// Receives the next rows, or the end. An error is the follower's, not the statement's.
     async fn receive(&mut self, node: &SqlNode, silence: Duration) -> Result<()> {
-        let line = self.line.as_mut().expect("present until the response has ended");
+        let connection = self.connection.as_mut().expect("present until the response has ended");
         let placed = |mut report: Notice| {
             report.error = report.error.moved(|at| at.saturating_add(self.offset));
             report
         };
         self.in_hand = loop {
-            let (kind, mut body) = self.inbox.next(line.stream.get_mut(), silence).await?;
+            let (kind, mut body) = self.inbox.next(connection.stream.get_mut(), silence).await?;
             match kind {
                 wire::ALIVE => {}
                 wire::NOTICE => self.notices.push(placed(wire::take_report(&body)?)),
@@ -192,8 +197,9 @@ impl RunningRemoteQuery {
         if self.snapshot.ts() < safe_point(node, self.method) {
             return Err(txn_error(txn::Error::SnapshotTooOld));
         }
-        if let Some(line) = self.line.take_if(|_| !matches!(self.in_hand, Received::Rows { .. })) {
-            node.followers.put(line);
+        if let Some(connection) = self.connection.take_if(|_| !matches!(self.in_hand, Received::Rows { .. }))
+        {
+            node.followers.put(connection);
         }
         Ok(())
     }

@@ -35,7 +35,7 @@ struct IdleSession {
 pub(super) struct Lease<'p> {
     pool: &'p Pool,
     /// There until the drop.
-    rested: Option<IdleSession>,
+    pooled: Option<IdleSession>,
     _place: OwnedSemaphorePermit,
 }
 
@@ -55,7 +55,7 @@ impl Pool {
             let found = idle.iter().rposition(|known| known.database == database && known.role == role);
             found.map(|at| idle.swap_remove(at))
         };
-        let rested = match known {
+        let pooled = match known {
             Some(known) => known,
             None => {
                 let session = Session::of_role(&self.node, &self.sessions, database, role)?;
@@ -63,7 +63,7 @@ impl Pool {
                 IdleSession { database, role, settings, session, since: Instant::now() }
             }
         };
-        Ok(Lease { pool: self, rested: Some(rested), _place: place })
+        Ok(Lease { pool: self, pooled: Some(pooled), _place: place })
     }
 
     /// Ends the sessions that nobody has used for a while; whether there are others.
@@ -76,19 +76,19 @@ impl Pool {
 
 impl Lease<'_> {
     pub(super) fn session(&mut self) -> &mut Session {
-        &mut self.rested.as_mut().expect("there until the drop").session
+        &mut self.pooled.as_mut().expect("there until the drop").session
     }
 }
 
 impl Drop for Lease<'_> {
     fn drop(&mut self) {
-        let Some(mut rested) = self.rested.take() else { return };
-        if rested.session.is_reusable(rested.settings) {
-            rested.since = Instant::now();
-            self.pool.idle.lock().push(rested);
+        let Some(mut pooled) = self.pooled.take() else { return };
+        if pooled.session.is_reusable(pooled.settings) {
+            pooled.since = Instant::now();
+            self.pool.idle.lock().push(pooled);
         } else {
             // Its temporary tables go with it.
-            tokio::spawn(async move { rested.session.close().await });
+            tokio::spawn(async move { pooled.session.close().await });
         }
     }
 }

@@ -90,7 +90,7 @@ impl Session {
     }
 
     /// The catalog entries as the next statement sees them.
-    fn definitions(&mut self) -> Result<Arc<CatalogSnapshot>> {
+    fn visible_catalog(&mut self) -> Result<Arc<CatalogSnapshot>> {
         match &self.txn.handle {
             Some(handle) => Ok(run::snapshot(handle).clone()),
             None => self.newest_catalog().cloned(),
@@ -102,7 +102,7 @@ impl Session {
         if name == NONE {
             return Ok(());
         }
-        let catalog = self.definitions()?;
+        let catalog = self.visible_catalog()?;
         let session = self.roles.of(self.named("session_authorization"));
         let role = may_become(&catalog, session, name)?;
         self.roles.named.insert(name.to_owned(), role);
@@ -110,7 +110,7 @@ impl Session {
     }
 
     fn is_superuser(&mut self) -> Result<&'static str> {
-        let catalog = self.definitions()?;
+        let catalog = self.visible_catalog()?;
         let role = self.acting(&catalog).role;
         Ok(if member::is_superuser(&catalog, role) { "on" } else { "off" })
     }
@@ -132,7 +132,7 @@ impl Session {
     /// SET SESSION AUTHORIZATION: any role, if the client logged in as a superuser. `None`: as the session began.
     pub(super) fn change_authorization(&mut self, value: Option<&str>, local: bool) -> Result<()> {
         if let Some(name) = value {
-            let catalog = self.definitions()?;
+            let catalog = self.visible_catalog()?;
             let role = may_authorize(&catalog, self.roles.authenticated, name)?;
             self.roles.named.insert(name.to_owned(), role);
         }
@@ -163,7 +163,7 @@ impl Session {
             }
             // The session is the client's, whatever it requests; it may not request everything.
             "session_authorization" => {
-                let catalog = self.definitions()?;
+                let catalog = self.visible_catalog()?;
                 may_authorize(&catalog, self.roles.authenticated, value).map(drop)
             }
             "transaction_isolation" => Err(SqlError::new(

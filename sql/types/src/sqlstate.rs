@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// Maximum number of custom codes that RAISE may create in a process. They are never freed.
-const MAX_OF_USERS: usize = 10_000;
+const MAX_USER_DEFINED: usize = 10_000;
 
 /// An SQLSTATE: five characters.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
@@ -44,7 +44,7 @@ impl SqlState {
         if let Some(code) = codes.iter().find(|known| **known == code) {
             return Some(SqlState(code));
         }
-        if codes.len() == MAX_OF_USERS {
+        if codes.len() == MAX_USER_DEFINED {
             return None;
         }
         let interned: &'static str = Box::leak(code.into());

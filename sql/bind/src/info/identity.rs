@@ -156,8 +156,8 @@ impl TxnIdentity {
             _ => None,
         };
         let row = row.map(|keys| keys.iter().map(key).collect());
-        let standing = CursorPosition { tables: tables.to_vec(), row };
-        self.state.lock().cursors.insert(name.to_owned(), standing);
+        let position = CursorPosition { tables: tables.to_vec(), row };
+        self.state.lock().cursors.insert(name.to_owned(), position);
     }
 
     pub fn forget_cursor(&self, name: &str) {
@@ -168,15 +168,15 @@ impl TxnIdentity {
     pub fn current_row(&self, cursor: &str, table: &TableDescriptor) -> Result<Key> {
         let state = self.state.lock();
         let rejected = |code, message| Err(SqlError::new(code, message));
-        let Some(standing) = state.cursors.get(cursor) else {
+        let Some(position) = state.cursors.get(cursor) else {
             return rejected(SqlState::INVALID_CURSOR_NAME, format!("cursor \"{cursor}\" does not exist"));
         };
-        let Some(at) = standing.tables.iter().position(|known| *known == table.oid) else {
+        let Some(at) = position.tables.iter().position(|known| *known == table.oid) else {
             let message =
                 format!("cursor \"{cursor}\" is not a simply updatable scan of table \"{}\"", table.name);
             return rejected(SqlState::INVALID_CURSOR_STATE, message);
         };
-        match standing.row.as_ref().and_then(|row| row.get(at)).cloned().flatten() {
+        match position.row.as_ref().and_then(|row| row.get(at)).cloned().flatten() {
             Some(key) => Ok(key),
             None => {
                 let message = format!("cursor \"{cursor}\" is not positioned on a row");

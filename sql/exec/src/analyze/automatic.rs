@@ -51,13 +51,13 @@ impl Watched {
         // Of a small table a count is better than a guess from its bytes.
         let is_guessed = self.uncounted > changed && (changed == 0.0 || has_many_uncounted);
         let (changed, known) = if is_guessed { (self.uncounted, 0.0) } else { (changed, known) };
-        let is_at_rest = std::mem::replace(&mut self.changed, changed) == changed;
+        let is_quiescent = std::mem::replace(&mut self.changed, changed) == changed;
         if changed <= settings.threshold + settings.scale_factor * known {
             self.due_since = None;
             return false;
         }
         let has_waited = now - *self.due_since.get_or_insert(now) >= settings.naptime;
-        let is_loaded = is_large && (is_at_rest || changed >= LOAD_GROWTH * known);
+        let is_loaded = is_large && (is_quiescent || changed >= LOAD_GROWTH * known);
         (has_waited || is_loaded) && now >= self.not_before
     }
 }

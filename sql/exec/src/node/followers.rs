@@ -16,7 +16,7 @@ const MAX_IDLE: usize = 32;
 const STREAM_LASTS: Duration = Duration::from_secs(5);
 
 /// A stream to a follower.
-pub struct Line {
+pub struct FollowerConnection {
     pub node: u64,
     pub opened: Instant,
     /// Never locked: the mutex lets a portal that holds it be shared between threads.
@@ -34,7 +34,7 @@ pub struct ClosedSnapshot {
 
 pub struct Followers {
     places: Arc<Semaphore>,
-    idle: Mutex<Vec<Line>>,
+    idle: Mutex<Vec<FollowerConnection>>,
     last: Mutex<Option<Arc<ClosedSnapshot>>>,
 }
 
@@ -54,23 +54,23 @@ impl Followers {
         self.places.clone().try_acquire_owned().ok()
     }
 
-    pub fn take(&self) -> Option<Line> {
+    pub fn take(&self) -> Option<FollowerConnection> {
         let mut idle = self.idle.lock();
-        idle.retain(|line| line.opened.elapsed() < STREAM_LASTS);
+        idle.retain(|connection| connection.opened.elapsed() < STREAM_LASTS);
         idle.pop()
     }
 
     /// Takes back a stream whose statement has ended.
-    pub fn put(&self, line: Line) {
+    pub fn put(&self, connection: FollowerConnection) {
         let mut idle = self.idle.lock();
         if idle.len() < MAX_IDLE {
-            idle.push(line);
+            idle.push(connection);
         }
     }
 
     /// A follower has failed a statement: its other streams would fail theirs.
     pub fn forget(&self, node: u64) {
-        self.idle.lock().retain(|line| line.node != node);
+        self.idle.lock().retain(|connection| connection.node != node);
     }
 
     /// The last closed timestamp that was cached, if it is younger than `age`.

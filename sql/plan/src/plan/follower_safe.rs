@@ -127,10 +127,10 @@ impl<'c> Look<'c> {
         expr.walk(&mut |node| {
             self.passes &= is_follower_safe(&node.kind);
             // Rows and arrays that are read from a text or from JSON may have domains at any depth.
-            let is_of_user = node.ty.oid >= Oid::FIRST_USER || node.ty.oid == Oid::RECORD;
+            let is_user_defined = node.ty.oid >= Oid::FIRST_USER || node.ty.oid == Oid::RECORD;
             self.may_check_domains |= match node.kind {
                 ExprKind::Cast { kind: CastKind::Domain(_), .. } => true,
-                ExprKind::Cast { .. } | ExprKind::Call { .. } | ExprKind::SetCall { .. } => is_of_user,
+                ExprKind::Cast { .. } | ExprKind::Call { .. } | ExprKind::SetCall { .. } => is_user_defined,
                 _ => false,
             };
         });

@@ -86,9 +86,8 @@ async fn complete_copy(
 fn with_partitions(catalog: &CatalogSnapshot, tables: Vec<Oid>) -> Vec<Oid> {
     let (mut all, mut seen) = (vec![], FxHashSet::default());
     for table in tables.into_iter().filter_map(|table| catalog.table(table)) {
-        let members =
-            if table.partitioned.is_some() { catalog.partition_tree(table.oid) } else { vec![table] };
-        all.extend(members.into_iter().map(|member| member.oid).filter(|member| seen.insert(*member)));
+        let tree = if table.partitioned.is_some() { catalog.partition_tree(table.oid) } else { vec![table] };
+        all.extend(tree.into_iter().map(|table| table.oid).filter(|oid| seen.insert(*oid)));
     }
     all
 }

@@ -144,7 +144,11 @@ fn of_user<'a>(cx: &CatalogCx<'_>, function: &'a FunctionDescriptor) -> Routine<
     }
 }
 
-fn parameters_of_user(view: &VirtualTable, cx: &CatalogCx<'_>, function: &FunctionDescriptor) -> Vec<Row> {
+fn user_defined_parameters(
+    view: &VirtualTable,
+    cx: &CatalogCx<'_>,
+    function: &FunctionDescriptor,
+) -> Vec<Row> {
     let names = cx.names();
     type Parameter<'a> = (char, &'a str, TypeRef, Option<&'a FunctionArg>);
     let row = |(at, (mode, own, ty, arg)): (i32, Parameter<'_>)| {
@@ -205,7 +209,9 @@ pub(in crate::pgcatalog) fn parameters(view: &VirtualTable, cx: &CatalogCx<'_>) 
             rows.push(named(view, &known));
         }
     }
-    rows.extend(routine::all(cx).into_iter().flat_map(|function| parameters_of_user(view, cx, function)));
+    rows.extend(
+        routine::all(cx).into_iter().flat_map(|function| user_defined_parameters(view, cx, function)),
+    );
     Ok(rows)
 }
 

@@ -100,7 +100,7 @@ async fn checked_catalog(
         if !data_snapshot.check(vec![catalog_span(), counters_span(), sequences_span()]).await? {
             continue;
         }
-        let catalog = definitions(data_snapshot, database).await?.ok_or_else(|| {
+        let catalog = read_catalog(data_snapshot, database).await?.ok_or_else(|| {
             let message = format!("database \"{database}\" does not exist in the backup");
             SqlError::new(SqlState::INVALID_CATALOG_NAME, message)
         })?;
@@ -125,7 +125,7 @@ async fn checked_catalog(
 
 /// All that RESTORE reads of a database, as `view` shows it.
 pub async fn database_scope(view: &ReadView, name: &str) -> Result<DatabaseScope> {
-    let catalog = definitions(view, name).await?.ok_or_else(|| no_database(name))?;
+    let catalog = read_catalog(view, name).await?.ok_or_else(|| no_database(name))?;
     Ok(DatabaseScope { oid: catalog.database, name: name.to_owned(), spans: database_spans(&catalog) })
 }
 
@@ -141,7 +141,7 @@ fn database_spans(catalog: &CatalogSnapshot) -> Vec<Span> {
 }
 
 /// The catalog of a database; `None`: the snapshot has none of that name, or no more than its name.
-async fn definitions(data_snapshot: &dyn DataSnapshot, database: &str) -> Result<Option<CatalogSnapshot>> {
+async fn read_catalog(data_snapshot: &dyn DataSnapshot, database: &str) -> Result<Option<CatalogSnapshot>> {
     let descriptor = |key: &[u8], value: &[u8]| decode(key, value).map(|(_, object)| object);
     let shared = read(data_snapshot, descriptors_span(Oid::NONE), descriptor).await?;
     let is_it = |object: &&Descriptor| matches!(object, Descriptor::Database(it) if it.name == database);
