@@ -133,7 +133,7 @@ fn cancel(
     stats: &mut Stats,
 ) -> Result<(), String> {
     let ended = side_by_side(subjects, |subject| subject.commit(target))?;
-    picture::await_rest(target)?;
+    picture::await_quiescence(target)?;
     let states = side_by_side(subjects, |subject| subject.look(target))?;
     for (((subject, done), at), usual) in subjects.iter_mut().zip(ended).zip(states).zip(usual) {
         let Kind { name, states, .. } = subject.kind;

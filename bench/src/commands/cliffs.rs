@@ -256,17 +256,17 @@ fn written_for_neighbours(server: &launcher::Server) -> Result<u64, Box<dyn std:
         "CREATE TABLE large (id int PRIMARY KEY, note text); \
          INSERT INTO large SELECT i, md5(i::text) FROM generate_series(1, 4000000) i",
     )?;
-    let before = written_at_rest(server.pid())?;
+    let before = written_when_quiescent(server.pid())?;
     for kind in ["", "TEMP"].repeat(10) {
         let life =
             format!("CREATE {kind} TABLE small (id int); INSERT INTO small VALUES (1); DROP TABLE small");
         run_each(&mut client, &life)?;
     }
-    Ok(written_at_rest(server.pid())? - before)
+    Ok(written_when_quiescent(server.pid())? - before)
 }
 
 /// What a process has written to disks, once it has added less than a megabyte in 10 s.
-fn written_at_rest(pid: u32) -> Result<u64, Box<dyn std::error::Error>> {
+fn written_when_quiescent(pid: u32) -> Result<u64, Box<dyn std::error::Error>> {
     let (began, mut last) = (Instant::now(), None);
     loop {
         let counts = std::fs::read_to_string(format!("/proc/{pid}/io"))?;

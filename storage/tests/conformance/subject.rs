@@ -108,7 +108,7 @@ pub(crate) fn copy_consistently(from: &Path, to: &Path) {
         }
         std::thread::sleep(std::time::Duration::from_millis(20));
     }
-    panic!("the database never came to rest");
+    panic!("the database never quiesced");
 }
 
 /// What an engine must hold.

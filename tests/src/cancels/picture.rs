@@ -64,7 +64,7 @@ pub(super) fn difference(before: &[String], after: &[String]) -> Option<String> 
 }
 
 /// Waits until nobody works any more for a client that has hung up.
-pub(super) fn await_rest(target: &Target) -> Result<(), String> {
+pub(super) fn await_quiescence(target: &Target) -> Result<(), String> {
     let mut wire = Wire::connect(target, TIMEOUT).map_err(|error| error.to_string())?;
     let is_phantomdb = wire.simple("SELECT 1 FROM pg_jobs LIMIT 0").is_ok();
     let jobs = if is_phantomdb { "(SELECT count(*) FROM pg_jobs)" } else { "0" };

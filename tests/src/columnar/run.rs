@@ -111,7 +111,7 @@ fn live(sizes: &Sizes, world: &mut World, node: &Running, script: &File, until: 
 fn kill_at_work(world: &mut World, node: &mut Running, script: &File) -> Result<(), String> {
     let mut session = Session::open("main", node.target(), script)?;
     session.change(&world.change())?;
-    // A few changed rows stay marked in their segments; many make new segments.
+    // A few changed rows only get delta keys; many make new segments.
     let update = format!("UPDATE t SET v = v + 1 WHERE id % {} = 0", pick(&mut world.random, &[3, 50, 200]));
     for sql in [update.as_str(), "ANALYZE t"] {
         session.send(sql).map_err(|error| error.to_string())?;
