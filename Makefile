@@ -108,6 +108,8 @@ build: setup
 server: setup
 	$(call RUN_CARGO,build) --bin phantomdb
 
+# Line tables lengthen the build, so only the packages get them.
+package: export CARGO_PROFILE_RELEASE_DEBUG = line-tables-only
 package: server
 	@scripts/setup.sh package
 	packaging/build.sh $(PHANTOMDB) $(DIST)
