@@ -8,6 +8,7 @@
 mod drain;
 mod following;
 mod leading;
+mod low_disk;
 mod resumption;
 mod view;
 

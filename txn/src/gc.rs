@@ -14,6 +14,7 @@
 //! 2. `collect_garbage` looks for indexes with much garbage below the safe point and rewrites them
 //!    (`sweep`). The engine's own compactions drop covered versions as well, as a side effect.
 //! 3. `erase` removes a span that no reader at or above the safe point can reach: dropped tables.
+//! 4. `compact_within` frees space on a full disk, also on a follower (`low_disk`).
 //!
 //! Tables in the B+tree have a second safe point, ahead of this one, and rounds of their own (`btree`).
 //!
@@ -26,6 +27,7 @@
 
 mod btree;
 mod covered;
+mod low_disk;
 mod sweep;
 
 use std::collections::{BTreeMap, VecDeque};

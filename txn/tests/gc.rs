@@ -15,9 +15,9 @@ const ROWS: u32 = 500;
 const ROW_BYTES: usize = 2000;
 const ROUNDS: u64 = 120;
 
-fn start(dir: &Path, limits: &Limits) -> (Arc<Node>, Arc<TxnDb>) {
+fn start(dir: &Path, memory: usize, limits: &Limits) -> (Arc<Node>, Arc<TxnDb>) {
     let log = RaftLog::open(Arc::new(SimVfs::new(1)), Path::new("log"), LogOptions::default()).unwrap();
-    let engine = Arc::new(AnyEngine::from(LsmEngine::open(dir, &LsmOptions::within(16 << 20)).unwrap()));
+    let engine = Arc::new(AnyEngine::from(LsmEngine::open(dir, &LsmOptions::within(memory)).unwrap()));
     let env = Arc::new(SystemEnv::default());
     let node = Node::start(NodeOptions::default(), engine, log, env).unwrap();
     let db = TxnDb::new(node.leader().unwrap(), limits.clone()).unwrap();
@@ -34,19 +34,23 @@ fn disk_bytes(dir: &Path) -> u64 {
     std::fs::read_dir(dir).unwrap().filter_map(|entry| Some(entry.ok()?.metadata().ok()?.len())).sum()
 }
 
+async fn write_all_rows(db: &Arc<TxnDb>) {
+    let mut txn = db.begin(TxnOptions::default());
+    for n in 0..ROWS {
+        // Nothing that compresses.
+        let row: Vec<u8> = (0..ROW_BYTES).map(|_| rand::random()).collect();
+        txn.put(key(n), row.into());
+    }
+    txn.commit().await.unwrap();
+}
+
 /// Writes every row in each round; returns the size of the data directory.
 async fn changed_repeatedly(collect: bool) -> u64 {
     let dir = tempfile::tempdir().unwrap();
     let limits = Limits { gc_ttl: Duration::ZERO, gc_bytes: 1 << 20, ..Limits::default() };
-    let (node, db) = start(dir.path(), &limits);
+    let (node, db) = start(dir.path(), 16 << 20, &limits);
     for round in 0..ROUNDS {
-        let mut txn = db.begin(TxnOptions::default());
-        for n in 0..ROWS {
-            // Nothing that compresses.
-            let row: Vec<u8> = (0..ROW_BYTES).map(|_| rand::random()).collect();
-            txn.put(key(n), row.into());
-        }
-        txn.commit().await.unwrap();
+        write_all_rows(&db).await;
         if collect {
             db.advance_gc(Duration::from_secs(round)).await.unwrap();
             db.collect_garbage().await.unwrap();
@@ -67,4 +71,23 @@ async fn the_disk_holds_what_is_there_and_not_what_was() {
     eprintln!("{live} bytes live; {uncollected} on the disk without collection, {collected} with it");
     assert!(uncollected > ROUNDS * live * 8 / 10, "nothing goes by itself");
     assert!(collected < 30 * live, "{collected} bytes for {live}");
+}
+
+#[tokio::test]
+async fn a_replica_compacts_garbage_that_it_did_not_count_if_the_live_rows_fit() {
+    let dir = tempfile::tempdir().unwrap();
+    // One memtable holds everything, so RocksDB starts no compaction of its own.
+    let (node, db) = start(dir.path(), 256 << 20, &Limits::default());
+    for _ in 0..12 {
+        write_all_rows(&db).await;
+    }
+    node.engine().checkpoint().unwrap();
+    db.forget_before(db.snapshot_ts()).await.unwrap();
+    let replica = txn::Replica::new(node.engine().clone(), Limits::default());
+    replica.tidy().unwrap();
+    replica.db().compact_within(100 << 10).unwrap();
+    assert_eq!(node.engine().collected().versions, 0, "the live rows do not fit");
+    replica.db().compact_within(4 << 20).unwrap();
+    assert_eq!(node.engine().collected().versions, 11 * u64::from(ROWS));
+    node.shutdown().unwrap();
 }

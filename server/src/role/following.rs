@@ -42,6 +42,7 @@ impl Following {
             Replica::new(node.cluster.engine().clone(), Limits { cache_bytes: 0, ..node.budget.txn.clone() });
         node.cluster.set_handler(Arc::new(Handler(replica.clone())));
         tokio::spawn(stopped.clone().run_until_cancelled_owned(tidy(replica.clone())));
+        super::low_disk::start(role, replica.db());
         Arc::new(Following {
             reader: QueryServer::new(replica, sql_options(node)),
             cluster: node.cluster.clone(),

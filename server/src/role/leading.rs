@@ -74,6 +74,7 @@ impl Leading {
             return Err(error);
         }
         leading.backups.service.start();
+        super::low_disk::start(role, &db);
         sql::saga_runner::start(&leading.sql, &leading.sessions, role.saga_client.clone());
         if leader.has_network() {
             tokio::spawn(leading.resumption.clone().maintain(db, leading.lease.clone()));
