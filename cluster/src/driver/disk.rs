@@ -18,7 +18,9 @@ use storage::mvcc::read_version;
 use super::{Driver, InjectedBug};
 use crate::Result;
 use crate::command::Command;
-use crate::limits::{DISK_CHECK_INTERVAL, LOW_DISK_CHECKPOINT_INTERVAL, LOW_DISK_TRANSFER_DELAY};
+use crate::limits::{
+    DISK_CHECK_INTERVAL, HEARTBEAT_INTERVAL, LOW_DISK_CHECKPOINT_INTERVAL, LOW_DISK_TRANSFER_DELAY,
+};
 use crate::reserve::{Reserve, ReserveOptions};
 use crate::transport::Trouble;
 
@@ -28,6 +30,9 @@ const MAX_SYSTEM_SID: u64 = 16;
 const MAX_LOCK_BYTES: usize = 64 << 10;
 /// The part of the reserve that is written between two measurements, and that one batch may take of it.
 const RESERVE_PART: u64 = 8;
+/// The checkpoint at the end of a segment misses its last entries, which are not applied yet and keep the whole segment on the
+/// disk. After this time a follower has learned that they are committed.
+const SECOND_CHECKPOINT_DELAY: Duration = HEARTBEAT_INTERVAL.saturating_mul(2);
 
 /// What the loop knows of its disk and its voters'.
 #[derive(Default)]
@@ -44,6 +49,8 @@ pub(super) struct DiskState {
     quorum_trouble: Option<Trouble>,
     /// The newest segment of the log and the time, when a checkpoint was last requested.
     checkpoint_request: (u64, Duration),
+    /// When to request a second one for that segment, if older segments remain.
+    repeat_at: Option<Duration>,
     wants_checkpoint: bool,
 }
 
@@ -126,7 +133,10 @@ impl<W> Driver<W> {
         (disk.measure_at, disk.is_tight) = (now + DISK_CHECK_INTERVAL, log.bytes > disk.headroom);
         if disk.is_tight && log.segments > 1 {
             let (segment, at) = disk.checkpoint_request;
-            if segment < log.newest_segment || disk.is_low() && at + LOW_DISK_CHECKPOINT_INTERVAL <= now {
+            let (is_new, is_repeat) =
+                (segment < log.newest_segment, disk.repeat_at.is_some_and(|at| at <= now));
+            if is_new || is_repeat || disk.is_low() && at + LOW_DISK_CHECKPOINT_INTERVAL <= now {
+                disk.repeat_at = is_new.then_some(now + SECOND_CHECKPOINT_DELAY);
                 (disk.checkpoint_request, disk.wants_checkpoint) = ((log.newest_segment, now), true);
             }
             self.work.durable = durable_indexes(&self.engine)?;
