@@ -270,6 +270,7 @@ impl Engine for LsmEngine {
     }
 
     fn compact(&self, span: &Span) -> Result<()> {
+        self.store.resume_compactions()?;
         self.store.compact(Space::Data, span);
         self.shared.forget_cursors();
         Ok(())

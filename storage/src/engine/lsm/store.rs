@@ -223,6 +223,24 @@ impl Store {
         self.db.compact_range_cf_opt(self.family(space.into()), Some(&span.lo[..]), hi, &options);
     }
 
+    /// After a compaction has run out of space, RocksDB rejects large compactions until the input of the last accepted one would
+    /// fit again, even if that input is all garbage by now. The C API has no `Resume`. But RocksDB accepts a compaction of the
+    /// tiny column family `meta`, which then is the last one, and clears the error within five seconds.
+    pub(super) fn resume_compactions(&self) -> Result<()> {
+        let errors = self.db.property_int_value("rocksdb.background-errors");
+        if errors.map_err(|e| self.error("count errors", e))?.is_some_and(|errors| errors > 0) {
+            let mut options = CompactOptions::default();
+            options.set_bottommost_level_compaction(BottommostLevelCompaction::Force);
+            self.db.compact_range_cf_opt(
+                self.family(ColumnFamilyId::Meta),
+                None::<&[u8]>,
+                None::<&[u8]>,
+                &options,
+            );
+        }
+        Ok(())
+    }
+
     pub(super) fn memtable_bytes(&self) -> u64 {
         let bytes = |family| {
             let name = "rocksdb.cur-size-all-mem-tables";
