@@ -91,8 +91,8 @@ def results(place: str) -> dict[str, tuple[str, str]]:
             for kind, name, definition, expression, relation in session.rows(query):
                 if "pg_temp" not in name:
                     text = f"{definition} {expression}"
-                    is_evaluated = expression and not UNSTABLE.search(text)
-                    value = result(session, kind, expression, relation) if is_evaluated else "exists" if expression else definition
+                    is_stable = expression and not UNSTABLE.search(text)
+                    value = result(session, kind, expression, relation) if is_stable else "exists" if expression else definition
                     found[f"{kind} {name}"] = (value, " ".join(text.split()))
     return found
 
