@@ -38,6 +38,7 @@ pub mod members;
 pub mod metrics;
 pub mod net;
 pub mod node;
+pub mod proto;
 pub mod ranges;
 pub mod snapshot;
 pub mod transport;

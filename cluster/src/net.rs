@@ -2,7 +2,8 @@
 //!
 //! - A node finds its cluster (`join`, `bootstrap`) and keeps who it is in its data directory (`identity`, `tls`).
 //! - Every connection begins the same way (`link`), and says what it is for. The `port` takes them in, by its `connection_limit`.
-//! - Towards each other node there is one for heartbeats and one for frames (`peers`, in the bytes of `wire`), so that a lease acknowledgement
+//!   It is a `stream` with or without TLS. Its messages are protobuf (`wire`), or `legacy` towards a node of release 0.1.0.
+//! - Towards each other node there is one for heartbeats and one for frames (`peers`), so that a lease acknowledgement
 //!   never waits behind data; each is recreated when no `keepalive` comes. A snapshot has one of its own (`transfer`), and so has
 //!   each client that is handed on.
 //! - A `request` comes from a node or an operator; the leader handles it (`admin`). `timers` is what every node does
@@ -17,10 +18,12 @@ mod features;
 mod identity;
 mod join;
 mod keepalive;
+mod legacy;
 mod link;
 mod peers;
 mod port;
 mod request;
+mod stream;
 mod timers;
 mod tls;
 mod transfer;
@@ -44,6 +47,8 @@ pub use identity::{ClusterId, Identity, Security};
 pub use join::{JoinOptions, enter};
 pub use link::{Link, Rejection};
 pub use request::{Operator, Status};
+pub use stream::MaybeTlsStream;
+pub use wire::Encoding;
 
 /// An error of communication between nodes.
 #[derive(Debug, thiserror::Error)]
@@ -153,9 +158,14 @@ impl Net {
         Ok(link)
     }
 
-    /// A connection for statements to a follower, on the caller's runtime.
+    /// A connection for statements to a follower, on the caller's runtime. Only the same build can run them, so they have no
+    /// legacy encoding.
     pub async fn query_link(&self, follower: NodeId) -> Result<Link, NetError> {
-        self.dial(follower, link::Purpose::Query).await
+        let link = self.dial(follower, link::Purpose::Query).await?;
+        match link.encoding() {
+            Encoding::Protobuf => Ok(link),
+            Encoding::Legacy => Err(Rejection::Later("it runs an older version".to_owned()).into()),
+        }
     }
 
     /// Waits until the cluster has said that it will never have this node with this directory.

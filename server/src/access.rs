@@ -2,8 +2,8 @@
 //! that is `pgwire::auth`.
 //!
 //! `file` reads the rules: `fields` splits the text into lines and words, and `parse` turns each line into a `rule`. The node
-//! that accepts a connection selects the candidate rules and forwards them to the leader, which knows the role memberships and
-//! applies the first match. Each node's port is therefore guarded by that node's file, whichever node leads.
+//! that accepts a connection selects the candidate rules and forwards them to the leader (`wire`), which knows the role
+//! memberships and applies the first match. Each node's port is therefore guarded by that node's file, whichever node leads.
 //!
 //! `pause` throttles password guessing.
 
@@ -12,6 +12,7 @@ mod file;
 mod parse;
 mod pause;
 mod rule;
+mod wire;
 
 pub(crate) use file::{load, rows};
 pub(crate) use pause::{LoginSource, Pauses, TooManyWaiters};

@@ -32,7 +32,7 @@ impl From<NetError> for Rejection {
 
 impl Net {
     pub(super) async fn handle_request(&self, mut link: Link, caller: &Caller) -> Result<(), NetError> {
-        let request = within(HANDSHAKE_TIMEOUT, wire::read_json(&mut link)).await?;
+        let request = within(HANDSHAKE_TIMEOUT, wire::read::<Request>(&mut link)).await?;
         let reply = match (&request, caller) {
             (Request::Announce { node, .. }, Caller::Node { id, .. }) if node == id => {
                 self.decide(request).await
@@ -42,7 +42,7 @@ impl Net {
             (_, Caller::Node { .. }) => self.decide(request).await,
             (_, Caller::Guest { .. }) => self.pass_on(request).await,
         };
-        Ok(wire::write_json(&mut link, &reply).await?)
+        Ok(wire::write(&mut link, reply).await?)
     }
 
     /// To the leader, wherever that is.

@@ -3,10 +3,11 @@
 //! 1. Both ends send a preamble: `PHANTOM` · protocol u8 · secure u8 · cluster id u64 BE, zero for who is in none. It
 //!    proves nothing, and only serves to explain in plain words why two do not fit.
 //! 2. In a secure cluster, TLS (`tls`).
-//! 3. The dialing end sends a `Hello`; the other replies with a `Welcome`.
+//! 3. The dialing end sends a `Hello`; the other replies with a `Welcome`. The hello is JSON, which every version reads, and
+//!    announces protobuf. A node that knows protobuf too answers in it, and so both ends learn the connection's `Encoding`.
 
 use std::io;
-use std::os::fd::{AsFd as _, AsRawFd as _};
+use std::os::fd::AsRawFd as _;
 use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -14,10 +15,9 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsStream;
 
 use super::tls::{self, Prover};
-use super::{ClusterId, Identity, NetError, Security, wire};
+use super::{ClusterId, Encoding, Identity, MaybeTlsStream, NetError, Security, legacy, wire};
 use crate::NodeId;
 use crate::members::Start;
 
@@ -50,6 +50,16 @@ pub(super) struct Hello {
     pub(super) version: String,
     pub(super) purpose: Purpose,
     pub(super) caller: Caller,
+    /// Release 0.1.0 neither writes nor reads it.
+    #[serde(default)]
+    protobuf: bool,
+}
+
+impl Hello {
+    /// The encoding of the answer, and of all that follows.
+    pub(super) fn encoding(&self) -> Encoding {
+        if self.protobuf { Encoding::Protobuf } else { Encoding::Legacy }
+    }
 }
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -139,9 +149,9 @@ impl Preamble {
 }
 
 /// See the module documentation.
-pub enum Link {
-    Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
+pub struct Link {
+    pub(super) stream: MaybeTlsStream,
+    pub(super) encoding: Encoding,
 }
 
 pub(super) async fn within<T, E: From<io::Error>>(
@@ -177,21 +187,26 @@ pub(super) async fn dial(address: &str, dialer: Dialer<'_>, purpose: Purpose) ->
             }
             Dialer::Guest(_) => own.is_secure.then(tls::guest_end).transpose()?,
         };
-        let mut link = match connector {
-            Some(connector) => Link::Tls(Box::new(connector.connect(tls::any_node(), socket).await?.into())),
-            None => Link::Plain(socket),
+        let stream = match connector {
+            Some(connector) => {
+                MaybeTlsStream::Tls(Box::new(connector.connect(tls::any_node(), socket).await?.into()))
+            }
+            None => MaybeTlsStream::Plain(socket),
         };
-        link.greet(dialer, purpose).await?;
-        Ok(link)
+        Link::greet(stream, dialer, purpose).await
     })
     .await
 }
 
 impl Link {
     /// Step 3, of the one who has dialed.
-    async fn greet(&mut self, dialer: Dialer<'_>, purpose: Purpose) -> Result<(), NetError> {
-        let caller = match (dialer, &*self) {
-            (Dialer::Node { to: Some(to), .. }, Link::Tls(stream)) if !tls::is_node(stream, to) => {
+    async fn greet(
+        mut stream: MaybeTlsStream,
+        dialer: Dialer<'_>,
+        purpose: Purpose,
+    ) -> Result<Link, NetError> {
+        let caller = match (dialer, &stream) {
+            (Dialer::Node { to: Some(to), .. }, MaybeTlsStream::Tls(stream)) if !tls::is_node(stream, to) => {
                 return Err(Rejection::WrongNode.into());
             }
             (Dialer::Node { identity, address, to }, _) => Caller::Node {
@@ -200,46 +215,40 @@ impl Link {
                 start: identity.record.start,
                 to,
             },
-            (Dialer::Guest(Security::Token(token)), Link::Tls(stream)) => Caller::Guest {
+            (Dialer::Guest(Security::Token(token)), MaybeTlsStream::Tls(stream)) => Caller::Guest {
                 proof: tls::prove(stream, token.as_ref().ok_or(Rejection::Token)?, Prover::Guest)?,
             },
             (Dialer::Guest(_), _) => Caller::Guest { proof: vec![] },
         };
-        wire::write_json(self, &Hello { version: crate::version::full().to_owned(), purpose, caller })
-            .await?;
-        let proof = wire::read_json::<Welcome>(self).await??;
-        match (dialer, &*self) {
-            (Dialer::Guest(Security::Token(Some(token))), Link::Tls(stream))
+        let hello = Hello { version: crate::version::full().to_owned(), purpose, caller, protobuf: true };
+        wire::write_message(&mut stream, &serde_json::to_vec(&hello).map_err(io::Error::from)?).await?;
+        let welcome = wire::read_message(&mut stream, wire::MAX_SMALL_LENGTH).await?;
+        let encoding = if legacy::is_welcome(&welcome) { Encoding::Legacy } else { Encoding::Protobuf };
+        let proof = encoding.parse::<Welcome>(welcome)??;
+        match (dialer, &stream) {
+            (Dialer::Guest(Security::Token(Some(token))), MaybeTlsStream::Tls(stream))
                 if !tls::is_proof(stream, token, Prover::Host, &proof) =>
             {
                 Err(Rejection::Token.into())
             }
-            _ => Ok(()),
+            _ => Ok(Link { stream, encoding }),
         }
     }
 
-    pub fn tcp(&self) -> &TcpStream {
-        match self {
-            Link::Plain(socket) => socket,
-            Link::Tls(stream) => stream.get_ref().0,
-        }
+    pub fn encoding(&self) -> Encoding {
+        self.encoding
     }
 
     /// From now on the runtime that this is called on watches the socket.
     pub fn move_here(&mut self) -> io::Result<()> {
-        let here = TcpStream::from_std(self.tcp().as_fd().try_clone_to_owned()?.into())?;
-        match self {
-            Link::Plain(socket) => *socket = here,
-            Link::Tls(stream) => *stream.get_mut().0 = here,
-        }
-        Ok(())
+        self.stream.move_here()
     }
 
     /// Closes the connection when what was sent stays unacknowledged for this long: TCP would wait for minutes, and longer and
     /// longer between its attempts.
     pub(super) fn give_up_after(&self, silence: Duration) -> io::Result<()> {
         let millis = libc::c_int::try_from(silence.as_millis()).unwrap_or(libc::c_int::MAX);
-        set(self.tcp(), libc::IPPROTO_TCP, libc::TCP_USER_TIMEOUT, millis)
+        set(self.stream.tcp(), libc::IPPROTO_TCP, libc::TCP_USER_TIMEOUT, millis)
     }
 }
 
@@ -253,32 +262,20 @@ fn set(socket: &TcpStream, level: libc::c_int, option: libc::c_int, value: libc:
 
 impl AsyncRead for Link {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Link::Plain(socket) => Pin::new(socket).poll_read(cx, buf),
-            Link::Tls(stream) => Pin::new(stream).poll_read(cx, buf),
-        }
+        Pin::new(&mut self.get_mut().stream).poll_read(cx, buf)
     }
 }
 
 impl AsyncWrite for Link {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Link::Plain(socket) => Pin::new(socket).poll_write(cx, buf),
-            Link::Tls(stream) => Pin::new(stream).poll_write(cx, buf),
-        }
+        Pin::new(&mut self.get_mut().stream).poll_write(cx, buf)
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Link::Plain(socket) => Pin::new(socket).poll_flush(cx),
-            Link::Tls(stream) => Pin::new(stream).poll_flush(cx),
-        }
+        Pin::new(&mut self.get_mut().stream).poll_flush(cx)
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Link::Plain(socket) => Pin::new(socket).poll_shutdown(cx),
-            Link::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
-        }
+        Pin::new(&mut self.get_mut().stream).poll_shutdown(cx)
     }
 }

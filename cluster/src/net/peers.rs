@@ -1,5 +1,6 @@
 //! Outgoing messages. Each peer has a queue of heartbeats and one of frames, each with a task that keeps a connection open
-//! while there is something to send. What cannot be sent is dropped.
+//! while there is something to send. That task encodes, since each connection has its own encoding. What cannot be sent is
+//! dropped.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,7 +14,7 @@ use tokio::sync::mpsc;
 
 use super::keepalive::{PROBE_EVERY, PendingAck};
 use super::link::{Link, Purpose};
-use super::{Net, NetError, transfer, wire};
+use super::{Encoding, Net, NetError, transfer, wire};
 use crate::NodeId;
 use crate::limits::{APPEND_MESSAGE_BYTES, LINK_TIMEOUT, MAX_FRAME_QUEUE_BYTES};
 use crate::snapshot::Export;
@@ -35,17 +36,57 @@ struct Peer {
     frames: Queue,
 }
 
-/// Of encoded messages.
+enum Outgoing {
+    Heartbeat(HeartbeatMessage),
+    Frames(Vec<Frame>),
+}
+
+impl Outgoing {
+    /// About what it takes in memory and on the wire.
+    fn bytes(&self) -> usize {
+        match self {
+            Outgoing::Heartbeat(heartbeat) => size_of_val(heartbeat),
+            Outgoing::Frames(frames) => frames.iter().map(Frame::bytes).sum(),
+        }
+    }
+
+    /// Appends its messages.
+    fn put(self, encoding: Encoding, out: &mut Vec<u8>) {
+        // A buffer that grew while it was filled would copy the entries again.
+        out.reserve(self.bytes());
+        match self {
+            Outgoing::Heartbeat(heartbeat) => encoding.put(out, heartbeat),
+            Outgoing::Frames(mut frames) => {
+                while !frames.is_empty() {
+                    let rest = frames.split_off(frames_of_first_message(&frames));
+                    encoding.put(out, std::mem::replace(&mut frames, rest));
+                }
+            }
+        }
+    }
+}
+
+/// A message ends with the frame that fills it.
+fn frames_of_first_message(frames: &[Frame]) -> usize {
+    let mut bytes = 0;
+    let fills = |frame: &Frame| {
+        bytes += frame.bytes();
+        bytes >= APPEND_MESSAGE_BYTES
+    };
+    frames.iter().position(fills).map_or(frames.len(), |last| last + 1)
+}
+
 struct Queue {
-    sender: mpsc::Sender<Vec<u8>>,
+    sender: mpsc::Sender<Outgoing>,
     bytes: Arc<AtomicUsize>,
 }
 
 impl Queue {
     /// An empty queue accepts a message of any size.
-    fn push(&self, messages: Vec<u8>) -> Result<(), Full> {
-        let (length, before) = (messages.len(), self.bytes.fetch_add(messages.len(), Relaxed));
-        if (before == 0 || before + length <= MAX_FRAME_QUEUE_BYTES) && self.sender.try_send(messages).is_ok()
+    fn push(&self, outgoing: Outgoing) -> Result<(), Full> {
+        let length = outgoing.bytes();
+        let before = self.bytes.fetch_add(length, Relaxed);
+        if (before == 0 || before + length <= MAX_FRAME_QUEUE_BYTES) && self.sender.try_send(outgoing).is_ok()
         {
             return Ok(());
         }
@@ -56,24 +97,12 @@ impl Queue {
 
 impl Transport for Net {
     fn heartbeat(&self, to: NodeId, heartbeat: HeartbeatMessage) {
-        let mut message = vec![];
-        wire::put_message(&mut message, |out| wire::put_heartbeat(out, heartbeat));
         // The next heartbeat supersedes a dropped one.
-        let _ = self.peer(to).map(|peer| peer.heartbeats.push(message));
+        let _ = self.peer(to).map(|peer| peer.heartbeats.push(Outgoing::Heartbeat(heartbeat)));
     }
 
     fn send(&self, to: NodeId, frames: Vec<Frame>) -> Result<(), Full> {
-        let mut messages = Vec::with_capacity(frames.iter().map(Frame::bytes).sum());
-        let mut rest = frames.iter().peekable();
-        while rest.peek().is_some() {
-            let full_at = messages.len() + APPEND_MESSAGE_BYTES;
-            wire::put_message(&mut messages, |out| {
-                while let Some(frame) = rest.next_if(|_| out.len() < full_at) {
-                    wire::put_frame(out, frame);
-                }
-            });
-        }
-        let queued = self.peer(to).ok_or(Full).and_then(|peer| peer.frames.push(messages));
+        let queued = self.peer(to).ok_or(Full).and_then(|peer| peer.frames.push(Outgoing::Frames(frames)));
         self.dropped_frames.fetch_add(u64::from(queued.is_err()), Relaxed);
         queued
     }
@@ -108,7 +137,7 @@ struct Writer {
     net: Arc<Net>,
     to: NodeId,
     purpose: Purpose,
-    queue: mpsc::Receiver<Vec<u8>>,
+    queue: mpsc::Receiver<Outgoing>,
     bytes: Arc<AtomicUsize>,
 }
 
@@ -139,51 +168,57 @@ impl Writer {
     }
 
     /// That the other end is gone must be known before the next message is lost to it.
-    async fn carry(&mut self, link: Link, first: Vec<u8>) -> io::Result<()> {
+    async fn carry(&mut self, link: Link, first: Outgoing) -> io::Result<()> {
         // So that the operating system, too, lets go of what it holds for the connection.
         link.give_up_after(LINK_TIMEOUT)?;
+        let encoding = link.encoding();
         let ((back, forth), pending_ack) = (tokio::io::split(link), PendingAck::default());
         tokio::select! {
             biased;
             lost = pending_ack.watch(back) => lost,
-            failed = self.write_all(forth, &pending_ack, first) => failed,
+            failed = self.write_all(forth, encoding, &pending_ack, first) => failed,
         }
     }
 
     async fn write_all(
         &mut self,
         mut link: WriteHalf<Link>,
+        encoding: Encoding,
         pending_ack: &PendingAck,
-        mut out: Vec<u8>,
+        first: Outgoing,
     ) -> io::Result<()> {
+        let mut out = vec![];
+        first.put(encoding, &mut out);
         let mut probes = tokio::time::interval(PROBE_EVERY);
         probes.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             while out.len() < WRITE_BYTES
                 && let Some(more) = self.waiting()
             {
-                out.extend_from_slice(&more);
+                more.put(encoding, &mut out);
             }
             pending_ack.write(&mut link, &out).await?;
             self.net.sent_bytes.fetch_add(out.len() as u64, Relaxed);
-            out = tokio::select! {
+            out.clear();
+            out.shrink_to(2 * WRITE_BYTES);
+            tokio::select! {
                 biased;
-                Some(next) = self.next() => next,
-                _ = probes.tick() => wire::empty_message(),
-            };
+                Some(next) = self.next() => next.put(encoding, &mut out),
+                _ = probes.tick() => out.extend(wire::empty_message()),
+            }
         }
     }
 
-    async fn next(&mut self) -> Option<Vec<u8>> {
-        self.queue.recv().await.inspect(|messages| self.taken(messages))
+    async fn next(&mut self) -> Option<Outgoing> {
+        self.queue.recv().await.inspect(|outgoing| self.taken(outgoing))
     }
 
-    fn waiting(&mut self) -> Option<Vec<u8>> {
-        self.queue.try_recv().ok().inspect(|messages| self.taken(messages))
+    fn waiting(&mut self) -> Option<Outgoing> {
+        self.queue.try_recv().ok().inspect(|outgoing| self.taken(outgoing))
     }
 
-    fn taken(&self, messages: &[u8]) {
-        self.bytes.fetch_sub(messages.len(), Relaxed);
+    fn taken(&self, outgoing: &Outgoing) {
+        self.bytes.fetch_sub(outgoing.bytes(), Relaxed);
     }
 
     fn drop_all(&mut self) {

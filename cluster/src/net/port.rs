@@ -12,7 +12,8 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::link::{Caller, HANDSHAKE_TIMEOUT, Hello, Link, Preamble, Purpose, Welcome, within};
 use super::tls::{self, Prover};
-use super::{ConnectionLimit, Net, NetError, Rejection, keepalive, transfer, wire};
+use super::wire::Payload;
+use super::{ConnectionLimit, MaybeTlsStream, Net, NetError, Rejection, keepalive, transfer, wire};
 use crate::NodeId;
 use crate::members::{MemberState, Start};
 
@@ -53,13 +54,15 @@ pub(super) async fn accept(net: Arc<Net>, port: std::net::TcpListener) {
 impl Net {
     async fn admit(&self, mut socket: TcpStream) -> Result<(Link, Hello), NetError> {
         Preamble::of(&self.identity).exchange(&mut socket).await?;
-        let mut link = match &self.identity.secrets {
-            Some(secrets) => Link::Tls(Box::new(secrets.acceptor.accept(socket).await?.into())),
-            None => Link::Plain(socket),
+        let mut stream = match &self.identity.secrets {
+            Some(secrets) => MaybeTlsStream::Tls(Box::new(secrets.acceptor.accept(socket).await?.into())),
+            None => MaybeTlsStream::Plain(socket),
         };
-        let hello: Hello = wire::read_json(&mut link).await?;
-        let welcome = self.welcome(&link, &hello);
-        wire::write_json(&mut link, &welcome).await?;
+        let hello = wire::read_message(&mut stream, wire::MAX_SMALL_LENGTH).await?;
+        let hello: Hello = serde_json::from_slice(&hello).map_err(std::io::Error::from)?;
+        let welcome = self.welcome(&stream, &hello);
+        let mut link = Link { stream, encoding: hello.encoding() };
+        wire::write(&mut link, welcome.clone()).await?;
         welcome?;
         if let Caller::Node { id, address, .. } = &hello.caller {
             tracing::debug!(node = id.0, version = ?hello.version, "accepted a connection from a node");
@@ -68,15 +71,15 @@ impl Net {
         Ok((link, hello))
     }
 
-    fn welcome(&self, link: &Link, hello: &Hello) -> Welcome {
-        match (&hello.caller, link, &self.identity.secrets) {
-            (Caller::Node { id, .. }, Link::Tls(stream), _) if !tls::is_node(stream, *id) => {
+    fn welcome(&self, stream: &MaybeTlsStream, hello: &Hello) -> Welcome {
+        match (&hello.caller, stream, &self.identity.secrets) {
+            (Caller::Node { id, .. }, MaybeTlsStream::Tls(stream), _) if !tls::is_node(stream, *id) => {
                 Err(Rejection::WrongNode)
             }
             (Caller::Node { to: Some(to), .. }, ..) if *to != self.identity.id() => Err(Rejection::WrongNode),
             (Caller::Node { id, start, .. }, ..) => self.check_member(*id, *start).map(|()| vec![]),
             (Caller::Guest { .. }, ..) if hello.purpose != Purpose::Request => Err(Rejection::WrongNode),
-            (Caller::Guest { proof }, Link::Tls(stream), Some(secrets)) => {
+            (Caller::Guest { proof }, MaybeTlsStream::Tls(stream), Some(secrets)) => {
                 let is_right = tls::is_proof(stream, &secrets.token, Prover::Guest, proof);
                 tls::prove(stream, &secrets.token, Prover::Host)
                     .ok()
@@ -124,9 +127,9 @@ impl Net {
     }
 
     async fn read_frames(&self, link: Link, from: NodeId, start: Start) -> Result<(), NetError> {
-        read_all(link, wire::MAX_LENGTH, |message| {
+        read_all(link, |frames| {
             self.check_member(from, start)?;
-            if self.node()?.deliver(from, wire::frames(message)?).is_err() {
+            if self.node()?.deliver(from, frames).is_err() {
                 self.dropped_frames.fetch_add(1, Relaxed);
             }
             Ok(())
@@ -141,9 +144,9 @@ impl Net {
         start: Start,
     ) -> Result<(), NetError> {
         link.move_here()?;
-        read_all(link, wire::MAX_SMALL_LENGTH, |message| {
+        read_all(link, |heartbeat| {
             self.check_member(from, start)?;
-            self.node()?.liveness().receive(from, wire::heartbeat(message)?);
+            self.node()?.liveness().receive(from, heartbeat);
             Ok(())
         })
         .await
@@ -151,18 +154,18 @@ impl Net {
 }
 
 /// Takes the messages of a connection, and gives keepalive acknowledgements for them, until either fails.
-async fn read_all(
+async fn read_all<P: Payload>(
     link: Link,
-    max_bytes: usize,
-    mut take: impl FnMut(Vec<u8>) -> Result<(), NetError>,
+    mut take: impl FnMut(P) -> Result<(), NetError>,
 ) -> Result<(), NetError> {
+    let encoding = link.encoding();
     let (link, keepalive_acks) = keepalive::receive(link);
     let mut link = BufReader::with_capacity(READ_BYTES, link);
     let messages = async {
         loop {
-            let message = wire::read_message(&mut link, max_bytes).await?;
+            let message = wire::read_message(&mut link, P::MAX_LENGTH).await?;
             if !message.is_empty() {
-                take(message)?;
+                take(encoding.parse(message)?)?;
             }
         }
     };

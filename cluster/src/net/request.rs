@@ -53,8 +53,8 @@ pub struct Status {
 }
 
 pub(super) async fn send_request(mut link: Link, request: &Request) -> Result<Reply, NetError> {
-    wire::write_json(&mut link, request).await?;
-    Ok(within(REPLY_TIMEOUT, wire::read_json::<Result<Reply, Rejection>>(&mut link)).await??)
+    wire::write(&mut link, request.clone()).await?;
+    Ok(within(REPLY_TIMEOUT, wire::read::<Result<Reply, Rejection>>(&mut link)).await??)
 }
 
 pub(super) fn unexpected() -> NetError {

@@ -32,10 +32,10 @@ const ANY_NODE: &str = "node.phantomdb";
 /// All in PEM.
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct Credentials {
-    authority: String,
-    authority_key: String,
-    certificate: String,
-    key: String,
+    pub(super) authority: String,
+    pub(super) authority_key: String,
+    pub(super) certificate: String,
+    pub(super) key: String,
 }
 
 impl Credentials {

@@ -12,14 +12,14 @@ use super::link::{Link, Purpose, within};
 use super::{Net, NetError, Rejection, wire};
 use crate::NodeId;
 use crate::driver::covers;
-use crate::snapshot::{AppliedIndexes, Export, decode_applied_indexes, encode_applied_indexes};
+use crate::snapshot::{AppliedIndexes, Export};
 
 /// A transfer of which no chunk passes for this long has failed. Installing may take any time, while the connection is open.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause after a failure: a full disk, say, would be filled again at once.
 const AFTER_FAILURE: Duration = Duration::from_secs(1);
 
-type Verdict = Result<(), Rejection>;
+pub(super) type Verdict = Result<(), Rejection>;
 
 pub(super) async fn send(net: Arc<Net>, to: NodeId, export: Export) {
     let sent = try_send(&net, to, export).await;
@@ -37,8 +37,8 @@ pub(super) async fn send(net: Arc<Net>, to: NodeId, export: Export) {
 
 async fn try_send(net: &Net, to: NodeId, mut export: Export) -> Result<u64, NetError> {
     let mut link = net.dial(to, Purpose::Snapshot).await?;
-    wire::write_message(&mut link, &encode_applied_indexes(&export.applied_indexes)).await?;
-    within(CHUNK_TIMEOUT, wire::read_json::<Verdict>(&mut link)).await??;
+    wire::write(&mut link, export.applied_indexes.clone()).await?;
+    within(CHUNK_TIMEOUT, wire::read::<Verdict>(&mut link)).await??;
     let mut bytes = 0;
     loop {
         let chunk;
@@ -48,16 +48,14 @@ async fn try_send(net: &Net, to: NodeId, mut export: Export) -> Result<u64, NetE
         net.sent_bytes.fetch_add(payload.len() as u64, Relaxed);
         bytes += payload.len() as u64;
         if chunk.is_none() {
-            wire::read_json::<Verdict>(&mut link).await??;
+            wire::read::<Verdict>(&mut link).await??;
             return Ok(bytes);
         }
     }
 }
 
 pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
-    let applied_indexes = within(CHUNK_TIMEOUT, wire::read_message(&mut link, wire::MAX_LENGTH)).await?;
-    let applied_indexes = decode_applied_indexes(&applied_indexes)
-        .ok_or_else(|| wire::malformed("the applied indexes of a snapshot are malformed"))?;
+    let applied_indexes = within(CHUNK_TIMEOUT, wire::read::<AppliedIndexes>(&mut link)).await?;
     let (only_one, node) = (net.importing.try_lock(), net.node()?);
     let later = |why: &str| Err(Rejection::Later(why.to_owned()));
     let wanted: Verdict = match only_one {
@@ -67,7 +65,7 @@ pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
         }
         Ok(_) => Ok(()),
     };
-    wire::write_json(&mut link, &wanted).await?;
+    wire::write(&mut link, wanted.clone()).await?;
     wanted?;
     let installed = take_in(net, &mut link, applied_indexes).await;
     let inbox = net.inbox.clone();
@@ -76,7 +74,7 @@ pub(super) async fn receive(net: &Net, mut link: Link) -> Result<(), NetError> {
         tracing::warn!(%error, "a snapshot was not installed");
         later(&error.to_string())
     });
-    Ok(wire::write_json(&mut link, &verdict).await?)
+    Ok(wire::write(&mut link, verdict).await?)
 }
 
 async fn take_in(net: &Net, link: &mut Link, applied_indexes: AppliedIndexes) -> Result<(), NetError> {

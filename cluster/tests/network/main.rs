@@ -3,6 +3,7 @@
 
 mod full_disks;
 mod machine;
+mod older;
 mod proxy;
 
 use cluster::keys::META;

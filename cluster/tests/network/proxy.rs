@@ -1,11 +1,17 @@
-//! A proxy in front of a node's rpc port, which can take the frames for that node without passing them on.
+//! A proxy in front of a node's rpc port, which can take the frames for that node without passing them on, and can hide that
+//! callers know protobuf.
 
-use std::io::{Read as _, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
+use cluster::net::Encoding;
 use parking_lot::Mutex;
+use serde_json::Value;
+
+pub(crate) const PREAMBLE_BYTES: usize = 17;
+const HEADER_BYTES: usize = 8;
 
 pub(crate) struct Proxy {
     pub(crate) address: String,
@@ -13,14 +19,23 @@ pub(crate) struct Proxy {
     accepted: AtomicU64,
     /// Connections for frames with a lower number hang.
     hang_below: AtomicU64,
+    hides_protobuf: AtomicBool,
+    /// Of each connection: its purpose, and the first byte of the payload that follows the hello.
+    first_bytes: Mutex<Vec<(String, u8)>>,
 }
 
 impl Proxy {
     pub(crate) fn start() -> Arc<Proxy> {
         let port = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = port.local_addr().unwrap().to_string();
-        let proxy =
-            Arc::new(Proxy { address, target: None.into(), accepted: 0.into(), hang_below: 0.into() });
+        let proxy = Arc::new(Proxy {
+            address,
+            target: None.into(),
+            accepted: 0.into(),
+            hang_below: 0.into(),
+            hides_protobuf: false.into(),
+            first_bytes: Mutex::default(),
+        });
         let own = proxy.clone();
         std::thread::spawn(move || port.incoming().flatten().for_each(|caller| own.connect(caller)));
         proxy
@@ -34,26 +49,63 @@ impl Proxy {
         self.hang_below.store(u64::MAX, SeqCst);
     }
 
-    fn connect(self: &Arc<Proxy>, caller: TcpStream) {
-        let Some(Ok(node)) = self.target.lock().map(TcpStream::connect) else { return };
-        let number = self.accepted.fetch_add(1, SeqCst);
-        for (from, to) in [(&caller, &node), (&node, &caller)] {
-            let (own, from, to) = (self.clone(), from.try_clone().unwrap(), to.try_clone().unwrap());
-            std::thread::spawn(move || own.copy(number, from, to));
-        }
+    /// Makes further connections to the node agree on this encoding, and forgets the earlier ones.
+    pub(crate) fn negotiate(&self, encoding: Encoding) {
+        self.hides_protobuf.store(encoding == Encoding::Legacy, SeqCst);
+        self.first_bytes.lock().clear();
     }
 
-    fn copy(&self, number: u64, mut from: TcpStream, mut to: TcpStream) {
-        const HELLO: &[u8] = br#""purpose":"Frames""#;
-        let (mut bytes, mut has_frames) = (vec![0; 64 << 10], false);
-        let _ = to.set_nodelay(true);
-        while let Ok(length @ 1..) = from.read(&mut bytes) {
-            let hangs = has_frames && number < self.hang_below.load(SeqCst);
-            if !hangs && to.write_all(&bytes[..length]).is_err() {
-                break;
-            }
-            has_frames = has_frames || bytes[..length].windows(HELLO.len()).any(|some| some == HELLO);
-        }
-        let _ = to.shutdown(Shutdown::Both);
+    pub(crate) fn first_bytes(&self, purpose: &str) -> Vec<u8> {
+        self.first_bytes.lock().iter().filter(|(of, _)| of == purpose).map(|(_, byte)| *byte).collect()
     }
+
+    fn connect(self: &Arc<Proxy>, mut caller: TcpStream) {
+        let Some(Ok(mut node)) = self.target.lock().map(TcpStream::connect) else { return };
+        let (own, number) = (self.clone(), self.accepted.fetch_add(1, SeqCst));
+        let (mut from, mut to) = (node.try_clone().unwrap(), caller.try_clone().unwrap());
+        [&node, &caller].iter().for_each(|socket| drop(socket.set_nodelay(true)));
+        std::thread::spawn(move || (io::copy(&mut from, &mut to), to.shutdown(Shutdown::Both)));
+        std::thread::spawn(move || {
+            (own.forward(number, &mut caller, &mut node), node.shutdown(Shutdown::Both))
+        });
+    }
+
+    fn forward(&self, number: u64, caller: &mut TcpStream, node: &mut TcpStream) -> io::Result<()> {
+        let purpose = self.forward_hello(caller, node)?;
+        let (mut bytes, mut is_first) = (vec![0; 64 << 10], true);
+        while let length @ 1.. = caller.read(&mut bytes)? {
+            if std::mem::take(&mut is_first) && length > HEADER_BYTES {
+                self.first_bytes.lock().push((purpose.clone(), bytes[HEADER_BYTES]));
+            }
+            if purpose != "Frames" || number >= self.hang_below.load(SeqCst) {
+                node.write_all(&bytes[..length])?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the connection's purpose.
+    fn forward_hello(&self, caller: &mut TcpStream, node: &mut TcpStream) -> io::Result<String> {
+        let mut preamble = [0; PREAMBLE_BYTES];
+        caller.read_exact(&mut preamble)?;
+        node.write_all(&preamble)?;
+        let mut hello: Value = serde_json::from_slice(&read_message(caller)?)?;
+        if self.hides_protobuf.load(SeqCst) {
+            hello.as_object_mut().unwrap().remove("protobuf").unwrap();
+        }
+        write_message(node, &serde_json::to_vec(&hello)?)?;
+        Ok(hello["purpose"].as_str().unwrap().to_owned())
+    }
+}
+
+pub(crate) fn read_message(socket: &mut TcpStream) -> io::Result<Vec<u8>> {
+    let mut header = [0; HEADER_BYTES];
+    socket.read_exact(&mut header)?;
+    let mut payload = vec![0; u64::from_le_bytes(header) as u32 as usize];
+    socket.read_exact(&mut payload).map(|()| payload)
+}
+
+pub(crate) fn write_message(socket: &mut TcpStream, payload: &[u8]) -> io::Result<()> {
+    let header = [payload.len() as u32, crc32c::crc32c(payload)].map(u32::to_le_bytes);
+    socket.write_all(&[header.as_flattened(), payload].concat())
 }

@@ -14,8 +14,8 @@ const MAX_QUEUED: usize = 64;
 /// What a cancel request names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct CancelKey {
-    pub(super) pid: i32,
-    pub(super) secret: [u8; 4],
+    pub(crate) pid: i32,
+    pub(crate) secret: [u8; 4],
 }
 
 impl CancelKey {

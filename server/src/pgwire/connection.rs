@@ -537,13 +537,13 @@ impl Connection {
     fn follow_keepalive(&mut self) {
         let (had, requested) =
             (tunnel::keepalive(self.origin.keepalive), self.session.settings().live().keepalive);
-        match self.socket.tcp() {
+        match (self.socket.tcp(), self.socket.relay_encoding()) {
             _ if had == requested => return,
-            Some(tcp) => TcpKeepalive::of(had).follow(tcp, requested),
-            None if self.socket.is_relayed() => {
-                tunnel::ControlMessage::Keepalive(requested).put(&mut self.out)
+            (Some(tcp), _) => TcpKeepalive::of(had).follow(tcp, requested),
+            (None, Some(encoding)) => {
+                tunnel::ControlMessage::Keepalive(requested).put(encoding, &mut self.out)
             }
-            None => {}
+            (None, None) => {}
         }
         self.origin.keepalive = tunnel::numbers(requested);
     }

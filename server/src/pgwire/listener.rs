@@ -148,7 +148,7 @@ impl Listener {
                 }
             };
             let ended = match link.move_here() {
-                Ok(()) => Multiplexer::default().carry(End::Leader, link, arrive).await,
+                Ok(()) => Multiplexer::new(link.encoding()).carry(End::Leader, link, arrive).await,
                 failed => failed,
             };
             tracing::debug!(?ended, "a link of a relaying node has ended");
@@ -226,7 +226,7 @@ impl Listener {
         mut stream: Stream,
         pass: &ConnectionPermit,
     ) -> io::Result<Option<Received>> {
-        let handshake = Handshake::read(&mut stream).await?;
+        let handshake = Handshake::read(stream.encoding(), &mut stream).await?;
         if let ClientRequest::Cancel(key) = handshake.want
             && self.shared.role.cancel(key.pid, &key.secret)
         {

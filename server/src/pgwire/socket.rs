@@ -3,7 +3,7 @@
 use super::keepalive;
 use crate::proxy::multiplexer::Stream;
 use cluster::Lease;
-use cluster::net::Link;
+use cluster::net::{Encoding, MaybeTlsStream};
 use std::io;
 use std::os::fd::AsFd;
 use std::pin::Pin;
@@ -20,14 +20,14 @@ pub(crate) struct Socket {
 }
 
 enum Transport {
-    Direct(Link),
+    Direct(MaybeTlsStream),
     Local(UnixStream),
     Relayed(Stream),
 }
 
 impl Socket {
     pub(super) fn plain(socket: TcpStream) -> Socket {
-        Socket { transport: Transport::Direct(Link::Plain(socket)), lease: None }
+        Socket { transport: Transport::Direct(MaybeTlsStream::Plain(socket)), lease: None }
     }
 
     pub(super) fn local(socket: UnixStream) -> Socket {
@@ -40,9 +40,9 @@ impl Socket {
 
     /// Performs the TLS handshake, unless it is done already.
     pub(super) async fn encrypted(self, acceptor: &TlsAcceptor) -> io::Result<Socket> {
-        let Transport::Direct(Link::Plain(plain)) = self.transport else { return Ok(self) };
+        let Transport::Direct(MaybeTlsStream::Plain(plain)) = self.transport else { return Ok(self) };
         Ok(Socket {
-            transport: Transport::Direct(Link::Tls(Box::new(acceptor.accept(plain).await?.into()))),
+            transport: Transport::Direct(MaybeTlsStream::Tls(Box::new(acceptor.accept(plain).await?.into()))),
             ..self
         })
     }
@@ -52,26 +52,34 @@ impl Socket {
         matches!(self.transport, Transport::Relayed(_))
     }
 
+    /// How the relay, if there is one, takes them.
+    pub(crate) fn relay_encoding(&self) -> Option<Encoding> {
+        match &self.transport {
+            Transport::Relayed(stream) => Some(stream.encoding()),
+            Transport::Direct(_) | Transport::Local(_) => None,
+        }
+    }
+
     /// The link to the relay has ended, for all of its clients.
     pub(crate) fn has_lost_relay(&self) -> bool {
         matches!(&self.transport, Transport::Relayed(stream) if stream.is_link_closed())
     }
 
     pub(super) fn is_tls(&self) -> bool {
-        matches!(self.transport, Transport::Direct(Link::Tls(_)))
+        matches!(self.transport, Transport::Direct(MaybeTlsStream::Tls(_)))
     }
 
     /// The protocol that the client has named in the handshake.
     pub(super) fn alpn(&self) -> Option<&[u8]> {
         match &self.transport {
-            Transport::Direct(Link::Tls(stream)) => stream.get_ref().1.alpn_protocol(),
+            Transport::Direct(MaybeTlsStream::Tls(stream)) => stream.get_ref().1.alpn_protocol(),
             _ => None,
         }
     }
 
     /// The common name in the client's certificate, which the handshake has verified.
     pub(super) fn client_name(&self) -> Option<String> {
-        let Transport::Direct(Link::Tls(stream)) = &self.transport else { return None };
+        let Transport::Direct(MaybeTlsStream::Tls(stream)) = &self.transport else { return None };
         Some(crate::tls::common_name(stream.get_ref().1.peer_certificates()?.first()?))
     }
 

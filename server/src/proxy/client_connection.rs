@@ -136,7 +136,7 @@ impl ClientConnection {
         };
         self.handshake.term = Some(term.0);
         tokio::select! {
-            written = self.handshake.write(&mut stream) => written.ok()?,
+            written = self.handshake.write(stream.encoding(), &mut stream) => written.ok()?,
             () = &mut replaced => return None,
         }
         if matches!(self.handshake.want, ClientRequest::Cancel(_)) {

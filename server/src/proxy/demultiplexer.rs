@@ -1,7 +1,7 @@
 //! Extracts control messages (`tunnel`) from the leader's byte stream, at any chunk boundaries. Messages for the client are
 //! streamed through, so a large row is never buffered whole.
 
-use super::tunnel::{ControlMessage, MAX_LENGTH};
+use super::tunnel::{ControlMessage, MAX_CONTROL_LENGTH};
 use std::io;
 
 const HEADER: usize = 5;
@@ -61,7 +61,7 @@ impl Demultiplexer {
                 });
                 out.append(&mut self.held);
                 self.passing = body - looked_at;
-            } else if body > MAX_LENGTH {
+            } else if body > MAX_CONTROL_LENGTH {
                 return Err(malformed());
             } else if self.hold(&mut bytes, HEADER + body) {
                 seen(Demultiplexed::ControlMessage(
@@ -86,6 +86,7 @@ impl Demultiplexer {
 mod tests {
     use super::super::tunnel::keepalive;
     use super::*;
+    use cluster::net::Encoding;
 
     #[test]
     fn the_client_gets_its_messages_alone_wherever_the_bytes_are_cut() {
@@ -93,6 +94,8 @@ mod tests {
             [
                 ControlMessage::SessionState(Some("{}".into())),
                 ControlMessage::Keepalive(keepalive([1, 2, 3, 4])),
+                ControlMessage::SessionState(None),
+                ControlMessage::IdleState(0),
                 ControlMessage::IdleState(7),
                 ControlMessage::Leave,
             ]
@@ -100,7 +103,7 @@ mod tests {
         // A row that holds what looks like one of the leader's messages.
         let for_client = b"D\0\0\0\x09\x03\0\0\0\x04E\0\0\0\x0cSERROR\0\0E\0\0\0\x0cSFATAL\0\x001\0\0\0\x04";
         let mut bytes = for_client.to_vec();
-        asides().iter().for_each(|control| control.put(&mut bytes));
+        asides().into_iter().for_each(|control| control.put(Encoding::Protobuf, &mut bytes));
         for size in 1..=bytes.len() {
             let (mut demultiplexer, mut out, mut seen) = (Demultiplexer::default(), vec![], vec![]);
             bytes
@@ -116,6 +119,8 @@ mod tests {
             .into_iter();
             assert_eq!(seen, messages.chain(asides().map(Demultiplexed::ControlMessage)).collect::<Vec<_>>());
         }
-        assert!(Demultiplexer::default().demultiplex(b"\x01\x7f\0\0\0", &mut vec![], drop).is_err());
+        for malformed in [&b"\x05\x7f\0\0\0"[..], b"\x05\0\0\0\x04", b"\x05\0\0\0\x05\x10"] {
+            assert!(Demultiplexer::default().demultiplex(malformed, &mut vec![], drop).is_err());
+        }
     }
 }

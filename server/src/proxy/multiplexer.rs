@@ -6,7 +6,7 @@
 //! multiplexer for a new client. One task per multiplexer carries the bytes ([`Multiplexer::carry`]). It is woken behind the streams
 //! that have work, and runs on their thread.
 
-mod frame;
+pub(super) mod frame;
 mod pool;
 mod state;
 mod stream;
@@ -14,10 +14,11 @@ mod stream;
 mod tests;
 
 use bytes::{Buf, BytesMut};
-use frame::Frame;
+use cluster::net::Encoding;
+use frame::{Frame, StreamId};
 use parking_lot::Mutex;
 pub(crate) use pool::Multiplexers;
-use state::{MultiplexerState, StreamId};
+use state::MultiplexerState;
 use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
@@ -42,10 +43,15 @@ pub(crate) enum End {
 }
 
 /// One end of a link.
-#[derive(Clone, Default)]
+#[derive(Clone)]
 pub(crate) struct Multiplexer(Arc<Mutex<MultiplexerState>>);
 
 impl Multiplexer {
+    /// For a link with this encoding, which the messages on its streams have too.
+    pub(crate) fn new(encoding: Encoding) -> Multiplexer {
+        Multiplexer(Arc::new(Mutex::new(MultiplexerState::new(encoding))))
+    }
+
     /// A new stream, unless the multiplexer is full or closed. Only the end that has dialed opens them.
     fn open(&self) -> Option<Stream> {
         let id = self.0.lock().open()?;
@@ -108,7 +114,7 @@ impl Multiplexer {
     /// Takes the whole frames; returns the streams that they have opened.
     fn take_in(&self, bytes: &mut BytesMut) -> io::Result<Vec<StreamId>> {
         let (mut state, mut rest, mut opened) = (self.0.lock(), &bytes[..], vec![]);
-        while let Some((id, frame)) = Frame::take(&mut rest)? {
+        while let Some((id, frame)) = Frame::take(state.encoding, &mut rest)? {
             opened.extend((frame == Frame::Open).then_some(id));
             state.hear(id, frame)?;
         }

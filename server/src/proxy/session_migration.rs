@@ -52,14 +52,12 @@ impl Connection {
     pub(crate) fn note_idle(&mut self) {
         self.idle_state.is_idle =
             self.session.txn().phase() == Phase::Idle && !self.idle_state.awaits_execute;
-        if !self.socket.is_relayed() || !self.idle_state.is_idle {
-            return;
-        }
+        let Some(encoding) = self.socket.relay_encoding().filter(|_| self.idle_state.is_idle) else { return };
         let version = self.session.state_version();
         if self.idle_state.reported.replace(version) != Some(version) {
-            ControlMessage::SessionState(self.serialized_state()).put(&mut self.out);
+            ControlMessage::SessionState(self.serialized_state()).put(encoding, &mut self.out);
         }
-        ControlMessage::IdleState(self.input.taken()).put(&mut self.out);
+        ControlMessage::IdleState(self.input.taken()).put(encoding, &mut self.out);
     }
 
     fn serialized_state(&mut self) -> Option<String> {
@@ -96,8 +94,8 @@ impl Connection {
 
 /// Redirects a relay to the next leader, and waits until it has received the message, since this node may be about to stop.
 pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
-    let mut out = vec![];
-    ControlMessage::Leave.put(&mut out);
+    let (encoding, mut out) = (socket.relay_encoding().expect("only a relay is redirected"), vec![]);
+    ControlMessage::Leave.put(encoding, &mut out);
     let said = async {
         flush(socket, &mut out).await?;
         tokio::io::copy(socket, &mut tokio::io::sink()).await

@@ -1,20 +1,18 @@
 //! A client's connection between the node that took it (`relay`) and the leader.
 //!
-//! The relay sends a [`Handshake`] (length u32 BE, JSON), and after the leader's first message, the client's bytes as they
-//! come. The leader sends what it would send to the client, and in between messages of types that PostgreSQL does not have:
-//!
-//! | type | body | meaning |
-//! |---|---|---|
-//! | 1 | the session's serialized state as JSON, or nothing | the new session state; nothing: it cannot move |
-//! | 2 | u64 BE | it is idle: this many bytes of the client's are processed, and no transaction is open |
-//! | 3 | | this leader steps down, and has processed nothing since the session was last idle, or since the handshake |
-//! | 4 | four i32 BE | the session's settings for TCP's probes |
+//! The relay sends a [`Handshake`] behind its length, u32 BE, and after the leader's first message, the client's bytes as they
+//! come. The leader sends what it would send to the client, and in between each [`ControlMessage`] as the body of a message of
+//! type 5, which PostgreSQL does not have. `proxy.proto` defines both.
 
+use super::{legacy, wire};
 use crate::access::{ClientIdentity, LoginSource, Rule, Transport};
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::encode::message;
 use crate::pgwire::startup::Startup;
 use crate::role::LeaseStart;
+use cluster::net::Encoding;
+use cluster::proto::proxy::Control;
+use prost::Message;
 use serde::{Deserialize, Serialize};
 use sql::session::SerializedSession;
 use sql::settings::Keepalive;
@@ -23,12 +21,15 @@ use std::io;
 use std::net::SocketAddr;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-const SESSION_STATE: u8 = 1;
-const IDLE: u8 = 2;
-const LEAVE: u8 = 3;
-const KEEPALIVE: u8 = 4;
-/// Of a handshake and of the leader's own messages: above the largest serialized state in JSON.
-pub(crate) const MAX_LENGTH: usize = 4 << 20;
+const CONTROL: u8 = 5;
+/// Of a session's serialized state.
+const MAX_STATE_LENGTH: usize = 4 << 20;
+/// With room for the fields around a state.
+pub(super) const MAX_CONTROL_LENGTH: usize = MAX_STATE_LENGTH + 64;
+/// With room for a state that is escaped, or for the rules beside it.
+const MAX_HANDSHAKE_LENGTH: usize = 2 * MAX_STATE_LENGTH;
+/// See [`cluster::proto::decode`]. Enough for 20,000 rules that match one client.
+const MAX_HANDSHAKE_FIELDS: usize = 1 << 19;
 
 /// A client's connection as seen by the node that accepted it.
 #[derive(Clone, Serialize, Deserialize)]
@@ -109,18 +110,38 @@ impl Handshake {
         Handshake { origin, want, cancels: vec![], term: None }
     }
 
-    pub(crate) async fn write(&self, to: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
-        let json = serde_json::to_vec(self)?;
-        to.write_all(&[&u32::try_from(json.len()).unwrap_or(u32::MAX).to_be_bytes(), &json[..]].concat())
+    pub(crate) async fn write(
+        &self,
+        encoding: Encoding,
+        to: &mut (impl AsyncWrite + Unpin),
+    ) -> io::Result<()> {
+        let body = match encoding {
+            Encoding::Protobuf => wire::encode_handshake(self).encode_to_vec(),
+            Encoding::Legacy => legacy::encode_handshake(self)?,
+        };
+        to.write_all(&[&u32::try_from(body.len()).unwrap_or(u32::MAX).to_be_bytes(), &body[..]].concat())
             .await?;
         to.flush().await
     }
 
-    pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<Handshake> {
+    pub(crate) async fn read(
+        encoding: Encoding,
+        from: &mut (impl AsyncRead + Unpin),
+    ) -> io::Result<Handshake> {
+        let invalid = |why| io::Error::new(io::ErrorKind::InvalidData, why);
         let length = from.read_u32().await? as usize;
-        let mut json = vec![0; length.min(2 * MAX_LENGTH)];
-        from.read_exact(&mut json).await?;
-        Ok(serde_json::from_slice(&json)?)
+        if length > MAX_HANDSHAKE_LENGTH {
+            return Err(invalid("a relay's handshake is too long"));
+        }
+        let mut body = vec![0; length];
+        from.read_exact(&mut body).await?;
+        let handshake = match encoding {
+            Encoding::Protobuf => {
+                cluster::proto::decode(body.into(), MAX_HANDSHAKE_FIELDS).and_then(wire::decode_handshake)
+            }
+            Encoding::Legacy => legacy::decode_handshake(&body),
+        };
+        handshake.ok_or_else(|| invalid("a relay's handshake is malformed"))
     }
 }
 
@@ -135,38 +156,22 @@ pub(crate) enum ControlMessage {
 
 impl ControlMessage {
     pub(crate) fn is_kind(kind: u8) -> bool {
-        (SESSION_STATE..=KEEPALIVE).contains(&kind)
+        kind == CONTROL || legacy::is_control(kind)
     }
 
-    pub(crate) fn put(&self, out: &mut Vec<u8>) {
-        match self {
-            ControlMessage::SessionState(json) => {
-                message(out, SESSION_STATE, |out| out.extend(json.iter().flat_map(|json| json.bytes())))
+    pub(crate) fn put(self, encoding: Encoding, out: &mut Vec<u8>) {
+        match encoding {
+            Encoding::Protobuf => {
+                message(out, CONTROL, |out| wire::encode_control(self).encode(out).expect("a vector grows"))
             }
-            ControlMessage::IdleState(processed) => {
-                message(out, IDLE, |out| out.extend_from_slice(&processed.to_be_bytes()))
-            }
-            ControlMessage::Leave => message(out, LEAVE, |_| {}),
-            ControlMessage::Keepalive(requested) => {
-                message(out, KEEPALIVE, |out| {
-                    out.extend(numbers(*requested).iter().flat_map(|n| n.to_be_bytes()))
-                });
-            }
+            Encoding::Legacy => legacy::put_control(self, out),
         }
     }
 
     pub(crate) fn read(kind: u8, body: &[u8]) -> Option<ControlMessage> {
         match kind {
-            SESSION_STATE if body.is_empty() => Some(ControlMessage::SessionState(None)),
-            SESSION_STATE => {
-                Some(ControlMessage::SessionState(Some(std::str::from_utf8(body).ok()?.to_owned())))
-            }
-            IDLE => Some(ControlMessage::IdleState(u64::from_be_bytes(body.try_into().ok()?))),
-            LEAVE => Some(ControlMessage::Leave),
-            _ => {
-                let numbers: &[[u8; 4]; 4] = body.as_chunks().0.try_into().ok()?;
-                Some(ControlMessage::Keepalive(keepalive(numbers.map(i32::from_be_bytes))))
-            }
+            CONTROL => wire::decode_control(Control::decode(body).ok()?),
+            _ => legacy::read_control(kind, body),
         }
     }
 }
@@ -186,7 +191,7 @@ pub(crate) fn session_state_json(serialized: &SerializedSession, lease: LeaseSta
         stamp: Stamp,
     }
     let stamped = Stamped { serialized, stamp: Stamp { lease_start: Some(lease) } };
-    serde_json::to_string(&stamped).ok().filter(|json| json.len() <= MAX_LENGTH)
+    serde_json::to_string(&stamped).ok().filter(|json| json.len() <= MAX_STATE_LENGTH)
 }
 
 /// The serialized state, and the lease that made it.

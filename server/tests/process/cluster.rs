@@ -7,5 +7,6 @@ mod data;
 mod log;
 mod members;
 mod nodes;
+mod older;
 mod sessions;
 mod strangers;

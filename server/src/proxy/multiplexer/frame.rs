@@ -1,22 +1,21 @@
-//! The bytes on a multiplexer's link: frames of stream u64 BE · kind u8 · number u32 BE.
-//!
-//! | kind | number | meaning |
-//! |---|---|---|
-//! | 0 | 0 | a new stream; both ends may send a window of bytes |
-//! | 1 | at most 32 KiB | this many bytes of the stream follow |
-//! | 2 | | this many bytes have been read: as many more may be sent |
-//! | 3 | 0 | the sender writes no more |
-//! | 4 | 0 | the sender neither writes nor reads any more |
-//! | 5 | 0 | of stream 0: a heartbeat |
+//! The bytes on a multiplexer's link. A frame is a length u8, a `FrameHeader` of that length (`proxy.proto`), and for data
+//! the stream's bytes. These follow the header, so that they are copied only into and out of the link's buffer.
 
-use super::state::StreamId;
+use crate::proxy::legacy;
+use cluster::net::Encoding;
+use cluster::proto::proxy::FrameHeader;
+use cluster::proto::proxy::frame_header::Kind;
+use prost::Message;
 use std::io;
 
-pub(super) const MAX_LENGTH: usize = 32 << 10;
-const HEADER: usize = 13;
+/// Of the data in one frame.
+pub(in crate::proxy) const MAX_LENGTH: usize = 32 << 10;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub(in crate::proxy) struct StreamId(pub(in crate::proxy) u64);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Frame<'b> {
+pub(in crate::proxy) enum Frame<'b> {
     Open,
     Data(&'b [u8]),
     Read(usize),
@@ -25,44 +24,55 @@ pub(super) enum Frame<'b> {
     Heartbeat,
 }
 
-pub(super) fn malformed() -> io::Error {
+pub(in crate::proxy) fn malformed() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "the other node has sent a malformed frame")
 }
 
 impl<'b> Frame<'b> {
-    pub(super) fn put(self, id: StreamId, out: &mut Vec<u8>) {
-        let (kind, number, data) = match self {
-            Frame::Open => (0, 0, &[][..]),
-            Frame::Data(data) => (1, data.len(), data),
-            Frame::Read(bytes) => (2, bytes, &[][..]),
-            Frame::End => (3, 0, &[][..]),
-            Frame::Gone => (4, 0, &[][..]),
-            Frame::Heartbeat => (5, 0, &[][..]),
+    pub(super) fn put(self, encoding: Encoding, id: StreamId, out: &mut Vec<u8>) {
+        if encoding == Encoding::Legacy {
+            return legacy::put_frame(id, self, out);
+        }
+        let (kind, bytes, data) = match self {
+            Frame::Open => (Kind::Open, 0, &[][..]),
+            Frame::Data(data) => (Kind::Data, data.len(), data),
+            Frame::Read(bytes) => (Kind::Read, bytes, &[][..]),
+            Frame::End => (Kind::End, 0, &[][..]),
+            Frame::Gone => (Kind::Gone, 0, &[][..]),
+            Frame::Heartbeat => (Kind::Heartbeat, 0, &[][..]),
         };
-        out.extend_from_slice(&id.0.to_be_bytes());
-        out.push(kind);
-        out.extend_from_slice(&u32::try_from(number).expect("within a window").to_be_bytes());
+        let bytes = u32::try_from(bytes).expect("within a window");
+        let header = FrameHeader { stream: id.0, kind: kind.into(), bytes };
+        out.push(u8::try_from(header.encoded_len()).expect("three numbers"));
+        header.encode(out).expect("a vector grows");
         out.extend_from_slice(data);
     }
 
     /// Takes the first frame off the bytes, if it is whole.
-    pub(super) fn take(bytes: &mut &'b [u8]) -> io::Result<Option<(StreamId, Frame<'b>)>> {
-        let Some((&[id @ .., kind, a, b, c, d], mut rest)) = bytes.split_first_chunk::<HEADER>() else {
-            return Ok(None);
-        };
-        let frame = match (kind, u32::from_be_bytes([a, b, c, d]) as usize) {
-            (0, 0) => Frame::Open,
-            (1, length @ ..=MAX_LENGTH) => match rest.split_off(..length) {
+    pub(super) fn take(
+        encoding: Encoding,
+        bytes: &mut &'b [u8],
+    ) -> io::Result<Option<(StreamId, Frame<'b>)>> {
+        if encoding == Encoding::Legacy {
+            return legacy::take_frame(bytes);
+        }
+        let header =
+            bytes.split_first().and_then(|(length, rest)| rest.split_at_checked(usize::from(*length)));
+        let Some((header, mut rest)) = header else { return Ok(None) };
+        let header = FrameHeader::decode(header).map_err(|_| malformed())?;
+        let frame = match (Kind::try_from(header.kind), header.bytes as usize) {
+            (Ok(Kind::Open), 0) => Frame::Open,
+            (Ok(Kind::Data), length @ ..=MAX_LENGTH) => match rest.split_off(..length) {
                 Some(data) => Frame::Data(data),
                 None => return Ok(None),
             },
-            (2, bytes) => Frame::Read(bytes),
-            (3, 0) => Frame::End,
-            (4, 0) => Frame::Gone,
-            (5, 0) => Frame::Heartbeat,
+            (Ok(Kind::Read), bytes) => Frame::Read(bytes),
+            (Ok(Kind::End), 0) => Frame::End,
+            (Ok(Kind::Gone), 0) => Frame::Gone,
+            (Ok(Kind::Heartbeat), 0) => Frame::Heartbeat,
             _ => return Err(malformed()),
         };
         *bytes = rest;
-        Ok(Some((StreamId(u64::from_be_bytes(id)), frame)))
+        Ok(Some((StreamId(header.stream), frame)))
     }
 }

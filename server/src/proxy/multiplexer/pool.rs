@@ -30,7 +30,8 @@ impl Multiplexers {
             if let Some(stream) = multiplexers.iter().find_map(|(_, multiplexer)| multiplexer.open()) {
                 return Some(stream);
             }
-            let (link, multiplexer) = (net.client_link(leader).await.ok()?, Multiplexer::default());
+            let link = net.client_link(leader).await.ok()?;
+            let multiplexer = Multiplexer::new(link.encoding());
             tokio::spawn(carry_while_used(multiplexer.clone(), link));
             multiplexers.push((term, multiplexer.clone()));
             multiplexer.open()

@@ -1,6 +1,7 @@
 //! What the streams of a multiplexer and the task that carries them share: buffers, windows and who waits for what.
 
-use super::frame::{Frame, MAX_LENGTH, malformed};
+use super::frame::{Frame, MAX_LENGTH, StreamId, malformed};
+use cluster::net::Encoding;
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use std::io;
@@ -15,11 +16,8 @@ pub(super) const MAX_STREAMS: usize = 64;
 /// A buffer that grew beyond this is given back once it is empty.
 const MAX_IDLE_CAPACITY: usize = 2 * MAX_LENGTH;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct StreamId(pub(super) u64);
-
-#[derive(Default)]
 pub(super) struct MultiplexerState {
+    pub(super) encoding: Encoding,
     streams: FxHashMap<StreamId, StreamState>,
     last: StreamId,
     /// For the link.
@@ -66,6 +64,18 @@ fn wait<T>(waiting: &mut Option<Waker>, cx: &Context<'_>) -> Poll<T> {
 }
 
 impl MultiplexerState {
+    pub(super) fn new(encoding: Encoding) -> MultiplexerState {
+        MultiplexerState {
+            encoding,
+            streams: FxHashMap::default(),
+            last: StreamId::default(),
+            frames: vec![],
+            carrier: None,
+            missed_heartbeats: 0,
+            is_closed: false,
+        }
+    }
+
     pub(super) fn open(&mut self) -> Option<StreamId> {
         if self.is_closed || self.streams.len() >= MAX_STREAMS {
             return None;
@@ -78,7 +88,7 @@ impl MultiplexerState {
 
     pub(super) fn say(&mut self, id: StreamId, frame: Frame<'_>) {
         if !self.is_closed {
-            frame.put(id, &mut self.frames);
+            frame.put(self.encoding, id, &mut self.frames);
             wake(&mut self.carrier);
         }
     }

@@ -1,8 +1,8 @@
 //! One client's stream through a multiplexer. It can be used on any thread.
 
 use super::Multiplexer;
-use super::frame::Frame;
-use super::state::StreamId;
+use super::frame::{Frame, StreamId};
+use cluster::net::Encoding;
 use std::io;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -12,11 +12,17 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 pub(crate) struct Stream {
     multiplexer: Multiplexer,
     id: StreamId,
+    encoding: Encoding,
 }
 
 impl Stream {
     pub(super) fn new(multiplexer: Multiplexer, id: StreamId) -> Stream {
-        Stream { multiplexer, id }
+        let encoding = multiplexer.0.lock().encoding;
+        Stream { multiplexer, id, encoding }
+    }
+
+    pub(crate) fn encoding(&self) -> Encoding {
+        self.encoding
     }
 
     /// Reports on each call whether the other end has stopped writing.

@@ -1,0 +1,77 @@
+//! Heartbeat messages, as `liveness.proto` has them.
+
+use std::time::Duration;
+
+use super::Payload;
+use crate::lease::nanos;
+use crate::proto::liveness::{self as proto, message::Kind};
+use crate::transport::{HeartbeatMessage, Trouble};
+use crate::{NodeId, Term};
+
+impl Payload for HeartbeatMessage {
+    type Proto = proto::Message;
+    const NAME: &'static str = "a heartbeat message";
+
+    fn into_proto(self) -> proto::Message {
+        let kind = match self {
+            HeartbeatMessage::Heartbeat { term, sent, serves, is_spare, is_in_sync, wall_millis } => {
+                let (sent_nanos, serves) = (nanos(sent), serves.map(|term| term.0));
+                Kind::Heartbeat(proto::Heartbeat {
+                    term,
+                    sent_nanos,
+                    serves,
+                    is_spare,
+                    is_in_sync,
+                    wall_millis,
+                })
+            }
+            HeartbeatMessage::LeaseAck { term, sent, is_blank, wall_millis } => {
+                Kind::LeaseAck(proto::LeaseAck { term, sent_nanos: nanos(sent), is_blank, wall_millis })
+            }
+            HeartbeatMessage::Release { term, successor } => {
+                Kind::Release(proto::Release { term, successor: successor.map(|node| node.0) })
+            }
+            HeartbeatMessage::Trouble(trouble) => Kind::Trouble(i32::from(match trouble {
+                Trouble::Busy => proto::Trouble::Busy,
+                Trouble::DiskLow => proto::Trouble::DiskLow,
+                Trouble::DiskFull => proto::Trouble::DiskFull,
+            })),
+        };
+        proto::Message { kind: Some(kind) }
+    }
+
+    fn from_proto(proto: proto::Message) -> Option<HeartbeatMessage> {
+        Some(match proto.kind? {
+            Kind::Heartbeat(proto::Heartbeat {
+                term,
+                sent_nanos,
+                serves,
+                is_spare,
+                is_in_sync,
+                wall_millis,
+            }) => {
+                let (sent, serves) = (Duration::from_nanos(sent_nanos), serves.map(Term));
+                HeartbeatMessage::Heartbeat { term, sent, serves, is_spare, is_in_sync, wall_millis }
+            }
+            Kind::LeaseAck(proto::LeaseAck { term, sent_nanos, is_blank, wall_millis }) => {
+                HeartbeatMessage::LeaseAck {
+                    term,
+                    sent: Duration::from_nanos(sent_nanos),
+                    is_blank,
+                    wall_millis,
+                }
+            }
+            Kind::Release(proto::Release { term, successor }) => {
+                HeartbeatMessage::Release { term, successor: successor.map(NodeId) }
+            }
+            Kind::Trouble(trouble) => {
+                HeartbeatMessage::Trouble(match proto::Trouble::try_from(trouble).ok()? {
+                    proto::Trouble::Unspecified => return None,
+                    proto::Trouble::Busy => Trouble::Busy,
+                    proto::Trouble::DiskLow => Trouble::DiskLow,
+                    proto::Trouble::DiskFull => Trouble::DiskFull,
+                })
+            }
+        })
+    }
+}

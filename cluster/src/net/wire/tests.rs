@@ -1,0 +1,200 @@
+use std::time::Duration;
+
+use bytes::Bytes;
+use proptest::prelude::*;
+use raft::eraftpb::{Entry, EntryType, Message, MessageType};
+use serde_json::{Value, json};
+use storage::engine::{ApplyState, RangeId};
+
+use super::*;
+use crate::net::link::Welcome;
+use crate::net::request::{Reply, Request};
+use crate::net::transfer::Verdict;
+use crate::net::{Rejection, legacy};
+use crate::snapshot::AppliedIndexes;
+use crate::transport::{Frame, HeartbeatMessage, Trouble};
+use crate::{NodeId, Term};
+
+fn encode(payload: impl Payload) -> Vec<u8> {
+    let mut out = vec![];
+    Encoding::Protobuf.put(&mut out, payload);
+    out.split_off(HEADER)
+}
+
+fn parse<P: Payload>(payload: &[u8]) -> Option<P> {
+    Encoding::Protobuf.parse(payload.to_vec()).ok()
+}
+
+/// An empty message would be taken for a keepalive probe.
+fn assert_reads_back<P: Payload + Clone + PartialEq + std::fmt::Debug>(payload: P) {
+    let bytes = encode(payload.clone());
+    assert!(!bytes.is_empty());
+    assert_eq!(parse(&bytes), Some(payload));
+}
+
+/// For the types that cannot be compared.
+fn assert_json_reads_back<P: Payload + legacy::Json>(json: Value) {
+    let bytes = encode(serde_json::from_value::<P>(json.clone()).unwrap());
+    assert_eq!(serde_json::to_value(parse::<P>(&bytes).unwrap()).unwrap(), json);
+    assert!((0..bytes.len()).all(|cut| parse::<P>(&bytes[..cut]).is_none()), "{json}");
+}
+
+fn raft_frame(msg_type: MessageType, term: u64, entries: Vec<Entry>) -> Vec<Frame> {
+    let message = Message {
+        msg_type,
+        to: 2,
+        from: 1,
+        term,
+        log_term: 5,
+        index: 8,
+        commit: 7,
+        commit_term: 3,
+        reject: true,
+        reject_hint: 11,
+        context: Bytes::from_static(b"c"),
+        entries: entries.into(),
+        ..Message::default()
+    };
+    vec![Frame::Raft { range: RangeId(12), retained: 4, message }]
+}
+
+fn entry(entry_type: EntryType) -> Entry {
+    Entry { entry_type, term: 6, index: 9, data: Bytes::from_static(b"ab"), ..Entry::default() }
+}
+
+#[test]
+fn frames_read_back() {
+    use EntryType::*;
+    use MessageType::*;
+    let entries = [EntryNormal, EntryConfChange, EntryConfChangeV2].map(entry);
+    let kinds = [MsgAppend, MsgAppendResponse, MsgHeartbeat, MsgHeartbeatResponse, MsgTimeoutNow];
+    let votes = [MsgRequestVote, MsgRequestVoteResponse, MsgRequestPreVote, MsgRequestPreVoteResponse];
+    for kind in kinds.into_iter().chain(votes) {
+        assert_reads_back(raft_frame(kind, 6, entries.to_vec()));
+    }
+    assert_reads_back(vec![Frame::Campaign(RangeId(3)), Frame::TruncationPoint(vec![(RangeId(2), 9)])]);
+    assert_reads_back(vec![(RangeId(2), ApplyState { applied: 300, term: 4 })]);
+}
+
+#[test]
+fn the_data_of_an_entry_stays_in_the_payload() {
+    let payload = encode(raft_frame(MessageType::MsgAppend, 6, vec![entry(EntryType::EntryNormal)]));
+    let memory = payload.as_ptr_range();
+    let frames: Vec<Frame> = Encoding::Protobuf.parse(payload).unwrap();
+    let [Frame::Raft { message, .. }] = &frames[..] else { panic!("{frames:?}") };
+    assert!(memory.contains(&message.entries[0].data.as_ptr()));
+}
+
+#[test]
+fn a_frame_that_is_cut_local_or_unknown_is_refused() {
+    let is_refused = |bytes: &[u8]| parse::<Vec<Frame>>(bytes).is_none();
+    let append = encode(raft_frame(MessageType::MsgAppend, 6, vec![entry(EntryType::EntryNormal)]));
+    assert!((1..append.len()).all(|cut| is_refused(&append[..cut])));
+    assert!(is_refused(&encode(raft_frame(MessageType::MsgPropose, 6, vec![]))));
+    assert!(is_refused(&encode(raft_frame(MessageType::MsgAppend, 0, vec![]))));
+    assert!(is_refused(b"\x0a\x02\x78\x01"), "a frame of kind 15");
+    assert!(is_refused(b"\x0a\xff\xff\xff\xff\x7f"), "a frame of 32 GiB");
+}
+
+#[test]
+fn the_most_entries_that_a_leader_sends_are_taken_and_far_more_are_not() {
+    let is_taken = |count| {
+        let frames = raft_frame(MessageType::MsgAppend, 6, vec![entry(EntryType::EntryNormal); count]);
+        parse::<Vec<Frame>>(&encode(frames)).is_some()
+    };
+    assert!(is_taken(crate::limits::APPEND_MESSAGE_BYTES * 3 / 4));
+    assert!(!is_taken(300_000));
+}
+
+#[test]
+fn heartbeats_read_back_and_later_fields_are_ignored() {
+    let (term, sent, wall_millis) = (3, Duration::from_nanos(300), 9);
+    for (serves, is_spare) in [(Some(Term(2)), true), (None, false)] {
+        let is_in_sync = !is_spare;
+        assert_reads_back(HeartbeatMessage::Heartbeat {
+            term,
+            sent,
+            serves,
+            is_spare,
+            is_in_sync,
+            wall_millis,
+        });
+    }
+    assert_reads_back(HeartbeatMessage::LeaseAck { term, sent, is_blank: true, wall_millis });
+    assert_reads_back(HeartbeatMessage::Release { term, successor: Some(NodeId(2)) });
+    for trouble in [Trouble::Busy, Trouble::DiskLow, Trouble::DiskFull] {
+        assert_reads_back(HeartbeatMessage::Trouble(trouble));
+    }
+    assert_eq!(parse(b"\x1a\x04\x08\x03\x78\x01"), Some(HeartbeatMessage::Release { term, successor: None }));
+    assert_eq!(parse::<HeartbeatMessage>(b"\x20\x63"), None, "trouble 99");
+}
+
+#[test]
+fn requests_and_replies_read_back_and_cut_ones_are_refused() {
+    let profile =
+        json!({"address": "a:1", "sql_address": "a:2", "locality": "zone=z", "version": "1", "knows": ["x"]});
+    assert_json_reads_back::<Request>(json!({"Join": {"profile": profile, "wall_millis": 9}}));
+    assert_json_reads_back::<Request>(
+        json!({"Announce": {"node": 4, "profile": profile, "start": {"count": 2, "nonce": u64::MAX}}}),
+    );
+    assert_json_reads_back::<Request>(json!("Status"));
+    for state in ["active", "draining", "decommissioning", "removed"] {
+        assert_json_reads_back::<Request>(json!({"SetState": {"node": 2, "state": state}}));
+    }
+    let credentials = json!({"authority": "a", "authority_key": "b", "certificate": "c", "key": "d"});
+    let node = json!({
+        "id": 1, "address": "a:1", "sql_address": "a:2", "locality": "region=r", "state": "active", "role": "voter",
+        "live": false, "disk_full": true, "lag": 0, "lag_bytes": 5, "caught_up": null, "version": "1", "clock_offset_ms": -3,
+    });
+    for reply in [
+        json!("Done"),
+        json!({"Joined": {"cluster": 7, "node": 2, "credentials": credentials}}),
+        json!({"Status": {"cluster": 7, "leader": 1, "term": 2, "ranges": 3, "nodes": [node]}}),
+    ] {
+        assert_json_reads_back::<Result<Reply, Rejection>>(json!({"Ok": reply}));
+    }
+}
+
+#[test]
+fn every_rejection_reads_back_and_no_welcome_looks_like_json() {
+    let rejections = json!([
+        "NoNode", {"Protocol": 3}, "Security", {"Cluster": 7}, "Unjoined", "Token", "WrongNode", {"Removed": {"node": 2}},
+        {"Stale": {"node": 2}}, {"TooOld": {"lacks": "x", "version": "1"}}, {"Unreachable": {"address": "a", "why": "b"}},
+        {"Later": "a"}, {"Never": "b"},
+    ]);
+    let rejections: Vec<Rejection> = serde_json::from_value(rejections).unwrap();
+    for welcome in rejections.into_iter().map(Err).chain([Ok(vec![]), Ok(b"{".to_vec())]) {
+        assert!(!legacy::is_welcome(&encode(welcome.clone())));
+        assert_reads_back::<Verdict>(welcome.clone().map(drop));
+        assert_reads_back::<Welcome>(welcome);
+    }
+    assert_json_reads_back::<Result<Reply, Rejection>>(json!({"Err": "Token"}));
+}
+
+#[tokio::test]
+async fn a_flipped_bit_or_a_wild_length_is_refused() {
+    let mut bytes = vec![];
+    Encoding::Protobuf.put(&mut bytes, HeartbeatMessage::Trouble(Trouble::Busy));
+    assert_eq!(read_message(&mut &bytes[..], MAX_SMALL_LENGTH).await.unwrap(), b"\x20\x01");
+    for at in [3, HEADER] {
+        let mut damaged = bytes.clone();
+        damaged[at] ^= 0x40;
+        assert!(read_message(&mut &damaged[..], MAX_SMALL_LENGTH).await.is_err());
+    }
+}
+
+proptest! {
+    #[test]
+    fn damage_causes_no_panic(damage in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 1..4)) {
+        let mut bytes = encode(raft_frame(MessageType::MsgAppend, 6, vec![entry(EntryType::EntryNormal)]));
+        for (at, byte) in damage {
+            *at.get_mut(&mut bytes) = byte;
+        }
+        for encoding in [Encoding::Protobuf, Encoding::Legacy] {
+            drop(encoding.parse::<Vec<Frame>>(bytes.clone()));
+            drop(encoding.parse::<HeartbeatMessage>(bytes.clone()));
+            drop(encoding.parse::<AppliedIndexes>(bytes.clone()));
+            drop(encoding.parse::<Request>(bytes.clone()));
+        }
+    }
+}

@@ -1,0 +1,100 @@
+//! A rule on its way to the leader, as `proxy.proto` has it.
+
+use super::rule::{ClientCert, ConnectionType, Meaning, Method, Name, Network, Rule};
+use cluster::proto::proxy::{self as proto, rule};
+
+impl Rule {
+    pub(crate) fn to_proto(&self) -> proto::Rule {
+        let connection = match self.kind {
+            ConnectionType::Local => rule::Connection::Local,
+            ConnectionType::Host => rule::Connection::Host,
+            ConnectionType::HostSsl => rule::Connection::HostSsl,
+            ConnectionType::HostNoSsl => rule::Connection::HostNoSsl,
+        };
+        let client_cert = match self.client_cert {
+            None => rule::ClientCert::NotRequired,
+            Some(ClientCert::VerifyCa) => rule::ClientCert::VerifyCa,
+            Some(ClientCert::VerifyFull) => rule::ClientCert::VerifyFull,
+        };
+        let network =
+            |it: Network| rule::Network { address: it.address.to_string(), mask: it.mask.to_string() };
+        proto::Rule {
+            line: self.line,
+            connection: connection.into(),
+            databases: self.databases.iter().map(encode_name).collect(),
+            roles: self.roles.iter().map(encode_name).collect(),
+            network: self.network.map(network),
+            method: encode_method(self.method).into(),
+            client_cert: client_cert.into(),
+        }
+    }
+
+    /// `None` if any value is unknown: a default in its place could admit a client that the rule rejects.
+    pub(crate) fn from_proto(sent: proto::Rule) -> Option<Rule> {
+        let kind = match rule::Connection::try_from(sent.connection).ok()? {
+            rule::Connection::Unspecified => return None,
+            rule::Connection::Local => ConnectionType::Local,
+            rule::Connection::Host => ConnectionType::Host,
+            rule::Connection::HostSsl => ConnectionType::HostSsl,
+            rule::Connection::HostNoSsl => ConnectionType::HostNoSsl,
+        };
+        let client_cert = match rule::ClientCert::try_from(sent.client_cert).ok()? {
+            rule::ClientCert::NotRequired => None,
+            rule::ClientCert::VerifyCa => Some(ClientCert::VerifyCa),
+            rule::ClientCert::VerifyFull => Some(ClientCert::VerifyFull),
+        };
+        let network = match sent.network {
+            Some(it) => Some(Network { address: it.address.parse().ok()?, mask: it.mask.parse().ok()? }),
+            None => None,
+        };
+        Some(Rule {
+            line: sent.line,
+            kind,
+            databases: sent.databases.into_iter().map(decode_name).collect::<Option<_>>()?,
+            roles: sent.roles.into_iter().map(decode_name).collect::<Option<_>>()?,
+            network,
+            method: decode_method(sent.method)?,
+            client_cert,
+        })
+    }
+}
+
+fn encode_method(method: Method) -> rule::Method {
+    match method {
+        Method::Trust => rule::Method::Trust,
+        Method::Reject => rule::Method::Reject,
+        Method::Scram => rule::Method::Scram,
+        Method::Md5 => rule::Method::Md5,
+        Method::Cert => rule::Method::Cert,
+        Method::Peer => rule::Method::Peer,
+    }
+}
+
+fn decode_method(sent: i32) -> Option<Method> {
+    Method::ALL.into_iter().find(|method| i32::from(encode_method(*method)) == sent)
+}
+
+fn encode_name(name: &Name) -> rule::Name {
+    let means = match name.means {
+        Meaning::Itself => rule::Meaning::Itself,
+        Meaning::All => rule::Meaning::All,
+        Meaning::SameUser => rule::Meaning::SameUser,
+        Meaning::SameRole => rule::Meaning::SameRole,
+        Meaning::Members => rule::Meaning::Members,
+        Meaning::Replication => rule::Meaning::Replication,
+    };
+    rule::Name { text: name.text.clone(), means: means.into() }
+}
+
+fn decode_name(name: rule::Name) -> Option<Name> {
+    let means = match rule::Meaning::try_from(name.means).ok()? {
+        rule::Meaning::Unspecified => return None,
+        rule::Meaning::Itself => Meaning::Itself,
+        rule::Meaning::All => Meaning::All,
+        rule::Meaning::SameUser => Meaning::SameUser,
+        rule::Meaning::SameRole => Meaning::SameRole,
+        rule::Meaning::Members => Meaning::Members,
+        rule::Meaning::Replication => Meaning::Replication,
+    };
+    Some(Name { text: name.text, means })
+}
