@@ -2,9 +2,9 @@
 
 use super::request::Request;
 use super::wire::broken;
-use crate::Result;
 use crate::catalog::{CatalogSnapshot, CatalogStore};
 use crate::node::SqlNode;
+use crate::{Oid, Result};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use storage::Ts;
@@ -53,7 +53,7 @@ impl FollowerCatalogCache {
             loaded.statistics = statistics;
         }
         let found = loaded.catalogs.iter().find(|(known, _)| *known == version);
-        let catalog = found.and_then(|(_, all)| all.snapshot(request.context.database));
+        let catalog = found.and_then(|(_, all)| all.snapshot(Oid(request.context.database)));
         catalog.ok_or_else(|| broken("the follower does not have the database"))
     }
 }

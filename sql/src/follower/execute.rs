@@ -1,8 +1,8 @@
 //! One statement on a follower: bound as the leader has bound it, run at the leader's snapshot, its rows as messages.
 
 use super::reader::Shared;
-use super::request::{Context, Request};
-use super::wire::{self, broken};
+use super::request::Request;
+use super::wire::{self, Empty, Kind, broken};
 use crate::cancel::CancelToken;
 use crate::error::Notice;
 use crate::exec::access::{Progress, RowSink, TxnHandle};
@@ -12,6 +12,7 @@ use crate::node::SqlNode;
 use crate::plan::{self, Plan, PlanContext};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState, dispatch, syntax};
+use cluster::proto::follower::{self as proto, Context};
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -69,11 +70,11 @@ impl QueryExecution {
         let mut remembered = match remembered.filter(|known| known.context == request.context) {
             Some(known) => known,
             None => {
-                let (context, session) = (request.context.clone(), request.context.info(catalog)?);
+                let (context, session) = (request.context.clone(), request.session_info(catalog)?);
                 StreamCache { context, session, plans: FxHashMap::default() }
             }
         };
-        let info = Arc::new(request.transaction.info(&remembered.session));
+        let info = Arc::new(request.statement_info(&remembered.session));
         let plan = remembered.plan(request, &info)?;
         shared.statements.fetch_add(1, Ordering::Relaxed);
         Ok(Ended { messages: self.run(&plan, params, &info).await?, remembered })
@@ -104,11 +105,12 @@ impl QueryExecution {
                     self.out.send(messages).await.map_err(broken)?
                 }
                 Ok(Progress::Done(_)) => {
-                    return wire::put(&mut messages, wire::COMPLETE, &[]).map(|()| messages);
+                    return wire::put_response(&mut messages, Kind::Complete(Empty {})).map(|()| messages);
                 }
                 Err(error) if is_of_node(&error) => return Err(error),
                 Err(error) => {
-                    return wire::put_report(&mut messages, wire::ERROR, "ERROR", &error).map(|()| messages);
+                    let report = wire::encode_report("ERROR", &error);
+                    return wire::put_response(&mut messages, Kind::Error(report)).map(|()| messages);
                 }
             }
         }
@@ -164,10 +166,11 @@ impl Rows {
         }
         let mut out = vec![];
         for notice in &notices {
-            wire::put_report(&mut out, wire::NOTICE, notice.severity, &notice.error)?;
+            wire::put_response(&mut out, Kind::Notice(wire::encode_report(notice.severity, &notice.error)))?;
         }
         if self.count > 0 {
-            wire::put(&mut out, wire::ROWS, &[&self.count.to_be_bytes(), &self.values])?;
+            let rows = proto::Rows { count: self.count, values: self.values.into() };
+            wire::put_response(&mut out, Kind::Rows(rows))?;
         }
         Ok(out)
     }

@@ -3,7 +3,7 @@
 use super::catalog_cache::FollowerCatalogCache;
 use super::execute::{Ended, QueryExecution, StreamCache};
 use super::request::Request;
-use super::wire::{self, Inbox, broken};
+use super::wire::{self, Empty, Inbox, Kind, broken};
 use crate::cancel::{CancelReason, CancelToken};
 use crate::exec::batch;
 use crate::node::{SqlNode, SqlOptions};
@@ -97,7 +97,7 @@ impl QueryServer {
         reach: impl Fn(AppliedIndexes) -> BoxFuture<'static, bool>,
     ) {
         let (mut inbox, mut remembered) = (Inbox::default(), None);
-        while let Ok((wire::QUERY, body)) = inbox.next(&mut stream, IDLE).await {
+        while let Ok(body) = inbox.next(&mut stream, IDLE).await {
             let outcome = match self.begin(body, &reach, remembered.take()).await {
                 Ok(running) => watch(running, &mut stream, &mut inbox).await,
                 Err(error) => Err(error),
@@ -107,7 +107,7 @@ impl QueryServer {
                 Err(error) => {
                     tracing::debug!(%error, "this follower declined a query from the leader");
                     let mut message = vec![];
-                    if wire::put(&mut message, wire::DECLINED, &[error.message().as_bytes()]).is_ok() {
+                    if wire::put_response(&mut message, Kind::Declined(error.message().to_owned())).is_ok() {
                         // The end of the stream says the same.
                         let _ = timeout(IDLE, wire::send(&mut stream, &message)).await;
                     }
@@ -124,7 +124,7 @@ impl QueryServer {
         remembered: Option<StreamCache>,
     ) -> Result<Running> {
         let (request, params) = Request::read(body)?;
-        let (replica, closed_ts) = (&self.shared.replica, request.snapshot.close_timestamp());
+        let (replica, closed_ts) = (&self.shared.replica, request.closed_timestamp());
         let replacements = replica.replacements();
         if timeout(CATCH_UP_TIMEOUT, reach(closed_ts.applied_indexes.clone())).await != Ok(true) {
             return Err(broken("the follower is behind"));
@@ -172,7 +172,7 @@ async fn watch(mut running: Running, stream: &mut impl Stream, inbox: &mut Inbox
             () = sleep(HEARTBEAT_INTERVAL) => vec![],
         };
         if messages.is_empty() {
-            wire::put(&mut messages, wire::ALIVE, &[])?;
+            wire::put_response(&mut messages, Kind::Alive(Empty {}))?;
         }
         wire::send(stream, &messages).await?;
     }

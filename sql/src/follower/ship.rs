@@ -1,7 +1,7 @@
 //! The leader's end: a query goes to a follower, and its rows to the session's sink.
 
-use super::request::{Context, Request, Snapshot, Transaction};
-use super::wire::{self, Inbox, broken};
+use super::request::{Request, context_of, snapshot_of, transaction_of};
+use super::wire::{self, Inbox, Kind, broken};
 use crate::catalog::TableDescriptor;
 use crate::error::Notice;
 use crate::exec::access::{ExecContext, Progress, RowSink};
@@ -71,7 +71,8 @@ pub(crate) async fn ship(
     let Some((snapshot, closed)) = close_timestamp(&remote_query, method, cx).await? else { return Ok(None) };
     let (node, offset) = (cx.node, remote_query.statement.range.start);
     let (params, request) = (remote_query.params, request(remote_query, &closed, cx));
-    let Ok(message) = request.message(params) else { return Ok(None) };
+    let width = request.columns.len();
+    let Ok(message) = request.into_message(params) else { return Ok(None) };
     let Some(connection) = connection(node).await else { return Ok(None) };
     let follower = connection.node;
     let mut shipped = RunningRemoteQuery {
@@ -80,7 +81,7 @@ pub(crate) async fn ship(
         snapshot,
         method,
         offset,
-        width: request.columns.len(),
+        width,
         in_hand: Received::Complete,
         notices: vec![],
         sent: 0,
@@ -143,13 +144,12 @@ fn request(remote_query: RemoteQuery<'_>, closed: &ClosedSnapshot, cx: &ExecCont
     let version = plan.catalog.version;
     let catalog_at = if cx.node.catalog.is_unchanged_since(version) { closed.closed_ts.ts } else { version };
     Request {
-        version: cluster::version::full().to_owned(),
-        context: Context::of(cx.info, &plan.catalog, settings),
+        context: context_of(cx.info, &plan.catalog, settings),
         text: statement.text[statement.range.clone()].to_owned(),
         params: plan.params.clone(),
         columns: plan.columns.iter().flatten().map(|column| column.ty.oid).collect(),
-        transaction: Transaction::of(cx.info, modes),
-        snapshot: Snapshot::of(&closed.closed_ts, catalog_at, closed.statistics),
+        transaction: transaction_of(cx.info, modes),
+        snapshot: snapshot_of(&closed.closed_ts, catalog_at, closed.statistics),
     }
 }
 
@@ -182,15 +182,14 @@ impl RunningRemoteQuery {
             report
         };
         self.in_hand = loop {
-            let (kind, mut body) = self.inbox.next(connection.stream.get_mut(), silence).await?;
-            match kind {
-                wire::ALIVE => {}
-                wire::NOTICE => self.notices.push(placed(wire::take_report(&body)?)),
-                wire::ROWS => break Received::Rows { left: wire::take_count(&mut body)?, values: body },
-                wire::COMPLETE => break Received::Complete,
-                wire::ERROR => break Received::Error(placed(wire::take_report(&body)?).error),
-                wire::DECLINED => return Err(broken(String::from_utf8_lossy(&body))),
-                _ => return Err(broken("a message of an unknown kind")),
+            let body = self.inbox.next(connection.stream.get_mut(), silence).await?;
+            match wire::decode_response(body)? {
+                Kind::Alive(_) => {}
+                Kind::Notice(report) => self.notices.push(placed(wire::decode_report(report)?)),
+                Kind::Rows(rows) => break Received::Rows { left: rows.count as usize, values: rows.values },
+                Kind::Complete(_) => break Received::Complete,
+                Kind::Error(report) => break Received::Error(placed(wire::decode_report(report)?).error),
+                Kind::Declined(why) => return Err(broken(why)),
             }
         };
         // The pin may have come too late. The safe point rises here before any follower loses a version.

@@ -1,37 +1,25 @@
 //! The messages between leader and follower. One statement at a time uses a stream.
 //!
-//! A message is a kind (one byte), the length of its body (u32, big-endian as all numbers here) and the body:
+//! A message is its length (u32 BE) and a protobuf message of `follower.proto`: a `Query` from the leader, and from the follower
+//! a `Response` after another. Only nodes of the same build exchange them, so there is no other encoding.
 //!
-//! | kind | from | body |
-//! |---|---|---|
-//! | `Q` query | leader | length u32, JSON of `Request`, the values of the parameters |
-//! | `A` alive | follower | nothing: it is at work |
-//! | `R` rows | follower | count u32, the values of each |
-//! | `N` notice, `E` error | follower | JSON of `Report`; an error ends the statement |
-//! | `C` complete | follower | nothing |
-//! | `D` declined | follower | why, as text: the trouble is the follower's, not the statement's |
-//!
-//! A value is its length u32 and its bytes as `types::opaque` has them.
+//! Values are opaque to the schema. Each is its length (u32 BE) and its bytes as `types::opaque` has them.
 
 use crate::error::{Fields, Notice};
 use crate::types::{Datum, opaque};
 use crate::{Result, SqlError, SqlState};
 use bytes::{Buf, Bytes, BytesMut};
-use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
+use cluster::proto::follower::{Report, Response, report::Inner};
+use prost::Message;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::timeout;
 
-pub(super) const QUERY: u8 = b'Q';
-pub(super) const ALIVE: u8 = b'A';
-pub(super) const ROWS: u8 = b'R';
-pub(super) const NOTICE: u8 = b'N';
-pub(super) const ERROR: u8 = b'E';
-pub(super) const COMPLETE: u8 = b'C';
-pub(super) const DECLINED: u8 = b'D';
+pub(super) use cluster::proto::follower::{Empty, response::Kind};
 
-const HEAD: usize = 5;
+const HEAD: usize = 4;
+/// See [`cluster::proto::decode`]. A query has one for each parameter and column, and four for each range.
+const MAX_FIELDS: usize = 1 << 20;
 /// The maximum body size: that of PostgreSQL's largest row.
 const MAX_LENGTH: usize = 1 << 30;
 /// Room for one read. A body gets its memory as its bytes come.
@@ -45,15 +33,26 @@ pub(super) fn broken(why: impl ToString) -> SqlError {
 }
 
 /// Appends a message.
-pub(super) fn put(out: &mut Vec<u8>, kind: u8, body: &[&[u8]]) -> Result<()> {
-    let length: usize = body.iter().map(|part| part.len()).sum();
+pub(super) fn put(out: &mut Vec<u8>, message: &impl Message) -> Result<()> {
+    let length = message.encoded_len();
     if length > MAX_LENGTH {
         return Err(broken("a message is too long"));
     }
-    out.push(kind);
+    out.reserve(HEAD + length);
     out.extend((length as u32).to_be_bytes());
-    body.iter().for_each(|part| out.extend_from_slice(part));
-    Ok(())
+    message.encode(out).map_err(broken)
+}
+
+pub(super) fn put_response(out: &mut Vec<u8>, kind: Kind) -> Result<()> {
+    put(out, &Response { kind: Some(kind) })
+}
+
+pub(super) fn decode<M: Message + Default>(body: Bytes) -> Result<M> {
+    cluster::proto::decode(body, MAX_FIELDS).ok_or_else(|| broken("a message is malformed"))
+}
+
+pub(super) fn decode_response(body: Bytes) -> Result<Kind> {
+    decode::<Response>(body)?.kind.ok_or_else(|| broken("a message of an unknown kind"))
 }
 
 pub(super) async fn send(stream: &mut (impl AsyncWrite + Unpin), messages: &[u8]) -> Result<()> {
@@ -66,12 +65,12 @@ pub(super) async fn send(stream: &mut (impl AsyncWrite + Unpin), messages: &[u8]
 pub(super) struct Inbox(BytesMut);
 
 impl Inbox {
-    /// The next message's kind and body; fails when no byte comes for `silence`. Dropping the future loses nothing.
+    /// The next message's body; fails when no byte comes for `silence`. Dropping the future loses nothing.
     pub(super) async fn next(
         &mut self,
         stream: &mut (impl AsyncRead + Unpin),
         silence: Duration,
-    ) -> Result<(u8, Bytes)> {
+    ) -> Result<Bytes> {
         loop {
             if let Some(message) = self.take()? {
                 return Ok(message);
@@ -86,9 +85,9 @@ impl Inbox {
         }
     }
 
-    fn take(&mut self) -> Result<Option<(u8, Bytes)>> {
-        let Some(&[kind, a, b, c, d]) = self.0.first_chunk::<HEAD>() else { return Ok(None) };
-        let length = u32::from_be_bytes([a, b, c, d]) as usize;
+    fn take(&mut self) -> Result<Option<Bytes>> {
+        let Some(head) = self.0.first_chunk::<HEAD>() else { return Ok(None) };
+        let length = u32::from_be_bytes(*head) as usize;
         if length > MAX_LENGTH {
             return Err(broken("a message is too long"));
         }
@@ -96,7 +95,7 @@ impl Inbox {
             return Ok(None);
         }
         self.0.advance(HEAD);
-        Ok(Some((kind, self.0.split_to(length).freeze())))
+        Ok(Some(self.0.split_to(length).freeze()))
     }
 }
 
@@ -109,13 +108,9 @@ pub(super) fn put_value(out: &mut Vec<u8>, value: &Datum) {
     out[at..at + 4].copy_from_slice(&length.to_be_bytes());
 }
 
-pub(super) fn take_count(body: &mut Bytes) -> Result<usize> {
-    Ok(body.try_get_u32().map_err(broken)? as usize)
-}
-
 /// What follows its length.
-pub(super) fn take_part(body: &mut Bytes) -> Result<Bytes> {
-    let length = take_count(body)?;
+fn take_part(body: &mut Bytes) -> Result<Bytes> {
+    let length = body.try_get_u32().map_err(broken)? as usize;
     if length > body.len() {
         return Err(broken("a message is cut short"));
     }
@@ -126,37 +121,51 @@ pub(super) fn take_values(body: &mut Bytes, count: usize) -> Result<Vec<Datum>> 
     (0..count).map(|_| opaque::decode(&take_part(body)?)).collect()
 }
 
-pub(super) fn to_json(value: &impl Serialize) -> Result<Vec<u8>> {
-    serde_json::to_vec(value).map_err(broken)
-}
-
-pub(super) fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T> {
-    serde_json::from_slice(bytes).map_err(broken)
-}
-
 /// An error or a notice.
-#[derive(Serialize, Deserialize)]
-struct Report {
-    severity: String,
-    fields: Fields,
+pub(super) fn encode_report(severity: &str, error: &SqlError) -> Report {
+    let fields = error.fields().clone();
+    Report {
+        severity: severity.to_owned(),
+        sqlstate: fields.code.code().to_owned(),
+        message: fields.message,
+        detail: fields.detail,
+        hint: fields.hint,
+        at: fields.at.map(|at| at as u64),
+        inner: fields.inner.map(|(at, text)| Inner { at: at as u64, text }),
+        context: fields.context,
+        schema: fields.schema,
+        table: fields.table,
+        column: fields.column,
+        data_type: fields.data_type,
+        constraint: fields.constraint,
+    }
 }
 
-pub(super) fn put_report(out: &mut Vec<u8>, kind: u8, severity: &str, error: &SqlError) -> Result<()> {
-    let report = Report { severity: severity.to_owned(), fields: error.fields().clone() };
-    put(out, kind, &[&to_json(&report)?])
-}
-
-pub(super) fn take_report(body: &[u8]) -> Result<Notice> {
-    let Report { severity, fields } = from_json(body)?;
-    let severity = SEVERITIES.into_iter().find(|known| *known == severity);
+pub(super) fn decode_report(report: Report) -> Result<Notice> {
+    let severity = SEVERITIES.into_iter().find(|known| *known == report.severity);
+    let fields = Fields {
+        code: SqlState::of_user(&report.sqlstate).ok_or_else(|| broken("not an SQLSTATE"))?,
+        message: report.message,
+        detail: report.detail,
+        hint: report.hint,
+        at: report.at.map(|at| at as usize),
+        inner: report.inner.map(|inner| (inner.at as usize, inner.text)),
+        context: report.context,
+        schema: report.schema,
+        table: report.table,
+        column: report.column,
+        data_type: report.data_type,
+        constraint: report.constraint,
+    };
     Ok(Notice { severity: severity.ok_or_else(|| broken("an unknown severity"))?, error: fields.into() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use cluster::proto::follower::Rows;
 
-    async fn first(mut bytes: &[u8]) -> Result<(u8, Bytes)> {
+    async fn first(mut bytes: &[u8]) -> Result<Bytes> {
         Inbox::default().next(&mut bytes, Duration::from_secs(60)).await
     }
 
@@ -164,10 +173,12 @@ mod tests {
     async fn the_bytes_are_those_of_the_header_and_cut_ones_are_rejected() {
         let (mut value, mut out) = (vec![], vec![]);
         put_value(&mut value, &Datum::Int2(7));
-        put(&mut out, ROWS, &[&1_u32.to_be_bytes(), &value]).unwrap();
-        assert_eq!(out, b"R\0\0\0\x0b\0\0\0\x01\0\0\0\x03\x02\x07\0");
-        let (kind, mut body) = first(&out).await.unwrap();
-        assert_eq!((kind, take_count(&mut body).unwrap()), (ROWS, 1));
+        put_response(&mut out, Kind::Rows(Rows { count: 1, values: value.into() })).unwrap();
+        assert_eq!(out, b"\0\0\0\x0d\x12\x0b\x08\x01\x12\x07\0\0\0\x03\x02\x07\0");
+        let Ok(Kind::Rows(Rows { count: 1, values: mut body })) = decode_response(first(&out).await.unwrap())
+        else {
+            panic!("not one row");
+        };
         for cut in 0..body.len() {
             assert!(take_values(&mut body.slice(..cut), 1).is_err());
         }
@@ -175,16 +186,35 @@ mod tests {
         for cut in 0..out.len() {
             assert!(first(&out[..cut]).await.is_err());
         }
-        assert_eq!(first(b"R\xff\xff\xff\xff").await.unwrap_err().message(), "a message is too long");
+        for cut in HEAD..out.len() {
+            assert!(decode_response(Bytes::copy_from_slice(&out[HEAD..cut])).is_err());
+        }
+    }
+
+    /// Its leader then runs the query itself, without waiting for a timeout.
+    #[tokio::test]
+    async fn a_query_of_the_release_without_protobuf_is_refused_by_its_first_bytes() {
+        assert_eq!(first(b"Q\0\0\x01\0").await.unwrap_err().message(), "a message is too long");
     }
 
     #[test]
     fn a_report_keeps_its_fields() {
-        let error =
-            SqlError::new(SqlState::CHECK_VIOLATION, "no").with_hint("yes").with_constraint("c").at(3);
-        let mut out = vec![];
-        put_report(&mut out, NOTICE, "WARNING", &error).unwrap();
-        let notice = take_report(&out[HEAD..]).unwrap();
+        let text = |text: &str| Some(text.to_owned());
+        let error = SqlError::from(Fields {
+            code: SqlState::CHECK_VIOLATION,
+            message: "no".to_owned(),
+            detail: text("detail"),
+            hint: text(""),
+            at: Some(0),
+            inner: Some((3, "inner".to_owned())),
+            context: text("context"),
+            schema: text("schema"),
+            table: text("table"),
+            column: text("column"),
+            data_type: text("type"),
+            constraint: text("constraint"),
+        });
+        let notice = decode_report(encode_report("WARNING", &error)).unwrap();
         assert_eq!((notice.severity, notice.error), ("WARNING", error));
     }
 }

@@ -2,6 +2,8 @@
 
 use super::pair::{Health, Pair};
 use crate::support::{Client, comes};
+use cluster::proto::follower::{Response, response::Kind};
+use prost::Message;
 use sql::cancel::CancelReason;
 use sql::session::Portal;
 use std::sync::Arc;
@@ -120,14 +122,16 @@ async fn garbage_collection_waits_for_the_follower_and_old_catalogs_are_found_af
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_no_request_is_declined() {
     let pair = Pair::start().await;
+    // An empty query, a malformed one, and one of release 0.1.0.
     for (sent, is_declined) in
-        [(&b"Q\0\0\0\x06\0\0\0\x02{}"[..], true), (b"Q\0\0\0\x01x", true), (b"X\0\0\0\0", false)]
+        [(&b"\0\0\0\0"[..], true), (b"\0\0\0\x01x", true), (b"Q\0\0\0\x06\0\0\0\x02{}", false)]
     {
         let (mut near, far) = tokio::io::duplex(1024);
         near.write_all(sent).await.unwrap();
         pair.follower.reader.serve(far, |_| panic!("no read index was named")).await;
         let mut response = vec![];
         near.read_to_end(&mut response).await.unwrap();
-        assert_eq!(response.first(), is_declined.then_some(&b'D'));
+        let kind = response.get(4..).map(|body| Response::decode(body).unwrap().kind);
+        assert_eq!(kind.map(|kind| matches!(kind, Some(Kind::Declined(_)))), is_declined.then_some(true));
     }
 }
