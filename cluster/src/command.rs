@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | 1 | a write batch (`storage::engine::batch`) | applied to the engine |
 //! | 2 | id of the new range, varint · key | the range gives its keys from `key` on to a new range |
+//! | 3 | id of the new range, varint · spans, counted as in a `descriptor` | the range gives its keys in the spans to a new range |
 //!
 //! An entry without data is raft's own, made when a leader is elected; a change of the replicas is an entry of another
 //! kind, in raft's own encoding. An unknown version stops the
@@ -15,11 +16,13 @@ use raft::eraftpb::{ConfChangeV2, Entry, EntryType};
 use storage::engine::batch::{get_varint, put_varint};
 use storage::engine::{RangeId, WriteBatch};
 
-use crate::{Error, Result};
+use crate::descriptor::{put_spans, read_spans};
+use crate::{Error, Result, SplitAt};
 
 const WRITE: u8 = 1;
 const SPLIT: u8 = 2;
-const NEWEST: u8 = SPLIT;
+const SPLIT_SPANS: u8 = 3;
+const NEWEST: u8 = SPLIT_SPANS;
 
 /// What an entry does to its range.
 #[derive(Clone, Debug, PartialEq)]
@@ -29,10 +32,10 @@ pub(crate) enum Command {
     Replicas(ConfChangeV2),
 }
 
-/// The range keeps the keys below `key`; `child` gets the others.
+/// The range gives some of its keys to `child`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Split {
-    pub(crate) key: Vec<u8>,
+    pub(crate) at: SplitAt,
     pub(crate) child: RangeId,
 }
 
@@ -45,10 +48,16 @@ impl Command {
                 out.extend_from_slice(batch.as_bytes());
                 out
             }
-            Command::Split(split) => {
+            Command::Split(Split { at: SplitAt::Key(key), child }) => {
                 let mut out = vec![SPLIT];
-                put_varint(&mut out, split.child.0);
-                out.extend_from_slice(&split.key);
+                put_varint(&mut out, child.0);
+                out.extend_from_slice(key);
+                out
+            }
+            Command::Split(Split { at: SplitAt::Spans(spans), child }) => {
+                let mut out = vec![SPLIT_SPANS];
+                put_varint(&mut out, child.0);
+                put_spans(&mut out, spans);
                 out
             }
             Command::Replicas(_) => unreachable!("raft proposes a change of the replicas itself"),
@@ -71,14 +80,22 @@ impl Command {
         match data.split_first() {
             None => Ok(Command::Write(WriteBatch::new())),
             Some((&WRITE, batch)) => Ok(Command::Write(WriteBatch::from_bytes(batch.to_vec())?)),
-            Some((&SPLIT, mut rest)) => {
+            Some((&version @ (SPLIT | SPLIT_SPANS), rest)) => {
                 let malformed = storage::Error::Malformed { what: "split of a range" };
-                let child = RangeId(get_varint(&mut rest).ok_or(malformed)?);
-                Ok(Command::Split(Split { key: rest.to_vec(), child }))
+                Ok(Command::Split(read_split(version, rest).ok_or(malformed)?))
             }
             Some((&found, _)) => Err(Error::NewerCommand { range, found, supported: NEWEST }),
         }
     }
+}
+
+fn read_split(version: u8, mut rest: &[u8]) -> Option<Split> {
+    let child = RangeId(get_varint(&mut rest)?);
+    let at = match version {
+        SPLIT => SplitAt::Key(rest.to_vec()),
+        _ => SplitAt::Spans(read_spans(&mut rest).filter(|_| rest.is_empty())?),
+    };
+    Some(Split { at, child })
 }
 
 #[cfg(test)]
@@ -90,9 +107,12 @@ mod tests {
     fn entries_read_back_and_unknown_versions_are_rejected() {
         let mut batch = WriteBatch::new();
         batch.put(Space::Data, b"k", b"v");
-        let split = Split { key: b"m".to_vec(), child: RangeId(300) };
-        let cases =
-            [(Command::Write(batch), &b"\x01\x00\x01k\x01v"[..]), (Command::Split(split), b"\x02\xac\x02m")];
+        let split = |at| Command::Split(Split { at, child: RangeId(300) });
+        let cases = [
+            (Command::Write(batch), &b"\x01\x00\x01k\x01v"[..]),
+            (split(SplitAt::Key("m".into())), b"\x02\xac\x02m"),
+            (split(SplitAt::Spans(crate::spans::parse("a-c m-"))), b"\x03\xac\x02\x02\x01a\x01c\x01m\x00"),
+        ];
         for (command, picture) in cases {
             let bytes = Bytes::from(command.encode());
             assert_eq!(&bytes[..], picture);
@@ -100,9 +120,9 @@ mod tests {
         }
         let own = Command::decode(RangeId(2), &Bytes::new()).unwrap();
         assert_eq!(own, Command::Write(WriteBatch::new()));
-        let newer = Bytes::from_static(b"\x03");
-        assert!(matches!(Command::decode(RangeId(2), &newer), Err(Error::NewerCommand { found: 3, .. })));
-        for bad in [&b"\x01\x00\x01"[..], b"\x02\xff"] {
+        let newer = Bytes::from_static(b"\x04");
+        assert!(matches!(Command::decode(RangeId(2), &newer), Err(Error::NewerCommand { found: 4, .. })));
+        for bad in [&b"\x01\x00\x01"[..], b"\x02\xff", b"\x03\x07\x02\x01a\x01c", b"\x03\x07\x00x"] {
             assert!(Command::decode(RangeId(2), &Bytes::from_static(bad)).is_err());
         }
     }

@@ -1,13 +1,14 @@
-//! The descriptor of a range: its span, its replicas and their epochs. Replicated state of its own group.
+//! The descriptor of a range: its spans, its replicas and their epochs. Replicated state of its own group.
 //!
 //! Format, integers are LEB128 varints:
 //!
 //! | field | bytes | meaning |
 //! |---|---|---|
-//! | format | 1 | 1 |
+//! | format | 1 | 1: one span. 2: several, which builds without the format feature `span-sets` cannot read |
 //! | range | varint | id of the range and its group |
+//! | spans | varint | how many follow; in format 2 only |
 //! | span | varint, n, varint, n | lower and upper bound (user keys); an empty upper bound is open |
-//! | conf version, version | varint ×2 | epochs: of the replica set, of the span |
+//! | conf version, version | varint ×2 | epochs: of the replica set, of the spans |
 //! | replicas | varint | how many follow |
 //! | replica | varint ×2, 1 | node, replica id (never used again), role: 0 voter, 1 learner, 2 incoming, 3 outgoing |
 
@@ -15,9 +16,10 @@ use raft::eraftpb::{ConfChangeType, ConfChangeV2, ConfState};
 use storage::engine::batch::{get_varint, put_varint};
 use storage::engine::{RangeId, Span, WriteBatch};
 
-use crate::{NodeId, Result, Route, keys};
+use crate::{NodeId, Result, Route, SpanSet, keys};
 
-const FORMAT: u8 = 1;
+const ONE_SPAN: u8 = 1;
+const SPAN_SET: u8 = 2;
 /// Replicas a descriptor can name: bounds what a decoder allocates.
 const MAX_REPLICAS: u64 = 64;
 
@@ -44,32 +46,51 @@ pub struct Replica {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Descriptor {
     pub range: RangeId,
-    pub span: Span,
+    /// Never empty.
+    pub spans: SpanSet,
     /// Rises with every change of the replicas.
     pub conf_version: u64,
-    /// Rises with every change of the span.
+    /// Rises with every change of the spans.
     pub version: u64,
     pub replicas: Vec<Replica>,
+}
+
+/// The keys that a range gives to a new one when it splits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SplitAt {
+    /// All from this key on.
+    Key(Vec<u8>),
+    /// Those in these spans. Needs the format feature `span-sets`.
+    Spans(SpanSet),
 }
 
 impl Descriptor {
     /// A range with one voter.
     pub(crate) fn first(range: RangeId, span: Span, node: NodeId) -> Descriptor {
         let replicas = vec![Replica { node, replica: 1, role: Role::Voter }];
-        Descriptor { range, span, conf_version: 1, version: 1, replicas }
+        Descriptor { range, spans: span.into(), conf_version: 1, version: 1, replicas }
     }
 
-    /// This range with the keys below `key`, and a new one on the same nodes with the others.
-    pub(crate) fn split(mut self, key: &[u8], child: RangeId) -> Result<(Descriptor, Descriptor)> {
-        if !self.contains(key) || key == self.span.lo {
-            return Err(storage::Error::Malformed { what: "split outside of a range's span" }.into());
-        }
-        let hi = std::mem::replace(&mut self.span.hi, key.to_vec());
-        self.version += 1;
+    /// What is left of this range, and a new one on the same nodes with the other keys. `None`: one of them would be empty.
+    pub fn split(&self, at: &SplitAt, child: RangeId) -> Option<(Descriptor, Descriptor)> {
+        let (kept, spans) = self.halves(at)?;
+        let parent = Descriptor { spans: kept, version: self.version + 1, ..self.clone() };
         let replicas = self.replicas.iter().zip(1..).map(|(r, replica)| Replica { replica, ..*r }).collect();
-        let span = Span { lo: key.to_vec(), hi };
-        let child = Descriptor { range: child, span, conf_version: 1, version: 1, replicas };
-        Ok((self, child))
+        Some((parent, Descriptor { range: child, spans, conf_version: 1, version: 1, replicas }))
+    }
+
+    /// Whether a split leaves keys on both sides. One that does not must not be proposed: no replica could apply it.
+    pub fn can_split(&self, at: &SplitAt) -> bool {
+        self.range != keys::META && self.halves(at).is_some()
+    }
+
+    fn halves(&self, at: &SplitAt) -> Option<(SpanSet, SpanSet)> {
+        let given = match at {
+            SplitAt::Key(key) => self.spans.intersection(&Span { lo: key.clone(), hi: vec![] }.into()),
+            SplitAt::Spans(spans) => self.spans.intersection(spans),
+        };
+        let kept = self.spans.difference(&given);
+        (!kept.is_empty() && !given.is_empty()).then_some((kept, given))
     }
 
     /// This range after a change of its replicas. Voters change by joint consensus only.
@@ -147,15 +168,15 @@ impl Descriptor {
 
     /// Whether a user key belongs to this range.
     pub fn contains(&self, key: &[u8]) -> bool {
-        key >= &self.span.lo[..] && (self.span.hi.is_empty() || key < &self.span.hi[..])
+        self.spans.contains(key)
     }
 
     pub(crate) fn encode(&self) -> Vec<u8> {
-        let mut out = vec![FORMAT];
+        let mut out = vec![if self.spans.len() == 1 { ONE_SPAN } else { SPAN_SET }];
         put_varint(&mut out, self.range.0);
-        for bound in [&self.span.lo, &self.span.hi] {
-            put_varint(&mut out, bound.len() as u64);
-            out.extend_from_slice(bound);
+        match &self.spans[..] {
+            [span] => put_span(&mut out, span),
+            _ => put_spans(&mut out, &self.spans),
         }
         put_varint(&mut out, self.conf_version);
         put_varint(&mut out, self.version);
@@ -175,9 +196,13 @@ impl Descriptor {
 }
 
 fn read(bytes: &[u8]) -> Option<Descriptor> {
-    let mut rest = bytes.strip_prefix(&[FORMAT])?;
+    let (&format, mut rest) = bytes.split_first()?;
     let range = RangeId(get_varint(&mut rest)?);
-    let span = Span { lo: read_bound(&mut rest)?, hi: read_bound(&mut rest)? };
+    let spans = match format {
+        ONE_SPAN => read_span(&mut rest)?.into(),
+        SPAN_SET => read_spans(&mut rest)?,
+        _ => return None,
+    };
     let conf_version = get_varint(&mut rest)?;
     let version = get_varint(&mut rest)?;
     let count = get_varint(&mut rest)?;
@@ -185,7 +210,28 @@ fn read(bytes: &[u8]) -> Option<Descriptor> {
         return None;
     }
     let replicas = (0..count).map(|_| read_replica(&mut rest)).collect::<Option<Vec<_>>>()?;
-    rest.is_empty().then_some(Descriptor { range, span, conf_version, version, replicas })
+    let is_whole = rest.is_empty() && !spans.is_empty();
+    is_whole.then_some(Descriptor { range, spans, conf_version, version, replicas })
+}
+
+pub(crate) fn put_spans(out: &mut Vec<u8>, spans: &SpanSet) {
+    put_varint(out, spans.len() as u64);
+    spans.iter().for_each(|span| put_span(out, span));
+}
+
+fn put_span(out: &mut Vec<u8>, span: &Span) {
+    for bound in [&span.lo, &span.hi] {
+        put_varint(out, bound.len() as u64);
+        out.extend_from_slice(bound);
+    }
+}
+
+pub(crate) fn read_spans(rest: &mut &[u8]) -> Option<SpanSet> {
+    (0..get_varint(rest)?).map(|_| read_span(rest)).collect()
+}
+
+fn read_span(rest: &mut &[u8]) -> Option<Span> {
+    Some(Span { lo: read_bound(rest)?, hi: read_bound(rest)? })
 }
 
 fn read_bound(rest: &mut &[u8]) -> Option<Vec<u8>> {
@@ -213,6 +259,7 @@ fn read_replica(rest: &mut &[u8]) -> Option<Replica> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::spans::parse;
 
     #[test]
     fn the_bytes_are_the_documented_picture() {
@@ -229,14 +276,31 @@ mod tests {
     }
 
     #[test]
-    fn halves_tile_the_span_and_only_a_key_inside_splits_it() {
-        let whole = Descriptor::first(RangeId(2), Span { lo: vec![3], hi: vec![9] }, NodeId(1));
-        let (parent, child) = whole.clone().split(b"\x05x", RangeId(7)).unwrap();
-        assert_eq!(parent.span, Span { lo: vec![3], hi: b"\x05x".to_vec() });
-        assert_eq!(child.span, Span { lo: b"\x05x".to_vec(), hi: vec![9] });
+    fn several_spans_have_a_format_of_their_own() {
+        let one = Descriptor::first(RangeId(2), Span { lo: vec![3], hi: vec![] }, NodeId(1));
+        let descriptor = Descriptor { spans: parse("a-c m-"), ..one };
+        let bytes = descriptor.encode();
+        assert_eq!(bytes, b"\x02\x02\x02\x01a\x01c\x01m\x00\x01\x01\x01\x01\x01\x00");
+        assert_eq!(Descriptor::decode(&bytes).unwrap(), descriptor);
+        for cut in 0..bytes.len() {
+            assert!(Descriptor::decode(&bytes[..cut]).is_err(), "cut at {cut}");
+        }
+        assert!(Descriptor::decode(b"\x02\x02\x00\x01\x01\x00").is_err(), "no span");
+    }
+
+    #[test]
+    fn halves_tile_the_spans_and_neither_is_empty() {
+        let whole = Descriptor::first(RangeId(2), parse("c-x")[0].clone(), NodeId(1));
+        let (parent, child) = whole.split(&SplitAt::Key("m".into()), RangeId(7)).unwrap();
+        assert_eq!((parent.spans, child.spans), (parse("c-m"), parse("m-x")));
         assert_eq!((parent.version, child.version, child.range), (2, 1, RangeId(7)));
-        for outside in [&[3][..], &[9], &[2]] {
-            assert!(whole.clone().split(outside, RangeId(7)).is_err());
+        let (parent, child) = whole.split(&SplitAt::Spans(parse("e-g p-")), RangeId(7)).unwrap();
+        assert_eq!((&parent.spans, child.spans), (&parse("c-e g-p"), parse("e-g p-x")));
+        let (parent, child) = parent.split(&SplitAt::Key("g".into()), RangeId(8)).unwrap();
+        assert_eq!((parent.spans, child.spans), (parse("c-e"), parse("g-p")));
+        let keys = ["c", "x", "a"].map(|key| SplitAt::Key(key.into()));
+        for at in keys.into_iter().chain(["a-", "a-c x-", ""].map(|spans| SplitAt::Spans(parse(spans)))) {
+            assert!(!whole.can_split(&at) && whole.split(&at, RangeId(7)).is_none(), "{at:?}");
         }
     }
 }

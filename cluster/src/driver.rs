@@ -51,7 +51,7 @@ use crate::snapshot::{AppliedIndexes, Inbox};
 use crate::transport::{Frame, Transport};
 use crate::{
     Applied, Env, Liveness, Members, NodeId, ProposeError, RangeHandler, Ranges, ReserveOptions, Result,
-    Route, Term, Tso,
+    Route, SplitAt, Term, Tso,
 };
 pub(crate) use disk::durable_indexes;
 pub use follow_up::{Follower, Followers};
@@ -68,11 +68,11 @@ pub enum Event<W> {
         batch: WriteBatch,
         waiter: W,
     },
-    /// The range gives its keys from `key` on to the new range `child`.
+    /// The range gives some of its keys to the new range `child`; see `Descriptor::can_split`.
     Split {
         term: Term,
         route: Route,
-        key: Vec<u8>,
+        at: SplitAt,
         child: RangeId,
         waiter: W,
     },
@@ -275,8 +275,8 @@ impl<W> Driver<W> {
             Event::Propose { term, route, batch, waiter } => {
                 self.offer(term, route, Command::Write(batch), waiter)
             }
-            Event::Split { term, route, key, child, waiter } => {
-                self.offer(term, route, Command::Split(Split { key, child }), waiter);
+            Event::Split { term, route, at, child, waiter } => {
+                self.offer(term, route, Command::Split(Split { at, child }), waiter);
             }
             Event::RaiseTsoLimit => self.raise_tso_limit(),
             Event::Durable(ranges) => self.work.durable = ranges,

@@ -17,7 +17,7 @@
 //! others (`liveness`). `members` are the nodes, `placement` says which of them vote.
 //!
 //! Range 1 is the meta group: members, id allocators (`node::ids`) and the limit of the timestamp oracle (`tso`). Range 2 is
-//! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its span and
+//! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its `spans` and
 //! replicas. `ranges` finds the range of a key; ranges of tables split (`driver::split`, at a key that `split` chooses). `env`
 //! is the clock, `limits` every bound. `metrics` and `latency` count what has happened.
 //! `version` identifies the build.
@@ -49,11 +49,12 @@ mod command;
 mod group;
 mod placement;
 mod reserve;
+mod spans;
 mod split;
 
 use storage::engine::RangeId;
 
-pub use descriptor::Descriptor;
+pub use descriptor::{Descriptor, SplitAt};
 pub use env::{Env, SystemEnv};
 pub use error::{Error, ProposeError, Result};
 pub use handler::{NoHandler, RangeHandler};
@@ -64,6 +65,7 @@ pub use metrics::NodeMetrics;
 pub use node::{Leader, Node, NodeOptions, NodeStatus, Proposal};
 pub use ranges::{Ranges, Route, Spread};
 pub use reserve::ReserveOptions;
+pub use spans::SpanSet;
 pub use tso::Tso;
 
 /// A node of the cluster; never zero, and never given twice.

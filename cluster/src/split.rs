@@ -15,12 +15,29 @@ const ROUNDS: usize = 4;
 /// Neither side may be lighter than this part of the whole: a quarter.
 const LIGHTEST: u64 = 4;
 
-/// The key to split a span at, if it holds more than `max` bytes and has one.
-pub(crate) fn choose(engine: &AnyEngine, span: &Span, max: u64) -> Result<Option<Vec<u8>>> {
-    let whole = engine.approx_bytes(span)?;
+/// The key to split a range's spans at, if they hold more than `max` bytes and have one.
+pub(crate) fn choose(engine: &AnyEngine, spans: &[Span], max: u64) -> Result<Option<Vec<u8>>> {
+    let sizes = spans.iter().map(|span| engine.approx_bytes(span)).collect::<storage::Result<Vec<u64>>>()?;
+    let (whole, mut before) = (sizes.iter().sum::<u64>(), 0);
     if whole <= max {
         return Ok(None);
     }
+    let lightest = (whole / LIGHTEST).max(1);
+    for (span, bytes) in spans.iter().zip(sizes) {
+        if before >= lightest {
+            return Ok(Some(span.lo.clone()));
+        }
+        before += bytes;
+        // No bound between two spans is near enough to the middle.
+        if before > whole - lightest {
+            return middle(engine, span, bytes);
+        }
+    }
+    Ok(None)
+}
+
+/// The key that halves a span of `whole` bytes.
+fn middle(engine: &AnyEngine, span: &Span, whole: u64) -> Result<Option<Vec<u8>>> {
     let Some(span) = occupied(engine, span)? else { return Ok(None) };
     let (mut window, mut search) = (span.clone(), Search { engine, span, half: whole / 2, best: None });
     for _ in 0..ROUNDS {
@@ -124,7 +141,7 @@ mod tests {
 
     #[test]
     fn the_cut_leaves_about_as_much_on_both_sides() {
-        let all = Span { lo: vec![3], hi: vec![] };
+        let all = [Span { lo: vec![3], hi: vec![] }];
         let even = engine((0..1000).map(|row| (key(7, row), 100)));
         let cut = choose(&even, &all, 10_000).unwrap().unwrap();
         assert!((key(7, 400)..key(7, 600)).contains(&cut), "{cut:?}");
@@ -141,5 +158,15 @@ mod tests {
         assert!((key(far, 400)..key(far, 600)).contains(&cut), "{cut:?}");
         let one = engine([(key(7, 1), 100_000)].into_iter());
         assert_eq!(choose(&one, &all, 10).unwrap(), None, "one key cannot be cut");
+    }
+
+    #[test]
+    fn only_the_spans_of_the_range_weigh() {
+        let rows = engine((0..1000).map(|row| (key(7, row), 100)));
+        let span = |lo, hi| Span { lo: key(7, lo), hi: key(7, hi) };
+        assert_eq!(choose(&rows, &[span(0, 100), span(800, 900)], 10_000).unwrap(), Some(key(7, 800)));
+        let cut = choose(&rows, &[span(0, 10), span(500, 900), span(990, 1000)], 10_000).unwrap().unwrap();
+        assert!((key(7, 600)..key(7, 800)).contains(&cut), "{cut:?}");
+        assert_eq!(choose(&rows, &[span(0, 10), span(990, 1000)], 10_000).unwrap(), None);
     }
 }

@@ -32,6 +32,9 @@ pub(crate) enum Rejected {
     Unknown(crate::Error),
 }
 
+/// The positions of a commit's keys, by range.
+pub(crate) type Parts = Vec<(Route, Vec<usize>)>;
+
 /// A batch in flight.
 pub(crate) type Proposed = BoxFuture<'static, Result<(), Rejected>>;
 
@@ -82,22 +85,32 @@ impl dyn Backend {
         self.ranges().first_part(span).ok_or_else(elsewhere)
     }
 
+    /// The positions of keys in ascending order, by range.
+    pub(crate) fn parts<K: AsRef<[u8]>>(&self, keys: &[K]) -> Result<Parts> {
+        Ok(match self.spread(keys)? {
+            Spread::One(route) => vec![(route, (0..keys.len()).collect())],
+            Spread::Many(parts) => parts,
+        })
+    }
+
     /// Replicates for each range what `batch` makes of the keys that lie there, in ascending order; begins
     /// again when a range splits meanwhile, so it must do no harm to do it twice.
     pub(crate) async fn replicate_by_key<K: AsRef<[u8]> + Sync>(
         &self,
         keys: &[K],
-        batch: impl Fn(&[K]) -> WriteBatch + Sync,
+        batch: impl Fn(&[&K]) -> WriteBatch + Sync,
     ) -> Result<()> {
-        let mut rest = keys;
+        let mut rest: Vec<&K> = keys.iter().collect();
         while !rest.is_empty() {
-            let (route, end) = match self.spread(rest)? {
-                Spread::One(route) => (route, rest.len()),
-                Spread::Many(parts) => (parts[0].0, parts[0].1.end),
-            };
-            if self.replicate(route, || batch(&rest[..end])).await? {
-                rest = &rest[end..];
+            let mut moved = vec![];
+            for (route, positions) in self.parts(&rest)? {
+                let part: Vec<&K> = positions.iter().map(|at| rest[*at]).collect();
+                if !self.replicate(route, || batch(&part)).await? {
+                    moved.extend(positions);
+                }
             }
+            moved.sort_unstable();
+            rest = moved.into_iter().map(|at| rest[at]).collect();
         }
         Ok(())
     }

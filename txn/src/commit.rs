@@ -15,7 +15,6 @@
 //! for commits with a smaller timestamp; row locks are not waited for here.
 
 use crate::reserved::span_of;
-use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -129,6 +128,12 @@ async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
     let commit = Stamped { db: db.clone(), work, ts, tag, slot };
     match spread {
         Spread::One(route) => Proposed::new(commit, route).finish().await?,
+        Spread::Many(parts)
+            if injected.has(Bug::MiddleKeysMisrouted)
+                && parts[0].1.contains(&(commit.work.keys.len() - 1)) =>
+        {
+            Proposed::new(commit, parts[0].0).finish().await?;
+        }
         Spread::Many(parts) => parallel_commit::commit(commit, parts).await?,
     }
     Ok(ts)
@@ -169,16 +174,12 @@ impl Work {
         write.expect == Expect::Own && write.row.is_some() && self.own_required[at].is_none()
     }
 
-    /// The writes at these positions.
-    fn part(&self, part: Range<usize>) -> impl Iterator<Item = (&Key, &Write)> + Clone {
-        self.keys[part.clone()].iter().zip(&self.writes[part])
-    }
-
-    fn batch(&self, part: Range<usize>, ts: Ts, tag: TxnTag) -> WriteBatch {
-        let bytes: usize = self.part(part.clone()).map(|(k, w)| k.len() + row_len(w) + 32).sum();
+    fn batch(&self, part: impl Iterator<Item = usize> + Clone, ts: Ts, tag: TxnTag) -> WriteBatch {
+        let writes = part.map(|at| (&self.keys[at], &self.writes[at]));
+        let bytes: usize = writes.clone().map(|(k, w)| k.len() + row_len(w) + 32).sum();
         let mut batch = WriteBatch::with_capacity(bytes);
         let (mut key, mut value) = (Vec::new(), Vec::new());
-        for (user_key, write) in self.part(part) {
+        for (user_key, write) in writes {
             if write.is_nothing() {
                 continue;
             }
@@ -367,7 +368,7 @@ pub(crate) struct Stamped {
 
 impl Stamped {
     /// The versions of the keys at these positions.
-    pub(crate) fn batch(&self, part: Range<usize>) -> WriteBatch {
+    pub(crate) fn batch(&self, part: impl Iterator<Item = usize> + Clone) -> WriteBatch {
         self.work.batch(part, self.ts, self.tag)
     }
 

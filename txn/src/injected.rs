@@ -47,6 +47,8 @@ pub(crate) enum Bug {
     TimestampMoves,
     /// A commit is seen when it is in transit to the log.
     SeenBeforeDurable,
+    /// All keys go to one range if the first and the last one lie there.
+    MiddleKeysMisrouted,
     /// A part of a parallel commit counts before the others are there.
     PartsShowEarly,
     /// Readers wait until the locks of a parallel commit are gone, though it has happened.

@@ -30,15 +30,14 @@ mod resolve;
 #[cfg(test)]
 pub(crate) mod steps;
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use cluster::{Route, Spread};
+use cluster::Route;
 use futures::executor::block_on;
 use storage::Ts;
 use storage::engine::{RangeId, ReadMode, Snapshot as _, WriteBatch};
 
-use crate::backend::{QUEUE_PAUSE, Rejected};
+use crate::backend::{Parts, QUEUE_PAUSE, Rejected};
 use crate::buffer::Write;
 use crate::commit::Stamped;
 use crate::db::off_thread;
@@ -53,9 +52,6 @@ pub(crate) use resolve::Resolver;
 
 /// Pause after a full disk, before the rollback of a commit is retried.
 const TAKE_BACK_PAUSE: std::time::Duration = std::time::Duration::from_millis(200);
-
-/// The positions of a commit's keys, by range.
-type Parts = Vec<(Route, Range<usize>)>;
 
 /// A parallel commit as its record and intents on the disk name it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,7 +85,7 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
                     return Err(error);
                 }
                 db.backend.pause(QUEUE_PAUSE).await;
-                parts = spread(&commit)?;
+                parts = db.backend.parts(&commit.work.keys)?;
             }
             Err(Rejected::Not(error)) => {
                 take_back_later(commit, metadata, pin);
@@ -119,15 +115,8 @@ fn abandon(commit: &Stamped) {
 
 /// What the commit will leave behind if its keys lie so. The primary has no lock: its record is there.
 fn metadata(commit: &Stamped, parts: &Parts) -> CommitMetadata {
-    let intents = parts[1..].iter().map(|(_, part)| commit.work.keys[part.start].clone());
+    let intents = parts[1..].iter().map(|(_, part)| commit.work.keys[part[0]].clone());
     CommitMetadata { primary: parts[0].0.range, ts: commit.ts, intents: intents.collect() }
-}
-
-fn spread(commit: &Stamped) -> Result<Parts> {
-    Ok(match commit.db.backend.spread(&commit.work.keys)? {
-        Spread::One(route) => vec![(route, 0..commit.work.keys.len())],
-        Spread::Many(parts) => parts,
-    })
 }
 
 /// Step 1: every part in flight at once. All outcomes are known when it returns.
@@ -135,11 +124,11 @@ async fn prewrite(commit: &Stamped, parts: &Parts, metadata: &CommitMetadata) ->
     let backend = &commit.db.backend;
     let batch = |at: usize| -> (Route, WriteBatch) {
         let (route, part) = &parts[at];
-        let mut batch = commit.batch(part.clone());
-        let keys = &commit.work.keys[part.clone()];
+        let mut batch = commit.batch(part.iter().copied());
+        let keys: Vec<Key> = part.iter().map(|at| commit.work.keys[*at].clone()).collect();
         match at {
-            0 => record::put_staged(&mut batch, metadata, keys),
-            _ => record::put_lock(&mut batch, metadata, keys),
+            0 => record::put_staged(&mut batch, metadata, &keys),
+            _ => record::put_lock(&mut batch, metadata, &keys),
         }
         (*route, batch)
     };

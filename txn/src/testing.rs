@@ -27,7 +27,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::task::Poll;
 use std::time::Duration;
 
-use cluster::{Descriptor, Ranges, Route};
+use cluster::{Descriptor, Ranges, Route, SplitAt};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -99,7 +99,13 @@ impl TestNode {
         participant.on_lease_gained(floor);
         let ranges = Ranges::default();
         let all = Span { lo: vec![3], hi: vec![] };
-        ranges.put([Descriptor { range: RANGE, span: all, conf_version: 1, version: 1, replicas: vec![] }]);
+        ranges.put([Descriptor {
+            range: RANGE,
+            spans: all.into(),
+            conf_version: 1,
+            version: 1,
+            replicas: vec![],
+        }]);
         let node = Arc::new(TestNode {
             any: engine.clone().into(),
             engine,
@@ -121,15 +127,20 @@ impl TestNode {
 
     /// From `key` on the keys belong to a new range, if they do not begin one already.
     pub(crate) fn split(&self, key: &[u8]) {
+        self.split_at(key, &SplitAt::Key(key.to_vec()));
+    }
+
+    /// The range that holds `lo` gives its keys from there to `hi` to a new one, if it has others.
+    pub(crate) fn split_span(&self, lo: &[u8], hi: &[u8]) {
+        self.split_at(lo, &SplitAt::Spans(Span { lo: lo.to_vec(), hi: hi.to_vec() }.into()));
+    }
+
+    fn split_at(&self, key: &[u8], at: &SplitAt) {
         let parent = self.ranges.find(key).expect("ranges tile the keys");
-        if parent.span.lo == key {
-            return;
-        }
         let next = RangeId(self.ranges.all().into_keys().next_back().expect("there is one").0 + 1);
-        let (mut left, mut right) = (Descriptor::clone(&parent), Descriptor::clone(&parent));
-        (left.span.hi, left.version) = (key.to_vec(), parent.version + 1);
-        (right.span.lo, right.range, right.version) = (key.to_vec(), next, 1);
-        self.ranges.put([left, right]);
+        if let Some((parent, child)) = parent.split(at, next) {
+            self.ranges.put([parent, child]);
+        }
     }
 
     /// Splits a range between the lookup of a commit's keys and its proposal.
@@ -273,6 +284,7 @@ impl Backend for TestNode {
         if version.is_some() && version != current {
             return futures::future::ready(Err(Rejected::Moved)).boxed();
         }
+        assert_in_range(&self.ranges.get(range).expect("ranges stay"), &batch);
         let left = self.left.load(SeqCst);
         if left == 0 {
             return futures::future::pending().boxed();
@@ -299,6 +311,25 @@ impl Backend for TestNode {
 
     fn pause(&self, _: Duration) -> BoxFuture<'static, ()> {
         pause().boxed()
+    }
+}
+
+/// A key in the log of another range would be ordered against nothing else that happens to it.
+fn assert_in_range(range: &Descriptor, batch: &WriteBatch) {
+    for op in batch.iter() {
+        let (first, end) = match op {
+            Op::Put { key, .. } | Op::Delete { key, .. } | Op::Purge { key } => (key, None),
+            Op::DeleteRange { lo, hi, .. } => (lo, Some(hi)),
+            Op::Load { .. } => continue,
+        };
+        let is_here = match (cluster::keys::owner(first), end) {
+            (Some(owner), _) => owner == range.range,
+            (None, None) => range.contains(storage::mvcc::split(first).expect("it has a version").0),
+            (None, Some(end)) => {
+                range.spans.span_of(first).is_some_and(|span| span.hi.is_empty() || end <= &span.hi[..])
+            }
+        };
+        assert!(is_here, "{op:?} is proposed to {range:?}");
     }
 }
 

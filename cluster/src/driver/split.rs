@@ -43,7 +43,8 @@ impl Halves {
 
 impl<W> Driver<W> {
     pub(super) fn halves(&self, range: RangeId, split: &Split) -> Result<Halves> {
-        let (parent, child) = self.descriptor(range)?.split(&split.key, split.child)?;
+        let malformed = storage::Error::Malformed { what: "split outside of a range's spans" };
+        let (parent, child) = self.descriptor(range)?.split(&split.at, split.child).ok_or(malformed)?;
         Ok(Halves { birth: child.stored(), parent, child })
     }
 

@@ -11,7 +11,7 @@ use super::mailbox::Ticket;
 use super::{Node, Proposal, ProposalState};
 use crate::driver::Event;
 use crate::metrics::Counters;
-use crate::{Error, Lease, ProposeError, Result, Route, keys, split};
+use crate::{Descriptor, Error, Lease, ProposeError, Result, Route, SplitAt, keys, split};
 
 /// See the module documentation. When the lease is over everything is rejected with `LeadershipLost`.
 #[derive(Clone)]
@@ -84,16 +84,22 @@ impl Leader {
         }
     }
 
-    /// Splits the range that holds `key`, a key of a table without version: from it on the keys belong to a new range, which is
-    /// served shortly after this returns. `RangeChanged` when `key` begins a range already.
+    /// Splits the range that holds `key`, a key of a table without version: from it on the range's keys belong to a new one.
+    /// `RangeChanged` when `key` begins a range already.
     pub async fn split(&self, key: &[u8]) -> Result<RangeId> {
         let parent = self.ranges().find(key).ok_or(ProposeError::NotLeader)?;
-        if keys::owner(key).is_some() || parent.range == keys::META || parent.span.lo == key {
+        self.split_range(&parent, SplitAt::Key(key.to_vec())).await
+    }
+
+    /// Gives some keys of a range to a new one, which is served shortly after this returns. `RangeChanged` when the range has
+    /// split since `parent` was read, or when either would be left without keys.
+    pub async fn split_range(&self, parent: &Descriptor, at: SplitAt) -> Result<RangeId> {
+        if !parent.can_split(&at) {
             return Err(ProposeError::RangeChanged.into());
         }
         let child = RangeId(self.allocate_ids("range", keys::FIRST_DATA.0 + 1, 1).await?.start);
-        let (term, route, key) = (self.lease.term(), parent.route(), key.to_vec());
-        self.submit(|waiter| Event::Split { term, route, key, child, waiter }).await?;
+        let (term, route) = (self.lease.term(), parent.route());
+        self.submit(|waiter| Event::Split { term, route, at, child, waiter }).await?;
         Ok(child)
     }
 
@@ -103,7 +109,7 @@ impl Leader {
         let mut count = 0;
         for descriptor in self.ranges().all().into_values().filter(|d| d.range != keys::META) {
             let engine = Arc::clone(&self.engine);
-            let chosen = tokio::task::spawn_blocking(move || split::choose(&engine, &descriptor.span, max));
+            let chosen = tokio::task::spawn_blocking(move || split::choose(&engine, &descriptor.spans, max));
             let Some(key) = chosen.await.map_err(|_| Error::ShuttingDown)?? else { continue };
             match self.split(&key).await {
                 Ok(_) => count += 1,

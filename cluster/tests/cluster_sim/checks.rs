@@ -41,7 +41,8 @@ fn contents(engine: &AnySnapshot, range: RangeId) -> (u32, Vec<u64>) {
 
 fn tiles(process: &Process) -> Verdict {
     let ranges = process.driver.shared().ranges.all();
-    let mut spans: Vec<&Span> = ranges.range(FIRST_DATA..).map(|(_, range)| &range.span).collect();
+    let mut spans: Vec<&Span> =
+        ranges.range(FIRST_DATA..).flat_map(|(_, range)| range.spans.iter()).collect();
     spans.sort_by_key(|span| &span.lo);
     let (Some(first), Some(last)) = (spans.first(), spans.last()) else { return Ok(()) };
     match first.lo == [3] && last.hi.is_empty() && spans.windows(2).all(|pair| pair[0].hi == pair[1].lo) {

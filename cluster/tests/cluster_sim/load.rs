@@ -5,8 +5,8 @@ use std::sync::Arc;
 use cluster::driver::Event;
 use cluster::keys::FIRST_DATA;
 use cluster::snapshot::AppliedIndexes;
-use cluster::{Applied, Lease, NodeId, ProposeError, Term};
-use storage::engine::{Engine as _, RangeId, Space, WriteBatch};
+use cluster::{Applied, Lease, NodeId, ProposeError, SplitAt, Term};
+use storage::engine::{Engine as _, RangeId, Space, Span, WriteBatch};
 
 use crate::host::Waiter;
 use crate::ledger::{Command, CommandState, key};
@@ -161,9 +161,14 @@ impl World {
         let Some(leader) = self.leader().filter(|_| self.load.splits < MAX_SPLITS) else { return Ok(()) };
         let (pid, term) = (leader.pid, leader.lease.as_ref().expect("it leads").term());
         let route = leader.driver.shared().ranges.find(&key).expect("the ranges tile the keys").route();
+        // Every other split takes a span from the middle of a range. No bound is used twice, so neither half is empty.
+        let at = match self.load.splits % 2 {
+            0 => SplitAt::Key(key),
+            _ => SplitAt::Spans(Span { hi: [&key[..], &[1]].concat(), lo: key }.into()),
+        };
         self.load.splits += 1;
         let child = RangeId(FIRST_DATA.0 + self.load.splits);
         let waiter = Waiter::Split { parent: route.range, version: route.version.unwrap_or(0), child };
-        self.post(pid, Event::Split { term, route, key, child, waiter })
+        self.post(pid, Event::Split { term, route, at, child, waiter })
     }
 }

@@ -60,8 +60,8 @@ impl Cluster for View {
         let (engine, leader) = (self.cluster.engine(), self.cluster.leader().map(|leader| leader.id().0));
         let row = |range: Arc<cluster::Descriptor>| RangeRow {
             id: range.range.0,
-            start_key: range.span.lo.clone(),
-            end_key: range.span.hi.clone(),
+            start_key: range.spans.first().map(|span| span.lo.clone()).unwrap_or_default(),
+            end_key: range.spans.last().map(|span| span.hi.clone()).unwrap_or_default(),
             leader,
             voters: ids(range.voters()),
             learners: ids(range.nodes(&[Role::Learner, Role::Outgoing])),
@@ -71,7 +71,7 @@ impl Cluster for View {
                 .ok()
                 .flatten()
                 .map_or(0, |state| state.applied),
-            bytes: engine.approx_bytes(&range.span).ok(),
+            bytes: range.spans.iter().map(|span| engine.approx_bytes(span).ok()).sum(),
         };
         self.cluster.ranges().all().into_values().map(row).collect()
     }

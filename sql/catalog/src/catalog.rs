@@ -41,7 +41,7 @@ pub use builtin::definition::{
 pub use descriptor::*;
 pub use expressions::ExpressionOwner;
 pub use feature::{FEATURES, Feature, Requirements};
-pub use feature::{PREPARED_SERIALIZABLE, SYSTEM_SETTINGS};
+pub use feature::{PREPARED_SERIALIZABLE, SPAN_SETS, SYSTEM_SETTINGS};
 pub use keys::key_kind;
 pub use keys::{has_key, has_nested_key, storage_of};
 pub use naming::{MAX_NAME_LENGTH, made_up_names};

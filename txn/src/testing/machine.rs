@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 use std::time::Duration;
 
 use cluster::driver::{self, Driver, Event, Parts, Shared};
-use cluster::{Applied, Env, NodeId, ProposeError, Ranges, Route, Term, Tso};
+use cluster::{Applied, Env, NodeId, ProposeError, Ranges, Route, SplitAt, Term, Tso};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
@@ -244,6 +244,11 @@ impl Machine {
         if let Some(step) = Step::of(&batch, &self.engine) {
             self.fate.lock().notice(step);
         }
+        let is_current =
+            |range: &Arc<_>| route.version.is_none() || cluster::Descriptor::route(range) == route;
+        if let Some(range) = self.shared.ranges.get(route.range).filter(is_current) {
+            super::assert_in_range(&range, &batch);
+        }
         driver.step(Event::Propose { term: self.term, route, batch, waiter });
     }
 
@@ -259,18 +264,17 @@ impl Machine {
 
     /// Requests a split; `child` must be new. `false`: a range begins there already.
     pub(super) fn split(&self, key: &[u8], child: RangeId) -> bool {
-        let Some(parent) = self.shared.ranges.find(key).filter(|parent| parent.span.lo != key) else {
+        self.split_at(key, SplitAt::Key(key.to_vec()), child)
+    }
+
+    /// The same for any split of the range that holds `key`. `false`: one half would be empty.
+    pub(super) fn split_at(&self, key: &[u8], at: SplitAt, child: RangeId) -> bool {
+        let Some(parent) = self.shared.ranges.find(key).filter(|parent| parent.can_split(&at)) else {
             return false;
         };
         if let Some(driver) = self.driver.lock().as_mut() {
             let (waiter, _) = oneshot::channel();
-            driver.step(Event::Split {
-                term: self.term,
-                route: parent.route(),
-                key: key.to_vec(),
-                child,
-                waiter,
-            });
+            driver.step(Event::Split { term: self.term, route: parent.route(), at, child, waiter });
         }
         true
     }

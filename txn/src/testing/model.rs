@@ -163,7 +163,12 @@ pub(super) fn run(seed: u64, bug: Option<Bug>) -> Result<(History, usize), Strin
     let loses_locks = rng.random_bool(0.3);
     let splits = [0, 0, 3][rng.random_range(0..3)];
     let (node, db) = TestNode::start(&limits);
-    (0..splits).for_each(|_| node.split(format!("k{}", rng.random_range(0..KEYS)).as_bytes()));
+    // An odd key leaves its range alone, which then has a span on either side of it.
+    let split = |at: usize| match at % 2 {
+        0 => node.split(format!("k{at}").as_bytes()),
+        _ => node.split_span(format!("k{at}").as_bytes(), format!("k{}", at + 1).as_bytes()),
+    };
+    (0..splits).for_each(|_| split(rng.random_range(0..KEYS)));
     node.participant.injected.inject(bug);
     let history = Arc::new(Mutex::new(History::default()));
     node.hold(true);
@@ -182,7 +187,7 @@ pub(super) fn run(seed: u64, bug: Option<Bug>) -> Result<(History, usize), Strin
             }
             75..97 => drop(node.apply_nth(rng.random_range(0..4))),
             97 if loses_locks => node.participant.locks.forget_all(),
-            98 if splits > 0 => node.split(format!("k{}", rng.random_range(0..KEYS)).as_bytes()),
+            98 if splits > 0 => split(rng.random_range(0..KEYS)),
             _ => {
                 node.hold(false);
                 node.run_jobs();

@@ -1,6 +1,7 @@
 //! Commits whose keys lie in several ranges: whole or not at all, wherever the process ends, and whatever
 //! splits meanwhile.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use futures::FutureExt;
@@ -13,12 +14,13 @@ use super::TestNode;
 use crate::injected::Bug;
 use crate::{Error, Key, Limits, Lookup, TxnDb, TxnOptions};
 
-/// One in each range, but the first two.
+/// The first and the last one lie in one range, and each of the others in its own.
 const KEYS: [&str; 4] = ["a", "b", "m", "t"];
 
 fn start(engine: MemEngine, floor: Ts) -> (Arc<TestNode>, Arc<TxnDb>) {
     let (node, db) = TestNode::restart(engine, &Limits::default(), floor);
-    ["m", "t"].iter().for_each(|key| node.split(key.as_bytes()));
+    node.split_span(b"b", b"t");
+    node.split(b"m");
     (node, db)
 }
 
@@ -112,6 +114,18 @@ fn parts_are_seen_together_and_readers_wait_for_the_last_one() {
 }
 
 #[test]
+fn keys_between_two_spans_of_a_range_go_to_their_own_logs() {
+    let is_routed = |bug| {
+        let (node, db) = start(MemEngine::new(), Ts(100));
+        node.participant.injected.inject(bug);
+        // The node panics at a key of another range.
+        catch_unwind(AssertUnwindSafe(|| block_on(write(&db, "new")).unwrap())).is_ok()
+    };
+    assert!(is_routed(None));
+    assert!(!is_routed(Some(Bug::MiddleKeysMisrouted)));
+}
+
+#[test]
 fn a_rejected_part_takes_the_others_back() {
     let (node, db) = start(MemEngine::new(), Ts(100));
     block_on(write(&db, "old")).unwrap();
@@ -161,8 +175,8 @@ fn a_range_that_splits_before_the_commit_arrives_is_looked_up_again() {
     let (node, db) = start(MemEngine::new(), Ts(100));
     // One range when the commit is made, two when it is proposed: the node rejects what was looked up.
     let mut txn = db.begin(TxnOptions::default());
-    ["a", "b"].iter().for_each(|k| txn.put(key(k), "1".into()));
-    node.split_at_next_proposal(b"b");
+    ["a", "ab"].iter().for_each(|k| txn.put(key(k), "1".into()));
+    node.split_at_next_proposal(b"ab");
     block_on(txn.commit()).unwrap();
     assert_eq!(db.metrics().range_spanning_commits, 1);
     node.split_at_next_proposal(b"aa");

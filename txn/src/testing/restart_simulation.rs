@@ -235,8 +235,12 @@ impl World {
             true => format!("k{}", self.rng.random_range(0..6)),
             false => format!("kz{:x}", self.rng.random_range(0..16)),
         };
+        let at = match self.next_range % 2 {
+            0 => cluster::SplitAt::Key(key.clone().into()),
+            _ => cluster::SplitAt::Spans(storage::key::prefix_span(key.as_bytes()).into()),
+        };
         if self.next_range < FIRST_CHILD + MAX_SPLITS
-            && machine.split(key.as_bytes(), RangeId(self.next_range))
+            && machine.split_at(key.as_bytes(), at, RangeId(self.next_range))
         {
             self.next_range += 1;
             self.report.add("splits", 1);

@@ -39,6 +39,9 @@ pub const PREPARED_SERIALIZABLE: Feature = Feature { name: "prepared-serializabl
 /// Older builds would ignore the settings that ALTER SYSTEM has stored.
 pub const SYSTEM_SETTINGS: Feature = Feature { name: "alter-system", is_in: |_, _| false };
 
+/// Older builds cannot read the descriptor of a range of several spans, nor the split that makes one.
+pub const SPAN_SETS: Feature = Feature { name: "span-sets", is_in: |_, _| false };
+
 /// Older builds would compute other entries for some expression indexes (`table::stale_index`).
 pub const INDEX_EXPRESSIONS: Feature = Feature { name: "index-expressions-1", is_in: |_, _| false };
 
@@ -179,6 +182,7 @@ pub const FEATURES: &[Feature] = &[
     INDEX_EXPRESSIONS,
     PREPARED_SERIALIZABLE,
     SYSTEM_SETTINGS,
+    SPAN_SETS,
     Feature {
         // Sessions would begin with other settings.
         name: "settings-of-roles-in-databases",
