@@ -57,6 +57,8 @@ pub(crate) enum Bug {
     LocksGoFirst,
     /// The record of a commit that does not happen goes before what the commit has written.
     RecordGoesFirst,
+    /// So do its locks.
+    LocksGoBeforeVersions,
     /// What it has written is deleted, though older versions may have gone for it.
     TakenBackVanishes,
     /// A staged commit counts whether or not all its parts are there.

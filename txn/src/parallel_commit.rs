@@ -17,8 +17,9 @@
 //! 2. When the last one is applied the commit is acknowledged, without a second round trip.
 //! 3. Later, many commits together (`resolve`): records become "committed", then the locks go, then the
 //!    records. In this order, or a crash would find a staged record without its intents.
-//! 4. If a part cannot be had, the others are rolled back. The record goes last: only it names the primary's keys, and
-//!    without the intent that is missing it says all the time that nothing has happened.
+//! 4. If a part cannot be had, the others are rolled back: first all versions, then the locks, which name them. The record
+//!    goes last: only it names the primary's keys, and without the intent that is missing it says all the time that nothing
+//!    has happened.
 //! 5. After a restart whoever serves the ranges goes by the rule: `recover` takes back what commits that have not
 //!    happened have written, before anybody can read it.
 //!
@@ -174,16 +175,24 @@ async fn take_back(db: &Arc<TxnDb>, metadata: &CommitMetadata, keys: &[Key]) -> 
     let undone =
         off_thread(move || looked_at.into_iter().map(|key| Undone::read(&at, key, ts)).collect()).await;
     let undone: Vec<Undone> = undone?;
-    db.backend
-        .replicate_by_key(&undone, |undone| {
-            let mut batch = WriteBatch::new();
-            undone.iter().for_each(|write| write.put(&mut batch, ts));
-            let is_here = |intent: &&Key| undone.binary_search_by(|write| write.key.cmp(intent)).is_ok();
-            let gone = metadata.intents.iter().filter(is_here);
-            gone.for_each(|intent| record::delete_lock(&mut batch, intent, ts));
-            batch
-        })
-        .await?;
+    let versions = db.backend.replicate_by_key(&undone, |undone| {
+        let mut batch = WriteBatch::new();
+        undone.iter().for_each(|write| write.put(&mut batch, ts));
+        batch
+    });
+    let locks = db.backend.replicate_by_key(&metadata.intents, |intents| {
+        let mut batch = WriteBatch::new();
+        intents.iter().for_each(|intent| record::delete_lock(&mut batch, intent, ts));
+        batch
+    });
+    // Only its lock names the keys of a part, and after a split they lie in several logs.
+    if db.participant.injected.has(Bug::LocksGoBeforeVersions) {
+        locks.await?;
+        versions.await?;
+    } else {
+        versions.await?;
+        locks.await?;
+    }
     remove_record(db, metadata).await
 }
 

@@ -141,6 +141,47 @@ fn a_rejected_part_takes_the_others_back() {
     assert_eq!((rows(&db), node.intents(), db.gauges().inflight_keys), (vec!["old".to_string(); 4], 0, 0));
 }
 
+/// Rolls back a commit of which one part has split since it was written, while only `survive` proposals get through, and starts
+/// again. Returns the rows, and whether the rollback had ended.
+fn crash_in_rollback(survive: u64, bug: Option<Bug>) -> (Vec<Option<bytes::Bytes>>, bool) {
+    let (keys, engine) = (["a", "b", "c", "m"], MemEngine::new());
+    let (node, db) = start(engine.clone(), Ts(100));
+    node.participant.injected.inject(bug);
+    let mut txn = db.begin(TxnOptions::default());
+    keys.iter().for_each(|k| txn.put(key(k), "new".into()));
+    node.hold(true);
+    let mut commit = Box::pin(txn.commit());
+    assert!((&mut commit).now_or_never().is_none());
+    assert!(node.apply_next() && node.apply_next() && node.reject_next());
+    node.split(b"c");
+    node.hold(false);
+    node.lose_after(survive);
+    assert!(matches!(commit.now_or_never(), Some(Err(Error::DiskFull))));
+    node.run_jobs_until_lost();
+    let has_ended = !node.is_lost();
+    let (node, db) = TestNode::restart(engine, &Limits::default(), node.last_ts());
+    node.run_jobs();
+    assert_eq!(node.intents(), 0, "nothing stays behind");
+    let view = db.view(db.snapshot_ts());
+    (keys.iter().map(|k| block_on(view.get(k.as_bytes())).unwrap()).collect(), has_ended)
+}
+
+#[test]
+fn a_crash_in_the_rollback_of_a_part_that_has_split_leaves_no_row() {
+    let leaves_rows = |bug| {
+        for survive in 1.. {
+            match crash_in_rollback(survive, bug) {
+                (rows, _) if rows.iter().any(Option::is_some) => return true,
+                (_, true) => break,
+                _ => {}
+            }
+        }
+        false
+    };
+    assert!(!leaves_rows(None));
+    assert!(leaves_rows(Some(Bug::LocksGoBeforeVersions)), "versions that no lock names");
+}
+
 /// Rejects a part of a commit whose other part is durable already, and collects garbage.
 fn rows_after_a_rejection(bug: Option<Bug>) -> Vec<String> {
     let (node, db) = start(MemEngine::new(), Ts(100));
