@@ -12,12 +12,14 @@
 //! | `copy` | COPY |
 //! | `follower` | queries that run on another node |
 //! | `dispatch` | hands a plan to its executor |
+//! | `commit_mark` | the outcome of a commit whose response was lost |
 //! | `saga` | saga definitions and logs; the state machine is the crate `sql-saga` |
 //! | `plpgsql` | PL/pgSQL bodies that run statements |
 //! | `explain` | EXPLAIN |
 //!
 //! In each crate's table a module imports only those below it; `tests/layers.rs` checks that.
 
+pub mod commit_mark;
 pub mod copy;
 pub mod dispatch;
 pub mod explain;

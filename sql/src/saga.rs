@@ -10,7 +10,7 @@
 //!    has a line before and one after it, and the same key at every attempt.
 //!
 //! `export` writes definitions as SQL. `upgrade` converts the tables of older builds.
-//! `values` writes and reads what steps hand to each other.
+//! `values` writes and reads what steps hand to each other. `wait` lets a client wait for the end.
 
 pub mod call;
 mod define;
@@ -21,6 +21,7 @@ pub(crate) mod log;
 pub(crate) mod store;
 pub(crate) mod upgrade;
 pub(crate) mod values;
+mod wait;
 
 pub(crate) use define::create;
 pub(crate) use functions::call as call_function;

@@ -8,7 +8,7 @@ mod upgrades;
 use crate::exec::batch;
 use crate::node::{SqlNode, SqlOptions};
 use crate::resources::Engine;
-use crate::{Result, analyze, jobs};
+use crate::{Result, analyze, commit_mark, jobs};
 use futures::future::BoxFuture;
 use std::sync::Arc;
 use txn::TxnDb;
@@ -23,6 +23,7 @@ pub fn start(db: Arc<TxnDb>, options: SqlOptions) -> BoxFuture<'static, Result<A
         jobs::start(&node);
         batch::columnar::start(&node)?;
         analyze::automatic::start(&node);
+        commit_mark::start(&node);
         Ok(node)
     })
 }

@@ -1,6 +1,7 @@
 //! Tests of the crate from outside, one program: it is linked once.
 
 mod cluster_views;
+mod commit_marks;
 mod copy;
 mod dropped_commits;
 mod follower;

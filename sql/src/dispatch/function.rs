@@ -9,7 +9,7 @@ use crate::privilege::need::require_sequence;
 use crate::registry::Registry;
 use crate::types::Datum;
 use crate::words::Privileges;
-use crate::{Oid, Result, SqlError, SqlState, functions, jobs, plpgsql, saga};
+use crate::{Oid, Result, SqlError, SqlState, commit_mark, functions, jobs, plpgsql, saga};
 
 pub(super) async fn run(
     plan: &Plan,
@@ -43,6 +43,12 @@ pub(crate) async fn call_function(
     if function == Oid::RUN_QUERY {
         let [Datum::Text(query)] = &args[..] else { return Err(SqlError::internal("no query to run")) };
         return Box::pin(inner::queried(query, cx)).await.map(all);
+    }
+    if function == commit_mark::MARK {
+        return Box::pin(commit_mark::mark(&args, cx)).await.map(one);
+    }
+    if function == commit_mark::RESOLVE {
+        return Box::pin(commit_mark::resolve(&args, cx)).await.map(one);
     }
     if function.is_of_large_objects() {
         return Box::pin(large_object::call(function, args, cx)).await.map(one);

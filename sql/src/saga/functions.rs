@@ -5,7 +5,7 @@ use super::define::plan_text;
 use super::definition::Definition;
 use super::store::{Fields, int8, oid, run_query, text, timestamp};
 use super::values::Values;
-use super::{export, upgrade};
+use super::{export, upgrade, wait};
 use crate::bind::Names;
 use crate::catalog::sagas::{SAGA_SCHEMA, is_upgraded, no_saga};
 use crate::catalog::{SagaDescriptor, schema_name};
@@ -28,6 +28,7 @@ const SKIP: Oid = Oid(15_023);
 const ABORT: Oid = Oid(15_024);
 const PLAN: Oid = Oid(15_025);
 const EXPORT: Oid = Oid(15_028);
+const WAIT: Oid = Oid(15_029);
 
 /// The statements that depend on the layout of the tables.
 pub(super) struct Statements {
@@ -86,6 +87,7 @@ async fn evaluate(function: Oid, args: Vec<Datum>, cx: &mut ExecContext<'_>) -> 
                 Ok(Datum::text(plan_text(&current(&saga, cx).await?.1)))
             }
             EXPORT => export::script(next(), &caller, cx).await.map(Datum::text),
+            WAIT => wait::wait(next(), next(), caller.role, cx).await,
             _ => Err(SqlError::internal(format!("function {function} runs no statements"))),
         }
     };

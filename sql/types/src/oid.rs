@@ -20,7 +20,7 @@ impl Oid {
     pub const NONE: Oid = Oid(0);
     /// The first OID of a user's object.
     pub const FIRST_USER: Oid = Oid(16384);
-    /// The server's own functions that run statements: those of sagas.
+    /// The server's own functions that run statements: those of sagas and commit marks.
     const RUNNING: std::ops::Range<u32> = 15_020..15_030;
 
     /// Functions of the extension `tablefunc` that run the queries in their arguments.

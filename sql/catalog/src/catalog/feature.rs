@@ -179,6 +179,7 @@ pub const FEATURES: &[Feature] = &[
     },
     // These are not catalog records, so the code that first writes one registers the feature.
     LARGE_OBJECTS_FEATURE,
+    COMMIT_MARKS,
     INDEX_EXPRESSIONS,
     PREPARED_SERIALIZABLE,
     SYSTEM_SETTINGS,
@@ -241,6 +242,9 @@ pub(super) fn require_all<'o>(
 
 /// A build that does not know them would leave them out of copies of databases.
 pub const LARGE_OBJECTS_FEATURE: Feature = Feature { name: "large-objects", is_in: |_, _| false };
+
+/// A build that does not know them could not resolve a commit after a failover, and would never remove them.
+pub const COMMIT_MARKS: Feature = Feature { name: "commit-marks", is_in: |_, _| false };
 
 #[cfg(test)]
 mod tests {

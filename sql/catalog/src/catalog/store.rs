@@ -13,6 +13,7 @@
 //! | of the whole cluster | `table prefix (sid 8, index 0) · name bytes` | see `shared::system`, `shared::secret` |
 //! | job | `table prefix (sid 16, index 0) · id u32` | see `jobs::record` |
 //! | large object | `table prefix (sid 17) · …` | see `large_object::store` |
+//! | commit mark | `table prefix (sid 18) · …` | see `commit_mark` |
 //! | abandoned storage | `table prefix (sid 4, index 0) · first key bytes` | end of the span |
 //!
 //! Objects that all databases share (roles, databases) are stored under database 0. The name row is what makes a name unique:

@@ -1,0 +1,113 @@
+//! Commit marks, by which a client learns the outcome of a COMMIT whose response it has lost.
+//!
+//! `pg_commit_mark` inserts a row with its transaction's other writes. `pg_commit_resolve` waits for that row's lock and reads
+//! it. If there is none, it inserts one that says "aborted", so that the transaction can never commit later. `expiry` removes
+//! old rows.
+//!
+//! | key | value |
+//! |---|---|
+//! | `table prefix (sid 18, index 0) · session role u32 · key bytes` | format byte 1, committed u8, time written i64 little-endian |
+//!
+//! The role is the session's, not the current one: the connection that resolves has not repeated a `SET ROLE`.
+
+mod expiry;
+
+pub use expiry::remove_older;
+pub(crate) use expiry::start;
+
+use crate::catalog::feature::COMMIT_MARKS;
+use crate::exec::access::ExecContext;
+use crate::types::{Datum, now};
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use bytes::Bytes;
+use storage::key::{ColumnOrder, KeyWriter};
+use txn::{Key, TxnOptions, Uncancellable};
+
+pub(crate) const MARK: Oid = Oid(15_026);
+pub(crate) const RESOLVE: Oid = Oid(15_027);
+
+const SID: u64 = 18;
+const FORMAT: u8 = 1;
+/// Room for a UUID and an application's prefix.
+const MAX_KEY_BYTES: usize = 200;
+
+struct CommitMark {
+    is_committed: bool,
+    /// As a `timestamptz`.
+    written: i64,
+}
+
+impl CommitMark {
+    fn encode(&self) -> Bytes {
+        [&[FORMAT, u8::from(self.is_committed)][..], &self.written.to_le_bytes()].concat().into()
+    }
+
+    fn decode(row: &[u8]) -> Result<CommitMark> {
+        match <[u8; 10]>::try_from(row) {
+            Ok([FORMAT, committed @ (0 | 1), written @ ..]) => {
+                Ok(CommitMark { is_committed: committed == 1, written: i64::from_le_bytes(written) })
+            }
+            _ => Err(SqlError::new(SqlState::DATA_CORRUPTED, "a commit mark has an unknown format")),
+        }
+    }
+}
+
+/// `pg_commit_mark(key)`.
+pub(crate) async fn mark(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
+    let key = row_key(args, cx)?;
+    let txn = cx.txn.write(cx.node, "pg_commit_mark()")?;
+    cx.node.options.requirements.require(&COMMIT_MARKS)?;
+    if txn.lock_if_absent(&key, cx.info.lock_timeout()).await.map_err(txn_error)?.is_some() {
+        let error = SqlError::new(SqlState::UNIQUE_VIOLATION, "the key of the commit mark has been used");
+        return Err(error.with_hint("Each attempt of a transaction needs a new key."));
+    }
+    txn.insert(key, CommitMark { is_committed: true, written: now() }.encode(), Oid::NONE.0);
+    Ok(Datum::text(""))
+}
+
+/// `pg_commit_resolve(key)`. It commits a transaction of its own, so its result depends neither on the caller's snapshot nor on
+/// how the caller's transaction ends.
+pub(crate) async fn resolve(args: &[Datum], cx: &mut ExecContext<'_>) -> Result<Datum> {
+    let key = row_key(args, cx)?;
+    cx.txn.check_writable(format_args!("pg_commit_resolve()"))?;
+    let (caller, timeout) = (cx.txn.open(cx.node), cx.info.lock_timeout());
+    // The caller could hold the mark's lock itself, and wait for it forever.
+    if caller.holds_rows() {
+        let message = "pg_commit_resolve() cannot run in a transaction that has written or locked rows";
+        return Err(SqlError::new(SqlState::ACTIVE_SQL_TRANSACTION, message));
+    }
+    cx.node.options.requirements.require(&COMMIT_MARKS)?;
+
+    // The caller does the waiting, so that `pg_blocking_pids` and the deadlock detector see it.
+    let before = caller.savepoint();
+    caller.lock_if_absent(&key, timeout).await.map_err(txn_error)?;
+    caller.rollback_to(before).and_then(|()| caller.release(before)).map_err(txn_error)?;
+
+    let mut txn = cx.node.db.begin(TxnOptions::default());
+    txn.start_statement();
+    if let Some(row) = txn.lock_if_absent(&key, timeout).await.map_err(txn_error)? {
+        return Ok(Datum::Bool(CommitMark::decode(&row)?.is_committed));
+    }
+    txn.insert(key, CommitMark { is_committed: false, written: now() }.encode(), Oid::NONE.0);
+    match Uncancellable::new(txn.commit()).await {
+        Ok(_) => Ok(Datum::Bool(false)),
+        // Locks are hints: the marked transaction has lost its lock and still committed first. The next call sees that.
+        Err(txn::Error::DuplicateKey { key, .. }) => Err(txn_error(txn::Error::WriteConflict { key })),
+        Err(error) => Err(txn_error(error)),
+    }
+}
+
+fn row_key(args: &[Datum], cx: &ExecContext<'_>) -> Result<Key> {
+    let [Datum::Text(name)] = args else {
+        let message = "the key of a commit mark must not be null";
+        return Err(SqlError::new(SqlState::NULL_VALUE_NOT_ALLOWED, message));
+    };
+    if !(1..=MAX_KEY_BYTES).contains(&name.len()) {
+        let message = format!("the key of a commit mark must have 1 to {MAX_KEY_BYTES} bytes");
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+    }
+    let mut key = KeyWriter::table(SID, 0);
+    key.push_u32(cx.info.session_role.0, ColumnOrder::KEY);
+    key.push_bytes(name.as_bytes(), ColumnOrder::KEY);
+    Ok(key.finish().into())
+}

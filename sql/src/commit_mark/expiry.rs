@@ -1,0 +1,67 @@
+//! Removes commit marks after a day. An hourly scan costs less than an index by time, which every commit would write.
+
+use super::{CommitMark, SID};
+use crate::node::SqlNode;
+use crate::types::now;
+use crate::{Result, txn_error};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use storage::key::{prefix_span, table_prefix};
+use txn::{Direction, Isolation, Key, KvBlock, TxnDb, TxnOptions};
+
+const RETENTION: Duration = Duration::from_hours(24);
+const INTERVAL: Duration = Duration::from_hours(1);
+/// A node that never leads for a whole `INTERVAL` must still remove marks, but not while its clients reconnect.
+const FIRST_DELAY: Duration = Duration::from_mins(1);
+/// What one transaction reads.
+const BATCH_ROWS: usize = 1024;
+const BATCH_BYTES: usize = 1 << 20;
+
+/// Removes expired marks until the node stops.
+pub(crate) fn start(node: &Arc<SqlNode>) {
+    let (stops, node) = (node.stops(), Arc::downgrade(node));
+    tokio::spawn(async move {
+        tokio::select! {
+            biased;
+            () = stops => {}
+            () = run(node) => {}
+        }
+    });
+}
+
+async fn run(node: Weak<SqlNode>) {
+    tokio::time::sleep(FIRST_DELAY).await;
+    while let Some(db) = node.upgrade().map(|node| node.db.clone()) {
+        if let Err(error) = remove_older(&db, now() - RETENTION.as_micros() as i64).await {
+            tracing::warn!(%error, "expired commit marks were not removed");
+        }
+        drop(db);
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// Removes the marks that were written before a `timestamptz`, and returns their number.
+pub async fn remove_older(db: &Arc<TxnDb>, cutoff: i64) -> Result<usize> {
+    let (mut rest, mut block, mut removed) = (prefix_span(&table_prefix(SID, 0)), KvBlock::default(), 0);
+    loop {
+        // At this level the commit fails if a key has been used again since it was read.
+        let mut txn = db.begin(TxnOptions { isolation: Isolation::RepeatableRead, ..TxnOptions::default() });
+        txn.start_statement();
+        let mut scan = txn.view().scan(rest.clone(), Direction::Forward);
+        if !scan.next_block(BATCH_ROWS, BATCH_BYTES, &mut block).await.map_err(txn_error)? {
+            return Ok(removed);
+        }
+        drop(scan);
+        for (key, row) in block.iter() {
+            if CommitMark::decode(row)?.written < cutoff {
+                txn.delete(Key::copy_from_slice(key));
+                removed += 1;
+            }
+        }
+        if let Some((last, _)) = block.iter().last() {
+            rest.lo = prefix_span(last).hi;
+        }
+        txn.commit().await.map_err(txn_error)?;
+        tokio::task::yield_now().await;
+    }
+}
