@@ -66,6 +66,7 @@ HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
 FAILOVER_ARGS ?=
 PARTITION_ARGS ?= --workloads lists --transactions 67000 --kills 3 --partitions whole,one-way,ring,whole,one-way,whole,one-way
 SPEED_ARGS ?=
+SDK_ARGS   ?= --slow --transfers 5000 --kills 10
 BACKUP_ARGS ?= --store directory,s3 --missing-limit 5
 # PostgreSQL 15, made by `initdb --locale=C`: the reference of `make kernel-diff`.
 POSTGRES   ?= postgres://postgres@127.0.0.1:5432/postgres
@@ -79,7 +80,7 @@ OLDER      ?=
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
 # is starved of CPU loses its lease.
 NODE_PARTS    := test-sql test-smoke test-diff test-clients test-dumps
-CLUSTER_PARTS := test-follower test-failover test-deploy test-docs
+CLUSTER_PARTS := test-follower test-sdk test-failover test-deploy test-docs
 
 # No target is a file.
 .PHONY: $(shell sed -n 's/^\([a-z][a-z-]*\):.*/\1/p' Makefile)
@@ -88,13 +89,13 @@ help:
 	@echo "make demo       start a temporary server with sample data (make cluster: three nodes)"
 	@echo "make test       everything that CI runs (make test-full: on the release build, with the slow variants)"
 	@echo "make server     the optimized server (make build: with the test and benchmark programs)"
-	@echo "make package    a .deb and a tar.gz in $(DIST)"
+	@echo "make package    a .deb, a tar.gz, the wheel and the npm tarball in $(DIST)"
 	@echo "make bench      pgbench and TPC-H on PhantomDB and its peers"
 	@echo "While you edit (CONTRIBUTING.md):"
 	@echo "make t          Rust tests: CRATE=sql-functions T=name, or IN='--test server' T=name"
 	@echo "make sql        SQL suites on a fresh server: FILE=sqllogic/suites/types"
 	@echo "make quick      all programs, unoptimized"
-	@echo "make lint       rustfmt, clippy, ruff and mypy"
+	@echo "make lint       rustfmt, clippy, ruff, mypy, eslint, tsc and go vet"
 	@echo "tests/README.md lists the parts of make test and the long tests, bench/README.md the benchmarks."
 
 setup: ## only what is missing is installed
@@ -111,8 +112,9 @@ server: setup
 # Line tables lengthen the build, so only the packages get them.
 package: export CARGO_PROFILE_RELEASE_DEBUG = line-tables-only
 package: server
-	@scripts/setup.sh package
+	@scripts/setup.sh package clients
 	packaging/build.sh $(PHANTOMDB) $(DIST)
+	sdk/test/run.sh package $(DIST)
 
 quick: setup
 	$(call cargo,quick,build) --workspace --bins
@@ -134,7 +136,7 @@ demo: server
 cluster: server
 	$(PHANTOMDB) demo --nodes 3
 
-lint: lint-rust lint-scripts
+lint: lint-rust lint-scripts lint-sdk
 
 lint-rust: setup fmt-check
 	$(call cargo,ci,clippy) --workspace --all-targets -- -D warnings
@@ -143,12 +145,16 @@ lint-scripts:
 	@scripts/setup.sh lint
 	scripts/lint.sh
 
+lint-sdk:
+	@scripts/setup.sh sdk
+	sdk/test/run.sh lint
+
 fmt-check:
 	$(CARGO) fmt --all -- --check
 
 test: setup
-	@scripts/setup.sh nextest lint clients deploy
-	@scripts/test.sh $(JOBS) "lint-rust lint-scripts" test-build test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)"
+	@scripts/setup.sh nextest lint clients deploy sdk
+	@scripts/test.sh $(JOBS) "lint-rust lint-scripts lint-sdk" test-build test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)"
 
 test-full:
 	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both DOCS_ARGS=--all-drivers
@@ -195,6 +201,10 @@ test-follower:
 test-clients:
 	@scripts/setup.sh clients
 	$(WITH) --secure -- clients/run.sh lint django sqlalchemy sequelize
+
+test-sdk:
+	@scripts/setup.sh sdk
+	sdk/test/run.sh $(PHANTOMDB)
 
 # Without PostgreSQL's server the original is made here; without pg_dump 15 there is nothing to test with.
 PG_BIN   := /usr/lib/postgresql/15/bin
@@ -339,6 +349,11 @@ grammar-verdicts: ## what PostgreSQL's own grammar says of the statements in sql
 drivers: build
 	@scripts/setup.sh clients
 	$(WITH) --secure -- clients/run.sh
+
+sdk-scenarios: build
+	@scripts/setup.sh sdk
+	sdk/test/run.sh $(PHANTOMDB) $(SDK_ARGS)
+	sdk/test/run.sh $(PHANTOMDB) --install
 
 kernel-diff: build
 	$(WITH) -- $(BIN)/kernel-diff --postgres $(POSTGRES) --inputs $(INPUTS) --accepted sqllogic/kernels/accepted.txt

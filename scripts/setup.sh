@@ -1,11 +1,12 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: nextest, lint, clients, deploy, package, test-package, backups.
+# Each argument adds the tools of one job: nextest, lint, clients, sdk, deploy, package, test-package, backups.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
 jobs=" $* "
 wants() { case $jobs in *" $1 "*) ;; *) return 1 ;; esac; }
+if wants sdk; then jobs="$jobs clients "; fi
 
 missing=""
 # libclang-cpp.so is another library: it comes with LLVM's own tools and does not serve bindgen.
@@ -38,6 +39,16 @@ fi
 if wants clients; then
     command -v npm >/dev/null 2>&1 || missing="$missing nodejs npm"
     command -v pg_config >/dev/null 2>&1 || missing="$missing libpq-dev"
+fi
+if wants sdk && ! go version 2>/dev/null | grep -Eq 'go1\.(2[2-9]|[3-9][0-9])' && [ ! -x "$cache/go/bin/go" ]; then
+    if command -v micromamba >/dev/null 2>&1; then
+        micromamba create -q -y -p "$cache/go" --override-channels -c conda-forge go-nocgo
+    elif command -v go >/dev/null 2>&1; then
+        echo "setup: the Go client needs Go 1.22 or newer; install it, or micromamba, which then fetches it" >&2
+        exit 1
+    else
+        missing="$missing golang-go"
+    fi
 fi
 if wants package; then
     command -v dpkg-shlibdeps >/dev/null 2>&1 || missing="$missing dpkg-dev"

@@ -1,0 +1,63 @@
+package phantomdb
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"slices"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+var (
+	// ErrDeadlineExceeded means that the transaction has not committed, and never will. It comes with the last attempt's error.
+	ErrDeadlineExceeded = errors.New("phantomdb: the transaction did not commit before its deadline")
+	// ErrTransactionAborted means that the function returned nil after one of its statements had failed.
+	ErrTransactionAborted = errors.New("phantomdb: the transaction was rolled back, because its function ignored a failed statement")
+)
+
+// OutcomeUnknownError means that the transaction may have committed. Pass Key to [Client.Resolve] within a day to find out.
+type OutcomeUnknownError struct {
+	// Key is that of the commit mark. It is empty with [TxOptions.NoResolve].
+	Key string
+	// Cause is not unwrapped: a caller that retries on a context's or a connection's error must not match it.
+	Cause error
+}
+
+func (e *OutcomeUnknownError) Error() string {
+	return fmt.Sprintf("phantomdb: the outcome of the commit with the key %q is unknown: %v", e.Key, e.Cause)
+}
+
+// redact replaces pgx's error for a connection string, which can quote a badly escaped password.
+func redact(err error) error {
+	if file := new(fs.PathError); errors.As(err, &file) {
+		return fmt.Errorf("phantomdb: a file in the connection string: %w", file)
+	}
+	return errors.New("phantomdb: the connection string is invalid")
+}
+
+// sqlState is empty for an error that is not the server's.
+func sqlState(err error) string {
+	if server := new(pgconn.PgError); errors.As(err, &server) {
+		return server.Code
+	}
+	return ""
+}
+
+func isConflict(err error) bool {
+	return slices.Contains([]string{"40001", "40P01"}, sqlState(err))
+}
+
+// isLoss reports that the statement's completion is unknown; or that the server has ended the session, or its link to another
+// node has failed.
+func isLoss(err error) bool {
+	return slices.Contains([]string{"40003", "57P01", "57P02", "57P03", "57P05", "08000", "08003", "08006"}, sqlState(err))
+}
+
+func isNetworkError(err error) bool {
+	var network net.Error
+	var unsent interface{ SafeToRetry() bool }
+	return errors.As(err, &network) || errors.As(err, &unsent) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
+}

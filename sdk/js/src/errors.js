@@ -1,0 +1,35 @@
+// The library's own errors. All others are those of pg, the ORM or the application, unchanged.
+
+/** The transaction has not committed, and never will. `cause` is the last attempt's error. */
+export class DeadlineExceeded extends Error {
+  name = 'DeadlineExceeded';
+
+  /** @param {unknown} [cause] */
+  constructor(cause) {
+    super('the transaction did not commit before its deadline', { cause });
+  }
+}
+
+/** The transaction may have committed. Pass `key` to `Client.resolve` within a day to find out. */
+export class OutcomeUnknown extends Error {
+  name = 'OutcomeUnknown';
+
+  /**
+   * @param {string | undefined} key
+   * @param {unknown} [cause]
+   */
+  constructor(key, cause) {
+    super(`the outcome of the commit is unknown${key ? `; its key is ${key}` : ''}`, { cause });
+    /** The key of the commit mark; undefined with `resolve: false`. */
+    this.key = key;
+  }
+}
+
+/** The function returned normally after one of its statements had failed, so the transaction was rolled back. */
+export class TransactionAborted extends Error {
+  name = 'TransactionAborted';
+
+  constructor() {
+    super('the transaction was rolled back, because its function ignored a failed statement');
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Connects to a cluster, or throws pg's error if no node accepts.
+ * @param {string} url Such as `postgresql://app:secret@a:5432,b:5432/shop?sslmode=verify-full&sslrootcert=ca.crt`.
+ * @param {ClientOptions} [options] Other options than ours go to `pg.Pool`.
+ */
+export function connect(url: string, { discover, nodeTimeout, maxStaleness, ...options }?: ClientOptions): Promise<Client>;
+/** @type {WeakMap<Client, Cluster>} */
+export const clusters: WeakMap<Client, Cluster>;
+/** Pools of connections to a cluster. `connect` creates it. */
+export class Client {
+    /**
+     * @param {Cluster} cluster
+     * @param {number} maxStaleness
+     */
+    constructor(cluster: Cluster, maxStaleness: number);
+    /** @type {pg.Pool} For single statements, which are not retried. */
+    pool: pg.Pool;
+    /** @type {pg.Pool} Read-only. Its queries run on a follower if they can. */
+    follower: pg.Pool;
+    sagas: Sagas;
+    /** The given and the discovered addresses. */
+    get nodes(): string[];
+    /**
+     * Runs a function in a transaction that commits at most once, and returns the result of the run that committed.
+     * The function runs again after a conflict or a lost connection. A nested call is a savepoint, and ignores its options.
+     * @template T
+     * @param {(connection: pg.ClientBase) => T | Promise<T>} run
+     * @param {TransactionOptions} [options]
+     * @returns {Promise<T>}
+     */
+    transaction<T>(run: (connection: pg.ClientBase) => T | Promise<T>, options?: TransactionOptions): Promise<T>;
+    /**
+     * Whether the transaction behind an `OutcomeUnknown` has committed. After false it never will.
+     * @param {string} key
+     * @param {number} [timeout] Milliseconds.
+     */
+    resolve(key: string, timeout?: number): Promise<boolean>;
+    /** Waits for the borrowed connections, and closes all. */
+    close(): Promise<void>;
+    #private;
+}
+export type OwnOptions = {
+    /**
+     * Whether to learn the other nodes from `pg_nodes`. The default is true.
+     */
+    discover?: boolean | undefined;
+    /**
+     * Milliseconds for a connection attempt or a probe, and between probes. The default is 5,000.
+     */
+    nodeTimeout?: number | undefined;
+    /**
+     * Milliseconds by which a follower read may be out of date. The default is 0.
+     */
+    maxStaleness?: number | undefined;
+};
+export type ClientOptions = OwnOptions & Omit<pg.PoolConfig, "host" | "port" | "connectionString" | "Client">;
+import { Cluster } from './cluster.js';
+import pg from 'pg';
+import { Sagas } from './sagas.js';
+import type { TransactionOptions } from './transaction.js';

@@ -1,0 +1,74 @@
+/**
+ * An error and those that it wraps. Sequelize wraps pg's in `parent`.
+ * @param {any} error
+ * @returns {any[]}
+ */
+export function causes(error: any): any[];
+declare const Connection_base: typeof import("pg").Client;
+/** pg's client, to the node that the cluster picks. */
+export class Connection extends Connection_base {
+    /**
+     * @param {Cluster} cluster
+     * @param {pg.ClientConfig} [config]
+     * @param {string} [node]
+     */
+    constructor(cluster: Cluster, config?: pg.ClientConfig, node?: string);
+    /** @type {Set<unknown>} What has broken the connection. */
+    failures: Set<unknown>;
+    node: string;
+    /**
+     * @param {any} [callback]
+     * @returns {any}
+     */
+    connect(callback?: any): any;
+    /** Closes the socket, which fails the statements that wait for it. */
+    abort(reason?: string): void;
+    #private;
+}
+export class Cluster {
+    /**
+     * @param {string[]} seeds
+     * @param {pg.ClientConfig} config
+     * @param {{ discover: boolean, nodeTimeout: number }} options
+     */
+    constructor(seeds: string[], config: pg.ClientConfig, { discover, nodeTimeout }: {
+        discover: boolean;
+        nodeTimeout: number;
+    });
+    /** @type {Set<Connection>} */
+    connections: Set<Connection>;
+    isClosed: boolean;
+    nodes: Nodes;
+    nodeTimeout: number;
+    /** Not enumerable, so that logging a client does not show the password. */
+    config: import("pg").ClientConfig;
+    /**
+     * The class that pools instantiate in place of `pg.Client`.
+     * @returns {new (config?: pg.ClientConfig) => Connection}
+     */
+    connectionClass(): new (config?: pg.ClientConfig) => Connection;
+    /**
+     * Repeats `open` while it fails to connect, once for each node.
+     * @template T
+     * @param {() => Promise<T>} open
+     * @returns {Promise<T>}
+     */
+    failover<T>(open: () => Promise<T>): Promise<T>;
+    /**
+     * Runs one statement on a new connection.
+     * @param {string} text
+     * @param {{ values?: unknown[], node?: string, signal?: AbortSignal }} [options]
+     * @returns {Promise<any[]>}
+     */
+    queryOnce(text: string, { values, node, signal }?: {
+        values?: unknown[];
+        node?: string;
+        signal?: AbortSignal;
+    }): Promise<any[]>;
+    requestDiscovery(): void;
+    close(): void;
+    #private;
+}
+import pg from 'pg';
+import { Nodes } from './nodes.js';
+export {};

@@ -1,0 +1,19 @@
+/** The transaction has not committed, and never will. `cause` is the last attempt's error. */
+export class DeadlineExceeded extends Error {
+    /** @param {unknown} [cause] */
+    constructor(cause?: unknown);
+}
+/** The transaction may have committed. Pass `key` to `Client.resolve` within a day to find out. */
+export class OutcomeUnknown extends Error {
+    /**
+     * @param {string | undefined} key
+     * @param {unknown} [cause]
+     */
+    constructor(key: string | undefined, cause?: unknown);
+    /** The key of the commit mark; undefined with `resolve: false`. */
+    key: string | undefined;
+}
+/** The function returned normally after one of its statements had failed, so the transaction was rolled back. */
+export class TransactionAborted extends Error {
+    constructor();
+}

@@ -1,0 +1,19 @@
+/**
+ * An instance whose own pool connects to the client's nodes.
+ * @param {Client} client
+ * @param {import('sequelize').Options} [options] They go to `new Sequelize`.
+ */
+export function createSequelize(client: Client, options?: import("sequelize").Options): Sequelize;
+/**
+ * As `Client.transaction`. Pass the function's argument to each query. Its `afterCommit` hooks run once, after the commit.
+ * @template T
+ * @param {Sequelize} sequelize
+ * @param {(transaction: Transaction) => T | Promise<T>} run
+ * @param {TransactionOptions} [options]
+ * @returns {Promise<T>}
+ */
+export function transaction<T>(sequelize: Sequelize, run: (transaction: Transaction) => T | Promise<T>, options?: TransactionOptions): Promise<T>;
+import type { Client } from './client.js';
+import { Sequelize } from 'sequelize';
+import { Transaction } from 'sequelize';
+import type { TransactionOptions } from './transaction.js';

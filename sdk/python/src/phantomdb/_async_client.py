@@ -1,0 +1,149 @@
+"""The asyncio client. It mirrors `_client`."""
+
+import contextlib
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Any, TypeVar
+
+import psycopg
+from psycopg_pool import AsyncConnectionPool
+from typing_extensions import Self, Unpack
+
+from ._cluster import NODE_TIMEOUT, Cluster, parse
+from ._pool import POOL_SIZE, RECONNECT_SECONDS, follower_params
+from ._sagas import AsyncSagas
+from ._transaction import (
+    TIMEOUT,
+    Attempt,
+    Transaction,
+    TransactionOptions,
+    committing,
+    enclosing_connection,
+    note_rollback,
+    resolve_async,
+)
+
+T = TypeVar("T")
+Function = Callable[[psycopg.AsyncConnection[Any]], Awaitable[T]]
+
+
+class AsyncConnection(psycopg.AsyncConnection[Any]):
+    """Differs from psycopg's only in that it tells the running attempt of a commit or rollback."""
+
+    async def commit(self) -> None:
+        with committing(self):
+            await super().commit()
+
+    async def rollback(self) -> None:
+        note_rollback(self)
+        await super().rollback()
+
+
+def new_pool(cluster: Cluster, size: int, **overrides: Any) -> AsyncConnectionPool[psycopg.AsyncConnection[Any]]:
+    class PooledConnection(AsyncConnection):
+        @classmethod
+        async def connect(cls, *_: Any, **__: Any) -> Self:
+            return await cluster.connect_async(super().connect, autocommit=True, **overrides)
+
+    return AsyncConnectionPool(
+        connection_class=PooledConnection,
+        min_size=1,
+        max_size=size,
+        open=False,
+        reconnect_timeout=RECONNECT_SECONDS,
+        reconnect_failed=AsyncConnectionPool.check,
+    )
+
+
+class AsyncClient:
+    """A pool of connections to a cluster, for one event loop. `connect_async` creates it."""
+
+    def __init__(self, cluster: Cluster, pool_size: int, follower: dict[str, str]) -> None:
+        self._cluster = cluster
+        self._follower_pool = new_pool(cluster, pool_size, **follower)
+        self.pool = new_pool(cluster, pool_size)
+        """psycopg's pool. Its connections are in autocommit mode."""
+        self.sagas = AsyncSagas(self.transaction)
+
+    @property
+    def nodes(self) -> list[str]:
+        """The given and the discovered addresses."""
+        return list(map(str, self._cluster.nodes.all()))
+
+    def connection(self) -> contextlib.AbstractAsyncContextManager[psycopg.AsyncConnection[Any]]:
+        """Borrows a connection for single statements, which are not retried."""
+        return self.pool.connection()
+
+    @contextlib.asynccontextmanager
+    async def follower(self) -> AsyncIterator[psycopg.AsyncConnection[Any]]:
+        """Borrows a read-only connection whose queries run on a follower if they can."""
+        if self._follower_pool.closed and not self.pool.closed:
+            await self._follower_pool.open()
+        async with self._follower_pool.connection() as connection:
+            yield connection
+
+    async def transaction(self, function: Function[T], /, **options: Unpack[TransactionOptions]) -> T:
+        """Runs the function in a transaction that commits at most once, and returns the result of the run that committed.
+
+        The function runs again after a conflict or a lost connection. A nested call is a savepoint, and ignores its options.
+        """
+        enclosing = enclosing_connection(self._cluster)
+        if isinstance(enclosing, psycopg.AsyncConnection):
+            async with enclosing.transaction():
+                return await function(enclosing)
+
+        async def run(attempt: Attempt[T]) -> None:
+            connection = await self.pool.getconn(attempt.deadline - time.monotonic())
+            try:
+                with attempt.using(connection):
+                    await run_on(connection, attempt, function)
+            finally:
+                await self.pool.putconn(connection)
+
+        return await Transaction(self._cluster, options).run_async(run)
+
+    async def resolve(self, key: str, timeout: float = TIMEOUT) -> bool:
+        """Whether the transaction behind an `OutcomeUnknown` has committed. After False it never will."""
+        return await resolve_async(self._cluster, key, time.monotonic() + timeout)
+
+    async def close(self) -> None:
+        await self._follower_pool.close()
+        await self.pool.close()
+        self._cluster.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+
+async def run_on(connection: psycopg.AsyncConnection[Any], attempt: Attempt[T], function: Function[T]) -> None:
+    try:
+        await connection.execute(f"BEGIN; {attempt.setup()}".encode(), prepare=False)
+        attempt.prepare(await function(connection))
+        await connection.commit()
+    except BaseException:
+        # The pool discards a connection that cannot roll back.
+        with contextlib.suppress(psycopg.Error):
+            await connection.rollback()
+        raise
+
+
+async def connect_async(
+    conninfo: str = "",
+    *,
+    pool_size: int = POOL_SIZE,
+    discover: bool = True,
+    node_timeout: float = NODE_TIMEOUT,
+    max_staleness: float = 0,
+    **params: Any,
+) -> AsyncClient:
+    """Connects to a cluster, or raises `psycopg.OperationalError` if no node accepts. `params` go to `psycopg.connect`."""
+    params = parse(conninfo) | params
+    cluster = Cluster(params, discover=discover, node_timeout=node_timeout)
+    # The pool would only log a wrong password, and keep trying.
+    await (await cluster.connect_async(psycopg.AsyncConnection.connect)).close()
+    client = AsyncClient(cluster, pool_size, follower_params(params, max_staleness))
+    await client.pool.open()
+    return client

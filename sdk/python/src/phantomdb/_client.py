@@ -1,0 +1,145 @@
+"""The blocking client."""
+
+import contextlib
+import time
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+import psycopg
+from psycopg_pool import ConnectionPool
+from typing_extensions import Self, Unpack
+
+from ._cluster import NODE_TIMEOUT, Cluster, parse
+from ._pool import POOL_SIZE, RECONNECT_SECONDS, follower_params
+from ._sagas import Sagas
+from ._transaction import (
+    TIMEOUT,
+    Attempt,
+    Transaction,
+    TransactionOptions,
+    committing,
+    enclosing_connection,
+    note_rollback,
+    resolve,
+)
+
+T = TypeVar("T")
+
+
+class Connection(psycopg.Connection[Any]):
+    """Differs from psycopg's only in that it tells the running attempt of a commit or rollback."""
+
+    def commit(self) -> None:
+        with committing(self):
+            super().commit()
+
+    def rollback(self) -> None:
+        note_rollback(self)
+        super().rollback()
+
+
+def new_pool(cluster: Cluster, size: int, **overrides: Any) -> ConnectionPool[psycopg.Connection[Any]]:
+    class PooledConnection(Connection):
+        @classmethod
+        def connect(cls, *_: Any, **__: Any) -> Self:
+            return cluster.connect(super().connect, autocommit=True, **overrides)
+
+    return ConnectionPool(
+        connection_class=PooledConnection,
+        min_size=1,
+        max_size=size,
+        open=False,
+        reconnect_timeout=RECONNECT_SECONDS,
+        reconnect_failed=ConnectionPool.check,
+    )
+
+
+class Client:
+    """A thread-safe pool of connections to a cluster. `connect` creates it."""
+
+    def __init__(self, cluster: Cluster, pool_size: int, follower: dict[str, str]) -> None:
+        self._cluster = cluster
+        self._follower_pool = new_pool(cluster, pool_size, **follower)
+        self.pool = new_pool(cluster, pool_size)
+        """psycopg's pool. Its connections are in autocommit mode."""
+        self.sagas = Sagas(self.transaction)
+        self.pool.open()
+
+    @property
+    def nodes(self) -> list[str]:
+        """The given and the discovered addresses."""
+        return list(map(str, self._cluster.nodes.all()))
+
+    def connection(self) -> contextlib.AbstractContextManager[psycopg.Connection[Any]]:
+        """Borrows a connection for single statements, which are not retried."""
+        return self.pool.connection()
+
+    def follower(self) -> contextlib.AbstractContextManager[psycopg.Connection[Any]]:
+        """Borrows a read-only connection whose queries run on a follower if they can."""
+        if self._follower_pool.closed and not self.pool.closed:
+            self._follower_pool.open()
+        return self._follower_pool.connection()
+
+    def transaction(self, function: Callable[[psycopg.Connection[Any]], T], /, **options: Unpack[TransactionOptions]) -> T:
+        """Runs the function in a transaction that commits at most once, and returns the result of the run that committed.
+
+        The function runs again after a conflict or a lost connection. A nested call is a savepoint, and ignores its options.
+        """
+        enclosing = enclosing_connection(self._cluster)
+        if isinstance(enclosing, psycopg.Connection):
+            with enclosing.transaction():
+                return function(enclosing)
+
+        def run(attempt: Attempt[T]) -> None:
+            connection = self.pool.getconn(attempt.deadline - time.monotonic())
+            try:
+                with attempt.using(connection):
+                    run_on(connection, attempt, function)
+            finally:
+                self.pool.putconn(connection)
+
+        return Transaction(self._cluster, options).run(run)
+
+    def resolve(self, key: str, timeout: float = TIMEOUT) -> bool:
+        """Whether the transaction behind an `OutcomeUnknown` has committed. After False it never will."""
+        return resolve(self._cluster, key, time.monotonic() + timeout)
+
+    def close(self) -> None:
+        self._follower_pool.close()
+        self.pool.close()
+        self._cluster.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+def run_on(connection: psycopg.Connection[Any], attempt: Attempt[T], function: Callable[[psycopg.Connection[Any]], T]) -> None:
+    try:
+        connection.execute(f"BEGIN; {attempt.setup()}".encode(), prepare=False)
+        attempt.prepare(function(connection))
+        connection.commit()
+    except BaseException:
+        # The pool discards a connection that cannot roll back.
+        with contextlib.suppress(psycopg.Error):
+            connection.rollback()
+        raise
+
+
+def connect(
+    conninfo: str = "",
+    *,
+    pool_size: int = POOL_SIZE,
+    discover: bool = True,
+    node_timeout: float = NODE_TIMEOUT,
+    max_staleness: float = 0,
+    **params: Any,
+) -> Client:
+    """Connects to a cluster, or raises `psycopg.OperationalError` if no node accepts. `params` go to `psycopg.connect`."""
+    params = parse(conninfo) | params
+    cluster = Cluster(params, discover=discover, node_timeout=node_timeout)
+    # The pool would only log a wrong password, and keep trying.
+    cluster.connect(psycopg.connect).close()
+    return Client(cluster, pool_size, follower_params(params, max_staleness))

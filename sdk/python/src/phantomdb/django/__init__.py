@@ -1,0 +1,50 @@
+"""A Django database engine that spreads connections over the nodes, and a retrying form of `atomic`."""
+
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+from django.core.exceptions import ImproperlyConfigured
+from django.db import DEFAULT_DB_ALIAS, connections
+from django.db.transaction import atomic
+from typing_extensions import Unpack
+
+from .._errors import TransactionAborted
+from .._transaction import Attempt, Transaction, TransactionOptions
+from .base import DatabaseWrapper
+
+__all__ = ["transaction"]
+
+T = TypeVar("T")
+
+
+def transaction(function: Callable[[], T], /, *, using: str = DEFAULT_DB_ALIAS, **options: Unpack[TransactionOptions]) -> T:
+    """As `Client.transaction`. Inside an `atomic` block it is a savepoint. `on_commit` hooks run once, after the commit."""
+    database = connections[using]
+    if not isinstance(database, DatabaseWrapper):
+        raise ImproperlyConfigured(f'the ENGINE of the database "{using}" must be "phantomdb.django"')
+    if database.in_atomic_block or (database.connection is not None and not database.autocommit):
+        with atomic(using):
+            return function()
+    hooks: list[Any] = []
+
+    def run(attempt: Attempt[T]) -> None:
+        database.ensure_connection()
+        try:
+            with attempt.using(database.connection), atomic(using):
+                with database.cursor() as cursor:
+                    cursor.execute(attempt.setup())
+                result = function()
+                if database.needs_rollback:
+                    raise TransactionAborted
+                attempt.prepare(result)
+                # Django would drop them when the response to COMMIT is lost, and their errors must not cause a retry.
+                hooks[:], database.run_on_commit = database.run_on_commit, []
+        finally:
+            if database.connection is not None and database.connection.closed:
+                database.close()
+
+    result = Transaction(database.cluster, options).run(run)
+    if hooks:
+        database.run_on_commit = hooks
+        database.run_and_clear_commit_hooks()
+    return result

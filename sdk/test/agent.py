@@ -1,0 +1,84 @@
+"""Talks to an agent: a small program that calls one library or ORM hook as an application would.
+
+Requests and responses are lines of JSON with an `id`. The agent serves requests concurrently.
+
+| `op` | Fields | Result |
+|---|---|---|
+| `open` | `url`, `discover`, `node_timeout_ms` | replaces the client; its pool has 16 connections |
+| `transaction` | `steps`, `isolation`, `read_only`, `resolve`, `timeout_ms` | the last step's; also `retries` |
+| `query`, `follower` | `sql` | the first value, as text |
+| `nodes` | | the known addresses |
+| `resolve` | `key` | a boolean |
+| `saga` | `call` (`wait`, `get`, `steps`, `retry`, `skip`, `abort`), `saga` | the state, or the number of steps |
+
+| Step | Does |
+|---|---|
+| `{"sql": …}` | runs a statement, and gives its first value as text |
+| `{"swallow": …}` | runs a statement, and ignores its error |
+| `{"fail": true}` | fails with an error of the application |
+| `{"nested": steps}` | runs steps in a nested transaction, and ignores its error |
+| `{"transfer": [id, source, target]}` | reads two accounts, moves 1 between them, and adds a row to the ledger |
+| `{"saga": name, "args": […], "key": …}` | starts a saga, and gives its ID as text |
+| `{"cancel": true}` | runs `SELECT pg_sleep(3600)`, which the request `cancel` cancels in the language's own way |
+
+A failure has `error` (`deadline`, `unknown`, `aborted`, `application`, `canceled`, a SQLSTATE or `other`), `message` with all its
+causes, and `key` for `unknown`.
+"""
+
+import itertools
+import json
+import subprocess
+import threading
+from concurrent.futures import Future
+from typing import Any
+
+from cluster import PATIENCE
+
+Response = dict[str, Any]
+
+
+class Agent:
+    def __init__(self, command: list[str]) -> None:
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, bufsize=1)
+        self._ids = itertools.count(1)
+        self._pending: dict[int, Future[Response]] = {}
+        self._lock = threading.Lock()
+        threading.Thread(target=self._read, daemon=True).start()
+
+    def send(self, op: str, **fields: object) -> Future[Response]:
+        assert self._process.stdin
+        with self._lock:
+            number = next(self._ids)
+            future = self._pending[number] = Future()
+            print(json.dumps({"id": number, "op": op, **fields}), file=self._process.stdin)
+        return future
+
+    def call(self, op: str, **fields: object) -> Response:
+        return self.send(op, **fields).result(2 * PATIENCE)
+
+    def result(self, op: str, **fields: object) -> Any:
+        response = self.call(op, **fields)
+        assert "error" not in response, response
+        return response.get("result")
+
+    def open(self, url: str, discover: bool = True, node_timeout_ms: int = 30_000) -> None:
+        self.result("open", url=url, discover=discover, node_timeout_ms=node_timeout_ms)
+
+    def begin(self, *steps: object, **options: object) -> Future[Response]:
+        defaults = {"isolation": "serializable", "read_only": False, "resolve": True, "timeout_ms": PATIENCE * 1000}
+        return self.send("transaction", steps=steps, **defaults | options)
+
+    def transaction(self, *steps: object, **options: object) -> Response:
+        return self.begin(*steps, **options).result(2 * PATIENCE)
+
+    def close(self) -> None:
+        self._process.kill()
+        self._process.wait()
+
+    def _read(self) -> None:
+        assert self._process.stdout
+        for line in self._process.stdout:
+            response = json.loads(line)
+            self._pending.pop(response["id"]).set_result(response)
+        for future in list(self._pending.values()):
+            future.set_exception(RuntimeError("the agent has exited"))

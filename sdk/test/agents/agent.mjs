@@ -1,0 +1,101 @@
+// The agent (see ../agent.py) for the JavaScript client and Sequelize.
+import { createInterface } from 'node:readline';
+import { inspect } from 'node:util';
+import { connect } from 'phantomdb';
+import { createSequelize, transaction } from 'phantomdb/sequelize';
+import { DataTypes } from 'sequelize';
+
+const POOL_SIZE = 16;
+const firstValue = (rows) => Object.values(rows[0])[0];
+let client, sequelize, canceler;
+
+class ApplicationError extends Error {}
+
+const driver = {
+  open() {},
+  transaction: (run, options) => client.transaction(run, options),
+  value: async (connection, text) => firstValue((await connection.query(text)).rows),
+  async transfer(connection, [number, source, target]) {
+    for (const [id, change] of [[source, -1], [target, 1]]) {
+      const { rows } = await connection.query('SELECT balance FROM account WHERE id = $1', [id]);
+      await connection.query('UPDATE account SET balance = $1 WHERE id = $2', [rows[0].balance + change, id]);
+    }
+    await connection.query('INSERT INTO ledger (transfer) VALUES ($1)', [number]);
+  },
+};
+
+const orm = {
+  open() {
+    sequelize?.close();
+    sequelize = createSequelize(client, { logging: false, pool: { max: POOL_SIZE }, define: { timestamps: false, freezeTableName: true } });
+    sequelize.define('account', { balance: DataTypes.INTEGER });
+    sequelize.define('ledger', { id: { type: DataTypes.UUID, primaryKey: true, defaultValue: DataTypes.UUIDV4 }, transfer: DataTypes.INTEGER });
+  },
+  async transaction(run, options) {
+    let hookRuns = 0;
+    const result = await transaction(sequelize, (handle) => (handle.afterCommit(() => hookRuns++), run(handle)), options);
+    if (hookRuns !== (options ? 1 : 0)) throw new Error(`the afterCommit hook ran ${hookRuns} times`);
+    return result;
+  },
+  value: async (transaction, text) => firstValue(await sequelize.query(text, { transaction, type: 'SELECT' })),
+  async transfer(transaction, [number, source, target]) {
+    for (const [id, change] of [[source, -1], [target, 1]]) {
+      const account = await sequelize.models.account.findByPk(id, { transaction });
+      await account.update({ balance: account.balance + change }, { transaction });
+    }
+    await sequelize.models.ledger.create({ transfer: number }, { transaction });
+  },
+};
+
+const library = { js: driver, sequelize: orm }[process.argv[2]];
+
+async function runSteps(handle, steps) {
+  let result;
+  for (const step of steps) {
+    if (step.sql) result = await library.value(handle, step.sql);
+    else if (step.swallow) await library.value(handle, step.swallow).catch(() => {});
+    else if (step.fail) throw new ApplicationError();
+    else if (step.nested) await library.transaction((inner) => runSteps(inner, step.nested)).catch(() => {});
+    else if (step.transfer) await library.transfer(handle, step.transfer);
+    else if (step.saga) result = await client.sagas.start(step.saga, step.args, { key: step.key });
+    else if (step.cancel) await library.value(handle, 'SELECT pg_sleep(3600)');
+  }
+  return result;
+}
+
+const operations = {
+  async open({ url, discover, node_timeout_ms: nodeTimeout }) {
+    client?.close();
+    client = undefined;
+    client = await connect(url, { max: POOL_SIZE, discover, nodeTimeout });
+    library.open();
+  },
+  transaction({ steps, isolation, read_only: readOnly, resolve, timeout_ms: timeout }, onRetry) {
+    canceler = new AbortController();
+    const options = { isolation, readOnly, resolve, timeout, onRetry, signal: canceler.signal };
+    return library.transaction((handle) => runSteps(handle, steps), options);
+  },
+  cancel: () => canceler.abort(),
+  query: ({ sql }) => driver.value(client.pool, sql),
+  follower: ({ sql }) => driver.value(client.follower, sql),
+  nodes: () => client.nodes,
+  resolve: ({ key }) => client.resolve(key),
+  async saga({ call, saga }) {
+    const result = await client.sagas[call](String(saga), call === 'wait' ? undefined : 'a test');
+    return Array.isArray(result) ? result.length : (result?.state ?? result);
+  },
+};
+
+function describe(error) {
+  const kinds = { DeadlineExceeded: 'deadline', OutcomeUnknown: 'unknown', TransactionAborted: 'aborted', AbortError: 'canceled' };
+  const kind = error instanceof ApplicationError ? 'application' : (kinds[error.name] ?? (error.parent ?? error).code ?? 'other');
+  return { error: kind, message: inspect(error, { depth: 10 }), key: error.key };
+}
+
+createInterface({ input: process.stdin }).on('line', async (line) => {
+  const request = JSON.parse(line);
+  let retries = 0;
+  const run = async () => ({ result: await operations[request.op](request, () => retries++) });
+  const response = await run().catch(describe);
+  console.log(JSON.stringify({ id: request.id, retries, ...response }));
+}).on('close', () => process.exit());

@@ -1,0 +1,300 @@
+"""The agent (see ../agent.py) for the Python clients, Django and SQLAlchemy."""
+
+import asyncio
+import contextlib
+import inspect
+import json
+import logging
+import sys
+import traceback
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+
+import phantomdb
+import psycopg
+
+POOL_SIZE = 16
+BALANCE = "SELECT balance FROM account WHERE id = %s"
+SET_BALANCE = "UPDATE account SET balance = %s WHERE id = %s"
+NOTE = "INSERT INTO ledger (transfer) VALUES (%s)"
+
+
+class ApplicationError(Exception):
+    pass
+
+
+def client_options(request):
+    return {"discover": request["discover"], "node_timeout": request["node_timeout_ms"] / 1000}
+
+
+def saga_result(value):
+    return len(value) if isinstance(value, list) else getattr(value, "state", value)
+
+
+class Blocking:
+    client = None
+
+    def open(self, request):
+        if self.client:
+            self.client.close()
+        self.client = phantomdb.connect(request["url"], pool_size=POOL_SIZE, **client_options(request))
+
+    def transaction(self, steps, **options):
+        return self.client.transaction(lambda connection: self.run(connection, steps), **options)
+
+    def run(self, handle, steps):
+        result = None
+        for step in steps:
+            match step:
+                case {"sql": text}:
+                    result = self.value(handle, text)
+                case {"swallow": text}:
+                    with contextlib.suppress(Exception):
+                        self.value(handle, text)
+                case {"fail": True}:
+                    raise ApplicationError
+                case {"nested": inner}:
+                    with contextlib.suppress(Exception):
+                        self.transaction(inner)
+                case {"transfer": transfer}:
+                    self.transfer(handle, *transfer)
+                case {"saga": name, "args": args, "key": key}:
+                    result = str(self.client.sagas.start(name, *args, key=key))
+                case {"cancel": True}:
+                    self.sleeping = handle
+                    self.value(handle, "SELECT pg_sleep(3600)")
+        return result
+
+    def value(self, connection, text):
+        return connection.execute(text).fetchone()[0]
+
+    def transfer(self, connection, number, source, target):
+        for account, change in ((source, -1), (target, 1)):
+            (balance,) = connection.execute(BALANCE, [account]).fetchone()
+            connection.execute(SET_BALANCE, [balance + change, account])
+        connection.execute(NOTE, [number])
+
+    def cancel(self, _):
+        self.sleeping.cancel()
+
+    def query(self, request):
+        with self.client.connection() as connection:
+            return self.value(connection, request["sql"])
+
+    def follower(self, request):
+        with self.client.follower() as connection:
+            return self.value(connection, request["sql"])
+
+    def nodes(self, _):
+        return self.client.nodes
+
+    def resolve(self, request):
+        return self.client.resolve(request["key"])
+
+    def call_saga(self, request):
+        reason = [] if request["call"] in ("wait", "get", "steps") else ["a test"]
+        return getattr(self.client.sagas, request["call"])(request["saga"], *reason)
+
+    def saga(self, request):
+        return saga_result(self.call_saga(request))
+
+
+class Async(Blocking):
+    async def open(self, request):
+        if self.client:
+            await self.client.close()
+        self.client = await phantomdb.connect_async(request["url"], pool_size=POOL_SIZE, **client_options(request))
+
+    async def transaction(self, steps, **options):
+        return await self.client.transaction(lambda connection: self.run(connection, steps), **options)
+
+    async def run(self, connection, steps):
+        result = None
+        for step in steps:
+            match step:
+                case {"sql": text}:
+                    result = await self.value(connection, text)
+                case {"swallow": text}:
+                    with contextlib.suppress(Exception):
+                        await self.value(connection, text)
+                case {"fail": True}:
+                    raise ApplicationError
+                case {"nested": inner}:
+                    with contextlib.suppress(Exception):
+                        await self.transaction(inner)
+                case {"transfer": [number, source, target]}:
+                    for account, change in ((source, -1), (target, 1)):
+                        await connection.execute(
+                            SET_BALANCE, [await self.value(connection, BALANCE, [account]) + change, account]
+                        )
+                    await connection.execute(NOTE, [number])
+                case {"saga": name, "args": args, "key": key}:
+                    result = str(await self.client.sagas.start(name, *args, key=key))
+                case {"cancel": True}:
+                    self.sleeping = asyncio.current_task()
+                    await self.value(connection, "SELECT pg_sleep(3600)")
+        return result
+
+    async def value(self, connection, text, params=None):
+        return (await (await connection.execute(text, params)).fetchone())[0]
+
+    async def cancel(self, _):
+        self.sleeping.cancel()
+
+    async def query(self, request):
+        async with self.client.connection() as connection:
+            return await self.value(connection, request["sql"])
+
+    async def follower(self, request):
+        async with self.client.follower() as connection:
+            return await self.value(connection, request["sql"])
+
+    async def resolve(self, request):
+        return await self.client.resolve(request["key"])
+
+    async def saga(self, request):
+        return saga_result(await self.call_saga(request))
+
+
+def sqlalchemy_agent():
+    import phantomdb.sqlalchemy
+    from sqlalchemy import orm, text
+
+    class Base(orm.DeclarativeBase):
+        pass
+
+    class Account(Base):
+        __tablename__ = "account"
+        id: orm.Mapped[int] = orm.mapped_column(primary_key=True)
+        balance: orm.Mapped[int]
+
+    class Entry(Base):
+        __tablename__ = "ledger"
+        id: orm.Mapped[uuid.UUID] = orm.mapped_column(primary_key=True, default=uuid.uuid4)
+        transfer: orm.Mapped[int]
+
+    class Agent(Blocking):
+        def open(self, request):
+            if self.client:
+                self.engine.dispose()
+            super().open(request)
+            self.engine = phantomdb.sqlalchemy.create_engine(self.client, pool_size=POOL_SIZE, max_overflow=0)
+
+        def transaction(self, steps, **options):
+            return phantomdb.sqlalchemy.transaction(self.engine, lambda session: self.run(session, steps), **options)
+
+        def value(self, session, statement):
+            return session.scalar(text(statement))
+
+        def transfer(self, session, number, source, target):
+            session.get_one(Account, source).balance -= 1
+            session.get_one(Account, target).balance += 1
+            session.add(Entry(transfer=number))
+
+    return Agent()
+
+
+def django_agent():
+    import django
+    from django.conf import settings
+
+    settings.configure(DATABASES={"default": {"ENGINE": "phantomdb.django", "NAME": "postgres"}})
+    django.setup()
+    import phantomdb.django
+    from django.db import connection, models, transaction
+    from phantomdb._cluster import parse
+
+    class Account(models.Model):
+        id = models.IntegerField(primary_key=True)
+        balance = models.IntegerField()
+
+        class Meta:
+            app_label, db_table = "bank", "account"
+
+    class Entry(models.Model):
+        id = models.UUIDField(primary_key=True, default=uuid.uuid4)
+        transfer = models.IntegerField()
+
+        class Meta:
+            app_label, db_table = "bank", "ledger"
+
+    class Agent(Blocking):
+        def open(self, request):
+            params = parse(request["url"])
+            names = {"HOST": "host", "PORT": "port", "USER": "user", "PASSWORD": "password", "NAME": "dbname"}
+            self.settings = {name: params.pop(param, "") for name, param in names.items()}
+            self.settings["OPTIONS"] = params | client_options(request)
+            connection.close()
+            connection.settings_dict = connection.settings_dict | self.settings
+            connection.ensure_connection()
+
+        def transaction(self, steps, **options):
+            if connection.settings_dict["OPTIONS"] is not self.settings["OPTIONS"]:
+                connection.close()
+                connection.settings_dict = connection.settings_dict | self.settings
+            hook_runs, is_outermost = [], not connection.in_atomic_block
+
+            def function():
+                transaction.on_commit(lambda: hook_runs.append(1))
+                return self.run(None, steps)
+
+            result = phantomdb.django.transaction(function, **options)
+            assert len(hook_runs) == is_outermost, f"the on_commit hook ran {len(hook_runs)} times"
+            return result
+
+        def value(self, _, text):
+            with connection.cursor() as cursor:
+                cursor.execute(text)
+                return cursor.fetchone()[0]
+
+        def transfer(self, _, number, source, target):
+            for key, change in ((source, -1), (target, 1)):
+                account = Account.objects.get(pk=key)
+                account.balance += change
+                account.save()
+            Entry.objects.create(transfer=number)
+
+    return Agent()
+
+
+def describe(error):
+    kinds = {
+        phantomdb.DeadlineExceeded: "deadline",
+        phantomdb.OutcomeUnknown: "unknown",
+        phantomdb.TransactionAborted: "aborted",
+        ApplicationError: "application",
+        asyncio.CancelledError: "canceled",
+        psycopg.errors.QueryCanceled: "canceled",
+    }
+    kind = kinds.get(type(error)) or getattr(error.__cause__ or error, "sqlstate", None) or "other"
+    return {"error": kind, "message": "".join(traceback.format_exception(error)), "key": getattr(error, "key", None)}
+
+
+async def serve(agent, request):
+    retries, args, options = [], request, {}
+    if request["op"] == "transaction":
+        args = request["steps"]
+        options = {name: request[name] for name in ("isolation", "read_only", "resolve")}
+        options |= {"timeout": request["timeout_ms"] / 1000, "on_retry": retries.append}
+    method = getattr(agent, request["op"])
+    try:
+        call = method(args, **options) if inspect.iscoroutinefunction(method) else asyncio.to_thread(method, args, **options)
+        response = {"result": await call}
+    except (Exception, asyncio.CancelledError) as error:
+        response = describe(error)
+    print(json.dumps({"id": request["id"], "retries": len(retries), **response}), flush=True)
+
+
+async def main(agent):
+    asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(2 * POOL_SIZE))
+    tasks = set()
+    while line := await asyncio.to_thread(sys.stdin.readline):
+        tasks.add(task := asyncio.create_task(serve(agent, json.loads(line))))
+        task.add_done_callback(tasks.discard)
+
+
+if __name__ == "__main__":
+    # Every broken connection would be a warning.
+    logging.disable(logging.WARNING)
+    agents = {"python": Blocking, "python-async": Async, "django": django_agent, "sqlalchemy": sqlalchemy_agent}
+    asyncio.run(main(agents[sys.argv[1]]()))

@@ -1,0 +1,96 @@
+#!/bin/sh
+# Tests the client libraries. Python and JavaScript are installed outside the checkout, from the packages that a user would get.
+#
+#   run.sh PHANTOMDB [OPTIONS]   the scenarios; see main.py
+#   run.sh lint                  linters and type checkers; with UPDATE_GOLDEN=1 it rewrites sdk/js/types
+#   run.sh package DIRECTORY     the wheel and the npm tarball
+set -eu
+: "${1:?usage: run.sh PHANTOMDB [OPTIONS] | lint | package DIRECTORY}"
+root=$(cd "$(dirname "$0")/../.." && pwd)
+sdk=$root/sdk
+tools=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
+cache=$tools/sdk
+export PATH="$tools/go/bin:$PATH" PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1
+mkdir -p "$cache/js"
+
+# Runs the command $1 unless the files after it are as they were at its last success.
+if_changed() {
+    step=$1
+    shift
+    sum=$(find "$@" -type f -exec cksum {} + | sort | cksum)
+    [ "$sum" != "$(cat "$cache/$step.sum" 2>/dev/null)" ] || return 0
+    $step
+    echo "$sum" >"$cache/$step.sum"
+}
+pip() {
+    "$cache/venv/bin/pip" --version >/dev/null 2>&1 || python3 -m venv --clear "$cache/venv"
+    "$cache/venv/bin/pip" -q "$@"
+}
+wheel() { pip wheel --no-deps --wheel-dir "$1" "$sdk/python"; }
+tarball() { (cd "$root" && npm pack --silent --pack-destination "$1"); }
+
+install_python() {
+    rm -rf "$cache/wheel"
+    wheel "$cache/wheel"
+    pip install -r "$sdk/test/requirements.txt" "$cache"/wheel/*.whl
+    pip install --no-deps --force-reinstall "$cache"/wheel/*.whl
+}
+install_js() (
+    cd "$cache/js"
+    mv "$(tarball "$PWD")" phantomdb.tgz
+    cp "$sdk/test/package.json" .
+    rm -rf node_modules/phantomdb node_modules/.package-lock.json
+    npm install --loglevel=error --no-package-lock --prefer-offline --ignore-scripts --no-audit --no-fund
+)
+install() {
+    if_changed install_python "$sdk/python" "$sdk/test/requirements.txt"
+    if_changed install_js "$sdk/js" "$root/package.json" "$sdk/test/package.json"
+    cp "$sdk/test/agents/agent.mjs" "$cache/js"
+}
+
+lint_js() (
+    cd "$cache/js"
+    rm -rf src types
+    cp -R "$sdk/js/src" "$sdk/js/tsconfig.json" "$root/clients/node/eslint.config.mjs" .
+    node_modules/.bin/eslint src agent.mjs
+    node_modules/.bin/tsc
+    if [ -n "${UPDATE_GOLDEN:-}" ]; then
+        rm -rf "$sdk/js/types"
+        cp -R types "$sdk/js"
+    fi
+    diff -r types "$sdk/js/types" || { echo "sdk/js/types is out of date: run this with UPDATE_GOLDEN=1" >&2; exit 1; }
+)
+lint_go() (
+    cd "$sdk/go"
+    ! gofmt -l . | grep . || exit 1
+    go vet ./...
+)
+# $1 is a subcommand of cargo.
+cargo_sdk() (
+    cd "$sdk/rust"
+    subcommand=$1
+    shift
+    CARGO_TARGET_DIR=$cache/rust cargo "$subcommand" --quiet --locked -j1 --all-features "$@"
+)
+
+case $1 in
+    lint)
+        install
+        "$cache/venv/bin/mypy" --strict --cache-dir "$cache/mypy" "$sdk/python/src" "$sdk"/test/*.py
+        lint_js
+        lint_go
+        cargo fmt --manifest-path "$sdk/rust/Cargo.toml" -- --check
+        cargo_sdk clippy --all-targets -- -D warnings
+        ;;
+    package)
+        mkdir -p "${2:?usage: run.sh package DIRECTORY}"
+        wheel "$2"
+        tarball "$(realpath "$2")"
+        ;;
+    *)
+        install
+        (cd "$sdk/go" && go build -buildvcs=false -o "$cache/go-agent" ./internal/agent)
+        cargo_sdk build --example agent
+        exec "$cache/venv/bin/python" "$sdk/test/main.py" "$cache" "$@"
+        ;;
+esac
