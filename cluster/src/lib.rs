@@ -40,6 +40,7 @@ pub mod net;
 pub mod node;
 pub mod proto;
 pub mod ranges;
+pub mod rpc;
 pub mod snapshot;
 pub mod transport;
 pub mod tso;

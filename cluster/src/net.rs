@@ -23,6 +23,7 @@ mod link;
 mod peers;
 mod port;
 mod request;
+mod rpc;
 mod stream;
 mod timers;
 mod tls;
@@ -40,7 +41,7 @@ use tokio::sync::{oneshot, watch};
 use crate::limits::CLIENT_LINK_TIMEOUT;
 use crate::members::Profile;
 use crate::snapshot::Inbox;
-use crate::{Env, Node, NodeId};
+use crate::{Env, Node, NodeId, Term};
 pub use connection_limit::{ConnectionLimit, ConnectionPermit};
 pub use features::FeatureGateError;
 pub use identity::{ClusterId, Identity, Security};
@@ -67,6 +68,8 @@ pub trait Host: Send + Sync + 'static {
     fn client(&self, link: Link);
     /// The leader has statements to run here.
     fn query(&self, link: Link);
+    /// A node that takes this one for the meta leader of `term` wants a channel (`Net::open_channel`). Dropping the link refuses.
+    fn rpc(&self, _link: Link, _from: NodeId, _term: Term) {}
     /// The format features that this node's directory names: the first node may have had them before its cluster.
     fn needs(&self) -> Vec<String>;
 }

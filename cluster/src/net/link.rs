@@ -43,6 +43,7 @@ pub(super) enum Purpose {
     Request,
     Client,
     Query,
+    Rpc,
 }
 
 #[derive(Serialize, Deserialize)]

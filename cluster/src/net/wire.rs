@@ -21,7 +21,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use super::legacy::LegacyPayload;
 use super::link::Link;
 
-const HEADER: usize = 8;
+pub(super) const HEADER: usize = 8;
 /// Above the entries that one group can have for a follower in one iteration, and above the largest row.
 pub(super) const MAX_LENGTH: usize = 256 << 20;
 /// Of hellos, requests and heartbeats.

@@ -1,0 +1,92 @@
+use super::*;
+use crate::proto::rpc::Open;
+use prost::Message as _;
+
+/// Keeps what is sent until the test delivers it.
+#[derive(Default)]
+struct Held(Mutex<Vec<Envelope>>);
+
+impl Wire for Held {
+    fn send(&self, envelope: Envelope) {
+        self.0.lock().push(envelope);
+    }
+
+    fn spawn(&self, work: BoxFuture<'static, ()>) {
+        tokio::spawn(work);
+    }
+}
+
+fn end() -> (Arc<Channel>, Arc<Held>) {
+    let wire = Arc::new(Held::default());
+    (Channel::new(NodeId(1), wire.clone()), wire)
+}
+
+fn deliver(from: &Held, to: &Arc<Channel>) {
+    let envelopes = std::mem::take(&mut *from.0.lock());
+    envelopes.into_iter().for_each(|envelope| to.receive(envelope));
+}
+
+/// Echoes even numbers and never answers odd ones. Logs each start and each drop.
+#[derive(Default)]
+struct Echo(Arc<Mutex<Vec<String>>>);
+
+struct LogsDrop(Arc<Mutex<Vec<String>>>, u64);
+
+impl Drop for LogsDrop {
+    fn drop(&mut self) {
+        self.0.lock().push(format!("end {}", self.1));
+    }
+}
+
+impl Handler for Echo {
+    fn handle(&self, _: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
+        let (log, number) = (self.0.clone(), Open::decode(body.clone()).unwrap().term);
+        Box::pin(async move {
+            log.lock().push(format!("start {number}"));
+            let _guard = LogsDrop(log, number);
+            if number % 2 == 1 {
+                std::future::pending::<()>().await;
+            }
+            body
+        })
+    }
+}
+
+#[tokio::test]
+async fn a_cancel_takes_effect_before_the_request_behind_it() {
+    let ((caller, calls), (callee, responses), echo) = (end(), end(), Arc::new(Echo::default()));
+    callee.serve(Service::Txn, echo.clone());
+    drop(caller.call(Service::Txn, &Open { term: 1 }));
+    let second = caller.call(Service::Txn, &Open { term: 2 });
+    deliver(&calls, &callee);
+    assert_eq!(*echo.0.lock(), ["start 1", "end 1", "start 2", "end 2"]);
+    deliver(&responses, &caller);
+    assert_eq!(Open::decode(second.await.unwrap()).unwrap().term, 2);
+}
+
+#[tokio::test]
+async fn requests_wait_for_their_service_in_order() {
+    let ((caller, calls), (callee, responses), echo) = (end(), end(), Arc::new(Echo::default()));
+    caller.notify(Service::Sql, &Open { term: 2 });
+    drop(caller.call(Service::Sql, &Open { term: 4 }));
+    caller.notify(Service::Sql, &Open { term: 6 });
+    deliver(&calls, &callee);
+    callee.serve(Service::Sql, echo.clone());
+    assert_eq!(*echo.0.lock(), ["start 2", "end 2", "start 6", "end 6"]);
+    assert!(responses.0.lock().is_empty());
+}
+
+#[tokio::test]
+async fn closing_fails_calls_and_drops_handlers() {
+    let ((caller, calls), (callee, _), echo) = (end(), end(), Arc::new(Echo::default()));
+    callee.serve(Service::Txn, echo.clone());
+    let call = caller.call(Service::Txn, &Open { term: 1 });
+    caller.notify(Service::Txn, &Open { term: 3 });
+    deliver(&calls, &callee);
+    callee.close();
+    callee.closed().await;
+    assert_eq!(*echo.0.lock(), ["start 1", "start 3", "end 1", "end 3"]);
+    caller.receive(Envelope { kind: 99, ..Envelope::default() });
+    assert_eq!(call.await, Err(Closed));
+    assert_eq!(caller.call(Service::Txn, &Open { term: 2 }).wait(), Err(Closed));
+}
