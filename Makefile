@@ -194,6 +194,7 @@ test-failover:
 	$(BIN)/system-tests failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
 	$(BIN)/system-tests failover --binary $(PHANTOMDB) --faults manual --rounds 1 --rate 200
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
+	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --spread --workloads lists,bank --kills 1
 
 test-follower:
 	$(SQLLOGIC) --nodes 3 --through follower --protocol $(PROTOCOL) sqllogic/suites

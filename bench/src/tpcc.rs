@@ -55,7 +55,7 @@ pub fn describe(error: &tokio_postgres::Error) -> String {
 /// Opens a connection; its traffic runs on the runtime until the client is dropped.
 pub async fn connect(target: &Target) -> Result<Client, tokio_postgres::Error> {
     let mut config = tokio_postgres::Config::new();
-    config.host(&target.host).port(target.port).user(&target.user).dbname(&target.database);
+    config.host(&target.host).port(target.next_port()).user(&target.user).dbname(&target.database);
     if let Some(password) = &target.password {
         config.password(password);
     }

@@ -8,7 +8,7 @@
 //! In a cluster, `elect` wins the meta group and then all others, and `lease_state` begins and ends the lease. The leader
 //! tracks its followers (`follow_up`, `catch_up`), changes membership (`replicas`), and steps down when replication stalls
 //! (`stall_check`). Followers install snapshots (`install`). Timers skip idle ranges (`quiesce`). `recover` handles the loss of
-//! a majority.
+//! a majority. The leaseholder may `delegate` the leadership of a range to a follower, which leads it as a `gateway`.
 //!
 //! Order that must hold: log durable -> votes and acknowledgements leave; log durable -> engine applied -> handler notified ->
 //! proposer acknowledged; and for dropping log entries: engine durable -> log truncated. An error of `advance` leaves memory
@@ -19,11 +19,14 @@
 
 mod append;
 mod apply;
+mod apply_states;
 mod catch_up;
 mod cut;
+mod delegate;
 mod disk;
 mod elect;
 mod follow_up;
+mod gateway;
 mod install;
 mod lease_state;
 mod open;
@@ -35,23 +38,25 @@ mod stall_check;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use raft::eraftpb::Entry;
-use storage::engine::{AnyEngine, RangeId, WriteBatch};
+use storage::engine::{AnyEngine, ApplyState, RangeId, WriteBatch};
 use storage::log::RaftLog;
 
 use crate::command::{Command, Split};
 use crate::descriptor::Role;
 use crate::group::{Group, Leadership, Origin, SharedLog};
 use crate::keys::META;
+use crate::members::MemberState;
 use crate::metrics::Counters;
 use crate::snapshot::{AppliedIndexes, Inbox};
 use crate::transport::{Frame, Transport};
 use crate::{
-    Applied, Env, Liveness, Members, NodeId, ProposeError, RangeHandler, Ranges, ReserveOptions, Result,
-    Route, SplitAt, Term, Tso,
+    Applied, Env, Lease, Liveness, Members, NodeId, ProposeError, RangeHandler, Ranges, ReserveOptions,
+    Result, Route, SplitAt, Term, Tso,
 };
 pub(crate) use disk::durable_indexes;
 pub use follow_up::{Follower, Followers};
@@ -74,6 +79,42 @@ pub enum Event<W> {
         route: Route,
         at: SplitAt,
         child: RangeId,
+        waiter: W,
+    },
+    /// See [`Leader::delegate`](crate::Leader::delegate).
+    Delegate {
+        term: Term,
+        range: RangeId,
+        to: NodeId,
+        waiter: W,
+    },
+    /// See [`Leader::reclaim`](crate::Leader::reclaim).
+    Reclaim {
+        term: Term,
+        range: RangeId,
+        waiter: W,
+    },
+    /// The node is a gateway under this [`Lease::epoch`]; an earlier epoch ends.
+    BeginEpoch(Arc<Lease>),
+    /// [`Lease::end`] has been called on an epoch.
+    EpochEnded,
+    /// See [`Gateway::accept`](crate::Gateway::accept).
+    Accept {
+        epoch: Arc<Lease>,
+        range: RangeId,
+        waiter: W,
+    },
+    /// See [`Gateway::give_back`](crate::Gateway::give_back).
+    GiveBack {
+        epoch: Arc<Lease>,
+        range: RangeId,
+        waiter: W,
+    },
+    /// A gateway's proposal, validated in `epoch`.
+    ProposeInEpoch {
+        epoch: Arc<Lease>,
+        route: Route,
+        batch: WriteBatch,
         waiter: W,
     },
     /// The timestamp oracle comes close to its limit.
@@ -108,6 +149,9 @@ impl<W> Event<W> {
         match self {
             Event::Propose { waiter, .. } | Event::Split { waiter, .. } => Some(waiter),
             Event::Reach { waiter, .. } | Event::Install { waiter, .. } => Some(waiter),
+            Event::Delegate { waiter, .. } | Event::Reclaim { waiter, .. } => Some(waiter),
+            Event::Accept { waiter, .. } | Event::GiveBack { waiter, .. } => Some(waiter),
+            Event::ProposeInEpoch { waiter, .. } => Some(waiter),
             _ => None,
         }
     }
@@ -155,6 +199,12 @@ pub enum InjectedBug {
     UnionOfVoters,
     /// There is no reserve, and a full disk releases log only after a checkpoint.
     TruncationNeedsCheckpoint,
+    /// A gateway takes a proposal whichever epoch it was validated in, so also after it has lost the range and won it again.
+    EpochUnchecked,
+    /// A lease is released while gateways may still rely on it.
+    ReleaseBeforeGrantsExpire,
+    /// A reclaimed range is served as soon as it is won.
+    ReclaimBeforeApplied,
 }
 
 /// What a driver is made of.
@@ -191,9 +241,33 @@ pub struct Shared {
     /// Empty unless this node leads.
     pub followers: ArcSwap<Followers>,
     pub(crate) counters: Counters,
+    apply_states: apply_states::ApplyStates,
+    needs_all_ranges: AtomicBool,
 }
 
 impl Shared {
+    /// How far a range is applied. Includes an entry before the handler is notified of it.
+    pub fn apply_state(&self, range: RangeId) -> Option<ApplyState> {
+        self.apply_states.get(range)
+    }
+
+    /// The reply to [`Event::Reach`], if the handler has been notified of all of it already.
+    pub fn reached(&self, applied_indexes: &AppliedIndexes) -> Option<Applied> {
+        self.apply_states.reached(applied_indexes)
+    }
+
+    /// At the leaseholder: whether a follower is a live, active voter that has caught up and has room on its disk.
+    pub fn can_lead(&self, follower: NodeId) -> bool {
+        self.followers.load().get(&follower).is_some_and(|follower| follower.is_caught_up())
+            && self.members.get(follower).is_some_and(|member| member.state == MemberState::Active)
+            && self.ranges.get(META).is_some_and(|meta| meta.nodes(&[Role::Voter]).contains(&follower))
+    }
+
+    /// See [`Leader::needs_all_ranges`](crate::Leader::needs_all_ranges).
+    pub fn needs_all_ranges(&self) -> bool {
+        self.needs_all_ranges.load(SeqCst)
+    }
+
     /// Whether `node`, this one, has its place, so that another node may be stopped: it has caught up, and has its vote in
     /// every range or is not about to get one. The first three nodes wait for each other: until they vote the cluster would not
     /// survive its first node.
@@ -218,6 +292,8 @@ pub struct Driver<W> {
     shared: Arc<Shared>,
     groups: BTreeMap<RangeId, Group<W>>,
     lease_state: LeaseState,
+    delegations: delegate::Delegations<W>,
+    gateway: gateway::GatewayState<W>,
     timers: elect::Timers,
     /// Snapshots in transit to followers, or just arrived there.
     transfers: BTreeMap<NodeId, follow_up::Transfer>,
@@ -278,6 +354,16 @@ impl<W> Driver<W> {
             Event::Split { term, route, at, child, waiter } => {
                 self.offer(term, route, Command::Split(Split { at, child }), waiter);
             }
+            Event::Delegate { term, range, to, waiter } => self.delegate(term, range, to, waiter),
+            Event::Reclaim { term, range, waiter } => self.reclaim(term, range, waiter),
+            Event::BeginEpoch(epoch) => self.begin_epoch(epoch),
+            Event::EpochEnded => self.check_epoch(),
+            Event::Accept { epoch, range, waiter } => self.accept(&epoch, range, waiter),
+            Event::GiveBack { epoch, range, waiter } => self.give_back(&epoch, range, waiter),
+            Event::ProposeInEpoch { epoch, route, batch, waiter } => match self.is_epoch(&epoch) {
+                true => self.admit(route, Command::Write(batch), waiter),
+                false => self.reply(Origin::Client(waiter), Err(ProposeError::LeadershipLost)),
+            },
             Event::RaiseTsoLimit => self.raise_tso_limit(),
             Event::Durable(ranges) => self.work.durable = ranges,
             Event::Tick => self.tick(),
@@ -318,8 +404,9 @@ impl<W> Driver<W> {
         loop {
             self.collect();
             // A leader has clients waiting for what is committed, a follower has its leader waiting for the sync.
-            let acknowledges =
-                self.work.task.must_sync() && matches!(self.lease_state, LeaseState::Following);
+            let acknowledges = self.work.task.must_sync()
+                && matches!(self.lease_state, LeaseState::Following)
+                && !self.gateway.has_ranges();
             if !self.work.iteration.is_empty() || !self.work.commits.is_empty() && !acknowledges {
                 self.apply()?;
                 return Ok(Step::Applied);
@@ -361,14 +448,19 @@ impl<W> Driver<W> {
 
     /// A proposal from above.
     fn offer(&mut self, term: Term, route: Route, command: Command, waiter: W) {
-        self.watch_disk();
         let any_term = self.injected == Some(InjectedBug::TermUnchecked);
+        match self.lease().is_some_and(|lease| any_term || lease.term() == term) {
+            true => self.admit(route, command, waiter),
+            false => self.reply(Origin::Client(waiter), Err(ProposeError::LeadershipLost)),
+        }
+    }
+
+    /// A proposal of this node's lease or epoch.
+    fn admit(&mut self, route: Route, command: Command, waiter: W) {
+        self.watch_disk();
         let names_files = matches!(&command, Command::Write(batch) if batch.is_load())
             && self.injected != Some(InjectedBug::FilesByName);
         let rejected = match self.groups.get(&route.range).map(|group| group.leadership) {
-            _ if !self.lease().is_some_and(|lease| any_term || lease.term() == term) => {
-                ProposeError::LeadershipLost
-            }
             _ if names_files && self.network.is_some() => ProposeError::LocalFiles,
             // After a recovery the allocator of ids may know less than the ranges do.
             _ if matches!(&command, Command::Split(split) if self.groups.contains_key(&split.child)) => {

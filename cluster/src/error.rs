@@ -79,6 +79,9 @@ pub enum ProposeError {
     /// The lease under which the batch was validated is over: it must not be retried.
     #[error("this node has lost leadership")]
     LeadershipLost,
+    /// The range has to stay at the meta leader, or the other node cannot lead it now.
+    #[error("the leadership of the range cannot move to that node now")]
+    CannotDelegate,
     /// The batch names files, which only this node has, and the range has other replicas.
     #[error("files cannot be loaded into a range that is replicated")]
     LocalFiles,

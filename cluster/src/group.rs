@@ -3,10 +3,11 @@
 //! A group is a pure machine. Proposals, messages and `campaign` step it; `collect` moves what it wants done (entries to write,
 //! hard state, committed entries, messages) into the driver's task; `persisted` and `applied` notify it that the driver has
 //! done so. It is never ticked: the driver says when to campaign (`vote`) and when to look after followers (`followers`), and
-//! a group that nobody speaks to costs nothing.
+//! a group that nobody speaks to costs nothing. A gateway's heartbeats `report` on the followers to the meta leader.
 
 mod followers;
 mod logger;
+mod report;
 mod store;
 mod vote;
 
@@ -23,6 +24,7 @@ use crate::{Error, NodeId, ProposeError, Result};
 
 pub(crate) use store::{GroupLog, SharedLog, from_raft, to_raft};
 use vote::Candidacy;
+pub(crate) use vote::Transfer;
 
 /// Ticks are required by the library's configuration; nothing ticks.
 const ELECTION_TICKS: usize = 10;
@@ -58,9 +60,9 @@ pub(crate) struct Waiting<W> {
 pub(crate) enum Leadership {
     /// Not leader, or the first entry of the term is not applied yet.
     None,
-    /// Everything before this leader's term is applied.
+    /// Everything before this leader's term is applied. It takes no proposals yet, or no more.
     Begun,
-    /// It takes the proposals of the node's lease.
+    /// It takes the proposals of the node's lease or epoch.
     Served,
 }
 
@@ -70,6 +72,7 @@ pub(crate) struct Group<W> {
     /// Every replica holds the log up to here, as the leader said last.
     pub(crate) retained: u64,
     candidacy: Candidacy,
+    reports: report::Reports,
     /// The driver has the group on its list of those with something to do.
     pub(crate) queued: bool,
     raw: RawNode<GroupLog>,
@@ -123,6 +126,7 @@ impl<W> Group<W> {
             leadership: Leadership::None,
             retained: 0,
             candidacy: Candidacy::default(),
+            reports: Default::default(),
             queued: false,
             durable_term: raw.raft.term,
             raw,
@@ -277,6 +281,11 @@ impl<W> Group<W> {
             }
         }
         clients
+    }
+
+    /// Whether the whole log is applied.
+    pub(crate) fn is_applied(&self) -> bool {
+        self.applied_index() == self.last_index()
     }
 
     pub(crate) fn applied_index(&self) -> u64 {

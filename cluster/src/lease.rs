@@ -1,4 +1,6 @@
-//! The lease, which is the right to serve all ranges for one term, and the leaseholder as each node knows it.
+//! The lease, which is the right to serve or delegate all ranges for one term, and the leaseholder as each node knows it.
+//!
+//! A gateway's *epoch* is a lease too. It lives on grants of the leaseholder, and is never valid for longer than that one's.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
@@ -7,6 +9,7 @@ use std::time::Duration;
 use storage::Ts;
 use tokio::sync::Notify;
 
+use crate::limits::LEASE_DURATION;
 use crate::{Env, NodeId};
 
 /// Numbers the leases of a cluster: a later one has a higher term.
@@ -41,6 +44,8 @@ pub struct Lease {
     env: Arc<dyn Env>,
     /// Nanoseconds of the monotonic clock.
     until: AtomicU64,
+    /// Until when gateways may rely on it, likewise.
+    granted_until: AtomicU64,
     over: AtomicBool,
     renewed: Notify,
     ended: Notify,
@@ -51,8 +56,21 @@ const FOREVER: u64 = u64::MAX;
 
 impl Lease {
     pub(crate) fn new(term: Term, floor: Ts, env: Arc<dyn Env>) -> Arc<Lease> {
-        let (until, over) = (AtomicU64::new(0), AtomicBool::new(false));
-        Arc::new(Lease { term, floor, env, until, over, renewed: Notify::new(), ended: Notify::new() })
+        Arc::new(Lease {
+            term,
+            floor,
+            env,
+            until: AtomicU64::new(0),
+            granted_until: AtomicU64::new(0),
+            over: AtomicBool::new(false),
+            renewed: Notify::new(),
+            ended: Notify::new(),
+        })
+    }
+
+    /// An epoch under the leaseholder of `term`. It is not valid before the first [`Lease::renew`], and has no floor.
+    pub fn epoch(term: Term, env: Arc<dyn Env>) -> Arc<Lease> {
+        Lease::new(term, Ts::ZERO, env)
     }
 
     pub fn term(&self) -> Term {
@@ -67,7 +85,8 @@ impl Lease {
     /// Whether what was read before this call may be returned to a client.
     pub fn is_valid(&self) -> bool {
         let until = self.until.load(SeqCst);
-        until == FOREVER || nanos(self.env.mono()) < until
+        // A renewal may race with the end.
+        (until == FOREVER || nanos(self.env.mono()) < until) && !self.is_over()
     }
 
     pub fn is_over(&self) -> bool {
@@ -102,13 +121,40 @@ impl Lease {
         }
     }
 
+    /// How long from now a gateway may rely on this lease; zero when it is not valid. Even if the lease ends, this node
+    /// neither votes nor releases its followers before that time has passed.
+    pub fn grant(&self) -> Duration {
+        let now = self.env.mono();
+        let until = self.until.load(SeqCst).min(nanos(now + LEASE_DURATION));
+        self.granted_until.fetch_max(until, SeqCst);
+        // Whoever ends the lease looks at the grants afterwards.
+        if self.is_over() { Duration::ZERO } else { Duration::from_nanos(until).saturating_sub(now) }
+    }
+
+    /// No gateway relies on the grants so far any more.
+    pub fn forget_grants(&self) {
+        self.granted_until.store(0, SeqCst);
+    }
+
+    pub(crate) fn has_grants(&self) -> bool {
+        nanos(self.env.mono()) < self.granted_until.load(SeqCst)
+    }
+
+    /// Extends an epoch by the reply to a request that was `sent` at that time of the monotonic clock. It counts seven eighths
+    /// of the grant, for clocks that differ in rate.
+    pub fn renew(&self, sent: Duration, granted: Duration) {
+        self.until.fetch_max(nanos(sent + granted.min(LEASE_DURATION) * 7 / 8), SeqCst);
+        self.renewed.notify_waiters();
+    }
+
     /// May also shorten it: the voters have changed. `Duration::MAX` is for ever.
     pub(crate) fn hold_until(&self, until: Duration) {
         self.until.store(nanos(until), SeqCst);
         self.renewed.notify_waiters();
     }
 
-    pub(crate) fn end(&self) {
+    /// For the owner of an epoch. A leaseholder's lease is ended by its node alone.
+    pub fn end(&self) {
         self.until.store(0, SeqCst);
         self.over.store(true, SeqCst);
         self.renewed.notify_waiters();

@@ -13,8 +13,9 @@
 //! 5. The checkpoint thread (`node::checkpoint`) makes the engine durable periodically; only up to
 //!    there is the log truncated. A node that lacks what was cut gets a `snapshot`. A `reserve` keeps room for all that.
 //!
-//! Every node holds every range, and one node leads them all under one `lease`, which depends on the acknowledgements of the
-//! others (`liveness`). `members` are the nodes, `placement` says which of them vote.
+//! Every node holds every range. The leader of the meta group wins them all under one `lease`, which depends on the
+//! acknowledgements of the others (`liveness`), and may delegate ranges of tables to followers (`node::gateway`).
+//! `members` are the nodes, `placement` says which of them vote.
 //!
 //! Range 1 is the meta group: members, id allocators (`node::ids`) and the limit of the timestamp oracle (`tso`). Range 2 is
 //! the first range of tables. What belongs to a range itself is replicated under `keys`; its `descriptor` holds its `spans` and
@@ -42,6 +43,7 @@ pub mod proto;
 pub mod ranges;
 pub mod rpc;
 pub mod snapshot;
+pub mod split;
 pub mod transport;
 pub mod tso;
 pub mod version;
@@ -51,7 +53,6 @@ mod group;
 mod placement;
 mod reserve;
 mod spans;
-mod split;
 
 use storage::engine::RangeId;
 
@@ -63,7 +64,7 @@ pub use lease::{Lease, Leaseholder, Term};
 pub use liveness::Liveness;
 pub use members::Members;
 pub use metrics::NodeMetrics;
-pub use node::{Leader, Node, NodeOptions, NodeStatus, Proposal};
+pub use node::{Gateway, Leader, Node, NodeOptions, NodeStatus, Proposal};
 pub use ranges::{Ranges, Route, Spread};
 pub use reserve::ReserveOptions;
 pub use spans::SpanSet;

@@ -7,7 +7,8 @@
 //! Why two leases are never valid at once: a new leader needs the votes of a majority, which shares a node with the one that
 //! the old lease counts. That node votes only when its lease acknowledgement has expired, or was released by a leader that had
 //! ended its lease before. After a restart it waits out the lease acknowledgement that it may have given. Having voted it
-//! acknowledges no lease of an older term.
+//! acknowledges no lease of an older term. Gateways rely on the same acknowledgements, so a leader releases them, and votes
+//! itself, only when its grants have expired.
 //!
 //! This machine runs beside the loop, so that a loop that applies a large batch keeps its lease. It stops sending heartbeats
 //! when the loop waits for its disk for too long: the others then elect another leader.
@@ -60,6 +61,10 @@ struct LivenessState {
     min_term: u64,
     lease_ack: LeaseAck,
     leadership: Option<Leadership>,
+    /// This node's last lease, whose grants may outlast it.
+    last_lease: Option<Arc<Lease>>,
+    /// The term and the successor of a release that waits for those grants.
+    pending_release: Option<(u64, Option<NodeId>)>,
     /// The nodes to which a leader sends heartbeats.
     peers: Vec<NodeId>,
     /// This node holds no range yet.
@@ -170,6 +175,7 @@ impl Liveness {
     pub fn tick(&self) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
         self.send_heartbeats(&mut state, now);
+        self.release_if_due(&mut state, now);
         self.publish(&state, now);
     }
 
@@ -264,10 +270,28 @@ impl Liveness {
         self.state.lock().lease_ack
     }
 
-    /// `None`: this node is bound by a lease acknowledgement, or counts itself for its own lease.
+    /// No lease of a lower term will be acknowledged again.
+    pub(crate) fn newest_term(&self) -> Term {
+        let state = self.state.lock();
+        Term(state.min_term.max(state.lease_ack.term))
+    }
+
+    /// Whether a gateway may still rely on a lease of this node.
+    pub(crate) fn has_grants(&self) -> bool {
+        self.is_bound_by_grants(&self.state.lock())
+    }
+
+    fn is_bound_by_grants(&self, state: &LivenessState) -> bool {
+        state.last_lease.as_ref().is_some_and(|lease| lease.has_grants())
+            && self.injected != Some(InjectedBug::ReleaseBeforeGrantsExpire)
+    }
+
+    /// `None`: this node is bound by a lease acknowledgement, or counts itself for its own lease or the grants of that.
     pub(crate) fn vote_guard(&self) -> Option<VoteGuard<'_>> {
         let state = self.state.lock();
-        let is_free = state.leadership.is_none() && state.lease_ack.until <= self.env.mono();
+        let is_free = state.leadership.is_none()
+            && state.lease_ack.until <= self.env.mono()
+            && !self.is_bound_by_grants(&state);
         is_free.then_some(VoteGuard(state))
     }
 

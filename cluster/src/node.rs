@@ -2,10 +2,11 @@
 //!
 //! Two threads: the loop (`threads`), which alone touches driver, log and raft groups, and the
 //! checkpointer (`checkpoint`), which makes the engine durable in the background. Everyone else
-//! talks to the loop through the `mailbox`; proposals come from the `leader`. An error or panic of either thread ends the
-//! process: what is on the disk is right, what is in memory may not be.
+//! talks to the loop through the `mailbox`; proposals come from the `leader` or a `gateway`. An error or panic of either thread
+//! ends the process: what is on the disk is right, what is in memory may not be.
 
 mod checkpoint;
+mod gateway;
 mod ids;
 mod leader;
 mod mailbox;
@@ -20,19 +21,21 @@ use std::time::Duration;
 
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
-use storage::engine::{AnyEngine, Engine as _, RangeId, WriteBatch};
+use storage::engine::{AnyEngine, ApplyState, Engine as _, RangeId, WriteBatch};
 use storage::log::RaftLog;
 use tokio::sync::{oneshot, watch};
 
 use crate::driver::{Driver, Event, Followers, Network, Parts, Shared};
 use crate::latency::Latencies;
+use crate::metrics::Counters;
 use crate::snapshot::AppliedIndexes;
 use crate::transport::{Frame, Full};
 use crate::{
-    Applied, Env, Error, Leaseholder, Liveness, Members, NoHandler, NodeId, NodeMetrics, ProposeError,
-    RangeHandler, Ranges, ReserveOptions, Result, Tso,
+    Applied, Env, Error, Lease, Leaseholder, Liveness, Members, NoHandler, NodeId, NodeMetrics, ProposeError,
+    RangeHandler, Ranges, ReserveOptions, Result, Term, Tso,
 };
 use checkpoint::Checkpointer;
+pub use gateway::Gateway;
 pub use leader::Leader;
 use mailbox::{Mailbox, Ticket};
 pub use status::NodeStatus;
@@ -66,6 +69,7 @@ pub struct Node {
     id: NodeId,
     has_network: bool,
     engine: Arc<AnyEngine>,
+    env: Arc<dyn Env>,
     tso: Arc<Tso>,
     mailbox: Arc<Mailbox>,
     shared: Arc<Shared>,
@@ -74,16 +78,16 @@ pub struct Node {
     threads: Mutex<Option<threads::Threads>>,
 }
 
-/// The current handler: the layer above is recreated when the node's role changes.
-struct Switch(ArcSwap<Arc<dyn RangeHandler>>);
+/// The current handlers, of transactions and of follower reads: the layer above is recreated when the node's role changes.
+struct Switch([ArcSwap<Arc<dyn RangeHandler>>; 2]);
 
 impl RangeHandler for Switch {
     fn applied(&self, range: RangeId, index: u64, batch: &WriteBatch) {
-        self.0.load().applied(range, index, batch);
+        self.0.iter().for_each(|handler| handler.load().applied(range, index, batch));
     }
 
     fn replaced(&self) {
-        self.0.load().replaced();
+        self.0.iter().for_each(|handler| handler.load().replaced());
     }
 }
 
@@ -100,7 +104,7 @@ impl Node {
         let (mailbox, has_network) = (Arc::new(Mailbox::default()), network.is_some());
         let bell = Arc::clone(&mailbox);
         let tso = Arc::new(Tso::new(Arc::clone(&env), Box::new(move || bell.post(Event::RaiseTsoLimit))));
-        let handler = Arc::new(Switch(ArcSwap::from_pointee(Arc::new(NoHandler))));
+        let handler = Arc::new(Switch([(); 2].map(|()| ArcSwap::from_pointee(Arc::new(NoHandler) as _))));
         let mut driver = Driver::open(Parts {
             node: id,
             engine: Arc::clone(&engine),
@@ -120,9 +124,10 @@ impl Node {
         let checkpointer =
             Checkpointer::new(engine.clone(), mailbox.clone(), shared.clone(), checkpoint_bytes);
         let tick_at = has_network.then_some(Duration::ZERO);
-        let threads = threads::Threads::spawn(driver, mailbox.clone(), Arc::new(checkpointer), env, tick_at)?;
+        let threads =
+            threads::Threads::spawn(driver, mailbox.clone(), Arc::new(checkpointer), env.clone(), tick_at)?;
         let (ids, threads) = (ids::Allocators::default(), Mutex::new(Some(threads)));
-        Ok(Arc::new(Node { id, has_network, engine, tso, mailbox, shared, handler, ids, threads }))
+        Ok(Arc::new(Node { id, has_network, engine, env, tso, mailbox, shared, handler, ids, threads }))
     }
 
     pub fn id(&self) -> NodeId {
@@ -140,6 +145,13 @@ impl Node {
         Some(Leader { node: self.clone(), lease })
     }
 
+    /// Begins an epoch under the leaseholder of `term`, and ends the one before. It is not valid before its first renewal.
+    pub fn gateway(self: &Arc<Self>, term: Term) -> Gateway {
+        let lease = Lease::epoch(term, self.env.clone());
+        self.mailbox.post(Event::BeginEpoch(lease.clone()));
+        Gateway { node: self.clone(), lease }
+    }
+
     /// Subscribes to changes of the leaseholder.
     pub fn leaseholder(&self) -> watch::Receiver<Leaseholder> {
         self.shared.liveness.leaseholder()
@@ -147,7 +159,12 @@ impl Node {
 
     /// Replaces the handler that is notified of every applied batch.
     pub fn set_handler(&self, handler: Arc<dyn RangeHandler>) {
-        self.handler.0.store(Arc::new(handler));
+        self.handler.0[0].store(Arc::new(handler));
+    }
+
+    /// Replaces a second handler, which is notified after the first: a gateway also serves follower reads.
+    pub fn set_replica_handler(&self, handler: Arc<dyn RangeHandler>) {
+        self.handler.0[1].store(Arc::new(handler));
     }
 
     /// Ends the lease, if this node has it and another one can take it.
@@ -157,7 +174,19 @@ impl Node {
 
     /// Waits until this node has applied what another one had, and the handler has been notified of it; for two seconds at most.
     pub fn reach(&self, applied_indexes: AppliedIndexes) -> Proposal {
-        self.submit(|waiter| Event::Reach { applied_indexes, waiter })
+        match self.shared.reached(&applied_indexes) {
+            Some(applied) => Proposal(ProposalState::Done(Ok(applied))),
+            None => self.submit(|waiter| Event::Reach { applied_indexes, waiter }),
+        }
+    }
+
+    /// How far a range is applied, without a look at the engine. Includes an entry before the handler is notified of it.
+    pub fn apply_state(&self, range: RangeId) -> Option<ApplyState> {
+        self.shared.apply_state(range)
+    }
+
+    pub fn env(&self) -> &Arc<dyn Env> {
+        &self.env
     }
 
     pub fn engine(&self) -> &Arc<AnyEngine> {
@@ -204,6 +233,25 @@ impl Node {
         self.mailbox.post(Event::SnapshotSent { to, installed });
     }
 
+    /// Takes a batch's share of the budget of proposals. Without a ticket the proposal is rejected already.
+    fn admit(&self, lease: &Lease, batch: &WriteBatch) -> (Option<Ticket>, Proposal) {
+        // The loop checks again; but it may hang, and nobody should wait for it.
+        let admitted = match lease.is_over() && self.has_network {
+            true => Err(ProposeError::LeadershipLost),
+            false => self.mailbox.admit(batch.as_bytes().len()),
+        };
+        match admitted {
+            Ok(bytes) => {
+                let (sender, receiver) = oneshot::channel();
+                (Some(Ticket { sender, bytes }), Proposal(ProposalState::Waiting(receiver)))
+            }
+            Err(error) => {
+                Counters::add(&self.shared.counters.rejected, 1);
+                (None, Proposal(ProposalState::Done(Err(error))))
+            }
+        }
+    }
+
     /// Posts an event that takes nothing of the budget of proposals.
     fn submit(&self, event: impl FnOnce(Ticket) -> Event<Ticket>) -> Proposal {
         let (sender, receiver) = oneshot::channel();
@@ -243,7 +291,7 @@ pub struct Proposal(ProposalState);
 
 #[derive(Debug)]
 enum ProposalState {
-    Rejected(ProposeError),
+    Done(Result<Applied, ProposeError>),
     Waiting(oneshot::Receiver<Result<Applied, ProposeError>>),
 }
 
@@ -251,7 +299,7 @@ impl Proposal {
     /// Waits on the calling thread, which must not be one of an async runtime.
     pub fn wait(self) -> Result<Applied, ProposeError> {
         match self.0 {
-            ProposalState::Rejected(error) => Err(error),
+            ProposalState::Done(outcome) => outcome,
             ProposalState::Waiting(receiver) => {
                 receiver.blocking_recv().unwrap_or(Err(ProposeError::Unknown))
             }
@@ -264,7 +312,7 @@ impl Future for Proposal {
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
         match &mut self.0 {
-            ProposalState::Rejected(error) => Poll::Ready(Err(*error)),
+            ProposalState::Done(outcome) => Poll::Ready(*outcome),
             ProposalState::Waiting(receiver) => {
                 Pin::new(receiver).poll(context).map(|reply| reply.unwrap_or(Err(ProposeError::Unknown)))
             }

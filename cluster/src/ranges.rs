@@ -78,6 +78,12 @@ impl Ranges {
         self.0.load().find(key).map(|(_, range)| range.clone())
     }
 
+    /// Whether some range has several spans.
+    pub fn has_span_sets(&self) -> bool {
+        let table = self.0.load();
+        table.by_key.len() > table.by_id.len()
+    }
+
     /// The ranges that hold keys of a span, each once, in the order of their first keys there.
     pub fn overlapping(&self, span: &Span) -> Vec<Arc<Descriptor>> {
         let (table, mut seen) = (self.0.load(), BTreeSet::new());

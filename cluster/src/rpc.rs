@@ -1,7 +1,7 @@
 //! Calls between the meta leader and one other node, in both directions, over one ordered connection.
 //!
 //! A [`Channel`] has no socket: it hands envelopes to a [`Wire`] and is fed those that arrive. `net` has the real wire, and the
-//! simulator another. Nothing is lost, repeated or reordered: when the connection fails, the channel closes for good.
+//! tests another. Nothing is lost, repeated or reordered: when the connection fails, the channel closes for good.
 //!
 //! Order: a request's handler is polled once before the next envelope is looked at, and a cancelled one is dropped before it.
 //! So what handlers do before their first wait, and what their guards undo, happens in the order in which the caller sent it.

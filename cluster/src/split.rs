@@ -15,13 +15,10 @@ const ROUNDS: usize = 4;
 /// Neither side may be lighter than this part of the whole: a quarter.
 const LIGHTEST: u64 = 4;
 
-/// The key to split a range's spans at, if they hold more than `max` bytes and have one.
-pub(crate) fn choose(engine: &AnyEngine, spans: &[Span], max: u64) -> Result<Option<Vec<u8>>> {
+/// The key to split a range's spans at, if they have one.
+pub fn choose(engine: &AnyEngine, spans: &[Span]) -> Result<Option<Vec<u8>>> {
     let sizes = spans.iter().map(|span| engine.approx_bytes(span)).collect::<storage::Result<Vec<u64>>>()?;
     let (whole, mut before) = (sizes.iter().sum::<u64>(), 0);
-    if whole <= max {
-        return Ok(None);
-    }
     let lightest = (whole / LIGHTEST).max(1);
     for (span, bytes) in spans.iter().zip(sizes) {
         if before >= lightest {
@@ -29,7 +26,7 @@ pub(crate) fn choose(engine: &AnyEngine, spans: &[Span], max: u64) -> Result<Opt
         }
         before += bytes;
         // No bound between two spans is near enough to the middle.
-        if before > whole - lightest {
+        if before > whole.saturating_sub(lightest) {
             return middle(engine, span, bytes);
         }
     }
@@ -143,30 +140,29 @@ mod tests {
     fn the_cut_leaves_about_as_much_on_both_sides() {
         let all = [Span { lo: vec![3], hi: vec![] }];
         let even = engine((0..1000).map(|row| (key(7, row), 100)));
-        let cut = choose(&even, &all, 10_000).unwrap().unwrap();
+        let cut = choose(&even, &all).unwrap().unwrap();
         assert!((key(7, 400)..key(7, 600)).contains(&cut), "{cut:?}");
-        assert_eq!(choose(&even, &all, 1 << 20).unwrap(), None, "small enough");
         // The weight lies in the last rows of the second table.
         let uneven =
             engine((0..100).map(|row| (key(7, row), 10)).chain((0..50).map(|row| (key(9, row), 1000))));
-        let cut = choose(&uneven, &all, 10_000).unwrap().unwrap();
+        let cut = choose(&uneven, &all).unwrap().unwrap();
         assert!((key(9, 10)..key(9, 40)).contains(&cut), "{cut:?}");
         let far = storage::key::BTREE_SIDS + 7;
         let behind_digits =
             engine([(key(1, 0), 10)].into_iter().chain((0..1000).map(|row| (key(far, row), 100))));
-        let cut = choose(&behind_digits, &all, 10_000).unwrap().unwrap();
+        let cut = choose(&behind_digits, &all).unwrap().unwrap();
         assert!((key(far, 400)..key(far, 600)).contains(&cut), "{cut:?}");
         let one = engine([(key(7, 1), 100_000)].into_iter());
-        assert_eq!(choose(&one, &all, 10).unwrap(), None, "one key cannot be cut");
+        assert_eq!(choose(&one, &all).unwrap(), None, "one key cannot be cut");
     }
 
     #[test]
     fn only_the_spans_of_the_range_weigh() {
         let rows = engine((0..1000).map(|row| (key(7, row), 100)));
         let span = |lo, hi| Span { lo: key(7, lo), hi: key(7, hi) };
-        assert_eq!(choose(&rows, &[span(0, 100), span(800, 900)], 10_000).unwrap(), Some(key(7, 800)));
-        let cut = choose(&rows, &[span(0, 10), span(500, 900), span(990, 1000)], 10_000).unwrap().unwrap();
+        assert_eq!(choose(&rows, &[span(0, 100), span(800, 900)]).unwrap(), Some(key(7, 800)));
+        let cut = choose(&rows, &[span(0, 10), span(500, 900), span(990, 1000)]).unwrap().unwrap();
         assert!((key(7, 600)..key(7, 800)).contains(&cut), "{cut:?}");
-        assert_eq!(choose(&rows, &[span(0, 10), span(990, 1000)], 10_000).unwrap(), None);
+        assert_eq!(choose(&rows, &[span(2000, 3000)]).unwrap(), None);
     }
 }

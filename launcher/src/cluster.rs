@@ -19,6 +19,11 @@ use crate::{LaunchError, Server, free_port, io_error, last_output};
 /// The counter of statements that a node ran for the leader.
 pub const FOLLOWER_READS: &str = "phantomdb_follower_reads_total";
 
+/// With this argument a cluster is healthy only when all its followers are gateways.
+pub const SPREAD_ALWAYS: &str = "--spread=always";
+/// So small that the tables of a test lie in several ranges.
+const SPREAD_RANGE_SIZE: &str = "--range-size=16KiB";
+
 /// How long a node may take to start, and a cluster to be healthy again.
 const HEALTHY_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a node may take to end after SIGTERM: several times what it guarantees.
@@ -129,6 +134,12 @@ impl Cluster {
         self.nodes().map(|at| self.target(at)).collect()
     }
 
+    /// For clients whose connections are dealt over all nodes, which are on loopback.
+    pub fn dealt_target(&self, at: usize) -> Target {
+        let others = self.nodes().filter(|other| *other != at);
+        Target { other_ports: others.map(|other| self.target(other).port).collect(), ..self.target(at) }
+    }
+
     /// A node's HTTP address.
     pub fn http(&self, at: usize) -> SocketAddr {
         self.members[at].http
@@ -224,6 +235,10 @@ impl Cluster {
         let count = self.members.len() as u64;
         let (live, voters) = (metrics.count("phantomdb_nodes_live")?, metrics.count("phantomdb_voters")?);
         let lag = metrics.values("phantomdb_replication_lag_entries").fold(0.0, f64::max);
+        let is_spread = self.members[leader].node.arguments.iter().any(|argument| argument == SPREAD_ALWAYS);
+        if is_spread && self.total("phantomdb_gateway")? != count - 1 {
+            return Err(LaunchError::Failed("not all followers are gateways".into()));
+        }
         if live == count && voters == voters_of(count) && lag <= CAUGHT_UP_ENTRIES {
             return Ok(leader);
         }
@@ -250,6 +265,16 @@ impl Cluster {
 pub fn model(binary: &Path, dir: &Path, arguments: &[String]) -> Result<Phantomdb, LaunchError> {
     std::fs::create_dir_all(dir).map_err(io_error(format!("making {}", dir.display())))?;
     Ok(Phantomdb { arguments: arguments.to_vec(), ..Phantomdb::new(binary, dir) })
+}
+
+/// The arguments of nodes, and if `spread` those that put sessions and range leaders on all of them. Sessions then stay at their
+/// clients' nodes, so that many transactions use the ranges of other nodes.
+pub fn arguments(given: &[String], spread: bool) -> Vec<String> {
+    let has_size = given.iter().any(|argument| argument.starts_with("--range-size"));
+    let own = [SPREAD_ALWAYS, "--set=phantom.follow_data=off"]
+        .into_iter()
+        .chain((!has_size).then_some(SPREAD_RANGE_SIZE));
+    own.filter(|_| spread).map(str::to_owned).chain(given.iter().cloned()).collect()
 }
 
 /// The server gives votes to an odd number of nodes, five at most.

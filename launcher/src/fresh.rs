@@ -25,6 +25,9 @@ pub struct ServerOptions {
     /// A cluster of this many nodes.
     #[arg(long, requires = "binary", value_parser = clap::value_parser!(u8).range(2..=9))]
     nodes: Option<u8>,
+    /// Sessions and range leaders on all nodes: `--spread=always`, and small ranges.
+    #[arg(long, requires = "nodes")]
+    spread: bool,
     /// The node whose address the client gets: `leader`, `follower`, or its number from 1.
     #[arg(long, requires = "nodes", default_value = "leader")]
     through: Through,
@@ -112,7 +115,8 @@ fn beside_cluster(
     if matches!(options.through, Through::Node(at) if at >= nodes) {
         return Err(format!("--through: there are only {nodes} nodes"));
     }
-    let model = Phantomdb { access: access(options), ..cluster::model(binary, dir, &options.start_args)? };
+    let arguments = cluster::arguments(&options.start_args, options.spread);
+    let model = Phantomdb { access: access(options), ..cluster::model(binary, dir, &arguments)? };
     let mut cluster = Cluster::on_loopback(&model, nodes)?;
     let leader = cluster.wait_healthy()?;
     let at = match options.through {
@@ -121,7 +125,7 @@ fn beside_cluster(
         Through::Node(at) => at,
     };
     let ready = Ready {
-        target: cluster.target(at),
+        target: if options.spread { cluster.dealt_target(at) } else { cluster.target(at) },
         password: options.secure.then(|| cluster.node(0).password()).transpose()?,
         certificate: options.secure.then(|| cluster.node(at).certificate()),
         environment: vec![("PHANTOMDB_HTTP_PORT", cluster.http(at).port().to_string())],

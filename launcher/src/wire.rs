@@ -93,7 +93,7 @@ impl Wire {
 
     /// Opens the socket and sends nothing.
     pub fn open(target: &Target, timeout: Duration) -> Result<Wire, WireError> {
-        let stream = TcpStream::connect((target.host.as_str(), target.port))?;
+        let stream = TcpStream::connect((target.host.as_str(), target.next_port()))?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(timeout))?;
         stream.set_write_timeout(Some(timeout))?;

@@ -36,7 +36,7 @@ struct StoredFeatures(Option<Arc<Store>>);
 impl Features for StoredFeatures {
     fn in_use(&self) -> Vec<String> {
         let named = self.0.iter().flat_map(|store| store.features());
-        named.filter(|name| name != store::CLUSTER).collect()
+        named.filter(|name| name != store::CLUSTER && name != store::RANGE_LEADERS).collect()
     }
 
     fn is_known(&self, name: &str) -> bool {
@@ -133,7 +133,7 @@ impl Backups for LeaderBackups {
         .boxed()
     }
 
-    fn schedules(&self) -> Vec<ScheduleRow> {
+    fn schedules(&self) -> sql::Result<Vec<ScheduleRow>> {
         let row = |status: backup::ScheduleStatus| {
             let backup::Schedule { id, name, place, every, full_every, keep, archive } = status.schedule;
             let place = BackupLocation { location: place.location, passphrase_file: place.passphrase_file };
@@ -146,10 +146,10 @@ impl Backups for LeaderBackups {
                 error: status.error,
             }
         };
-        self.service.schedules().into_iter().map(row).collect()
+        Ok(self.service.schedules().into_iter().map(row).collect())
     }
 
-    fn progress(&self) -> Vec<ProgressRow> {
+    fn progress(&self) -> sql::Result<Vec<ProgressRow>> {
         let row = |running: backup::Running| ProgressRow {
             pid: running.pid,
             schedule: running.schedule.map(Oid),
@@ -161,7 +161,7 @@ impl Backups for LeaderBackups {
             bytes_written: running.bytes_written,
             fraction_done: running.fraction_done,
         };
-        self.service.running().into_iter().map(row).collect()
+        Ok(self.service.running().into_iter().map(row).collect())
     }
 }
 

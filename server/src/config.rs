@@ -86,6 +86,9 @@ pub struct Options {
     /// Size at which a range splits [default: ranges do not split]
     #[arg(long, env = "PHANTOMDB_RANGE_SIZE", value_name = "SIZE")]
     pub range_size: Option<String>,
+    /// When range leaders and sessions spread over the nodes; the default of the setting phantom.spread [default: off]
+    #[arg(long, env = "PHANTOMDB_SPREAD", value_name = "auto|off|always")]
+    pub spread: Option<String>,
     /// HTTP services that steps of sagas may call, by the names that http_post takes [default: none]
     #[arg(long, env = "PHANTOMDB_SAGA_URLS", value_name = "NAME=http[s]://HOST[:PORT][/PATH],..")]
     pub saga_urls: Option<String>,
@@ -229,6 +232,7 @@ impl Options {
             gc_ttl: self.gc_ttl.or(file.gc_ttl),
             btree_gc_ttl: self.btree_gc_ttl.or(file.btree_gc_ttl),
             range_size: self.range_size.or(file.range_size),
+            spread: self.spread.or(file.spread),
             saga_urls: self.saga_urls.or(file.saga_urls),
             saga_tls_ca: self.saga_tls_ca.or(file.saga_tls_ca),
             saga_headers_file: self.saga_headers_file.or(file.saga_headers_file),
@@ -314,7 +318,7 @@ impl Options {
             hba_file: self.hba_file,
             log_format: self.log_format.unwrap_or_default(),
             log,
-            defaults: defaults::checked(&self.set)?,
+            defaults: defaults::checked(self.spread.as_deref(), &self.set)?,
         })
     }
 }

@@ -1,7 +1,7 @@
 //! The sample data of `phantomdb demo`: a small shop, made by code and always the same.
 //!
 //! It goes through a session like any client's, so that keys, checks and sequences hold. `nodes` is the demo of a cluster,
-//! whose `shopper` keeps ordering.
+//! whose `shopper` keeps selling.
 
 pub mod nodes;
 mod shopper;

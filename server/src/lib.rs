@@ -9,11 +9,12 @@
 //! - `demo`: the sample data of `phantomdb demo`. `internal_sql`: statements that the server runs for itself.
 //! - `machine`: what the operating system gives to the process, `descriptors`: how its open files are shared.
 //! - `node`: a data directory (`private`), its storage and its place in a cluster. `role`: txn and sql on top of it, for as long
-//!   as it leads. `password`: the one of `postgres` on the first start.
+//!   as it is the meta leader or a gateway. `password`: the one of `postgres` on the first start.
 //! - `admin`: the admin commands that query a cluster or change its members. `recover`: the one for when most of them are lost.
 //! - `store`: which builds may open a data directory.
 //! - `pgwire`: one task per connection: startup, authentication, the session loop, rows to bytes.
-//! - `proxy`: forwards clients to the leader and migrates their sessions.
+//! - `proxy`: forwards clients to the nodes that run their sessions, and migrates these.
+//! - `spread`: decides which nodes run sessions and lead ranges.
 //! - `tls`: certificates made or read, the acceptor; `http`: health, readiness, and the page of `metrics`.
 //! - `start`: startup, the status block, shutdown. `reload`: configuration reloads.
 
@@ -39,6 +40,7 @@ mod proxy;
 pub mod recover;
 mod reload;
 mod role;
+mod spread;
 pub mod start;
 mod store;
 pub mod telemetry;

@@ -1,8 +1,9 @@
-//! The resources of this process: memory, within the limits of its control groups, and open files.
+//! The resources of this process: memory and processors, within the limits of its control groups, and open files.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// The memory assumed when the machine does not report its own.
 const UNKNOWN_MEMORY: u64 = 4 << 30;
@@ -13,6 +14,30 @@ pub(crate) fn memory() -> u64 {
     let all = bytes_in(&read("/proc/meminfo"), "MemTotal:");
     let limit = cgroup_memory(&read("/proc/self/cgroup"), &read("/proc/self/mountinfo"), Path::new("/"));
     all.into_iter().chain(limit).min().unwrap_or(UNKNOWN_MEMORY)
+}
+
+/// How many processors the process can keep busy: those of its affinity mask, or the fraction that a quota allows.
+pub(crate) fn processors() -> f64 {
+    let read = |file: &str| fs::read_to_string(file).unwrap_or_default();
+    let quota = cgroup_processors(&read("/proc/self/cgroup"), &read("/proc/self/mountinfo"), Path::new("/"));
+    let allowed = allowed_processors(&read("/proc/self/status"))
+        .unwrap_or_else(|| std::thread::available_parallelism().map_or(1.0, |count| count.get() as f64));
+    quota.map_or(allowed, |quota| quota.min(allowed))
+}
+
+/// From a line like `Cpus_allowed:  ff,00000003`.
+fn allowed_processors(status: &str) -> Option<f64> {
+    let mask = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed:"))?;
+    let count: u32 = mask.chars().filter_map(|digit| digit.to_digit(16)).map(u32::count_ones).sum();
+    (count > 0).then_some(count.into())
+}
+
+/// The CPU time of all threads since the process began.
+pub(crate) fn cpu_time() -> Duration {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the kernel writes one `timespec`. Every process has this clock.
+    unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &mut time) };
+    Duration::new(time.tv_sec.try_into().unwrap_or(0), time.tv_nsec.try_into().unwrap_or(0))
 }
 
 /// Bytes of memory that the process holds now.
@@ -28,32 +53,52 @@ fn bytes_in(text: &str, key: &str) -> Option<u64> {
     Some(kib * 1024)
 }
 
-/// The smallest limit of the process's control group and those around it, of either version (cgroups(7)). `groups` and `mounts`
-/// are `/proc/self/cgroup` and `/proc/self/mountinfo`; the files are looked up below `root`.
+/// The smallest memory limit around the process.
 fn cgroup_memory(groups: &str, mounts: &str, root: &Path) -> Option<u64> {
+    let files = |group: PathBuf| ["memory.max", "memory.limit_in_bytes"].map(|file| group.join(file));
+    let files = control_groups("memory", groups, mounts, root).into_iter().flat_map(files);
+    // `max`, no limit, is no number.
+    files.filter_map(|file| fs::read_to_string(file).ok()?.trim().parse().ok()).min()
+}
+
+/// The smallest CPU quota around the process, in processors.
+fn cgroup_processors(groups: &str, mounts: &str, root: &Path) -> Option<f64> {
+    let quota = |group: PathBuf| {
+        let files = ["cpu.max", "cpu.cfs_quota_us", "cpu.cfs_period_us"];
+        let text = files.map(|file| fs::read_to_string(group.join(file)).unwrap_or_default()).join(" ");
+        // No limit is `max` in version 2, and -1 in version 1.
+        let mut numbers = text.split_whitespace().map(|word| word.parse::<u32>().ok().filter(|n| *n > 0));
+        Some(f64::from(numbers.next()??) / f64::from(numbers.next()??))
+    };
+    control_groups("cpu", groups, mounts, root).into_iter().filter_map(quota).reduce(f64::min)
+}
+
+/// The directories of the process's control group and those around it, of either version (cgroups(7)). `groups` and `mounts` are
+/// `/proc/self/cgroup` and `/proc/self/mountinfo`; the directories lie below `root`.
+fn control_groups(controller: &str, groups: &str, mounts: &str, root: &Path) -> Vec<PathBuf> {
     let mounts = || mounts.lines().filter_map(Mount::read);
-    let limits = groups.lines().filter_map(|line| {
+    let around = |line: &str| {
         let (_, rest) = line.split_once(':')?;
         let (controllers, group) = rest.split_once(':')?;
         // Version 2 names no controllers.
-        let (mount, file) = match controllers {
-            "" => (mounts().find(|mount| mount.kind == "cgroup2")?, "memory.max"),
-            _ if !has_word(controllers, "memory") => return None,
-            _ => (
-                mounts().find(|mount| mount.kind == "cgroup" && has_word(mount.options, "memory"))?,
-                "memory.limit_in_bytes",
-            ),
+        let mount = match controllers {
+            "" => mounts().find(|mount| mount.kind == "cgroup2")?,
+            _ if !has_word(controllers, controller) => return None,
+            _ => mounts().find(|mount| mount.kind == "cgroup" && has_word(mount.options, controller))?,
         };
         let top = root.join(mount.place.trim_start_matches('/'));
         // From inside a container the group's path may be hidden: then the mount shows the group itself.
         let group_path =
             Path::new(group).strip_prefix(mount.shows).map_or_else(|_| PathBuf::new(), Path::to_path_buf);
         let own = top.join(group_path);
-        let around = own.ancestors().take_while(|group| group.starts_with(&top));
-        // `max`, no limit, is no number.
-        around.filter_map(|group| fs::read_to_string(group.join(file)).ok()?.trim().parse().ok()).min()
-    });
-    limits.min()
+        Some(
+            own.ancestors()
+                .take_while(|group| group.starts_with(&top))
+                .map(Path::to_owned)
+                .collect::<Vec<_>>(),
+        )
+    };
+    groups.lines().filter_map(around).flatten().collect()
 }
 
 fn has_word(list: &str, word: &str) -> bool {
@@ -132,13 +177,17 @@ mod tests {
     const V2: &str = "30 24 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw";
 
     fn limit(groups: &str, mounts: &str, files: &[(&str, &str)]) -> Option<u64> {
+        cgroup_memory(groups, mounts, tree(files).path())
+    }
+
+    fn tree(files: &[(&str, &str)]) -> tempfile::TempDir {
         let root = tempfile::tempdir().unwrap();
         for (file, text) in files {
             let path = root.path().join("sys/fs/cgroup").join(file);
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         }
-        cgroup_memory(groups, mounts, root.path())
+        root
     }
 
     #[test]
@@ -161,6 +210,20 @@ mod tests {
         assert_eq!(limit(groups, V1, &files), Some(2048));
         assert_eq!(limit("5:memory:/elsewhere", V1, &files), Some(2048), "the path is hidden");
         assert_eq!(limit("4:cpu:/docker/ab", V1, &files), None);
+    }
+
+    #[test]
+    fn quotas_and_affinity_limit_the_processors() {
+        let quota = |groups, mounts, files: &[_]| cgroup_processors(groups, mounts, tree(files).path());
+        let nested = [("pods/cpu.max", "40000 100000\n"), ("pods/one/cpu.max", "max 100000\n")];
+        assert_eq!(quota("0::/pods/one\n", V2, &nested), Some(0.4));
+        let version_1 = |quota| [("cpu/cpu.cfs_quota_us", quota), ("cpu/cpu.cfs_period_us", "10000\n")];
+        assert_eq!(quota("4:cpu,cpuacct:/docker/ab", V1, &version_1("15000\n")), Some(1.5));
+        assert_eq!(quota("4:cpu,cpuacct:/docker/ab", V1, &version_1("-1\n")), None);
+        assert_eq!(
+            allowed_processors("Name:\tx\nCpus_allowed:\t0f,00000003\nCpus_allowed_list:\t0-1"),
+            Some(6.0)
+        );
     }
 
     #[test]

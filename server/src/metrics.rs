@@ -1,27 +1,30 @@
-//! `/metrics`: what every layer counts, written to a `page`; `backups` has those of schedules.
+//! `/metrics`: what every layer counts, written to a `page`; `backups` has those of schedules, `spread` those of gateways.
 //!
 //! `docs/metrics.md` and the directory `monitoring` are made from this page, by `tests/reference.rs`.
 
 mod backups;
 mod page;
+mod spread;
 
 use crate::pgwire::Shared;
-use crate::role::{Leading, Role};
+use crate::role::{Role, Services};
 use crate::{machine, telemetry};
 use cluster::latency::{BOUNDS, Latencies};
 pub(crate) use page::CONTENT_TYPE;
 use page::Page;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The page as it is now. The counters of the leader services exist on the leader, and restart with each lease. Queries the
-/// file system, which may take its time.
+/// The page as it is now. The counters of sessions exist on the nodes that run them, and restart with each lease or epoch.
+/// Queries the file system, which may take its time.
 pub(crate) fn page(shared: &Shared) -> String {
     let (mut page, node) = (Page::default(), &shared.role.node.cluster);
+    if let Some(services) = shared.role.services() {
+        sessions_and_transactions(&mut page, &services);
+        columnar_work(&mut page, &services);
+    }
     if let Some(leading) = shared.role.leading() {
         connections(&mut page, &shared.role, &leading);
-        sessions_and_transactions(&mut page, &leading);
         garbage(&mut page, &leading);
-        columnar_work(&mut page, &leading);
         sagas(&mut page, &leading);
         schedules(&mut page, &leading);
         followers(&mut page, node);
@@ -30,23 +33,27 @@ pub(crate) fn page(shared: &Shared) -> String {
     process(&mut page, &shared.role);
     lease(&mut page, shared);
     network(&mut page, shared);
+    spread::write(&mut page, &shared.role);
     errors_and_lines(&mut page);
     page.text()
 }
 
-fn connections(page: &mut Page, role: &Role, leading: &Leading) {
+fn connections(page: &mut Page, role: &Role, leading: &Services) {
     page.gauge(
         "phantomdb_connections",
         "Clients that have a session, at any node",
-        leading.sessions.clients() as f64,
+        (leading.sessions.clients() + role.directory.other_sessions()) as f64,
     );
     let help = "Maximum number of clients that may have a session: `max_connections`";
     page.gauge("phantomdb_connections_limit", help, role.config.max_connections as f64);
 }
 
-fn schedules(page: &mut Page, leading: &Leading) {
+fn schedules(page: &mut Page, leading: &Services) {
     let backups = leading.sql.options.backups.as_ref();
-    let (schedules, running) = backups.map(|it| (it.schedules(), it.progress().len())).unwrap_or_default();
+    // A gateway would repeat the meta leader's.
+    let own = backups.filter(|_| leading.sql.db.meta_leader().is_none());
+    let listed = own.and_then(|it| Some((it.schedules().ok()?, it.progress().ok()?.len())));
+    let (schedules, running) = listed.unwrap_or_default();
     backups::write(page, &schedules, running, leading.sql.db.clock());
 }
 
@@ -75,11 +82,11 @@ fn latencies(page: &mut Page, name: &str, help: &str, times: Latencies) {
     page.histogram(name, help, &BOUNDS, &times.counts, times.sum);
 }
 
-fn sessions_and_transactions(page: &mut Page, leading: &Leading) {
-    let (now, total) = (leading.sql.db.gauges(), leading.sql.db.metrics());
-    page.gauge("phantomdb_sql_sessions", "Open client sessions", leading.sessions.len() as f64);
+fn sessions_and_transactions(page: &mut Page, services: &Services) {
+    let (now, total) = (services.sql.db.gauges(), services.sql.db.metrics());
+    page.gauge("phantomdb_sql_sessions", "Open client sessions", services.sessions.len() as f64);
     let help = "Time of a statement, with its commit if it is a transaction of its own";
-    latencies(page, "phantomdb_sql_statement_duration_seconds", help, leading.sql.stats.latencies.read());
+    latencies(page, "phantomdb_sql_statement_duration_seconds", help, services.sql.stats.latencies.read());
     page.gauge(
         "phantomdb_txn_held_bytes",
         "Bytes of memory that hold changes of open transactions",
@@ -89,7 +96,7 @@ fn sessions_and_transactions(page: &mut Page, leading: &Leading) {
     page.gauge("phantomdb_txn_waiting", "Transactions that wait for a lock", now.waiting_txns as f64);
     page.counter("phantomdb_txn_commits", "Transactions that committed changes", total.commits);
     let help = "Time of a commit of changes, until it is durable on a majority and visible";
-    latencies(page, "phantomdb_txn_commit_duration_seconds", help, leading.sql.db.commit_latencies());
+    latencies(page, "phantomdb_txn_commit_duration_seconds", help, services.sql.db.commit_latencies());
     let help = "Transactions that committed changes in more than one range";
     page.counter("phantomdb_txn_range_spanning_commits", help, total.range_spanning_commits);
     page.counter("phantomdb_txn_aborts", "Transactions with changes that were rolled back", total.aborts);
@@ -161,7 +168,7 @@ fn log_and_engine(page: &mut Page, node: &cluster::Node) {
     );
 }
 
-fn garbage(page: &mut Page, leading: &Leading) {
+fn garbage(page: &mut Page, leading: &Services) {
     let (now, total) = (leading.sql.db.gauges(), leading.sql.db.metrics());
     let help = "Garbage collection removes row versions that were replaced before this Unix time";
     page.gauge("phantomdb_gc_safe_point_seconds", help, now.gc_safe_point.millis() as f64 / 1000.0);
@@ -184,9 +191,9 @@ fn garbage(page: &mut Page, leading: &Leading) {
     );
 }
 
-fn columnar_work(page: &mut Page, leading: &Leading) {
+fn columnar_work(page: &mut Page, services: &Services) {
     let (work, now) =
-        (&leading.sql.columnar, leading.sql.db.copies().map(|copies| copies.totals()).unwrap_or_default());
+        (&services.sql.columnar, services.sql.db.copies().map(|copies| copies.totals()).unwrap_or_default());
     page.gauge(
         "phantomdb_columnar_segments",
         "Segments of columnar copies on this node",
@@ -216,7 +223,7 @@ fn columnar_work(page: &mut Page, leading: &Leading) {
     }
 }
 
-fn sagas(page: &mut Page, leading: &Leading) {
+fn sagas(page: &mut Page, leading: &Services) {
     let sagas = leading.sql.sagas.metrics();
     page.gauge("phantomdb_sagas_running", "Sagas that are running", sagas.running as f64);
     page.gauge("phantomdb_sagas_compensating", "Sagas that are being compensated", sagas.compensating as f64);
@@ -228,11 +235,7 @@ fn sagas(page: &mut Page, leading: &Leading) {
 fn lease(page: &mut Page, shared: &Shared) {
     let (node, leading) = (&shared.role.node.cluster, shared.role.leading());
     page.gauge("phantomdb_node_id", "Id of this node", node.id().0 as f64);
-    page.gauge(
-        "phantomdb_leader",
-        "1 on the node that runs the sessions, else 0",
-        f64::from(leading.is_some()),
-    );
+    page.gauge("phantomdb_leader", "1 on the meta leader, else 0", f64::from(leading.is_some()));
     let term = node.leaseholder().borrow().term().map_or(0, |term| term.0);
     page.gauge(
         "phantomdb_lease_term",
@@ -294,7 +297,7 @@ fn network(page: &mut Page, shared: &Shared) {
     );
     let help = "Frames between nodes dropped because a node was away or a queue was full";
     page.counter("phantomdb_rpc_dropped_frames", help, net.dropped_frames);
-    let help = "Clients of this node whose sessions run on the leader";
+    let help = "Clients of this node whose sessions run on another node";
     page.gauge("phantomdb_relayed_sessions", help, shared.relayed.load(Relaxed) as f64);
     page.counter(
         "phantomdb_follower_reads",

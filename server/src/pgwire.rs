@@ -10,7 +10,7 @@
 //! 64 KiB; `row` is the sink of result rows, `socket` and `keepalive` the connection itself, `local` the Unix socket.
 //! `connection_log` and `statements` write to the log.
 //!
-//! In a cluster, `crate::proxy` forwards clients to the leader, and `cancel` finds the statement that a cancel request names.
+//! In a cluster, `crate::proxy` forwards clients to the nodes that run their sessions, and `cancel` finds the statement that a cancel request names.
 //!
 //! Of the `pgwire` crate we use the messages that are rare (`encode`). Our own are:
 //! - the loop: the crate's handlers respond to each message with a write of its own, five per statement, and

@@ -1,7 +1,8 @@
-//! Sessions run on the leader. The proxy forwards the clients of other nodes to it, and migrates sessions to a new leader.
+//! Sessions run on the meta leader and on gateways. The proxy forwards a client to the node that runs its session, and migrates
+//! idle sessions: to their data, and away from a node whose lease ends.
 //!
-//! - `client_connection` routes a client to the current leader, which may be this node.
-//! - `relay` copies the client's bytes to a remote leader and back.
+//! - `client_connection` routes a client to such a node, which may be this one. `placement` chooses it.
+//! - `relay` copies the client's bytes to a remote node and back. Below, "the leader" is that node, a gateway included.
 //! - `tunnel` defines the handshake and the control messages; `demultiplexer` separates them from the client's messages.
 //! - `wire` converts them to protobuf. `legacy` has the encodings for a node of release 0.1.0.
 //! - `multiplexer` multiplexes many clients over one connection between nodes.
@@ -11,6 +12,7 @@ pub(crate) mod client_connection;
 mod demultiplexer;
 mod legacy;
 pub(crate) mod multiplexer;
+mod placement;
 mod relay;
 pub(crate) mod session_migration;
 pub(crate) mod tunnel;

@@ -16,7 +16,7 @@ use std::sync::Arc;
 impl Server {
     /// `pg_reload_conf()` has done this when it returns.
     pub(crate) fn reload_stored(&self) {
-        self.shared.role.leading().inspect(|leading| leading.sql.system.reload());
+        self.shared.role.services().inspect(|services| services.sql.system.reload());
     }
 
     /// Errors go to the log: nobody waits for a response.

@@ -1,45 +1,53 @@
-//! A node runs the leader services (`leading`) while it holds the lease, and the follower services (`following`) otherwise. One
-//! task watches the leaseholder, switches between them, and publishes where clients are served. `view` exposes the cluster to
-//! SQL.
+//! A node runs sessions (`services`) as the meta leader (`leading`) while it holds the lease. Otherwise it serves follower reads
+//! (`following`), and runs sessions as a `gateway` if the meta leader wants that. One task watches the leaseholder, switches
+//! between them, and publishes where the meta leader is. `view` exposes the cluster to SQL.
 //!
-//! A leader that steps down, because it drains or its process ends, first lets its sessions become idle and migrate, and then
+//! A leader that steps down, because it drains or its process ends, first lets all sessions become idle and migrate, and then
 //! transfers the lease (`drain`). `resumption` decides which sessions the next leader accepts.
 
 mod drain;
 mod following;
+mod gateway;
 mod leading;
 mod low_disk;
 mod resumption;
+mod services;
 mod view;
 
 use crate::config::Config;
 use crate::http_client::{SagaHttpClient, SagaTargets};
 use crate::node::Node;
+use crate::spread::{self, CpuMeter, Directory};
 use cluster::members::MemberState;
+use cluster::net::Link;
 use cluster::{Leader, Leaseholder, NodeId, Term};
 pub(crate) use following::Following;
-pub(crate) use leading::{DRAIN, Leading, until};
 use parking_lot::{Mutex, RwLock};
 pub(crate) use resumption::LeaseStart;
+use services::Admission;
+pub(crate) use services::{DRAIN, Services, until};
 use sql::shared::{Configured, Sessions};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
+pub(crate) use view::node_rows;
 
 /// How often a leader checks whether it has been instructed to step down.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Above what the hand-over of a lease takes.
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Where sessions run.
+/// Where the meta leader is. It runs the sessions that no gateway does.
 #[derive(Clone)]
 pub(crate) enum Serving {
     /// No leader is reachable.
     Nobody,
     /// This node has the lease, and takes no sessions yet or any more.
     Soon,
-    Here(Arc<Leading>),
+    Here(Arc<Services>),
     At(NodeId, Term),
 }
 
@@ -52,7 +60,12 @@ pub(crate) struct Role {
     configured: RwLock<Configured>,
     serving: watch::Sender<Serving>,
     following: RwLock<Option<Arc<Following>>>,
-    /// Those of this node's last lease, while there are any.
+    gateway: RwLock<Option<Arc<Services>>>,
+    /// The services of past leases and epochs that are still stopping.
+    ending: Ending,
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) cpu: Arc<CpuMeter>,
+    /// Those of this node's last lease or epoch, while there are any.
     sessions: RwLock<Weak<Sessions>>,
     /// The process is to end.
     closing: watch::Sender<bool>,
@@ -62,6 +75,25 @@ pub(crate) struct Role {
     pub(crate) password: Mutex<Option<String>>,
     /// Statements that were run here for a leader, by readers that are gone.
     earlier_reads: AtomicU64,
+}
+
+#[derive(Default)]
+struct Ending(Mutex<JoinSet<()>>);
+
+impl Ending {
+    fn spawn(&self, end: impl Future<Output = ()> + Send + 'static) {
+        let mut tasks = self.0.lock();
+        while tasks.try_join_next().is_some() {}
+        tasks.spawn(end);
+    }
+
+    async fn wait(&self) -> Result<(), String> {
+        let mut tasks = std::mem::take(&mut *self.0.lock());
+        while let Some(ended) = tasks.join_next().await {
+            ended.map_err(|error| error.to_string())?;
+        }
+        Ok(())
+    }
 }
 
 impl Role {
@@ -78,6 +110,10 @@ impl Role {
             configured: RwLock::new(configured),
             serving: watch::Sender::new(Serving::Nobody),
             following: RwLock::default(),
+            gateway: RwLock::default(),
+            ending: Ending::default(),
+            directory: Arc::default(),
+            cpu: Arc::default(),
             sessions: RwLock::default(),
             closing: watch::Sender::new(false),
             reload: Notify::new(),
@@ -90,7 +126,12 @@ impl Role {
         self.serving.subscribe()
     }
 
-    pub(crate) fn leading(&self) -> Option<Arc<Leading>> {
+    /// Of the meta leader or of a gateway, whichever this node is.
+    pub(crate) fn services(&self) -> Option<Arc<Services>> {
+        self.leading().or_else(|| self.gateway.read().clone())
+    }
+
+    pub(crate) fn leading(&self) -> Option<Arc<Services>> {
         match &*self.serving.borrow() {
             Serving::Here(leading) => Some(leading.clone()),
             _ => None,
@@ -104,8 +145,16 @@ impl Role {
     /// Whether the session is on this node, which may be leaving and take no clients.
     pub(crate) fn cancel(&self, pid: i32, secret: &[u8]) -> bool {
         let Some(sessions) = self.sessions.read().upgrade() else { return false };
-        sessions.cancel(pid, secret);
-        sessions.find(pid).is_some()
+        sessions.find(pid).inspect(|_| sessions.cancel(pid, secret)).is_some()
+    }
+
+    /// Takes a follower's channel, if this node is the meta leader of `term`. The follower tries again otherwise.
+    pub(crate) fn accept_channel(&self, link: Link, from: NodeId, term: Term, runtime: Handle) {
+        if let Some(services) = self.leading().filter(|services| services.lease.term() == term)
+            && let Some(net) = &self.node.net
+        {
+            spread::serve_follower(&services, net.open_channel(link, from, runtime));
+        }
     }
 
     pub(crate) fn follower_reads(&self) -> u64 {
@@ -114,7 +163,7 @@ impl Role {
 
     pub(crate) fn configure(&self, configured: Configured) {
         self.configured.write().clone_from(&configured);
-        self.leading().inspect(|leading| leading.configure(&configured));
+        self.services().inspect(|services| services.configure(&configured));
     }
 
     /// Makes `run` return, when the sessions of this node have ended or moved.
@@ -141,23 +190,24 @@ impl Role {
         while !self.is_closing() {
             match self.node.cluster.leader() {
                 Some(leader) => self.lead(leader).await?,
-                None => self.follow().await?,
+                None => self.follow().await,
             }
         }
-        Ok(())
+        // The next lease need not wait for statements that take their time to notice their end; the end of the process does.
+        self.ending.wait().await
     }
 
     /// Until this node gets the lease.
-    async fn follow(self: &Arc<Role>) -> Result<(), String> {
+    async fn follow(self: &Arc<Role>) {
         let following = Following::start(self);
         *self.following.write() = Some(following.clone());
         tokio::select! {
             () = self.publish_leaseholder() => {}
-            () = self.closes() => {}
+            () = self.serve_meta_leaders() => {}
         }
         *self.following.write() = None;
         self.earlier_reads.fetch_add(following.statements(), Relaxed);
-        self.see_to(following.stop()).await
+        self.ending.spawn(following.stop());
     }
 
     /// Reports where the leader is, until it is here.
@@ -185,7 +235,7 @@ impl Role {
             net.check_own_features(leader.members()).map_err(|rejection| rejection.to_string())?;
         }
         self.serving.send_replace(Serving::Soon);
-        let leading = match Leading::start(self, leader.clone()).await {
+        let leading = match leading::start(self, leader.clone()).await {
             Ok(leading) => leading,
             Err(error) if self.node.net.is_some() && hand_over(&leader).await => {
                 tracing::warn!(%error, "the lease has ended before this node served");
@@ -196,22 +246,15 @@ impl Role {
         *self.sessions.write() = Arc::downgrade(&leading.sessions);
         self.serve(&leading, &leader).await;
         self.serving.send_replace(Serving::Nobody);
-        self.see_to(leading.end()).await
-    }
-
-    /// The next lease need not wait for statements that take their time to notice their end; the end of the process does.
-    async fn see_to(&self, end: impl Future<Output = ()> + Send + 'static) -> Result<(), String> {
-        let ended = tokio::spawn(end);
-        if self.is_closing() {
-            ended.await.map_err(|error| error.to_string())?;
-        }
+        self.ending.spawn(leading.end());
         Ok(())
     }
 
     /// Until the lease is over, or the process is to end.
-    async fn serve(&self, leading: &Arc<Leading>, leader: &Leader) {
+    async fn serve(&self, leading: &Arc<Services>, leader: &Leader) {
         while !leader.lease().is_over() {
             self.open(leading);
+            leading.of_leader().inspect(|own| own.balancer.set_stepping_down(false));
             self.wait_for_reason_to_go(leading, leader).await;
             if self.drain(leading, leader).await {
                 hand_over(leader).await;
@@ -223,30 +266,32 @@ impl Role {
     }
 
     /// Lets clients in. A reload comes before this, or finds the node leading.
-    fn open(&self, leading: &Arc<Leading>) {
-        leading.stay();
+    fn open(&self, leading: &Arc<Services>) {
+        leading.set_admission(Admission::Open);
         let configured = self.configured.read();
         leading.configure(&configured);
         self.serving.send_replace(Serving::Here(leading.clone()));
     }
 
-    async fn wait_for_reason_to_go(&self, leading: &Leading, leader: &Leader) {
+    async fn wait_for_reason_to_go(&self, leading: &Services, leader: &Leader) {
         let drains = async {
             while !(self.is_draining() && has_successor(leader)) {
                 tokio::time::sleep(CHECK_INTERVAL).await;
-            }
-        };
-        let reloads = async {
-            loop {
-                leading.sessions.reload_requested().await;
-                self.reload.notify_one();
             }
         };
         tokio::select! {
             () = drains, if self.node.net.is_some() => {}
             () = leader.lease().ended() => {}
             () = self.closes() => {}
-            () = reloads => {}
+            () = self.forward_reloads(leading) => {}
+        }
+    }
+
+    /// Never ends.
+    async fn forward_reloads(&self, services: &Services) {
+        loop {
+            services.sessions.reload_requested().await;
+            self.reload.notify_one();
         }
     }
 }

@@ -12,6 +12,7 @@ use crate::role::{DRAIN, Role, Serving, until};
 use crate::{demo, machine, reload, telemetry};
 use cluster::net::ConnectionLimit;
 use cluster::net::{Host, Link};
+use cluster::{NodeId, Term};
 use futures::future::BoxFuture;
 use parking_lot::RwLock;
 use sd_notify::NotifyState;
@@ -217,6 +218,12 @@ impl Host for RpcHost {
             && let Some(following) = listener.shared.role.following()
         {
             listener.elsewhere.spawn(following.serve(link));
+        }
+    }
+
+    fn rpc(&self, link: Link, from: NodeId, term: Term) {
+        if let Some(listener) = self.0.upgrade() {
+            listener.shared.role.accept_channel(link, from, term, listener.elsewhere.clone());
         }
     }
 

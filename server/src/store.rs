@@ -22,11 +22,13 @@ const WORD: &str = "phantomdb-store";
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The directory belongs to a cluster node. A build that does not know that would take it for the whole database.
 pub(crate) const CLUSTER: &str = "cluster";
+/// Nodes other than the meta leader may run sessions and lead ranges. Like `CLUSTER`, it says nothing about the rows.
+pub(crate) const RANGE_LEADERS: &str = "range-leaders";
 pub(crate) const RESTORING: &str = "RESTORING";
 
 /// The features that this build can read.
 pub(crate) fn known() -> impl Iterator<Item = &'static str> {
-    FEATURES.iter().map(|feature| feature.name).chain([CLUSTER])
+    FEATURES.iter().map(|feature| feature.name).chain([CLUSTER, RANGE_LEADERS])
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -111,7 +113,7 @@ impl Store {
         self.state.lock().features.keys().cloned().collect()
     }
 
-    fn name(&self, feature: &str) -> storage::Result<()> {
+    pub(crate) fn name(&self, feature: &str) -> storage::Result<()> {
         let mut state = self.state.lock();
         if state.features.contains_key(feature) {
             return Ok(());

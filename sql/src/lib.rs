@@ -7,6 +7,7 @@
 //! | Module | Contents |
 //! |---|---|
 //! | `start` | opens a node |
+//! | `distributed` | opens a gateway, and shares state between the nodes that run sessions |
 //! | `saga_runner` | runs sagas in the background |
 //! | `session` | one connection |
 //! | `copy` | COPY |
@@ -22,6 +23,7 @@
 pub mod commit_mark;
 pub mod copy;
 pub mod dispatch;
+mod distributed;
 pub mod explain;
 pub mod follower;
 mod plpgsql;
@@ -30,6 +32,7 @@ pub mod saga_runner;
 pub mod session;
 mod start;
 
+pub use distributed::{serve_gateway, start_gateway};
 use sql_bind::{bind, pgcatalog};
 pub use sql_bind::{info, log, session_line, shared};
 use sql_catalog::privilege;

@@ -250,7 +250,7 @@ impl Runner {
         let mut lease = self.pool.session(database, Oid::BOOTSTRAP_ROLE).await?;
         let session = lease.session();
         // The owner of the database sets the session's search path, and could put functions of its own first.
-        let info = session.begin_alone(Isolation::ReadCommitted, "sagas")?.as_server();
+        let info = session.begin_alone(Isolation::ReadCommitted, "sagas").await?.as_server();
         let result = match session.context(&info) {
             Ok(mut cx) => self.execute_query(query, &mut cx).await,
             Err(error) => Err(error),

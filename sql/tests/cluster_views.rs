@@ -23,6 +23,9 @@ impl Cluster for Four {
             is_caught_up: id < 3,
             version: Some("0.1.0".into()),
             clock_offset_ms: Some(-2),
+            is_gateway: id == 2,
+            led_ranges: u64::from(id == 1),
+            sessions: 10 * u64::from(live),
         };
         vec![
             node(1, "127.0.0.1:1", NodeRole::Leader, true),
@@ -42,6 +45,7 @@ impl Cluster for Four {
             learners: vec![],
             applied_index: 17,
             bytes: Some(4096),
+            commits_per_second: 0.0,
         }]
     }
 
@@ -60,13 +64,15 @@ async fn the_views_show_the_cluster_and_keys_only_to_who_reads_all_statistics() 
     let node = sql::start(db, options(Arc::new(Four))).await.unwrap();
     let mut client = Client::new(&node, &sessions(), "postgres");
     client.rows("CREATE ROLE ann; CREATE ROLE watcher IN ROLE pg_read_all_stats; SET ROLE watcher").await;
+    let ranges =
+        "SELECT id, start_key, end_key, leader, voters, learners, applied_index, bytes FROM pg_ranges";
     let standbys = "SELECT application_name, client_addr, client_hostname, client_port, state, sync_state
                     FROM pg_stat_replication";
     assert_eq!(
         client.rows(standbys).await,
         "node 2|::1|NULL|2|streaming|quorum\nnode 4|NULL|localhost|4|catchup|async"
     );
-    assert_eq!(client.rows("TABLE pg_ranges").await, r"2|\x03ff|NULL|1|{1,2,3}|{}|17|4096");
+    assert_eq!(client.rows(ranges).await, r"2|\x03ff|NULL|1|{1,2,3}|{}|17|4096");
     let behind = "SELECT pg_current_wal_lsn(), flush_lsn, pg_wal_lsn_diff(pg_current_wal_lsn(), replay_lsn)
                   FROM pg_stat_replication";
     assert_eq!(client.rows(behind).await, "0/11|0/F|2\n0/11|0/D|4");
@@ -76,9 +82,9 @@ async fn the_views_show_the_cluster_and_keys_only_to_who_reads_all_statistics() 
         client.rows(standbys).await,
         "node 2|NULL|NULL|NULL|NULL|NULL\nnode 4|NULL|NULL|NULL|NULL|NULL"
     );
-    assert_eq!(client.rows("TABLE pg_ranges").await, "2|NULL|NULL|1|{1,2,3}|{}|17|4096");
+    assert_eq!(client.rows(ranges).await, "2|NULL|NULL|1|{1,2,3}|{}|17|4096");
     assert_eq!(
         client.rows("SELECT * FROM pg_nodes WHERE id IN (1, 3)").await,
-        "1|127.0.0.1:1|NULL|zone=a|active|leader|t|1|0.1.0|-2\n3|127.0.0.1:3|NULL|zone=a|active|voter|f|NULL|0.1.0|-2"
+        "1|127.0.0.1:1|NULL|zone=a|active|leader|t|1|0.1.0|-2|f|1|10\n3|127.0.0.1:3|NULL|zone=a|active|voter|f|NULL|0.1.0|-2|f|0|0"
     );
 }

@@ -88,7 +88,8 @@ async fn statistics_reach_the_planner_as_soon_as_they_are_stored() {
     for wakes in 1.. {
         let table = &TableDescriptor { oid: Oid(FIRST + wakes), ..Default::default() };
         let statistics = TableStatistics { rows: 7.0, ..Default::default() };
-        let done = drop_after(wakes, node.statistics.put(&node.db, table, statistics)).await;
+        let done =
+            drop_after(wakes, node.statistics.put(&node.db, (table.oid, table.database), statistics)).await;
         comes("ANALYZE", || node.statistics.of(table).is_some()).await;
         if done.is_some() {
             break;

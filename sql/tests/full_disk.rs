@@ -22,7 +22,7 @@ async fn a_failed_commit_prepared_leaves_the_transaction_prepared() {
     };
     let (owner, database) = (Oid::BOOTSTRAP_ROLE, Oid(5));
     let info = PreparedInfo { gid: "kept".into(), number: 1, at: 0, owner, database };
-    node.prepared.prepare(&node.db, info, writer(0), None).await.unwrap();
+    node.prepared.prepare(&node.db, &*node.options.requirements, info, writer(0), None).await.unwrap();
     let commit = || {
         node.prepared.finish(
             &node.db,
@@ -36,7 +36,7 @@ async fn a_failed_commit_prepared_leaves_the_transaction_prepared() {
     let mut rows = 1..100;
     while writer(rows.next().expect("the disk gets full")).commit().await.is_ok() {}
     assert_eq!(commit().await.unwrap_err().code(), SqlState::DISK_FULL);
-    assert_eq!(node.prepared.list().len(), 1);
+    assert_eq!(node.prepared.list().unwrap().len(), 1);
 
     disk.set_faults(Faults::default());
     let mut tries = 0..1000;
@@ -44,6 +44,6 @@ async fn a_failed_commit_prepared_leaves_the_transaction_prepared() {
         assert!(error.code() == SqlState::DISK_FULL && tries.next().is_some(), "{error}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    assert!(node.prepared.list().is_empty());
+    assert!(node.prepared.list().unwrap().is_empty());
     assert!(node.db.view(node.db.snapshot_ts()).get(&key(0)).await.unwrap().is_some());
 }

@@ -95,6 +95,26 @@ async fn what_is_left_out_is_an_error_afterwards() {
 }
 
 #[tokio::test]
+async fn a_planned_migration_leaves_nothing_out() {
+    let (node, mut admin) = world().await;
+    let start = "SELECT backend_start FROM pg_stat_activity WHERE pid = pg_backend_pid()";
+    let started = admin.rows(start).await;
+    admin.rows("CREATE SEQUENCE other START 7; SELECT nextval('s'), nextval('other')").await;
+    admin.parse("", "SELECT 5").await;
+    let bytes = serde_json::to_vec(&admin.0.complete_state().unwrap()).unwrap();
+    let sent = serde_json::from_slice(&bytes).unwrap();
+    let mut there = Client(Session::resume(node.clone(), &sessions(), CLIENT, &sent).unwrap());
+    assert_eq!(there.execute("", &[]).await.unwrap(), "5");
+    assert_eq!(there.rows("SELECT currval('s'), lastval()").await, "1|7");
+    assert_eq!(there.rows(start).await, started);
+
+    let mut ann = Client::new(&node, &sessions(), "ann");
+    assert!(ann.0.complete_state().is_some());
+    admin.rows("ALTER ROLE ann NOLOGIN").await;
+    assert!(ann.0.complete_state().is_none(), "it would not resume");
+}
+
+#[tokio::test]
 async fn a_session_that_holds_resources_cannot_be_serialized() {
     let (_node, mut admin) = world().await;
     let version = admin.0.state_version();

@@ -9,7 +9,7 @@ pub(crate) use node::result;
 
 use std::time::Duration;
 
-use cluster::{ProposeError, Ranges, Route, Spread};
+use cluster::{Descriptor, ProposeError, Ranges, Route, SplitAt, Spread};
 use futures::future::BoxFuture;
 use storage::Ts;
 use storage::engine::{AnyEngine, AnySnapshot, Engine as _, Span, WriteBatch};
@@ -59,6 +59,14 @@ pub(crate) trait Backend: Send + Sync + 'static {
     /// As `propose` for several batches, which become durable together if the node can.
     fn propose_together(&self, batches: Vec<(Route, WriteBatch)>) -> Vec<Proposed> {
         batches.into_iter().map(|(route, batch)| self.propose(route, batch)).collect()
+    }
+    /// Gives some keys of a range to a new one. Only the leaseholder can.
+    fn split_range<'a>(
+        &'a self,
+        _parent: &'a Descriptor,
+        _at: SplitAt,
+    ) -> BoxFuture<'a, cluster::Result<()>> {
+        Box::pin(async { Err(ProposeError::LeadershipLost.into()) })
     }
     /// Whether a batch may name staged files. Other nodes would not have them.
     fn loads_files(&self) -> bool {

@@ -255,6 +255,11 @@ impl Buffer {
         at
     }
 
+    /// Later writes lie behind those of another buffer, which has come so far.
+    pub(crate) fn continue_at(&mut self, position: Position) {
+        self.next = self.next.max(position.0);
+    }
+
     /// Changes when writes have moved to a spill area.
     pub(crate) fn generation(&self) -> u64 {
         self.generation

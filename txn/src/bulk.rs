@@ -24,7 +24,7 @@ use crate::large::spill_area::SpillAreaKeys;
 use crate::large::{Large, spill, spill_area};
 use crate::memory::Share;
 use crate::participant::RANGE;
-use crate::{Error, Key, LockMode, Result, Transaction, TxnDb, WaitPolicy};
+use crate::{Error, Key, LockMode, Result, Transaction, TxnDb, WaitPolicy, distributed};
 
 /// Bytes of a run that goes through the write buffer if it is the only one.
 const FEW_BYTES: usize = 4 << 20;
@@ -250,9 +250,9 @@ impl Load {
             }
             return Ok(());
         }
+        let large = spill::spill_area_of(txn).await?;
         let run = Arc::new(std::mem::take(&mut self.run));
-        let bulk_lock = self.bulk_lock.insert(BulkLock::publish(&txn.db, &spill::spill_area_of(txn)?, run));
-        bulk_lock.settle(txn, timeout).await
+        self.bulk_lock.insert(BulkLock::publish(&txn.db, &large, run)).settle(&txn.db, timeout).await
     }
 
     /// What has been pushed since the last write.
@@ -274,7 +274,7 @@ impl Load {
                 // The buffer's writes are taken for newer than those of the spill area: they go there first.
                 spill::spill(txn).await?;
                 txn.note_write();
-                self.large.insert(spill::spill_area_of(txn)?).clone()
+                self.large.insert(spill::spill_area_of(txn).await?).clone()
             }
         };
         self.settle().await?;
@@ -295,6 +295,7 @@ impl Load {
         let end = txn.buffer.read().position();
         large.reaches(end);
         large.spilled_up_to(end);
+        distributed::large::update(&txn.db, &large);
         let db = txn.db.clone();
         self.running = Some(tokio::spawn(async move {
             let spill_area = large.clone();

@@ -24,6 +24,9 @@ impl TxnDb {
     /// From now on no commit takes a timestamp at or below `ts`, under whichever lease and clock. It must not lie above
     /// both `clock` and `snapshot_ts`. May wait for the log.
     pub async fn seal(&self, ts: Ts) -> Result<()> {
+        if self.peers.is_gateway() {
+            return self.seal_at_meta_leader(ts).await;
+        }
         for _ in 0..MAX_LIMITS {
             if self.has_passed(ts)? {
                 return Ok(());
@@ -36,11 +39,23 @@ impl TxnDb {
     /// A sealed timestamp above every one issued before, which follows the wall clock. May wait for the log.
     pub async fn now(&self) -> Result<Ts> {
         self.keep_time().await;
-        self.backend.next_ts()
+        self.issue_ts().await
+    }
+
+    /// A timestamp above every one issued before, on any node.
+    pub(crate) async fn issue_ts(&self) -> Result<Ts> {
+        match self.peers.is_gateway() {
+            true => Box::pin(self.fetch_timestamp(vec![], |_| {})).await,
+            false => self.backend.next_ts(),
+        }
     }
 
     /// Before a commit takes its timestamp: one from before a pause would show it to readers at times when it had not happened.
+    /// The meta leader does that for a gateway.
     pub(crate) async fn keep_time(&self) {
+        if self.peers.is_gateway() {
+            return;
+        }
         let recent = Ts::from_millis(self.clock().millis().saturating_sub(MAX_LAG_MILLIS));
         if matches!(self.has_passed(recent), Ok(false)) {
             // What fails here fails the commit's own proposal too, which knows what that means for it.

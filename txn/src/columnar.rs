@@ -27,9 +27,9 @@ impl TxnDb {
 impl ReadView {
     /// The segments that can represent parts of a span, ascending; they may reach beyond it. Waits for commits in progress, as
     /// a scan does, and the whole span counts as read.
-    pub async fn segments(&self, span: &Span) -> Vec<Arc<Segment>> {
-        let Some(copies) = self.db().copies() else { return vec![] };
-        self.scan(span.clone(), Direction::Forward).close_timestamp().await;
+    pub async fn segments(&self, span: &Span) -> Result<Vec<Arc<Segment>>> {
+        let Some(copies) = self.db().copies() else { return Ok(vec![]) };
+        self.scan(span.clone(), Direction::Forward).close_timestamp().await?;
         if let Some(reads) = self.reads() {
             reads.reach(reads.begin_span(), span, Direction::Forward, None);
         }
@@ -41,7 +41,7 @@ impl ReadView {
                 && !unresolved.iter().any(|large| large.touches(&segment.span))
                 && !self.overlay().is_some_and(|overlay| overlay.touches(&segment.span))
         });
-        segments
+        Ok(segments)
     }
 
     /// The rows that have changed in one of `segments`, as `Copies::delta`. May wait for the disk.

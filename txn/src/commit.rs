@@ -11,6 +11,9 @@
 //!    returns, and drops its row locks. Keys in several ranges go through `parallel_commit`. A batch of temporary
 //!    tables alone is applied here, bypassing log and ranges (`unlogged`).
 //!
+//! With sessions on several nodes, step 1 also latches at the leaders of the keys, and a gateway fetches the timestamp of step 3
+//! (`distributed::commit`).
+//!
 //! Waits cannot form a cycle: step 1 waits in key order for commits that have not begun step 3 or will end; step 4 waits only
 //! for commits with a smaller timestamp; row locks are not waited for here.
 
@@ -28,6 +31,7 @@ use crate::buffer::{Expect, Write};
 use crate::cursor::Cursor;
 use crate::db::off_thread;
 use crate::detach::detach;
+use crate::distributed::latches::{Admission, RemoteLatches, admit};
 use crate::injected::Bug;
 use crate::large::commit::net_write;
 use crate::large::{self, spill_area::SpillAreaCursor};
@@ -36,7 +40,8 @@ use crate::participant::inflight::{CommitSlot, Latches};
 use crate::participant::{KeyHash, RANGE};
 use crate::transaction::{MayChange, Require, RequiredSpan};
 use crate::{
-    Access, Error, Isolation, Key, Result, Transaction, TxnDb, key, key_changes, parallel_commit, unlogged,
+    Access, Error, Isolation, Key, Result, Transaction, TxnDb, distributed, key, key_changes,
+    parallel_commit, unlogged,
 };
 
 /// Bytes of a write buffer that commits in one proposal: half of what may wait for the log.
@@ -54,13 +59,20 @@ pub(crate) struct Work {
     pub(crate) keys: Vec<Key>,
     pub(crate) writes: Vec<Write>,
     /// Required reads of written keys, at the same position as the key.
-    own_required: Vec<Option<Require>>,
+    pub(crate) own_required: Vec<Option<Require>>,
     /// Required reads of other keys.
-    required: Vec<(Key, Require)>,
-    spans: Vec<RequiredSpan>,
+    pub(crate) required: Vec<(Key, Require)>,
+    pub(crate) spans: Vec<RequiredSpan>,
     /// Above READ COMMITTED no written key may have a version above it.
-    snapshot: Option<Ts>,
-    isolation: Isolation,
+    pub(crate) snapshot: Option<Ts>,
+    pub(crate) isolation: Isolation,
+}
+
+/// How `commit_once` has ended, short of an error.
+pub(crate) enum Attempt {
+    Committed(Ts),
+    /// Nothing has happened: this gateway cannot commit these keys by itself.
+    AtMetaLeader(Work),
 }
 
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Commit> {
@@ -82,33 +94,60 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Commit> {
 async fn commit_writes(txn: &mut Transaction, bytes: usize) -> Result<Commit> {
     let db = txn.db.clone();
     if txn.large.get().is_some() || bytes > MAX_ONE_ROUND.min(db.limits.buffer_bytes) {
+        if db.peers.is_gateway() {
+            return Box::pin(distributed::commit::commit_large(txn)).await;
+        }
         return Ok(Commit { ts: Some(large::commit::commit(txn).await?) });
     }
+    if db.peers.is_spread() {
+        return Ok(Commit { ts: Some(Box::pin(distributed::commit::commit(txn)).await?) });
+    }
     let work = Work::of(txn);
-    let tag = txn.tag();
-    let ts = commit_once(&db, work, tag).await?;
-    Ok(Commit { ts: Some(ts) })
+    match commit_once(&db, work, txn.tag()).await? {
+        Attempt::Committed(ts) => Ok(Commit { ts: Some(ts) }),
+        Attempt::AtMetaLeader(_) => Err(Error::NotLeader),
+    }
 }
 
-async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
+pub(crate) async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Attempt> {
     let injected = &db.participant.injected;
     let is_unlogged = work.keys.iter().all(|key| storage::key::is_unlogged(key));
     if !is_unlogged {
         db.keep_time().await;
     }
     let latched = if injected.has(Bug::OneLatch) { &work.keys[..1] } else { &work.keys };
-    let (slot, latches) = loop {
+    let (slot, latches, remote) = loop {
         let slot = CommitSlot::new();
         let latches = Latches::acquire(&db.participant.inflight, slot.clone(), latched).await;
         // Latch first, then check for fences: a large transaction fences first, then checks for latches.
-        let Some(large) = large::commit::fenced(db, &work.keys)? else { break (slot, latches) };
-        drop(latches);
-        large.slot.ended().await;
+        if let Some(large) = large::commit::fenced(db, &work.keys)? {
+            drop(latches);
+            large.slot.ended().await;
+            continue;
+        }
+        if is_unlogged || !db.peers.is_spread() {
+            break (slot, latches, RemoteLatches::default());
+        }
+        match Box::pin(admit(db, &work.keys)).await? {
+            Admission::Latched(remote) => break (slot, latches, remote),
+            Admission::Moving => {
+                drop(latches);
+                db.await_leader().await?;
+            }
+            Admission::AtMetaLeader => {
+                drop(latches);
+                return Ok(Attempt::AtMetaLeader(work));
+            }
+        }
     };
     if let Some(done) = validate_writes(db, &work, tag).await? {
-        return Ok(done);
+        return Ok(Attempt::Committed(done));
     }
-    let ts = stamp(db, &slot, &work.keys)?;
+    let ts = match db.peers.is_gateway() {
+        true => Box::pin(fetch_stamp(db, &slot, &work)).await?,
+        false => stamp(db, &slot, &work.keys)?,
+    };
+    remote.stamp(ts);
     if work.isolation == Isolation::Serializable {
         db.reserved.admit(|| work.keys.iter().map(span_of).collect())?;
     }
@@ -116,16 +155,17 @@ async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
     validate_reads(db, &slot, &work.required, &work.spans, ts, &is_own).await?;
     let ts = if injected.has(Bug::TimestampMoves) { stamp(db, &slot, &work.keys)? } else { ts };
     if work.writes.iter().all(Write::is_nothing) {
-        return Ok(ts);
+        return Ok(Attempt::Committed(ts));
     }
     if is_unlogged {
         latches.keep();
-        unlogged::commit(Stamped { db: db.clone(), work, ts, tag, slot }).await?;
-        return Ok(ts);
+        unlogged::commit(Stamped { db: db.clone(), work, ts, tag, slot, _remote: remote }).await?;
+        return Ok(Attempt::Committed(ts));
     }
     let spread = db.backend.spread(&work.keys)?;
+    db.samples.note(ts, &work.keys);
     latches.keep();
-    let commit = Stamped { db: db.clone(), work, ts, tag, slot };
+    let commit = Stamped { db: db.clone(), work, ts, tag, slot, _remote: remote };
     match spread {
         Spread::One(route) => Proposed::new(commit, route).finish().await?,
         Spread::Many(parts)
@@ -136,11 +176,11 @@ async fn commit_once(db: &Arc<TxnDb>, work: Work, tag: TxnTag) -> Result<Ts> {
         }
         Spread::Many(parts) => parallel_commit::commit(commit, parts).await?,
     }
-    Ok(ts)
+    Ok(Attempt::Committed(ts))
 }
 
 impl Work {
-    fn of(txn: &mut Transaction) -> Work {
+    pub(crate) fn of(txn: &mut Transaction) -> Work {
         let writes = txn.buffer.write().take();
         let keeps_snapshot = txn.options.isolation.keeps_snapshot()
             || txn.db.participant.injected.has(Bug::ReadCommittedFails);
@@ -166,6 +206,19 @@ impl Work {
             }
         }
         work
+    }
+
+    /// Takes out the writes to temporary tables, whose keys are the last.
+    pub(crate) fn split_off_unlogged(&mut self) -> Option<Work> {
+        let first = self.keys.partition_point(|key| !storage::key::is_unlogged(key));
+        (first < self.keys.len()).then(|| Work {
+            keys: self.keys.split_off(first),
+            writes: self.writes.split_off(first),
+            own_required: self.own_required.split_off(first),
+            required: vec![],
+            spans: vec![],
+            ..*self
+        })
     }
 
     /// Whether a write depends on nothing that the range could tell.
@@ -199,7 +252,7 @@ fn row_len(write: &Write) -> usize {
 }
 
 /// Step 2. Returns the timestamp if the writes are there already: the commit was sent twice.
-async fn validate_writes(db: &Arc<TxnDb>, work: &Work, tag: TxnTag) -> Result<Option<Ts>> {
+pub(crate) async fn validate_writes(db: &Arc<TxnDb>, work: &Work, tag: TxnTag) -> Result<Option<Ts>> {
     let injected = &db.participant.injected;
     let snapshot = work.snapshot.filter(|_| !injected.has(Bug::SnapshotUnchecked));
     for (at, key) in work.keys.iter().enumerate() {
@@ -266,6 +319,15 @@ fn stamp(db: &TxnDb, slot: &CommitSlot, keys: &[Key]) -> Result<Ts> {
     slot.stamp_above(served, || db.backend.next_ts())
 }
 
+/// Step 3 at a gateway. The answer usually closes what step 4 has to read of the catalog, which saves a round trip.
+async fn fetch_stamp(db: &TxnDb, slot: &CommitSlot, work: &Work) -> Result<Ts> {
+    if !db.participant.injected.has(Bug::UnstampedCommitsPassed) {
+        slot.request_stamp(db.snapshot_ts());
+    }
+    let required = db.remote_spans(work.required.iter().map(|(key, _)| key));
+    db.fetch_timestamp(required, |ts| slot.stamp_requested(ts)).await
+}
+
 /// Step 4.
 pub(crate) async fn validate_reads(
     db: &Arc<TxnDb>,
@@ -278,16 +340,13 @@ pub(crate) async fn validate_reads(
     let injected = &db.participant.injected;
     for (key, require) in required.iter().filter(|_| !injected.has(Bug::OtherLocksBelieved)) {
         let hash = key::hash(key);
-        while let Some(commit) = db.participant.close_ts_for_key(hash, key, ts) {
-            if Arc::ptr_eq(&commit, slot) || injected.has(Bug::ValidationHurries) {
-                break;
-            }
-            db.await_commit(&commit).await;
+        if !injected.has(Bug::ValidationHurries) {
+            db.close_key(hash, key, ts, Some(slot)).await?;
         }
         check_required(key, &db.read_closed(hash, key, ts).await?, *require)?;
     }
     for required in spans.iter().filter(|_| !injected.has(Bug::SpansUnchecked)) {
-        close_ts_for_span(db, slot, &required.span, ts).await;
+        db.close_span(&required.span, ts, Some(slot)).await?;
         check_span(db, required, ts, is_own).await?;
     }
     Ok(())
@@ -308,21 +367,6 @@ pub(crate) async fn check_span(
             return Err(Error::WriteConflict { key });
         }
         rest.span.lo = [&key[..], &[0]].concat();
-    }
-}
-
-/// Nobody commits into the span at or below `ts` any more, except the commit of `slot`.
-pub(crate) async fn close_ts_for_span(db: &Arc<TxnDb>, slot: &Arc<CommitSlot>, span: &Span, ts: Ts) {
-    let coverage = key::coverage(span);
-    loop {
-        let mut commits = db.participant.close_ts_for_span(span, coverage, ts);
-        commits.retain(|commit| !Arc::ptr_eq(commit, slot));
-        if commits.is_empty() {
-            return;
-        }
-        for commit in commits {
-            db.await_commit(&commit).await;
-        }
     }
 }
 
@@ -364,6 +408,8 @@ pub(crate) struct Stamped {
     pub(crate) ts: Ts,
     pub(crate) tag: TxnTag,
     pub(crate) slot: Arc<CommitSlot>,
+    /// Released when this is dropped.
+    pub(crate) _remote: RemoteLatches,
 }
 
 impl Stamped {

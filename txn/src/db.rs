@@ -13,6 +13,7 @@ use storage::mvcc;
 
 use crate::backend::Backend;
 use crate::cursor::Cursor;
+use crate::distributed::{Peers, Role, RoutedBackend};
 use crate::gc::{BtreeGc, History};
 use crate::injected::Bug;
 use crate::key::{self, Coverage};
@@ -24,7 +25,9 @@ use crate::participant::cache::Newest;
 use crate::participant::inflight::CommitSlot;
 use crate::participant::{Participant, decode};
 use crate::pins::Pins;
-use crate::{Error, Limits, ReadView, Result, Transaction, TxnOptions};
+use crate::reserved::span_of;
+use crate::samples::Samples;
+use crate::{Error, Key, Limits, ReadView, Result, Transaction, TxnOptions};
 
 /// The result of the path that never waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,7 +40,11 @@ pub enum Lookup<R = Bytes> {
 
 /// Begins transactions and reads. One per node.
 pub struct TxnDb {
+    /// Proposes wherever a range is led.
     pub(crate) backend: Arc<dyn Backend>,
+    /// Proposes on this node alone.
+    pub(crate) local_backend: Arc<dyn Backend>,
+    pub(crate) peers: Arc<Peers>,
     pub(crate) participant: Arc<Participant>,
     pub(crate) limits: Limits,
     pub(crate) pins: Pins,
@@ -46,15 +53,27 @@ pub struct TxnDb {
     next_txn: AtomicU64,
     pub(crate) resolver: Resolver,
     pub(crate) reserved: ReservedReads,
+    pub(crate) samples: Samples,
 }
 
 impl TxnDb {
+    #[cfg(test)]
     pub(crate) fn with_backend(
         backend: Arc<dyn Backend>,
         participant: Arc<Participant>,
         limits: Limits,
     ) -> Result<Arc<TxnDb>> {
-        let db = TxnDb::unrecovered(backend, participant, limits);
+        TxnDb::with_role(backend, Role::Alone, participant, limits)
+    }
+
+    /// Of a node that leads every range now.
+    pub(crate) fn with_role(
+        backend: Arc<dyn Backend>,
+        role: Role,
+        participant: Arc<Participant>,
+        limits: Limits,
+    ) -> Result<Arc<TxnDb>> {
+        let db = TxnDb::unrecovered(backend, role, participant, limits);
         // Every batch of the log is applied: files that none has named are nobody's.
         db.backend.engine().unstage(None)?;
         db.restore_safe_point()?;
@@ -66,17 +85,38 @@ impl TxnDb {
 
     /// Has not looked at the engine.
     pub(crate) fn unrecovered(
-        backend: Arc<dyn Backend>,
+        local_backend: Arc<dyn Backend>,
+        role: Role,
         participant: Arc<Participant>,
         limits: Limits,
     ) -> Arc<TxnDb> {
-        let (pins, gc, next_txn) = (Pins::default(), Mutex::default(), AtomicU64::new(1));
-        let (resolver, reserved, btree_gc) =
-            (Resolver::default(), ReservedReads::default(), BtreeGc::default());
-        Arc::new(TxnDb { backend, participant, limits, pins, gc, btree_gc, next_txn, resolver, reserved })
+        let (is_alone, peers) = (matches!(role, Role::Alone), Peers::new(role));
+        let backend = match is_alone {
+            true => local_backend.clone(),
+            false => Arc::new(RoutedBackend {
+                local: local_backend.clone(),
+                peers: peers.clone(),
+                participant: participant.clone(),
+            }),
+        };
+        Arc::new(TxnDb {
+            next_txn: AtomicU64::new(TxnId::first_of(peers.epoch()).0),
+            backend,
+            local_backend,
+            peers,
+            participant,
+            limits,
+            pins: Pins::default(),
+            gc: Mutex::default(),
+            btree_gc: BtreeGc::default(),
+            resolver: Resolver::default(),
+            reserved: ReservedReads::default(),
+            samples: Samples::default(),
+        })
     }
 
-    /// The snapshot of a statement that begins now: at or above every acknowledged commit.
+    /// The snapshot of a statement that begins now: at or above every acknowledged commit of the ranges that this node
+    /// leads, and after `refresh` of all.
     pub fn snapshot_ts(&self) -> Ts {
         self.participant.snapshot_ts()
     }
@@ -154,7 +194,7 @@ impl TxnDb {
     /// `read` runs under a short lock), or in the engine. Never waits.
     pub fn read_cached<R>(&self, key: &[u8], ts: Ts, mut read: impl FnMut(&Bytes) -> R) -> Lookup<R> {
         let hash = key::hash(key);
-        if self.participant.close_ts_for_key(hash, key, ts).is_some() {
+        if self.participant.close_ts_for_key(hash, key, ts).is_some() || !self.is_closed(key, ts) {
             return Lookup::Wait;
         }
         let cached = self.participant.cache.look(hash, key, |newest| match &newest.row {
@@ -178,23 +218,74 @@ impl TxnDb {
     /// The version of `key` that a snapshot at `ts` sees; waits for commits and for the disk.
     pub(crate) async fn read(self: &Arc<Self>, key: &[u8], ts: Ts) -> Result<Newest> {
         let hash = key::hash(key);
-        while let Some(commit) = self.participant.close_ts_for_key(hash, key, ts) {
-            self.await_commit(&commit).await;
-        }
+        self.close_key(hash, key, ts, None).await?;
         self.read_closed(hash, key, ts).await
+    }
+
+    /// Waits until every commit of a key at or below `ts` is decided and applied here. `own` is the commit that has `ts` itself.
+    pub(crate) async fn close_key(
+        &self,
+        hash: u64,
+        key: &[u8],
+        ts: Ts,
+        own: Option<&Arc<CommitSlot>>,
+    ) -> Result<()> {
+        let others = if own.is_some() { ts.prev() } else { ts };
+        loop {
+            match self.participant.close_ts_for_key(hash, key, ts) {
+                Some(commit) if own.is_none_or(|own| !Arc::ptr_eq(&commit, own)) => {
+                    self.await_commit(&commit, ts).await;
+                }
+                _ if self.is_closed(key, others) => return Ok(()),
+                _ => Box::pin(self.close_remote(&span_of(&Key::copy_from_slice(key)), others)).await?,
+            }
+        }
+    }
+
+    /// The same for a span.
+    pub(crate) async fn close_span(&self, span: &Span, ts: Ts, own: Option<&Arc<CommitSlot>>) -> Result<()> {
+        let (coverage, others) = (key::coverage(span), if own.is_some() { ts.prev() } else { ts });
+        loop {
+            let mut commits = self.participant.close_ts_for_span(span, coverage, ts);
+            commits.retain(|commit| own.is_none_or(|own| !Arc::ptr_eq(commit, own)));
+            if commits.is_empty() {
+                match self.is_span_closed(span, others) {
+                    true => return Ok(()),
+                    false => Box::pin(self.close_remote(span, others)).await?,
+                }
+            }
+            for commit in commits {
+                self.await_commit(&commit, ts).await;
+            }
+        }
     }
 
     /// The newest committed version of `key`, after every commit of it that is in progress now.
     pub(crate) async fn read_newest(self: &Arc<Self>, key: &[u8]) -> Result<Newest> {
-        if let Some(commit) = self.participant.inflight.holder(key)
-            && commit.ts().is_some()
-        {
-            self.await_commit(&commit).await;
+        loop {
+            if let Some(commit) = self.participant.inflight.holder(key)
+                && commit.ts().is_some()
+            {
+                self.await_commit(&commit, Ts::MAX).await;
+            }
+            while let Some(large) = self.participant.large.blocker(key, Ts::MAX) {
+                self.await_commit(&large.slot, Ts::MAX).await;
+            }
+            if self.leads_key(key) {
+                return self.read_closed(key::hash(key), key, Ts::MAX).await;
+            }
+            if let Some(newest) = Box::pin(self.read_remote(key)).await? {
+                return Ok(newest);
+            }
         }
-        while let Some(large) = self.participant.large.blocker(key, Ts::MAX) {
-            self.await_commit(&large.slot).await;
+    }
+
+    /// As `read_newest`, but without a message: of a range that is led elsewhere, whatever this node has applied.
+    pub(crate) async fn guess_newest(self: &Arc<Self>, key: &[u8]) -> Result<Newest> {
+        match self.leads_key(key) {
+            true => self.read_newest(key).await,
+            false => Box::pin(self.read_closed(key::hash(key), key, Ts::MAX)).await,
         }
-        self.read_closed(key::hash(key), key, Ts::MAX).await
     }
 
     /// Whether nobody can have changed a key since a snapshot that saw it; the caller has locked it. `false` says
@@ -203,6 +294,7 @@ impl TxnDb {
         let index = Coverage::Index(key::hash(key::index_prefix(key)));
         // In this order: a commit is noted before it leaves the map.
         self.participant.inflight.holder(key).is_none()
+            && self.leads_key(key)
             && self.participant.changes.stamp(index, since).is_some()
     }
 
@@ -281,9 +373,10 @@ impl TxnDb {
         if ts < self.participant.gc_floor() { Err(Error::SnapshotTooOld) } else { Ok(()) }
     }
 
-    pub(crate) async fn await_commit(&self, commit: &Arc<CommitSlot>) {
+    /// Waits until a commit has ended, or is known to lie above `ts`.
+    pub(crate) async fn await_commit(&self, commit: &Arc<CommitSlot>, ts: Ts) {
         self.participant.metrics.read_waits.add(1);
-        commit.ended().await;
+        commit.passed(ts).await;
     }
 }
 

@@ -55,6 +55,14 @@ pub enum Error {
     /// The node has lost leadership; nothing of the transaction has happened. Retry it.
     #[error("this node has lost leadership")]
     LeadershipLost,
+    /// The channel to another node has closed; nothing of the transaction has happened. Retry it.
+    #[error("the connection to another node has closed")]
+    Disconnected,
+    /// The node that was asked does not lead the range.
+    #[error("this node does not lead the range")]
+    NotLeader,
+    #[error("cannot move the leader: {reason}")]
+    CannotMove { reason: &'static str },
     /// The serialized state of a detached transaction cannot be read.
     #[error("damaged state of a prepared transaction")]
     DamagedSerializedState,
@@ -77,6 +85,8 @@ impl Error {
             | Error::ReadConflict { .. }
             | Error::Deadlock { .. }
             | Error::LeadershipLost
+            | Error::Disconnected
+            | Error::NotLeader
             | Error::Cluster(_) => true,
             Error::Storage(source) => source.retry(),
             _ => false,

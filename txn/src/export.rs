@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::executor::block_on;
 use storage::Ts;
-use storage::engine::{Direction, Fill, Iter as _, ReadMode, Snapshot as _, Space, Span};
+use storage::engine::{Fill, Iter as _, ReadMode, Snapshot as _, Space, Span};
 use storage::key::{TABLE_BYTE, UNLOGGED_SIDS, table_prefix};
 use storage::mvcc;
 
@@ -38,7 +38,7 @@ impl TxnDb {
     /// Waits for the commits in progress up to `ts`, a snapshot or a sealed timestamp, and until large ones are resolved.
     pub async fn export(self: &Arc<Self>, ts: Ts) -> Result<Export> {
         let pin = self.pins.pin(ts);
-        self.view(ts).scan(lasting(), Direction::Forward).close_timestamp().await;
+        self.close_span(&lasting(), ts, None).await?;
         while !self.participant.large.unresolved(ts).is_empty() {
             self.check_age(ts)?;
             self.backend.pause(RESOLVE_POLL).await;

@@ -30,11 +30,20 @@ impl Transaction {
     /// The key of the row that a snapshot at `since` has under `key`, as committed; `None`: it is deleted. The result holds for
     /// as long as the row is locked under it.
     pub async fn whereabouts(&self, key: &Key, since: Ts) -> Result<Option<Key>> {
-        let index = key::hash(key::index_prefix(key));
-        if self.db.participant.breaks.stamp(Coverage::Index(index), since).is_some() {
+        let (db, prefix) = (self.db.clone(), key::index_prefix(key));
+        if !db.leads_key(key) {
+            db.close_key(key::hash(key), key, db.snapshot_ts(), None).await?;
+        }
+        if db.participant.breaks.stamp(Coverage::Index(key::hash(prefix)), since).is_some() {
             return Ok(Some(key.clone()));
         }
-        let (db, key) = (self.db.clone(), key.clone());
+        if db.needs_refresh() {
+            // The chain may lead through any range of the index.
+            db.refresh().await?;
+            db.close_span(&Span { lo: prefix.to_vec(), hi: key::prefix_end(prefix) }, db.snapshot_ts(), None)
+                .await?;
+        }
+        let key = key.clone();
         off_thread(move || follow(&db, key, since)).await
     }
 }

@@ -4,7 +4,7 @@
 //! drop what its newest version at or below it covers. It follows the newest snapshot at a distance of
 //! `Limits::gc_ttl`, and stays below
 //! - every pinned snapshot: statements, scans, queries that run for long, and transactions from their first
-//!   required read on (`pins`);
+//!   required read on (`pins`), also those of gateways;
 //! - every large transaction that is committed and still being moved to the data space.
 //!
 //! Its steps, called from outside:
@@ -136,12 +136,21 @@ impl TxnDb {
     pub async fn forget_before(self: &Arc<Self>, safe: Ts) -> Result<()> {
         // Readers test the floor after they have read: it must rise before versions can go.
         self.participant.raise_gc_floor(safe);
+        self.await_remote_ranges(safe).await?;
         let mut pipeline = Pipeline::new(self.clone());
         pipeline.send(record(SAFE_POINT, &safe.0.to_be_bytes())).await?;
         pipeline.drain().await?;
         self.backend.engine().set_gc_safe_point(safe);
         self.gc.lock().stored = safe;
         Ok(())
+    }
+
+    /// No version at or below a safe point may be still to come, also from a range that another node leads.
+    async fn await_remote_ranges(&self, safe: Ts) -> Result<()> {
+        match self.peers.has_remote_ranges() {
+            true => self.close_span(&crate::lasting(), safe, None).await,
+            false => Ok(()),
+        }
     }
 
     /// How long old versions are retained.
@@ -162,7 +171,7 @@ impl TxnDb {
         let unmoved = large.iter().filter(|_| !injected.has(Bug::UnmovedIgnored));
         let unmoved = unmoved.filter_map(|large| large.slot.ts()).map(Ts::prev);
         let pinned = self.pins.oldest().filter(|_| !injected.has(Bug::PinsIgnored));
-        unmoved.chain(pinned).min().unwrap_or(Ts::MAX)
+        unmoved.chain(pinned).chain(self.oldest_of_gateways()).min().unwrap_or(Ts::MAX)
     }
 
     /// Takes up the safe point that the range's log has brought.

@@ -85,6 +85,24 @@ pub(crate) enum Bug {
     ReplicaNotNotified,
     /// A replica knows only of changes since its start, and takes all snapshots without one for the same.
     ReplicaStartsInformed,
+    /// A statement takes its node's snapshot for ranges that other nodes lead.
+    StaleSnapshots,
+    /// Such ranges are read without a word from their leaders.
+    RemoteRangesUnclosed,
+    /// The coordinator of a commit latches its keys only on its own node.
+    LeadersNotLatched,
+    /// Readers pass a commit whose timestamp is on its way.
+    UnstampedCommitsPassed,
+    /// A part counts as written when its leader has died.
+    LostPartsCount,
+    /// A range leaves a node that is still committing there.
+    MovesWithoutDraining,
+    /// Its row locks do not go with it.
+    LocksStayBehind,
+    /// A gateway's ranges and locks are taken while it may still answer clients.
+    EpochNotWaitedOut,
+    /// Nobody looks for deadlocks over several nodes.
+    DeadlocksStayLocal,
 }
 
 /// The injected bug of a node, if there is one.

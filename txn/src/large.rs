@@ -61,15 +61,7 @@ pub(crate) struct Large {
     fenced: AtomicBool,
     /// The commit timestamp once the record is applied, else 0.
     committed: AtomicU64,
-    extent: RwLock<Extent>,
-    /// The first position after each spill: what lies on both sides did not know of each other.
-    spills: RwLock<Vec<Position>>,
-    /// Indexes of which the spill area holds required reads.
-    read_indexes: RwLock<BTreeSet<Vec<u8>>>,
-    /// Indexes of which it holds locks without writes.
-    lock_indexes: RwLock<BTreeSet<Vec<u8>>>,
-    /// Indexes that have writes from elsewhere than a load (`crate::bulk`), whose keys are new ones.
-    mixed_indexes: RwLock<BTreeSet<Vec<u8>>>,
+    contents: RwLock<Contents>,
     /// Held while files for the spill area are proposed, and while it is aborted.
     pub(crate) loading: Mutex<()>,
     /// Entries of the spill area may lie below this position.
@@ -82,6 +74,20 @@ pub(crate) struct Large {
     bulk_locks: RwLock<Vec<(u64, Arc<Run>)>>,
 }
 
+/// What a spill area may hold. It is noted before it is written.
+#[derive(Clone, Default)]
+pub(crate) struct Contents {
+    pub(crate) extent: Extent,
+    /// The first position after each spill: what lies on both sides did not know of each other.
+    pub(crate) spills: Vec<Position>,
+    /// Indexes of which the spill area holds required reads.
+    pub(crate) read_indexes: BTreeSet<Vec<u8>>,
+    /// Indexes of which it holds locks without writes.
+    pub(crate) lock_indexes: BTreeSet<Vec<u8>>,
+    /// Indexes that have writes from elsewhere than a load (`crate::bulk`), whose keys are new ones.
+    pub(crate) mixed_indexes: BTreeSet<Vec<u8>>,
+}
+
 /// Where the writes of a large transaction lie.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Extent {
@@ -92,7 +98,7 @@ pub(crate) struct Extent {
 }
 
 impl Extent {
-    fn include(&mut self, key: &[u8]) {
+    pub(crate) fn include(&mut self, key: &[u8]) {
         match self.bounds.get_mut(key::index_prefix(key)) {
             None => {
                 self.bounds.insert(key::index_prefix(key).to_vec(), (key.to_vec(), key.to_vec()));
@@ -140,11 +146,7 @@ impl Large {
             slot: CommitSlot::new(),
             fenced: AtomicBool::new(false),
             committed: AtomicU64::new(0),
-            extent: RwLock::default(),
-            spills: RwLock::default(),
-            read_indexes: RwLock::default(),
-            lock_indexes: RwLock::default(),
-            mixed_indexes: RwLock::default(),
+            contents: RwLock::default(),
             loading: Mutex::default(),
             reached: AtomicU64::new(0),
             given_back: Notify::new(),
@@ -156,7 +158,7 @@ impl Large {
     /// One that a record says is committed.
     pub(crate) fn restored(id: u64, tag: TxnTag, ts: Ts, extent: Extent) -> Arc<Large> {
         let large = Large::new(id, TxnId(0), tag);
-        *large.extent.write() = extent;
+        large.contents.write().extent = extent;
         large.slot.stamp(ts);
         large.committed.store(ts.0, SeqCst);
         large.slot.end();
@@ -164,7 +166,7 @@ impl Large {
     }
 
     pub(crate) fn covers(&self, key: &[u8]) -> bool {
-        self.extent.read().covers(key)
+        self.contents.read().extent.covers(key)
     }
 
     pub(crate) fn touches(&self, span: &Span) -> bool {
@@ -172,11 +174,21 @@ impl Large {
     }
 
     pub(crate) fn spans(&self) -> Vec<Span> {
-        self.extent.read().spans()
+        self.contents.read().extent.spans()
     }
 
     pub(crate) fn extent(&self) -> Extent {
-        self.extent.read().clone()
+        self.contents.read().extent.clone()
+    }
+
+    pub(crate) fn contents(&self) -> Contents {
+        self.contents.read().clone()
+    }
+
+    /// Of a spill area that a gateway writes.
+    pub(crate) fn set_contents(&self, contents: Contents) {
+        *self.contents.write() = contents;
+        self.note_release();
     }
 
     /// What was written and locked since a savepoint does not count. Only what has come to the spill area is noted: errors that
@@ -185,7 +197,7 @@ impl Large {
         if self.reached.load(SeqCst) <= from.0 {
             return;
         }
-        self.extent.write().roll_back(from.0, to.0);
+        self.contents.write().extent.roll_back(from.0, to.0);
         self.note_release();
     }
 
@@ -214,7 +226,8 @@ impl Large {
         let keeps = |position| self.keeps(position);
         let held = |key: &[u8]| spill_area::held(&db.backend.snapshot(), RANGE, self.id, key, keeps);
         let written = if self.covers(key) { held(key)? } else { Modes::NONE };
-        Ok(match self.lock_indexes.read().contains(key::index_prefix(key)) {
+        let has_locks = self.contents.read().lock_indexes.contains(key::index_prefix(key));
+        Ok(match has_locks {
             true => written.and(held(&[&[spill_area::LOCKS], key].concat())?),
             false => written,
         })
@@ -234,7 +247,7 @@ impl Large {
     }
 
     pub(crate) fn keeps(&self, at: Position) -> bool {
-        self.extent.read().keeps(at)
+        self.contents.read().extent.keeps(at)
     }
 
     /// When it was committed; `None` before.
@@ -251,45 +264,45 @@ impl Large {
     }
 
     pub(crate) fn include(&self, keys: impl Iterator<Item = impl AsRef<[u8]>>) {
-        let mut extent = self.extent.write();
+        let extent = &mut self.contents.write().extent;
         keys.for_each(|key| extent.include(key.as_ref()));
     }
 
     /// Reads of these keys, ascending, are in the spill area.
     pub(crate) fn include_reads<'k>(&self, keys: impl Iterator<Item = &'k Key>) {
-        add_indexes(&mut self.read_indexes.write(), keys);
+        add_indexes(&mut self.contents.write().read_indexes, keys);
     }
 
     /// Locks of these keys, ascending, are in the spill area.
     pub(crate) fn include_locks<'k>(&self, keys: impl Iterator<Item = &'k Key>) {
-        add_indexes(&mut self.lock_indexes.write(), keys);
+        add_indexes(&mut self.contents.write().lock_indexes, keys);
     }
 
     /// Writes of these keys, ascending, may change rows, or write a key again.
     pub(crate) fn include_changes<'k>(&self, keys: impl Iterator<Item = &'k Key>) {
-        add_indexes(&mut self.mixed_indexes.write(), keys);
+        add_indexes(&mut self.contents.write().mixed_indexes, keys);
     }
 
     /// Whether all writes of the index that `span` is of are new rows and entries, each key once.
     pub(crate) fn only_loads(&self, span: &Span) -> bool {
-        !self.mixed_indexes.read().contains(key::index_prefix(&span.lo))
+        !self.contents.read().mixed_indexes.contains(key::index_prefix(&span.lo))
     }
 
     pub(crate) fn read_spans(&self) -> Vec<Span> {
-        whole_indexes(&self.read_indexes.read())
+        whole_indexes(&self.contents.read().read_indexes)
     }
 
     pub(crate) fn lock_spans(&self) -> Vec<Span> {
-        whole_indexes(&self.lock_indexes.read())
+        whole_indexes(&self.contents.read().lock_indexes)
     }
 
     pub(crate) fn spilled_up_to(&self, end: Position) {
-        self.spills.write().push(end);
+        self.contents.write().spills.push(end);
     }
 
     /// Whether a spill lies between two writes.
     pub(crate) fn spilled_between(&self, before: Position, after: Position) -> bool {
-        self.spills.read().iter().any(|end| before < *end && *end <= after)
+        self.contents.read().spills.iter().any(|end| before < *end && *end <= after)
     }
 
     fn is_fenced(&self) -> bool {

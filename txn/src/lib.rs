@@ -1,4 +1,4 @@
-//! Transactions: snapshots, row locks, buffered writes, commit. No SQL, no network.
+//! Transactions: snapshots, row locks, buffered writes, commit. No SQL, no sockets.
 //!
 //! The path of a bank transfer:
 //! 1. `TxnDb::begin` (`db`) hands out a `Transaction` (`transaction`); `start_statement` gives each
@@ -17,10 +17,12 @@
 //! 6. A transaction that outgrows its buffer spills to the range and commits by one record (`large`).
 //! 7. When no snapshot can see the versions that it covered, they are collected (`gc`).
 //!
+//! Sessions and range leaders may be on several nodes (`distributed`).
 //! A client's session (`session`) begins its transactions one after the other and holds advisory locks. A transaction can leave
 //! its session and survive a restart (`prepared`); what it has read stays `reserved`. A node that does not lead reads as a
 //! `replica`. AS OF reads need timestamps that follow the wall clock (`clock`). Backups take versions out and put them in as
-//! they are stored (`export`), and follow the commits by a `feed`.
+//! they are stored (`export`), and follow the commits by a `feed`. The layer above decides where ranges `split`, and `samples` of commits
+//! show it the load.
 //!
 //! Rules that hold everywhere: locks are hints, validation is authoritative; timestamps come from the oracle and nowhere else;
 //! a reader raises the high-water mark, then looks at the commits in progress, then reads; a writer publishes its keys, then
@@ -36,6 +38,7 @@ mod commit;
 mod cursor;
 mod db;
 mod detach;
+mod distributed;
 mod error;
 mod export;
 mod feed;
@@ -59,8 +62,10 @@ mod prepared;
 mod reads;
 mod replica;
 mod reserved;
+mod samples;
 mod scan;
 mod session;
+mod split;
 mod sync;
 #[cfg(test)]
 mod testing;
@@ -70,9 +75,11 @@ mod view;
 
 pub use block::KvBlock;
 pub use bulk::{Load, Run, RunWrite};
+pub use cluster::{Route, SpanSet, SplitAt};
 pub use commit::Commit;
 pub use db::{Gauges, Lookup, TxnDb};
 pub use detach::Uncancellable;
+pub use distributed::Gathered;
 pub use error::{DeadlockEdge, Error, Result};
 pub use export::{Export, lasting};
 pub use feed::{Feed, Window};
@@ -85,6 +92,7 @@ pub use options::{Access, Isolation, Limits, TxnOptions};
 pub use participant::Participant;
 pub use participant::changes::Stamp;
 pub use replica::{ClosedTimestamp, Replica};
+pub use samples::CommitSample;
 pub use scan::Scan;
 pub use session::{Holders, LockScope, LockSession};
 pub use storage::engine::{Direction, Span};

@@ -6,11 +6,10 @@
 //! to wait. `wait` is a wait with its policy. `object` names what is locked beside rows: tables and
 //! advisory keys, in PostgreSQL's eight modes.
 //!
-//! Locks of tables and advisory locks protect what no validation sees. They live in this memory together
-//! with the sessions that hold them, so on one node neither can be lost without the other. With more
-//! nodes they become replicated entries under the session's node lease: `object::LockObject::key` is the
-//! key that such an entry gets.
+//! Locks of tables and advisory locks protect what no validation sees. They are not replicated: they live in the memory of the
+//! meta leader and of the sessions that hold them, which all end with its term. `acquire` is where transactions and sessions come in.
 
+pub(crate) mod acquire;
 pub(crate) mod object;
 pub(crate) mod queue;
 pub(crate) mod table;
@@ -80,6 +79,7 @@ pub(crate) struct Modes(u16);
 
 impl Modes {
     pub(crate) const NONE: Modes = Modes(0);
+    pub(crate) const ALL: Modes = Modes((1 << Modes::EXCLUDES.len()) - 1);
 
     /// What each bit excludes.
     const EXCLUDES: [u16; 12] = [
@@ -105,6 +105,10 @@ impl Modes {
         self.0 & other.0 == other.0
     }
 
+    pub(crate) fn within(self, other: Modes) -> Modes {
+        Modes(self.0 & other.0)
+    }
+
     pub(crate) fn without(self, other: Modes) -> Modes {
         Modes(self.0 & !other.0)
     }
@@ -115,7 +119,7 @@ impl Modes {
 
     /// Bits that name no mode are left out.
     pub(crate) fn from_bits(bits: u16) -> Modes {
-        Modes(bits & ((1 << Modes::EXCLUDES.len()) - 1))
+        Modes(bits).within(Modes::ALL)
     }
 
     pub(crate) fn is_none(self) -> bool {
@@ -166,6 +170,19 @@ pub enum WaitPolicy {
 }
 
 /// Who holds locks: a transaction, or a session with all its transactions, one after the other, so that
-/// what they hold together is one member of a deadlock. Never reused in a process.
+/// what they hold together is one member of a deadlock. Never reused in a term: the top bits are the epoch of its node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct TxnId(pub(crate) u64);
+
+impl TxnId {
+    const EPOCH_SHIFT: u32 = 40;
+
+    /// Clients see the low 32 bits, so the epochs begin apart there too.
+    pub(crate) fn first_of(epoch: u32) -> TxnId {
+        TxnId(u64::from(epoch) << TxnId::EPOCH_SHIFT | u64::from(epoch as u8) << 24 | 1)
+    }
+
+    pub(crate) fn epoch(self) -> u32 {
+        (self.0 >> TxnId::EPOCH_SHIFT) as u32
+    }
+}

@@ -43,6 +43,12 @@ counters! {
     aborts,
     /// Commits whose keys lay in more than one range.
     range_spanning_commits,
+    /// Commits that a gateway has sent to the meta leader.
+    forwarded_commits,
+    /// Lock requests sent to another node.
+    remote_locks,
+    /// Ranges whose leadership has gone to a gateway or come back.
+    leader_transfers,
     /// Commits of temporary tables alone, which no log holds.
     unlogged_commits,
     /// Commits rejected because something they depend on had changed.

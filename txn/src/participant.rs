@@ -108,6 +108,11 @@ impl Participant {
         newest
     }
 
+    /// Any timestamp that the oracle has issued is a snapshot, for the reason above.
+    pub(crate) fn observe(&self, ts: Ts) {
+        self.applied.fetch_max(ts.0, SeqCst);
+    }
+
     pub(crate) fn gc_floor(&self) -> Ts {
         Ts(self.gc_floor.load(SeqCst))
     }
@@ -246,7 +251,7 @@ impl Participant {
     pub(crate) fn on_lease_gained(&self, floor: Ts) {
         self.forget(&[Span { lo: vec![], hi: vec![] }], floor);
         self.highwater.raise_floor(floor);
-        self.applied.fetch_max(floor.0, SeqCst);
+        self.observe(floor);
     }
 }
 

@@ -27,6 +27,7 @@ use storage::engine::Span;
 
 use crate::buffer::{Expect, Position, Write};
 use crate::commit::{check_required, check_span, check_write, validate_reads};
+use crate::distributed::{self, Gathered};
 use crate::injected::Bug;
 use crate::lock::Modes;
 use crate::participant::inflight::CommitSlot;
@@ -39,12 +40,17 @@ const VERSION_WITH_READS: u8 = 2;
 
 impl Transaction {
     /// Takes the transaction away from its session, whose next one may begin. Its savepoints are gone, and
-    /// it reads no more.
+    /// it reads no more. Must come after `verify`.
     pub fn detach(&mut self) {
         let owner = self.db.next_id();
         let locks = &self.db.participant.locks;
         self.locks.iter().for_each(|held| locks.hand_over(&held.key, self.id, owner));
-        self.id = owner;
+        let session = std::mem::replace(&mut self.id, owner);
+        for (key, modes, require) in self.exported.take().map(|exported| exported.locks).unwrap_or_default() {
+            self.adopt_lock(key, modes, require);
+        }
+        distributed::locks::hand_over(&self.db, session, owner, self.locks.iter().map(|held| &held.key));
+        self.session = None;
         self.keeps_locks = true;
         self.forget_reading();
         self.options = TxnOptions::default();
@@ -56,8 +62,9 @@ impl Transaction {
     }
 
     /// Whether everything that the transaction depends on is still so: fails as its commit would. What it
-    /// has locked stays so.
+    /// has locked stays so, and all ranges stay with the meta leader, which alone will know of that.
     pub async fn verify(&mut self) -> Result<()> {
+        self.gathered = Some(self.db.gather().await?);
         let required = self.take_required();
         let find =
             |key: &Key| required.binary_search_by(|(other, _)| other.cmp(key)).map(|at| required[at].1).ok();
@@ -109,7 +116,7 @@ impl Transaction {
     /// Commits a detached transaction, to which more may have been written since its `serialized`. After an error it is as the
     /// serialized state has it, and all the time it has held its locks. `Error::OutcomeUnknown`: it may have happened.
     pub async fn commit_detached(&mut self, serialized: &[u8]) -> Result<Commit> {
-        let outcome = self.commit_here().await;
+        let outcome = self.commit_before_unlock().await;
         if outcome.is_err() {
             self.forget_spill_area();
             self.refill(SerializedState::read(serialized)?);
@@ -190,7 +197,7 @@ impl TxnDb {
     pub fn restore(self: &Arc<Self>, serialized: &[u8]) -> Result<Transaction> {
         let mut serialized = SerializedState::read(serialized)?;
         let mut txn = self.begin(TxnOptions::default());
-        txn.keeps_locks = true;
+        (txn.keeps_locks, txn.gathered) = (true, Some(Gathered::new(&self.peers)));
         // What it requires was seen before the restart; nothing that happened since has been collected.
         txn.gc_pin_at(self.gc_safe_point());
         for (key, modes, require) in std::mem::take(&mut serialized.locks) {

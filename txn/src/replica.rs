@@ -20,6 +20,7 @@ use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::{AnyEngine, ApplyState, Engine as _, Op, RangeId, Space, Span, WriteBatch};
 
+use crate::distributed::Role;
 use crate::injected::Bug;
 use crate::{Limits, Participant, Result, TxnDb};
 
@@ -50,7 +51,7 @@ impl Replica {
     /// Reads and writes nothing. From before the first `admit` on, `applied` has to hear of every batch.
     pub fn new(engine: Arc<AnyEngine>, limits: Limits) -> Arc<Replica> {
         let backend = Arc::new(backend::ReadOnly::new(engine));
-        let db = TxnDb::unrecovered(backend, Participant::new(&limits), limits);
+        let db = TxnDb::unrecovered(backend, Role::Alone, Participant::new(&limits), limits);
         let (unheard, removed) = (Mutex::default(), Mutex::default());
         Arc::new(Replica { db, unheard, removed, replacements: AtomicU64::new(0) })
     }

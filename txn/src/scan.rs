@@ -24,7 +24,7 @@ use crate::participant::RANGE;
 use crate::pins::Pin;
 use crate::reads::{ReadSet, SpanRead};
 use crate::view::Overlay;
-use crate::{Error, Key, KvBlock, ReadView, Result, TxnDb, key};
+use crate::{Error, Key, KvBlock, ReadView, Result, TxnDb};
 
 /// Own writes taken from the buffer at once.
 const PAGE: usize = 256;
@@ -107,7 +107,7 @@ impl Scan {
     /// Replaces `out` by the next pairs, up to `max_rows`, and as soon as they have `max_bytes`.
     /// `false`: the scan is over and `out` is empty. After an error the scan is over, too.
     pub async fn next_block(&mut self, max_rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<bool> {
-        self.close_timestamp().await;
+        self.close_timestamp().await?;
         if std::mem::replace(&mut self.first, false) {
             match self.fill(ReadMode::CacheOnly, max_rows, max_bytes, out) {
                 Err(Error::Storage(storage::Error::WouldBlock)) => {}
@@ -133,7 +133,7 @@ impl Scan {
     /// the thread belongs to a runtime.
     pub fn next_block_blocking(&mut self, rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<bool> {
         if !self.is_ts_closed {
-            futures::executor::block_on(self.close_timestamp());
+            futures::executor::block_on(self.close_timestamp())?;
         }
         self.first = false;
         self.fill(ReadMode::Block, rows, max_bytes, out)
@@ -154,21 +154,12 @@ impl Scan {
     }
 
     /// Waits for the commits in progress that the scan must see. `next_block` does it by itself.
-    pub async fn close_timestamp(&mut self) {
-        let Some(core) = &self.core else { return };
-        if std::mem::replace(&mut self.is_ts_closed, true) {
-            return;
-        }
-        let coverage = key::coverage(&core.span);
-        loop {
-            let commits = core.db.participant.close_ts_for_span(&core.span, coverage, core.pin.ts());
-            if commits.is_empty() {
-                return;
-            }
-            for commit in commits {
-                core.db.await_commit(&commit).await;
-            }
-        }
+    pub async fn close_timestamp(&mut self) -> Result<()> {
+        let Some(core) = self.core.as_ref().filter(|_| !self.is_ts_closed) else { return Ok(()) };
+        let (db, ts) = (&*core.db, core.pin.ts());
+        db.close_span(&core.span, ts, None).await?;
+        self.is_ts_closed = true;
+        Ok(())
     }
 }
 

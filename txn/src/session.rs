@@ -1,17 +1,23 @@
 //! What a client's session keeps over its transactions: one name in the lock table, advisory locks, and
 //! the locks of sequences, which are taken where the transaction is out of reach.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 
+use cluster::NodeId;
 use parking_lot::Mutex;
 
-use crate::injected::Bug;
+use crate::distributed::locks::{Scope, await_remote_holders};
+use crate::distributed::unlock::{self, PendingUnlock};
 use crate::lock::object::LockObject;
 use crate::lock::table::LockEntry;
-use crate::lock::wait::{Request, await_end};
 use crate::lock::{Modes, TxnId};
 use crate::{Key, Result, TableMode, Transaction, TxnDb, TxnOptions, WaitPolicy};
+
+/// Unlocks that a session waits for at most. They are confirmed nearly in order, so the oldest can go.
+const MAX_PENDING_UNLOCKS: usize = 64;
 
 /// How long an advisory lock lasts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,11 +44,40 @@ pub struct Holders {
     pub current: Option<u64>,
 }
 
+/// What a session's transactions leave for it, when other nodes take part in them.
+#[derive(Default)]
+pub(crate) struct SessionState {
+    /// A node's id; zero: none.
+    commit_leader: AtomicU64,
+    has_unlocks: AtomicBool,
+    unlocks: Mutex<VecDeque<PendingUnlock>>,
+}
+
+impl SessionState {
+    pub(crate) fn note_commit(&self, leader: Option<NodeId>) {
+        self.commit_leader.store(leader.map_or(0, |node| node.0), Relaxed);
+    }
+
+    pub(crate) fn take_commit_leader(&self) -> Option<NodeId> {
+        (self.commit_leader.load(Relaxed) != 0).then(|| NodeId(self.commit_leader.swap(0, Relaxed)))
+    }
+
+    pub(crate) fn add_unlock(&self, unlock: PendingUnlock) {
+        let mut unlocks = self.unlocks.lock();
+        if unlocks.len() == MAX_PENDING_UNLOCKS {
+            unlocks.pop_front();
+        }
+        unlocks.push_back(unlock);
+        self.has_unlocks.store(true, Relaxed);
+    }
+}
+
 /// A session as transactions and locks know it. Ends with its drop.
 pub struct LockSession {
     db: Arc<TxnDb>,
     id: TxnId,
     advisory: Mutex<Vec<Held>>,
+    state: Arc<SessionState>,
 }
 
 impl LockSession {
@@ -50,12 +85,32 @@ impl LockSession {
     pub fn new(db: Arc<TxnDb>, number: u64) -> LockSession {
         let id = db.next_id();
         db.participant.locks.enter_session(id, number);
-        LockSession { db, id, advisory: Mutex::default() }
+        LockSession { db, id, advisory: Mutex::default(), state: Arc::default() }
     }
 
     /// Begins the session's next transaction. There may be one at a time.
     pub fn begin(&self, options: TxnOptions) -> Transaction {
-        Transaction::new(self.db.clone(), self.id, options)
+        let mut txn = Transaction::new(self.db.clone(), self.id, options);
+        txn.session = Some(self.state.clone());
+        txn
+    }
+
+    /// The node that led most keys of the session's last commit, once for each commit. `None` without gateways.
+    pub fn take_commit_leader(&self) -> Option<NodeId> {
+        self.state.take_commit_leader()
+    }
+
+    /// Whether other nodes may still hold locks that the session has released.
+    pub fn has_pending_unlocks(&self) -> bool {
+        self.state.has_unlocks.load(Relaxed)
+    }
+
+    /// Must be awaited before a client hears that its locks are free: it may tell a client of another node.
+    pub async fn await_unlocks(&self) {
+        self.state.has_unlocks.store(false, Relaxed);
+        let unlocks = std::mem::take(&mut *self.state.unlocks.lock());
+        // A node that has gone holds nothing.
+        futures::future::join_all(unlocks).await;
     }
 
     /// Takes an advisory lock; `false`: it was skipped, or is held by somebody else under
@@ -68,17 +123,25 @@ impl LockSession {
         wait: WaitPolicy,
     ) -> Result<bool> {
         let key = object.key();
-        let granted = self.request(&key, mode).acquire(wait).await?.is_some();
+        let granted = self.db.acquire(self.id, &key, mode.into(), wait).await?.is_some();
         if granted {
             self.advisory.lock().push(Held { key, mode, scope });
         }
         Ok(granted)
     }
 
-    /// As `lock` under `WaitPolicy::Skip`, for callers that cannot wait.
+    /// As `lock` under `WaitPolicy::Skip`, for callers that cannot await. It blocks for a round trip if other nodes have to be asked.
     pub fn try_lock(&self, object: LockObject, mode: TableMode, scope: LockScope) -> bool {
         let key = object.key();
-        let granted = self.db.participant.locks.try_acquire(self.id, &key, mode.into()).is_some();
+        let granted = match self.db.peers.is_spread() && Scope::of(object, mode.into()) != Scope::Local {
+            true => {
+                let acquired =
+                    cluster::rpc::block_on(self.db.acquire(self.id, &key, mode.into(), WaitPolicy::Skip));
+                // After an error the epoch is over, and no answer reaches the client.
+                matches!(acquired, Ok(Some(_)))
+            }
+            false => self.db.try_acquire(self.id, object, &key, mode.into()).is_some(),
+        };
         if granted {
             self.advisory.lock().push(Held { key, mode, scope });
         }
@@ -92,23 +155,21 @@ impl LockSession {
         object: LockObject,
         mode: TableMode,
         timeout: Option<Duration>,
-        mut on_progress: impl FnMut(Holders),
+        on_progress: impl FnMut(Holders),
     ) -> Result<()> {
-        let (key, table) = (object.key(), &self.db.participant.locks);
-        let mut watched = table.watch(&key, mode.into(), self.id);
-        watched.retain(|_| !self.db.participant.injected.has(Bug::WritersNotAwaited));
-        let total = watched.len();
-        for (done, watched) in watched.into_iter().enumerate() {
-            on_progress(Holders { total, done, current: table.number_of(watched.holder) });
-            await_end(table, self.id, &key, watched, timeout).await?;
+        let key = object.key();
+        if self.db.peers.is_spread() {
+            await_remote_holders(&self.db, self.id, &key, mode.into(), timeout).await?;
         }
-        on_progress(Holders { total, done: total, current: None });
-        Ok(())
+        self.db.await_holders_here(self.id, &key, mode.into(), timeout, on_progress).await
     }
 
     /// Whether anybody else holds the object now in a mode that conflicts with `mode`.
     pub fn is_held(&self, object: LockObject, mode: TableMode) -> bool {
-        self.db.participant.locks.is_held(&object.key(), mode.into(), self.id)
+        match self.db.peers.is_spread() {
+            true => self.db.is_held_in_cluster(&object.key(), mode.into(), self.id),
+            false => self.db.participant.locks.is_held(&object.key(), mode.into(), self.id),
+        }
     }
 
     /// Whether this session holds the object in that mode.
@@ -154,20 +215,17 @@ impl LockSession {
         self.db.participant.locks.has_exclusions()
     }
 
-    /// All locks of objects on this node, and who waits for whose rows.
+    /// All locks of objects, and who waits for whose rows.
     pub fn all_locks(&self) -> Vec<LockEntry> {
-        self.db.participant.locks.entries()
+        if self.db.peers.is_spread() { self.db.cluster_locks() } else { self.db.participant.locks.entries() }
     }
 
     /// The numbers of the sessions that the session `number` waits for.
     pub fn blockers_of(&self, number: u64) -> Vec<u64> {
-        self.db.participant.locks.blockers_of(number)
-    }
-
-    fn request<'a>(&'a self, key: &'a Key, mode: TableMode) -> Request<'a> {
-        let participant = &self.db.participant;
-        let (table, metrics) = (&participant.locks, &participant.metrics);
-        Request { table, metrics, txn: self.id, key, mode: mode.into() }
+        match self.db.peers.is_spread() {
+            true => self.db.cluster_blockers_of(number),
+            false => self.db.participant.locks.blockers_of(number),
+        }
     }
 
     fn release(&self, ends: impl Fn(usize, &Held) -> bool) {
@@ -189,7 +247,7 @@ impl LockSession {
     fn settle(&self, held: &[Held], key: &Key) {
         let needed = held.iter().filter(|h| h.key == *key);
         let modes = needed.fold(Modes::NONE, |modes, h| modes.and(h.mode.into()));
-        self.db.participant.locks.release(self.id, key, modes);
+        self.db.release(self.id, [(key, modes)].into_iter(), Some(&self.state));
     }
 }
 
@@ -197,5 +255,8 @@ impl Drop for LockSession {
     fn drop(&mut self) {
         self.release(|_, _| true);
         self.db.participant.locks.leave_session(self.id);
+        if self.db.peers.is_spread() {
+            unlock::session_ended(&self.db, self.id);
+        }
     }
 }

@@ -13,7 +13,7 @@ pub(crate) use required::{MayChange, Require, RequiredSpan};
 pub(crate) use spilled_locks::Hold;
 
 use crate::reserved::Footprint;
-use locks::HeldLock;
+pub(crate) use locks::HeldLock;
 
 use std::sync::{Arc, OnceLock};
 use std::time::Instant;
@@ -26,12 +26,14 @@ use storage::mvcc::TxnTag;
 use crate::buffer::{Buffer, Position, Write};
 use crate::commit::{self, Commit};
 use crate::db::off_thread;
+use crate::distributed::{self, Exported, Gathered};
 use crate::injected::Bug;
 use crate::large::{Large, resolve, spill};
 use crate::lock::TxnId;
 use crate::memory::Share;
 use crate::pins::Pin;
 use crate::reads::ReadSet;
+use crate::session::SessionState;
 use crate::view::Overlay;
 use crate::{Access, Error, Isolation, Key, Lookup, ReadView, Result, Span, TxnDb, TxnOptions};
 
@@ -102,6 +104,11 @@ pub struct Transaction {
     pub(crate) reads: Option<Arc<ReadSet>>,
     /// The same, once it is prepared.
     pub(crate) footprint: Option<Arc<Footprint>>,
+    /// A prepared transaction's locks are the meta leader's alone.
+    pub(crate) gathered: Option<Gathered>,
+    /// Of a transaction that goes from a gateway to the meta leader.
+    pub(crate) exported: Option<Box<Exported>>,
+    pub(crate) session: Option<Arc<SessionState>>,
     statement: Option<Statement>,
     savepoints: Vec<Savepoint>,
     next_savepoint: u64,
@@ -128,6 +135,9 @@ impl Transaction {
             decided: false,
             reads: None,
             footprint: None,
+            gathered: None,
+            exported: None,
+            session: None,
             statement: None,
             savepoints: Vec::new(),
             next_savepoint: 0,
@@ -339,6 +349,7 @@ impl Transaction {
             }
             if let Some(large) = self.large.get().filter(|_| !self.injected(Bug::LargeRollsNothingBack)) {
                 large.roll_back(at, buffer.position());
+                distributed::large::update(&self.db, large);
             }
         }
         if self.injected(Bug::RollbackForgetsReads) {
@@ -359,15 +370,16 @@ impl Transaction {
     /// Makes the writes visible to everyone and durable, atomically. Nothing happened after an error
     /// other than `Error::OutcomeUnknown`.
     pub async fn commit(mut self) -> Result<Commit> {
-        self.commit_here().await
+        self.commit_before_unlock().await
     }
 
     /// As `commit`. `then` runs after a successful commit, before the locks are released.
     pub async fn commit_then(mut self, then: impl FnOnce(Commit)) -> Result<()> {
-        self.commit_here().await.map(then)
+        self.commit_before_unlock().await.map(then)
     }
 
-    pub(crate) async fn commit_here(&mut self) -> Result<Commit> {
+    /// As `commit`. The locks are released when the transaction is dropped, which is all that is left to do with it.
+    pub async fn commit_before_unlock(&mut self) -> Result<Commit> {
         let had_writes = self.has_writes();
         let begin = had_writes.then(Instant::now);
         let outcome = commit::commit(self).await;
@@ -408,6 +420,11 @@ impl Transaction {
     /// Something is written bypassing the buffer.
     pub(crate) fn note_write(&mut self) {
         self.has_writes = true;
+    }
+
+    /// Another node counts the transaction as committed or aborted.
+    pub(crate) fn forget_outcome(&mut self) {
+        self.has_writes = false;
     }
 
     /// Whether something was written, rolled back or not.
@@ -493,7 +510,10 @@ impl Transaction {
     fn give_up_spill_area(&self) {
         if let Some(large) = self.large.get().filter(|_| !self.decided) {
             resolve::give_up(&self.db, large);
-            resolve::finish_later(&self.db, large);
+            match self.db.peers.is_gateway() {
+                true => distributed::large::end(&self.db, large),
+                false => resolve::finish_later(&self.db, large),
+            }
         }
     }
 

@@ -152,7 +152,7 @@ impl ReadView {
         if self.reads.is_some() || self.overlay.as_ref().is_some_and(|overlay| overlay.touches(span)) {
             return None;
         }
-        self.scan(span.clone(), Direction::Forward).close_timestamp().await;
+        self.scan(span.clone(), Direction::Forward).close_timestamp().await.ok()?;
         let participant = &self.db.participant;
         if participant.large.unresolved(self.ts).iter().any(|large| large.touches(span)) {
             return None;

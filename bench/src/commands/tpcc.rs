@@ -8,8 +8,10 @@ use bench::isolation::Level;
 use bench::tpcc::stats::{Latency, Stats};
 use bench::tpcc::{Scale, consistency, describe, load, terminal};
 use clap::Args;
+use launcher::cluster::{self, Cluster};
 use launcher::phantomdb::{self, Phantomdb};
 use launcher::postgres::{self, Postgres};
+use launcher::wire::Target;
 use launcher::{LaunchError, Server};
 use serde::Serialize;
 use tokio::runtime::Runtime;
@@ -53,6 +55,15 @@ pub(crate) struct Options {
     /// More arguments for `phantomdb start`, e.g. `--memory=4GiB`.
     #[arg(long, value_delimiter = ' ', allow_hyphen_values = true)]
     start_args: Vec<String>,
+    /// PhantomDB as a cluster of this many nodes, with the terminals dealt over all of them.
+    #[arg(long, requires = "binary", value_parser = clap::value_parser!(u8).range(3..=9))]
+    nodes: Option<u8>,
+    /// Starts the nodes with `--spread=always`. Use it with --ranges; without it, `auto` splits and spreads by itself.
+    #[arg(long, requires = "nodes")]
+    spread: bool,
+    /// Splits PhantomDB's warehouses into this many ranges after loading.
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(i32).range(1..=1000))]
+    ranges: i32,
     /// Where servers keep their data while this runs.
     #[arg(long, default_value = "/var/tmp")]
     work_dir: PathBuf,
@@ -64,11 +75,33 @@ pub(crate) struct Options {
 /// A server with the tables.
 struct Side {
     name: &'static str,
-    server: Server,
+    target: Target,
+    servers: Servers,
     /// PhantomDB's port for its metrics.
     http: Option<u16>,
     /// Orders that it has acknowledged.
     orders: u64,
+}
+
+enum Servers {
+    One(Server),
+    Cluster(Cluster),
+}
+
+impl Side {
+    fn of_server(name: &'static str, server: Server, http: Option<u16>) -> Side {
+        Side { name, target: server.target.clone(), servers: Servers::One(server), http, orders: 0 }
+    }
+
+    /// Of each node.
+    fn cpu_times(&self) -> Result<Vec<Duration>, LaunchError> {
+        match &self.servers {
+            Servers::One(server) => Ok(vec![cpu::of_tree(server.pid())]),
+            Servers::Cluster(nodes) => {
+                nodes.nodes().map(|at| Ok(cpu::of_tree(nodes.server(at)?.pid()))).collect()
+            }
+        }
+    }
 }
 
 /// One run on one server.
@@ -83,6 +116,8 @@ struct Run {
     rejected: std::collections::BTreeMap<String, u64>,
     /// Server CPU time per transaction in microseconds.
     cpu_us: f64,
+    /// Each node's part of it.
+    node_cpu_us: Vec<f64>,
     latencies: Vec<Latency>,
 }
 
@@ -97,9 +132,13 @@ fn measure_all(options: &Options, runtime: &Runtime) -> Result<(), String> {
     let scale = Scale::new(options.warehouses, options.percent);
     let mut sides = start(options, dir.path()).map_err(|error| error.to_string())?;
     for side in &sides {
-        let loaded = runtime.block_on(load::load(&side.server.target, scale));
+        let loaded = runtime.block_on(load::load(&side.target, scale));
         let time = loaded.map_err(|error| format!("loading {}: {}", side.name, describe(&error)))?;
         println!("{}: {} warehouses loaded in {:.0} s", side.name, scale.warehouses, time.as_secs_f64());
+        if side.http.is_some() {
+            let split = runtime.block_on(load::split(&side.target, scale, options.ranges));
+            split.map_err(|error| format!("splitting {}: {}", side.name, describe(&error)))?;
+        }
     }
     let mut runs = Vec::new();
     for level in &options.levels {
@@ -122,7 +161,7 @@ fn measure_all(options: &Options, runtime: &Runtime) -> Result<(), String> {
     }
     let mut faults = Vec::new();
     for side in &sides {
-        let broken = runtime.block_on(consistency::broken(&side.server.target, scale, side.orders));
+        let broken = runtime.block_on(consistency::broken(&side.target, scale, side.orders));
         let broken = broken.map_err(|error| format!("checking {}: {}", side.name, describe(&error)))?;
         faults.extend(broken.into_iter().map(|condition| format!("{}: {condition}", side.name)));
     }
@@ -144,16 +183,27 @@ fn start(options: &Options, dir: &Path) -> Result<Vec<Side>, LaunchError> {
     if let Some(binary) = &options.binary {
         let mut node = Phantomdb::new(binary, &dir.join("phantomdb"));
         node.arguments.clone_from(&options.start_args);
-        let (mut server, http) = node.start_with_http()?;
-        server.wait_ready(Duration::from_secs(60))?;
-        sides.push(Side { name: "phantomdb", server, http: Some(http), orders: 0 });
+        sides.push(if let Some(count) = options.nodes {
+            node.arguments.extend(options.spread.then(|| cluster::SPREAD_ALWAYS.to_owned()));
+            let mut nodes = Cluster::on_loopback(
+                &cluster::model(binary, &node.data_dir, &node.arguments)?,
+                count.into(),
+            )?;
+            let leader = nodes.wait_healthy()?;
+            let (target, http) = (nodes.dealt_target(leader), Some(nodes.http(leader).port()));
+            Side { name: "phantomdb", target, servers: Servers::Cluster(nodes), http, orders: 0 }
+        } else {
+            let (mut server, http) = node.start_with_http()?;
+            server.wait_ready(Duration::from_secs(60))?;
+            Side::of_server("phantomdb", server, Some(http))
+        });
     }
     if !options.alone {
         let missing = || LaunchError::Failed("PostgreSQL 15's server programs are not installed".into());
         let programs = options.pg_bin.clone().or_else(Postgres::find).ok_or_else(missing)?;
         postgres::open_to_others(dir)?;
         let server = postgres::start_peer(&programs, &dir.join("postgres"), &options.shared_buffers)?;
-        sides.push(Side { name: "postgres", server, http: None, orders: 0 });
+        sides.push(Side::of_server("postgres", server, None));
     }
     Ok(sides)
 }
@@ -166,21 +216,26 @@ fn measure(
     side: &mut Side,
 ) -> Result<Run, String> {
     let (warm_up, time) = (Duration::from_secs(options.warm_up), Duration::from_secs(options.seconds));
-    let target = &side.server.target;
-    let before = cpu::of_tree(side.server.pid());
+    let target = &side.target;
+    let before = side.cpu_times().map_err(|error| error.to_string())?;
     let stats: Stats = runtime
         .block_on(terminal::run(target, scale, level, options.terminals, warm_up, time))
         .map_err(|error| format!("{} at {}: {error}", side.name, level.sql()))?;
-    let used = cpu::of_tree(side.server.pid()).saturating_sub(before);
+    let after = side.cpu_times().map_err(|error| error.to_string())?;
     side.orders += stats.orders;
     // Warming up uses the CPU too: its share of the time is taken off.
     let share = time.as_secs_f64() / (warm_up + time).as_secs_f64();
+    let per_transaction =
+        |used: Duration| used.as_secs_f64() * share * 1e6 / stats.transactions().max(1) as f64;
+    let used = after.iter().zip(before).map(|(after, before)| after.saturating_sub(before));
+    let node_cpu_us: Vec<f64> = used.map(per_transaction).collect();
     Ok(Run {
         server: side.name,
         level: level.sql(),
         tpmc: stats.new_orders() as f64 * 60.0 / time.as_secs_f64(),
         rejected_percent: stats.rejected_percent(),
-        cpu_us: used.as_secs_f64() * share * 1e6 / stats.transactions().max(1) as f64,
+        cpu_us: node_cpu_us.iter().sum(),
+        node_cpu_us,
         latencies: stats.latencies(),
         rejected: stats.rejected,
     })
@@ -192,6 +247,9 @@ fn show(run: &Run) {
         "{:<14} {:<10} {:>8.0} tpmC, {:.2} % rejected {:?}, {:.0} us CPU a transaction",
         run.level, run.server, run.tpmc, run.rejected_percent, run.rejected, run.cpu_us
     );
+    if run.node_cpu_us.len() > 1 {
+        println!("    us CPU a transaction by node: {:.0?}", run.node_cpu_us);
+    }
     for Latency { kind, count, p50, p95, p99 } in &run.latencies {
         let kind = format!("{kind:?}");
         println!("    {kind:<12} {count:>8}   p50 {p50:>8.1} ms   p95 {p95:>8.1} ms   p99 {p99:>8.1} ms");

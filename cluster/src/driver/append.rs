@@ -223,6 +223,7 @@ impl<W> Driver<W> {
             self.groups.insert(range, group);
         }
         if !is_alone {
+            self.end_epoch();
             self.yield_leadership();
         }
         rejected.into_iter().for_each(|(origin, error)| self.reply(origin, Err(error)));

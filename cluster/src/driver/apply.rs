@@ -49,9 +49,11 @@ impl<W> Driver<W> {
         let begin = self.env.mono();
         self.write(&self.work.iteration)?;
         Counters::add(&self.shared.counters.apply_nanos, nanos(self.env.mono().saturating_sub(begin)));
+        self.shared.apply_states.applied(self.work.iteration.iter().map(|entry| (entry.range, entry.state)));
         for committed in std::mem::take(&mut self.work.iteration) {
             self.applied_one(committed)?;
         }
+        self.shared.apply_states.notified();
         self.open_when_gathered()
     }
 

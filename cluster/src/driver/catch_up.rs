@@ -53,8 +53,8 @@ impl<W> Driver<W> {
     /// A range that has just been split off says nothing yet.
     fn holds(&self, node: NodeId, point: &TruncationPoint) -> bool {
         point.iter().all(|(range, index)| {
-            let led = self.groups.get(range).filter(|group| group.leads());
-            led.is_none_or(|group| group.matched_by(node) >= Some(*index))
+            let tracked = self.groups.get(range).filter(|group| self.tracks_followers(group));
+            tracked.is_none_or(|group| group.matched_by(node) >= Some(*index))
         })
     }
 }

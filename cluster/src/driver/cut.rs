@@ -5,7 +5,8 @@
 //! the other's snapshot, and no leader could serve without a third. So what a replica lacks goes only up to a *truncation
 //! point*: how far a leader had applied all ranges at one instant of a valid lease. Of any two such points one is nowhere
 //! behind the other, and a node truncates only at one that it has reached in all ranges. The node with the later point
-//! therefore lacks nothing that the other has truncated: it can be brought up to date from the log, and then lead.
+//! therefore lacks nothing that the other has truncated: it can be brought up to date from the log, and then lead. Points come
+//! from the meta leader alone, also for the ranges that it has delegated, so it never needs a snapshot to reclaim one.
 
 use std::collections::BTreeMap;
 
@@ -94,6 +95,7 @@ impl<W> Driver<W> {
     }
 
     pub(super) fn on_truncation_point(&mut self, point: TruncationPoint) {
+        self.resume_pings();
         self.advance_truncation_point();
         self.truncation_points.next.get_or_insert(point);
         self.advance_truncation_point();
@@ -121,18 +123,26 @@ impl<W> Driver<W> {
 
     /// These replicas may need the entries behind this one. A follower knows only what all of them hold.
     fn needed_from(&self, group: &Group<W>, keep_for: KeepFor) -> u64 {
-        if !group.leads() {
-            return if keep_for == KeepFor::All { group.retained } else { u64::MAX };
+        if !group.leads() && keep_for == KeepFor::All {
+            return group.retained;
+        }
+        if !self.tracks_followers(group) {
+            return u64::MAX;
         }
         let counts = |(node, _): &(NodeId, u64)| match keep_for {
             KeepFor::All => true,
-            KeepFor::Live => self.is_live(*node) || self.transfers.contains_key(node),
+            KeepFor::Live => {
+                self.is_live(*node)
+                    || self.transfers.contains_key(node)
+                    || self.gateway.has_heard(*node, self.env.mono())
+            }
             KeepFor::RecentlyInSync => self.catch_up.was_in_sync_within(*node, LOW_DISK_KEEP_LOG_FOR),
             KeepFor::Nobody => false,
         };
         let in_snapshot =
             |node| self.transfers.get(&node).map_or(0, |transfer| transfer.index_of(group.range));
-        let needs = group.matched().filter(counts).map(|(node, matched)| matched.max(in_snapshot(node)));
+        let matched = group.matched().map(|(node, _)| (node, group.matched_by(node).unwrap_or(0)));
+        let needs = matched.filter(counts).map(|(node, matched)| matched.max(in_snapshot(node)));
         needs.min().unwrap_or(u64::MAX)
     }
 

@@ -63,13 +63,23 @@ impl DiskState {
         self.low_since.is_some()
     }
 
+    /// Whether this leader's disk is low, or that of a voter which it needs.
+    pub(super) fn is_low_in_quorum(&self) -> bool {
+        self.is_low() || self.quorum_trouble.is_some()
+    }
+
+    /// Only the meta leader hears of the disks of the others.
+    pub(super) fn forget_quorum(&mut self) {
+        self.quorum_trouble = None;
+    }
+
     /// Of log that replicas lack. They would need a snapshot, for which disks as full as this one have no room.
     pub(super) fn is_worth_releasing(&self, bytes: u64) -> bool {
         self.reserve.as_ref().is_some_and(|reserve| bytes > reserve.bytes() / 4)
     }
 
     pub(super) fn admits(&self, command: &Command) -> bool {
-        let is_low = self.is_low() || self.quorum_trouble.is_some();
+        let is_low = self.is_low_in_quorum();
         match (command, &self.reserve) {
             _ if self.quorum_trouble == Some(Trouble::DiskFull) => false,
             (Command::Write(batch), Some(reserve)) => {
@@ -154,6 +164,7 @@ impl<W> Driver<W> {
         }
         self.disk.low_since = is_low.then(|| self.env.mono());
         self.shared.liveness.set_low_disk(is_low);
+        self.quiesce.wake();
     }
 
     /// A write has found no room. Returns whether there is more of it now.

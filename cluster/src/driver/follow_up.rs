@@ -92,8 +92,9 @@ impl<W> Driver<W> {
         let now = self.env.mono();
         self.transfers.retain(|_, transfer| transfer.ended_at.is_none_or(|at| now < at + SNAPSHOT_PAUSE));
         if matches!(self.lease_state, LeaseState::Following) {
+            self.follow_up_gateway(now);
             // It leads these briefly, and does not know which nodes are live.
-            let won = self.ranges_where(Group::leads);
+            let won = self.ranges_where(|group| group.leads() && !self.gateway.contains(group.range));
             return won.into_iter().for_each(|range| self.with_group(range, Group::ping));
         }
         let others = self.shared.members.present().into_iter().map(|member| member.id);
@@ -105,31 +106,41 @@ impl<W> Driver<W> {
         for range in self.ranges_where(|group| group.leads() && live.iter().any(|node| group.owes(*node))) {
             self.with_group(range, Group::ping);
         }
+        self.follow_up_delegations(&live, now);
+        let may_send = self.delegations.allow_snapshots(now) && !self.is_overdue(now);
         for node in live {
-            if !self.transfers.contains_key(&node) && !self.is_overdue(now) && self.needs_snapshot(node) {
+            if may_send && !self.transfers.contains_key(&node) && self.needs_snapshot(node) {
                 self.send_snapshot(node);
             }
         }
         self.shared.followers.store(Arc::new(followers));
     }
 
+    /// Whether this node knows the progress of the group's replicas: as its leader, or from the gateway's reports.
+    pub(super) fn tracks_followers(&self, group: &Group<W>) -> bool {
+        group.leads() || self.delegations.contains(group.range)
+    }
+
     pub(super) fn follower(&self, node: NodeId) -> Follower {
         // A range that has just been split off says nothing yet.
-        let (led, log) = (|| self.groups.values().filter(|group| group.leads()), &self.log);
+        let tracked = || self.groups.values().filter(|group| self.tracks_followers(group));
+        let lag_bytes = |group: &Group<W>| {
+            Some(self.log.lock().bytes_after(group.range, group.matched_by(node)?.min(group.last_index())))
+        };
         Follower {
             is_live: self.is_live(node),
             has_full_disk: self.has_full_disk(node),
-            lag: led().map(|group| group.lag(node)).sum(),
-            lag_bytes: led().map(|g| Some(log.lock().bytes_after(g.range, g.matched_by(node)?))).sum(),
+            lag: tracked().map(|group| group.lag(node)).sum(),
+            lag_bytes: tracked().map(lag_bytes).sum(),
             keeps_up: self.catch_up.has_caught_up(node),
         }
     }
 
-    fn needs_snapshot(&self, node: NodeId) -> bool {
+    pub(super) fn needs_snapshot(&self, node: NodeId) -> bool {
         if self.shared.liveness.heard(node).is_some_and(|heard| heard.is_blank) {
             return self.shared.ranges.all().values().all(|range| range.has_replica(node));
         }
-        self.groups.values().any(|group| group.leads() && group.has_left_behind(node))
+        self.groups.values().any(|group| self.tracks_followers(group) && group.has_left_behind(node))
     }
 
     fn send_snapshot(&mut self, to: NodeId) {
@@ -154,7 +165,10 @@ impl<W> Driver<W> {
     pub(super) fn snapshot_sent(&mut self, to: NodeId, installed: bool) {
         let Some(transfer) = self.transfers.get_mut(&to) else { return };
         (transfer.ended_at, transfer.has_failed) = (Some(self.env.mono()), !installed);
-        self.timers.gathers_since.take_if(|_| installed);
+        if installed {
+            self.timers.gathers_since = None;
+            self.delegations.extend_reclaims(self.env.mono());
+        }
         Counters::add(&self.shared.counters.snapshots_sent, u64::from(installed));
         for (range, state) in transfer.applied_indexes.clone() {
             self.with_group(range, |group| match group.leads() {

@@ -53,6 +53,8 @@ impl<W> Driver<W> {
     }
 
     fn replace_engine(&mut self, inbox: &Inbox, applied_indexes: &AppliedIndexes) -> Result<Applied> {
+        self.leave_gateway();
+        self.shared.apply_states.set_installing(true);
         // The groups have sent no message about state that they have not written yet.
         self.groups.clear();
         let (install, reaches) = (self.work.install.take(), std::mem::take(&mut self.work.reaches));
@@ -63,6 +65,7 @@ impl<W> Driver<W> {
         self.open_all()?;
         inbox.clear()?;
         self.handler.replaced();
+        self.shared.apply_states.set_installing(false);
         Counters::add(&self.shared.counters.snapshots_installed, 1);
         tracing::info!(ranges = applied_indexes.len(), "a snapshot is installed");
         Ok(Applied { range: META, index: self.groups.get(&META).map_or(0, |meta| meta.applied_index()) })

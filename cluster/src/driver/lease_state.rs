@@ -6,8 +6,8 @@
 //!    shows that nobody has been elected since, so nobody has served since the groups were begun.
 //! 3. It *serves*, with a timestamp taken after that as floor.
 //!
-//! A node that loses any group *resigns* from all. So each lease has a new raft term in every group, whose first entry comes
-//! after all that older leases have proposed.
+//! A node that loses any group that it has not delegated (`delegate`) *resigns* from all. So each lease has a new raft term in
+//! every group, whose first entry comes after all that older leases and their gateways have proposed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -55,6 +55,10 @@ impl<W> Driver<W> {
 
     /// Follows what raft has made of a group.
     pub(super) fn check_leadership(&mut self, range: RangeId) {
+        if self.check_delegation(range) {
+            return;
+        }
+        self.check_gateway_range(range);
         let Some(group) = self.groups.get(&range) else { return };
         if group.leads() {
             if range == META && self.timers.led_term != group.term() && group.is_term_durable() {
@@ -78,6 +82,7 @@ impl<W> Driver<W> {
     fn acquire_lease(&mut self, term: u64) {
         (self.timers.led_term, self.timers.elected_at) = (term, self.env.mono());
         self.timers.gathers_since = None;
+        self.leave_gateway();
         if self.lease().is_none() || !self.is_alone() {
             self.leave_groups(|group| group.range != META);
             self.lease_state = LeaseState::Gathering;
@@ -148,12 +153,20 @@ impl<W> Driver<W> {
     /// one in which a later lease has written.
     pub(super) fn serve_new_ranges(&mut self) {
         if self.lease().is_some_and(|lease| lease.is_valid()) {
-            let begun = self.groups.values_mut().filter(|group| group.leadership == Leadership::Begun);
+            let own = self.groups.values_mut().filter(|group| !self.delegations.contains(group.range));
+            let begun = own.filter(|group| group.leadership == Leadership::Begun);
             begun.for_each(|group| group.leadership = Leadership::Served);
         }
     }
 
     pub(super) fn hand_over(&mut self) {
+        if self.lease().is_some() && self.successors().next().is_some() && !self.defers_hand_over() {
+            self.begin_hand_over();
+        }
+    }
+
+    /// The successor gathers the ranges that are still delegated, as after a failure.
+    pub(super) fn begin_hand_over(&mut self) {
         if self.lease().is_some() && self.successors().next().is_some() {
             self.shared.liveness.serve(None);
             self.lease_state = LeaseState::Leaving { until: self.env.mono() + LEADER_TRANSFER_TIMEOUT };
@@ -166,7 +179,7 @@ impl<W> Driver<W> {
         let LeaseState::Leaving { until } = self.lease_state else { return };
         let has_all = |node: &NodeId| {
             let is_settled = |g: &Group<W>| g.lag(*node) == Some(0) && g.applied_index() == g.last_index();
-            self.groups.values().all(is_settled)
+            self.groups.values().filter(|group| !self.delegations.contains(group.range)).all(is_settled)
         };
         let successor = self.successors().find(has_all);
         if successor.is_some() || until <= self.env.mono() {
@@ -200,6 +213,7 @@ impl<W> Driver<W> {
 
     /// The node stops: the others need not wait for its lease to expire.
     pub fn leave(&mut self) {
+        self.end_epoch();
         self.resign(None);
     }
 
@@ -217,18 +231,22 @@ impl<W> Driver<W> {
         self.shared.liveness.release(successor);
         self.tso.close();
         self.shared.followers.store(Arc::default());
+        self.end_delegations();
         self.leave_groups(|_| true);
     }
 
     pub(super) fn leave_groups(&mut self, which: impl Fn(&Group<W>) -> bool) {
+        self.ranges_where(which).into_iter().for_each(|range| self.leave_group(range));
+    }
+
+    pub(super) fn leave_group(&mut self, range: RangeId) {
         let mut abandoned = vec![];
-        for range in self.ranges_where(which) {
-            self.with_group(range, |group| {
-                group.step_down();
-                group.leadership = Leadership::None;
-                abandoned.extend(group.abandon());
-            });
-        }
+        self.with_group(range, |group| {
+            group.step_down();
+            group.leadership = Leadership::None;
+            group.report_to(None);
+            abandoned = group.abandon();
+        });
         abandoned.into_iter().for_each(|(_, origin)| self.reply(origin, Err(ProposeError::Unknown)));
     }
 }

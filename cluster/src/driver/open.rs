@@ -30,6 +30,8 @@ impl<W> Driver<W> {
             liveness: Liveness::new(node, env.clone(), transport, injected),
             followers: Default::default(),
             counters: Default::default(),
+            apply_states: Default::default(),
+            needs_all_ranges: Default::default(),
         });
         let mut driver = Driver {
             node,
@@ -42,6 +44,8 @@ impl<W> Driver<W> {
             shared,
             groups: BTreeMap::new(),
             lease_state: LeaseState::Following,
+            delegations: Default::default(),
+            gateway: Default::default(),
             timers: Default::default(),
             transfers: BTreeMap::new(),
             catch_up: Default::default(),
@@ -93,6 +97,7 @@ impl<W> Driver<W> {
     /// Replays what the engine lacks of a range, and opens its group.
     pub(super) fn open_range(&mut self, range: RangeId) -> Result<()> {
         let applied = self.replay(range)?;
+        self.shared.apply_states.opened(range, self.engine.snapshot().state(range)?.unwrap_or_default());
         self.shared.ranges.put(self.stored_descriptor(range)?);
         let group = self.open_group(range, applied)?;
         self.groups.insert(range, group);

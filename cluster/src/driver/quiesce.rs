@@ -63,7 +63,8 @@ impl<W> Driver<W> {
     /// Called at the end of a check that began with these `peer_views`.
     pub(super) fn quiesce_if_quiet(&mut self, peer_views: Vec<PeerView>) {
         let has_its_part = |group: &Group<W>| match self.lease_state {
-            LeaseState::Following => !group.leads(),
+            LeaseState::Following => self.gateway.is_quiet(group),
+            _ if self.delegations.contains(group.range) => self.is_delegation_quiet(group),
             _ => group.leads() && group.leadership == Leadership::Served,
         };
         let is_quiet = self.transfers.is_empty()

@@ -38,14 +38,18 @@ impl<W> Driver<W> {
         if self.lease().is_none() || !self.groups.values().all(can_change) {
             return;
         }
+        for (range, change) in self.replica_changes() {
+            self.with_group(range, |group| group.propose_change(change));
+        }
+    }
+
+    /// The steps that are due.
+    pub(super) fn replica_changes(&self) -> Vec<(RangeId, ConfChangeV2)> {
         let ranges = self.shared.ranges.all();
-        let Some(wanted) = self.wanted(&ranges) else { return };
-        let changes = match self.injected {
+        let Some(wanted) = self.wanted(&ranges) else { return vec![] };
+        match self.injected {
             Some(InjectedBug::UnionOfVoters) => changes_through_union(&ranges, &wanted),
             _ => next_changes(&ranges, &wanted),
-        };
-        for (range, change) in changes {
-            self.with_group(range, |group| group.propose_change(change));
         }
     }
 

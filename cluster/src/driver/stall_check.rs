@@ -18,7 +18,15 @@ pub(super) type StalledVoters = BTreeMap<NodeId, Stall>;
 pub(super) struct Stall {
     /// Entries that it has acknowledged, of all ranges.
     holds: u64,
-    lasts: Duration,
+    pub(super) lasts: Duration,
+}
+
+impl Stall {
+    /// At a check that finds entries missing: the stall of the last check goes on unless more of them are held now.
+    pub(super) fn after(before: Option<&Stall>, holds: u64) -> Stall {
+        let before = before.filter(|before| before.holds == holds);
+        Stall { holds, lasts: before.map_or(Duration::ZERO, |before| before.lasts + HEARTBEAT_INTERVAL) }
+    }
 }
 
 impl<W> Driver<W> {
@@ -62,10 +70,6 @@ impl<W> Driver<W> {
             holds += matched;
             lacks |= matched < group.last_index();
         }
-        let before = self.stalled_voters.get(&node).filter(|before| before.holds == holds);
-        lacks.then(|| Stall {
-            holds,
-            lasts: before.map_or(Duration::ZERO, |before| before.lasts + HEARTBEAT_INTERVAL),
-        })
+        lacks.then(|| Stall::after(self.stalled_voters.get(&node), holds))
     }
 }

@@ -3,7 +3,8 @@
 use raft::eraftpb::{ConfChangeV2, Message, MessageType};
 use raft::{Progress, ProgressState};
 
-use super::Group;
+use super::report::NUMBER_BYTES;
+use super::{Group, Leadership};
 use crate::{Error, NodeId, Result};
 
 impl<W> Group<W> {
@@ -17,9 +18,9 @@ impl<W> Group<W> {
         self.others().map(|(node, progress)| (node, progress.matched))
     }
 
-    /// The same of one replica; `None`: it is none, or has not responded to this leader.
+    /// The same of one replica, also from a gateway's report; `None`: it is none, or has not responded to the leader.
     pub(crate) fn matched_by(&self, node: NodeId) -> Option<u64> {
-        self.raw.raft.prs().get(node.0).map(|progress| progress.matched).filter(|matched| *matched > 0)
+        self.progress(node).map(|progress| progress.matched).filter(|matched| *matched > 0)
     }
 
     /// Entries that a replica lacks.
@@ -34,15 +35,12 @@ impl<W> Group<W> {
 
     /// Whether a replica lacks entries, or the news that they are committed.
     pub(crate) fn owes(&self, node: NodeId) -> bool {
-        let log = &self.raw.raft.raft_log;
-        let is_behind = |p: &Progress| p.matched < log.last_index() || p.committed_index < log.committed;
-        self.raw.raft.prs().get(node.0).is_some_and(is_behind)
+        self.progress(node).is_some_and(|progress| progress.is_owed)
     }
 
     /// Whether the entry that a replica needs next is gone.
     pub(crate) fn has_left_behind(&self, node: NodeId) -> bool {
-        let first = self.raw.raft.raft_log.first_index();
-        self.raw.raft.prs().get(node.0).is_some_and(|progress| progress.next_idx < first)
+        self.progress(node).is_some_and(|progress| progress.is_left_behind)
     }
 
     /// Raft says nothing to a replica that it has left behind, but heartbeats. Their `index`, which it does not use, says how
@@ -59,7 +57,9 @@ impl<W> Group<W> {
             let sent = self.appends_sent.entry(NodeId(message.to)).or_default();
             *sent += u64::from(!message.entries.is_empty());
             if message.msg_type == MessageType::MsgHeartbeat {
-                message.context = sent.to_le_bytes().to_vec().into();
+                let mut context = sent.to_le_bytes().to_vec();
+                self.put_report(NodeId(message.to), &mut context);
+                message.context = context.into();
             }
         }
     }
@@ -68,7 +68,7 @@ impl<W> Group<W> {
     /// slow link these pile up faster than they travel. Only a heartbeat that was sent after them says anything about them.
     pub(super) fn is_stale_heartbeat_response(&self, message: &Message) -> bool {
         let raft = &self.raw.raft;
-        let is_overtaken = |sent: &u64| message.context[..] != sent.to_le_bytes();
+        let is_overtaken = |sent: &u64| message.context.get(..NUMBER_BYTES) != Some(&sent.to_le_bytes()[..]);
         let is_append = |queued: &Message| queued.to == message.from && !queued.entries.is_empty();
         message.msg_type == MessageType::MsgHeartbeatResponse
             && raft.prs().get(message.from).is_some_and(Progress::is_paused)
@@ -79,6 +79,33 @@ impl<W> Group<W> {
     /// Sends the commit index to the replicas; their replies cause lost entries to be sent again.
     pub(crate) fn ping(&mut self) {
         self.raw.ping();
+    }
+
+    /// The same for one replica.
+    pub(crate) fn ping_replica(&mut self, node: NodeId) {
+        if self.leads() {
+            let commit = self.matched_by(node).unwrap_or(0).min(self.raw.raft.raft_log.committed);
+            self.send(node, Message { msg_type: MessageType::MsgHeartbeat, commit, ..Message::default() });
+        }
+    }
+
+    /// Queues a message that raft has no call for.
+    pub(super) fn send(&mut self, to: NodeId, message: Message) {
+        let raft = &mut self.raw.raft;
+        let message = Message { to: to.0, from: raft.id, term: raft.term, ..message };
+        raft.msgs.push(message);
+    }
+
+    /// Takes no more proposals, so that `successor` can take over without losing one.
+    pub(crate) fn drain(&mut self, successor: NodeId) {
+        self.leadership = Leadership::Begun;
+        if self.lag(successor) != Some(0) {
+            self.ping_replica(successor);
+        }
+    }
+
+    pub(crate) fn is_drained(&self, successor: NodeId) -> bool {
+        self.is_applied() && self.lag(successor) == Some(0)
     }
 
     /// Messages for a replica were dropped.

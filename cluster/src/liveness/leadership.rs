@@ -104,6 +104,9 @@ impl Liveness {
     /// Begins a lease, or with `None` ends the one there is; the other nodes hear of it at once.
     pub(crate) fn serve(&self, lease: Option<Arc<Lease>>) {
         let (mut state, now) = (self.state.lock(), self.env.mono());
+        if lease.is_some() {
+            state.last_lease.clone_from(&lease);
+        }
         let ended = match &mut state.leadership {
             Some(leadership) => {
                 leadership.heartbeat_at = now;
@@ -124,12 +127,24 @@ impl Liveness {
         self.publish(&state, now);
     }
 
-    /// In this order: nobody is free to vote before the lease is over.
+    /// In this order: nobody is free to vote before the lease is over, and its grants.
     pub(super) fn end_leadership(&self, state: &mut LivenessState, successor: Option<NodeId>, now: Duration) {
         let Some(Leadership { term, lease, .. }) = state.leadership.take() else { return };
         lease.inspect(|lease| lease.end());
         let until = state.lease_ack.until.max(now);
         state.lease_ack = LeaseAck { to: Some(self.node), until, term, serves: None, successor };
+        state.pending_release = Some((term, successor));
+        self.release_if_due(state, now);
+    }
+
+    pub(super) fn release_if_due(&self, state: &mut LivenessState, now: Duration) {
+        let Some((term, successor)) = state.pending_release.filter(|_| !self.is_bound_by_grants(state))
+        else {
+            return;
+        };
+        state.pending_release = None;
+        // The delays of all candidates count from the release.
+        state.lease_ack.until = state.lease_ack.until.max(now);
         state.peers.iter().for_each(|peer| self.send(*peer, HeartbeatMessage::Release { term, successor }));
     }
 

@@ -5,13 +5,11 @@ use std::sync::Arc;
 
 use storage::Ts;
 use storage::engine::{RangeId, WriteBatch};
-use tokio::sync::oneshot;
 
 use super::mailbox::Ticket;
-use super::{Node, Proposal, ProposalState};
+use super::{Node, Proposal};
 use crate::driver::Event;
-use crate::metrics::Counters;
-use crate::{Descriptor, Error, Lease, ProposeError, Result, Route, SplitAt, keys, split};
+use crate::{Descriptor, Lease, NodeId, ProposeError, Result, Route, SplitAt, keys};
 
 /// See the module documentation. When the lease is over everything is rejected with `LeadershipLost`.
 #[derive(Clone)]
@@ -48,7 +46,7 @@ impl Leader {
     /// to the engine, and the handler has been notified of it. Never blocks; dropping the proposal does not take the batch
     /// back.
     pub fn propose(&self, route: impl Into<Route>, batch: WriteBatch) -> Proposal {
-        let (event, proposal) = self.admit(route.into(), batch);
+        let (event, proposal) = self.event(route.into(), batch);
         event.into_iter().for_each(|event| self.mailbox.post(event));
         proposal
     }
@@ -56,36 +54,43 @@ impl Leader {
     /// As `propose` for each of several batches, which share the loop's iteration and its sync.
     pub fn propose_together(&self, batches: impl IntoIterator<Item = (Route, WriteBatch)>) -> Vec<Proposal> {
         let (events, proposals): (Vec<_>, Vec<_>) =
-            batches.into_iter().map(|(route, batch)| self.admit(route, batch)).unzip();
+            batches.into_iter().map(|(route, batch)| self.event(route, batch)).unzip();
         self.mailbox.post_all(events.into_iter().flatten());
         proposals
     }
 
-    fn admit(&self, route: Route, batch: WriteBatch) -> (Option<Event<Ticket>>, Proposal) {
-        // The loop checks again; but it may hang, and nobody should wait for it.
-        let is_lost = self.lease.is_over() && self.has_network;
-        match if is_lost {
-            Err(ProposeError::LeadershipLost)
-        } else {
-            self.mailbox.admit(batch.as_bytes().len())
-        } {
-            Ok(bytes) => {
-                let (sender, receiver) = oneshot::channel();
-                let (term, waiter) = (self.lease.term(), Ticket { sender, bytes });
-                (
-                    Some(Event::Propose { term, route, batch, waiter }),
-                    Proposal(ProposalState::Waiting(receiver)),
-                )
-            }
-            Err(error) => {
-                Counters::add(&self.shared.counters.rejected, 1);
-                (None, Proposal(ProposalState::Rejected(error)))
-            }
-        }
+    fn event(&self, route: Route, batch: WriteBatch) -> (Option<Event<Ticket>>, Proposal) {
+        let (waiter, proposal) = self.admit(&self.lease, &batch);
+        (waiter.map(|waiter| Event::Propose { term: self.lease.term(), route, batch, waiter }), proposal)
+    }
+
+    /// The range takes no more proposals here (`NotLeader`). Completes when all earlier ones are applied, and the transfer of
+    /// its leadership has begun; `to` has to [accept](super::Gateway::accept) it. After `CannotDelegate` it is served as before.
+    /// The meta range and the first range of tables are never delegated.
+    pub fn delegate(&self, range: RangeId, to: NodeId) -> Proposal {
+        self.submit(|waiter| Event::Delegate { term: self.lease.term(), range, to, waiter })
+    }
+
+    /// Wins a range back, whether or not its leader helps or lives; also needed after it has been given back. Completes when
+    /// it is served here, all entries of earlier leaders are applied, and the handler has been notified of them. Idempotent. A
+    /// node that cannot win it in time resigns: `LeadershipLost`.
+    pub fn reclaim(&self, range: RangeId) -> Proposal {
+        self.submit(|waiter| Event::Reclaim { term: self.lease.term(), range, waiter })
+    }
+
+    /// Whether the node could lead a range now: this one, or a live, active voter that has caught up and has room on its disk.
+    pub fn can_lead(&self, node: NodeId) -> bool {
+        !self.lease.is_over() && (node == self.id || self.shared.can_lead(node))
+    }
+
+    /// Whether something waits until all ranges are reclaimed: a change of the replicas, a snapshot, a hand-over, a low disk, or
+    /// a replica that a gateway does not reach. Nothing can be delegated meanwhile.
+    pub fn needs_all_ranges(&self) -> bool {
+        self.shared.needs_all_ranges()
     }
 
     /// Splits the range that holds `key`, a key of a table without version: from it on the range's keys belong to a new one.
-    /// `RangeChanged` when `key` begins a range already.
+    /// `RangeChanged` when `key` begins a range already, `NotLeader` when the range is delegated.
     pub async fn split(&self, key: &[u8]) -> Result<RangeId> {
         let parent = self.ranges().find(key).ok_or(ProposeError::NotLeader)?;
         self.split_range(&parent, SplitAt::Key(key.to_vec())).await
@@ -101,23 +106,6 @@ impl Leader {
         let (term, route) = (self.lease.term(), parent.route());
         self.submit(|waiter| Event::Split { term, route, at, child, waiter }).await?;
         Ok(child)
-    }
-
-    /// Splits every range of tables that holds more than `max` bytes, in the middle; returns how many. Must be called
-    /// periodically; reads the engine.
-    pub async fn split_large(&self, max: u64) -> Result<usize> {
-        let mut count = 0;
-        for descriptor in self.ranges().all().into_values().filter(|d| d.range != keys::META) {
-            let engine = Arc::clone(&self.engine);
-            let chosen = tokio::task::spawn_blocking(move || split::choose(&engine, &descriptor.spans, max));
-            let Some(key) = chosen.await.map_err(|_| Error::ShuttingDown)?? else { continue };
-            match self.split(&key).await {
-                Ok(_) => count += 1,
-                Err(error) if error.retry() => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(count)
     }
 
     /// Takes `count` ids that nobody has taken before from the replicated allocator `name`, which

@@ -151,7 +151,7 @@ impl Loop {
         let mut bytes = 0;
         for event in waiting.take(MAX_ITERATION_EVENTS) {
             bytes += match &event {
-                Event::Propose { batch, .. } => batch.as_bytes().len(),
+                Event::Propose { batch, .. } | Event::ProposeInEpoch { batch, .. } => batch.as_bytes().len(),
                 Event::Frames(_, frames) => frames.iter().map(Frame::bytes).sum(),
                 _ => 0,
             };

@@ -72,6 +72,14 @@ impl World {
         }
         drop(valid);
         let (term, floor) = (lease.term(), lease.floor());
+        let is_stale =
+            |p: &&Process| p.epoch.as_ref().is_some_and(|epoch| epoch.term() < term && epoch.is_valid());
+        if let Some(gateway) = self.processes().find(is_stale) {
+            return Err(format!(
+                "I4: node {} has a valid epoch from before lease {}",
+                gateway.pid.node.0, term.0
+            ));
+        }
         match self.ledger.floors.last_key_value() {
             Some(newest) if newest == (&term, &floor) => Ok(()),
             Some((newest, _)) if *newest >= term => {

@@ -15,6 +15,7 @@ use storage::log::{LogOptions, RaftLog};
 use storage::vfs::{Faults, SimVfs};
 
 use crate::clock::Clock;
+use crate::gateways::{Delegation, Stage};
 use crate::net::Wire;
 use crate::report::Counter;
 use crate::world::{Due, MS, Pid, Verdict, World};
@@ -35,6 +36,7 @@ pub(crate) enum Waiter {
         child: RangeId,
     },
     Member(Counter),
+    Move(Delegation, Stage),
     /// With the commands that were acknowledged when the applied indexes were taken.
     Reach(AppliedIndexes, Vec<u64>),
     Install {
@@ -76,6 +78,7 @@ pub(crate) struct Process {
     pub(crate) upwards: Arc<Upwards>,
     /// The last one that it has had.
     pub(crate) lease: Option<Arc<Lease>>,
+    pub(crate) epoch: Option<Arc<Lease>>,
     pub(crate) mailbox: Vec<Event<Waiter>>,
     /// The last step of the iteration that the loop is in.
     pub(crate) iteration: Option<Step>,
@@ -220,6 +223,7 @@ impl World {
             wire,
             upwards,
             lease: None,
+            epoch: None,
             mailbox: vec![],
             iteration: None,
             paused_until: 0,

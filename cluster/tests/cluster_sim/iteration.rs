@@ -182,6 +182,9 @@ impl World {
         match (waiter, reply) {
             (Waiter::Command(id), _) => return self.on_command_reply(pid, id, reply),
             (Waiter::Member(change), _) => self.on_member_reply(pid, change, reply.is_ok()),
+            (Waiter::Move(delegation, stage), _) => {
+                return self.on_move_reply(pid, delegation, stage, reply.is_ok());
+            }
             (Waiter::Install { from }, _) => return self.installed(from, pid, reply.is_ok()),
             (Waiter::Split { parent, version, child }, Ok(applied)) => {
                 self.log_event(format_args!("range {} splits off range {}", parent.0, child.0));

@@ -22,7 +22,7 @@ pub(crate) enum CommandState {
         index: u64,
     },
     Rejected(ProposeError),
-    /// A later lease has begun to serve without it.
+    /// A later lease has begun to serve without it, or its range was reclaimed without it, or its epoch was over.
     Overtaken,
 }
 
@@ -122,7 +122,7 @@ impl Ledger {
                 return Err(format!("I3: command {id} is applied, and was rejected: {why}"));
             }
             CommandState::Overtaken => {
-                return Err(format!("I6: command {id} is applied after a later lease began"));
+                return Err(format!("I6: command {id} is applied after its lease or epoch"));
             }
             CommandState::Open => command.fate = CommandState::Applied,
             CommandState::Applied | CommandState::Acknowledged { .. } => {}

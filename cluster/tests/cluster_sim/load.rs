@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cluster::driver::Event;
 use cluster::keys::FIRST_DATA;
 use cluster::snapshot::AppliedIndexes;
-use cluster::{Applied, Lease, NodeId, ProposeError, SplitAt, Term};
+use cluster::{Applied, Lease, NodeId, ProposeError, Route, SplitAt, Term};
 use storage::engine::{Engine as _, RangeId, Space, Span, WriteBatch};
 
 use crate::host::Waiter;
@@ -44,6 +44,7 @@ impl World {
         if self.chance(20) {
             self.checkpoint(anybody);
         }
+        self.work_at_gateways()?;
         holders.into_iter().try_for_each(|(pid, lease)| self.work_under(pid, &lease, anybody))
     }
 
@@ -62,9 +63,8 @@ impl World {
             70..72 => self.propose(pid, lease.term(), true),
             72..90 => self.take_timestamps(pid, lease),
             _ => {
-                let (applied_indexes, commands) =
-                    (self.host(pid.node).applied_indexes(), self.ledger.newest.values().copied());
-                let commands = commands.filter(|_| lease.is_valid()).collect();
+                let applied_indexes = self.host(pid.node).applied_indexes();
+                let commands = self.newest_under(lease).filter(|_| lease.is_valid()).collect();
                 let waiter = Waiter::Reach(applied_indexes.clone(), commands);
                 self.within(100..MS, Due::Post(anybody, Event::Reach { applied_indexes, waiter }));
                 Ok(())
@@ -72,15 +72,26 @@ impl World {
         }
     }
 
+    /// The newest acknowledged command of each range that the leaseholder has not delegated.
+    fn newest_under(&self, lease: &Lease) -> impl Iterator<Item = u64> {
+        let term = lease.term();
+        let own =
+            self.ledger.newest.iter().filter(move |(range, _)| self.gateways.is_at_leader(term, **range));
+        own.map(|(_, id)| *id)
+    }
+
+    pub(crate) fn command(&mut self, route: Route, term: Term) -> (u64, WriteBatch) {
+        let max = if self.chance(10) { 4000 } else { 200 };
+        let bytes = (!self.chance(15)).then(|| self.random(0..max) as usize);
+        self.ledger.propose(Command { route, term, proposed_at: self.now, fate: CommandState::Open }, bytes)
+    }
+
     fn propose(&mut self, pid: Pid, term: Term, by_file: bool) -> Verdict {
         let Some(process) = self.process(pid) else { return Ok(()) };
         let routes: Vec<_> =
             process.driver.shared().ranges.all().values().map(|range| range.route()).collect();
         let Some(route) = self.pick(&routes) else { return Ok(()) };
-        let max = if self.chance(10) { 4000 } else { 200 };
-        let bytes = (!self.chance(15)).then(|| self.random(0..max) as usize);
-        let command = Command { route, term, proposed_at: self.now, fate: CommandState::Open };
-        let (id, mut batch) = self.ledger.propose(command, bytes);
+        let (id, mut batch) = self.command(route, term);
         if by_file {
             let engine = &self.hosts[&pid.node].engine;
             let file = engine.stage(Space::Intent, &mut |file| file.add(&key(route.range, id), &[]));
@@ -123,7 +134,7 @@ impl World {
         }
         self.count(Counter::LeaseRead);
         let engine = self.host(node).engine.snapshot();
-        match self.ledger.newest.values().find(|id| !self.ledger.holds(&engine, **id)) {
+        match self.newest_under(lease).find(|id| !self.ledger.holds(&engine, *id)) {
             Some(id) => Err(format!("I4: node {} reads under its lease and misses command {id}", node.0)),
             None => Ok(()),
         }

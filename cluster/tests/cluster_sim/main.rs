@@ -3,18 +3,19 @@
 //!
 //! `world` is true time and what is due. A `host` runs a process, whose loop takes its `iteration`s and waits for its disk; the
 //! `net` carries what it says, snapshots go by `transfer`. The `load` proposes and reads, the `operator` changes the members,
-//! `faults` break things; `runs`, `repairs` and `recovery` are the scenarios, the `report` counts. `ledger`, `checks` and
-//! `availability` hold:
+//! `gateways` move ranges, `faults` break things; `runs`, `repairs`, `recovery` and `delegation` are the scenarios, the `report`
+//! counts. `ledger`, `checks` and `availability` hold:
 //!
 //! | | |
 //! |---|---|
 //! | I1 | A group has one leader in a term. |
 //! | I2 | Replicas that have applied equally far hold the same. |
 //! | I3 | No acknowledged command is lost, no rejected one is applied. |
-//! | I4 | Never are two leases valid, and a read under a lease sees all that was acknowledged. |
+//! | I4 | Never are two leases valid, nor an epoch beside a later lease, and a read under a lease sees all that was acknowledged. |
 //! | I5 | The ranges tile the keys, and take no command that was routed before a split. |
 //! | I6 | Nothing of one lease is applied after the next began to serve, whose floor is above all timestamps before. |
 //! | I7 | Timestamps strictly increase. |
+//! | I8 | A range that is accepted or reclaimed holds all that earlier leaders ever commit. |
 //! | I14 | A follower that has reached applied indexes holds all that they name. |
 //! | L1 | While a majority of the voters runs and is connected, every range commits within 10 s. |
 //!
@@ -28,7 +29,9 @@ mod availability;
 mod checks;
 #[path = "../sim/clock.rs"]
 mod clock;
+mod delegation;
 mod faults;
+mod gateways;
 mod host;
 mod iteration;
 mod ledger;
@@ -90,7 +93,8 @@ fn seeds_hold_the_invariants() {
     eprintln!("{count} seeds, trace {:016x}\n{total}", total.trace);
     if count >= DEFAULT_SEEDS {
         assert_ne!(reports[0].trace, reports[1].trace, "the trace tells runs apart");
-        assert_eq!(total.rarer_than(count), [], "each of these should happen once a seed");
+        let rare = total.rarer_than(count).into_iter().find(|what| *what < Counter::Epoch);
+        assert_eq!(rare, None, "it should happen once a seed");
         assert!(total.of(Counter::Commit) > total.of(Counter::Rejected) + total.of(Counter::Unknown));
     }
 }
@@ -208,6 +212,51 @@ fn one_node_is_recovered_alone_and_others_join_it() {
         world.found()?;
         world.lose_majority()
     });
+}
+
+#[test]
+fn delegation_holds_the_invariants() {
+    let (reports, mut total) = (passes(seeds(3), World::storms_with_gateways), Report::default());
+    reports.iter().for_each(|report| total.add(report));
+    eprintln!("{} seeds\n{total}", reports.len());
+    if reports.len() as u64 >= DEFAULT_SEEDS / 3 {
+        let rare = total.rarer_than(reports.len() as u64).into_iter().find(|what| *what >= Counter::Epoch);
+        assert_eq!(rare, None, "it should happen once a seed");
+    }
+}
+
+#[test]
+fn delegation_as_planned_loses_no_proposal_and_waits_for_no_timer() {
+    let runs = passes(seeds(CALM_PART), World::planned_moves);
+    for (at, what) in ["accept", "reclaim"].into_iter().enumerate() {
+        let times = Times(runs.iter().flat_map(|run| run[at].clone()).collect());
+        eprintln!("{what}: {times}");
+        assert!(times.0.len() > 20 && times.percentile(100) < 15 * MS, "{what}: {times}");
+    }
+}
+
+#[test]
+fn delegation_to_a_node_that_dies_ends_within_a_heartbeat() {
+    let times = Times(passes(seeds(CALM_PART), World::gateway_dies).concat());
+    eprintln!("reclaim from a dead gateway: {times}");
+    assert!(!times.0.is_empty() && times.percentile(100) <= 100 * MS, "{times}");
+}
+
+#[test]
+fn delegation_that_lasts_keeps_logs_short_and_followers_in_sync() {
+    passes(seeds(CALM_PART), World::long_delegation);
+}
+
+#[test]
+fn delegation_ends_before_a_hand_over() {
+    passes(seeds(CALM_PART), World::hand_over_with_gateways);
+}
+
+#[test]
+fn delegation_bugs_are_caught() {
+    caught_in(World::storms_with_gateways, InjectedBug::EpochUnchecked, &["I6"]);
+    caught_in(World::storms_with_gateways, InjectedBug::ReleaseBeforeGrantsExpire, &["valid epoch"]);
+    caught_in(World::storms_with_gateways, InjectedBug::ReclaimBeforeApplied, &["I6", "I8"]);
 }
 
 fn caught(bug: InjectedBug, words: &[&str]) {

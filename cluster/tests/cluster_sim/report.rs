@@ -20,6 +20,8 @@ counters! {
     HandOver, Split, Join, Drain, Decommission, Recommission, Removal, DeadVoterReplaced,
     Snapshot, SnapshotFailed, Checkpoint,
     Lease, Commit, Rejected, Unknown, OldLeaseRejected, FilesRejected, Timestamp, LeaseRead, Reached, Audit,
+    // Only in runs with gateways.
+    Epoch, Accepted, Reclaimed, ReclaimedByForce, RecalledForDriver, MoveFailed, GatewayProposal,
 }
 
 #[derive(Clone, Default)]

@@ -11,6 +11,7 @@ use rand::{Rng, SeedableRng};
 
 use crate::availability::Availability;
 use crate::faults::Fault;
+use crate::gateways::Gateways;
 use crate::host::{Host, Process, Waiter};
 use crate::ledger::Ledger;
 use crate::load::Load;
@@ -42,6 +43,7 @@ pub(crate) enum Due {
     Arrive(Packet),
     Transfer(Box<Transfer>),
     Load,
+    Gateways,
     Timers,
     Fault(Fault),
 }
@@ -53,6 +55,7 @@ pub(crate) struct World {
     pub(crate) hosts: BTreeMap<NodeId, Host>,
     pub(crate) net: Net,
     pub(crate) load: Load,
+    pub(crate) gateways: Gateways,
     pub(crate) operator: Operator,
     pub(crate) ledger: Ledger,
     pub(crate) availability: Availability,
@@ -101,6 +104,7 @@ impl World {
             hosts: BTreeMap::new(),
             net: Net::default(),
             load: Load::default(),
+            gateways: Gateways::default(),
             operator: Operator::new(nodes, seed.is_multiple_of(3)),
             ledger: Ledger::default(),
             availability: Availability::default(),
@@ -161,6 +165,7 @@ impl World {
             Due::Arrive(packet) => self.arrive(packet),
             Due::Transfer(transfer) => self.transfer(transfer),
             Due::Load => self.work(),
+            Due::Gateways => self.step_gateways(),
             Due::Timers => self.check_liveness().and_then(|()| self.run_timers()),
             Due::Fault(fault) => self.strike(fault),
         }

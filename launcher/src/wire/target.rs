@@ -1,6 +1,7 @@
 //! Connection strings: `postgres://user[:password]@host[:port]/database`.
 
 use std::str::FromStr;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 /// Where to connect and as whom.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -9,6 +10,8 @@ pub struct Target {
     pub host: String,
     /// TCP port.
     pub port: u16,
+    /// The ports of other nodes on the same host. Connections are dealt over all ports in turn.
+    pub other_ports: Vec<u16>,
     /// Role.
     pub user: String,
     /// Password, sent only if the server requests it in clear text.
@@ -25,11 +28,19 @@ impl Target {
         Target {
             host: "127.0.0.1".into(),
             port,
+            other_ports: vec![],
             user: "postgres".into(),
             password: None,
             database: "postgres".into(),
             options: String::new(),
         }
+    }
+
+    /// The port for a new connection.
+    pub fn next_port(&self) -> u16 {
+        static CONNECTIONS: AtomicUsize = AtomicUsize::new(0);
+        let turn = CONNECTIONS.fetch_add(1, Relaxed) % (self.other_ports.len() + 1);
+        self.other_ports.get(turn).copied().unwrap_or(self.port)
     }
 }
 
@@ -56,6 +67,7 @@ impl FromStr for Target {
         Ok(Target {
             host: if host.is_empty() { "127.0.0.1".into() } else { host.into() },
             port,
+            other_ports: vec![],
             user: user.into(),
             password,
             database: database.into(),

@@ -1,11 +1,15 @@
 //! `--set NAME=VALUE`: the default settings of client sessions.
 
 use super::{ConfigError, wrong};
-use sql::settings::{SettingSource, Settings, find};
+use sql::settings::{Context, SettingSource, Settings, find};
 
-/// Names and values, each of which a superuser could give when connecting. Of two values of a name the later one counts.
-pub(super) fn checked(pairs: &[String]) -> Result<Vec<(String, String)>, ConfigError> {
-    pairs.iter().map(|pair| one(pair)).collect()
+/// Names and values, each of which a superuser could give when connecting or with ALTER SYSTEM. Of two values of a name the later one counts.
+pub(super) fn checked(spread: Option<&str>, pairs: &[String]) -> Result<Vec<(String, String)>, ConfigError> {
+    let spread = spread.map(|mode| {
+        one(&format!("phantom.spread={mode}"))
+            .or_else(|_| wrong(format!("spread: \"{mode}\" is not auto, off or always")))
+    });
+    spread.into_iter().chain(pairs.iter().map(|pair| one(pair))).collect()
 }
 
 pub(super) fn one(pair: &str) -> Result<(String, String), ConfigError> {
@@ -15,7 +19,11 @@ pub(super) fn one(pair: &str) -> Result<(String, String), ConfigError> {
     if find(name).is_some_and(|id| id.definition().is_of_one_session()) {
         return wrong(format!("set: \"{name}\" cannot be set for all sessions"));
     }
-    match Settings::preview(name, value, SettingSource::Startup { superuser: true }) {
+    let is_of_server =
+        find(name).map(|id| id.definition()).is_some_and(|it| it.context == Context::Sighup && it.acts());
+    let source =
+        if is_of_server { SettingSource::Server } else { SettingSource::Startup { superuser: true } };
+    match Settings::preview(name, value, source) {
         Ok(_) => Ok((name.to_owned(), value.to_owned())),
         Err(error) => wrong(format!("set: {error}")),
     }

@@ -1,6 +1,6 @@
 //! `phantomdb demo --nodes N`: a cluster of processes on this machine, which keys kill and start again.
 
-use super::shopper;
+use super::shopper::Shops;
 use crate::admin::table;
 use crate::config::{Authentication, Config, Options};
 use crate::start::{Server, StartError, failed, print, reachable};
@@ -8,13 +8,15 @@ use cluster::net::Operator;
 use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::process::{Child, Command};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
 /// Until all nodes have joined and caught up.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(60);
+/// Until every node leads a range, unless an option says otherwise.
+const SPREAD_TIMEOUT: Duration = Duration::from_secs(5);
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const RPC_PORT: u16 = 7432;
 
@@ -84,17 +86,20 @@ impl Demo {
         tokio::time::timeout(STARTUP_TIMEOUT, self.form())
             .await
             .map_err(|_| failed("the nodes did not come together"))??;
-        print(&self.status_block(password.as_deref(), &data));
         let addresses = self.members.iter().map(|member| member.sql).collect();
-        let _shopper = with_load.then(|| {
-            tokio_util::task::AbortOnDropHandle::new(tokio::spawn(shopper::run(addresses, password)))
-        });
+        let shops = Some(Shops { addresses, password: password.clone() }).filter(|_| with_load);
+        if let Some(shops) = &shops {
+            open(shops).await.map_err(|error| failed(format!("the shops: {error:?}")))?;
+        }
+        print(&(self.status_block(password.as_deref(), &data) + &leaders(shops.as_ref()).await));
+        let _load =
+            shops.clone().map(|shops| tokio_util::task::AbortOnDropHandle::new(tokio::spawn(shops.run())));
         let mut keys = keys();
         while let Some(key) = keys.recv().await {
             match (key.as_str(), key.parse::<usize>().ok().filter(|n| (1..=self.members.len()).contains(n))) {
                 ("q", _) => return Ok(()),
                 (_, Some(number)) => self.toggle(number - 1).await?,
-                _ => print(&self.nodes().await),
+                _ => print(&(self.nodes().await + &leaders(shops.as_ref()).await)),
             }
         }
         // Without input, only a signal ends the demo.
@@ -217,11 +222,25 @@ impl Demo {
             self.members.iter().map(|member| reachable(member.sql).to_string()).collect::<Vec<_>>().join(",");
         text + &format!(
             "  connect     postgresql://postgres{password}@{all}/postgres?sslmode={mode}\n  data, logs  {}\n  sample data {data}\n  \
-             Type a node's number and Enter to kill it or to start it again, Enter alone to see the nodes.\n  \
+             Type a node's number and Enter to kill it or to start it again, Enter alone to see nodes and leaders.\n  \
              q or Ctrl-C ends the cluster and removes its directory.\n",
             self.config.data_dir.display()
         )
     }
+}
+
+async fn open(shops: &Shops) -> Result<(), tokio_postgres::Error> {
+    shops.open().await?;
+    let deadline = Instant::now() + SPREAD_TIMEOUT;
+    while !shops.are_spread().await? && Instant::now() < deadline {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+    Ok(())
+}
+
+async fn leaders(shops: Option<&Shops>) -> String {
+    let Some(shops) = shops else { return String::new() };
+    shops.leaders().await.unwrap_or_else(|error| format!("the leaders are not known: {error}\n"))
 }
 
 /// The demo's options for one of this many nodes, which share its memory.
@@ -235,6 +254,8 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
         ("--gc-ttl", Some(format!("{}ms", config.gc_ttl.as_millis()))),
         ("--btree-gc-ttl", Some(format!("{}ms", config.btree_gc_ttl.as_millis()))),
         ("--range-size", config.range_size.map(|bytes| bytes.to_string())),
+        // Its load is too light for `auto`. The user's choice is among the defaults, which override this.
+        ("--spread", Some("always".to_owned())),
         ("--saga-urls", Some(urls.collect::<Vec<_>>().join(","))),
         ("--max-connections", Some(config.max_connections.to_string())),
         ("--superuser-reserved-connections", Some(config.reserved_connections.to_string())),

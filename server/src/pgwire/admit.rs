@@ -7,7 +7,7 @@ use crate::access::{ClientCert, Method, Transport};
 use crate::config::Authentication;
 use crate::proxy::client_connection::ClientConnection;
 use crate::proxy::tunnel::Origin;
-use crate::role::Leading;
+use crate::role::Services;
 use sql::session::run::{self, Login};
 use sql::{SqlError, SqlState};
 use std::io;
@@ -25,16 +25,16 @@ struct AuthRequirement {
 pub(super) async fn admit(
     client_conn: &mut ClientConnection,
     shared: &Shared,
-    leading: &Leading,
+    services: &Services,
     startup: &Startup,
 ) -> io::Result<Result<(Login, Method), Rejection>> {
-    let found = run::login(&leading.sql, &startup.database, &startup.user)
+    let found = run::login(&services.sql, &startup.database, &startup.user)
         .and_then(|login| Ok((demand(&client_conn.handshake.origin, shared, startup, &login)?, login)));
     let (demand, login) = match found {
         Ok(found) => found,
         Err(error) => return Ok(Err(error.into())),
     };
-    if let Err(rejection) = prove(client_conn, shared, leading, startup, &login, demand).await? {
+    if let Err(rejection) = prove(client_conn, shared, services, startup, &login, demand).await? {
         return Ok(Err(Rejection { rule: demand.line, ..rejection }));
     }
     Ok(login
@@ -80,7 +80,7 @@ fn without_rules(transport: Transport, shared: &Shared) -> Result<Method, SqlErr
 async fn prove(
     client_conn: &mut ClientConnection,
     shared: &Shared,
-    leading: &Leading,
+    services: &Services,
     startup: &Startup,
     login: &Login,
     AuthRequirement { method, client_cert, .. }: AuthRequirement,
@@ -93,7 +93,7 @@ async fn prove(
     let proved = match method {
         Method::Trust | Method::Cert => Ok(()),
         Method::Reject => Err(failed(method, origin, startup).into()),
-        Method::Scram | Method::Md5 => auth::password(client_conn, shared, startup, login, leading).await?,
+        Method::Scram | Method::Md5 => auth::password(client_conn, shared, startup, login, services).await?,
         Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(()),
         Method::Peer => {
             Err(Rejection::because(failed(method, origin, startup), "the system's user has another name"))

@@ -9,7 +9,7 @@ use super::socket::Socket;
 use super::startup::Startup;
 use crate::access::TooManyWaiters;
 use crate::proxy::client_connection::ClientConnection;
-use crate::role::Leading;
+use crate::role::Services;
 use pgwire::messages::startup::Authentication as Request;
 use sql::session::run::Login;
 use sql::settings::ErrorLevel;
@@ -47,9 +47,9 @@ pub(super) async fn password(
     shared: &Shared,
     startup: &Startup,
     login: &Login,
-    leading: &Leading,
+    services: &Services,
 ) -> io::Result<Result<(), Rejection>> {
-    let verifier = super::mock::verifier(leading, &startup.user, login);
+    let verifier = super::mock::verifier(services, &startup.user, login);
     Ok(scram(client_conn, shared, startup, verifier).await?.map_err(|error| {
         let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login));
         Rejection { error, reason, rule: None }

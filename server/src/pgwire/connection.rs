@@ -17,9 +17,9 @@ use super::row::FLUSH_BYTES;
 use super::socket::Socket;
 use super::statements::Timed;
 use crate::proxy::client_connection::{ClientConnection, terminated};
-use crate::proxy::session_migration::{IdleState, send};
+use crate::proxy::session_migration::{IdleState, Migration, send};
 use crate::proxy::tunnel::{self, ClientRequest, Handshake, Origin};
-use crate::role::Leading;
+use crate::role::Services;
 use sql::resources::BlockingTask;
 use sql::session::retry::{self, PendingCommit};
 use sql::session::{Portal, Session, Step};
@@ -60,7 +60,7 @@ pub(crate) struct Connection {
     /// Where the connection is now.
     pub(super) place: ThreadKind,
     origin: Origin,
-    pub(crate) leading: Arc<Leading>,
+    pub(crate) services: Arc<Services>,
     pub(crate) idle_state: IdleState,
 }
 
@@ -68,8 +68,8 @@ pub(crate) struct Connection {
 enum Next {
     /// A message may take long.
     Apart(Frame, Left),
-    /// The session continues at the next leader.
-    Migrates(ClientRequest),
+    /// The session continues on another node, or under the next lease.
+    Migrates(Migration),
     Ends,
 }
 
@@ -116,10 +116,14 @@ async fn behind_others() {
 }
 
 impl Connection {
-    pub(super) fn new(client_conn: ClientConnection, session: Session, leading: Arc<Leading>) -> Connection {
+    pub(super) fn new(
+        client_conn: ClientConnection,
+        session: Session,
+        services: Arc<Services>,
+    ) -> Connection {
         let ClientConnection { mut socket, input, out, handshake, .. } = client_conn;
-        let idle_state = IdleState::after(&handshake.cancels, session.handle());
-        socket.lease = Some(leading.lease.clone());
+        let idle_state = IdleState::after(&handshake, services.node, session.handle());
+        socket.lease = Some(services.lease.clone());
         Connection {
             socket,
             input,
@@ -134,7 +138,7 @@ impl Connection {
             timed: None,
             place: ThreadKind::Network,
             origin: handshake.origin,
-            leading,
+            services,
             idle_state,
         }
     }
@@ -152,7 +156,7 @@ impl Connection {
                         break Err(error);
                     }
                 }
-                Ok(Next::Migrates(want)) => break Ok(Some(want)),
+                Ok(Next::Migrates(migration)) => break Ok(Some(migration)),
                 Ok(Next::Ends) => break Ok(None),
                 Err(error) => break Err(error),
             }
@@ -168,7 +172,10 @@ impl Connection {
             tracing::error!(%error, "a session was not closed");
         }
         socket.lease = None;
-        Ok(outcome?.map(|want| ClientConnection::new(socket, input, out, Handshake::new(origin, want))))
+        Ok(outcome?.map(|Migration { state, destination }| {
+            let handshake = Handshake::new(origin, ClientRequest::Resume(state));
+            ClientConnection { destination, ..ClientConnection::new(socket, input, out, handshake) }
+        }))
     }
 
     /// Handles messages up to one that may take long.
@@ -246,7 +253,7 @@ impl Connection {
     /// Waits for bytes; `false`: the client left.
     async fn wait(&mut self) -> io::Result<bool> {
         let timeout = self.idle_timeout();
-        let handle = self.session.handle();
+        let handle = self.session.handle().clone();
         handle.cancel.set_idle();
         let expired = async {
             match &timeout {
@@ -269,6 +276,7 @@ impl Connection {
                 return Ok(true);
             }
         }
+        self.plan_migration();
         if self.has_to_go() {
             return Ok(true);
         }

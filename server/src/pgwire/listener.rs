@@ -4,10 +4,11 @@ use super::cancel::Cancels;
 use super::connection::Connection;
 use super::input::Input;
 use super::keepalive::TcpKeepalive;
+use super::local;
+use super::login::{self, Admitted};
 use super::socket::Socket;
 use super::startup::{self, Opened, Startup};
 use super::threads::{NetworkThreads, ThreadHandle};
-use super::{local, login};
 use crate::access::{self, Method, Pauses, Rule};
 use crate::proxy::client_connection::ClientConnection;
 use crate::proxy::multiplexer::{End, Multiplexer, Multiplexers, Stream};
@@ -202,12 +203,15 @@ impl Listener {
                 return super::auth::reject(&mut socket, &mut out, &error, trace).await.map(|()| None);
             }
         };
-        match role.leading().filter(|leading| !leading.is_leaving()) {
-            Some(leading) => {
-                Ok(login::in_time(client_conn, &self.shared, &leading, pass).await?.map(Received::Session))
-            }
-            None => Ok(Some(Received::ClientConnection(client_conn))),
-        }
+        let Some(services) = role.services().filter(|it| it.of_leader().is_some() || it.lease.is_valid())
+        else {
+            return Ok(Some(Received::ClientConnection(client_conn)));
+        };
+        Ok(match login::in_time(client_conn, &self.shared, &services, pass).await? {
+            Admitted::Session(connection) => Some(Received::Session(connection)),
+            Admitted::Elsewhere(client_conn) => Some(Received::ClientConnection(client_conn)),
+            Admitted::No => None,
+        })
     }
 
     /// The newest: a connection that was opened before a reload must not keep the rules of that time.
@@ -244,13 +248,17 @@ impl Listener {
         let mut socket = Socket::relayed(stream);
         // A node that was elected again would otherwise resume the session twice, and reject the stream that counts.
         let is_meant = |term: cluster::Term| handshake.term.is_none_or(|meant| meant >= term.0);
-        let leading = self.shared.role.leading();
-        let Some(leading) = leading.filter(|it| !it.is_leaving() && is_meant(it.lease.term())) else {
-            return leave(&mut socket).await.map(|()| None);
+        let services = self.shared.role.services();
+        let Some(services) = services.filter(|it| is_meant(it.lease.term())) else {
+            return leave(&mut socket, None).await.map(|()| None);
         };
         let client_conn =
             ClientConnection::new(socket, Input::default(), Vec::with_capacity(1024), handshake);
-        Ok(login::in_time(client_conn, &self.shared, &leading, pass).await?.map(Received::Session))
+        match login::in_time(client_conn, &self.shared, &services, pass).await? {
+            Admitted::Session(connection) => Ok(Some(Received::Session(connection))),
+            Admitted::Elsewhere(mut client_conn) => leave(&mut client_conn.socket, None).await.map(|()| None),
+            Admitted::No => Ok(None),
+        }
     }
 
     /// Gives a client to a network thread.

@@ -7,48 +7,69 @@ use super::listener::Shared;
 use super::startup::Startup;
 use super::{admit, auth, connection_log, encode};
 use crate::access::Method;
+use crate::config::Config;
 use crate::proxy::client_connection::{ClientConnection, FINAL_MESSAGE_TIMEOUT, terminated};
 use crate::proxy::tunnel::{ClientRequest, Origin, keepalive, parse_session_state};
-use crate::role::Leading;
+use crate::role::{Services, until};
 use cluster::net::ConnectionPermit;
 use pgwire::messages::startup::Authentication;
 use sql::session::run::Login;
 use sql::session::{Session, SessionStart};
 use sql::settings::SettingSource;
-use sql::shared::session_registry::{Client, Rank};
+use sql::shared::session_registry::{Client, Rank, Rejected};
 use sql::{SqlError, SqlState};
 use std::io;
 use std::sync::Arc;
 
-/// Runs up to the first ReadyForQuery, within the login timeout. `None`: no session starts.
+/// The outcome of a login.
+#[expect(clippy::large_enum_variant, reason = "it is taken apart at once")]
+pub(crate) enum Admitted {
+    Session(Connection),
+    /// Not on this node. The client has heard nothing of it.
+    Elsewhere(ClientConnection),
+    /// No session starts.
+    No,
+}
+
+/// Runs up to the first ReadyForQuery, within the login timeout.
 pub(crate) async fn in_time(
     client_conn: ClientConnection,
     shared: &Shared,
-    leading: &Arc<Leading>,
+    services: &Arc<Services>,
     pass: &ConnectionPermit,
-) -> io::Result<Option<Connection>> {
-    let connection = shared.while_unknown(pass, begin(client_conn, shared, leading)).await?;
-    pass.is_known();
-    Ok(connection)
+) -> io::Result<Admitted> {
+    let Some(_login) = services.begin_login() else { return Ok(Admitted::Elsewhere(client_conn)) };
+    let admitted = shared.while_unknown(pass, begin(client_conn, shared, services)).await?;
+    if !matches!(admitted, Admitted::Elsewhere(_)) {
+        pass.is_known();
+    }
+    Ok(admitted)
 }
 
 async fn begin(
     mut client_conn: ClientConnection,
     shared: &Shared,
-    leading: &Arc<Leading>,
-) -> io::Result<Option<Connection>> {
+    services: &Arc<Services>,
+) -> io::Result<Admitted> {
     let (origin, want) = (client_conn.handshake.origin.clone(), client_conn.handshake.want.clone());
     let session = match &want {
         ClientRequest::Cancel(key) => {
-            leading.sessions.cancel(key.pid, &key.secret);
-            return Ok(None);
+            services.sessions.cancel(key.pid, &key.secret);
+            return Ok(Admitted::No);
         }
-        ClientRequest::Resume(serialized) => {
-            resume(leading, &origin, serialized).map(|session| (session, None)).map_err(Rejection::from)
-        }
+        ClientRequest::Resume(serialized) => match resume(services, &origin, serialized).await {
+            Ok(session) => Ok((session, None)),
+            // The session may yet resume where it would be without this migration, or after this epoch.
+            Err(_) if client_conn.handshake.is_directed => return Ok(Admitted::Elsewhere(client_conn)),
+            Err(None) => return Ok(Admitted::Elsewhere(client_conn)),
+            Err(Some(error)) => Err(error.into()),
+        },
         ClientRequest::Start(startup) => {
-            let login = log_in(&mut client_conn, shared, leading, startup).await?;
-            login.and_then(|(login, method)| Ok((start(leading, &origin, startup, &login)?, Some(method))))
+            let login = log_in(&mut client_conn, shared, services, startup).await?;
+            login.and_then(|(login, method)| {
+                check_cluster_slots(services, &shared.role.config, &login)?;
+                Ok((start(services, &origin, startup, &login)?, Some(method)))
+            })
         }
     };
     let (session, method) = match session {
@@ -58,14 +79,14 @@ async fn begin(
                 connection_log::rejected(&connection_log::stranger(&client_conn.handshake), &rejection);
             let reported =
                 auth::reject(&mut client_conn.socket, &mut client_conn.out, &rejection.error, trace);
-            return tokio::time::timeout(FINAL_MESSAGE_TIMEOUT, reported).await?.map(|()| None);
+            return tokio::time::timeout(FINAL_MESSAGE_TIMEOUT, reported).await?.map(|()| Admitted::No);
         }
     };
     session.handle().set_server(origin.own);
     if origin.is_tls {
         session.handle().set_encrypted();
     }
-    let mut connection = Connection::new(client_conn, session, leading.clone());
+    let mut connection = Connection::new(client_conn, session, services.clone());
     if let Some(method) = method {
         encode::authentication(&mut connection.out, &Authentication::Ok);
         connection.greet().await?;
@@ -73,27 +94,44 @@ async fn begin(
     } else {
         connection.go_on().await?;
     }
-    Ok(Some(connection))
+    Ok(Admitted::Session(connection))
 }
 
 async fn log_in(
     client_conn: &mut ClientConnection,
     shared: &Shared,
-    leading: &Leading,
+    services: &Services,
     startup: &Startup,
 ) -> io::Result<Result<(Login, Method), Rejection>> {
     if let Some(unknown) = &startup.unknown_options {
         encode::negotiate_version(&mut client_conn.out, unknown);
     }
-    admit::admit(client_conn, shared, leading, startup).await
+    admit::admit(client_conn, shared, services, startup).await
 }
 
-fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -> Result<Session, SqlError> {
-    leading.sessions.check_limit(login.role, &startup.user, login.connection_limit)?;
+/// `max_connections` holds for all nodes together, so that their sessions fit on any one. The others' counts are those of their
+/// last reports.
+fn check_cluster_slots(services: &Services, config: &Config, login: &Login) -> Result<(), SqlError> {
+    match services.sessions.clients() + services.directory.other_sessions() {
+        taken if taken >= config.max_connections => Err(Rejected::TooMany.into()),
+        taken if !login.superuser && taken + config.reserved_connections >= config.max_connections => {
+            Err(Rejected::Reserved.into())
+        }
+        _ => Ok(()),
+    }
+}
+
+fn start(
+    services: &Services,
+    origin: &Origin,
+    startup: &Startup,
+    login: &Login,
+) -> Result<Session, SqlError> {
+    services.sessions.check_limit(login.role, &startup.user, login.connection_limit)?;
     let rank = if login.superuser { Rank::Superuser } else { Rank::Other };
     let mut session = Session::new(SessionStart {
-        node: leading.sql.clone(),
-        entry: leading.sessions.enter(Some(Client { address: origin.peer, rank }))?,
+        node: services.sql.clone(),
+        entry: services.sessions.enter(Some(Client { address: origin.peer, rank }))?,
         database: login.database,
         database_name: Arc::from(startup.database.as_str()),
         role: login.role,
@@ -109,17 +147,21 @@ fn start(leading: &Leading, origin: &Origin, startup: &Startup, login: &Login) -
     Ok(session)
 }
 
-/// Resumes a session. After any failure the client has to reconnect.
-fn resume(leading: &Leading, origin: &Origin, serialized: &str) -> Result<Session, SqlError> {
+/// Resumes a session. After an error the client has to reconnect; a failure without one says that the gateway's epoch has ended.
+async fn resume(services: &Services, origin: &Origin, serialized: &str) -> Result<Session, Option<SqlError>> {
     let lost = |error: SqlError| {
         SqlError::new(SqlState::ADMIN_SHUTDOWN, "terminating connection due to a change of the leader")
             .with_detail(format!("The session cannot go on there: {error}."))
     };
     let (serialized, lease) = parse_session_state(serialized)
         .map_err(|_| lost(SqlError::internal("its serialized state is of another version")))?;
-    let session =
-        Session::resume(leading.sql.clone(), &leading.sessions, origin.peer, &serialized).map_err(lost)?;
+    // A session that another node has refused can be back before its end here.
+    until(FINAL_MESSAGE_TIMEOUT, || services.sessions.find(serialized.pid()).is_none()).await;
+    let session = Session::resume(services.sql.clone(), &services.sessions, origin.peer, &serialized)
+        .map_err(|error| (!services.lease.is_over()).then(|| lost(error)))?;
     // In this order: a session is revoked before its process id becomes free.
-    leading.resumption.check(serialized.pid(), lease).map_err(|why| terminated().with_detail(why))?;
-    Ok(session)
+    match services.refusal(serialized.pid(), lease).await.map_err(|_| None)? {
+        Some(why) => Err(Some(terminated().with_detail(why))),
+        None => Ok(session),
+    }
 }

@@ -4,7 +4,7 @@
 //! made here, so a mock takes both from the stored verifiers. A name keeps its mock while the set of these parameters is the same.
 
 use super::scram::{Parameters, Verifier};
-use crate::role::Leading;
+use crate::role::Services;
 use parking_lot::Mutex;
 use ring::hmac;
 use sql::catalog::{CatalogSnapshot, Descriptor};
@@ -32,11 +32,11 @@ impl MockVerifiers {
 }
 
 /// The verifier for the exchange with a client. The mock is made for every name, so that the timing reveals nothing either.
-pub(super) fn verifier(leading: &Leading, name: &str, login: &Login) -> Verifier {
+pub(super) fn verifier(services: &Services, name: &str, login: &Login) -> Verifier {
     // Roles are the same in all databases.
-    let (version, catalog) = (leading.sql.catalog.last_published(), leading.sql.catalog.all().pop());
-    let parameters = leading.mock_verifiers.parameters(version, catalog.as_deref());
-    let mock = mock(&leading.mock_secret, name, &parameters);
+    let (version, catalog) = (services.sql.catalog.last_published(), services.sql.catalog.all().pop());
+    let parameters = services.mock_verifiers.parameters(version, catalog.as_deref());
+    let mock = mock(&services.mock_secret, name, &parameters);
     // A password keeps its salt when it expires.
     let expired =
         || Verifier::parse(catalog.as_ref()?.role(name)?.verifier.as_ref()?).map(Verifier::disabled);

@@ -1,21 +1,24 @@
-//! A client connection across leadership changes. Its session runs locally (`login`, `connection`) or on another node
-//! (`relay`), and migrates with the lease if it is idle. The client waits during the migration.
+//! A client connection across migrations of its session, which runs locally (`login`, `connection`) or on another node
+//! (`relay`). The client waits during a migration.
 
 use super::relay::{Relay, RelayOutcome, Stop};
 use super::tunnel::{ClientRequest, Handshake};
 use crate::pgwire::Shared;
 use crate::pgwire::cancel::PendingCancels;
 use crate::pgwire::input::Input;
+use crate::pgwire::login::{self, Admitted};
 use crate::pgwire::socket::Socket;
-use crate::pgwire::{auth, connection_log, login};
-use crate::role::Serving;
+use crate::pgwire::{auth, connection_log};
+use crate::role::{Role, Services, Serving};
+use crate::spread::SessionHost;
+use cluster::NodeId;
 use cluster::net::ConnectionPermit;
-use cluster::{NodeId, Term};
 use futures::FutureExt;
 use sql::{SqlError, SqlState};
 use std::future::poll_fn;
 use std::io;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 use std::time::Duration;
@@ -42,6 +45,40 @@ pub(crate) struct ClientConnection {
     pub(crate) handshake: Handshake,
     /// While no leader has the session.
     pub(crate) heard: Option<PendingCancels>,
+    /// The node to try first, once.
+    pub(crate) destination: Option<NodeId>,
+}
+
+/// Where a client's session is to run.
+enum Route {
+    Here(Arc<Services>),
+    Relayed(SessionHost),
+}
+
+impl Route {
+    /// `None`: the node takes no sessions.
+    fn to(node: NodeId, role: &Role, serving: &Serving) -> Option<Route> {
+        if node == role.node.cluster.id() {
+            let is_fit =
+                |it: &Arc<Services>| it.is_open() && (it.of_leader().is_some() || it.lease.is_valid());
+            return role.services().filter(is_fit).map(Route::Here);
+        }
+        let host = match serving {
+            Serving::At(leader, term) if *leader == node => Some(SessionHost { node, term: *term, epoch: 0 }),
+            Serving::At(_, term) => role.directory.open_gateway(node, *term),
+            Serving::Here(services) => role.directory.open_gateway(node, services.lease.term()),
+            Serving::Soon | Serving::Nobody => None,
+        };
+        host.map(Route::Relayed)
+    }
+
+    /// This node if it takes sessions, or else the meta leader.
+    fn nearest(role: &Role, serving: &Serving) -> Option<Route> {
+        Route::to(role.node.cluster.id(), role, serving).or_else(|| match serving {
+            Serving::At(leader, _) => Route::to(*leader, role, serving),
+            _ => None,
+        })
+    }
 }
 
 pub(crate) fn leadership_lost() -> SqlError {
@@ -58,7 +95,7 @@ pub(crate) fn terminated() -> SqlError {
 
 impl ClientConnection {
     pub(crate) fn new(socket: Socket, input: Input, out: Vec<u8>, handshake: Handshake) -> ClientConnection {
-        ClientConnection { socket, input, out, handshake, heard: None }
+        ClientConnection { socket, input, out, handshake, heard: None, destination: None }
     }
 
     /// Serves the client until it leaves or is sent away, on a network thread.
@@ -77,16 +114,19 @@ impl ClientConnection {
             self.take_cancels_along();
             let place = serving.borrow_and_update().clone();
             let began = Instant::now();
-            match &place {
-                Serving::Here(leading) if !leading.is_leaving() => {
-                    let Some(connection) = login::in_time(self, shared, leading, pass).await? else {
-                        return Ok(());
-                    };
-                    let Some(moved) = connection.serve(elsewhere.clone()).await? else { return Ok(()) };
-                    (self, leader_wait) = (moved, LeaderWait::default());
-                    continue;
-                }
-                Serving::At(leader, term) => match self.relay(shared, (*leader, *term), pass).await {
+            let directed = self.destination.take().and_then(|node| Route::to(node, &shared.role, &place));
+            self.handshake.is_directed = directed.is_some();
+            match directed.or_else(|| Route::nearest(&shared.role, &place)) {
+                Some(Route::Here(services)) => match login::in_time(self, shared, &services, pass).await? {
+                    Admitted::Session(connection) => {
+                        let Some(moved) = connection.serve(elsewhere.clone()).await? else { return Ok(()) };
+                        (self, leader_wait) = (moved, LeaderWait::default());
+                        continue;
+                    }
+                    Admitted::Elsewhere(client_conn) => self = client_conn,
+                    Admitted::No => return Ok(()),
+                },
+                Some(Route::Relayed(host)) => match self.relay(shared, host, pass).await {
                     Some(RelayOutcome::Over) => return self.send_away_silently().await,
                     Some(RelayOutcome::Lost) => return self.send_away(&leadership_lost()).await,
                     Some(RelayOutcome::GoesOn) if began.elapsed() > RETRY_INTERVAL => {
@@ -94,7 +134,10 @@ impl ClientConnection {
                     }
                     Some(RelayOutcome::GoesOn) | None => {}
                 },
-                Serving::Here(_) | Serving::Soon | Serving::Nobody => {}
+                None => {}
+            }
+            if self.handshake.is_directed || self.destination.is_some() {
+                continue;
             }
             let waits = !self.input.is_empty() || !matches!(self.handshake.want, ClientRequest::Resume(_));
             let deadline = waits.then(|| leader_wait.deadline(matches!(place, Serving::Nobody)));
@@ -126,15 +169,16 @@ impl ClientConnection {
     async fn relay(
         &mut self,
         shared: &Shared,
-        (leader, term): (NodeId, Term),
+        host: SessionHost,
         pass: &ConnectionPermit,
     ) -> Option<RelayOutcome> {
-        let mut replaced = pin!(replaced(shared, term));
+        let mut replaced = pin!(replaced(shared, host));
         let mut stream = tokio::select! {
-            stream = shared.multiplexers.open(shared.role.node.net.as_ref()?, leader, term) => stream?,
+            stream = shared.multiplexers.open(shared.role.node.net.as_ref()?, host) => stream?,
             () = &mut replaced => return None,
         };
-        self.handshake.term = Some(term.0);
+        (self.handshake.term, self.handshake.relay) =
+            (Some(host.term.0), Some(shared.role.node.cluster.id()));
         tokio::select! {
             written = self.handshake.write(stream.encoding(), &mut stream) => written.ok()?,
             () = &mut replaced => return None,
@@ -193,18 +237,23 @@ impl ClientConnection {
     }
 }
 
-/// Ends when another term has begun, or no leader has been reachable for too long.
-async fn replaced(shared: &Shared, term: Term) {
+/// Ends when the host's epoch has ended, another term has begun, or no leader has been reachable for too long.
+async fn replaced(shared: &Shared, host: SessionHost) {
     let mut serving = shared.role.serving();
     loop {
         let is_vacant = match *serving.borrow_and_update() {
-            Serving::At(_, now) if now == term => false,
+            Serving::At(_, now) if now == host.term => false,
+            Serving::Here(ref services) if services.lease.term() == host.term => false,
+            Serving::Soon if shared.role.node.cluster.leaseholder().borrow().term() == Some(host.term) => {
+                false
+            }
             Serving::Nobody => true,
             _ => return,
         };
         tokio::select! {
             Ok(()) = serving.changed() => {}
             () = sleep(NO_LEADER_TIMEOUT), if is_vacant => return,
+            () = shared.role.directory.epoch_ended(host), if host.epoch != 0 => return,
             else => return,
         }
     }

@@ -82,7 +82,7 @@ pub(super) fn put_control(control: ControlMessage, out: &mut Vec<u8>) {
             message(out, SESSION_STATE, |out| out.extend(json.iter().flat_map(|json| json.bytes())))
         }
         ControlMessage::IdleState(processed) => message(out, IDLE, |out| out.extend(processed.to_be_bytes())),
-        ControlMessage::Leave => message(out, LEAVE, |_| {}),
+        ControlMessage::Leave | ControlMessage::MoveTo(_) => message(out, LEAVE, |_| {}),
         ControlMessage::Keepalive(requested) => {
             message(out, KEEPALIVE, |out| {
                 out.extend(numbers(requested).iter().flat_map(|n| n.to_be_bytes()))

@@ -18,8 +18,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Bytes that are read at once.
 const READ_BYTES: usize = 32 << 10;
-/// The minimum of sent bytes retained for replay: more than a client sends while a leader announces that it steps down.
-const REPLAY_BUFFER_BYTES: usize = 256 << 10;
+/// The minimum of sent bytes retained for replay: more than a stream's window, which is all that a leader may leave unread.
+const REPLAY_BUFFER_BYTES: usize = 640 << 10;
 /// The message with which a client leaves.
 const TERMINATE: &[u8] = b"X\0\0\0\x04";
 
@@ -187,9 +187,9 @@ impl<'v> Relay<'v> {
             .filter(|idle_at| session.leaves || *idle_at == up.sent)
             .and_then(|idle_at| up.bytes.get(idle_at..));
         match untouched {
-            _ if up.client_has_closed || session.has_failed || !demultiplexer.is_between_messages() => {
-                RelayOutcome::Over
-            }
+            _ if session.has_failed || !demultiplexer.is_between_messages() => RelayOutcome::Over,
+            // What it has sent before its end is still to run, if the session has only migrated.
+            _ if up.client_has_closed && !session.leaves => RelayOutcome::Over,
             Some(bytes) if !session.cannot_move => {
                 client_conn.input = Input::of(bytes);
                 RelayOutcome::GoesOn
@@ -240,6 +240,9 @@ impl Known {
                 self.idle_at = Some(processed)
             }
             Demultiplexed::ControlMessage(ControlMessage::Leave) => self.leaves = true,
+            Demultiplexed::ControlMessage(ControlMessage::MoveTo(node)) => {
+                (self.leaves, client_conn.destination) = (true, Some(node))
+            }
             Demultiplexed::ControlMessage(ControlMessage::Keepalive(requested)) => {
                 if let Some(tcp) = client_conn.socket.tcp() {
                     TcpKeepalive::of(keepalive(origin.keepalive)).follow(tcp, requested);

@@ -1,22 +1,35 @@
 //! Session migration: no response leaves without a valid lease, and when the lease ends the session migrates if it is idle.
+//! It also migrates to its data (`placement`) and from a gateway that retires, but only if its client cannot notice.
 //!
 //! A session is *idle* from a ReadyForQuery outside a transaction to the client's next message. A relay is notified each time,
 //! and gets the session's serialized state whenever that has changed, so that it can do without a leader that dies.
 
 use super::client_connection::{FINAL_MESSAGE_TIMEOUT, leadership_lost};
-use super::tunnel::{ClientRequest, ControlMessage, session_state_json};
+use super::placement::CommitLeaders;
+use super::tunnel::{ControlMessage, Handshake, session_state_json};
 use crate::pgwire::auth::{flush, reject};
-use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::connection::Connection;
 use crate::pgwire::socket::Socket;
+use cluster::NodeId;
 use sql::cancel::CancelReason;
 use sql::shared::{Phase, SessionHandle};
 use std::io;
 use std::pin::pin;
+use std::time::Duration;
 use tokio::io::AsyncWriteExt;
+use tokio::time::Instant;
+
+/// The least time between two attempts to place a session. It bounds their cost, and ends a round trip to a node that refuses.
+const PLACEMENT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A session on its way to another node.
+pub(crate) struct Migration {
+    pub(crate) state: String,
+    /// `None`: wherever its client's node finds a place.
+    pub(crate) destination: Option<NodeId>,
+}
 
 /// A connection's migration state.
-#[derive(Default)]
 pub(crate) struct IdleState {
     pub(crate) is_idle: bool,
     /// The client has prepared the unnamed statement and has not run it yet: no serialized state holds that.
@@ -25,12 +38,31 @@ pub(crate) struct IdleState {
     reported: Option<u64>,
     /// The statement that has come with the session was cancelled during the migration.
     is_cancelled: bool,
+    /// The node that its client is connected to, if that is known and another one.
+    relay: Option<NodeId>,
+    commit_leaders: CommitLeaders,
+    placed_at: Instant,
+    /// What it does next, instead of reading a message.
+    planned: Option<Migration>,
 }
 
 impl IdleState {
-    /// Of a session that has arrived with these requests.
-    pub(crate) fn after(cancels: &[CancelKey], session: &SessionHandle) -> IdleState {
-        IdleState { is_cancelled: cancels.iter().any(|key| key.is_of(session)), ..IdleState::default() }
+    /// Of a session that has arrived `here` with this handshake.
+    pub(crate) fn after(handshake: &Handshake, here: NodeId, session: &SessionHandle) -> IdleState {
+        IdleState {
+            is_idle: false,
+            awaits_execute: false,
+            reported: None,
+            is_cancelled: handshake.cancels.iter().any(|key| key.is_of(session)),
+            relay: handshake.relay.filter(|relay| *relay != here),
+            commit_leaders: if handshake.is_directed {
+                CommitLeaders::all_at(here)
+            } else {
+                CommitLeaders::default()
+            },
+            placed_at: Instant::now(),
+            planned: None,
+        }
     }
 
     /// The client has sent a message.
@@ -52,6 +84,7 @@ impl Connection {
     pub(crate) fn note_idle(&mut self) {
         self.idle_state.is_idle =
             self.session.txn().phase() == Phase::Idle && !self.idle_state.awaits_execute;
+        self.plan_migration();
         let Some(encoding) = self.socket.relay_encoding().filter(|_| self.idle_state.is_idle) else { return };
         let version = self.session.state_version();
         if self.idle_state.reported.replace(version) != Some(version) {
@@ -61,7 +94,43 @@ impl Connection {
     }
 
     fn serialized_state(&mut self) -> Option<String> {
-        session_state_json(&self.session.serialized_state()?, self.leading.resumption.start)
+        session_state_json(&self.session.serialized_state()?, self.services.lease_start)
+    }
+
+    fn complete_state(&mut self) -> Option<String> {
+        session_state_json(&self.session.complete_state()?, self.services.lease_start)
+    }
+
+    /// Decides whether the session migrates of its own accord. Costs two loads while one node runs all sessions.
+    pub(crate) fn plan_migration(&mut self) {
+        let is_retiring = !self.services.is_open();
+        if !is_retiring && !self.services.directory.has_gateways() {
+            return;
+        }
+        if let Some(leader) = self.session.take_commit_leader() {
+            self.idle_state.commit_leaders.push(NodeId(leader));
+        }
+        // A relay can send again only what this node has not read.
+        let has_read_ahead = self.socket.is_relayed() && !self.input.is_empty();
+        if !self.idle_state.is_idle || has_read_ahead || self.session.handle().is_terminated() {
+            return;
+        }
+        let destination = if is_retiring { None } else { self.better_node() };
+        if is_retiring || destination.is_some() {
+            self.idle_state.planned = self.complete_state().map(|state| Migration { state, destination });
+        }
+    }
+
+    fn better_node(&mut self) -> Option<NodeId> {
+        let (here, directory, state) = (self.services.node, &self.services.directory, &mut self.idle_state);
+        let node = state.commit_leaders.destination(here, state.relay)?;
+        if state.placed_at.elapsed() < PLACEMENT_INTERVAL {
+            return None;
+        }
+        state.placed_at = Instant::now();
+        let follows_data =
+            self.session.settings().show("phantom.follow_data").is_ok_and(|value| value == "on");
+        if follows_data { Some(node) } else { state.relay }.filter(|node| directory.takes_sessions(*node))
     }
 
     /// The session is over. Its relay may not hear of that, and would then try to resume it if it was idle.
@@ -69,33 +138,44 @@ impl Connection {
         let handle = self.session.handle();
         let is_cut_off = !self.has_to_go() && (handle.is_terminated() || self.socket.has_lost_relay());
         if self.socket.is_relayed() && self.idle_state.is_idle && (self.ending || is_cut_off) {
-            self.leading.resumption.revoke(handle.pid);
+            self.services.revoke(handle.pid);
         }
     }
 
     pub(crate) fn has_to_go(&self) -> bool {
-        self.idle_state.is_idle && self.leading.is_leaving()
+        self.idle_state.is_idle && (self.idle_state.planned.is_some() || self.services.is_leaving())
     }
 
-    /// Migrates or ends the session. Returns the request for the next leader, if this node has to send it.
-    pub(crate) async fn go(&mut self) -> io::Result<Option<ClientRequest>> {
+    /// Migrates or ends the session. Returns the migration if this node has the client, and has to carry it out.
+    pub(crate) async fn go(&mut self) -> io::Result<Option<Migration>> {
         if !self.out.is_empty() {
             self.send().await?;
         }
-        let Some(serialized) = self.serialized_state() else {
+        // `planned` stays set, since `has_to_go` is asked again.
+        let (state, destination) = match &mut self.idle_state.planned {
+            Some(planned) => (Some(std::mem::take(&mut planned.state)), planned.destination),
+            None => (self.complete_state().or_else(|| self.serialized_state()), None),
+        };
+        let Some(state) = state else {
             return last_word(&mut self.socket, &mut self.out, self.session.handle()).await.map(|()| None);
         };
+        self.services.directory.count_migration();
+        let migration = Migration { state, destination };
         match self.socket.is_relayed() {
-            true => leave(&mut self.socket).await.map(|()| None),
-            false => Ok(Some(ClientRequest::Resume(serialized))),
+            true => leave(&mut self.socket, Some(migration)).await.map(|()| None),
+            false => Ok(Some(migration)),
         }
     }
 }
 
-/// Redirects a relay to the next leader, and waits until it has received the message, since this node may be about to stop.
-pub(crate) async fn leave(socket: &mut Socket) -> io::Result<()> {
+/// Redirects a relay to another node, and waits until it has received the message, since this node may be about to stop.
+pub(crate) async fn leave(socket: &mut Socket, migration: Option<Migration>) -> io::Result<()> {
     let (encoding, mut out) = (socket.relay_encoding().expect("only a relay is redirected"), vec![]);
-    ControlMessage::Leave.put(encoding, &mut out);
+    let destination = migration.as_ref().and_then(|migration| migration.destination);
+    if let Some(Migration { state, .. }) = migration {
+        ControlMessage::SessionState(Some(state)).put(encoding, &mut out);
+    }
+    destination.map_or(ControlMessage::Leave, ControlMessage::MoveTo).put(encoding, &mut out);
     let said = async {
         flush(socket, &mut out).await?;
         tokio::io::copy(socket, &mut tokio::io::sink()).await

@@ -10,6 +10,7 @@ use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::encode::message;
 use crate::pgwire::startup::Startup;
 use crate::role::LeaseStart;
+use cluster::NodeId;
 use cluster::net::Encoding;
 use cluster::proto::proxy::Control;
 use prost::Message;
@@ -103,11 +104,17 @@ pub(crate) struct Handshake {
     /// later term, and opens another.
     #[serde(default)]
     pub(crate) term: Option<u64>,
+    /// The relay's node; older versions do not name it.
+    #[serde(skip)]
+    pub(crate) relay: Option<NodeId>,
+    /// The session's last node has chosen the receiver.
+    #[serde(skip)]
+    pub(crate) is_directed: bool,
 }
 
 impl Handshake {
     pub(crate) fn new(origin: Origin, want: ClientRequest) -> Handshake {
-        Handshake { origin, want, cancels: vec![], term: None }
+        Handshake { origin, want, cancels: vec![], term: None, relay: None, is_directed: false }
     }
 
     pub(crate) async fn write(
@@ -151,6 +158,8 @@ pub(crate) enum ControlMessage {
     SessionState(Option<String>),
     IdleState(u64),
     Leave,
+    /// As `Leave`, to this node.
+    MoveTo(NodeId),
     Keepalive(Keepalive),
 }
 

@@ -5,6 +5,7 @@ use super::tunnel::{ClientRequest, ControlMessage, Handshake, Origin, keepalive,
 use crate::access::Rule;
 use crate::pgwire::cancel::CancelKey;
 use crate::pgwire::startup::Startup;
+use cluster::NodeId;
 use cluster::proto::proxy::{self as proto, control::Kind, handshake::Want, startup::Setting};
 use sql::shared::Peer;
 
@@ -19,6 +20,8 @@ pub(super) fn encode_handshake(handshake: &Handshake) -> proto::Handshake {
         want: Some(want),
         cancels: handshake.cancels.iter().map(encode_key).collect(),
         term: handshake.term,
+        relay: handshake.relay.map(|node| node.0),
+        is_directed: handshake.is_directed,
     }
 }
 
@@ -33,6 +36,8 @@ pub(super) fn decode_handshake(handshake: proto::Handshake) -> Option<Handshake>
         want,
         cancels: handshake.cancels.iter().map(decode_key).collect(),
         term: handshake.term,
+        relay: handshake.relay.map(NodeId),
+        is_directed: handshake.is_directed,
     })
 }
 
@@ -110,6 +115,7 @@ pub(super) fn encode_control(control: ControlMessage) -> proto::Control {
         ControlMessage::SessionState(serialized) => Kind::SessionState(proto::SessionState { serialized }),
         ControlMessage::IdleState(processed) => Kind::Idle(processed),
         ControlMessage::Leave => Kind::Leave(proto::Empty {}),
+        ControlMessage::MoveTo(node) => Kind::MoveTo(node.0),
         ControlMessage::Keepalive(requested) => Kind::Keepalive(encode_keepalive(numbers(requested))),
     };
     proto::Control { kind: Some(kind) }
@@ -120,6 +126,7 @@ pub(super) fn decode_control(control: proto::Control) -> Option<ControlMessage> 
         Kind::SessionState(state) => ControlMessage::SessionState(state.serialized),
         Kind::Idle(processed) => ControlMessage::IdleState(processed),
         Kind::Leave(_) => ControlMessage::Leave,
+        Kind::MoveTo(node) => ControlMessage::MoveTo(NodeId(node)),
         Kind::Keepalive(requested) => ControlMessage::Keepalive(keepalive(decode_keepalive(requested))),
     })
 }

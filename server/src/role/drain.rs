@@ -1,10 +1,11 @@
 //! Drains the sessions of a leader before a planned leadership transfer, without making all clients wait for the slowest one.
 //!
-//! While a long transaction is open, the leader serves everybody as usual. Then it *pauses*: a session migrates at the end of
+//! The gateways leave first, so that their sessions come here. While one remains or a long transaction is open,
+//! the leader serves everybody as usual. Then it *pauses*: a session migrates at the end of
 //! its transaction, and waits for the next leader. If a session outlasts the pause, the leader takes the others back and retries.
 //! After `DRAIN` it terminates the long transactions, and then the sessions that outlast the pause.
 
-use super::{DRAIN, Leading, Role, Serving, until};
+use super::{Admission, DRAIN, Role, Services, Serving, until};
 use cluster::Leader;
 use sql::shared::activity::Activity;
 use std::sync::Arc;
@@ -20,15 +21,19 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Each poll copies the activity of all sessions.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// Time for terminated sessions to acknowledge a commit in progress. The end of the lease stops those that take longer.
-const TERMINATION_TIMEOUT: Duration = Duration::from_millis(50);
+pub(super) const TERMINATION_TIMEOUT: Duration = Duration::from_millis(50);
 
 impl Role {
     /// Returns whether to hand the lease over now. `false`: the lease, the successor or the reason to go is gone.
-    pub(super) async fn drain(&self, leading: &Arc<Leading>, leader: &Leader) -> bool {
+    pub(super) async fn drain(&self, leading: &Arc<Services>, leader: &Leader) -> bool {
         let (deadline, mut next_pause) = (Instant::now() + DRAIN, Instant::now());
+        let own = leading.of_leader().expect("only the meta leader hands a lease over");
         while self.should_hand_over(leader) {
+            own.balancer.set_stepping_down(true);
             let (now, long) = (Instant::now(), long_transactions(leading));
-            if now < deadline && (now < next_pause || !long.is_empty()) {
+            if now < deadline
+                && (now < next_pause || !long.is_empty() || !leading.sql.db.gateways().is_empty())
+            {
                 sleep_until(now + POLL_INTERVAL).await;
                 continue;
             }
@@ -36,8 +41,8 @@ impl Role {
                 .filter_map(|pid| leading.sessions.find(pid))
                 .for_each(|session| session.terminate());
             self.serving.send_replace(Serving::Soon);
-            leading.let_sessions_go();
-            let is_drained = || leading.sessions.clients() == 0 && leading.resumption.is_saved();
+            leading.set_admission(Admission::Leaving);
+            let is_drained = || leading.sessions.clients() == 0 && own.resumption.is_saved();
             if until(MAX_PAUSE, is_drained).await {
                 return true;
             }
@@ -62,7 +67,7 @@ impl Role {
 }
 
 /// The process ids of the clients that are in one.
-fn long_transactions(leading: &Leading) -> Vec<i32> {
+fn long_transactions(leading: &Services) -> Vec<i32> {
     let threshold = sql::types::now() - LONG_TRANSACTION_MICROS;
     let is_long = |session: &Activity| session.transaction_start.is_some_and(|start| start < threshold);
     let clients = leading.sessions.activity().into_iter().filter(|(_, session)| session.client.is_some());

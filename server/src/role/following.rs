@@ -1,9 +1,9 @@
 //! The follower services: a replica that is notified of every applied batch, and a reader for the leader's statements.
 
 use super::Role;
-use super::view::sql_options;
-use cluster::RangeHandler;
+use super::view::{Source, sql_options};
 use cluster::net::Link;
+use cluster::{NoHandler, RangeHandler};
 use futures::FutureExt;
 use sql::follower::QueryServer;
 use std::sync::Arc;
@@ -40,11 +40,12 @@ impl Following {
         // Every batch would have to be looked up in a cache of rows, for the sake of statements that mostly scan.
         let replica =
             Replica::new(node.cluster.engine().clone(), Limits { cache_bytes: 0, ..node.budget.txn.clone() });
-        node.cluster.set_handler(Arc::new(Handler(replica.clone())));
+        node.cluster.set_handler(Arc::new(NoHandler));
+        node.cluster.set_replica_handler(Arc::new(Handler(replica.clone())));
         tokio::spawn(stopped.clone().run_until_cancelled_owned(tidy(replica.clone())));
         super::low_disk::start(role, replica.db());
         Arc::new(Following {
-            reader: QueryServer::new(replica, sql_options(node)),
+            reader: QueryServer::new(replica, sql_options(node, Source::Replica)),
             cluster: node.cluster.clone(),
             stopped,
         })
@@ -63,10 +64,10 @@ impl Following {
         }
     }
 
-    /// Must run before another handler replaces the replica, because no response may contain writes that the replica was not
-    /// notified of. Responses end immediately; the future waits for the threads.
+    /// Responses end first, because none may contain writes that the replica was not notified of. The future waits for the threads.
     pub(super) fn stop(self: Arc<Following>) -> impl Future<Output = ()> {
         self.stopped.cancel();
+        self.cluster.set_replica_handler(Arc::new(NoHandler));
         async move { self.reader.stop().await }
     }
 }

@@ -26,7 +26,7 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The timestamp at which a lease began to serve. Unlike a term, it also grows over a restore into a new cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub(crate) struct LeaseStart(u64);
+pub(crate) struct LeaseStart(pub(crate) u64);
 
 #[derive(Default, Serialize, Deserialize)]
 struct Record {

@@ -1,12 +1,12 @@
 //! The cluster as SQL sees it: rows for its views, followers for its reads, and the feature gate.
 
 use crate::node::Node;
+use crate::spread::{Balancer, MetaLeaderClient};
 use crate::store::Store;
-use cluster::NodeId;
-use cluster::NodeStatus;
 use cluster::descriptor::Role;
 use cluster::members::MemberState;
 use cluster::net::{FeatureGateError, Net};
+use cluster::{NodeId, NodeStatus, Route, SpanSet};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use sql::catalog::{Feature, Requirements};
@@ -14,9 +14,18 @@ use sql::node::SqlOptions;
 use sql::shared::{Cluster, NodeRole, NodeRow, RangeRow, Stream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use storage::engine::{Engine as _, Snapshot as _};
+use storage::engine::{Engine as _, RangeId, Snapshot as _};
+
+/// Who knows where ranges are led and sessions run.
+pub(super) enum Source {
+    MetaLeader(Arc<Balancer>),
+    Gateway(MetaLeaderClient),
+    /// No statement that a follower reads for another node asks.
+    Replica,
+}
 
 struct View {
+    source: Source,
     cluster: Arc<cluster::Node>,
     net: Option<Arc<Net>>,
     store: Arc<Store>,
@@ -24,9 +33,9 @@ struct View {
     dialed: AtomicUsize,
 }
 
-pub(super) fn sql_options(node: &Node) -> SqlOptions {
+pub(super) fn sql_options(node: &Node, source: Source) -> SqlOptions {
     let (cluster, net, store) = (node.cluster.clone(), node.net.clone(), node.store.clone());
-    let view = Arc::new(View { cluster, net, store, dialed: AtomicUsize::new(0) });
+    let view = Arc::new(View { source, cluster, net, store, dialed: AtomicUsize::new(0) });
     SqlOptions {
         memory_bytes: node.budget.shared,
         limit_bytes: node.budget.all,
@@ -52,17 +61,27 @@ impl View {
 
 impl Cluster for View {
     fn nodes(&self) -> Vec<NodeRow> {
-        self.cluster.status().into_iter().map(node_row).collect()
+        match &self.source {
+            Source::MetaLeader(balancer) => balancer.nodes(),
+            Source::Gateway(client) => client.nodes(),
+            Source::Replica => node_rows(&self.cluster),
+        }
     }
 
     fn ranges(&self) -> Vec<RangeRow> {
         let ids = |nodes: Vec<NodeId>| nodes.into_iter().map(|node| node.0).collect();
-        let (engine, leader) = (self.cluster.engine(), self.cluster.leader().map(|leader| leader.id().0));
+        let (engine, meta_leader) = (self.cluster.engine(), self.cluster.leader_id());
+        let status = match &self.source {
+            Source::MetaLeader(balancer) => balancer.status(),
+            Source::Gateway(client) => client.status(),
+            Source::Replica => Default::default(),
+        };
         let row = |range: Arc<cluster::Descriptor>| RangeRow {
             id: range.range.0,
             start_key: range.spans.first().map(|span| span.lo.clone()).unwrap_or_default(),
             end_key: range.spans.last().map(|span| span.hi.clone()).unwrap_or_default(),
-            leader,
+            leader: status.leaders.get(&range.range.0).copied().or(meta_leader.map(|node| node.0)),
+            commits_per_second: status.loads.get(&range.range.0).copied().unwrap_or(0.0),
             voters: ids(range.voters()),
             learners: ids(range.nodes(&[Role::Learner, Role::Outgoing])),
             applied_index: engine
@@ -94,29 +113,68 @@ impl Cluster for View {
     fn has_follower(&self) -> bool {
         !self.readers().is_empty()
     }
+
+    fn node_id(&self) -> Option<u64> {
+        Some(self.cluster.id().0)
+    }
+
+    fn move_leader(&self, range: u64, node: u64) -> BoxFuture<'_, sql::Result<()>> {
+        let (range, node) = (RangeId(range), NodeId(node));
+        match &self.source {
+            Source::MetaLeader(balancer) => balancer.move_leader(range, node).boxed(),
+            Source::Gateway(client) => client.move_leader(range, node).boxed(),
+            Source::Replica => std::future::ready(Err(sql::txn_error(txn::Error::NotLeader))).boxed(),
+        }
+    }
+
+    fn split_range(&self, parent: Route, given: SpanSet) -> BoxFuture<'_, sql::Result<()>> {
+        async move {
+            let Source::Gateway(client) = &self.source else {
+                return Err(sql::txn_error(txn::Error::NotLeader));
+            };
+            let state = client.split(parent, &given).await?;
+            // If the replica is late, the caller finds the same descriptor and asks again.
+            let _ = self.cluster.reach(vec![(parent.range, state)]).await;
+            Ok(())
+        }
+        .boxed()
+    }
+}
+
+/// The members, without what runs on them.
+pub(crate) fn node_rows(cluster: &cluster::Node) -> Vec<NodeRow> {
+    cluster.status().into_iter().map(node_row).collect()
 }
 
 fn node_row(status: NodeStatus) -> NodeRow {
     let reported = |text: String| Some(text).filter(|text| !text.is_empty());
-    let roles = [NodeRole::Leader, NodeRole::Voter, NodeRole::Learner, NodeRole::Changing];
     NodeRow {
         id: status.id.0,
         address: reported(status.address),
         sql_address: reported(status.sql_address),
         locality: status.locality.to_string(),
         state: status.state.name().to_owned(),
-        role: roles.into_iter().find(|role| role.name() == status.role).unwrap_or(NodeRole::None),
+        role: NodeRole::named(&status.role),
         live: status.live.unwrap_or(false),
         lag: status.lag,
         is_caught_up: status.caught_up == Some(true),
         version: reported(status.version).or_else(|| Some(cluster::version::full().to_owned())),
         clock_offset_ms: status.clock_offset_ms,
+        is_gateway: false,
+        led_ranges: 0,
+        sessions: 0,
     }
 }
 
 impl Requirements for View {
     /// In the middle of an upgrade nothing is written that a node could not read when it comes to lead.
     fn require(&self, feature: &'static Feature) -> storage::Result<()> {
+        if let Source::Gateway(client) = &self.source {
+            if !self.cluster.members().features().contains(feature.name) {
+                client.require(feature)?;
+            }
+            return self.store.require(feature);
+        }
         match (&self.net, self.cluster.leader()) {
             (Some(net), Some(leader)) => net.require(&leader, feature.name).map_err(|error| match error {
                 FeatureGateError::Unknown(node) => {

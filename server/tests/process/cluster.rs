@@ -9,4 +9,5 @@ mod members;
 mod nodes;
 mod older;
 mod sessions;
+mod spread;
 mod strangers;

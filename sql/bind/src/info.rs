@@ -14,7 +14,7 @@ pub mod opened;
 mod plan_cache_key;
 pub mod role;
 mod security_context;
-mod sequences;
+pub mod sequences;
 mod stats;
 
 pub use plan_cache_key::PlanCacheKey;
@@ -192,7 +192,7 @@ impl SessionInfo {
 
     /// Its name: sessions have numbers of their own.
     pub fn temporary_schema_name(&self) -> String {
-        format!("pg_temp_{}", self.pid)
+        temporary_schema_of(self.pid)
     }
 
     /// Waits for the sleeps and locks that functions have requested so far. Call it before sending a row that they computed.
@@ -200,6 +200,11 @@ impl SessionInfo {
         self.pending_sleep.wait().await;
         self.locks.settle(self.lock_timeout()).await
     }
+}
+
+/// The name of a session's temporary schema.
+pub fn temporary_schema_of(pid: i32) -> String {
+    format!("pg_temp_{pid}")
 }
 
 /// The schemas of `search_path` that exist and that a role may use.

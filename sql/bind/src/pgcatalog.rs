@@ -38,6 +38,7 @@ pub mod partition;
 pub mod policy;
 pub mod privilege;
 pub mod query;
+pub mod range_spans;
 pub mod relation;
 mod role;
 pub mod routine;

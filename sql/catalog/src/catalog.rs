@@ -5,7 +5,7 @@
 //!   transaction with DDL of its own works on a private copy, a `TxnCatalog`.
 //! - `rows`: types whose values are rows; `partition_tree`: partition trees; `inherited`: what children inherit; `collations`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
-//! - `keys`: types that keys can have. `sequences`, `sagas`.
+//! - `keys`: types that keys can have. `table_group`: tables that split together. `sequences`, `sagas`.
 //! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
 //! - `references`: foreign keys and indexes across partitions. `naming`: generated names.
 //! - `builtin`: the relations and rows that every database has.
@@ -32,6 +32,7 @@ pub mod sagas;
 pub mod sequences;
 pub mod store;
 pub mod stored_text;
+mod table_group;
 mod unmigrated;
 
 pub use bindings::{Bindings, CALL_KEY, SCHEMA_KEY, literal_key};
@@ -53,6 +54,7 @@ pub use sequences::retyped as retyped_sequence;
 pub use sequences::{NEXTVAL, sequence_of};
 pub use store::CatalogStore;
 pub use stored_text::{function_oid_name, stored_functions};
+pub use table_group::{GroupMember, GroupValue, ROW_COUNTER_BITS, TableGroup};
 
 use crate::Oid;
 use crate::memo::Memo;

@@ -5,7 +5,7 @@
 //! - `check`: the settings whose values mean something to this server, and those it must reject.
 //! - `live`: the typed settings that the hot paths read, with `log` and `tracking`.
 //! - `serialized`: the values, for another node; `snapshot`: for a running statement.
-//! - `defaults`: what the operator has chosen for all clients.
+//! - `defaults`: what the operator has chosen for all clients. `analysis` and `spread` are those of background work.
 //!
 //! A session's values are two copy-on-write layers: what stays after COMMIT, and what `SET LOCAL`
 //! put over it until the transaction ends. A savepoint or a transaction's start keeps both handles,
@@ -20,6 +20,7 @@ mod live;
 mod log;
 mod serialized;
 mod snapshot;
+mod spread;
 mod tracking;
 mod value;
 
@@ -34,6 +35,7 @@ pub use live::{isolation, notice_level, split_identifiers};
 pub use log::{ErrorLevel, Logging, Statements};
 pub use serialized::{Named, SerializedSettings};
 pub use snapshot::SettingsSnapshot;
+pub use spread::{SpreadMode, SpreadSettings};
 pub use tracking::{Track, Tracking};
 
 /// Applies a validated value to both views of the settings: the typed one and the one by lower-case name.

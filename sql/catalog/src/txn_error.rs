@@ -32,7 +32,7 @@ pub fn txn_error(error: txn::Error) -> SqlError {
         Error::LockNotAvailable { .. } => {
             SqlError::new(SqlState::LOCK_NOT_AVAILABLE, "could not obtain lock on row")
         }
-        Error::LeadershipLost => SqlError::new(
+        Error::LeadershipLost | Error::Disconnected | Error::NotLeader => SqlError::new(
             SqlState::SERIALIZATION_FAILURE,
             "could not serialize access due to a change of the leader",
         )
@@ -40,6 +40,9 @@ pub fn txn_error(error: txn::Error) -> SqlError {
         Error::OutcomeUnknown => {
             SqlError::new(SqlState::STATEMENT_COMPLETION_UNKNOWN, "the outcome of the commit is unknown")
                 .with_detail("The node stopped or lost leadership while the commit was in flight.")
+        }
+        Error::CannotMove { .. } => {
+            SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, error.to_string())
         }
         Error::SnapshotTooOld => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old"),
         Error::TooOldForBtree => SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "snapshot too old")

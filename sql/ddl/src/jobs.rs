@@ -24,13 +24,15 @@ mod shadow_table;
 
 pub use control::control;
 
-pub use build::run;
-pub use publish::give_up;
+use build::run;
+use publish::give_up;
 
 use crate::cancel::CancelToken;
 use crate::node::SqlNode;
-use crate::shared::jobs::{Job, JobRequest};
+use crate::shared::SessionHandle;
+use crate::shared::jobs::{Driver, Job, JobRequest};
 use crate::{Result, SqlError, SqlState, txn_error};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -60,6 +62,38 @@ pub fn start(node: &Arc<SqlNode>) {
             jobs.bell.notified().await;
         }
     });
+}
+
+/// Drives the jobs that a session waits for. One that fails or is cancelled also cancels the later ones.
+pub async fn run_for_session(
+    node: &Arc<SqlNode>,
+    drivers: Vec<Option<Driver>>,
+    session: &SessionHandle,
+    locks: &LockSession,
+    timeout: Option<Duration>,
+) -> Result<()> {
+    let cancel = &session.cancel;
+    let mut failed: Option<SqlError> = None;
+    for driver in drivers {
+        let Some(driver) = driver else { return Err(stopped()) };
+        let job = driver.job();
+        let ended = match &failed {
+            Some(error) => Err(error.clone()),
+            None => session.or_interrupt(pin!(run(node, job, locks, timeout, cancel))).await,
+        };
+        match ended {
+            Ok(Ok(())) => {}
+            // It has undone its own work.
+            Ok(Err(error)) if !is_stop(&error) => failed = Some(error),
+            Ok(Err(error)) => return Err(error),
+            Err(error) if is_stop(&error) => return Err(error),
+            Err(error) => {
+                give_up(node, job, locks, &error, cancel).await?;
+                failed = Some(error);
+            }
+        }
+    }
+    failed.map_or(Ok(()), Err)
 }
 
 /// Drives a job that no session waits for.

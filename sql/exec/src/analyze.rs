@@ -89,7 +89,7 @@ impl Pass<'_> {
         statistics.storage = Some(Storage { id: table.storage_id, bytes });
         statistics.read_at = Some(self.view.ts());
         self.done.push((table.oid, statistics.rows as i64));
-        self.node.statistics.put(&self.node.db, table, statistics).await?;
+        self.node.put_statistics((table.oid, table.database), statistics).await?;
         Ok(sample)
     }
 

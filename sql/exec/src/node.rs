@@ -1,7 +1,7 @@
 //! The state that the statements of a node share: the store, the catalog, what is `shared`, caches and `resources`.
 //!
 //! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind.
-//! - `collector`: garbage collection. `balance`: memory between store and queries.
+//! - `collector`: garbage collection. `balance`: memory between store and queries. `split`: where ranges split.
 //! - `pending_rows`: new rows under exclusion constraints. `sagas`: signals and counts of sagas.
 //! - `followers`: streams to the nodes that run queries for this one. `columnar`: copies that want work.
 
@@ -12,6 +12,7 @@ mod columnar;
 mod followers;
 mod pending_rows;
 mod sagas;
+mod split;
 mod temporary;
 
 pub use columnar::ColumnarWork;
@@ -19,25 +20,27 @@ pub(crate) use followers::Followers;
 pub use followers::{ClosedSnapshot, FollowerConnection};
 pub(crate) use pending_rows::{PendingRows, Published};
 pub use sagas::{SagaMetrics, Sagas};
+pub use split::{LoadSplit, NoSplit};
 
-use crate::catalog::{CatalogSnapshot, CatalogStore, Requirements};
+use crate::catalog::{CatalogSnapshot, CatalogStore, Change, ROW_COUNTER_BITS, Requirements};
 use crate::pgcatalog::CatalogCache;
 use crate::plan::Bodies;
 use crate::resources::Engine;
 use crate::shared::backups::MaybeBackups;
 use crate::shared::counter::{self, Counter};
+use crate::shared::peers::{MetaLeader, SessionJobs};
 use crate::shared::{
-    Cluster, ExportedSnapshots, Jobs, NodeView, PreparedTransactions, Sequences, StatsCounters,
+    Cluster, ExportedSnapshots, Jobs, NodeView, Peers, PreparedTransactions, Sequences, StatsCounters,
     SystemSettings, Xids,
 };
-use crate::statistics::StatisticsStore;
+use crate::statistics::{StatisticsStore, TableId, TableStatistics};
 use crate::table::duplicate_key;
 use crate::{Oid, Result, SqlError, txn_error};
 use std::collections::HashMap;
 use std::sync::Arc;
 use storage::Ts;
 use tokio::sync::watch;
-use txn::TxnDb;
+use txn::{Transaction, TxnDb};
 
 /// Bounds of the SQL layer of one node.
 #[derive(Clone, Debug)]
@@ -73,6 +76,7 @@ pub struct SqlNode {
     pub followers: Followers,
     pub exported: ExportedSnapshots,
     pub xids: Arc<Xids>,
+    pub peers: Peers,
     /// Memory and threads of queries.
     pub engine: Engine,
     /// Becomes true when the node stops.
@@ -111,6 +115,29 @@ impl SqlNode {
         Ok(node)
     }
 
+    /// Reads the catalog and the statistics, and changes nothing: recovery and clean-up are the meta leader's.
+    pub async fn of_gateway(
+        db: &Arc<TxnDb>,
+        options: SqlOptions,
+        engine: Engine,
+        meta_leader: Arc<dyn MetaLeader>,
+    ) -> Result<Arc<SqlNode>> {
+        db.refresh().await.map_err(txn_error)?;
+        let view = db.view(db.snapshot_ts()).pinned();
+        let catalog = CatalogStore::load(&view, options.requirements.clone()).await?;
+        let node = Arc::new(SqlNode {
+            statistics: Arc::new(StatisticsStore::load(&view).await?),
+            catalog: Arc::new(catalog.with_history(db).await?),
+            prepared: Arc::new(PreparedTransactions::of_gateway(meta_leader.clone())),
+            sequences: Sequences::of_gateway(meta_leader.clone()),
+            xids: Xids::of_gateway(db, meta_leader.clone()).await?,
+            peers: Peers::of_gateway(meta_leader),
+            ..SqlNode::empty(db, options, engine)
+        });
+        balance::start(&node);
+        Ok(node)
+    }
+
     /// For the queries that a follower runs, which bring their catalog entries along.
     pub fn of_replica(db: &Arc<TxnDb>, options: SqlOptions, engine: Engine) -> Arc<SqlNode> {
         let node = Arc::new(SqlNode::empty(db, options, engine));
@@ -139,6 +166,7 @@ impl SqlNode {
             followers: Followers::default(),
             exported: ExportedSnapshots::default(),
             xids: Xids::with(db, 0..0),
+            peers: Peers::default(),
             engine,
             options,
             stopping: watch::Sender::new(false),
@@ -173,11 +201,42 @@ impl SqlNode {
             system: self.system.clone(),
             cluster: self.options.cluster.clone(),
             backups: self.options.backups.clone(),
+            peers: self.peers.clone(),
         }
+    }
+
+    /// Snapshots from now on see every commit that has been acknowledged, on any node.
+    pub async fn refresh(&self) -> Result<()> {
+        self.db.refresh().await.map_err(txn_error)
+    }
+
+    /// Commits a transaction with DDL; all nodes have its changes when this ends. The inner error is the commit's own. `jobs` are
+    /// for a gateway.
+    pub async fn commit_catalog(
+        &self,
+        txn: Transaction,
+        changes: Vec<Change>,
+        jobs: Option<SessionJobs>,
+    ) -> Result<txn::Result<()>> {
+        match self.peers.meta_leader() {
+            Some(meta_leader) => meta_leader.commit_catalog(txn, changes, jobs).await,
+            None => Ok(self.catalog.commit(txn, changes, self.db.gc_safe_point()).await.map(drop)),
+        }
+    }
+
+    /// Makes statistics durable, and known to the planners of all nodes.
+    pub(crate) async fn put_statistics(&self, table: TableId, statistics: TableStatistics) -> Result<()> {
+        if let Some(all) = self.peers.all() {
+            return all.put_statistics(table, &statistics).await;
+        }
+        self.statistics.put(&self.db, table, statistics).await
     }
 
     /// A fresh OID, never used before on any node.
     pub async fn next_oid(&self) -> Result<Oid> {
+        if let Some(meta_leader) = self.peers.meta_leader() {
+            return meta_leader.next_oid().await;
+        }
         let value = self.oids.next(&self.db).await?;
         // Storage ids are made of them, and encode the store by the next bit.
         let oid = u32::try_from(value).ok().filter(|oid| u64::from(*oid) < storage::key::BTREE_SIDS);
@@ -186,6 +245,19 @@ impl SqlNode {
 
     /// Takes a row of another cluster's counters: the OIDs and row ids that it has given are not given here from now on.
     pub async fn count_beyond(&self, key: &[u8], row: &[u8]) -> Result<()> {
+        match self.peers.all() {
+            Some(all) => all.count_beyond(key, row).await,
+            None => self.skip_counter(key, row).await,
+        }
+    }
+
+    /// A gateway's part of `count_beyond`.
+    pub fn discard_row_ids(&self) {
+        self.row_ids.discard();
+    }
+
+    /// The meta leader's part of `count_beyond`.
+    pub async fn skip_counter(&self, key: &[u8], row: &[u8]) -> Result<()> {
         for counter in [&self.oids, &self.row_ids] {
             if counter.key()? == key {
                 counter.skip_to(&self.db, counter::decode(row)?).await?;
@@ -200,10 +272,11 @@ impl SqlNode {
         i64::try_from(start).map_err(|_| SqlError::internal("numbers of starts are used up"))
     }
 
-    /// A row id for a table without primary key.
+    /// A row id for a table without primary key, wherever it may lie; see `row_id_for`.
     pub async fn next_row_id(&self) -> Result<i64> {
         let value = self.row_ids.next(&self.db).await?;
-        i64::try_from(value).map_err(|_| SqlError::internal("row ids are used up"))
+        let id = i64::try_from(value).ok().filter(|id| *id < 1 << ROW_COUNTER_BITS);
+        id.ok_or_else(|| SqlError::internal("row ids are used up"))
     }
 
     /// The error that a client acting as `role` receives for a failed commit.

@@ -13,6 +13,7 @@
 //! - `modifying_cte`: data-modifying CTEs. `tables`: the tables a statement uses, and their locks.
 //! - `call`: a user-defined function, called by a statement of its own. `cursor`: queries whose rows know their places.
 //! - `cost_class`: what takes long though it touches few rows. `follower_safe`: what another node can run. `outline`: a plan in one line.
+//! - `footprint`: what a statement reads at its snapshot.
 //! - `prepare`: statement in, plan out. `pull_up`: simple queries in FROM become a part of the query around them.
 
 mod access;
@@ -26,6 +27,7 @@ mod cost_class;
 mod cursor;
 pub mod explain;
 mod follower_safe;
+mod footprint;
 mod inner;
 pub mod key_subquery;
 mod modify;
@@ -58,6 +60,7 @@ pub use cost_class::CostClass;
 pub use cursor::prepare_cursor;
 pub use explain::scan::{Shown, scan};
 pub use follower_safe::FollowerSafe;
+pub use footprint::Footprint;
 pub use inner::{Planned, Plans, plan_inner};
 pub use key_subquery::in_list;
 pub use modify::{
@@ -119,6 +122,8 @@ pub struct Plan {
     pub cost_class: CostClass,
     /// `None`: only this node can run it, or the session has not requested another.
     pub follower_safe: Option<FollowerSafe>,
+    /// A function describes or exports its snapshot.
+    pub shows_snapshot: bool,
 }
 
 #[derive(Debug)]

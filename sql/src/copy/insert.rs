@@ -133,7 +133,7 @@ impl BulkInsert {
             return Err(SqlError::new(SqlState::NOT_NULL_VIOLATION, "a stored column is null"));
         }
         constraint::complete_new_row(modify.into(), eval, &mut self.values)?;
-        let row_id = if modify.codec.has_row_id() { cx.node.next_row_id().await? } else { 0 };
+        let row_id = cx.node.row_id_for(&modify.codec, &self.values, eval.call.catalog).await?;
         match read {
             Read::Values => row.set_all(&self.values),
             Read::Stored | Read::Lacking => {
@@ -167,7 +167,7 @@ impl BulkInsert {
             false => reordered.insert(child_table.columns.down(self.values.clone())),
         };
         constraint::complete_new_row(Written { statement, child_table: Some(child_table) }, &eval, values)?;
-        let row_id = if modify.codec.has_row_id() { cx.node.next_row_id().await? } else { 0 };
+        let row_id = cx.node.row_id_for(&modify.codec, values, eval.call.catalog).await?;
         let mut row = modify.codec.encoder()?;
         row.set_all(values);
         let rows = self.rows.get_or_insert_with(|| BulkRows::new(&cx.node.db));

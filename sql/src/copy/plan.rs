@@ -381,6 +381,7 @@ fn plan_of(cx: &PlanContext, kind: PlanKind, locks: plan::Locks) -> Plan {
         locks,
         cost_class: plan::CostClass::Any,
         follower_safe: None,
+        shows_snapshot: false,
     }
 }
 

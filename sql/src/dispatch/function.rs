@@ -1,5 +1,6 @@
 //! Calling user-defined functions.
 
+use crate::bind::Names;
 use crate::catalog::sequence_of;
 use crate::exec::access::{ExecContext, MayEnd, Progress, Returned, RowSink, inner, large_object};
 use crate::expr::{CallContext, EvalContext};
@@ -56,6 +57,13 @@ pub(crate) async fn call_function(
     if function.controls_jobs() {
         return Box::pin(jobs::control(function, &args, cx)).await.map(one);
     }
+    if function == Oid::PG_MOVE_LEADER {
+        return Box::pin(move_leader(&args, cx)).await.map(one);
+    }
+    if function.splits_range() {
+        let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+        return Box::pin(cx.node.pg_split_range(names, types, &args)).await.map(one);
+    }
     if function < Oid::FIRST_USER {
         return saga::call_function(function, args, cx).await.map(one);
     }
@@ -90,6 +98,21 @@ pub(crate) async fn call_function(
         Returned::Nothing => Ok(one(Datum::Null)),
         Returned::Record(_) => Err(SqlError::internal("a record instead of a value")),
     }
+}
+
+/// `pg_move_leader(range, node)`.
+async fn move_leader(args: &[Datum], cx: &ExecContext<'_>) -> Result<Datum> {
+    let [Datum::Int8(range), Datum::Int8(node)] = *args else { return Ok(Datum::Null) };
+    if !cx.info.superuser {
+        let message = "permission denied for function pg_move_leader";
+        return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
+    }
+    let id = |what, id: i64| {
+        u64::try_from(id)
+            .map_err(|_| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{what} {id} does not exist")))
+    };
+    cx.node.options.cluster.move_leader(id("range", range)?, id("node", node)?).await?;
+    Ok(Datum::text(""))
 }
 
 fn one(value: Datum) -> Values {

@@ -38,6 +38,11 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
             let _held_off = cx.cancel.hold_off();
             let (info, sagas) = (cx.info.clone(), cx.node.sagas.clone());
             ended.commit_then(cx.node, move || announce(effects, &info, &sagas)).await?;
+            if cx.node.peers.all().is_some()
+                && let Some(session) = cx.info.sessions.find(cx.info.pid)
+            {
+                session.await_delivery().await;
+            }
             // The next transaction began before the commit, and has to see what that has defined.
             if let Some(catalog) = cx.node.catalog.snapshot(cx.info.database) {
                 cx.txn.refresh_catalog(&catalog);
@@ -53,18 +58,21 @@ pub(crate) async fn end_transaction(cx: &mut ExecContext<'_>, ending: Ending) ->
 
 /// Sends the notifications of a committed transaction, without duplicates.
 fn announce(effects: Vec<Effect>, info: &SessionInfo, sagas: &Sagas) {
-    let mut sent = FxHashSet::default();
+    let (mut sent, mut notifications) = (FxHashSet::default(), vec![]);
     for effect in effects {
         match effect {
             Effect::Notify { channel, payload } => {
                 if sent.insert((channel.clone(), payload.clone())) {
-                    let notification =
-                        Notification { pid: info.pid, channel: channel.into(), payload: payload.into() };
-                    info.sessions.notify(info.database.0, &notification);
+                    notifications.push(Notification {
+                        pid: info.pid,
+                        channel: channel.into(),
+                        payload: payload.into(),
+                    });
                 }
             }
             Effect::Sagas => sagas.ring(),
             Effect::Setting(_) | Effect::Warning(_) => {}
         }
     }
+    info.sessions.notify(info.database.0, info.pid, notifications);
 }

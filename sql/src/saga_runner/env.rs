@@ -184,7 +184,7 @@ impl DatabaseEnv {
         loop {
             let mut lease = self.runner.pool.session(self.database, role).await?;
             let session = lease.session();
-            let info = session.begin_alone(isolation, &self.shown(write.task))?;
+            let info = session.begin_alone(isolation, &self.shown(write.task)).await?;
             let handle = session.handle().clone();
             let done = match session.context(&info) {
                 Ok(mut cx) => {

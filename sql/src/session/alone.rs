@@ -43,7 +43,12 @@ impl Session {
     }
 
     /// Begins an internal transaction and returns its `SessionInfo`. Other sessions see `shown` as its query.
-    pub(crate) fn begin_alone(&mut self, isolation: Isolation, shown: &str) -> Result<Arc<SessionInfo>> {
+    pub(crate) async fn begin_alone(
+        &mut self,
+        isolation: Isolation,
+        shown: &str,
+    ) -> Result<Arc<SessionInfo>> {
+        self.node.refresh().await?;
         self.begin_command();
         self.txn.phase = Phase::Block;
         self.txn.modes = Modes { isolation, read_only: false, deferrable: false };
@@ -80,6 +85,9 @@ impl Session {
         };
         if ended.is_err() {
             self.rollback();
+        }
+        if self.is_ahead_of_peers() {
+            self.await_peers().await;
         }
         drop(self.take_notices());
         self.idle();

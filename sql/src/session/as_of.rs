@@ -181,7 +181,7 @@ impl Session {
                 "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ";
             return rejected(SqlState::FEATURE_NOT_SUPPORTED, message);
         }
-        let exported = self.node.exported.find(id)?;
+        let exported = self.node.exported.find(id, &self.node.peers)?;
         if modes.isolation == Isolation::Serializable {
             if exported.isolation != Isolation::Serializable {
                 let message =

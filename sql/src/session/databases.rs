@@ -2,6 +2,7 @@
 
 use super::lifecycle::Session;
 use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
+use crate::shared::Signal;
 use crate::syntax::alone::runs_alone;
 use crate::syntax::ddl::ObjectKind;
 use crate::syntax::{Body, DdlStatement, Statement};
@@ -54,7 +55,7 @@ impl Session {
         };
         let prepared = self.node.prepared.clone();
         let reject_prepared =
-            || match prepared.list().iter().filter(|prepared| prepared.database == database).count() {
+            || match prepared.list()?.iter().filter(|prepared| prepared.database == database).count() {
                 0 => Ok(()),
                 1 => Err(in_use("There is 1 prepared transaction using the database.".to_owned())),
                 n => Err(in_use(format!("There are {n} prepared transactions using the database."))),
@@ -64,12 +65,12 @@ impl Session {
             self.show_out(database, name)?;
         }
         for _ in 0..MAX_POLLS {
-            if self.entry.sessions.others_in(database, &self.entry.handle) == 0 {
+            if self.entry.sessions.others_in(database, &self.entry.handle)? == 0 {
                 return reject_prepared();
             }
             self.entry.handle.or_interrupt(pin!(tokio::time::sleep(PAUSE))).await?;
         }
-        let detail = match self.entry.sessions.others_in(database, &self.entry.handle) {
+        let detail = match self.entry.sessions.others_in(database, &self.entry.handle)? {
             1 => "There is 1 other session using the database.".to_owned(),
             n => format!("There are {n} other sessions using the database."),
         };
@@ -86,18 +87,14 @@ impl Session {
         {
             return Ok(());
         }
-        let others = info
-            .sessions
-            .activity()
-            .into_iter()
-            .filter(|(pid, a)| *pid != info.pid && a.database == database);
-        let others: Vec<_> = others.filter_map(|(pid, _)| info.sessions.find(pid)).collect();
+        let mut others = info.sessions.all_activity()?;
+        others.retain(|(pid, a)| *pid != info.pid && a.database == database);
         let denied = |message| Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
-        for other in &others {
-            if is_superuser(catalog, other.role()) && !info.superuser {
+        for (_, other) in &others {
+            if is_superuser(catalog, other.role) && !info.superuser {
                 return denied("must be a superuser to terminate superuser process");
             }
-            if !has_privileges_of(catalog, info.role, other.role())
+            if !has_privileges_of(catalog, info.role, other.role)
                 && !has_privileges_of(catalog, info.role, SIGNAL_BACKEND)
             {
                 return denied(
@@ -105,7 +102,6 @@ impl Session {
                 );
             }
         }
-        others.iter().for_each(|other| other.terminate());
-        Ok(())
+        others.iter().try_for_each(|(pid, _)| info.sessions.signal(*pid, Signal::Terminate))
     }
 }

@@ -24,16 +24,18 @@ struct Announcements {
 impl Announcements {
     fn send(self) {
         let Announcements { deferred, database, sessions, session, sagas } = self;
+        let mut notifications = vec![];
         for deferred in deferred {
             match deferred {
                 Deferred::Listen(channel) => sessions.listen(database, &channel, &session),
                 Deferred::Sagas => sagas.ring(),
                 Deferred::Unlisten(channel) => sessions.unlisten(channel.as_deref(), &session),
                 Deferred::Notify { channel, payload } => {
-                    sessions.notify(database, &Notification { pid: session.pid, channel, payload });
+                    notifications.push(Notification { pid: session.pid, channel, payload });
                 }
             }
         }
+        sessions.notify(database, session.pid, notifications);
     }
 }
 
@@ -58,6 +60,10 @@ impl Session {
 
     /// Ends the implicit transaction of statements that only read. `false`: there is something to wait for.
     pub fn sync_now(&mut self) -> bool {
+        self.commit_now() && !self.is_ahead_of_peers()
+    }
+
+    fn commit_now(&mut self) -> bool {
         if self.txn.phase != Phase::Implicit {
             return true;
         }
@@ -72,6 +78,23 @@ impl Session {
         }
         self.committed();
         true
+    }
+
+    /// Whether the session's unlocks or notifications are still on their way to other nodes. Its client must not go on before them.
+    pub(super) fn is_ahead_of_peers(&self) -> bool {
+        self.node.peers.all().is_some()
+            && (self.entry.handle.has_undelivered()
+                || self.locks().table().is_ok_and(|locks| locks.has_pending_unlocks()))
+    }
+
+    pub(super) fn await_peers(&self) -> BoxFuture<'static, ()> {
+        let (session, locks) = (self.entry.handle.clone(), self.locks().clone());
+        Box::pin(async move {
+            session.await_delivery().await;
+            if let Ok(locks) = locks.table() {
+                locks.await_unlocks().await;
+            }
+        })
     }
 
     /// Whether the transaction can end quickly, apart from waits.

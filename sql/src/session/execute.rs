@@ -9,6 +9,7 @@ use super::statements::Prepared;
 use super::{run, utility};
 use crate::dispatch::{self, Execution};
 use crate::error::Notice;
+use crate::exec::access::freshness::Upcoming;
 use crate::exec::access::newest::may_miss_child_tables;
 use crate::exec::access::{ExecContext, Progress, RowSink};
 use crate::info::PlanSettings;
@@ -188,6 +189,17 @@ impl Session {
         if travels || !self.lock_now(plan).ok()? {
             return None;
         }
+        if self.node.db.needs_refresh() {
+            self.ensure_handle().and_then(|()| self.refresh_info()).ok()?;
+            if !self
+                .txn
+                .handle
+                .as_ref()?
+                .is_fresh_for(&self.node, Upcoming { plan, params, info: &self.info })
+            {
+                return None;
+            }
+        }
         self.start_query().and_then(|()| self.refresh_info()).ok()?;
         if !self.is_current(prepared) || may_miss_child_tables(plan, &self.node) {
             return None;
@@ -276,7 +288,7 @@ impl Session {
                     return Err(SqlError::not_built("Execute of a cursor of DECLARE CURSOR"));
                 }
                 PortalState::Copy => {
-                    let prepared = self.begin_plan(portal.prepared.clone()).await?;
+                    let prepared = self.begin_plan(portal.prepared.clone(), &[]).await?;
                     let plan = prepared.copy.clone();
                     return plan.map(Step::Copy).ok_or_else(|| SqlError::internal("a COPY without a plan"));
                 }

@@ -5,10 +5,12 @@ use super::simple::is_alone;
 use crate::exec::access::Steps;
 use crate::log::audit::Outcome;
 use crate::plan::{Plan, PlanKind};
+use crate::shared::peers::{MetaLeader, SessionJobs};
 use crate::shared::{JobRecord, Phase};
-use crate::{Result, SqlError, jobs};
+use crate::{Result, SqlState, jobs};
 use futures::future::BoxFuture;
 use std::pin::pin;
+use std::sync::Arc;
 
 impl Session {
     /// Whether a schema change is alone in its transaction: then it may leave work for after the commit.
@@ -28,7 +30,10 @@ impl Session {
             // The first commit does not decide: a job that fails undoes it.
             let mut audit = std::mem::take(&mut handle.audit);
             audit.presume(Outcome::Unknown);
-            let done = self.run_jobs(records).await;
+            let done = match self.node.peers.meta_leader().cloned() {
+                Some(meta_leader) => self.run_jobs_at(meta_leader, records).await,
+                None => self.run_jobs(records).await,
+            };
             audit.settle(Outcome::of_commit(&done));
             done
         })
@@ -40,28 +45,27 @@ impl Session {
         let (jobs, pid) = (self.node.jobs.clone(), self.entry.handle.pid);
         let begin = move || records.into_iter().map(|record| jobs.begin(record, pid)).collect::<Vec<_>>();
         let drivers = self.commit_then(begin).await?;
-        let (node, session, locks) = (&self.node, &self.entry.handle, self.info.locks.table()?);
-        let cancel = &session.cancel;
-        let mut failed: Option<SqlError> = None;
-        for driver in drivers {
-            let Some(driver) = driver else { return Err(jobs::stopped()) };
-            let job = driver.job();
-            let ended = match &failed {
-                Some(error) => Err(error.clone()),
-                None => session.or_interrupt(pin!(jobs::run(node, job, locks, timeout, cancel))).await,
-            };
-            match ended {
-                Ok(Ok(())) => {}
-                // It has undone its own work.
-                Ok(Err(error)) if !jobs::is_stop(&error) => failed = Some(error),
-                Ok(Err(error)) => return Err(error),
-                Err(error) if jobs::is_stop(&error) => return Err(error),
-                Err(error) => {
-                    jobs::give_up(node, job, locks, &error, cancel).await?;
-                    failed = Some(error);
-                }
+        jobs::run_for_session(&self.node, drivers, &self.entry.handle, self.info.locks.table()?, timeout)
+            .await
+    }
+
+    /// The same on a gateway: the meta leader begins the jobs with the commit, and runs them.
+    async fn run_jobs_at(&mut self, meta_leader: Arc<dyn MetaLeader>, records: Vec<JobRecord>) -> Result<()> {
+        let (timeout, pid) = (self.settings.live().lock_timeout, self.entry.handle.pid);
+        if let Some(handle) = &mut self.txn.handle {
+            handle.remote_jobs = Some(Box::new(SessionJobs { pid, records }));
+        }
+        let runner = meta_leader.clone();
+        let mut running = self.commit_then(move || runner.run_jobs(pid, timeout)).await?;
+        match self.entry.handle.or_interrupt(pin!(&mut running)).await {
+            Ok(ended) => ended,
+            Err(error) if jobs::is_stop(&error) => Err(error),
+            Err(interrupt) => {
+                meta_leader.cancel_jobs(pid);
+                running
+                    .await
+                    .map_err(|error| if error.code() == SqlState::QUERY_CANCELED { interrupt } else { error })
             }
         }
-        failed.map_or(Ok(()), Err)
     }
 }

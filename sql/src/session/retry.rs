@@ -179,7 +179,11 @@ impl Session {
 
     /// Sync, or the end of a query string.
     pub async fn sync(&mut self) -> Result<()> {
-        if self.txn.phase == Phase::Implicit { self.commit_implicit().await } else { Ok(()) }
+        let synced = if self.txn.phase == Phase::Implicit { self.commit_implicit().await } else { Ok(()) };
+        if self.is_ahead_of_peers() {
+            self.await_peers().await;
+        }
+        synced
     }
 
     /// A second copy of a portal whose statement is a transaction of its own, to be run when the first cannot be
@@ -211,7 +215,7 @@ impl Session {
         let mut replans = 0;
         let alone = self.txn.phase == Phase::Implicit && !self.txn.has_queried;
         loop {
-            prepared = self.begin_plan(prepared).await?;
+            prepared = self.begin_plan(prepared, &params).await?;
             let plan = prepared.runs()?;
             if plan.follower_safe.is_some()
                 && let Some(statement) = &prepared.statement
@@ -297,6 +301,7 @@ impl Session {
                 if !has_waited {
                     self.node.catalog.await_newer(seen).await;
                 }
+                self.node.refresh().await?;
                 self.start_query()?;
             }
             Err(SqlError::schema_changed())

@@ -1,13 +1,15 @@
 //! Serializes an idle session without node-local resources, so that it can resume on another node or under a later lease.
 //!
-//! Left out, since they change with nearly every statement: the unnamed statement, and what `currval` and `lastval` return. A
-//! client that uses them after the migration gets the error of a session that never had them.
+//! What changes with nearly every statement is `Transient`, and goes along only in a planned migration. After a crash, a client
+//! that uses it gets the error of a session that never had it.
 
 use super::lifecycle::{Session, SessionStart};
 use super::role::Roles;
-use super::run;
+use super::run::{self, Login};
 use super::statements::Prepared;
+use crate::catalog::CatalogSnapshot;
 use crate::info::PlanSettings;
+use crate::info::sequences::SerializedSequences;
 use crate::ir::OutputColumn;
 use crate::node::SqlNode;
 use crate::settings::SerializedSettings;
@@ -37,6 +39,18 @@ pub struct SerializedSession {
     settings: SerializedSettings,
     /// By name.
     statements: Vec<SerializedStatement>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    transient: Option<Transient>,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+struct Transient {
+    unnamed: Option<SerializedStatement>,
+    sequences: SerializedSequences,
+    /// Columns of `pg_stat_activity`.
+    backend_start: i64,
+    query_start: Option<i64>,
+    query: String,
 }
 
 /// What the client knows of a prepared statement. It is reanalysed at its next use.
@@ -159,6 +173,22 @@ fn bytes_of(name: &str, prepared: &Prepared) -> usize {
     STATEMENT_BYTES + name.len() + prepared.text().len() + PARAMETER_BYTES * prepared.params.len() + columns
 }
 
+/// The login of a session's role as it would be now, with the names of its database and its role.
+fn check_login<'c>(
+    node: &SqlNode,
+    catalog: &'c CatalogSnapshot,
+    serialized: &SerializedSession,
+) -> Result<(Login, &'c str, &'c str)> {
+    let database_name = catalog.get(serialized.database).map_or("", |database| database.name());
+    let role = serialized.roles.authenticated();
+    let role_name = catalog.role_by_oid(role).map(|known| known.name.as_str()).ok_or_else(|| {
+        let message = format!("role with OID {role} does not exist");
+        SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
+    })?;
+    let login = run::login(node, database_name, role_name)?.checked(database_name, role_name)?;
+    Ok((login, database_name, role_name))
+}
+
 impl Session {
     /// `None`: the session is in a transaction, holds what exists only here, or keeps too much.
     pub fn serialized_state(&mut self) -> Option<SerializedSession> {
@@ -175,7 +205,33 @@ impl Session {
         statements.sort_unstable_by(|a, b| a.name.cmp(&b.name));
         let (handle, roles) = (self.handle(), self.roles.in_use(&self.settings));
         let (pid, secret, database) = (handle.pid, handle.secret, self.info.database);
-        Some(SerializedSession { pid, secret, database, roles, settings, statements })
+        Some(SerializedSession { pid, secret, database, roles, settings, statements, transient: None })
+    }
+
+    /// All of the session, for a migration that its client must not notice. `None` also if it could not resume.
+    pub fn complete_state(&mut self) -> Option<SerializedSession> {
+        let serialized = self.serialized_state()?;
+        let catalog = run::catalog(&self.node, serialized.database).ok()?;
+        check_login(&self.node, &catalog, &serialized).ok()?;
+        serialized.roles.check(&self.settings, &catalog).ok()?;
+        let unnamed = self.statements.get("").ok();
+        if unnamed.is_some_and(|prepared| bytes_of("", prepared) > MAX_BYTES) {
+            return None;
+        }
+        let activity = self.handle().activity.lock();
+        let transient = Transient {
+            unnamed: unnamed.map(|prepared| SerializedStatement::of("", prepared)),
+            sequences: self.info.sequences.serialize(),
+            backend_start: activity.backend_start,
+            query_start: activity.query_start,
+            query: activity.query.clone(),
+        };
+        Some(SerializedSession { transient: Some(transient), ..serialized })
+    }
+
+    /// The node that led most keys of the last commit, once for each commit. `None` while one node runs all sessions.
+    pub fn take_commit_leader(&self) -> Option<u64> {
+        Some(self.locks().table().ok()?.take_commit_leader()?.0)
     }
 
     /// The same number means the same `serialized_state`. It is 0 while the session is in a transaction or holds something, and
@@ -219,14 +275,12 @@ impl Session {
         serialized_state: &SerializedSession,
     ) -> Result<Session> {
         let catalog = run::catalog(&node, serialized_state.database)?;
-        let database_name = catalog.get(serialized_state.database).map_or("", |database| database.name());
-        let role = serialized_state.roles.authenticated();
-        let role_name = catalog.role_by_oid(role).map(|known| known.name.as_str()).ok_or_else(|| {
-            let message = format!("role with OID {role} does not exist");
-            SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
-        })?;
-        let login = run::login(&node, database_name, role_name)?.checked(database_name, role_name)?;
-        sessions.check_limit(role, role_name, login.connection_limit)?;
+        let (login, database_name, role_name) = check_login(&node, &catalog, serialized_state)?;
+        let role = login.role;
+        // In a planned migration the session may still count on the node that it has left.
+        if serialized_state.transient.is_none() {
+            sessions.check_limit(role, role_name, login.connection_limit)?;
+        }
         let rank = if login.superuser { Rank::Superuser } else { Rank::Other };
         let mut session = Session::new(SessionStart {
             node,
@@ -249,9 +303,23 @@ impl Session {
         for statement in &serialized_state.statements {
             session.statements.put(&statement.name, Arc::new(statement.prepared()?), now());
         }
+        if let Some(transient) = &serialized_state.transient {
+            session.resume_transient(transient)?;
+        }
         // SET reads the session's roles from its `SessionInfo`.
         session.refresh_info()?;
         session.idle();
         Ok(session)
+    }
+
+    fn resume_transient(&mut self, transient: &Transient) -> Result<()> {
+        if let Some(unnamed) = &transient.unnamed {
+            self.statements.put("", Arc::new(unnamed.prepared()?), now());
+        }
+        self.info.sequences.resume(&transient.sequences);
+        let mut activity = self.handle().activity.lock();
+        (activity.backend_start, activity.query_start) = (transient.backend_start, transient.query_start);
+        activity.query.clone_from(&transient.query);
+        Ok(())
     }
 }

@@ -7,12 +7,15 @@ use super::lifecycle::Session;
 use super::run;
 use super::statements::Prepared;
 use crate::Result;
+use crate::exec::access::freshness::Upcoming;
 use crate::exec::access::lock::wait_for_tables;
 use crate::exec::access::newest::{learn_child_tables, may_miss_child_tables};
 use crate::plan::Plan;
 use crate::shared::Phase;
 use crate::syntax::Isolation;
+use crate::types::Datum;
 use futures::future::BoxFuture;
+use std::pin::pin;
 use std::sync::Arc;
 
 impl Session {
@@ -59,7 +62,11 @@ impl Session {
 
     /// Begins the query of a statement: its tables are locked, then it gets its snapshot. A plan that does not fit the catalog
     /// any more, because it waited or because it was made long ago, is rebuilt.
-    pub(super) async fn begin_plan(&mut self, mut prepared: Arc<Prepared>) -> Result<Arc<Prepared>> {
+    pub(super) async fn begin_plan(
+        &mut self,
+        mut prepared: Arc<Prepared>,
+        params: &[Datum],
+    ) -> Result<Arc<Prepared>> {
         if let Some(statement) = &prepared.statement {
             self.enter_as_of(statement)?;
         }
@@ -70,6 +77,9 @@ impl Session {
             let plan = prepared.runs()?;
             if !self.lock_now(plan)? {
                 Box::pin(self.with_context(async |cx| wait_for_tables(cx, plan).await)).await?;
+            }
+            if self.node.db.needs_refresh() && !self.refresh_snapshot(&prepared, params).await? {
+                continue;
             }
             if may_miss_child_tables(plan, &self.node) {
                 self.ensure_handle()?;
@@ -93,6 +103,29 @@ impl Session {
             }
             prepared = Arc::new(fresh?);
         }
+    }
+
+    /// Lets the statement's snapshot see what other nodes have committed. `false`: meanwhile it has come to need locks that are not
+    /// free.
+    fn refresh_snapshot<'a>(
+        &'a mut self,
+        prepared: &'a Prepared,
+        params: &'a [Datum],
+    ) -> BoxFuture<'a, Result<bool>> {
+        Box::pin(async move {
+            self.ensure_handle()?;
+            let (plan, handle) = (prepared.runs()?, self.txn.handle.as_ref().expect("ensured above"));
+            if handle.may_be_stale(&self.node) {
+                // The values of a key may depend on the statement's time, and the settings.
+                self.refresh_info()?;
+                let statement =
+                    prepared.copy.is_none().then_some(Upcoming { plan, params, info: &self.info });
+                let refresh =
+                    self.txn.handle.as_ref().expect("ensured above").refresh_for(&self.node, statement);
+                self.entry.handle.or_interrupt(pin!(refresh)).await??;
+            }
+            self.lock_now(plan)
+        })
     }
 
     /// What a SERIALIZABLE transaction reads keeps its schema until the commit.

@@ -86,7 +86,8 @@ async fn round(node: &Arc<SqlNode>, tables: Vec<Pending>) -> Vec<Pending> {
 
 /// What blocks the migration.
 fn obstacle(node: &SqlNode, catalog: &CatalogSnapshot, table: &TableDescriptor) -> Option<String> {
-    let prepared = node.prepared.list().iter().any(|prepared| prepared.database == table.database);
+    let prepared =
+        node.prepared.list().unwrap_or_default().iter().any(|prepared| prepared.database == table.database);
     if prepared && is_in_use(node, catalog, table) {
         return Some("a prepared transaction may have used it: end those in pg_prepared_xacts".to_owned());
     }
@@ -142,7 +143,7 @@ async fn migrate(node: &Arc<SqlNode>, whole: &TableDescriptor) -> Result<u64> {
     let mut session = Session::of_role(node, &sessions, whole.database, Oid::BOOTSTRAP_ROLE)?;
     let unhurried = ["statement_timeout", "lock_timeout"].map(|name| (name.to_owned(), "0".to_owned()));
     session.apply_startup(&[], &unhurried)?;
-    let info = session.begin_alone(Isolation::ReadCommitted, "migration")?;
+    let info = session.begin_alone(Isolation::ReadCommitted, "migration").await?;
     let done = match session.context(&info) {
         Ok(mut cx) => Box::pin(ddl::migrate(whole.oid, &mut cx)).await,
         Err(error) => Err(error),

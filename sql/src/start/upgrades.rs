@@ -45,7 +45,7 @@ pub(super) async fn commit(
     let mut session = Session::of_role(node, &Arc::new(Sessions::default()), database, Oid::BOOTSTRAP_ROLE)?;
     let timeouts = [("statement_timeout", "0"), ("lock_timeout", LOCK_TIMEOUT)];
     session.apply_startup(&[], &timeouts.map(|(name, value)| (name.to_owned(), value.to_owned())))?;
-    let info = session.begin_alone(Isolation::ReadCommitted, "upgrade")?;
+    let info = session.begin_alone(Isolation::ReadCommitted, "upgrade").await?;
     let done = async { step(&mut session.context(&info)?).await }.await;
     session.end_alone(done).await
 }

@@ -45,6 +45,13 @@ impl Oid {
             || self == Oid::PG_SEQUENCE_LAST_VALUE
             || self.is_of_large_objects()
             || self.controls_jobs()
+            || self == Oid::PG_MOVE_LEADER
+            || self.splits_range()
+    }
+
+    /// Whether the function with this OID is `pg_split_range`.
+    pub fn splits_range(self) -> bool {
+        matches!(self.0, 15_190 | 15_191)
     }
 
     pub const PG_CANCEL_JOB: Oid = Oid(15_010);
@@ -55,6 +62,8 @@ impl Oid {
     pub fn controls_jobs(self) -> bool {
         matches!(self, Oid::PG_CANCEL_JOB | Oid::PG_PAUSE_JOB | Oid::PG_RESUME_JOB)
     }
+
+    pub const PG_MOVE_LEADER: Oid = Oid(15_200);
 
     /// `pg_sequence_last_value(regclass)`, which reads the store.
     pub const PG_SEQUENCE_LAST_VALUE: Oid = Oid(4032);

@@ -45,6 +45,9 @@ pub(crate) struct Options {
     /// Transfers a second instead.
     #[arg(long, conflicts_with = "cpu_percent")]
     rate: Option<NonZeroU32>,
+    /// Sessions and range leaders on all nodes: `--spread=always`, and small ranges.
+    #[arg(long)]
+    spread: bool,
     /// More arguments for `phantomdb start`, e.g. `--memory=4GiB`.
     #[arg(long, value_delimiter = ' ', allow_hyphen_values = true)]
     start_args: Vec<String>,
@@ -95,7 +98,8 @@ fn run(options: &Options, fault: Fault, dir: &Path) -> Result<Report, String> {
             options.hang_seconds
         }),
     };
-    failover::run(&cluster::model(&options.binary, dir, &options.start_args)?, &plan)
+    let arguments = cluster::arguments(&options.start_args, options.spread);
+    failover::run(&cluster::model(&options.binary, dir, &arguments)?, &plan)
 }
 
 fn describe(fault: Fault, report: &Report) -> String {

@@ -43,6 +43,9 @@ pub(crate) struct Options {
     /// The share of a cluster's transactions that only read, with `phantom.read_from = follower`.
     #[arg(long, requires = "nodes", default_value_t = 20, value_parser = clap::value_parser!(u8).range(0..100))]
     follower_percent: u8,
+    /// Sessions and range leaders on all nodes: `--spread=always`, and small ranges.
+    #[arg(long, requires = "nodes")]
+    spread: bool,
     /// More arguments for `phantomdb start` on a cluster's nodes, e.g. `--memory=4GiB`.
     #[arg(long, requires = "nodes", value_delimiter = ' ', allow_hyphen_values = true)]
     start_args: Vec<String>,
@@ -137,7 +140,9 @@ fn site(options: &Options, dir: &Path) -> Result<Site, LaunchError> {
         (Some(url), ..) => Ok(Site::at(url.clone())),
         (None, Some(binary), Some(nodes)) => {
             let network = (!options.partitions.is_empty()).then(|| Network::enter(nodes)).transpose()?;
-            Site::bootstrap(Cluster::new(&cluster::model(binary, dir, &options.start_args)?, nodes, network)?)
+            let model =
+                cluster::model(binary, dir, &cluster::arguments(&options.start_args, options.spread))?;
+            Site::bootstrap(Cluster::new(&model, nodes, network)?)
         }
         (None, binary, _) => Site::start(Node::new(binary.as_deref(), dir)?),
     }

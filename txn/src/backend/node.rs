@@ -1,15 +1,19 @@
-//! The real node, under one lease.
+//! The real node, under the meta leader's lease or a gateway's epoch.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use cluster::{Applied, Leader, Node, Proposal, ProposeError, RangeHandler, Ranges, Route, keys};
+use cluster::{
+    Applied, Descriptor, Gateway, Leader, Lease, Node, Proposal, ProposeError, RangeHandler, Ranges, Route,
+    SplitAt, keys,
+};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, select};
 use storage::Ts;
 use storage::engine::{AnyEngine, RangeId, WriteBatch};
 
 use super::{Backend, Proposed, Rejected};
+use crate::distributed::Role;
 use crate::{Error, Limits, Participant, Result, TxnDb};
 
 impl Backend for Leader {
@@ -43,6 +47,10 @@ impl Backend for Leader {
             .collect()
     }
 
+    fn split_range<'a>(&'a self, parent: &'a Descriptor, at: SplitAt) -> BoxFuture<'a, cluster::Result<()>> {
+        Leader::split_range(self, parent, at).map(|child| child.map(drop)).boxed()
+    }
+
     fn loads_files(&self) -> bool {
         !self.has_network()
     }
@@ -52,37 +60,94 @@ impl Backend for Leader {
     }
 
     fn spawn(&self, job: Box<dyn FnOnce() + Send>) {
-        let spawned = std::thread::Builder::new().name("txn-resolve".into()).spawn(job);
-        if let Err(error) = spawned {
-            // What the job would have moved stays readable where it is, until the next start.
-            tracing::error!(%error, "could not start a thread to resolve a large transaction");
-        }
+        spawn(job);
     }
 
-    /// Holds no thread of a runtime, if there is one.
     fn pause(&self, time: Duration) -> BoxFuture<'static, ()> {
-        async move {
-            match tokio::runtime::Handle::try_current() {
-                Ok(_) => tokio::time::sleep(time).await,
-                Err(_) => std::thread::sleep(time),
-            }
-        }
-        .boxed()
+        pause(time)
     }
 }
 
-/// Nobody waits for a loop that hangs on its disk, once another node may have taken over.
+impl Backend for Gateway {
+    /// The oracle is a round trip away (`TxnDb::issue_ts`).
+    fn next_ts(&self) -> Result<Ts> {
+        Err(Error::NotLeader)
+    }
+
+    fn clock(&self) -> Ts {
+        Gateway::clock(self)
+    }
+
+    fn engine(&self) -> &AnyEngine {
+        Node::engine(self)
+    }
+
+    fn ranges(&self) -> &Ranges {
+        Node::ranges(self)
+    }
+
+    /// The epoch ends before the proposer hears of an unknown outcome, and lets go of its latches.
+    fn propose(&self, route: Route, batch: WriteBatch) -> Proposed {
+        let (gateway, proposal) = (self.clone(), Gateway::propose(self, route, batch));
+        result(async move {
+            let outcome = until_ended(gateway.lease(), proposal).await;
+            if outcome == Err(ProposeError::Unknown) {
+                gateway.end();
+            }
+            outcome
+        })
+    }
+
+    fn loads_files(&self) -> bool {
+        false
+    }
+
+    fn is_over(&self) -> bool {
+        self.lease().is_over()
+    }
+
+    fn spawn(&self, job: Box<dyn FnOnce() + Send>) {
+        spawn(job);
+    }
+
+    fn pause(&self, time: Duration) -> BoxFuture<'static, ()> {
+        pause(time)
+    }
+}
+
+fn spawn(job: Box<dyn FnOnce() + Send>) {
+    let spawned = std::thread::Builder::new().name("txn-resolve".into()).spawn(job);
+    if let Err(error) = spawned {
+        // What the job would have moved stays readable where it is, until the next start.
+        tracing::error!(%error, "could not start a thread to resolve a large transaction");
+    }
+}
+
+/// Holds no thread of a runtime, if there is one.
+fn pause(time: Duration) -> BoxFuture<'static, ()> {
+    async move {
+        match tokio::runtime::Handle::try_current() {
+            Ok(_) => tokio::time::sleep(time).await,
+            Err(_) => std::thread::sleep(time),
+        }
+    }
+    .boxed()
+}
+
 fn within_lease(leader: &Leader, proposal: Proposal) -> Proposed {
     if !leader.has_network() {
         return result(proposal);
     }
     let lease = leader.lease().clone();
-    result(async move {
-        match select(proposal, std::pin::pin!(lease.ended())).await {
-            Either::Left((outcome, _)) => outcome,
-            Either::Right(_) => Err(ProposeError::Unknown),
-        }
-    })
+    result(async move { until_ended(&lease, proposal).await })
+}
+
+/// Nobody waits for a loop that hangs on its disk, once another node may have taken over.
+async fn until_ended(lease: &Lease, proposal: Proposal) -> Result<Applied, ProposeError> {
+    match select(proposal, std::pin::pin!(lease.ended())).await {
+        Either::Left((outcome, _)) => outcome,
+        Either::Right(_) => Err(ProposeError::Unknown),
+    }
 }
 
 /// How a proposal ends, as this crate sees it.
@@ -118,7 +183,9 @@ impl TxnDb {
         let participant = Participant::new(&limits);
         participant.on_lease_gained(leader.lease().floor());
         leader.set_handler(participant.clone());
-        TxnDb::with_backend(Arc::new(leader), participant, limits)
+        let leader = Arc::new(leader);
+        let role = if leader.has_network() { Role::MetaLeader(leader.clone()) } else { Role::Alone };
+        TxnDb::with_role(leader, role, participant, limits)
     }
 
     /// What `new` has made the node's handler: another one that takes its place has to pass everything on to it.

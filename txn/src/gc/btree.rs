@@ -57,6 +57,14 @@ impl BtreeGc {
         self.views.pin(ts)
     }
 
+    pub(crate) fn oldest_view(&self) -> Option<Ts> {
+        self.views.oldest()
+    }
+
+    pub(crate) fn raise_floor(&self, to: Ts) {
+        self.floor.fetch_max(to.0, SeqCst);
+    }
+
     fn has_passed(&self, ts: Ts) -> bool {
         ts.0 < self.floor.load(SeqCst)
     }
@@ -82,7 +90,7 @@ impl TxnDb {
         let safe = {
             let mut history = gc.history.lock();
             history.note(now, self.snapshot_ts(), covered);
-            let held = self.oldest_needed().min(gc.views.oldest().unwrap_or(Ts::MAX));
+            let held = self.oldest_needed().min(gc.oldest_view().unwrap_or(Ts::MAX));
             history.settle(now, self.btree_gc_ttl(), held)
         };
         let Some(safe) = safe else { return Ok(()) };
@@ -131,6 +139,7 @@ impl TxnDb {
     /// As `forget_before`, and in its order.
     async fn forget_btree_before(self: &Arc<Self>, safe: Ts) -> Result<()> {
         let safe = Ts(self.btree_gc.floor.fetch_max(safe.0, SeqCst)).max(safe);
+        self.await_remote_ranges(safe).await?;
         let applied_indexes =
             self.backend.engine().ranges()?.into_iter().flat_map(|(range, state)| [range.0, state.applied]);
         let row: Vec<u8> =
@@ -145,7 +154,7 @@ impl TxnDb {
     pub(super) fn restore_btree_safe_point(&self) -> Result<()> {
         let snapshot = self.backend.snapshot();
         let (safe, applied_indexes) = stored(&snapshot, SAFE_POINT)?;
-        self.btree_gc.floor.fetch_max(safe.0, SeqCst);
+        self.btree_gc.raise_floor(safe);
         for [range, applied] in applied_indexes.as_chunks::<2>().0 {
             if snapshot.state(RangeId(*range))?.is_none_or(|state| state.applied < *applied) {
                 return Ok(());

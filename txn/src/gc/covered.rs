@@ -55,10 +55,11 @@ impl CoveredKeys {
 
     /// Takes over the notes of one commit.
     pub(crate) fn add_all(&self, noted: CoveredKeys) {
-        let mut shard = self.shards[0].0.lock();
-        for (index, covered) in noted.take(|_| true) {
-            shard.entry(index).or_default().add(covered);
-        }
+        noted.take(|_| true).into_iter().for_each(|(index, covered)| self.add(index, covered));
+    }
+
+    pub(crate) fn add(&self, index: Vec<u8>, covered: Covered) {
+        self.shards[0].0.lock().entry(index).or_default().add(covered);
     }
 
     /// What has been noted of some indexes since it was last taken.

@@ -14,16 +14,19 @@ use std::time::Duration;
 use super::{Large, spill_area};
 use crate::bulk::Run;
 use crate::db::off_thread;
-use crate::lock::wait::await_end;
+use crate::distributed::large::RemoteBulkLock;
+use crate::lock::wait::{await_end, within};
 use crate::lock::{LockMode, Modes};
 use crate::participant::RANGE;
-use crate::{Key, Result, Transaction, TxnDb, key};
+use crate::{Key, Result, TxnDb, key};
 
 /// A published run; taken back when dropped.
 pub(crate) struct BulkLock {
     large: Arc<Large>,
     number: u64,
     run: Arc<Run>,
+    /// At a gateway: the one that others meet.
+    remote: Option<RemoteBulkLock>,
 }
 
 impl BulkLock {
@@ -32,7 +35,8 @@ impl BulkLock {
         let mut last_bulk_lock = db.participant.large.last_bulk_lock.lock();
         *last_bulk_lock += 1;
         large.bulk_locks.write().push((*last_bulk_lock, run.clone()));
-        BulkLock { large: large.clone(), number: *last_bulk_lock, run }
+        let remote = RemoteBulkLock::new(db, large, *last_bulk_lock);
+        BulkLock { large: large.clone(), number: *last_bulk_lock, run, remote }
     }
 
     pub(crate) fn run(&self) -> &Run {
@@ -47,17 +51,20 @@ impl BulkLock {
     }
 
     /// Waits for everybody who held one of the keys before the bulk lock.
-    pub(crate) async fn settle(&self, txn: &Transaction, timeout: Option<Duration>) -> Result<()> {
-        let locks = &txn.db.participant.locks;
+    pub(crate) async fn settle(&self, db: &Arc<TxnDb>, timeout: Option<Duration>) -> Result<()> {
+        if let Some(remote) = &self.remote {
+            return within(timeout, &Key::default(), remote.settle(&self.run)).await?;
+        }
+        let (locks, owner) = (&db.participant.locks, self.large.owner);
         let update = Modes::from(LockMode::Update);
-        for key in locks.held_by_others(txn.id, |key| self.run.makes(key)) {
-            for watched in locks.watch(&key, update, txn.id) {
-                await_end(locks, txn.id, &key, watched, timeout).await?;
+        for key in locks.held_by_others(owner, |key| self.run.makes(key)) {
+            for watched in locks.watch(&key, update, owner) {
+                await_end(locks, owner, &key, watched, timeout).await?;
             }
         }
-        for other in txn.db.participant.large.open_but(txn.id) {
-            while let Some(key) = self.shared_with(&txn.db, &other).await? {
-                txn.await_large(&other, &key, update, timeout).await?;
+        for other in db.participant.large.open_but(owner) {
+            while let Some(key) = self.shared_with(db, &other).await? {
+                db.await_large(owner, &other, &key, update, timeout).await?;
             }
         }
         Ok(())

@@ -20,7 +20,7 @@ use storage::engine::{Direction, Span, WriteBatch};
 use super::record::Record;
 use super::{Large, record, resolve, spill, spill_area};
 use crate::buffer::{Expect, Write};
-use crate::commit::{check_required, check_write, close_ts_for_span, validate_reads};
+use crate::commit::{check_required, check_write, validate_reads};
 use crate::db::off_thread;
 use crate::gc::CoveredKeys;
 use crate::injected::Bug;
@@ -35,7 +35,7 @@ use crate::{Isolation, Key, Result, Transaction, TxnDb, key_changes};
 pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     spill::spill(txn).await?;
     let db = txn.db.clone();
-    let large = spill::spill_area_of(txn)?;
+    let large = spill::spill_area_of(txn).await?;
     let _one_at_a_time = db.participant.large_commit.lock().await;
     if !db.participant.injected.has(Bug::LargeUnfenced) {
         fence(&db, &large).await;
@@ -91,6 +91,20 @@ async fn fence(db: &Arc<TxnDb>, large: &Large) {
     }
 }
 
+/// Step 3 at a gateway, for the writes to temporary tables.
+pub(crate) async fn validate_temporary(txn: &Transaction) -> Result<()> {
+    let (db, large) = (txn.db.clone(), spill::spill_area_of(txn).await?);
+    off_thread(move || validate(&db, &large, None).map(drop)).await
+}
+
+/// Only a session's own node has the rows of its temporary tables.
+fn is_validated_here(db: &TxnDb, large: &Large, span: &Span) -> bool {
+    match storage::key::is_unlogged(&span.lo) {
+        true => large.owner.epoch() == db.peers.epoch(),
+        false => !db.peers.is_gateway(),
+    }
+}
+
 /// Step 3. Returns what the writes will cover.
 fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredKeys> {
     let covered = CoveredKeys::default();
@@ -99,7 +113,7 @@ fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredK
     }
     let unresolved = db.participant.large.unresolved(Ts::MAX);
     let snapshot = db.backend.snapshot();
-    for span in large.spans() {
+    for span in large.spans().into_iter().filter(|span| is_validated_here(db, large, span)) {
         let mut committed = OrderedReads::open(&snapshot, &span, Ts::MAX)?;
         // New rows where nothing ever was: each key came once, and nothing can conflict with it.
         if large.only_loads(&span) && committed.is_empty() && !unresolved.iter().any(|l| l.touches(&span)) {
@@ -125,8 +139,8 @@ fn validate(db: &TxnDb, large: &Large, isolation: Option<Ts>) -> Result<CoveredK
 async fn validate_spilled_reads(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
     let reads = large.read_spans().into_iter().map(|span| (spill_area::READS, span));
     let locks = large.lock_spans().into_iter().map(|span| (spill_area::LOCKS, span));
-    for (under, span) in reads.chain(locks) {
-        close_ts_for_span(db, &large.slot, &span, ts).await;
+    for (under, span) in reads.chain(locks).filter(|(_, span)| is_validated_here(db, large, span)) {
+        db.close_span(&span, ts, Some(&large.slot)).await?;
         let (db, large) = (db.clone(), large.clone());
         off_thread(move || check_spilled_reads(&db, &large, under, &span, ts)).await?;
     }

@@ -18,7 +18,7 @@ use crate::buffer::{Buffer, Expect, Position, Write};
 use crate::db::off_thread;
 use crate::participant::RANGE;
 use crate::transaction::Hold;
-use crate::{Key, Result, Transaction, TxnDb, key};
+use crate::{Key, Result, Transaction, TxnDb, distributed, key};
 
 /// Proposals in flight at once.
 const PIPELINE: usize = 4;
@@ -27,7 +27,7 @@ const PIPELINE: usize = 4;
 /// meanwhile miss nothing.
 pub(crate) async fn spill(txn: &mut Transaction) -> Result<()> {
     let db = txn.db.clone();
-    let large = spill_area_of(txn)?;
+    let large = spill_area_of(txn).await?;
     let spilled_locks = Arc::new(txn.spilled_locks());
     let at = {
         let buffer = txn.buffer.read();
@@ -39,6 +39,7 @@ pub(crate) async fn spill(txn: &mut Transaction) -> Result<()> {
         buffer.position()
     };
     large.reaches(Position(at.0 + 1));
+    distributed::large::update(&db, &large);
     let (buffer, moved, own) = (txn.buffer.clone(), spilled_locks.clone(), large.clone());
     let mut files = Files::new(&db, Space::Intent);
     let files = off_thread(move || {
@@ -49,17 +50,25 @@ pub(crate) async fn spill(txn: &mut Transaction) -> Result<()> {
     });
     files.await?.load(RANGE.into(), Some(&large)).await?;
     large.spilled_up_to(txn.buffer.write().spilled());
+    distributed::large::update(&db, &large);
     txn.have_moved(&spilled_locks);
     Ok(())
 }
 
-/// The transaction's spill area, made when it is requested first.
-pub(crate) fn spill_area_of(txn: &Transaction) -> Result<Arc<Large>> {
+/// The transaction's spill area, made when it is requested first. Only the meta leader knows of it as locks, and as rows that
+/// are committed and not resolved: so it gathers all ranges, and gives none away until the spill area is gone.
+pub(crate) async fn spill_area_of(txn: &Transaction) -> Result<Arc<Large>> {
     if let Some(large) = txn.large.get() {
         return Ok(large.clone());
     }
-    let large = Large::new(txn.db.backend.next_ts()?.0, txn.id, txn.tag());
-    txn.db.participant.large.add(large.clone());
+    let large = if txn.db.peers.is_gateway() {
+        Large::new(Box::pin(distributed::large::begin(txn)).await?, txn.id, txn.tag())
+    } else {
+        let _gathered = Box::pin(txn.db.gather()).await?;
+        let large = Large::new(txn.db.backend.next_ts()?.0, txn.id, txn.tag());
+        txn.db.participant.large.add(large.clone());
+        large
+    };
     Ok(txn.large.get_or_init(|| large).clone())
 }
 

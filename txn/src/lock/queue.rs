@@ -99,6 +99,7 @@ impl KeyLock {
 
     /// Takes the transaction's hold back to `to`, and grants what that allows.
     pub(crate) fn release(&mut self, txn: TxnId, to: Modes) {
+        let to = if to.is_none() { to } else { to.within(self.held(txn)) };
         match to.is_none() {
             false => self.hold(txn, to),
             true => self.holders.retain(|(holder, _)| *holder != txn),
@@ -114,6 +115,11 @@ impl KeyLock {
         let waited = queue.len() < before;
         self.grant();
         waited
+    }
+
+    /// Adds to what a transaction holds, whatever others do.
+    pub(crate) fn force(&mut self, txn: TxnId, modes: Modes) {
+        self.hold(txn, self.held(txn).and(modes));
     }
 
     /// What `from` holds is held by `to` from now on.
@@ -247,10 +253,12 @@ mod tests {
     #[test]
     fn who_leaves_the_queue_lets_those_behind_through() {
         let mut lock = KeyLock::default();
-        lock.try_acquire(TxnId(1), Update.into()).unwrap();
+        for mode in [KeyShare, Share, Update] {
+            lock.try_acquire(TxnId(1), mode.into()).unwrap();
+        }
         let gone = wait(&mut lock, 2, Update);
         let mut behind = wait(&mut lock, 3, Share);
-        lock.release(TxnId(1), Share.into());
+        lock.release(TxnId(1), Modes::from(KeyShare).and(Share.into()));
         assert!(behind.try_recv().is_err());
         drop(gone);
         assert!(lock.cancel(TxnId(2)));

@@ -14,11 +14,13 @@
 //! count rises before the holders are looked at, and a release reads it after it has changed the shard: one of the two sees the
 //! other.
 
+mod foreign;
+
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::SeqCst};
 
 use parking_lot::{Mutex, RwLock};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::sync::oneshot;
 
 use super::object::LockObject;
@@ -36,11 +38,11 @@ type Shard = Mutex<FxHashMap<Key, KeyLock>>;
 /// may be in its next transaction, under the same id. Called under the graph's lock.
 pub(crate) type IsPending = Box<dyn Fn() -> bool + Send + Sync>;
 
-/// What a transaction waits for.
+/// What a transaction waits for, and the number of the wait.
 enum WaitOn {
-    Key(Key),
+    Key(Key, u64),
     /// The end of a large transaction, or of a hold that is watched.
-    Txn(TxnId, IsPending),
+    Txn(TxnId, IsPending, u64),
 }
 
 /// A lock of an object, or the wait for a row, as reports show it.
@@ -69,6 +71,9 @@ pub(crate) struct LockTable {
     /// ACCESS EXCLUSIVE locks that are held or requested: while there is none, a reader that ends with its statement needs no
     /// lock of its table.
     exclusions: AtomicUsize,
+    /// Those of them that belong to other nodes.
+    foreign_exclusions: Mutex<FxHashSet<(TxnId, Key)>>,
+    waits_begun: AtomicU64,
     watches: Mutex<Vec<Watch>>,
     /// Watches that are open or about to be: while there is none, a release looks for none.
     watching: AtomicUsize,
@@ -107,6 +112,8 @@ impl LockTable {
             graph: Mutex::default(),
             sessions: RwLock::default(),
             exclusions: AtomicUsize::new(0),
+            foreign_exclusions: Mutex::default(),
+            waits_begun: AtomicU64::new(0),
             watches: Mutex::default(),
             watching: AtomicUsize::new(0),
         }
@@ -154,7 +161,7 @@ impl LockTable {
             lock.enqueue(txn, mode, grant);
             granted
         };
-        graph.insert(txn, WaitOn::Key(key.clone()));
+        graph.insert(txn, WaitOn::Key(key.clone(), self.waits_begun.fetch_add(1, SeqCst)));
         if let Some(cycle) = self.find_deadlock(&graph, txn) {
             graph.remove(&txn);
             self.change(key, |lock| lock.cancel(txn));
@@ -166,7 +173,7 @@ impl LockTable {
     /// Notes that `txn` waits for the end of `on`; fails if that closes a cycle.
     pub(crate) fn begin_wait(&self, txn: TxnId, on: TxnId, is_pending: IsPending) -> Result<()> {
         let mut graph = self.graph.lock();
-        graph.insert(txn, WaitOn::Txn(on, is_pending));
+        graph.insert(txn, WaitOn::Txn(on, is_pending, self.waits_begun.fetch_add(1, SeqCst)));
         if let Some(cycle) = self.find_deadlock(&graph, txn) {
             graph.remove(&txn);
             return Err(Error::Deadlock { cycle });
@@ -192,6 +199,9 @@ impl LockTable {
     /// Takes a lock back to the modes `to`.
     pub(crate) fn release(&self, txn: TxnId, key: &Key, to: Modes) {
         self.change(key, |lock| lock.release(txn, to));
+        if self.has_exclusions() && LockObject::of_key(key).is_some() {
+            self.end_foreign_exclusion(txn, key, to);
+        }
         if self.watching.load(SeqCst) > 0 {
             self.notify_watchers(txn, key, to);
         }
@@ -303,7 +313,7 @@ impl LockTable {
             let soft =
                 edges.rfind(|(waiter, next)| !self.blockers(graph, *waiter, Edges::Hard).contains(next));
             if let Some((waiter, _)) = soft
-                && let Some(WaitOn::Key(key)) = graph.get(&waiter)
+                && let Some(WaitOn::Key(key, _)) = graph.get(&waiter)
             {
                 self.change(key, |lock| lock.skip_queue(waiter));
             }
@@ -333,9 +343,9 @@ impl LockTable {
 
     fn blockers(&self, graph: &FxHashMap<TxnId, WaitOn>, txn: TxnId, edges: Edges) -> Vec<TxnId> {
         match graph.get(&txn) {
-            Some(WaitOn::Txn(on, is_pending)) if is_pending() => vec![*on],
+            Some(WaitOn::Txn(on, is_pending, _)) if is_pending() => vec![*on],
             None | Some(WaitOn::Txn(..)) => vec![],
-            Some(WaitOn::Key(key)) => {
+            Some(WaitOn::Key(key, _)) => {
                 self.shard(key).lock().get(key).map_or(vec![], |lock| lock.blockers(txn, edges))
             }
         }
@@ -347,7 +357,7 @@ impl LockTable {
         let edge = |at: usize| {
             let holder = members[(at + 1) % members.len()];
             let (key, mode) = match graph.get(&members[at]) {
-                Some(WaitOn::Key(key)) => (key.clone(), self.wanted(members[at], key)),
+                Some(WaitOn::Key(key, _)) => (key.clone(), self.wanted(members[at], key).of_table().last()),
                 _ => (Key::default(), None),
             };
             DeadlockEdge { waiter: number(&members[at]), holder: number(&holder), owner: holder.0, key, mode }
@@ -355,12 +365,12 @@ impl LockTable {
         (0..members.len()).map(edge).collect()
     }
 
-    /// The table mode that somebody waits for.
-    fn wanted(&self, txn: TxnId, key: &Key) -> Option<TableMode> {
-        let shard = self.shard(key).lock();
-        let lock = shard.get(key)?;
-        let (_, wanted) = lock.waiting().find(|(waiter, _)| *waiter == txn)?;
-        wanted.without(lock.held(txn)).of_table().last()
+    /// The modes that somebody waits for, beyond those that it holds.
+    fn wanted(&self, txn: TxnId, key: &Key) -> Modes {
+        let of = |lock: &KeyLock| {
+            Some(lock.waiting().find(|(waiter, _)| *waiter == txn)?.1.without(lock.held(txn)))
+        };
+        self.shard(key).lock().get(key).and_then(of).unwrap_or_default()
     }
 
     /// The number of an owner's session.
@@ -403,7 +413,7 @@ impl LockTable {
             }
         }
         for (txn, on) in graph.iter() {
-            if !matches!(on, WaitOn::Key(key) if LockObject::of_key(key).is_some())
+            if !matches!(on, WaitOn::Key(key, _) if LockObject::of_key(key).is_some())
                 && let Some(holder) = self.blockers(&graph, *txn, Edges::All).first()
             {
                 entries.push(entry(*txn, LockedThing::Owner(holder.0), false));

@@ -50,6 +50,13 @@ impl Changes {
         self.all.0.note(ts);
     }
 
+    /// At or above every version of an index that has been applied.
+    pub(crate) fn newest(&self, coverage: Coverage) -> Ts {
+        let Coverage::Index(prefix) = coverage else { return Ts::MAX };
+        let index = &self.indexes[key::shard_of(prefix, INDEXES)].0;
+        Ts(index.newest.load(SeqCst).max(self.all.0.newest.load(SeqCst)))
+    }
+
     /// The stamp of a view at `ts`; `None` when something newer has been applied.
     pub(crate) fn stamp(&self, coverage: Coverage, ts: Ts) -> Option<Stamp> {
         let Coverage::Index(prefix) = coverage else { return None };

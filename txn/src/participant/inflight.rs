@@ -9,6 +9,9 @@
 //! `S` therefore needs to wait only for a slot that is stamped at or below `S`; while stamping it spins. The wait ends when the
 //! commit is applied or aborted.
 //!
+//! On a gateway the timestamp comes from another node. While it is *requested*, a reader waits, unless its snapshot is one that
+//! the node had before the request. That wait ends with the timestamp, if it lies above the snapshot.
+//!
 //! A stamped commit may wait for another commit of a key that it depends on, only if that one is stamped
 //! below it: the waits run from larger to smaller timestamps, so they cannot form a cycle either.
 //!
@@ -32,28 +35,60 @@ const INDEXES: usize = 256;
 
 const LATCHING: u64 = 0;
 const STAMPING: u64 = 1;
+const REQUESTED: u64 = 2;
 
 /// One commit in progress.
 pub(crate) struct CommitSlot {
     stamp: AtomicU64,
     /// Its versions come one after the other: none of them counts before all are there.
     divided: AtomicBool,
+    /// Another node coordinates it.
+    is_foreign: bool,
+    /// A timestamp that is requested will lie above this one.
+    above: AtomicU64,
     done: AtomicBool,
     ended: Notify,
 }
 
 impl CommitSlot {
     pub(crate) fn new() -> Arc<CommitSlot> {
+        CommitSlot::of(false)
+    }
+
+    /// Of another node's commit, which may have more parts than this node sees.
+    pub(crate) fn foreign() -> Arc<CommitSlot> {
+        CommitSlot::of(true)
+    }
+
+    fn of(is_foreign: bool) -> Arc<CommitSlot> {
         Arc::new(CommitSlot {
             stamp: AtomicU64::new(LATCHING),
-            divided: AtomicBool::new(false),
+            divided: AtomicBool::new(is_foreign),
+            is_foreign,
+            above: AtomicU64::new(0),
             done: AtomicBool::new(false),
             ended: Notify::new(),
         })
     }
 
+    pub(crate) fn is_foreign(&self) -> bool {
+        self.is_foreign
+    }
+
+    /// Must be called before the request for a timestamp leaves; `issued` is any that the oracle has issued.
+    pub(crate) fn request_stamp(&self, issued: Ts) {
+        self.above.store(issued.0, SeqCst);
+        self.stamp.store(REQUESTED, SeqCst);
+    }
+
+    /// The requested timestamp has come.
+    pub(crate) fn stamp_requested(&self, ts: Ts) {
+        self.stamp(ts);
+        self.ended.notify_waiters();
+    }
+
     pub(crate) fn stamp(&self, ts: Ts) {
-        debug_assert!(ts.0 > STAMPING, "the oracle starts far above");
+        debug_assert!(ts.0 > REQUESTED, "the oracle starts far above");
         self.stamp.store(ts.0, SeqCst);
     }
 
@@ -85,12 +120,12 @@ impl CommitSlot {
         self.divided.store(false, SeqCst);
     }
 
-    /// The commit's timestamp; `None` if it will be taken in the future.
+    /// The commit's timestamp; `None` if it will be taken in the future, or is requested.
     pub(crate) fn ts(&self) -> Option<Ts> {
         let mut spins = 0u32;
         loop {
             match self.stamp.load(SeqCst) {
-                LATCHING => return None,
+                LATCHING | REQUESTED => return None,
                 STAMPING if spins < 100 => spin_loop(),
                 STAMPING => yield_now(),
                 ts => return Some(Ts(ts)),
@@ -102,7 +137,12 @@ impl CommitSlot {
     /// Whether a reader at `ts` has to know how this commit ends.
     pub(crate) fn matters_at(&self, ts: Ts) -> bool {
         // An ended commit may keep the latch of a key that it did not write for a moment longer.
-        self.ts().is_some_and(|stamp| stamp <= ts) && !self.is_done()
+        let may_lie_below = match self.stamp.load(SeqCst) {
+            LATCHING => false,
+            REQUESTED => self.above.load(SeqCst) < ts.0,
+            _ => self.ts().is_some_and(|stamp| stamp <= ts),
+        };
+        may_lie_below && !self.is_done()
     }
 
     /// Marks the commit as applied or aborted and wakes its waiters.
@@ -118,11 +158,21 @@ impl CommitSlot {
 
     /// Returns when the commit is applied or aborted.
     pub(crate) async fn ended(&self) {
-        let ended = self.ended.notified();
-        futures::pin_mut!(ended);
-        ended.as_mut().enable();
-        if !self.done.load(SeqCst) {
-            ended.await;
+        self.wait_while(|| !self.is_done()).await;
+    }
+
+    /// Returns when the commit no longer matters at `ts`.
+    pub(crate) async fn passed(&self, ts: Ts) {
+        self.wait_while(|| self.matters_at(ts)).await;
+    }
+
+    async fn wait_while(&self, waits: impl Fn() -> bool) {
+        loop {
+            let changed = self.ended.notified();
+            if !waits() {
+                return;
+            }
+            changed.await;
         }
     }
 }
@@ -233,18 +283,23 @@ impl InFlight {
 
     /// All commits that hold a latch in `span`.
     pub(crate) fn slots_in(&self, span: &Span, coverage: Coverage) -> Vec<Arc<CommitSlot>> {
-        let mut slots: Vec<Arc<CommitSlot>> = Vec::new();
         if let Coverage::Index(prefix) = coverage
             && self.indexes[key::shard_of(prefix, INDEXES)].0.load(SeqCst) == 0
         {
-            return slots;
+            return Vec::new();
         }
+        self.slots_where(|key| span.contains(key))
+    }
+
+    /// All commits that hold the latch of such a key. Walks all shards.
+    pub(crate) fn slots_where(&self, wanted: impl Fn(&[u8]) -> bool) -> Vec<Arc<CommitSlot>> {
+        let mut slots: Vec<Arc<CommitSlot>> = Vec::new();
         for Padded(shard) in &self.shards {
             if shard.entries.load(SeqCst) == 0 {
                 continue;
             }
             for (key, entry) in shard.keys.lock().iter() {
-                if span.contains(key) && !slots.iter().any(|slot| Arc::ptr_eq(slot, &entry.slot)) {
+                if wanted(key) && !slots.iter().any(|slot| Arc::ptr_eq(slot, &entry.slot)) {
                     slots.push(entry.slot.clone());
                 }
             }
@@ -305,6 +360,22 @@ impl<'a> Latches<'a> {
             }
         }
         latches
+    }
+
+    /// As `acquire`; `None`: another commit has one of the keys.
+    pub(crate) fn try_acquire(
+        map: &'a InFlight,
+        slot: Arc<CommitSlot>,
+        keys: &'a [Key],
+    ) -> Option<Latches<'a>> {
+        let mut latches = Latches { map, slot, keys, touched: 0, retained: false };
+        for key in keys {
+            latches.touched += 1;
+            if map.latch(key, &latches.slot).is_some() {
+                return None;
+            }
+        }
+        Some(latches)
     }
 
     pub(crate) fn keep(mut self) {

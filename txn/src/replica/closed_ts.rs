@@ -3,7 +3,6 @@
 use storage::Ts;
 use storage::engine::{ApplyState, Engine as _, RangeId, Span};
 
-use crate::key::Coverage;
 use crate::{Result, TxnDb};
 
 /// A snapshot that is complete on every node that has applied its logs up to the applied indexes.
@@ -32,21 +31,12 @@ impl TxnDb {
     /// `None`: a large transaction at or below it is still being moved. Its versions and the removal of its spill area are in
     /// the logs of different ranges, which a follower applies in any order.
     pub async fn close_timestamp(&self, ts: Ts) -> Result<Option<ClosedTimestamp>> {
-        let everything = Span { lo: vec![], hi: vec![] };
-        loop {
-            let commits = self.participant.close_ts_for_span(&everything, Coverage::All, ts);
-            if commits.is_empty() {
-                break;
-            }
-            for commit in commits {
-                self.await_commit(&commit).await;
-            }
-        }
+        self.close_span(&Span { lo: vec![], hi: vec![] }, ts, None).await?;
         // Before the applied indexes: what has left the list is within them.
         if !self.participant.large.unresolved(ts).is_empty() {
             return Ok(None);
         }
         let applied_indexes = self.backend.engine().ranges()?;
-        Ok(Some(ClosedTimestamp { ts, applied_indexes, horizon: self.backend.next_ts()? }))
+        Ok(Some(ClosedTimestamp { ts, applied_indexes, horizon: self.issue_ts().await? }))
     }
 }

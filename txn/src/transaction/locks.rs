@@ -7,11 +7,12 @@ use bytes::Bytes;
 use storage::Ts;
 
 use super::required::Require;
-use crate::large::Large;
+use crate::key::Key;
 use crate::lock::Modes;
+use crate::lock::acquire::Grant;
 use crate::lock::object::LockObject;
-use crate::lock::wait::{Request, Waiting, within};
-use crate::{Error, Key, LockMode, Result, TableMode, Transaction, TxnDb, WaitPolicy};
+use crate::participant::cache::Newest;
+use crate::{Error, LockMode, Result, TableMode, Transaction, TxnDb, WaitPolicy};
 
 /// A lock that was taken, in the order of taking.
 pub(crate) struct HeldLock {
@@ -67,14 +68,14 @@ impl Transaction {
         self.spill_if_needed().await?;
         let seen_at = self.statement_ts();
         match self.hold(key, mode, wait).await? {
-            false => Ok(Locked::SKIPPED),
-            true if !self.may_have_written(key) && self.db.is_unchanged(key, seen_at) => {
+            None => Ok(Locked::SKIPPED),
+            Some(None) if !self.may_have_written(key) && self.db.is_unchanged(key, seen_at) => {
                 let require =
                     if mode == LockMode::KeyShare { Require::Alive } else { Require::Unchanged(seen_at) };
                 self.locks.last_mut().expect("just taken").require = Some(require);
                 Ok(Locked { newest: None, ts: seen_at, changed_since_snapshot: false, skipped: false })
             }
-            true => self.look_at_locked(key, mode).await,
+            Some(sent) => self.look_at_locked(key, mode, sent).await,
         }
     }
 
@@ -83,11 +84,18 @@ impl Transaction {
     pub async fn lock_if_absent(&mut self, key: &Key, timeout: Option<Duration>) -> Result<Option<Bytes>> {
         self.spill_if_needed().await?;
         let (held, wait) = (self.locks.len(), WaitPolicy::Wait { timeout });
-        let mut row = self.get_latest(key).await?;
+        let own = self.written(key).await?.map(|own| own.row);
+        let mut row = match &own {
+            Some(row) => row.clone(),
+            None => self.db.guess_newest(key).await?.row,
+        };
         loop {
             let mode = if row.is_some() { LockMode::KeyShare } else { LockMode::Update };
-            self.hold(key, mode, wait).await?;
-            row = self.get_latest(key).await?;
+            row = match (self.hold(key, mode, wait).await?.flatten(), &own) {
+                (_, Some(row)) => row.clone(),
+                (Some(sent), None) => sent.row,
+                (None, None) => self.db.read_newest(key).await?.row,
+            };
             if row.is_none() && mode == LockMode::Update {
                 return Ok(None);
             }
@@ -100,14 +108,17 @@ impl Transaction {
 
     async fn lock_one(&mut self, key: &Key, mode: LockMode, wait: WaitPolicy) -> Result<Locked> {
         match self.hold(key, mode, wait).await? {
-            false => Ok(Locked::SKIPPED),
-            true => self.look_at_locked(key, mode).await,
+            None => Ok(Locked::SKIPPED),
+            Some(sent) => self.look_at_locked(key, mode, sent).await,
         }
     }
 
-    /// The newest version of the row that was locked last.
-    async fn look_at_locked(&mut self, key: &Key, mode: LockMode) -> Result<Locked> {
-        let newest = self.db.read_newest(key).await?;
+    /// The newest version of the row that was locked last, which its leader may have `sent` with the lock.
+    async fn look_at_locked(&mut self, key: &Key, mode: LockMode, sent: Option<Newest>) -> Result<Locked> {
+        let newest = match sent {
+            Some(newest) => newest,
+            None => self.db.read_newest(key).await?,
+        };
         let changed = newest.ts > self.statement_ts();
         let alive = mode == LockMode::KeyShare && newest.row.is_some();
         let require = if alive { Require::Alive } else { Require::Unchanged(newest.ts) };
@@ -125,33 +136,19 @@ impl Transaction {
                 || self.large.get().is_some_and(|large| large.covers(key)))
     }
 
-    /// Locks a key without a look at it; `false`: it is to be skipped.
-    ///
-    /// The spill areas of open large transactions are locks too. A lock that conflicts with one is released before the wait:
-    /// the other one may want to have it.
-    pub(crate) async fn hold(&mut self, key: &Key, mode: LockMode, wait: WaitPolicy) -> Result<bool> {
+    /// Locks a key without a look at it; `None`: it is to be skipped. Another node sends the newest version along.
+    pub(crate) async fn hold(
+        &mut self,
+        key: &Key,
+        mode: LockMode,
+        wait: WaitPolicy,
+    ) -> Result<Option<Option<Newest>>> {
         self.gc_pin();
-        loop {
-            let Some(before) = self.request(key, mode.into()).acquire(wait).await? else { return Ok(false) };
-            let holder = match self.large_holder(key, mode.into()) {
-                Ok(None) => {
-                    self.locks.push(HeldLock { key: key.clone(), require: None, before, _exclusion: None });
-                    return Ok(true);
-                }
-                found => {
-                    self.db.participant.locks.release(self.id, key, before);
-                    found?.expect("not free")
-                }
-            };
-            match wait {
-                WaitPolicy::Skip => return Ok(false),
-                WaitPolicy::NoWait => return Err(Error::LockNotAvailable { key: key.clone() }),
-                WaitPolicy::Wait { timeout } => {
-                    self.db.participant.metrics.lock_waits.add(1);
-                    self.await_large(&holder, key, mode.into(), timeout).await?;
-                }
-            }
-        }
+        let Some(Grant { before, newest }) = self.db.acquire(self.id, key, mode.into(), wait).await? else {
+            return Ok(None);
+        };
+        self.locks.push(HeldLock { key: key.clone(), require: None, before, _exclusion: None });
+        Ok(Some(newest))
     }
 
     /// Locks a table until the transaction ends or goes back to a savepoint before this call. Under
@@ -159,7 +156,7 @@ impl Transaction {
     pub async fn lock_table(&mut self, table: LockObject, mode: TableMode, wait: WaitPolicy) -> Result<()> {
         let key = table.key();
         let exclusion = (mode == TableMode::AccessExclusive).then(|| Exclusion::new(&self.db));
-        if let Some(before) = self.request(&key, mode.into()).acquire(wait).await?
+        if let Some(Grant { before, .. }) = self.db.acquire(self.id, &key, mode.into(), wait).await?
             && !before.contains(mode.into())
         {
             self.locks.push(HeldLock { key, require: None, before, _exclusion: exclusion });
@@ -167,54 +164,32 @@ impl Transaction {
         Ok(())
     }
 
-    /// As `lock_table`, for callers that cannot wait; `false`: another holder conflicts.
+    /// As `lock_table`, for callers that cannot wait; `false`: another holder conflicts, or other nodes have to be asked.
     pub fn try_lock_table(&mut self, table: LockObject, mode: TableMode) -> bool {
         let key = table.key();
         let exclusion = (mode == TableMode::AccessExclusive).then(|| Exclusion::new(&self.db));
-        let granted = self.db.participant.locks.try_acquire(self.id, &key, mode.into());
-        let Some(before) = granted.map(|granted| granted.before) else { return false };
+        let Some(before) = self.db.try_acquire(self.id, table, &key, mode.into()) else { return false };
         if !before.contains(mode.into()) {
             self.locks.push(HeldLock { key, require: None, before, _exclusion: exclusion });
         }
         true
     }
 
-    pub(super) fn request<'a>(&'a self, key: &'a Key, mode: Modes) -> Request<'a> {
-        let participant = &self.db.participant;
-        Request { table: &participant.locks, metrics: &participant.metrics, txn: self.id, key, mode }
-    }
-
-    /// Waits for as long as a large transaction holds a key in a mode that conflicts with `modes`.
-    pub(crate) async fn await_large(
-        &self,
-        large: &Arc<Large>,
-        key: &Key,
-        modes: Modes,
-        timeout: Option<Duration>,
-    ) -> Result<()> {
-        let still_holds = large.still_holds();
-        let _waiting =
-            Waiting::begin(&self.db.participant.locks, self.id, large.owner, Box::new(still_holds.clone()))?;
-        let blocking =
-            || -> Result<bool> { Ok(still_holds() && large.held(&self.db, key)?.conflicts(modes)) };
-        within(timeout, key, large.let_go(blocking)).await?
-    }
-
-    fn large_holder(&self, key: &Key, modes: Modes) -> Result<Option<Arc<Large>>> {
-        for large in self.db.participant.large.open_but(self.id) {
-            if large.held(&self.db, key)?.conflicts(modes) {
-                return Ok(Some(large));
-            }
-        }
-        Ok(None)
-    }
-
     /// Releases the locks from the `from`th on, newest first.
     pub(super) fn release_locks(&mut self, from: usize) {
-        while self.locks.len() > from {
-            let held = self.locks.pop().expect("longer than `from`");
-            self.db.participant.locks.release(self.id, &held.key, held.before);
+        if self.locks.len() > from {
+            let keys = self.locks[from..].iter().rev().map(|held| (&held.key, held.before));
+            self.db.release(self.id, keys, self.session.as_deref());
+            self.locks.truncate(from);
         }
+    }
+
+    /// Takes over a lock that a gateway's session still holds.
+    pub(crate) fn adopt_lock(&mut self, key: Key, modes: Modes, require: Option<Require>) {
+        let exclusive = modes.contains(TableMode::AccessExclusive.into());
+        let exclusion = exclusive.then(|| Exclusion::new(&self.db));
+        self.db.participant.locks.force(self.id, &key, modes);
+        self.locks.push(HeldLock { key, require, before: Modes::NONE, _exclusion: exclusion });
     }
 
     /// Takes a lock again that was held before a restart. `false`: another holder conflicts.

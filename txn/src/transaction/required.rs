@@ -107,7 +107,7 @@ impl Transaction {
         let (db, since) = (&self.db, self.statement_ts());
         let (keys, spans) = reads.all();
         for key in keys {
-            if !db.is_unchanged(&key, since) && db.read_newest(&key).await?.ts > since {
+            if !db.is_unchanged(&key, since) && db.guess_newest(&key).await?.ts > since {
                 return Err(Error::ReadConflict { key });
             }
         }

@@ -92,10 +92,8 @@ impl Transaction {
         for savepoint in &mut self.savepoints {
             savepoint.locks -= spilled_locks.goes[..savepoint.locks].iter().filter(|goes| **goes).count();
         }
-        let locks = &self.db.participant.locks;
-        for (held, _) in self.locks.iter().zip(&spilled_locks.goes).rev().filter(|(_, goes)| **goes) {
-            locks.release(self.id, &held.key, held.before);
-        }
+        let moved = self.locks.iter().zip(&spilled_locks.goes).rev().filter(|(_, goes)| **goes);
+        self.db.release(self.id, moved.map(|(held, _)| (&held.key, held.before)), None);
         let mut goes = spilled_locks.goes.iter();
         self.locks.retain(|_| goes.next() != Some(&true));
     }

@@ -2,7 +2,7 @@
 
 use super::SessionInfo;
 use crate::catalog::TableDescriptor;
-use crate::shared::{ExportedSnapshot, Exports, RunningXid, XidSnapshot, Xids};
+use crate::shared::{ExportedSnapshot, Exports, RunningXid, XidSnapshot, XidStatus, Xids};
 use crate::syntax::Isolation;
 use crate::types::Datum;
 use crate::types::transaction::SnapshotParts;
@@ -22,6 +22,8 @@ pub struct TxnIdentity {
     number: AtomicU64,
     /// How many transactions had ended when the statement's snapshot was taken.
     ended: AtomicU64,
+    /// The node's snapshot at that moment.
+    statement_ts: AtomicU64,
     /// The transaction's current role.
     role: AtomicU32,
 }
@@ -71,17 +73,37 @@ impl TxnIdentity {
     }
 
     /// A statement is about to take its snapshot, when so many transactions have ended.
-    pub fn begin_statement(&self, ended: u64) {
+    pub fn begin_statement(&self, ended: u64, ts: Ts) {
+        self.statement_ts.store(ts.0, Ordering::Relaxed);
         self.ended.store(ended, Ordering::Relaxed);
     }
 
     /// The transaction id, assigned on first use.
     pub fn xid(&self, session: &SessionInfo) -> Result<u64> {
         let node = session.node.as_ref().ok_or_else(|| SqlError::internal("a transaction without a node"))?;
-        self.assign(&node.xids)
+        let mut state = self.state.lock();
+        match &state.xid {
+            Some(assigned) if !assigned.is_provisional => Ok(assigned.xid),
+            _ => {
+                let shown = node.xids.assign_shown()?;
+                let xid = shown.xid;
+                // Rows that have spilled keep the provisional id, and nobody sees them unless they commit.
+                state
+                    .xid
+                    .replace(shown)
+                    .into_iter()
+                    .for_each(|provisional| provisional.ends(XidStatus::Committed));
+                Ok(xid)
+            }
+        }
     }
 
-    /// As `xid`.
+    /// As `xid`, for a transaction that has one.
+    pub fn xid_if_assigned(&self, session: &SessionInfo) -> Result<Option<u64>> {
+        self.assigned_xid().map(|_| self.xid(session)).transpose()
+    }
+
+    /// The id for the tag of the transaction's rows. On a gateway, `xid` may still replace it.
     pub fn assign(&self, xids: &Arc<Xids>) -> Result<u64> {
         let mut state = self.state.lock();
         if let Some(assigned) = &state.xid {
@@ -103,10 +125,12 @@ impl TxnIdentity {
     /// The transactions that the statement's snapshot sees.
     pub fn xids(&self, session: &SessionInfo) -> Result<SnapshotParts> {
         let node = session.node.as_ref().ok_or_else(|| SqlError::internal("a snapshot without a node"))?;
-        let cached = self.state.lock().sees.clone();
-        let sees = match cached {
-            Some(sees) => sees,
-            None => node.xids.seen_since(self.ended.load(Ordering::Relaxed))?,
+        let mut state = self.state.lock();
+        let sees = match (state.sees.clone(), node.peers.all(), state.snapshot) {
+            (Some(sees), ..) => sees,
+            (None, None, _) => node.xids.seen_since(self.ended.load(Ordering::Relaxed))?,
+            (None, Some(all), Some(ts)) => state.sees.insert(all.xid_snapshot(ts)?).clone(),
+            (None, Some(all), None) => all.xid_snapshot(Ts(self.statement_ts.load(Ordering::Relaxed)))?,
         };
         Ok(SnapshotParts { oldest: sees.oldest, next: sees.next, running: sees.running })
     }

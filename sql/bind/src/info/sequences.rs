@@ -2,6 +2,7 @@
 
 use crate::Oid;
 use crate::shared::SequenceState;
+use serde::{Deserialize, Serialize};
 
 /// The values that `nextval` gave to this session.
 #[derive(Debug, Default)]
@@ -17,7 +18,25 @@ struct SequenceValues {
     unstored: Vec<(Oid, SequenceState)>,
 }
 
+/// What an idle session takes along to another node.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct SerializedSequences {
+    current: Vec<(Oid, i64)>,
+    last: Option<Oid>,
+}
+
 impl SessionSequences {
+    pub fn serialize(&self) -> SerializedSequences {
+        let values = self.0.lock();
+        let current = values.by_sequence.iter().map(|(sequence, value)| (*sequence, *value)).collect();
+        SerializedSequences { current, last: values.last }
+    }
+
+    pub fn resume(&self, serialized: &SerializedSequences) {
+        let mut values = self.0.lock();
+        (values.by_sequence, values.last) = (serialized.current.iter().copied().collect(), serialized.last);
+    }
+
     pub fn record(&self, sequence: Oid, value: i64) {
         let mut values = self.0.lock();
         values.by_sequence.insert(sequence, value);

@@ -2,17 +2,26 @@
 
 use super::SessionInfo;
 use crate::Oid;
-use crate::shared::stats::{RelationCounters, RelationKind, StatementCounters, StatementKey};
+use crate::shared::stats::{RelationCounters, RelationKind, StatementCounters, StatementKey, StatsCounters};
 use crate::syntax::normal::{Normal, Parameters};
 use std::sync::Arc;
 
 impl SessionInfo {
     /// The counters of a relation in the session's database. `None` in the internal session.
     pub fn relation_counters(&self, relation: Oid, kind: RelationKind) -> Option<Arc<RelationCounters>> {
+        self.relation_counters_in(&self.node.as_ref()?.stats, relation, kind)
+    }
+
+    pub(crate) fn relation_counters_in(
+        &self,
+        stats: &StatsCounters,
+        relation: Oid,
+        kind: RelationKind,
+    ) -> Option<Arc<RelationCounters>> {
         let node = self.node.as_ref()?;
         // The session's own catalog may be older than a relation.
         let newest = node.catalog.snapshot(self.database)?;
-        let database = node.stats.database(self.database, &node.catalog);
+        let database = stats.database(self.database, &node.catalog);
         Some(database.relation(relation, kind, |oid| newest.get(oid).is_some()))
     }
 

@@ -9,12 +9,12 @@ use crate::shared::activity::{Activity, BackendState, Peer};
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
 
-/// All sessions of the node that have published their identity, by process id.
-fn sessions(cx: &CatalogCx<'_>) -> Vec<(i32, Activity)> {
-    let mut sessions = cx.session.sessions.activity();
+/// All sessions that have published their identity, by process id.
+fn sessions(cx: &CatalogCx<'_>) -> Result<Vec<(i32, Activity)>> {
+    let mut sessions = cx.session.sessions.all_activity()?;
     sessions.retain(|(_, a)| a.database != Oid::NONE);
     sessions.sort_unstable_by_key(|(pid, _)| *pid);
-    sessions
+    Ok(sessions)
 }
 
 /// A session's activity is visible to its own role and to roles that may read all statistics.
@@ -75,7 +75,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             hidden(name("client backend")),
         ]
     };
-    Ok(sessions(cx).into_iter().map(row).collect())
+    Ok(sessions(cx)?.into_iter().map(row).collect())
 }
 
 const INET: Oid = Oid(869);
@@ -83,12 +83,12 @@ const INET: Oid = Oid(869);
 /// `pg_stat_gssapi`: no connection uses GSSAPI.
 pub(super) fn gssapi(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |(pid, _)| vec![Datum::Int4(pid), flag(false), Datum::Null, flag(false)];
-    Ok(sessions(cx).into_iter().map(row).collect())
+    Ok(sessions(cx)?.into_iter().map(row).collect())
 }
 
 /// `pg_stat_ssl`: whether a connection is encrypted; its certificate and cipher are not kept.
 pub(super) fn ssl(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row =
         |(pid, a): (i32, Activity)| named(view, &[("pid", Datum::Int4(pid)), ("ssl", flag(a.is_encrypted))]);
-    Ok(sessions(cx).into_iter().map(row).collect())
+    Ok(sessions(cx)?.into_iter().map(row).collect())
 }

@@ -42,7 +42,7 @@ pub(super) fn schedules(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<R
         ];
         named(view, &known)
     };
-    Ok(backups(cx).map_or_else(Vec::new, |backups| backups.schedules()).iter().map(row).collect())
+    Ok(backups(cx).map_or_else(|| Ok(vec![]), Backups::schedules)?.iter().map(row).collect())
 }
 
 pub(super) fn progress(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
@@ -62,13 +62,13 @@ pub(super) fn progress(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Ro
         ];
         named(view, &known)
     };
-    Ok(backups(cx).map_or_else(Vec::new, |backups| backups.progress()).iter().map(row).collect())
+    Ok(backups(cx).map_or_else(|| Ok(vec![]), Backups::progress)?.iter().map(row).collect())
 }
 
 /// A schedule whose backup has failed retries: it is running, with an error.
-pub(super) fn jobs(view: &VirtualTable, cx: &CatalogCx<'_>) -> Vec<Row> {
-    let Some(backups) = backups(cx) else { return vec![] };
-    let running = backups.progress();
+pub(super) fn jobs(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let Some(backups) = backups(cx) else { return Ok(vec![]) };
+    let running = backups.progress()?;
     let row = |row: &ScheduleRow| {
         let backup = running.iter().find(|backup| backup.schedule == Some(row.schedule.id));
         let phase = match backup {
@@ -86,5 +86,5 @@ pub(super) fn jobs(view: &VirtualTable, cx: &CatalogCx<'_>) -> Vec<Row> {
         ];
         named(view, &known)
     };
-    backups.schedules().iter().map(row).collect()
+    Ok(backups.schedules()?.iter().map(row).collect())
 }

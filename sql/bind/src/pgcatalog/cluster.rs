@@ -15,11 +15,11 @@ fn all_nodes(cx: &CatalogCx<'_>) -> Vec<NodeRow> {
     cx.session.node.as_ref().map_or_else(Vec::new, |node| node.cluster.nodes())
 }
 
-fn reads_all(cx: &CatalogCx<'_>) -> bool {
+pub(super) fn reads_all(cx: &CatalogCx<'_>) -> bool {
     has_privileges_of(cx.catalog, cx.session.role, READ_ALL_STATS)
 }
 
-fn number(value: u64) -> Datum {
+pub(super) fn number(value: u64) -> Datum {
     Datum::Int8(i64::try_from(value).unwrap_or(i64::MAX))
 }
 
@@ -36,30 +36,36 @@ pub(super) fn nodes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>>
             ("lag", node.lag.map_or(Datum::Null, number)),
             ("version", optional(node.version.as_deref())),
             ("clock_offset_ms", node.clock_offset_ms.map_or(Datum::Null, Datum::Int8)),
+            ("gateway", flag(node.is_gateway)),
+            ("led_ranges", number(node.led_ranges)),
+            ("sessions", number(node.sessions)),
         ];
         named(view, &known)
     };
     Ok(all_nodes(cx).iter().map(row).collect())
 }
 
-/// A split key contains user data.
+/// A split key contains user data, which not every role may see.
+pub(super) fn key(key: &[u8], seen: bool) -> Datum {
+    if seen && !key.is_empty() { Datum::Bytes(key.to_vec().into()) } else { Datum::Null }
+}
+
 pub(super) fn ranges(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let seen = reads_all(cx);
-    let key = |key: &[u8]| match seen && !key.is_empty() {
-        true => Datum::Bytes(key.to_vec().into()),
-        false => Datum::Null,
-    };
+    let (seen, tables) = (reads_all(cx), super::range_spans::tables_by_range(cx));
+    let tables = |range| tables.get(&range).into_iter().flatten().copied().map(Datum::Oid).collect();
     let ids = |ids: &[u64]| Datum::array(Oid::INT8, ids.iter().copied().map(number).collect());
     let row = |range: &RangeRow| {
         let known = [
             ("id", number(range.id)),
-            ("start_key", key(&range.start_key)),
-            ("end_key", key(&range.end_key)),
+            ("start_key", key(&range.start_key, seen)),
+            ("end_key", key(&range.end_key, seen)),
             ("leader", range.leader.map_or(Datum::Null, number)),
             ("voters", ids(&range.voters)),
             ("learners", ids(&range.learners)),
             ("applied_index", number(range.applied_index)),
             ("bytes", range.bytes.map_or(Datum::Null, number)),
+            ("tables", Datum::array(Oid::REGCLASS, tables(range.id))),
+            ("commits_per_second", Datum::Float8(range.commits_per_second.round())),
         ];
         named(view, &known)
     };

@@ -12,8 +12,8 @@ use crate::{Oid, Result};
 use std::sync::Arc;
 
 /// The jobs of all databases.
-fn all(cx: &CatalogCx<'_>) -> Vec<Arc<Job>> {
-    cx.session.node.as_ref().map_or_else(Vec::new, |node| node.jobs.list())
+fn all(cx: &CatalogCx<'_>) -> Result<Vec<Arc<Job>>> {
+    cx.session.node.as_ref().map_or_else(|| Ok(vec![]), |node| node.all_jobs())
 }
 
 fn database_name(cx: &CatalogCx<'_>, database: Oid) -> Datum {
@@ -59,7 +59,7 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
         ];
         named(view, &known)
     };
-    Ok(all(cx).iter().map(row).chain(super::backups::jobs(view, cx)).collect())
+    Ok(all(cx)?.iter().map(row).chain(super::backups::jobs(view, cx)?).collect())
 }
 
 /// Rows count where PostgreSQL counts blocks, too: there are none here.
@@ -91,5 +91,5 @@ pub(super) fn progress(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Ro
         let record = job.record();
         record.kind == JobKind::Index && record.state == JobState::Running
     };
-    Ok(all(cx).iter().filter(builds).map(row).collect())
+    Ok(all(cx)?.iter().filter(builds).map(row).collect())
 }

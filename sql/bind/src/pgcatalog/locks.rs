@@ -12,12 +12,12 @@ use txn::{LockEntry, LockObject, LockedThing, TableMode};
 
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut rows: Vec<Row> = cx.session.locks.all().iter().map(row).collect();
-    rows.extend(own(cx));
+    rows.extend(own(cx)?);
     Ok(rows)
 }
 
 /// The locks that a running transaction holds on itself.
-fn own(cx: &CatalogCx<'_>) -> Vec<Row> {
+fn own(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let pid = cx.session.pid;
     let name = Datum::text(format!("{pid}/{}", cx.session.locks.identity.number()));
     let held = |thing: LockTag, virtual_xid: Datum| {
@@ -25,12 +25,12 @@ fn own(cx: &CatalogCx<'_>) -> Vec<Row> {
         row[5] = virtual_xid;
         row
     };
-    let transaction = cx.session.locks.identity.assigned_xid().map(|xid| {
+    let transaction = cx.session.locks.identity.xid_if_assigned(cx.session)?.map(|xid| {
         let transaction = Datum::Oid(Oid(xid as u32));
         held(LockTag { kind: "transactionid", transaction, ..LockTag::default() }, Datum::Null)
     });
     let running = held(LockTag { kind: "virtualxid", ..LockTag::default() }, name.clone());
-    std::iter::once(running).chain(transaction).collect()
+    Ok(std::iter::once(running).chain(transaction).collect())
 }
 
 /// `pg_prepared_xacts`.
@@ -43,7 +43,7 @@ pub(super) fn prepared(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
         let (number, at) = (Datum::Oid(Oid(info.number)), Datum::Timestamp(info.at));
         vec![number, Datum::text(info.gid), at, owner, database(info.database)]
     };
-    Ok(cx.session.locks.prepared().list().into_iter().map(row).collect())
+    Ok(cx.session.locks.prepared().list()?.into_iter().map(row).collect())
 }
 
 fn row(entry: &LockEntry) -> Row {

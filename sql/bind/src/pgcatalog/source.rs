@@ -4,7 +4,7 @@ use super::information_schema::{self, privileges, routines, types as standard};
 use super::{
     CatalogCx, activity, aggregate, attribute, backups, cast, cluster, collation, column_statistics, comment,
     constraint, database, depend, extension, group_statistics, index, jobs, locks, partition, policy,
-    relation, role, routine, saga, sequence, settings, statistics, trigger, types, views,
+    range_spans, relation, role, routine, saga, sequence, settings, statistics, trigger, types, views,
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
@@ -91,6 +91,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_publication_rel", VirtualSource::Empty),
     ("pg_publication_tables", VirtualSource::Empty),
     ("pg_range", VirtualSource::Computed(types::ranges)),
+    ("pg_range_spans", VirtualSource::Shared(range_spans::rows)),
     ("pg_ranges", VirtualSource::Shared(cluster::ranges)),
     ("pg_replication_origin", VirtualSource::Empty),
     ("pg_replication_origin_status", VirtualSource::Empty),

@@ -6,9 +6,13 @@ use crate::bind::names;
 use crate::catalog::builtin::value::{name, oid, optional};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{TableDescriptor, VirtualColumn, VirtualTable, virtual_tables};
-use crate::shared::stats::{DatabaseCount, RelationCount, RelationKind, micros_between};
+use crate::shared::stats::{
+    CountersPart, DatabaseCount, DatabaseCounters, RelationCount, RelationCounters, RelationKind,
+    StatsCounters, micros_between,
+};
 use crate::types::{Datum, now};
 use crate::{Oid, Result};
+use std::sync::Arc;
 
 /// Which relations a view shows, after its name.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -25,6 +29,28 @@ impl RelationFilter {
             name if name.contains("_user_") => RelationFilter::User,
             _ => RelationFilter::All,
         }
+    }
+}
+
+/// The counters of all nodes.
+struct Totals<'c> {
+    cx: &'c CatalogCx<'c>,
+    /// `None` in the internal session.
+    stats: Option<Arc<StatsCounters>>,
+}
+
+impl<'c> Totals<'c> {
+    fn read(cx: &'c CatalogCx<'c>) -> Result<Totals<'c>> {
+        let stats = cx.session.node.as_ref().map(|node| node.all_counters(CountersPart::Databases));
+        Ok(Totals { cx, stats: stats.transpose()? })
+    }
+
+    fn database(&self, database: Oid) -> Option<Arc<DatabaseCounters>> {
+        Some(self.stats.as_ref()?.database(database, &self.cx.session.node.as_ref()?.catalog))
+    }
+
+    fn relation(&self, relation: Oid, kind: RelationKind) -> Option<Arc<RelationCounters>> {
+        self.cx.session.relation_counters_in(self.stats.as_ref()?, relation, kind)
     }
 }
 
@@ -59,6 +85,7 @@ fn tables(cx: &CatalogCx<'_>, which: RelationFilter) -> Vec<(Oid, Datum, Datum, 
 }
 
 pub(super) fn of_tables(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let totals = Totals::read(cx)?;
     let row = |(table, schema, name, has_index): (Oid, Datum, Datum, bool)| {
         let mut known = vec![("relid", oid(table)), ("schemaname", schema), ("relname", name)];
         if !has_index {
@@ -68,7 +95,7 @@ pub(super) fn of_tables(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<R
         let of_toast = ["toast_blks_read", "toast_blks_hit", "tidx_blks_read", "tidx_blks_hit"];
         known.extend(of_toast.map(|column| (column, Datum::Null)));
         if let Some(table) = cx.catalog.table(table).filter(|_| !view.name.contains("_xact_")) {
-            known.extend(table_counts(table, cx).into_iter().flatten());
+            known.extend(table_counts(table, &totals).into_iter().flatten());
         }
         counted(view, &known)
     };
@@ -85,11 +112,11 @@ fn time(at: Option<i64>) -> Datum {
 
 type Counts = Vec<(&'static str, Datum)>;
 
-fn table_counts(table: &TableDescriptor, cx: &CatalogCx<'_>) -> Option<Counts> {
-    let stats = cx.session.relation_counters(table.oid, RelationKind::Table)?;
+fn table_counts(table: &TableDescriptor, totals: &Totals<'_>) -> Option<Counts> {
+    let (cx, stats) = (totals.cx, totals.relation(table.oid, RelationKind::Table)?);
     let indexes = cx.catalog.indexes_of(table.oid);
     let indexes: Vec<_> =
-        indexes.filter_map(|index| cx.session.relation_counters(index.oid, RelationKind::Index)).collect();
+        indexes.filter_map(|index| totals.relation(index.oid, RelationKind::Index)).collect();
     let own = |count| bigint(stats.get(count));
     let of_indexes = |count| bigint(indexes.iter().map(|index| index.get(count)).sum());
     let stored = cx.statistics.and_then(|store| store.of(table)).map_or(0, |found| found.rows as i64);
@@ -114,16 +141,15 @@ fn table_counts(table: &TableDescriptor, cx: &CatalogCx<'_>) -> Option<Counts> {
     ])
 }
 
-fn index_counts(index: Oid, cx: &CatalogCx<'_>) -> Option<Counts> {
-    let stats = cx.session.relation_counters(cx.catalog.index(index)?.oid, RelationKind::Index)?;
+fn index_counts(index: Oid, totals: &Totals<'_>) -> Option<Counts> {
+    let stats = totals.relation(totals.cx.catalog.index(index)?.oid, RelationKind::Index)?;
     let (scans, rows) = (stats.get(RelationCount::Scans), stats.get(RelationCount::RowsRead));
     Some(vec![("idx_scan", bigint(scans)), ("idx_tup_read", bigint(rows)), ("idx_tup_fetch", bigint(rows))])
 }
 
 /// `starts`: when the sessions of its clients began.
-fn database_counts(database: Oid, starts: &[i64], cx: &CatalogCx<'_>) -> Option<Counts> {
-    let node = cx.session.node.as_ref()?;
-    let stats = node.stats.database(database, &node.catalog);
+fn database_counts(database: Oid, starts: &[i64], totals: &Totals<'_>) -> Option<Counts> {
+    let stats = totals.database(database)?;
     let (rows, reset, now) = (stats.rows(), stats.reset_at(), now());
     let own = |count| bigint(stats.get(count));
     let millis = |micros: u64| Datum::Float8(micros as f64 / 1000.0);
@@ -145,7 +171,7 @@ fn database_counts(database: Oid, starts: &[i64], cx: &CatalogCx<'_>) -> Option<
 }
 
 pub(super) fn of_indexes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let (which, names) = (RelationFilter::of(view), cx.names());
+    let (which, names, totals) = (RelationFilter::of(view), cx.names(), Totals::read(cx)?);
     let row = |table: Oid, index: Oid, index_name: &str| {
         let (schema, relation) = names.relation(table)?;
         let mut known = vec![
@@ -155,7 +181,7 @@ pub(super) fn of_indexes(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<
             ("relname", name(relation)),
             ("indexrelname", name(index_name)),
         ];
-        known.extend(index_counts(index, cx).into_iter().flatten());
+        known.extend(index_counts(index, &totals).into_iter().flatten());
         Some(counted(view, &known))
     };
     let builtin = builtin::rows("pg_index").iter().filter(|_| which != RelationFilter::User);
@@ -182,7 +208,7 @@ pub(super) fn of_sequences(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
 
 pub(super) fn of_databases(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let databases = database::databases(cx)?;
-    let sessions = cx.session.sessions.activity();
+    let (sessions, totals) = (cx.session.sessions.all_activity()?, Totals::read(cx)?);
     let row = |database: Row| {
         let id = if let Datum::Oid(id) = database[0] { id } else { Oid::NONE };
         let here = sessions.iter().map(|(_, activity)| activity).filter(|activity| activity.database == id);
@@ -195,7 +221,7 @@ pub(super) fn of_databases(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Ve
             ("numbackends", backends),
             ("checksum_failures", Datum::Null),
         ];
-        known.extend(database_counts(id, &starts, cx).into_iter().flatten());
+        known.extend(database_counts(id, &starts, &totals).into_iter().flatten());
         counted(view, &known)
     };
     // What belongs to no database has a row of its own.

@@ -26,9 +26,9 @@ pub trait Backups: Send + Sync {
     fn add_schedule(&self, schedule: Schedule, take_over: bool) -> BoxFuture<'_, Result<()>>;
     /// `false`: there is none with this id.
     fn control_schedule(&self, id: Oid, how: ScheduleAction) -> BoxFuture<'_, Result<bool>>;
-    fn schedules(&self) -> Vec<ScheduleRow>;
+    fn schedules(&self) -> Result<Vec<ScheduleRow>>;
     /// The backups that are running.
-    fn progress(&self) -> Vec<ProgressRow>;
+    fn progress(&self) -> Result<Vec<ProgressRow>>;
 }
 
 impl Debug for dyn Backups {
@@ -164,7 +164,7 @@ pub struct ProgressRow {
     pub fraction_done: f64,
 }
 
-/// `None` where backups are unavailable: on a follower, and over a bare store.
+/// `None` where backups are unavailable: in a follower's reads, and over a bare store.
 pub type MaybeBackups = Option<Arc<dyn Backups>>;
 
 impl DataSnapshot for ReadView {

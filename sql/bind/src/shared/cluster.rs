@@ -1,8 +1,10 @@
 //! The cluster interface that SQL uses. The server implements it.
 
+use crate::{Result, SqlError};
 use futures::future::BoxFuture;
 use std::fmt::Debug;
 use tokio::io::{AsyncRead, AsyncWrite};
+use txn::{Route, SpanSet};
 
 /// A byte stream to another node.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -18,6 +20,21 @@ pub trait Cluster: Send + Sync {
     fn follower(&self) -> BoxFuture<'static, Option<(u64, Box<dyn Stream>)>>;
     /// Whether `follower` can succeed. Called for every statement that could run on a follower.
     fn has_follower(&self) -> bool;
+
+    /// This node's. `None`: the store has no nodes.
+    fn node_id(&self) -> Option<u64> {
+        None
+    }
+
+    /// Ends when `node` leads `range`.
+    fn move_leader(&self, _range: u64, _node: u64) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async { Err(SqlError::not_built("moving a leader in a store without nodes")) })
+    }
+
+    /// At a gateway: `TxnDb::split_range` at the meta leader. Ends when this node's replica knows the outcome.
+    fn split_range(&self, _parent: Route, _given: SpanSet) -> BoxFuture<'_, Result<()>> {
+        Box::pin(async { Err(SqlError::internal("only a gateway asks for a split")) })
+    }
 }
 
 impl dyn Cluster {
@@ -52,6 +69,11 @@ pub struct NodeRow {
     pub version: Option<String>,
     /// How far its clock is ahead of the leader's.
     pub clock_offset_ms: Option<i64>,
+    /// It is a follower that runs sessions.
+    pub is_gateway: bool,
+    pub led_ranges: u64,
+    /// The client sessions that run on it.
+    pub sessions: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,6 +88,12 @@ pub enum NodeRole {
 }
 
 impl NodeRole {
+    /// The inverse of `name`.
+    pub fn named(name: &str) -> NodeRole {
+        let roles = [NodeRole::Leader, NodeRole::Voter, NodeRole::Learner, NodeRole::Changing];
+        roles.into_iter().find(|role| role.name() == name).unwrap_or(NodeRole::None)
+    }
+
     pub fn name(self) -> &'static str {
         match self {
             NodeRole::Leader => "leader",
@@ -90,6 +118,8 @@ pub struct RangeRow {
     pub applied_index: u64,
     /// An estimate, old versions included.
     pub bytes: Option<u64>,
+    /// An estimate, of all nodes.
+    pub commits_per_second: f64,
 }
 
 /// SQL over a store without a cluster.

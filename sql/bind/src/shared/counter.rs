@@ -6,7 +6,7 @@ use crate::{Result, SqlError, txn_error};
 use arc_swap::ArcSwap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use tokio::sync::Mutex;
 use txn::{LockMode, TxnDb, TxnOptions, WaitPolicy};
 
@@ -28,12 +28,20 @@ pub struct Counter {
     block: ArcSwap<Block>,
     /// Size of the next block. Held across the reservation on purpose: one at a time is enough.
     reserving: Mutex<u64>,
+    /// Counts the calls of `discard`: one concerns a block that is being reserved, too.
+    discards: AtomicU64,
 }
 
 impl Counter {
     /// The counter `name`, whose first value is `start`.
     pub fn new(name: &'static str, start: u64) -> Counter {
-        Counter { name, start, block: ArcSwap::default(), reserving: Mutex::new(FIRST_BLOCK) }
+        Counter {
+            name,
+            start,
+            block: ArcSwap::default(),
+            reserving: Mutex::new(FIRST_BLOCK),
+            discards: AtomicU64::new(0),
+        }
     }
 
     pub async fn next(&self, db: &Arc<TxnDb>) -> Result<u64> {
@@ -46,8 +54,12 @@ impl Counter {
             if let Some(value) = self.take() {
                 return Ok(value);
             }
+            let discards = self.discards.load(SeqCst);
             let first = Box::pin(reserve(db, self.name, self.start, *size)).await?;
             self.block.store(Arc::new(Block { next: AtomicU64::new(first), end: first + *size }));
+            if self.discards.load(SeqCst) != discards {
+                self.discard();
+            }
             *size = (*size * 2).min(LARGEST_BLOCK);
         }
     }
@@ -65,6 +77,12 @@ impl Counter {
             self.block.store(Arc::new(Block { next: AtomicU64::new(first), end: first + FIRST_BLOCK }));
         }
         Ok(())
+    }
+
+    /// The next value comes from a new block.
+    pub fn discard(&self) {
+        self.discards.fetch_add(1, SeqCst);
+        self.block.store(Arc::default());
     }
 
     fn take(&self) -> Option<u64> {

@@ -1,5 +1,6 @@
 //! Snapshots that transactions let others read (`pg_export_snapshot`), until they end.
 
+use super::Peers;
 use crate::catalog::CatalogSnapshot;
 use crate::syntax::Isolation;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -28,9 +29,17 @@ pub struct ExportedSnapshot {
 pub struct ExportedSnapshots(Arc<Mutex<FxHashMap<String, ExportedSnapshot>>>);
 
 impl ExportedSnapshots {
-    /// 22023 when there is none of that identifier.
-    pub fn find(&self, id: &str) -> Result<ExportedSnapshot> {
-        self.0.lock().get(id).cloned().ok_or_else(|| {
+    pub fn get(&self, id: &str) -> Option<ExportedSnapshot> {
+        self.0.lock().get(id).cloned()
+    }
+
+    /// On any node; 22023 when there is none of that identifier.
+    pub fn find(&self, id: &str, peers: &Peers) -> Result<ExportedSnapshot> {
+        let found = match (self.get(id), peers.all()) {
+            (None, Some(all)) => all.exported_snapshot(id)?,
+            (own, _) => own,
+        };
+        found.ok_or_else(|| {
             let message = format!("invalid snapshot identifier: \"{id}\"");
             SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
         })

@@ -2,6 +2,7 @@
 
 pub(super) mod record;
 
+use super::backups::ScheduleAction;
 use crate::{Oid, Result};
 use parking_lot::Mutex;
 use record::{JobKind, JobRecord, JobState};
@@ -64,7 +65,7 @@ pub struct Job {
 }
 
 impl Job {
-    fn new(record: JobRecord) -> Arc<Job> {
+    pub fn new(record: JobRecord) -> Arc<Job> {
         let order = if record.state == JobState::Running { JobRequest::Resume } else { JobRequest::Pause };
         Arc::new(Job {
             record: Mutex::new(record),
@@ -177,6 +178,15 @@ impl Jobs {
         }
         job.progress.lock().session = session;
         Some(Driver { jobs: self.clone(), job: job.clone(), _driving: driving })
+    }
+
+    /// Returns whether the job has received the request.
+    pub fn control(&self, id: Oid, action: ScheduleAction) -> bool {
+        match action {
+            ScheduleAction::Pause => self.pause(id),
+            ScheduleAction::Resume => self.resume(id),
+            ScheduleAction::Remove => self.cancel(id),
+        }
     }
 
     /// The job stops after its next block and keeps what is done; `false`: there is no such job to pause.

@@ -6,8 +6,10 @@
 //! has held its locks all the time. Both run to completion if the client disconnects. A restart restores the stored
 //! transactions, before the first session begins.
 
+use super::peers::MetaLeader;
 use super::{RunningXid, XidStatus};
 use crate::catalog::store::{catalog_span, prepared_key, prepared_span};
+use crate::catalog::{PREPARED_SERIALIZABLE, Requirements};
 use crate::words::Ending;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use parking_lot::Mutex;
@@ -46,13 +48,19 @@ struct Entry {
     xid: Option<RunningXid>,
 }
 
-/// The prepared transactions of a node.
+/// The prepared transactions of the cluster. The meta leader holds them all.
 #[derive(Default)]
 pub struct PreparedTransactions {
     all: Mutex<BTreeMap<String, Entry>>,
+    /// Of a gateway.
+    meta_leader: Option<Arc<dyn MetaLeader>>,
 }
 
 impl PreparedTransactions {
+    pub fn of_gateway(meta_leader: Arc<dyn MetaLeader>) -> PreparedTransactions {
+        PreparedTransactions { all: Mutex::default(), meta_leader: Some(meta_leader) }
+    }
+
     /// Restores the transactions that were prepared before the node stopped. To be called before sessions begin.
     pub async fn load(db: &Arc<TxnDb>) -> Result<PreparedTransactions> {
         let mut states: Vec<(PreparedInfo, Vec<u8>)> = vec![];
@@ -81,18 +89,28 @@ impl PreparedTransactions {
         Ok(prepared)
     }
 
-    pub fn list(&self) -> Vec<PreparedInfo> {
-        self.all.lock().values().filter(|entry| entry.stored).map(|entry| entry.info.clone()).collect()
+    pub fn list(&self) -> Result<Vec<PreparedInfo>> {
+        if let Some(meta_leader) = &self.meta_leader {
+            return meta_leader.prepared();
+        }
+        Ok(self.all.lock().values().filter(|entry| entry.stored).map(|entry| entry.info.clone()).collect())
     }
 
     /// Stores a transaction under its name. On an error it is rolled back.
     pub async fn prepare(
         self: &Arc<Self>,
         db: &Arc<TxnDb>,
+        requirements: &dyn Requirements,
         info: PreparedInfo,
         txn: Transaction,
         xid: Option<RunningXid>,
     ) -> Result<()> {
+        if let Some(meta_leader) = &self.meta_leader {
+            return meta_leader.prepare(info, txn, xid).await;
+        }
+        if txn.isolation() == txn::Isolation::Serializable {
+            requirements.require(&PREPARED_SERIALIZABLE)?;
+        }
         self.reserve(&info)?;
         let (all, db) = (self.clone(), db.clone());
         to_the_end(async move { all.keep(&db, info, txn, xid).await }).await
@@ -157,6 +175,9 @@ impl PreparedTransactions {
         ending: Ending,
         may: Finisher,
     ) -> Result<()> {
+        if let Some(meta_leader) = &self.meta_leader {
+            return meta_leader.finish_prepared(gid, ending, may).await;
+        }
         let (txn, xid) = self.take(gid, may)?;
         let (all, db, gid) = (self.clone(), db.clone(), gid.to_owned());
         to_the_end(async move { all.end(&db, &gid, ending, txn, xid).await }).await

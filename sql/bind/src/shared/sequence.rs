@@ -1,17 +1,24 @@
 //! Sequences: one row each, moved forward by transactions of their own, so that a value is never
 //! given twice and a rollback leaves a gap, as in PostgreSQL. There is no row before the first value.
+//!
+//! The meta leader counts for all nodes, so that values ascend across them. A gateway keeps values only for `CACHE n`, and counts
+//! its temporary sequences itself.
 
+use super::peers::MetaLeader;
 use crate::catalog::SequenceDescriptor;
 use crate::catalog::store::sequence_key;
 use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use parking_lot::Mutex;
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use tokio::sync::Mutex as AsyncMutex;
 use txn::{LockMode, ReadView, TxnDb, TxnOptions, Uncancellable, WaitPolicy};
 
 /// Values a node reserves at once, as PostgreSQL logs 32 ahead.
 const AHEAD: i64 = 32;
+
+/// Values that a gateway caches at most, whatever `CACHE` says.
+const MAX_BORROWED: usize = 65_536;
 
 /// Values of one sequence that this node may hand out without a new reservation.
 #[derive(Clone, Copy, Debug, Default)]
@@ -56,9 +63,73 @@ impl SequenceState {
 #[derive(Default)]
 pub struct Sequences {
     cached: Mutex<HashMap<Oid, Arc<AsyncMutex<Cached>>>>,
+    /// Of a gateway.
+    meta_leader: Option<Arc<dyn MetaLeader>>,
+    /// What a gateway has of sequences with a cache.
+    borrowed: Mutex<HashMap<Oid, VecDeque<i64>>>,
 }
 
 impl Sequences {
+    pub fn of_gateway(meta_leader: Arc<dyn MetaLeader>) -> Sequences {
+        Sequences { meta_leader: Some(meta_leader), ..Sequences::default() }
+    }
+
+    /// The node that counts for a sequence, unless it is this one.
+    fn counted_by(&self, sequence: &SequenceDescriptor) -> Option<&dyn MetaLeader> {
+        self.meta_leader.as_deref().filter(|_| !sequence.temporary)
+    }
+
+    async fn borrow(
+        &self,
+        from: &dyn MetaLeader,
+        sequence: &SequenceDescriptor,
+        count: usize,
+    ) -> Result<Vec<i64>> {
+        let cache = usize::try_from(sequence.cache).unwrap_or(1).min(MAX_BORROWED);
+        let mut values = vec![];
+        loop {
+            if let Some(borrowed) = self.borrowed.lock().get_mut(&sequence.state()) {
+                values.extend(borrowed.drain(..borrowed.len().min(count - values.len())));
+            }
+            let missing = count - values.len();
+            if missing == 0 {
+                return Ok(values);
+            }
+            let mut more = from.take_sequence(sequence, missing.max(cache)).await?.into_iter();
+            values.extend(more.by_ref().take(missing));
+            if more.len() > 0 {
+                self.borrowed.lock().entry(sequence.state()).or_default().extend(more);
+            }
+        }
+    }
+
+    /// For a gateway: `count` values, or those that are left of a sequence that ends.
+    pub async fn lend(
+        &self,
+        db: &Arc<TxnDb>,
+        sequence: &SequenceDescriptor,
+        count: usize,
+    ) -> Result<Vec<i64>> {
+        let mut values = vec![];
+        match self.fill(db, sequence, count, &mut values).await {
+            Err(error) if values.is_empty() => Err(error),
+            _ => Ok(values),
+        }
+    }
+
+    /// A gateway has not used `count` values from `first` to `last`. They are given again if they are the last that were given.
+    pub fn take_back(&self, sequence: &SequenceDescriptor, (first, last): (i64, i64), count: i64) {
+        let Some(cached) = self.cached.lock().get(&sequence.state()).cloned() else { return };
+        let Ok(mut cached) = cached.try_lock() else { return };
+        let is_one_run =
+            i128::from(last) - i128::from(first) == i128::from(count - 1) * i128::from(sequence.increment);
+        let previous =
+            first.checked_sub(sequence.increment).filter(|it| (sequence.min..=sequence.max).contains(it));
+        if cached.last == Some(last) && is_one_run && previous.is_some() {
+            *cached = Cached { next: first, left: cached.left + count, last: previous };
+        }
+    }
+
     /// `nextval`.
     pub async fn next(&self, db: &Arc<TxnDb>, sequence: &SequenceDescriptor) -> Result<i64> {
         let values = self.take(db, sequence, 1).await?;
@@ -72,9 +143,22 @@ impl Sequences {
         sequence: &SequenceDescriptor,
         count: usize,
     ) -> Result<Vec<i64>> {
+        if let Some(meta_leader) = self.counted_by(sequence) {
+            return Box::pin(self.borrow(meta_leader, sequence, count)).await;
+        }
+        let mut values = Vec::with_capacity(count);
+        self.fill(db, sequence, count, &mut values).await.map(|()| values)
+    }
+
+    async fn fill(
+        &self,
+        db: &Arc<TxnDb>,
+        sequence: &SequenceDescriptor,
+        count: usize,
+        values: &mut Vec<i64>,
+    ) -> Result<()> {
         let cached = self.cached.lock().entry(sequence.state()).or_default().clone();
         let mut cached = cached.lock().await;
-        let mut values = Vec::with_capacity(count);
         while values.len() < count {
             if cached.left == 0 {
                 let (next, left) =
@@ -86,7 +170,7 @@ impl Sequences {
             cached.left -= 1;
             cached.next = cached.next.saturating_add(sequence.increment);
         }
-        Ok(values)
+        Ok(())
     }
 
     /// Makes sure that the next value is reserved. If it is not, about `expected` values are, with one write.
@@ -96,6 +180,9 @@ impl Sequences {
         sequence: &SequenceDescriptor,
         expected: i64,
     ) -> Result<()> {
+        if self.counted_by(sequence).is_some() {
+            return Ok(());
+        }
         let cached = self.cached.lock().entry(sequence.state()).or_default().clone();
         let mut cached = cached.lock().await;
         if cached.left == 0 {
@@ -112,6 +199,10 @@ impl Sequences {
         state: SequenceState,
     ) -> Result<()> {
         check_bounds(sequence, state.last)?;
+        if let Some(meta_leader) = self.counted_by(sequence) {
+            self.borrowed.lock().remove(&sequence.state());
+            return meta_leader.set_sequence(sequence, state).await;
+        }
         let cached = self.cached.lock().entry(sequence.state()).or_default().clone();
         let mut cached = cached.lock_owned().await;
         let (db, sequence) = (db.clone(), sequence.clone());
@@ -125,6 +216,9 @@ impl Sequences {
 
     /// The position of a sequence. What was reserved and not given before a restart counts as given.
     pub async fn state(&self, view: &ReadView, sequence: &SequenceDescriptor) -> Result<SequenceState> {
+        if let Some(meta_leader) = self.counted_by(sequence) {
+            return meta_leader.sequence_state(sequence).await;
+        }
         let cached = self.cached.lock().get(&sequence.state()).cloned();
         if let Some(cached) = cached
             && let Some(last) = cached.lock().await.last
@@ -138,6 +232,10 @@ impl Sequences {
     /// Forgets the node's values: the sequence was dropped.
     pub fn forget(&self, sequence: &SequenceDescriptor) {
         self.cached.lock().remove(&sequence.state());
+        if let Some(meta_leader) = self.counted_by(sequence) {
+            self.borrowed.lock().remove(&sequence.state());
+            meta_leader.forget_sequence(sequence);
+        }
     }
 
     /// Takes a block of about `want` values or more; its first value and how many there are.

@@ -1,21 +1,26 @@
-//! The sessions of this node: cancelling, terminating and notifying one from another.
+//! The sessions of this node: cancelling, terminating and notifying one from another. `across` does that for all nodes.
 //!
 //! Lock order: `Sessions::table` before a handle's `inbox`; neither is held across an await.
 
-use super::activity::{Activity, BackendState, Peer};
+mod across;
+
+use super::Peers;
+use super::activity::{Activity, Peer};
 use super::configured::Configured;
 use super::notification::Notification;
+use super::peers::Pending;
 use crate::cancel::{CancelReason, CancelToken};
 use crate::types::now;
-use crate::{Oid, SqlError, SqlState};
+use crate::{SqlError, SqlState};
 use futures::task::AtomicWaker;
 use parking_lot::{Mutex, RwLock};
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::task::Poll;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -41,6 +46,9 @@ pub struct SessionHandle {
     /// Changed under the lock of `Sessions::table`.
     is_listening: AtomicBool,
     inbox: Mutex<VecDeque<Notification>>,
+    /// Its own notifications, on their way to the other nodes.
+    outbox: Mutex<Vec<Pending<()>>>,
+    has_outgoing: AtomicBool,
     /// What the session does; its own lock, held for a copy at most.
     pub activity: Mutex<Activity>,
 }
@@ -59,6 +67,8 @@ impl SessionHandle {
             has_mail: AtomicBool::new(false),
             is_listening: AtomicBool::new(false),
             inbox: Mutex::default(),
+            outbox: Mutex::default(),
+            has_outgoing: AtomicBool::new(false),
             activity: Mutex::new(Activity::begin(client)),
         }
     }
@@ -236,6 +246,11 @@ pub struct Sessions {
     configured: RwLock<(i64, Configured)>,
     /// Signals a request to reload the configuration.
     reload: Notify,
+    peers: OnceLock<Peers>,
+    /// At a gateway: the process ids that it may give.
+    borrowed_pids: Mutex<Range<u64>>,
+    /// At the meta leader: held while notifications go to all nodes.
+    notifying: Mutex<()>,
 }
 
 impl std::fmt::Debug for Sessions {
@@ -283,11 +298,10 @@ impl Sessions {
 
     /// Registers a new session until the guard is dropped. The server's own sessions have no client, and do not count.
     pub fn enter(self: &Arc<Sessions>, client: Option<Client>) -> Result<SessionEntry, Rejected> {
-        let mut table = self.table.write();
-        let pid = loop {
-            let pid = self.next_pid.fetch_add(1, Ordering::Relaxed) & i32::MAX;
+        let (pid, mut table) = loop {
+            let (pid, table) = (self.take_pid()? & i32::MAX, self.table.write());
             if pid != 0 && !table.by_pid.contains_key(&pid) {
-                break pid;
+                break (pid, table);
             }
         };
         let taken = table.clients;
@@ -384,36 +398,10 @@ impl Sessions {
         self.table.read().by_pid.get(&pid).cloned()
     }
 
-    /// What every session does now.
+    /// What every session of this node does now.
     pub fn activity(&self) -> Vec<(i32, Activity)> {
         let all: Vec<_> = self.table.read().by_pid.values().cloned().collect();
         all.iter().map(|handle| (handle.pid, handle.activity.lock().clone())).collect()
-    }
-
-    /// Fails with 53300 if a role has reached its connection limit.
-    pub fn check_limit(&self, role: crate::Oid, name: &str, limit: Option<usize>) -> Result<(), SqlError> {
-        let Some(limit) = limit else { return Ok(()) };
-        if self.activity().iter().filter(|(_, a)| a.role == role).count() < limit {
-            return Ok(());
-        }
-        let message = format!("too many connections for role \"{name}\"");
-        Err(SqlError::new(SqlState::TOO_MANY_CONNECTIONS, message))
-    }
-
-    /// How many other sessions are in a database. The server's own count while they work.
-    pub fn others_in(&self, database: Oid, this: &SessionHandle) -> usize {
-        let is_there = |a: &Activity| a.client.is_some() || a.state != BackendState::Idle;
-        let others = self.activity().into_iter().filter(|(pid, a)| *pid != this.pid && is_there(a));
-        others.filter(|(_, a)| a.database == database).count()
-    }
-
-    /// A CancelRequest: nothing happens unless the secret fits.
-    pub fn cancel(&self, pid: i32, secret: &[u8]) {
-        if let Some(handle) = self.find(pid)
-            && handle.secret == secret
-        {
-            handle.interrupt(CancelReason::UserRequest);
-        }
     }
 
     /// Rejects new sessions from now on.
@@ -436,8 +424,8 @@ impl Sessions {
         all.iter().for_each(|handle| handle.terminate());
     }
 
-    /// Delivers a committed NOTIFY.
-    pub fn notify(&self, database: u32, notification: &Notification) {
+    /// Delivers a committed NOTIFY to the listeners of this node.
+    pub fn deliver(&self, database: u32, notification: &Notification) {
         let key = (database, notification.channel.clone());
         let listeners = self.table.read().listeners.get(&key).cloned().unwrap_or_default();
         listeners.iter().for_each(|handle| handle.deliver(notification.clone()));

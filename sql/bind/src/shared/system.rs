@@ -1,7 +1,7 @@
 //! The settings that ALTER SYSTEM has stored, and the defaults that clients' sessions follow.
 //!
 //! They are one row (`catalog::store::system_key`): a JSON object of lower-case names and values as they were written. The row is
-//! read when a lease begins, and in force from then or from the next `reload` on.
+//! read when a lease begins, and in force from then or from the next `reload` on. Gateways get copies from the meta leader.
 
 use crate::catalog::store::system_key;
 use crate::catalog::{Requirements, SYSTEM_SETTINGS};
@@ -36,6 +36,8 @@ pub struct SystemSettings {
 
 #[derive(Default)]
 struct SystemSettingsState {
+    /// Counts the meta leader's changes of `stored` and `reloaded`.
+    revision: u64,
     stored: BTreeMap<String, String>,
     /// What was stored at the last reload.
     reloaded: Named,
@@ -44,7 +46,30 @@ struct SystemSettingsState {
     defaults: Arc<Defaults>,
 }
 
+/// The meta leader's settings, for a gateway.
+pub struct SettingsCopy {
+    pub revision: u64,
+    pub stored: BTreeMap<String, String>,
+    pub in_force: BTreeMap<String, String>,
+}
+
 impl SystemSettings {
+    pub fn copy(&self) -> SettingsCopy {
+        let state = self.state.lock();
+        let in_force = state.reloaded.iter().cloned().collect();
+        SettingsCopy { revision: state.revision, stored: state.stored.clone(), in_force }
+    }
+
+    /// Copies may arrive in any order.
+    pub fn follow(&self, copy: SettingsCopy) {
+        let mut state = self.state.lock();
+        if copy.revision > state.revision {
+            (state.revision, state.stored) = (copy.revision, copy.stored);
+            state.reloaded = copy.in_force.into_iter().collect();
+            self.publish(&mut state);
+        }
+    }
+
     pub async fn load(db: &Arc<TxnDb>) -> Result<SystemSettings> {
         let row = db.view(db.snapshot_ts()).get(&system_key(ROW)).await.map_err(txn_error)?;
         let stored = row.map_or(Ok(BTreeMap::new()), |row| serde_json::from_slice(&row)).unwrap_or_else(|error| {
@@ -60,6 +85,7 @@ impl SystemSettings {
     /// Puts what is stored in force.
     pub fn reload(&self) {
         let mut state = self.state.lock();
+        state.revision += 1;
         state.reloaded = state.stored.clone().into_iter().collect();
         for (name, value) in &state.reloaded {
             if let Err(error) = Defaults::check(name, value) {
@@ -124,7 +150,8 @@ impl SystemSettings {
                 .map_err(txn_error)?;
             txn.put(key, row.into());
             txn.commit().await.map_err(txn_error)?;
-            settings.state.lock().stored = stored;
+            let mut state = settings.state.lock();
+            (state.revision, state.stored) = (state.revision + 1, stored);
             Ok(())
         })
     }

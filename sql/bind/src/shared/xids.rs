@@ -7,14 +7,20 @@
 //! A snapshot determines which numbers it sees: those below `next` that were not running when it was taken. Statements take
 //! their snapshots without calling this module. They note how many transactions had ended (`ended`), and code that needs the
 //! numbers later counts those that have ended since as running.
+//!
+//! A gateway borrows blocks from the meta leader, and tracks its own transactions. Ids from blocks do not ascend across nodes,
+//! so they are *provisional*: a transaction that shows its id first swaps it for the meta leader's next one.
 
 use super::counter::reserve;
+use super::peers::{MetaLeader, block_on};
 use crate::{Result, SqlError, SqlState};
+use cluster::rpc::Channel;
 use parking_lot::Mutex;
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use storage::Ts;
 use tokio::runtime::Handle;
 use txn::TxnDb;
 
@@ -22,6 +28,8 @@ use txn::TxnDb;
 const FIRST: u64 = 1000;
 /// Numbers reserved at once. The next block is fetched when half of one is used.
 const BLOCK: u64 = 65_536;
+/// The same for a gateway. Each listing of a snapshot's transactions discards its blocks.
+const BORROWED_BLOCK: u64 = 1024;
 /// How many ended and how many failed transactions are remembered.
 const MAX_ENDED: usize = 65_536;
 const MAX_FAILED: usize = 100_000;
@@ -29,6 +37,8 @@ const MAX_FAILED: usize = 100_000;
 /// The transaction numbers of a node.
 pub struct Xids {
     db: Arc<TxnDb>,
+    /// Of a gateway.
+    meta_leader: Option<Arc<dyn MetaLeader>>,
     runtime: Handle,
     state: Mutex<XidState>,
     /// How many transactions with a number have ended.
@@ -42,9 +52,28 @@ struct XidState {
     /// The status of lower ids is unknown unless it is recorded elsewhere.
     known_from: u64,
     running: BTreeSet<u64>,
-    /// The last that have ended, oldest first.
-    ended: VecDeque<u64>,
+    /// The last that have ended, oldest first, each with the node's snapshot at its end.
+    ended: VecDeque<(u64, Ts)>,
     failed: BTreeSet<u64>,
+    /// At a gateway: a snapshot takes all lower ids for assigned.
+    floor: u64,
+    /// At the meta leader: the gateways that know the outcomes of some ids.
+    borrowers: Vec<Arc<Channel>>,
+}
+
+impl XidState {
+    /// The status of an id that has been assigned.
+    fn status(&self, xid: u64) -> Option<XidStatus> {
+        if self.running.contains(&xid) {
+            Some(XidStatus::InProgress)
+        } else if xid < self.known_from {
+            None
+        } else if self.failed.contains(&xid) {
+            Some(XidStatus::Aborted)
+        } else {
+            Some(XidStatus::Committed)
+        }
+    }
 }
 
 /// Which transactions a snapshot sees.
@@ -74,17 +103,29 @@ impl Xids {
 
     /// With these numbers at hand.
     pub fn with(db: &Arc<TxnDb>, block: Range<u64>) -> Arc<Xids> {
+        Xids::new(db, block, None)
+    }
+
+    pub async fn of_gateway(db: &Arc<TxnDb>, meta_leader: Arc<dyn MetaLeader>) -> Result<Arc<Xids>> {
+        Ok(Xids::new(db, meta_leader.borrow_xids(BORROWED_BLOCK).await?, Some(meta_leader)))
+    }
+
+    fn new(db: &Arc<TxnDb>, block: Range<u64>, meta_leader: Option<Arc<dyn MetaLeader>>) -> Arc<Xids> {
         let state = XidState {
-            known_from: block.start,
+            // A gateway reports only on the ids that it has assigned.
+            known_from: if meta_leader.is_some() { 0 } else { block.start },
             block,
             spare: None,
             fetching: false,
             running: BTreeSet::new(),
             ended: VecDeque::new(),
             failed: BTreeSet::new(),
+            floor: 0,
+            borrowers: vec![],
         };
         Arc::new(Xids {
             db: db.clone(),
+            meta_leader,
             runtime: Handle::current(),
             state: Mutex::new(state),
             ended: AtomicU64::new(0),
@@ -94,6 +135,59 @@ impl Xids {
     /// A new number. Its transaction runs until it is dropped.
     pub fn assign(self: &Arc<Self>) -> Result<RunningXid> {
         let mut state = self.state.lock();
+        while let Some(meta_leader) = &self.meta_leader
+            && state.block.is_empty()
+            && state.spare.is_none()
+        {
+            let borrow = || block_on(meta_leader.borrow_xids(BORROWED_BLOCK));
+            let block = parking_lot::MutexGuard::unlocked(&mut state, borrow)?;
+            state.spare = Some(block).filter(|block| block.start >= state.floor);
+        }
+        let xid = self.take(&mut state, 1)?.start;
+        Ok(self.begin(&mut state, xid, self.meta_leader.is_some()))
+    }
+
+    /// As `assign`, and above every id that a client of any node has seen.
+    pub fn assign_shown(self: &Arc<Self>) -> Result<RunningXid> {
+        let Some(meta_leader) = &self.meta_leader else { return self.assign() };
+        loop {
+            let xid = block_on(meta_leader.borrow_xids(1))?.start;
+            let mut state = self.state.lock();
+            if xid >= state.floor {
+                return Ok(self.begin(&mut state, xid, false));
+            }
+        }
+    }
+
+    /// At the meta leader: the id of a gateway's transaction that is being prepared.
+    pub fn adopt(self: &Arc<Self>, xid: u64) -> RunningXid {
+        self.begin(&mut self.state.lock(), xid, false)
+    }
+
+    fn begin(self: &Arc<Self>, state: &mut XidState, xid: u64, is_provisional: bool) -> RunningXid {
+        state.running.insert(xid);
+        RunningXid { xids: self.clone(), xid, is_provisional, outcome: XidStatus::Aborted }
+    }
+
+    /// At the meta leader: up to `count` ids for a gateway.
+    pub fn lend(self: &Arc<Self>, count: u64, to: &Arc<Channel>) -> Result<Range<u64>> {
+        let mut state = self.state.lock();
+        Xids::forget_lost(&mut state);
+        if !state.borrowers.iter().any(|borrower| Arc::ptr_eq(borrower, to)) {
+            state.borrowers.push(to.clone());
+        }
+        self.take(&mut state, count.clamp(1, BORROWED_BLOCK))
+    }
+
+    /// A gateway that has gone cannot say which of its transactions have failed.
+    fn forget_lost(state: &mut XidState) {
+        if state.borrowers.extract_if(.., |borrower| borrower.is_closed()).count() > 0 {
+            state.known_from = state.block.start;
+        }
+    }
+
+    /// At least one id, and at most `count`.
+    fn take(self: &Arc<Self>, state: &mut XidState, count: u64) -> Result<Range<u64>> {
         if state.block.is_empty() {
             let spare = state.spare.take();
             state.block = spare.ok_or_else(|| {
@@ -102,25 +196,28 @@ impl Xids {
                     .with_hint("Run the transaction again.")
             })?;
         }
-        let xid = state.block.start;
-        state.block.start += 1;
-        state.running.insert(xid);
-        if state.block.end - state.block.start <= BLOCK / 2 && state.spare.is_none() && !state.fetching {
+        let taken = state.block.start..state.block.end.min(state.block.start + count);
+        state.block.start = taken.end;
+        let half = if self.meta_leader.is_some() { BORROWED_BLOCK } else { BLOCK } / 2;
+        if state.block.end - state.block.start <= half && state.spare.is_none() && !state.fetching {
             state.fetching = true;
             self.fetch();
         }
-        Ok(RunningXid { xids: self.clone(), xid, outcome: XidStatus::Aborted })
+        Ok(taken)
     }
 
     /// Reserves the next block in the background.
     fn fetch(self: &Arc<Self>) {
         let xids = self.clone();
         let fetch = async move {
-            let first = reserve(&xids.db, "xid", FIRST, BLOCK).await;
+            let block = match &xids.meta_leader {
+                Some(meta_leader) => meta_leader.borrow_xids(BORROWED_BLOCK).await,
+                None => reserve(&xids.db, "xid", FIRST, BLOCK).await.map(|first| first..first + BLOCK),
+            };
             let mut state = xids.state.lock();
             state.fetching = false;
             // After a failure the next transaction retries.
-            state.spare = first.ok().map(|first| first..first + BLOCK);
+            state.spare = block.ok().filter(|block| block.start >= state.floor);
         };
         // Functions also call this from query threads.
         self.runtime.spawn(fetch);
@@ -136,38 +233,49 @@ impl Xids {
         let state = self.state.lock();
         let since = usize::try_from(self.ended() - ended).unwrap_or(usize::MAX);
         if since > state.ended.len() {
-            let message = "the statement's snapshot is too old to list its transactions";
-            return Err(SqlError::new(SqlState::SNAPSHOT_TOO_OLD, message));
+            return Err(too_old());
         }
-        let since = state.ended.iter().rev().take(since);
-        let running: BTreeSet<u64> = state.running.iter().chain(since).copied().collect();
-        let next = state.block.start;
-        let oldest = running.first().copied().unwrap_or(next);
-        Ok(XidSnapshot { oldest, next, running: running.into_iter().collect() })
+        let since = state.ended.iter().rev().take(since).map(|(xid, _)| xid);
+        Ok(XidSnapshot::new(state.block.start, state.running.iter().chain(since).copied()))
     }
 
-    /// The status of a transaction; `None` if it is no longer known. 22023 for a future id.
+    /// The id that is assigned or lent next.
+    pub fn next(&self) -> u64 {
+        self.state.lock().block.start
+    }
+
+    /// This node's transactions that the snapshot at `ts` does not see. No id below `next` is assigned from now on.
+    pub fn unseen_at(&self, ts: Ts, next: u64) -> Result<Vec<u64>> {
+        let mut state = self.state.lock();
+        state.floor = state.floor.max(next);
+        state.spare.take_if(|spare| spare.start < next);
+        if state.block.start < next {
+            state.block.start = state.block.end;
+        }
+        let later = state.ended.iter().rev().take_while(|(_, ended)| *ended > ts).map(|(xid, _)| *xid);
+        let later: Vec<u64> = later.collect();
+        if later.len() == MAX_ENDED {
+            return Err(too_old());
+        }
+        Ok(state.running.iter().copied().chain(later).collect())
+    }
+
+    /// The status of a transaction; `None` if it is no longer known. 22023 for a future id. One that another
+    /// node has assigned counts as committed.
     pub fn status(&self, xid: u64) -> Result<Option<XidStatus>> {
-        let state = self.state.lock();
-        if xid >= state.block.start {
+        let mut state = self.state.lock();
+        Xids::forget_lost(&mut state);
+        if xid >= state.block.start && self.meta_leader.is_none() {
             let message = format!("transaction ID {xid} is in the future");
             return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
         }
-        Ok(if state.running.contains(&xid) {
-            Some(XidStatus::InProgress)
-        } else if xid < state.known_from {
-            None
-        } else if state.failed.contains(&xid) {
-            Some(XidStatus::Aborted)
-        } else {
-            Some(XidStatus::Committed)
-        })
+        Ok(state.status(xid))
     }
 
     fn end(&self, xid: u64, outcome: XidStatus) {
         let mut state = self.state.lock();
         state.running.remove(&xid);
-        state.ended.push_back(xid);
+        state.ended.push_back((xid, self.db.snapshot_ts()));
         if state.ended.len() > MAX_ENDED {
             state.ended.pop_front();
         }
@@ -183,10 +291,28 @@ impl Xids {
     }
 }
 
+fn too_old() -> SqlError {
+    SqlError::new(SqlState::SNAPSHOT_TOO_OLD, "the statement's snapshot is too old to list its transactions")
+}
+
+impl XidSnapshot {
+    /// `running` may be in any order, and hold ids from `next` on.
+    pub fn new(next: u64, running: impl IntoIterator<Item = u64>) -> XidSnapshot {
+        let running: BTreeSet<u64> = running.into_iter().filter(|xid| *xid < next).collect();
+        XidSnapshot {
+            oldest: running.first().copied().unwrap_or(next),
+            next,
+            running: running.into_iter().collect(),
+        }
+    }
+}
+
 /// The number of a transaction that runs; without `commits` it counts as rolled back.
 pub struct RunningXid {
     xids: Arc<Xids>,
     pub xid: u64,
+    /// See the module.
+    pub is_provisional: bool,
     outcome: XidStatus,
 }
 
@@ -194,6 +320,12 @@ impl RunningXid {
     /// The transaction has committed, or its outcome is unknown: then it stays in progress until the node restarts.
     pub fn ends(mut self, outcome: XidStatus) {
         self.outcome = outcome;
+    }
+
+    /// The meta leader has adopted it.
+    pub fn hand_over(self) {
+        self.xids.state.lock().running.remove(&self.xid);
+        self.ends(XidStatus::InProgress);
     }
 }
 

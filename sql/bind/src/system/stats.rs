@@ -5,7 +5,7 @@ use crate::catalog::Descriptor;
 use crate::functions::set::Rows;
 use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
 use crate::shared::NodeView;
-use crate::shared::stats::{RelationKind, StatementCounters, Times};
+use crate::shared::stats::{CountersPart, CountersReset, RelationKind, StatementCounters, Times};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -36,7 +36,8 @@ fn bigint(count: u64) -> (Oid, Datum) {
 fn statements(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Rows> {
     let (shows_text, role) = (is_true(args, 0), cx.session.role);
     let sees_all = has_privileges_of(cx.catalog, role, READ_ALL_STATS);
-    let all = node(cx)?.stats.statements.all().into_iter().filter(|stats| stats.calls().count > 0);
+    let all = node(cx)?.all_counters(CountersPart::Statements)?.statements.all();
+    let all = all.into_iter().filter(|stats| stats.calls().count > 0);
     Ok(Box::new(all.map(move |stats| Ok(statement(&stats, sees_all || stats.key.role == role, shows_text)))))
 }
 
@@ -60,7 +61,7 @@ fn statement(stats: &StatementCounters, is_seen: bool, shows_text: bool) -> Datu
 }
 
 fn info(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
-    let (evictions, since) = node(cx)?.stats.statements.evictions();
+    let (evictions, since) = node(cx)?.all_counters(CountersPart::Statements)?.statements.evictions();
     Ok(Datum::record(vec![bigint(evictions), (Oid::TIMESTAMPTZ, Datum::Timestamp(since))]))
 }
 
@@ -72,21 +73,12 @@ fn reset_statements(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     }
     let (role, database) = (oid(args, 0)?, oid(args, 1)?);
     let Some(&Datum::Int8(id)) = args.get(2) else { return Err(wrong("bigint")) };
-    node(cx)?.stats.statements.reset(|key| {
-        [Oid::NONE, key.role].contains(&role)
-            && [Oid::NONE, key.database].contains(&database)
-            && [0, key.id].contains(&id)
-    });
+    node(cx)?.reset_counters(CountersReset::Statements { role, database, id })?;
     void()
 }
 
 fn reset_database(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
-    let node = node(cx)?;
-    // Tables that nobody has used yet would go on showing the rows of their stored statistics.
-    for object in cx.catalog.objects().filter(|object| matches!(&***object, Descriptor::Table(_))) {
-        cx.session.relation_counters(object.oid(), RelationKind::Table);
-    }
-    node.stats.database(cx.session.database, &node.catalog).reset();
+    node(cx)?.reset_counters(CountersReset::Database(cx.session.database))?;
     void()
 }
 
@@ -97,8 +89,6 @@ fn reset_relation(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         Some(Descriptor::Index(_)) => RelationKind::Index,
         _ => return void(),
     };
-    if let Some(stats) = cx.session.relation_counters(relation, kind) {
-        node.stats.database(cx.session.database, &node.catalog).reset_relation(&stats);
-    }
+    node.reset_counters(CountersReset::Relation { database: cx.session.database, relation, kind })?;
     void()
 }

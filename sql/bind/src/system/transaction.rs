@@ -27,7 +27,8 @@ fn snapshot(value: &Datum) -> Result<SnapshotParts> {
 /// `pg_xact_status`, `txid_status`.
 fn status(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let Some(node) = &cx.session.node else { return Ok(Datum::Null) };
-    Ok(match node.xids.status(number(&args[0])?)? {
+    let xid = number(&args[0])?;
+    Ok(match node.peers.all().map_or_else(|| node.xids.status(xid), |all| all.xid_status(xid))? {
         None => Datum::Null,
         Some(XidStatus::InProgress) => Datum::text("in progress"),
         Some(XidStatus::Committed) => Datum::text("committed"),
@@ -56,7 +57,8 @@ fn age(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         return Ok(Datum::Int4(i32::MAX));
     }
     let next = cx.session.locks.identity.xids(cx.session)?.next;
-    let newest = cx.session.locks.identity.assigned_xid().unwrap_or_else(|| next.saturating_sub(1));
+    let newest =
+        cx.session.locks.identity.xid_if_assigned(cx.session)?.unwrap_or_else(|| next.saturating_sub(1));
     Ok(Datum::Int4((newest as u32).wrapping_sub(xid) as i32))
 }
 
@@ -71,7 +73,7 @@ pub(crate) const TABLE: Table = &[
     ("pg_export_snapshot", |cx, _| cx.session.locks.identity.export(cx.session).map(Datum::text)),
     ("pg_current_xact_id", |cx, _| cx.session.locks.identity.xid(cx.session).map(xid8)),
     ("pg_current_xact_id_if_assigned", |cx, _| {
-        Ok(cx.session.locks.identity.assigned_xid().map_or(Datum::Null, xid8))
+        Ok(cx.session.locks.identity.xid_if_assigned(cx.session)?.map_or(Datum::Null, xid8))
     }),
     ("pg_current_snapshot", |cx, _| cx.session.locks.identity.xids(cx.session).map(|parts| parts.value())),
     ("pg_snapshot_xmin", |_, args| Ok(xid8(snapshot(&args[0])?.oldest))),

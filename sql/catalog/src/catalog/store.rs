@@ -21,7 +21,10 @@
 //!
 //! Each index has a fixed list of columns, so no key is a prefix of another (`storage::key`). A list is one `bytes` column.
 
+mod remote;
 mod signature;
+
+pub use remote::Subscribers;
 
 use super::feature::require_all;
 use super::history::History;
@@ -29,15 +32,15 @@ use super::{CatalogSnapshot, Change, Descriptor, Requirements, SequenceDescripto
 use crate::{Oid, Result, SqlError, SqlState};
 use arc_swap::ArcSwap;
 use std::collections::HashMap;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use storage::Ts;
 use storage::engine::{Direction, Span};
 use storage::key::{
     ColumnOrder, KeyReader, KeyWriter, UNLOGGED_SIDS, prefix_span, split_table_prefix, table_prefix,
 };
-use tokio::sync::{Mutex, Notify};
+use tokio::sync::{Mutex, Notify, watch};
 use txn::{Key, KvBlock, ReadView, Transaction, TxnDb, Uncancellable};
 
 const DESCRIPTORS: u64 = 1;
@@ -64,6 +67,10 @@ pub struct CatalogStore {
     /// Held over a commit and the publishing of its changes: a catalog has the changes of all commits up to its
     /// version. Readers only load the pointer.
     committing: Mutex<()>,
+    /// At a gateway: whether the meta leader holds its `committing`.
+    is_committing_remotely: watch::Sender<bool>,
+    /// At the meta leader: the gateways.
+    subscribers: OnceLock<Box<dyn Subscribers>>,
     history: History,
     requirements: Arc<dyn Requirements>,
 }
@@ -97,6 +104,11 @@ impl CatalogStore {
         if let Err(error) = signature::erase_obsolete(db, &self.all()).await {
             tracing::warn!(%error, "could not erase obsolete function signatures; the next leader retries");
         }
+        self.with_history(db).await
+    }
+
+    /// As `since_last_change`, and it writes nothing.
+    pub async fn with_history(self, db: &Arc<TxnDb>) -> Result<CatalogStore> {
         let start = db.last_change(catalog_span()).await.map_err(crate::txn_error)?;
         Ok(CatalogStore { history: History::new(start), ..self })
     }
@@ -111,6 +123,8 @@ impl CatalogStore {
             last_published: AtomicU64::new(version.0),
             published: Notify::new(),
             committing: Mutex::new(()),
+            is_committing_remotely: watch::Sender::new(false),
+            subscribers: OnceLock::new(),
             history: History::new(version),
             requirements,
         }
@@ -118,7 +132,9 @@ impl CatalogStore {
 
     /// Whether no snapshot taken so far sees a newer catalog than `version`; `false` says nothing.
     pub fn is_unchanged_since(&self, version: Ts) -> bool {
-        self.committing.try_lock().is_ok() && self.last_published() == version.0
+        self.committing.try_lock().is_ok()
+            && !*self.is_committing_remotely.borrow()
+            && self.last_published() == version.0
     }
 
     /// The newest committed catalog of a database.
@@ -134,7 +150,7 @@ impl CatalogStore {
     /// Waits until `as_of` knows of all commits up to `ts`, which is sealed.
     pub async fn await_published(&self, ts: Ts) {
         if self.last_published() < ts.0 {
-            drop(self.committing.lock().await);
+            self.await_commit().await;
         }
     }
 
@@ -184,24 +200,31 @@ impl CatalogStore {
     /// waiting. Snapshots below `safe_point` cannot be read any more.
     pub fn commit(
         self: &Arc<Self>,
-        txn: Transaction,
+        mut txn: Transaction,
         changes: Vec<Change>,
         safe_point: Ts,
-    ) -> Uncancellable<txn::Result<()>> {
+    ) -> Uncancellable<txn::Result<Option<Ts>>> {
         let store = self.clone();
         Uncancellable::new(async move {
             txn.check_prefix_free()?;
             let _in_order = store.committing.lock().await;
             let next = store.with(&changes);
             store.require(&changes, &next)?;
-            // A statement that gets one of the transaction's locks finds the new catalog.
-            txn.commit_then(|commit| {
-                if let Some(ts) = commit.ts {
-                    store.history.note(&store.databases.load(), &changes, ts, safe_point);
-                    store.publish(next, ts);
-                }
-            })
-            .await
+            if let Some(gateways) = store.subscribers.get() {
+                gateways.begin_commit().await;
+            }
+            let committed = txn.commit_before_unlock().await.map(|commit| commit.ts);
+            let ts = committed.as_ref().ok().copied().flatten();
+            if let Some(ts) = ts {
+                store.history.note(&store.databases.load(), &changes, ts, safe_point);
+                store.publish(next, ts);
+            }
+            if let Some(gateways) = store.subscribers.get() {
+                gateways.end_commit(&changes, ts).await;
+            }
+            // A statement that gets one of the transaction's locks finds the new catalog, on any node.
+            drop(txn);
+            committed
         })
     }
 
@@ -473,15 +496,23 @@ pub fn encode(descriptor: &Descriptor) -> Result<Vec<u8>> {
 
 /// The object of a descriptor's row, with its database.
 pub fn decode(key: &[u8], value: &[u8]) -> Result<(Oid, Descriptor)> {
-    let damaged = |what: String| SqlError::new(SqlState::DATA_CORRUPTED, format!("catalog row: {what}"));
-    let (&format, json) = value.split_first().ok_or_else(|| damaged("empty".into()))?;
-    if format != FORMAT {
-        return Err(damaged(format!("unknown format {format}")));
-    }
-    let descriptor: Descriptor = serde_json::from_slice(json).map_err(|e| damaged(e.to_string()))?;
+    let descriptor = decode_row(value)?;
     let database = descriptor.database();
     if key != descriptor_key(database, descriptor.oid()) {
         return Err(damaged(format!("object {} is stored under another key", descriptor.oid())));
     }
     Ok((database, descriptor))
+}
+
+/// The inverse of `encode`.
+pub fn decode_row(value: &[u8]) -> Result<Descriptor> {
+    let (&format, json) = value.split_first().ok_or_else(|| damaged("empty".into()))?;
+    if format != FORMAT {
+        return Err(damaged(format!("unknown format {format}")));
+    }
+    serde_json::from_slice(json).map_err(|e| damaged(e.to_string()))
+}
+
+fn damaged(what: String) -> SqlError {
+    SqlError::new(SqlState::DATA_CORRUPTED, format!("catalog row: {what}"))
 }

@@ -53,7 +53,7 @@ impl StatisticsStore {
                 let database = if key.rest().is_empty() { None } else { key.read_u32(ColumnOrder::KEY)? };
                 tables.insert(
                     (table.map_or(Oid::NONE, Oid), database.map_or(Oid::NONE, Oid)),
-                    Arc::new(decode(value)?),
+                    Arc::new(TableStatistics::decode(value)?),
                 );
             }
         }
@@ -84,13 +84,10 @@ impl StatisticsStore {
     pub async fn put(
         self: &Arc<Self>,
         db: &Arc<TxnDb>,
-        table: &TableDescriptor,
+        table: TableId,
         statistics: TableStatistics,
     ) -> Result<()> {
-        let mut value = vec![FORMAT];
-        serde_json::to_writer(&mut value, &statistics)
-            .map_err(|e| SqlError::internal(format!("statistics: {e}")))?;
-        let (store, db, table) = (self.clone(), db.clone(), (table.oid, table.database));
+        let (store, db, value) = (self.clone(), db.clone(), statistics.encode()?);
         let put = async move {
             let _alone = store.writing.lock().await;
             let known = store.tables.load().get(&table).and_then(|known| known.read_at);
@@ -125,7 +122,20 @@ impl StatisticsStore {
         Uncancellable::new(remove).await
     }
 
-    /// The caller must hold `writing`.
+    pub fn get(&self, table: TableId) -> Option<Arc<TableStatistics>> {
+        self.tables.load().get(&table).cloned()
+    }
+
+    /// At a gateway: takes over what the meta leader has stored or removed. One caller at a time.
+    pub fn follow(&self, table: TableId, statistics: Option<TableStatistics>) {
+        match statistics {
+            Some(new) if self.get(table).is_some_and(|known| known.read_at > new.read_at) => {}
+            Some(new) => self.change(|tables| drop(tables.insert(table, Arc::new(new)))),
+            None => self.change(|tables| drop(tables.remove(&table))),
+        }
+    }
+
+    /// The caller must hold `writing`, or be the only writer.
     fn change(&self, change: impl FnOnce(&mut Tables)) {
         let mut tables = Tables::clone(&self.tables.load());
         change(&mut tables);
@@ -158,10 +168,20 @@ fn key_of((table, database): TableId) -> Key {
     key.finish().into()
 }
 
-fn decode(value: &[u8]) -> Result<TableStatistics> {
-    let damaged = |what: String| SqlError::new(SqlState::DATA_CORRUPTED, format!("statistics row: {what}"));
-    match value.split_first() {
-        Some((&FORMAT, json)) => serde_json::from_slice(json).map_err(|e| damaged(e.to_string())),
-        _ => Err(damaged("unknown format".into())),
+impl TableStatistics {
+    pub fn encode(&self) -> Result<Vec<u8>> {
+        let mut value = vec![FORMAT];
+        serde_json::to_writer(&mut value, self)
+            .map_err(|e| SqlError::internal(format!("statistics: {e}")))?;
+        Ok(value)
+    }
+
+    pub fn decode(value: &[u8]) -> Result<TableStatistics> {
+        let damaged =
+            |what: String| SqlError::new(SqlState::DATA_CORRUPTED, format!("statistics row: {what}"));
+        match value.split_first() {
+            Some((&FORMAT, json)) => serde_json::from_slice(json).map_err(|e| damaged(e.to_string())),
+            _ => Err(damaged("unknown format".into())),
+        }
     }
 }

@@ -275,9 +275,18 @@ pub(super) async fn exclude_gently(
 }
 
 /// Whether the table has no writer now; if so, new writers are blocked.
-pub(super) fn is_unwritten(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<bool> {
+pub(super) async fn is_unwritten(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<bool> {
     let object = LockObject::Table { database: table.database.0, table: table.oid.0 };
-    Ok(cx.txn.write(cx.node, "CREATE INDEX")?.try_lock_table(object, TableMode::Share))
+    match cx
+        .txn
+        .write(cx.node, "CREATE INDEX")?
+        .lock_table(object, TableMode::Share, WaitPolicy::NoWait)
+        .await
+    {
+        Ok(()) => Ok(true),
+        Err(txn::Error::LockNotAvailable { .. }) => Ok(false),
+        Err(error) => Err(txn_error(error)),
+    }
 }
 
 /// Waits for the transactions that have called `nextval` or `setval`, and keeps new calls waiting.

@@ -88,9 +88,9 @@ pub(super) async fn refresh(
         reject_concurrently(cx, &table, materialized.populated, with_data)?;
         // Readers are not blocked, so the rows are replaced as a writer would replace them.
         change::lock_table(cx, &table, TableMode::Exclusive).await?;
-        cx.txn.start_statement();
+        cx.txn.start_fresh_statement(cx.node).await?;
         delete_all(cx, &table).await?;
-        cx.txn.start_statement();
+        cx.txn.start_fresh_statement(cx.node).await?;
     } else {
         truncate::empty(cx, oid).await?;
         table = super::index::current(cx, oid)?;
@@ -189,6 +189,7 @@ pub(super) async fn run(cx: &mut ExecContext<'_>, plan: ModifyPlan) -> Result<u6
         locks: Locks::default(),
         cost_class: CostClass::Any,
         follower_safe: None,
+        shows_snapshot: false,
     };
     let done = cx.runner.run_plan(&Arc::new(plan), vec![], cx, &mut Nothing).await;
     let tag = done.map_err(|error| cx.txn.restart.passed_on(error))?;

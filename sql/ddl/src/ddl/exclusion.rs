@@ -157,8 +157,8 @@ async fn check_rows(cx: &mut ExecContext<'_>, table: Oid, index: Oid) -> Result<
     let at = at.ok_or_else(|| SqlError::internal("new index missing from its table"))?;
     let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
     let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
-    let view = cx.txn.open(cx.node).fresh_view();
-    let mut rows = TableReader::all(&codec, cx)?;
+    let view = cx.txn.fresh_view(cx.node).await?;
+    let mut rows = TableReader::all(&codec, cx).await?;
     while rows.refill(&codec).await? {
         cx.cancel.check()?;
         while let Some((key, values)) = rows.next_row(&codec)? {

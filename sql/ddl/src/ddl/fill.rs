@@ -50,7 +50,7 @@ impl Filler {
     /// Reports 23505 for a key that came before, in this run or an earlier one.
     async fn reject_duplicates(&mut self, cx: &mut ExecContext<'_>) -> Result<()> {
         self.load.sort().await.map_err(txn_error)?;
-        let view = cx.txn.open(cx.node).fresh_view();
+        let view = cx.txn.fresh_view(cx.node).await?;
         match first_taken(&view, self.load.run(), self.indexes.len(), u64::MAX).await? {
             None => Ok(()),
             Some(write) => {

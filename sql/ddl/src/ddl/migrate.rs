@@ -22,6 +22,7 @@ use crate::{Oid, Result};
 /// Migrates a table; the number of its rows.
 pub async fn migrate(table: Oid, cx: &mut ExecContext<'_>) -> Result<u64> {
     let whole = index::current(cx, table)?;
+    cx.node.refresh().await?;
     let view = cx.node.db.view(cx.node.db.snapshot_ts()).pinned();
     let mut catalog = CatalogSnapshot::clone(cx.txn.catalog().snapshot());
     for object in separate(&mut catalog, &whole, &view, cx).await? {

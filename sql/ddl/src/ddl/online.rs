@@ -50,12 +50,12 @@ pub(super) fn may_succeed(cx: &ExecContext<'_>, table: &TableDescriptor) -> bool
 
 /// Whether a job is worthwhile to avoid blocking others: a small table without writers is changed faster in one step.
 pub(super) async fn is_busy(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<bool> {
-    Ok(!is_short(cx, table).await? || !change::is_unwritten(cx, table)?)
+    Ok(!is_short(cx, table).await? || !change::is_unwritten(cx, table).await?)
 }
 
 async fn is_short(cx: &mut ExecContext<'_>, table: &TableDescriptor) -> Result<bool> {
     let codec = codec(cx, table.oid)?;
-    let mut rows = TableReader::all(&codec, cx)?;
+    let mut rows = TableReader::all(&codec, cx).await?;
     for _ in 0..SHORT_BLOCKS {
         if !rows.refill(&codec).await? {
             return Ok(true);

@@ -106,7 +106,7 @@ async fn require_belonging(
         let table = index::current(cx, relation)?;
         let partition_constraint = PartitionConstraint::of(cx.txn.catalog().snapshot(), &table)?;
         let codec = rewrite::codec(cx, relation)?;
-        let mut rows = TableReader::all(&codec, cx)?;
+        let mut rows = TableReader::all(&codec, cx).await?;
         while rows.refill(&codec).await? {
             cx.cancel.check()?;
             while let Some((_, row)) = rows.next_row(&codec)? {

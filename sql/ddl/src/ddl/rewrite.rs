@@ -25,7 +25,7 @@ pub(super) async fn fill_index(cx: &mut ExecContext<'_>, table: &TableDescriptor
     let at = codec.indexes.iter().position(|i| i.oid == index);
     let at = at.ok_or_else(|| SqlError::internal("new index missing from its table"))?;
     let mut filler = Filler::new(cx, vec![index]);
-    let mut rows = TableReader::all(&codec, cx)?;
+    let mut rows = TableReader::all(&codec, cx).await?;
     let catalog = cx.txn.catalog().shared().clone();
     let owner = cx.info.of_owner(&catalog, table.owner);
     let eval = EvalContext { call: CallContext::new(&owner, &catalog), params: &[] };
@@ -58,7 +58,7 @@ pub(super) async fn rewrite_rows(
     let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
     let owner = info.of_owner(&catalog, new.owner);
     let of_owner = EvalContext { call: CallContext::new(&owner, &catalog), params: &[] };
-    let mut rows = TableReader::all(old, cx)?;
+    let mut rows = TableReader::all(old, cx).await?;
     while rows.refill(old).await? {
         while let Some((_, mut values)) = rows.next_row(old)? {
             values.resize(codec.width(), Datum::Null);
@@ -113,7 +113,7 @@ pub(super) async fn check_rows(
     error: impl Fn() -> SqlError,
 ) -> Result<()> {
     let codec = codec(cx, table)?;
-    let mut rows = TableReader::all(&codec, cx)?;
+    let mut rows = TableReader::all(&codec, cx).await?;
     while rows.refill(&codec).await? {
         cx.cancel.check()?;
         while let Some((_, values)) = rows.next_row(&codec)? {
@@ -128,7 +128,7 @@ pub(super) async fn check_rows(
 
 /// Whether a table has no row, own writes included.
 pub(super) async fn is_empty(cx: &mut ExecContext<'_>, codec: &Arc<TableCodec>) -> Result<bool> {
-    let mut rows = TableReader::all(codec, cx)?;
+    let mut rows = TableReader::all(codec, cx).await?;
     Ok(!rows.refill(codec).await?)
 }
 
@@ -139,7 +139,7 @@ pub(super) async fn reject_nulls(
     column: usize,
 ) -> Result<()> {
     let codec = codec(cx, table.oid)?;
-    let mut rows = TableReader::all(&codec, cx)?;
+    let mut rows = TableReader::all(&codec, cx).await?;
     while rows.refill(&codec).await? {
         cx.cancel.check()?;
         while let Some((_, values)) = rows.next_row(&codec)? {

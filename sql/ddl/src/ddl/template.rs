@@ -26,6 +26,7 @@ pub(super) fn named(name: &str, cx: &ExecContext<'_>) -> Result<DatabaseDescript
 
 /// Copies everything as of one timestamp.
 pub(super) async fn copy(template: Oid, to: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
+    cx.node.refresh().await?;
     // Without this transaction's own writes: they are no part of the template.
     let view = cx.node.db.view(cx.node.db.snapshot_ts()).pinned();
     let inside = cx.node.catalog.as_of(template, view.ts());

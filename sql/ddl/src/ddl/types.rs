@@ -378,7 +378,7 @@ async fn check_rows(
         // A writer with an older snapshot learns of the constraint from the table's new version.
         change::write(cx, Descriptor::Table(table.clone())).await?;
         let codec = rewrite::codec(cx, table.oid)?;
-        let mut rows = TableReader::all(&codec, cx)?;
+        let mut rows = TableReader::all(&codec, cx).await?;
         while rows.refill(&codec).await? {
             cx.cancel.check()?;
             while let Some((_, values)) = rows.next_row(&codec)? {

@@ -59,6 +59,7 @@ pub(super) async fn step(node: &Arc<SqlNode>, job: &Arc<Job>, locks: &LockSessio
         estimate(node, job)?;
     }
     let filler = Filler { catalog: &catalog, codec: &codec, built, info: &info, locks };
+    node.refresh().await?;
     let Some(record) = filler.block(record).await? else { return Ok(Step::Last) };
     if record.kind == JobKind::ShadowTable {
         shadow_table::reject_unfit(node, &record, &node.db.view(node.db.snapshot_ts())).await?;

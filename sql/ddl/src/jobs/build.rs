@@ -18,7 +18,7 @@ use txn::{LockObject, LockScope, LockSession, TableMode, Transaction, TxnOptions
 
 /// Runs a job to its end. On an error the index is gone, unless the node stops: then the job goes on when it restarts.
 /// `lock_timeout` is the session's `lock_timeout`, `cancel` what may end its wait for the job.
-pub async fn run(
+pub(super) async fn run(
     node: &Arc<SqlNode>,
     job: &Arc<Job>,
     locks: &LockSession,

@@ -14,25 +14,24 @@ pub async fn control(function: Oid, args: &[Datum], cx: &ExecContext<'_>) -> Res
         Oid::PG_RESUME_JOB => ScheduleAction::Resume,
         _ => ScheduleAction::Remove,
     };
-    let jobs = &cx.node.jobs;
-    let Some(job) = jobs.list().into_iter().map(|job| job.record()).find(|job| job.id == id) else {
+    let Some(job) = cx.node.view().all_jobs()?.into_iter().map(|job| job.record()).find(|job| job.id == id)
+    else {
         return control_schedule(id, how, cx).await.map(Datum::Bool);
     };
     if !has_privileges_of(cx.txn.catalog().snapshot(), cx.info.role, job.owner) {
         let message = "must be a member of the role that began the job";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));
     }
-    Ok(Datum::Bool(match how {
-        ScheduleAction::Pause => jobs.pause(id),
-        ScheduleAction::Resume => jobs.resume(id),
-        ScheduleAction::Remove => jobs.cancel(id),
+    Ok(Datum::Bool(match cx.node.peers.meta_leader() {
+        Some(meta_leader) => meta_leader.control_job(id, how).await?,
+        None => cx.node.jobs.control(id, how),
     }))
 }
 
 async fn control_schedule(id: Oid, how: ScheduleAction, cx: &ExecContext<'_>) -> Result<bool> {
     let missing = || SqlError::new(SqlState::UNDEFINED_OBJECT, format!("job {id} does not exist"));
     let backups = cx.node.options.backups.as_ref().ok_or_else(missing)?;
-    let row = backups.schedules().into_iter().find(|row| row.schedule.id == id).ok_or_else(missing)?;
+    let row = backups.schedules()?.into_iter().find(|row| row.schedule.id == id).ok_or_else(missing)?;
     if !cx.info.superuser {
         let message = "must be superuser to control a backup schedule";
         return Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message));

@@ -44,7 +44,7 @@ pub(super) async fn publish(
 
 /// Removes what a job has built that ends early. Transactions that still write to it block nothing: its storage is erased when
 /// those transactions have ended. The job's row stays to report the error if no session waits for it.
-pub async fn give_up(
+pub(super) async fn give_up(
     node: &Arc<SqlNode>,
     job: &Arc<Job>,
     locks: &LockSession,
@@ -117,6 +117,7 @@ impl<'a> End<'a> {
     async fn succeed(&mut self) -> Result<bool> {
         exclude_users(&mut self.txn, table_of(self.record)).await?;
         // What the last writers have left.
+        self.node.refresh().await?;
         self.txn.start_statement();
         shadow_table::reject_unfit(self.node, self.record, &self.txn.view()).await?;
         let Some(Descriptor::Table(old)) = self.latest(self.record.table).await? else { return Ok(false) };
@@ -195,7 +196,7 @@ impl<'a> End<'a> {
         let _held_off = cancel.hold_off();
         let End { node, txn, changes, .. } = self;
         let committing = node.catalog.commit(txn, changes, node.db.gc_safe_point());
-        unless_conflict(Uncancellable::new(async move { committing.await.map(|()| then()) }).await)
+        unless_conflict(Uncancellable::new(async move { committing.await.map(|_| then()) }).await)
     }
 }
 

@@ -107,8 +107,11 @@ impl Rounds {
         self.watched.retain(|table, _| there.contains(table));
         let is_gone =
             |table: &TableId| table.1 != Oid::NONE && self.seen.contains(table) && !there.contains(table);
-        let gone = node.statistics.tables().filter(is_gone).collect();
-        node.statistics.remove(&node.db, gone).await?;
+        let gone: Vec<TableId> = node.statistics.tables().filter(is_gone).collect();
+        node.statistics.remove(&node.db, gone.clone()).await?;
+        if let Some(all) = node.peers.all().filter(|_| !gone.is_empty()) {
+            all.forget_statistics(&gone);
+        }
         self.seen = there;
         Ok(())
     }
@@ -179,6 +182,7 @@ async fn analyze(node: &Arc<SqlNode>, database: Oid, table: Oid) -> Result<()> {
     let stats = counters.relation(table.oid, RelationKind::Table, |_| true);
     let counted = stats.live_rows(node.statistics.of(table).map_or(0, |known| known.rows as i64));
     let mark = stats.mark();
+    node.refresh().await?;
     let mut pass = Pass {
         node,
         catalog: &catalog,

@@ -10,6 +10,7 @@
 //! - `sequence`: the sequence functions inside expressions. `large_object`: bytes without a table.
 //! - `inner`: statements inside statements, run by the `runner`; `variables`: what goes into a function's body and comes
 //!   out; `security_context`: work with an owner's privileges.
+//! - `freshness`: snapshots that see the commits of other nodes. `sequence_batches`: many `nextval` on a gateway.
 
 mod candidates;
 mod catalog;
@@ -18,6 +19,7 @@ mod context;
 mod counters;
 pub mod cursor;
 pub(super) mod deferred;
+pub mod freshness;
 pub mod inner;
 pub mod large_object;
 pub mod lock;
@@ -30,6 +32,7 @@ mod scroll;
 mod search;
 mod security_context;
 pub mod sequence;
+mod sequence_batches;
 mod sink;
 mod transaction;
 pub(crate) mod variables;

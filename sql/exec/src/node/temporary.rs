@@ -1,5 +1,5 @@
 //! Temporary objects outlive no session: they go when it ends, and those of a node that stopped without
-//! notice go when it starts.
+//! notice go when the next meta leader starts. Those of a gateway go when its epoch ends.
 
 use super::SqlNode;
 use crate::catalog::store::{abandoned_key, descriptor_key, name_key, sequence_key};
@@ -38,7 +38,7 @@ impl SqlNode {
             }
             changes.push(Change::Remove { database: catalog.database, oid: object.oid() });
         }
-        self.catalog.commit(txn, changes, self.db.gc_safe_point()).await.map_err(txn_error)
+        self.commit_catalog(txn, changes, None).await?.map_err(txn_error)
     }
 }
 

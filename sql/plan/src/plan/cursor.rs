@@ -44,6 +44,7 @@ pub fn prepare_cursor(
         locks,
         cost_class: CostClass::Any,
         follower_safe: None,
+        shows_snapshot: false,
     };
     Ok(Some((Arc::new(plan), tables.into_iter().map(|(_, table)| table).collect())))
 }

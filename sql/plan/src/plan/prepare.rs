@@ -54,6 +54,7 @@ pub(crate) fn prepare_with(
         return prepare_explain(cx, explain, types);
     }
     let (mut locks, mut cost_class, mut follower_safe) = (Locks::default(), CostClass::default(), None);
+    let mut shows_snapshot = false;
     let (kind, columns) = match &statement.body {
         Body::Bindable(tree) if matches!(**tree, Tree::Call(_)) => {
             let Tree::Call(call) = &**tree else { return Err(SqlError::internal("not a CALL")) };
@@ -63,6 +64,7 @@ pub(crate) fn prepare_with(
             let bound = bind::bind(&mut cx.bind_context(&mut types), statement)?;
             locks = locks_of(&bound);
             cost_class = CostClass::of(&bound);
+            shows_snapshot = super::footprint::shows_snapshot(&bound);
             match need::check(&cx.catalog, cx.info.role, &bound) {
                 // A statement that cannot be planned may also lack privileges: the role gets that error.
                 Err(denied) => (PlanKind::Denied(denied), columns_of(&bound)),
@@ -91,6 +93,7 @@ pub(crate) fn prepare_with(
         locks,
         cost_class,
         follower_safe,
+        shows_snapshot,
     }))
 }
 
@@ -185,6 +188,7 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, mut types: ParamTypes) -
         locks: plan.locks.clone(),
         cost_class,
         follower_safe: None,
+        shows_snapshot: plan.shows_snapshot,
     }))
 }
 

@@ -5,6 +5,7 @@ use crate::catalog::{CatalogSnapshot, Descriptor, virtual_named};
 use crate::exec::access::ExecContext;
 use crate::exec::batch::columnar;
 use crate::info::SessionInfo;
+use crate::node::SqlNode;
 use crate::privilege::Object;
 use crate::privilege::member::has_privileges_of;
 use crate::shared::stats::RelationKind;
@@ -40,6 +41,8 @@ pub(crate) async fn vacuum(
         is_own
     });
     let stats = |table| info.relation_counters(table, RelationKind::Table).filter(|_| info.tracking.counts);
+    // What this clears must have been counted, and what comes later must not be cleared.
+    collect_counters(cx.node).await?;
     if vacuum {
         found.iter().filter_map(|table| stats(*table)).for_each(|stats| stats.vacuumed());
     }
@@ -51,7 +54,7 @@ pub(crate) async fn vacuum(
         analyze && !above.any(|above| is_wanted(above.oid))
     });
     for table in found {
-        let (view, cancel) = (cx.txn.open(cx.node).fresh_view(), cx.cancel.clone());
+        let (view, cancel) = (cx.txn.fresh_view(cx.node).await?, cx.cancel.clone());
         for (table, rows) in analyze::analyze(cx.node, &catalog, table, &is_wanted, view, cancel).await? {
             complete_copy(&catalog, table, rows, cx).await?;
             let Some(stats) = stats(table) else { continue };
@@ -61,7 +64,14 @@ pub(crate) async fn vacuum(
             stats.analyzed(if stores_rows { rows - own } else { 0 });
         }
     }
-    Ok(())
+    collect_counters(cx.node).await
+}
+
+async fn collect_counters(node: &SqlNode) -> Result<()> {
+    match node.peers.all() {
+        Some(all) => all.collect_counters().await,
+        None => Ok(()),
+    }
 }
 
 /// ANALYZE is usually followed by queries. They work without a columnar copy, so a full disk is not an error.

@@ -3,6 +3,7 @@
 use super::Run;
 use crate::bind::{NamedParam, ParamTypes};
 use crate::exec::access::cursor::is_query;
+use crate::exec::access::freshness::Upcoming;
 use crate::exec::access::newest::{Restart, follow_catalog, lock_and_learn, renew};
 use crate::exec::access::{ExecContext, Progress, RowSink, lock};
 use crate::expr::routine::{Machine, Rows, Value, within_fragment};
@@ -217,7 +218,13 @@ impl Run {
         lock::lock_tables(cx, plan).await?;
         match outer {
             Some(outer) => cx.txn.keep_snapshot(outer),
-            None => cx.txn.start_statement(),
+            None => {
+                if cx.txn.may_be_stale(cx.node) {
+                    let statement = Upcoming { plan, params: &ready.params, info: cx.info };
+                    cx.txn.refresh_for(cx.node, Some(statement)).await?;
+                }
+                cx.txn.start_statement();
+            }
         }
         Ok(())
     }

@@ -91,6 +91,7 @@ async fn take(
     incremental: bool,
     pid: i32,
 ) -> Result<Vec<Datum>> {
+    node.refresh().await?;
     let view = node.db.view(node.db.snapshot_ts()).pinned();
     let database = match database {
         Some(name) => Some(database_scope(&view, name).await?),
@@ -149,7 +150,7 @@ fn unit_warnings(create: &CreateSchedule) -> impl Iterator<Item = Notice> {
 
 /// `false`: there is none of that name.
 async fn drop_schedule(backups: &dyn Backups, name: &str) -> Result<bool> {
-    match backups.schedules().into_iter().find(|row| row.schedule.name == name) {
+    match backups.schedules()?.into_iter().find(|row| row.schedule.name == name) {
         Some(row) => backups.control_schedule(row.schedule.id, ScheduleAction::Remove).await,
         None => Ok(false),
     }

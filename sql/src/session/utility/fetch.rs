@@ -45,7 +45,7 @@ impl Session {
             ));
         }
         let prepared = self.lock_analysed(Arc::new(prepared)).await?;
-        let prepared = self.begin_plan(prepared).await?;
+        let prepared = self.begin_plan(prepared, &[]).await?;
         let plan = prepared.runs()?;
         if let PlanKind::Denied(error) = &plan.kind {
             return Err(error.clone());

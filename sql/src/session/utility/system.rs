@@ -22,7 +22,12 @@ impl Session {
             audit.add(entry, &alteration.as_ref().map(|_| TAG.to_owned()).map_err(SqlError::clone));
         }
         let node = &self.node;
-        let stores = node.system.alter(node.db.clone(), node.options.requirements.clone(), alteration?);
+        let stores = match node.peers.all() {
+            Some(all) => all.alter_system(alteration?),
+            None => {
+                Box::pin(node.system.alter(node.db.clone(), node.options.requirements.clone(), alteration?))
+            }
+        };
         audit.presume(audit::Outcome::Unknown);
         let stored = stores.await;
         audit.settle(audit::Outcome::of_commit(&stored));

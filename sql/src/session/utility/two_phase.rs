@@ -1,7 +1,6 @@
 //! PREPARE TRANSACTION and what ends it.
 
 use super::{Outcome, done};
-use crate::catalog::PREPARED_SERIALIZABLE;
 use crate::log::audit;
 use crate::session::deferred::Deferred;
 use crate::session::lifecycle::Session;
@@ -9,7 +8,7 @@ use crate::session::run;
 use crate::shared::{Finisher, Phase, PreparedInfo};
 use crate::words::Ending;
 use crate::{Result, SqlError, SqlState};
-use txn::{Isolation, Uncancellable};
+use txn::Uncancellable;
 
 impl Session {
     /// Takes the block's transaction away from the session. A failed block ends as with ROLLBACK.
@@ -45,10 +44,8 @@ impl Session {
         };
         let node = self.node.clone();
         let prepare = async move {
-            if txn.isolation() == Isolation::Serializable {
-                node.options.requirements.require(&PREPARED_SERIALIZABLE)?;
-            }
-            let prepared = node.prepared.prepare(&node.db, prepared, txn, xid).await;
+            let prepared =
+                node.prepared.prepare(&node.db, &*node.options.requirements, prepared, txn, xid).await;
             audited.settle(match audit::Outcome::of_commit(&prepared) {
                 audit::Outcome::Committed => audit::Outcome::Prepared,
                 other => other,

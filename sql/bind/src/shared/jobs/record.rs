@@ -55,24 +55,32 @@ pub enum JobState {
 impl JobRecord {
     /// Buffers the row.
     pub fn put(&self, txn: &mut Transaction) -> Result<()> {
+        txn.put(job_key(self.id), self.encode()?.into());
+        Ok(())
+    }
+
+    pub fn encode(&self) -> Result<Vec<u8>> {
         let mut value = vec![FORMAT];
         serde_json::to_writer(&mut value, self).map_err(|e| SqlError::internal(format!("job: {e}")))?;
-        txn.put(job_key(self.id), value.into());
-        Ok(())
+        Ok(value)
+    }
+
+    pub fn decode(value: &[u8]) -> Result<JobRecord> {
+        let damaged = |what: String| SqlError::new(SqlState::DATA_CORRUPTED, format!("job row: {what}"));
+        match value.split_first() {
+            Some((&FORMAT, json)) => serde_json::from_slice(json).map_err(|e| damaged(e.to_string())),
+            _ => Err(damaged("unknown format".into())),
+        }
     }
 }
 
 /// The jobs that `view` shows.
 pub(super) async fn all(view: &ReadView) -> Result<Vec<JobRecord>> {
-    let damaged = |what: String| SqlError::new(SqlState::DATA_CORRUPTED, format!("job row: {what}"));
     let mut scan = view.scan(jobs_span(), Direction::Forward);
     let (mut block, mut found) = (KvBlock::default(), vec![]);
     while scan.next_block(256, 1 << 20, &mut block).await.map_err(txn_error)? {
         for (_, value) in block.iter() {
-            found.push(match value.split_first() {
-                Some((&FORMAT, json)) => serde_json::from_slice(json).map_err(|e| damaged(e.to_string()))?,
-                _ => return Err(damaged("unknown format".into())),
-            });
+            found.push(JobRecord::decode(value)?);
         }
     }
     Ok(found)

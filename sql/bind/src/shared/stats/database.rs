@@ -24,18 +24,18 @@ pub enum DatabaseCount {
 
 #[derive(Default)]
 pub struct DatabaseCounters {
-    sums: Sums<6>,
-    relations: Mutex<Relations>,
-    reset_at: Mutex<Option<i64>>,
+    pub(super) sums: Sums<6>,
+    pub(super) relations: Mutex<Relations>,
+    pub(super) reset_at: Mutex<Option<i64>>,
 }
 
 #[derive(Default)]
-struct Relations {
-    by_oid: FxHashMap<Oid, Arc<RelationCounters>>,
+pub(super) struct Relations {
+    pub(super) by_oid: FxHashMap<Oid, Arc<RelationCounters>>,
     /// The number of relations after the last sweep.
     swept: usize,
     /// What relations had counted when they were dropped, or reset alone.
-    former: RowTotals,
+    pub(super) former: RowTotals,
 }
 
 /// The rows of all relations.

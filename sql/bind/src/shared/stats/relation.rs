@@ -27,17 +27,17 @@ pub enum RelationCount {
 
 pub struct RelationCounters {
     pub(super) kind: RelationKind,
-    sums: Sums<8>,
-    maintenance: Mutex<Maintenance>,
+    pub(super) sums: Sums<8>,
+    pub(super) maintenance: Mutex<Maintenance>,
 }
 
 /// What changes seldom. Times are microseconds since 2000-01-01 UTC.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Maintenance {
     /// `None`: what the stored statistics say.
-    rows: Option<i64>,
+    pub(super) rows: Option<i64>,
     /// How often the change counters have been reset.
-    restarts: u64,
+    pub(super) restarts: u64,
     pub analyzed: Option<i64>,
     pub(crate) analyzes: u64,
     pub(crate) auto_analyzed: Option<i64>,

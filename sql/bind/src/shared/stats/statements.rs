@@ -30,21 +30,21 @@ pub struct StatementCounters {
     pub plan: Mutex<Option<String>>,
     /// The entry was evicted or reset: a holder must look it up again.
     is_gone: AtomicBool,
-    planning: Timing,
+    pub(super) planning: Timing,
     /// With the rows.
-    running: Striped<(Timing, AtomicU64)>,
+    pub(super) running: Striped<(Timing, AtomicU64)>,
 }
 
 /// Durations in microseconds.
 #[derive(Default)]
-struct Timing {
-    count: AtomicU64,
-    total: AtomicU64,
+pub(super) struct Timing {
+    pub(super) count: AtomicU64,
+    pub(super) total: AtomicU64,
     /// The bits of an `f64`: the square of two hours does not fit an integer.
-    squares: AtomicU64,
+    pub(super) squares: AtomicU64,
     /// With its bits inverted, so that it begins as the greatest number.
-    min: AtomicU64,
-    max: AtomicU64,
+    pub(super) min: AtomicU64,
+    pub(super) max: AtomicU64,
 }
 
 /// Durations in milliseconds; zeros if there were none.
@@ -65,12 +65,15 @@ impl Timing {
                 extreme.fetch_max(value, Relaxed);
             }
         }
-        let square = micros as f64 * micros as f64;
-        // The closure always returns a value, so the update cannot fail.
-        let _ =
-            self.squares.fetch_update(Relaxed, Relaxed, |sum| Some((f64::from_bits(sum) + square).to_bits()));
+        self.add_squares(micros as f64 * micros as f64);
         self.total.fetch_add(micros, Relaxed);
         self.count.fetch_add(1, Relaxed);
+    }
+
+    pub(super) fn add_squares(&self, more: f64) {
+        // The closure always returns a value, so the update cannot fail.
+        let _ =
+            self.squares.fetch_update(Relaxed, Relaxed, |sum| Some((f64::from_bits(sum) + more).to_bits()));
     }
 }
 
@@ -130,6 +133,8 @@ struct Table {
     entries: HashMap<StatementKey, Entry>,
     evictions: u64,
     reset_at: i64,
+    /// The limit under which the last statement was added.
+    max: usize,
 }
 
 struct Entry {
@@ -147,7 +152,7 @@ impl Drop for Entry {
 
 impl Default for Statements {
     fn default() -> Statements {
-        Statements(RwLock::new(Table { entries: HashMap::new(), evictions: 0, reset_at: now() }))
+        Statements(RwLock::new(Table { entries: HashMap::new(), evictions: 0, reset_at: now(), max: 0 }))
     }
 }
 
@@ -166,6 +171,7 @@ impl Statements {
             running: Striped::default(),
         });
         let mut table = self.0.write();
+        table.max = max;
         if table.entries.len() >= max {
             table.evict_to(max - max.div_ceil(EVICTED_ONE_IN));
         }
@@ -180,6 +186,15 @@ impl Statements {
     pub(crate) fn evictions(&self) -> (u64, i64) {
         let table = self.0.read();
         (table.evictions, table.reset_at)
+    }
+
+    pub(super) fn set_evictions(&self, evictions: u64, reset_at: i64) {
+        let mut table = self.0.write();
+        (table.evictions, table.reset_at) = (evictions, reset_at);
+    }
+
+    pub(super) fn max(&self) -> usize {
+        self.0.read().max
     }
 
     /// Removes some statements. Removing all of them is a full reset.

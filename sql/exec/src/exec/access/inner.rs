@@ -31,7 +31,7 @@ pub async fn run_inner(
     let plan = plan_inner(plans, text, params, cx.txn.catalog().shared(), cx.info)?;
     cx.txn.restart = Restart::Impossible;
     lock::lock_tables(cx, &plan).await?;
-    cx.txn.start_statement();
+    cx.txn.start_fresh_statement(cx.node).await?;
     let mut rows = AllRows::default();
     let tag = cx.runner.run_plan(&plan, values, cx, &mut rows).await.map_err(SqlError::without_replanning)?;
     // Tags of statements with rows end in their number.

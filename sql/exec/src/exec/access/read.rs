@@ -8,7 +8,7 @@ use crate::table::{IndexCodec, TableCodec, Through, push_key};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use storage::engine::{Direction, Span};
-use storage::key::{KeyWriter, Nulls, prefix_end};
+use storage::key::{ColumnOrder, KeyWriter, Nulls, prefix_end};
 use txn::{Key, KvBlock, Lookup, ReadView, Scan};
 
 /// Rows and bytes that one block of a scan holds at most.
@@ -265,16 +265,33 @@ pub(crate) fn whole_key(codec: &TableCodec, bounds: &[Bound], eval: &EvalContext
 /// Appends equality values; `false`: no key can match (null, or out of the column's range).
 fn push_equal(key: &mut KeyWriter, bounds: &[Bound], eval: &EvalContext<'_>) -> Result<bool> {
     for bound in bounds {
-        match fit(bound.value.eval(eval, &[])?, bound.ty) {
-            Fit::Value(value) => push_key(key, &value, bound.ty, bound.order)?,
-            Fit::Null | Fit::Below | Fit::Above => return Ok(false),
+        if !push_value(key, bound, bound.order, eval)? {
+            return Ok(false);
         }
     }
     Ok(true)
 }
 
+/// The same for one value.
+pub(super) fn push_value(
+    key: &mut KeyWriter,
+    bound: &Bound,
+    order: ColumnOrder,
+    eval: &EvalContext<'_>,
+) -> Result<bool> {
+    match fit(bound.value.eval(eval, &[])?, bound.ty) {
+        Fit::Value(value) => push_key(key, &value, bound.ty, order)?,
+        Fit::Null | Fit::Below | Fit::Above => return Ok(false),
+    }
+    Ok(true)
+}
+
 /// The span of keys that a range bound names; `None`: empty.
-fn span_of(mut key: KeyWriter, range: &RangeBound, eval: &EvalContext<'_>) -> Result<Option<Span>> {
+pub(super) fn span_of(
+    mut key: KeyWriter,
+    range: &RangeBound,
+    eval: &EvalContext<'_>,
+) -> Result<Option<Span>> {
     if !push_equal(&mut key, &range.equal, eval)? {
         return Ok(None);
     }
@@ -444,8 +461,8 @@ pub struct TableReader {
 }
 
 impl TableReader {
-    pub fn all(codec: &TableCodec, cx: &mut super::ExecContext<'_>) -> Result<TableReader> {
-        let view = cx.txn.open(cx.node).fresh_view();
+    pub async fn all(codec: &TableCodec, cx: &mut super::ExecContext<'_>) -> Result<TableReader> {
+        let view = cx.txn.fresh_view(cx.node).await?;
         Ok(TableReader { cursor: table_cursor(view, codec.span()) })
     }
 

@@ -50,7 +50,7 @@ pub(crate) async fn next_value(
     sequence: &SequenceDescriptor,
 ) -> Result<i64> {
     let sequence = lock(cx.node, cx.info, catalog, sequence).await?;
-    cx.node.sequences.next(&cx.node.db, &sequence).await
+    cx.txn.sequence_batches.next(cx.node, &sequence).await
 }
 
 /// Fetches what one row's calls need: `calls` holds the argument of each.
@@ -71,9 +71,34 @@ pub(crate) async fn fetch_for_row(
         let wanted = sequences.iter().filter(|call| *call == sequence).count();
         let missing = wanted.saturating_sub(cx.info.sequences.fetched(*sequence));
         // Boxed: most rows call no sequence, and every caller's future would be as large.
-        Box::pin(fetch(cx.node, cx.info, eval.call.catalog, *sequence, missing, 0)).await?;
+        Box::pin(fetch_in_statement(cx, eval.call.catalog, *sequence, missing)).await?;
     }
     Ok(())
+}
+
+async fn fetch_in_statement(
+    cx: &ExecContext<'_>,
+    catalog: &CatalogSnapshot,
+    sequence: Oid,
+    count: usize,
+) -> Result<()> {
+    if count != 1 || cx.node.peers.meta_leader().is_none() {
+        return fetch(cx.node, cx.info, catalog, sequence, count, 0).await;
+    }
+    let value = next_value(cx, catalog, usable(catalog, cx.info, sequence)?).await?;
+    cx.info.sequences.add_fetched(sequence, vec![value]);
+    Ok(())
+}
+
+/// A sequence that the role may call `nextval` on.
+fn usable<'c>(
+    catalog: &'c CatalogSnapshot,
+    info: &SessionInfo,
+    sequence: Oid,
+) -> Result<&'c SequenceDescriptor> {
+    let descriptor = sequence_of(catalog, sequence)?;
+    require_sequence(catalog, info.role, descriptor, Privileges::USAGE.with(Privileges::UPDATE))?;
+    Ok(descriptor)
 }
 
 /// The sequences that the arguments of calls name.
@@ -107,9 +132,7 @@ pub(crate) async fn fetch(
     if count == 0 {
         return Ok(());
     }
-    let descriptor = sequence_of(catalog, sequence)?;
-    require_sequence(catalog, info.role, descriptor, Privileges::USAGE.with(Privileges::UPDATE))?;
-    let descriptor = lock(node, info, catalog, descriptor).await?;
+    let descriptor = lock(node, info, catalog, usable(catalog, info, sequence)?).await?;
     if expected > 0 {
         node.sequences.reserve_ahead(&node.db, &descriptor, expected).await?;
     }
@@ -124,6 +147,7 @@ pub async fn store_set(cx: &ExecContext<'_>) -> Result<()> {
         check_access(cx, "setval")?;
         let catalog = cx.txn.catalog().snapshot();
         let descriptor = Box::pin(lock(cx.node, cx.info, catalog, sequence_of(catalog, sequence)?)).await?;
+        cx.txn.sequence_batches.forget(&descriptor);
         Box::pin(cx.node.sequences.set(&cx.node.db, &descriptor, state)).await?;
     }
     Ok(())

@@ -5,12 +5,14 @@ use super::counters::{Lasting, TxnCounters};
 use super::deferred::ConstraintState;
 use super::large_object::{OpenObjects, Since};
 use super::newest::Restart;
+use super::sequence_batches::SequenceBatches;
 use crate::catalog::store::{descriptor_key, name_key};
 use crate::catalog::{CatalogSnapshot, TxnCatalog};
 use crate::info::locks::SessionLocks;
 use crate::log::audit::{Audit, Outcome};
 use crate::node::{Published, SqlNode};
 use crate::plan::TableUse;
+use crate::shared::peers::SessionJobs;
 use crate::shared::{JobRecord, RunningXid, XidStatus};
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
@@ -55,7 +57,10 @@ pub struct TxnHandle {
     pub(crate) published: Option<Published>,
     locks: Arc<SessionLocks>,
     pub steps: Steps,
+    /// On a gateway: the jobs that the meta leader begins with the commit.
+    pub remote_jobs: Option<Box<SessionJobs>>,
     pub(crate) large_objects: OpenObjects,
+    pub(super) sequence_batches: SequenceBatches,
     pub audit: Audit,
     pub counters: TxnCounters,
     pub restart: Restart,
@@ -104,7 +109,9 @@ impl TxnHandle {
             published: None,
             locks,
             steps: Steps::One,
+            remote_jobs: None,
             large_objects: OpenObjects::default(),
+            sequence_batches: SequenceBatches::default(),
             audit: Audit::default(),
             counters: TxnCounters::default(),
             restart: Restart::Impossible,
@@ -135,6 +142,7 @@ impl TxnHandle {
 
     /// Begins a statement: under READ COMMITTED it gets a snapshot of its own.
     pub fn start_statement(&mut self) {
+        self.sequence_batches.clear();
         self.view = None;
         if let Some(txn) = &mut self.open {
             txn.start_statement();
@@ -152,6 +160,12 @@ impl TxnHandle {
     /// Whether there is a running statement whose snapshot others can share.
     fn has_statement(&self) -> bool {
         self.open.as_ref().is_none_or(|txn| txn.running_statement().is_some())
+    }
+
+    /// Whether it has taken the snapshot that all its statements share.
+    pub(super) fn has_lasting_snapshot(&self) -> bool {
+        self.options.isolation.keeps_snapshot()
+            && self.open.as_ref().is_some_and(|txn| txn.running_statement().is_some())
     }
 
     /// Lets the store's transaction have a running statement, which `outer_statement` can keep.
@@ -194,7 +208,8 @@ impl TxnHandle {
         if self.open.is_none() {
             if self.options.isolation.keeps_snapshot() {
                 // Checked before the snapshot is taken: what has ended by now is seen.
-                let sees = node.xids.seen_since(node.xids.ended()).ok();
+                let is_alone = node.peers.all().is_none();
+                let sees = is_alone.then(|| node.xids.seen_since(node.xids.ended()).ok()).flatten();
                 let ts = self.begin(node).start_statement();
                 self.locks.identity.reads_at(ts, sees);
             } else {
@@ -446,16 +461,23 @@ impl TxnHandle {
         node: &Arc<SqlNode>,
         then: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T> {
-        let Some(txn) = self.open.take() else {
+        let Some(mut txn) = self.open.take() else {
             self.audit.settle(Outcome::Committed);
             return Ok(then());
         };
         self.audit.presume(Outcome::Unknown);
+        self.settle_tag(node, &mut txn);
+        self.sequence_batches.clear();
         let node = node.clone();
         let commit = async move {
             let committed = match self.catalog.changes() {
                 [] => txn.commit().await.map(drop),
-                changes => node.catalog.commit(*txn, changes.to_vec(), node.db.gc_safe_point()).await,
+                changes => {
+                    let jobs = self.remote_jobs.take().map(|jobs| *jobs);
+                    Box::pin(node.commit_catalog(*txn, changes.to_vec(), jobs))
+                        .await
+                        .inspect_err(|_| self.audit.presume(Outcome::RolledBack))?
+                }
             };
             if let Some(xid) = self.locks.identity.take_xid() {
                 xid.ends(match &committed {
@@ -476,6 +498,15 @@ impl TxnHandle {
         Uncancellable::new(commit).await
     }
 
+    /// On a gateway, the transaction may have got another id since its last write.
+    fn settle_tag(&self, node: &SqlNode, txn: &mut Transaction) {
+        if node.peers.meta_leader().is_some()
+            && let Some(xid) = self.locks.identity.assigned_xid()
+        {
+            txn.set_tag(xid);
+        }
+    }
+
     /// Whether the transaction can be prepared: 0A000 for what cannot be persisted yet.
     pub fn check_preparable(&self) -> Result<()> {
         if !self.catalog.changes().is_empty() {
@@ -493,7 +524,9 @@ impl TxnHandle {
     pub fn into_transaction(mut self, node: &SqlNode) -> (Transaction, Option<RunningXid>) {
         self.begin(node);
         self.counters.commit();
-        (*self.open.take().expect("begun above"), self.locks.identity.take_xid())
+        let mut txn = *self.open.take().expect("begun above");
+        self.settle_tag(node, &mut txn);
+        (txn, self.locks.identity.take_xid())
     }
 
     pub fn rollback(mut self) {

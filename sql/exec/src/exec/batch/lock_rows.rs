@@ -73,6 +73,9 @@ impl LockRows {
                 source.columns.iter().map(|(number, at)| (*number, values[*at].clone())).collect(),
             ));
         };
+        if newest.is_some() {
+            env.session.node.refresh().await?;
+        }
         let latest = newest.is_some().then(|| env.session.node.db.view(env.session.node.db.snapshot_ts()));
         let (key, row) = match newest {
             Some((key, row)) => (key, row),

@@ -147,7 +147,7 @@ impl BulkRows {
     ) -> Result<Option<Taken>> {
         self.load.sort().await.map_err(txn_error)?;
         self.load.bulk_lock(cx.txn.open(cx.node), last, cx.info.lock_timeout()).await.map_err(txn_error)?;
-        let view = cx.txn.open(cx.node).fresh_view();
+        let view = cx.txn.fresh_view(cx.node).await?;
         let taken = first_taken(&view, self.load.run(), self.load.run().indexes().end, upto).await?;
         Ok(taken.map(|write| {
             let index = Oid(write.unique.unwrap_or_default());

@@ -46,7 +46,7 @@ async fn has_children_in(side: Side<'_>, key: &[&Datum], cx: &mut ExecContext<'_
     let (child, key) = (side.codec, key.iter().copied().cloned().collect::<Vec<_>>());
     let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
     let Some(read) = referring(side, &key, &catalog)? else { return Ok(false) };
-    let view = keep_out_new(side, &key, cx)?;
+    let view = keep_out_new(side, &key, cx).await?;
     let seen_at = view.ts();
     let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
     let mut values = vec![Datum::Null; child.width()];
@@ -78,13 +78,15 @@ async fn has_children_in(side: Side<'_>, key: &[&Datum], cx: &mut ExecContext<'_
 }
 
 /// No row comes to refer to the key between the view that this returns and the commit.
-pub(super) fn keep_out_new(side: Side<'_>, key: &[Datum], cx: &mut ExecContext<'_>) -> Result<ReadView> {
+pub(super) async fn keep_out_new(
+    side: Side<'_>,
+    key: &[Datum],
+    cx: &mut ExecContext<'_>,
+) -> Result<ReadView> {
     let span = child_span(side, &key.iter().collect::<Vec<_>>())?;
-    let txn = cx.txn.open(cx.node);
-    let view = txn.fresh_view();
-    if let Some(span) = span {
-        txn.require_no_new(span, view.ts());
-    }
+    let Some(span) = span else { return cx.txn.fresh_view(cx.node).await };
+    let view = cx.txn.fresh_view_of(cx.node, &span).await?;
+    cx.txn.open(cx.node).require_no_new(span, view.ts());
     Ok(view)
 }
 

@@ -25,13 +25,21 @@ pub(super) async fn pin_table(
     table: &TableDescriptor,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
+    let is_gateway = cx.node.peers.meta_leader().is_some();
     let newest = match cx.txn.pinned(table.oid) {
-        Some(newest) => newest,
-        None => {
+        // What a gateway has pinned may be later than the table's last change.
+        Some(newest) if newest <= catalog.version || !is_gateway => newest,
+        _ => {
             let key = Key::from(descriptor_key(table.database, table.oid));
             let locked_at = cx.txn.locked_for_writing_at(table.oid);
+            // The descriptor's row is at the meta leader, and a catalog as new as the lock has what it would say.
+            let known = locked_at
+                .filter(|at| is_gateway && *at <= catalog.version && cx.txn.catalog().changes().is_empty());
             let txn = cx.txn.open(cx.node);
-            let source = txn.latest(&key).await.map_err(txn_error)?.source;
+            let source = match known {
+                Some(locked_at) => LatestSource::Committed(locked_at),
+                None => txn.latest(&key).await.map_err(txn_error)?.source,
+            };
             let LatestSource::Committed(newest) = source else { return Ok(()) };
             match locked_at {
                 // The lock lets only those changes pass that do not concern writers, such as VALIDATE CONSTRAINT.

@@ -155,7 +155,7 @@ impl<'c> Candidate<'c> {
         let mut awaited: Vec<Key> = vec![];
         loop {
             cx.cancel.check()?;
-            let view = cx.txn.open(cx.node).fresh_view();
+            let view = cx.txn.fresh_view(cx.node).await?;
             let (found, _) = self.search(&view, eval).await?;
             let next = match &found {
                 Some(conflict) if awaited.contains(&conflict.row) => return Ok(found),
@@ -353,7 +353,7 @@ pub(super) async fn require(cx: &mut ExecContext<'_>) -> Result<()> {
         let wait = WaitPolicy::Wait { timeout: info.lock_timeout() };
         cx.txn.open(cx.node).lock_row(group, LockMode::Update, wait).await.map_err(txn_error)?;
     }
-    let view = cx.txn.open(cx.node).fresh_view();
+    let view = cx.txn.fresh_view(cx.node).await?;
     for candidates in groups.into_values() {
         cx.cancel.check()?;
         let mut read: Option<Span> = None;

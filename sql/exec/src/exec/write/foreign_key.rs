@@ -294,7 +294,7 @@ pub async fn reject_leaving(
     let codec = TableCodec::of(&catalog, partition)?;
     let leaving = &codec.table;
     let within: FxHashSet<Oid> = leaves_of(&catalog, &codec).into_iter().collect();
-    let view = cx.txn.open(cx.node).fresh_view().pinned();
+    let view = cx.txn.fresh_view(cx.node).await?.pinned();
     for table in leaves_of(&catalog, &reference.child) {
         let leaf = Leaf::new(&catalog, Side::referencing(reference), table)?;
         let Side { codec, columns } = leaf.side();
@@ -350,7 +350,7 @@ pub async fn check_all_references(
 ) -> Result<()> {
     let only = std::slice::from_ref(reference);
     let child = &reference.child;
-    let view = cx.txn.open(cx.node).fresh_view().pinned();
+    let view = cx.txn.fresh_view(cx.node).await?.pinned();
     if hold == Hold::Table {
         for span in referenced_spans(reference, cx.txn.catalog().snapshot())? {
             cx.txn.open(cx.node).require_span(span, view.ts());

@@ -233,7 +233,10 @@ impl Referenced {
         let parent = &reference.parent;
         let by_primary_key = reference.key.referenced_index == parent.table.primary_key;
         let Some(last) = self.keys.index(FINDABLE).next_back() else { return Ok(()) };
-        let view = seen.cloned().unwrap_or_else(|| cx.txn.open(cx.node).fresh_view());
+        let view = match seen {
+            Some(seen) => seen.clone(),
+            None => cx.txn.fresh_view(cx.node).await?,
+        };
         let mut rows = AscendingSearch::new(view.clone(), [last.key, &[0]].concat());
         let (mut missing, mut before) = (self.unfindable(), None);
         for (n, write) in self.keys.index(FINDABLE).enumerate() {

@@ -119,7 +119,7 @@ impl ModifyExecutor<'_, '_> {
     /// The same in the current table, which stores rows.
     async fn change_side(&mut self, side: Side<'_>, key: &[Datum], set: Option<&Assignments>) -> Result<()> {
         let Some(read) = referring(side, key, self.eval.call.catalog)? else { return Ok(()) };
-        keep_out_new(side, key, self.cx)?;
+        keep_out_new(side, key, self.cx).await?;
         match set {
             None => self.delete(&TargetRows::Table(read)).await,
             Some((columns, values)) => self.update(&TargetRows::Table(read), columns, values).await,
@@ -172,7 +172,11 @@ impl Firing<'_, '_> {
         let mut cx = self.cx.with_info(&rule.owner);
         // As a statement of its own, it may change rows that the statement or another action has changed.
         let outer = cx.txn.outer_statement();
-        cx.txn.start_statement();
+        // Its rows are read as `keep_out_new` finds them; only its triggers read at its snapshot.
+        match rule.plan.takes_rows_singly() {
+            true => cx.txn.start_fresh_statement(cx.node).await?,
+            false => cx.txn.start_statement(),
+        }
         let mut change = ModifyExecutor::new(self.plan, &rule.plan, eval, &mut cx, self.queue);
         change.sees_latest = true;
         change.action_sets = set.as_ref().map(|(columns, _)| &columns[..]);

@@ -150,14 +150,17 @@ async fn open(object: Oid, mode: Mode, cx: &mut ExecContext<'_>) -> Result<i32> 
 }
 
 /// What a descriptor shows: one that writes shows the newest state.
-fn view_of(descriptor: i32, cx: &mut ExecContext<'_>) -> Result<(Oid, u64, ReadView)> {
+async fn view_of(descriptor: i32, cx: &mut ExecContext<'_>) -> Result<(Oid, u64, ReadView)> {
     let open = cx.txn.large_objects.get(descriptor)?;
     let (object, at, view) = (open.object, open.at, open.view.clone());
-    Ok((object, at, view.unwrap_or_else(|| cx.txn.open(cx.node).fresh_view())))
+    match view {
+        Some(view) => Ok((object, at, view)),
+        None => Ok((object, at, cx.txn.fresh_view(cx.node).await?)),
+    }
 }
 
 async fn read(descriptor: i32, count: i32, cx: &mut ExecContext<'_>) -> Result<Vec<u8>> {
-    let (object, at, view) = view_of(descriptor, cx)?;
+    let (object, at, view) = view_of(descriptor, cx).await?;
     let count = usize::try_from(count).unwrap_or(0).min(MAX_BYTES);
     let chunk = bytes::read(&view, object, (at, count), cx).await?;
     cx.txn.large_objects.get(descriptor)?.at += chunk.len() as u64;
@@ -188,7 +191,7 @@ fn place(at: i64, what: &str) -> Result<u64> {
 }
 
 async fn seek(descriptor: i32, by: i64, whence: i32, cx: &mut ExecContext<'_>) -> Result<i64> {
-    let (object, at, view) = view_of(descriptor, cx)?;
+    let (object, at, view) = view_of(descriptor, cx).await?;
     let from = match whence {
         0 => 0,
         1 => at,

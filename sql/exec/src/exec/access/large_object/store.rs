@@ -164,7 +164,7 @@ pub async fn remove(cx: &mut ExecContext<'_>, object: Oid, command: &str) -> Res
 
 /// Removes the pages from one on of an object that is locked.
 pub(super) async fn remove_pages(cx: &mut ExecContext<'_>, object: Oid, first: u32) -> Result<()> {
-    let view = cx.txn.open(cx.node).fresh_view();
+    let view = cx.txn.fresh_view(cx.node).await?;
     let mut scan = view.scan(pages_from(cx.info.database, object, first), Direction::Forward);
     let mut block = KvBlock::default();
     while scan.next_block(1024, 1 << 20, &mut block).await.map_err(txn_error)? {

@@ -123,7 +123,8 @@ impl Cut {
         let (table, freed) = memory.columns.table(codec.prefix(), Contents::Segments, slots, none)?;
         memory.give_up(freed + table.forget_but(copy.iter().map(|segment| segment.id).collect()));
         (self.cached, self.has_copy) = (Some(table), true);
-        let (mut from, segments) = (self.span.lo.clone(), self.view.segments(&self.span).await);
+        let (mut from, segments) =
+            (self.span.lo.clone(), self.view.segments(&self.span).await.map_err(txn_error)?);
         for segment in segments.into_iter().filter(|segment| serves(segment, codec, &part.positions)) {
             self.add_rows(&from, &segment.span.lo)?;
             from.clone_from(&segment.span.hi);

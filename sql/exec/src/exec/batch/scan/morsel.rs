@@ -43,10 +43,10 @@ impl MorselReader {
         env: &QueryEnv,
         span: &Span,
         positions: &[usize],
-    ) -> MorselReader {
-        let source = MorselSource::Rows(Box::new(Rows::open(codec, env, span, positions).await));
+    ) -> Result<MorselReader> {
+        let source = MorselSource::Rows(Box::new(Rows::open(codec, env, span, positions).await?));
         let known = vec![None; positions.len()];
-        MorselReader { known, batches: 0, rows: 0, source, cache_filler: None }
+        Ok(MorselReader { known, batches: 0, rows: 0, source, cache_filler: None })
     }
 
     /// Morsel `at` of a table whose columns are cached.
@@ -56,7 +56,7 @@ impl MorselReader {
         (table, at): (&Arc<Table>, usize),
         positions: &[usize],
         memory: &Arc<dyn MemoryPool>,
-    ) -> MorselReader {
+    ) -> Result<MorselReader> {
         let known: Vec<_> =
             positions.iter().map(|own| table.batches(Slot::Column(*own), at as u64)).collect();
         let missing = positions.iter().zip(&known).filter(|(_, known)| known.is_none());
@@ -64,11 +64,11 @@ impl MorselReader {
         let (source, cache_filler) = match table.get(Slot::Rows, at as u64) {
             Some(Cached::Rows(rows)) if missing.is_empty() => (MorselSource::Memory(rows), None),
             _ => {
-                let rows = Rows::open(codec, env, &table.spans[at], &missing).await;
+                let rows = Rows::open(codec, env, &table.spans[at], &missing).await?;
                 (MorselSource::Rows(Box::new(rows)), Some(CacheFiller::new(table, at, &missing, memory)))
             }
         };
-        MorselReader { known, batches: 0, rows: 0, source, cache_filler }
+        Ok(MorselReader { known, batches: 0, rows: 0, source, cache_filler })
     }
 
     /// The rows that have gone out.
@@ -126,11 +126,11 @@ struct Rows {
 }
 
 impl Rows {
-    async fn open(codec: &TableCodec, env: &QueryEnv, span: &Span, positions: &[usize]) -> Rows {
+    async fn open(codec: &TableCodec, env: &QueryEnv, span: &Span, positions: &[usize]) -> Result<Rows> {
         let mut scan = env.view.scan(span.clone(), Direction::Forward);
-        scan.close_timestamp().await;
+        scan.close_timestamp().await.map_err(txn_error)?;
         let decoder = RowDecoder::new(codec, positions, BATCH_ROWS);
-        Rows { scan, decoder, block: KvBlock::default(), at: 0, ended: false }
+        Ok(Rows { scan, decoder, block: KvBlock::default(), at: 0, ended: false })
     }
 
     /// No rows: the end.

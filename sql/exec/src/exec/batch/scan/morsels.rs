@@ -86,10 +86,10 @@ impl Taker {
             self.reader = Some(match (morsel, &cut.cached) {
                 (None, _) => return Ok(None),
                 (Some(Morsel::Rows(span)), _) => {
-                    MorselReader::of_span(codec, env, span, &part.positions).await
+                    MorselReader::of_span(codec, env, span, &part.positions).await?
                 }
                 (Some(Morsel::Stamped(at)), Some(table)) => {
-                    MorselReader::of_table(codec, env, (table, *at), &part.positions, &self.pool).await
+                    MorselReader::of_table(codec, env, (table, *at), &part.positions, &self.pool).await?
                 }
                 (Some(Morsel::Stamped(_)), None) => {
                     return Err(SqlError::internal("a morsel without a table"));
@@ -100,7 +100,7 @@ impl Taker {
                     {
                         return Ok(Some(sifted));
                     }
-                    MorselReader::of_span(codec, env, &cut.part_of(segment), &part.positions).await
+                    MorselReader::of_span(codec, env, &cut.part_of(segment), &part.positions).await?
                 }
             });
         }

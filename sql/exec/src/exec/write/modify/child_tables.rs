@@ -173,7 +173,7 @@ impl<'e> ModifyExecutor<'e, '_> {
         elsewhere: &[Datum],
     ) -> Result<Option<Vec<Datum>>> {
         let Some(values) = self.admit_new(CheckedRow::Updated, values).await? else { return Ok(None) };
-        let row_id = self.new_row_id().await?;
+        let row_id = self.new_row_id(&values).await?;
         let key = Key::from(self.codec().row_key(&values, row_id)?);
         self.cx.txn.open(self.cx.node).moved(from.clone(), key.clone());
         self.write_new(&key, &values).await?;

@@ -208,12 +208,12 @@ impl ModifyExecutor<'_, '_> {
         Ok(Some(values))
     }
 
-    pub(super) async fn new_row_id(&mut self) -> Result<i64> {
-        if self.codec().has_row_id() { self.cx.node.next_row_id().await } else { Ok(0) }
+    pub(super) async fn new_row_id(&mut self, values: &[Datum]) -> Result<i64> {
+        self.cx.node.row_id_for(self.codec(), values, self.eval.call.catalog).await
     }
 
     async fn store_new(&mut self, values: Vec<Datum>, on_conflict: Option<&ConflictPlan>) -> Result<()> {
-        let row_id = self.new_row_id().await?;
+        let row_id = self.new_row_id(&values).await?;
         if let Some(bulk) = &mut self.bulk {
             self.affected += 1;
             self.cx.txn.counters.add(&self.modify.codec, self.cx.info, RowChange::Insert);

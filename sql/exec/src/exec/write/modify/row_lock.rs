@@ -138,7 +138,7 @@ impl ModifyExecutor<'_, '_> {
 
     /// A system column of the newest version of a row.
     async fn system_column(&mut self, number: i16, key: &Key) -> Result<Datum> {
-        let view = self.cx.txn.open(self.cx.node).fresh_view();
+        let view = self.cx.txn.fresh_view(self.cx.node).await?;
         let writer = shown_writer(view.writer(key).await.map_err(txn_error)?, self.cx.info)?;
         system_value(self.codec(), number, key, writer)
     }

@@ -152,7 +152,7 @@ impl Targets {
 }
 
 impl ModifyExecutor<'_, '_> {
-    /// Shows the rows as they are now.
+    /// Shows the rows as they are now: the action of a foreign key has just made the node's snapshot fresh for them.
     fn latest_view(&mut self) -> ReadView {
         let view = self.cx.txn.open(self.cx.node).fresh_view();
         self.found_at = Some(view.ts());

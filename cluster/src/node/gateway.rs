@@ -1,0 +1,74 @@
+//! The proposal interface of a follower in one epoch. A batch validated in this epoch is accepted in no other.
+
+use std::ops::Deref;
+use std::sync::Arc;
+use std::time::Duration;
+
+use storage::Ts;
+use storage::engine::{RangeId, WriteBatch};
+
+use super::{Node, Proposal};
+use crate::driver::Event;
+use crate::{Lease, Route};
+
+/// See the module documentation. When the epoch is over everything is rejected with `LeadershipLost`. The node ends it by
+/// itself when it loses a range that it has not given back, learns of a later meta term, or installs a snapshot.
+#[derive(Clone)]
+pub struct Gateway {
+    pub(super) node: Arc<Node>,
+    pub(super) lease: Arc<Lease>,
+}
+
+impl Deref for Gateway {
+    type Target = Node;
+
+    fn deref(&self) -> &Node {
+        &self.node
+    }
+}
+
+impl Gateway {
+    /// The epoch.
+    pub fn lease(&self) -> &Arc<Lease> {
+        &self.lease
+    }
+
+    /// See [`Lease::renew`].
+    pub fn renew(&self, sent: Duration, granted: Duration) {
+        self.lease.renew(sent, granted);
+    }
+
+    /// Ends the epoch. The node gives up its ranges, and their proposals in flight end with `Unknown`.
+    pub fn end(&self) {
+        self.lease.end();
+        self.mailbox.post(Event::EpochEnded);
+    }
+
+    /// Completes when this node leads the range and has applied all entries of earlier leaders; the range then takes this
+    /// epoch's proposals. May come before or after [`Leader::delegate`](super::Leader::delegate). `NotLeader` after
+    /// [`ACCEPT_TIMEOUT`](crate::limits::ACCEPT_TIMEOUT); `CannotDelegate` if it has been accepted and not given back.
+    pub fn accept(&self, range: RangeId) -> Proposal {
+        self.submit(|waiter| Event::Accept { epoch: self.lease.clone(), range, waiter })
+    }
+
+    /// The range takes no more proposals (`NotLeader`). Completes when all earlier ones are applied, and the transfer of its
+    /// leadership to the meta leader has begun.
+    pub fn give_back(&self, range: RangeId) -> Proposal {
+        self.submit(|waiter| Event::GiveBack { epoch: self.lease.clone(), range, waiter })
+    }
+
+    /// As [`Leader::propose`](super::Leader::propose), in a range that has been accepted.
+    pub fn propose(&self, route: impl Into<Route>, batch: WriteBatch) -> Proposal {
+        let (waiter, proposal) = self.admit(&self.lease, &batch);
+        if let Some(waiter) = waiter {
+            let (epoch, route) = (self.lease.clone(), route.into());
+            self.mailbox.post(Event::ProposeInEpoch { epoch, route, batch, waiter });
+        }
+        proposal
+    }
+
+    /// This node's wall clock, as a timestamp.
+    pub fn clock(&self) -> Ts {
+        self.tso.clock()
+    }
+}

@@ -1,0 +1,380 @@
+//! Carries out the `planner`'s decisions, at the meta leader and for one lease. It alone moves leaders and starts splits by size
+//! or load.
+
+use super::planner::{Action, Decision, NodeLoad, Picture, Planner};
+use super::{CpuMeter, Directory};
+use crate::role::{Role, node_rows, until};
+use crate::store::{RANGE_LEADERS, Store};
+use cluster::keys::{FIRST_DATA, META};
+use cluster::net::Net;
+use cluster::proto::server::{Directive, Gateway, Report, Status, directive::Order};
+use cluster::rpc::{Channel, Service};
+use cluster::{Leader, NodeId};
+use futures::StreamExt;
+use parking_lot::Mutex;
+use sql::node::SqlNode;
+use sql::settings::{SpreadMode, SpreadSettings};
+use sql::shared::{NodeRole, NodeRow, Sessions};
+use sql::{SqlError, SqlState};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+use storage::engine::RangeId;
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use txn::TxnDb;
+
+const PLAN_INTERVAL: Duration = Duration::from_millis(250);
+/// How often a follower gets a directive: while the cluster has or wants gateways, and otherwise.
+const SPREAD_DIRECTIVE_INTERVAL: Duration = Duration::from_millis(100);
+const DIRECTIVE_INTERVAL: Duration = Duration::from_secs(1);
+/// A follower that takes so long to respond loses its channel.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
+/// How often range sizes are checked.
+const SPLIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// How long `pg_move_leader` waits for a node to become a gateway that can lead.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
+/// Each move pauses the commits of its range.
+const MAX_CONCURRENT_MOVES: usize = 8;
+
+/// See the module.
+pub(crate) struct Balancer {
+    leader: Leader,
+    db: Arc<TxnDb>,
+    sessions: Weak<Sessions>,
+    net: Option<Arc<Net>>,
+    store: Arc<Store>,
+    directory: Arc<Directory>,
+    cpu: Arc<CpuMeter>,
+    began: Instant,
+    followers: Mutex<BTreeMap<NodeId, (Arc<Channel>, Report)>>,
+    /// Held until the moves of a plan are done, so that they cannot undo an operator's.
+    planner: tokio::sync::Mutex<Planner>,
+    /// It holds the balancer in turn.
+    sql: Mutex<Weak<SqlNode>>,
+    wants_gateways: AtomicBool,
+    is_stepping_down: AtomicBool,
+    order_changed: Notify,
+    decisions: [AtomicU64; Action::ALL.len()],
+    stopped: CancellationToken,
+}
+
+impl Balancer {
+    pub(crate) fn new(
+        role: &Role,
+        leader: Leader,
+        db: Arc<TxnDb>,
+        sessions: &Arc<Sessions>,
+    ) -> Arc<Balancer> {
+        let balancer = Arc::new(Balancer {
+            leader,
+            db,
+            sessions: Arc::downgrade(sessions),
+            net: role.node.net.clone(),
+            store: role.node.store.clone(),
+            directory: role.directory.clone(),
+            cpu: role.cpu.clone(),
+            began: Instant::now(),
+            followers: Mutex::default(),
+            planner: Default::default(),
+            sql: Mutex::default(),
+            wants_gateways: AtomicBool::new(false),
+            is_stepping_down: AtomicBool::new(false),
+            order_changed: Notify::new(),
+            decisions: Default::default(),
+            stopped: CancellationToken::new(),
+        });
+        balancer.publish();
+        balancer
+    }
+
+    /// Ranges split when they have grown beyond `range_size` bytes.
+    pub(crate) fn start(self: &Arc<Self>, sql: &Arc<SqlNode>, range_size: Option<u64>) {
+        *self.sql.lock() = Arc::downgrade(sql);
+        if self.net.is_some() {
+            tokio::spawn(self.stopped.clone().run_until_cancelled_owned(self.clone().balance(sql.clone())));
+        }
+        if let Some(max) = range_size {
+            tokio::spawn(
+                self.stopped.clone().run_until_cancelled_owned(self.clone().split_large(sql.clone(), max)),
+            );
+        }
+    }
+
+    /// Also closes all channels.
+    pub(crate) fn stop(&self) {
+        self.stopped.cancel();
+    }
+
+    /// While the meta leader steps down, its gateways leave.
+    pub(crate) fn set_stepping_down(&self, is_stepping_down: bool) {
+        if self.is_stepping_down.swap(is_stepping_down, Relaxed) != is_stepping_down {
+            self.order_changed.notify_waiters();
+        }
+    }
+
+    pub(super) fn leader(&self) -> &Leader {
+        &self.leader
+    }
+
+    /// How many there were of each kind.
+    pub(crate) fn decisions(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        Action::ALL.into_iter().map(|action| (action.name(), self.decisions[action as usize].load(Relaxed)))
+    }
+
+    /// What the views show.
+    pub(crate) fn status(&self) -> Status {
+        Status {
+            nodes: self.nodes().into_iter().map(super::service::encode_node).collect(),
+            leaders: self.db.leaders().into_iter().map(|(range, node)| (range.0, node.0)).collect(),
+            loads: self.db.range_loads().into_iter().map(|(range, load)| (range.0, load)).collect(),
+        }
+    }
+
+    /// The rows of `pg_nodes`.
+    pub(crate) fn nodes(&self) -> Vec<NodeRow> {
+        let (mut rows, leaders, gateways) = (node_rows(&self.leader), self.db.leaders(), self.gateways());
+        for row in &mut rows {
+            let (node, is_leader) = (NodeId(row.id), row.role == NodeRole::Leader);
+            let leads = |range: &&RangeId| leaders.get(range).map_or(is_leader, |leader| *leader == node);
+            row.led_ranges = self.leader.ranges().all().keys().filter(leads).count() as u64;
+            row.is_gateway = gateways.iter().any(|gateway| gateway.node == row.id);
+            row.sessions = self.sessions_where(|other| other == node).into();
+        }
+        rows
+    }
+
+    /// `pg_move_leader`.
+    pub(crate) async fn move_leader(&self, range: RangeId, node: NodeId) -> sql::Result<()> {
+        let missing =
+            |what, id| SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{what} {id} does not exist"));
+        self.leader.ranges().get(range).ok_or_else(|| missing("range", range.0))?;
+        if node != self.leader.id() {
+            self.leader
+                .members()
+                .present()
+                .iter()
+                .find(|it| it.id == node)
+                .ok_or_else(|| missing("node", node.0))?;
+            self.check_move(range, node).await?;
+        }
+        let mut planner = self.planner.lock().await;
+        if node != self.leader.id() {
+            self.set_wants_gateways(true);
+            let is_open = || self.gateways().iter().any(|gateway| gateway.node == node.0 && gateway.is_open);
+            until(JOIN_TIMEOUT, || self.stopped.is_cancelled() || is_open() && self.leader.can_lead(node))
+                .await;
+        }
+        self.db.move_leader(range, node).await.map_err(|error| match error {
+            txn::Error::CannotMove { reason } => cannot_move(range, node, reason),
+            other => sql::txn_error(other),
+        })?;
+        self.record(planner.pin(range, node, self.began.elapsed()));
+        Ok(())
+    }
+
+    /// Refuses at once what no gateway could change.
+    async fn check_move(&self, range: RangeId, node: NodeId) -> sql::Result<()> {
+        let refuse = |reason: &str| cannot_move(range, node, reason);
+        let sql = self.sql.lock().upgrade();
+        if range == META || range == FIRST_DATA {
+            return Err(
+                refuse("the meta leader always leads this range").with_hint("Split it with pg_split_range.")
+            );
+        }
+        if sql.is_none_or(|sql| settings(&sql).mode == SpreadMode::Off) {
+            return Err(refuse("phantom.spread is off"));
+        }
+        let is_voter = self.leader.ranges().get(range).is_some_and(|range| range.voters().contains(&node));
+        let is_draining = self.followers.lock().get(&node).is_some_and(|(_, report)| !report.is_available);
+        if !is_voter || is_draining || !self.leader.followers().get(&node).is_some_and(|it| it.is_sound()) {
+            return Err(refuse("the node is not a healthy voter"));
+        }
+        self.require_feature().await.map_err(|error| refuse(&error))
+    }
+
+    /// Sends directives to one follower and keeps its reports, until the channel closes.
+    pub(super) async fn direct(self: Arc<Self>, channel: Arc<Channel>) {
+        let exchange = async {
+            loop {
+                let (changed, directive) = (self.order_changed.notified(), self.directive(channel.peer()));
+                let response = timeout(REPORT_TIMEOUT, channel.call(Service::Server, &directive)).await;
+                let Some(report) = response.ok().and_then(|response| super::decode(response.ok()?)) else {
+                    return;
+                };
+                self.hear(&channel, report);
+                let is_spread = directive.order() == Order::Join || !directive.gateways.is_empty();
+                let _ =
+                    timeout(if is_spread { SPREAD_DIRECTIVE_INTERVAL } else { DIRECTIVE_INTERVAL }, changed)
+                        .await;
+            }
+        };
+        tokio::select! {
+            () = exchange => {}
+            () = channel.closed() => {}
+            () = self.stopped.cancelled() => {}
+        }
+        channel.close();
+        self.followers.lock().retain(|_, (other, _)| !Arc::ptr_eq(other, &channel));
+        self.publish();
+        self.order_changed.notify_waiters();
+    }
+
+    fn hear(&self, channel: &Arc<Channel>, mut report: Report) {
+        for sample in std::mem::take(&mut report.samples) {
+            self.db
+                .add_commit_sample(storage::Ts(sample.ts), sample.keys.into_iter().map(Vec::from).collect());
+        }
+        let earlier = self.followers.lock().insert(channel.peer(), (channel.clone(), report));
+        // A node has one channel: it has restarted, or has given up the other one.
+        if let Some((other, _)) = earlier.filter(|(other, _)| !Arc::ptr_eq(other, channel)) {
+            other.close();
+        }
+        self.publish();
+    }
+
+    fn directive(&self, to: NodeId) -> Directive {
+        let order = match () {
+            () if self.is_stepping_down.load(Relaxed) => Order::Leave,
+            () if self.wants_gateways.load(Relaxed) => Order::Join,
+            () => Order::Retire,
+        };
+        let other_sessions = self.sessions_where(|node| node != to);
+        Directive { order: order.into(), gateways: self.gateways(), other_sessions }
+    }
+
+    fn publish(&self) {
+        let (own, term) = (self.leader.id(), self.leader.lease().term());
+        self.directory.publish((own, term), &self.gateways(), self.sessions_where(|node| node != own));
+    }
+
+    fn gateways(&self) -> Vec<Gateway> {
+        let (epochs, followers) = (self.db.gateways(), self.followers.lock());
+        let gateway = |(epoch, channel): (u32, Arc<Channel>)| {
+            let report = followers.get(&channel.peer()).filter(|(of, _)| Arc::ptr_eq(of, &channel));
+            Gateway {
+                node: channel.peer().0,
+                epoch,
+                is_open: report.is_some_and(|(_, report)| report.is_open),
+            }
+        };
+        epochs.into_iter().map(gateway).collect()
+    }
+
+    fn sessions_where(&self, counts: impl Fn(NodeId) -> bool) -> u32 {
+        let own = self.sessions.upgrade().filter(|_| counts(self.leader.id())).map_or(0, |own| own.clients());
+        let followers = self.followers.lock();
+        let others =
+            followers.iter().filter(|(node, _)| counts(**node)).map(|(_, (_, report))| report.sessions);
+        others.fold(u32::try_from(own).unwrap_or(u32::MAX), u32::saturating_add)
+    }
+
+    fn set_wants_gateways(&self, wants: bool) {
+        if self.wants_gateways.swap(wants, Relaxed) != wants {
+            self.order_changed.notify_waiters();
+        }
+    }
+
+    async fn balance(self: Arc<Self>, sql: Arc<SqlNode>) {
+        loop {
+            let mut planner = self.planner.lock().await;
+            let plan = planner.plan(&self.picture(&sql), || self.sampled_commits());
+            plan.decisions.into_iter().for_each(|decision| self.record(decision));
+            self.set_wants_gateways(plan.wants_gateways && self.require_feature().await.is_ok());
+            let moves = futures::stream::iter(
+                plan.moves.into_iter().filter(|_| !self.is_stepping_down.load(Relaxed)),
+            );
+            let db = &self.db;
+            moves
+                .for_each_concurrent(MAX_CONCURRENT_MOVES, |(range, node)| async move {
+                    // The next plan has the move again.
+                    if let Err(error) = db.move_leader(range, node).await {
+                        tracing::debug!(%error, range = range.0, node = node.0, "a leader was not moved");
+                    }
+                })
+                .await;
+            drop(planner);
+            if let Some(parts) = plan.split_into
+                && let Err(error) = sql.split_by_load(parts).await
+            {
+                tracing::warn!(%error, "ranges were not split by load");
+            }
+            sleep(PLAN_INTERVAL).await;
+        }
+    }
+
+    fn picture(&self, sql: &SqlNode) -> Picture {
+        let (meta_leader, leaders) = (self.leader.id(), self.db.leaders());
+        let own = NodeLoad { cpu: self.cpu.share(), is_open: true, can_lead: true };
+        let mut nodes = BTreeMap::from([(meta_leader, own)]);
+        for (node, (_, report)) in self.followers.lock().iter().filter(|(_, (_, report))| report.is_available)
+        {
+            let can_lead = self.leader.can_lead(*node);
+            nodes.insert(*node, NodeLoad { cpu: report.cpu, is_open: report.is_open, can_lead });
+        }
+        let ranges = self.leader.ranges().all().into_keys().filter(|range| *range != META);
+        let is_older = |it: &cluster::members::Member| {
+            it.id != meta_leader && !it.profile.knows.iter().any(|name| name == RANGE_LEADERS)
+        };
+        Picture {
+            now: self.began.elapsed(),
+            settings: settings(sql),
+            meta_leader,
+            older_member: self.leader.members().present().into_iter().find(is_older).map(|member| member.id),
+            nodes,
+            leaders: ranges
+                .map(|range| (range, leaders.get(&range).copied().unwrap_or(meta_leader)))
+                .collect(),
+        }
+    }
+
+    fn sampled_commits(&self) -> Vec<BTreeSet<RangeId>> {
+        let ranges = self.leader.ranges();
+        let written =
+            |keys: txn::CommitSample| keys.iter().filter_map(|key| Some(ranges.find(key)?.range)).collect();
+        self.db.commit_samples().into_iter().map(written).collect()
+    }
+
+    /// From now on the cluster rejects older nodes.
+    async fn require_feature(&self) -> Result<(), String> {
+        let (net, leader, store) = (self.net.clone(), self.leader.clone(), self.store.clone());
+        if leader.members().features().contains(RANGE_LEADERS)
+            && store.features().iter().any(|it| it == RANGE_LEADERS)
+        {
+            return Ok(());
+        }
+        let require = move || {
+            let required = net.map_or(Ok(()), |net| net.require(&leader, RANGE_LEADERS));
+            required.map_err(|error| format!("it needs the feature {RANGE_LEADERS}, and {error}"))?;
+            store.name(RANGE_LEADERS).map_err(|error| error.to_string())
+        };
+        tokio::task::spawn_blocking(require).await.map_err(|error| error.to_string())?
+    }
+
+    fn record(&self, Decision { action, reason }: Decision) {
+        self.decisions[action as usize].fetch_add(1, Relaxed);
+        tracing::info!(action = action.name(), reason, "the balancer has decided");
+    }
+
+    async fn split_large(self: Arc<Self>, sql: Arc<SqlNode>, max: u64) {
+        loop {
+            sleep(SPLIT_CHECK_INTERVAL).await;
+            if let Err(error) = sql.split_by_size(max).await
+                && !self.leader.lease().is_over()
+            {
+                tracing::warn!(%error, "ranges that have grown too large were not split");
+            }
+        }
+    }
+}
+
+fn settings(sql: &SqlNode) -> SpreadSettings {
+    SpreadSettings::of(&sql.system.defaults().1)
+}
+
+fn cannot_move(range: RangeId, node: NodeId, reason: &str) -> SqlError {
+    let message = format!("cannot make node {} the leader of range {}: {reason}", node.0, range.0);
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+}

@@ -1,0 +1,106 @@
+//! A gateway's requests to the meta leader's `service`. When one fails, the epoch is over.
+
+use crate::role::LeaseStart;
+use cluster::proto::server::request::Kind;
+use cluster::proto::server::required::Refusal;
+use cluster::proto::server::{self as proto, Empty, Outcome, Request, Required, Resumable, Status};
+use cluster::rpc::{Channel, Closed, Service, block_on};
+use cluster::{NodeId, Route, SpanSet};
+use sql::catalog::Feature;
+use sql::shared::{NodeRole, NodeRow};
+use sql::{SqlError, SqlState};
+use std::sync::Arc;
+use storage::engine::{ApplyState, RangeId};
+
+#[derive(Clone)]
+pub(crate) struct MetaLeaderClient(Arc<Channel>);
+
+impl MetaLeaderClient {
+    pub(crate) fn new(channel: Arc<Channel>) -> MetaLeaderClient {
+        MetaLeaderClient(channel)
+    }
+
+    async fn call<M: prost::Message + Default>(&self, kind: Kind) -> Result<M, Closed> {
+        let response = self.0.call(Service::Server, &Request { kind: Some(kind) }).await?;
+        super::decode(response).ok_or(Closed).inspect_err(|_| self.0.close())
+    }
+
+    pub(crate) async fn lease_start(&self) -> Result<LeaseStart, Closed> {
+        Ok(LeaseStart(self.call::<proto::LeaseStart>(Kind::LeaseStart(Empty {})).await?.ts))
+    }
+
+    pub(crate) async fn refusal(
+        &self,
+        pid: i32,
+        lease: Option<LeaseStart>,
+    ) -> Result<Option<String>, Closed> {
+        let resume = proto::Resume { pid, lease_start: lease.map(|start| start.0) };
+        Ok(self.call::<Resumable>(Kind::Resume(resume)).await?.refusal)
+    }
+
+    pub(crate) fn revoke(&self, pid: i32) {
+        self.0.notify(Service::Server, &Request { kind: Some(Kind::Revoke(pid)) });
+    }
+
+    /// Blocks for a round trip. Empty after a failure: no rows of an epoch that is over reach a client.
+    pub(crate) fn status(&self) -> Status {
+        block_on(self.call(Kind::Status(Empty {}))).unwrap_or_default()
+    }
+
+    /// Blocks for a round trip.
+    pub(crate) fn nodes(&self) -> Vec<NodeRow> {
+        self.status().nodes.into_iter().map(decode_node).collect()
+    }
+
+    /// Blocks for a commit.
+    pub(crate) fn require(&self, feature: &'static Feature) -> storage::Result<()> {
+        let required = block_on(self.call::<Required>(Kind::Require(feature.name.to_owned())));
+        match required.map_err(|closed| storage::Error::Engine(closed.to_string()))?.refusal {
+            None => Ok(()),
+            Some(Refusal::OlderNode(node)) => {
+                Err(storage::Error::NewerThanNode { feature: feature.name, node })
+            }
+            Some(Refusal::Error(error)) => Err(storage::Error::Engine(error)),
+        }
+    }
+
+    pub(crate) async fn move_leader(&self, range: RangeId, node: NodeId) -> sql::Result<()> {
+        self.act(Kind::MoveLeader(proto::MoveLeader { range: range.0, node: node.0 })).await.map(drop)
+    }
+
+    /// Returns the state that the range has reached, whether it has split now or had before.
+    pub(crate) async fn split(&self, parent: Route, given: &SpanSet) -> sql::Result<ApplyState> {
+        let spans =
+            given.iter().map(|it| proto::split::Span { lo: it.lo.clone().into(), hi: it.hi.clone().into() });
+        let split = proto::Split { range: parent.range.0, version: parent.version, spans: spans.collect() };
+        let outcome = self.act(Kind::Split(split)).await?;
+        Ok(ApplyState { applied: outcome.applied_index, term: outcome.applied_term })
+    }
+
+    async fn act(&self, kind: Kind) -> sql::Result<Outcome> {
+        let outcome: Outcome =
+            self.call(kind).await.map_err(|_| sql::txn_error(txn::Error::LeadershipLost))?;
+        let Some(error) = outcome.error else { return Ok(outcome) };
+        let code = SqlState::of_user(&error.sqlstate).unwrap_or(SqlState::INTERNAL_ERROR);
+        Err(error.hint.into_iter().fold(SqlError::new(code, error.message), SqlError::with_hint))
+    }
+}
+
+fn decode_node(node: proto::status::Node) -> NodeRow {
+    NodeRow {
+        id: node.id,
+        address: node.address,
+        sql_address: node.sql_address,
+        locality: node.locality,
+        state: node.state,
+        role: NodeRole::named(&node.role),
+        live: node.live,
+        lag: node.lag,
+        is_caught_up: node.is_caught_up,
+        version: node.version,
+        clock_offset_ms: node.clock_offset_ms,
+        is_gateway: node.is_gateway,
+        led_ranges: node.led_ranges,
+        sessions: node.sessions,
+    }
+}

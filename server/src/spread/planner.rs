@@ -1,0 +1,315 @@
+//! Decides where ranges are led: a picture of the cluster goes in, and moves come out. It reads no clock and does no I/O.
+//!
+//! The planner keeps an *assignment* of ranges to nodes, and each plan has the moves that lead from the picture to it. So leaders
+//! return to their nodes after a split or a large transaction has gathered them, and sessions need not move.
+//!
+//! `even_out` chooses the assignment. With `auto`, this module decides when:
+//! - It spreads when the meta leader has been busy and another node idle for `spread_delay`, if most commits stay on one node.
+//! - It gathers when all work has fitted on one node for `gather_delay`, or most commits have crossed nodes for `spread_delay`.
+
+mod even_out;
+#[cfg(test)]
+mod tests;
+
+use cluster::NodeId;
+use cluster::keys::FIRST_DATA;
+use even_out::Layout;
+use sql::settings::{SpreadMode, SpreadSettings};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use storage::engine::RangeId;
+
+/// The share of commits that must stay on one node for leaders to spread, and to remain spread.
+const SPREAD_LOCAL_SHARE: f64 = 0.8;
+const MIN_LOCAL_SHARE: f64 = 0.5;
+/// Fewer sampled commits say nothing about the load.
+const MIN_SAMPLES: usize = 50;
+/// A leader that was moved for its load stays for so many times `spread_delay`. By default that outlasts the samples.
+const COOLDOWN_DELAYS: u32 = 4;
+/// The samples are looked at so many times per `spread_delay`.
+const REVIEWS_PER_DELAY: u32 = 6;
+
+pub(super) struct Picture {
+    pub(super) now: Duration,
+    pub(super) settings: SpreadSettings,
+    pub(super) meta_leader: NodeId,
+    /// A member whose version knows no gateways.
+    pub(super) older_member: Option<NodeId>,
+    /// The meta leader, and the followers that respond and are not leaving.
+    pub(super) nodes: BTreeMap<NodeId, NodeLoad>,
+    /// Of every range that holds rows.
+    pub(super) leaders: BTreeMap<RangeId, NodeId>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct NodeLoad {
+    /// From 0 to 1.
+    pub(super) cpu: f64,
+    /// It runs sessions.
+    pub(super) is_open: bool,
+    pub(super) can_lead: bool,
+}
+
+/// The ranges that one sampled commit wrote.
+pub(super) type Commit = BTreeSet<RangeId>;
+
+#[derive(Debug, Default)]
+pub(super) struct Plan {
+    pub(super) wants_gateways: bool,
+    pub(super) moves: Vec<(RangeId, NodeId)>,
+    /// The load is to be divided over this many ranges before the next plan.
+    pub(super) split_into: Option<usize>,
+    pub(super) decisions: Vec<Decision>,
+}
+
+#[derive(Debug)]
+pub(super) struct Decision {
+    pub(super) action: Action,
+    pub(super) reason: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Action {
+    Spread,
+    Gather,
+    Move,
+    /// Not to spread, although the setting or the load asks for it.
+    Stay,
+}
+
+impl Action {
+    pub(super) const ALL: [Action; 4] = [Action::Spread, Action::Gather, Action::Move, Action::Stay];
+
+    pub(super) fn name(self) -> &'static str {
+        ["spread", "gather", "move", "stay"][self as usize]
+    }
+}
+
+#[derive(Clone, Copy)]
+struct Placement {
+    node: NodeId,
+    since: Duration,
+    /// An operator has chosen the node.
+    is_pinned: bool,
+}
+
+/// How long a condition has held without a break.
+#[derive(Default)]
+struct Streak(Option<Duration>);
+
+impl Streak {
+    fn lasts(&mut self, holds: bool, now: Duration, length: Duration) -> bool {
+        self.0 = holds.then(|| self.0.unwrap_or(now));
+        self.0.is_some_and(|since| now - since >= length)
+    }
+}
+
+/// See the module.
+#[derive(Default)]
+pub(super) struct Planner {
+    is_spread: bool,
+    /// Ranges that are not in it belong to the meta leader.
+    assignment: BTreeMap<RangeId, Placement>,
+    busy: Streak,
+    quiet: Streak,
+    crossing: Streak,
+    /// The last plan has asked for a split.
+    has_split: bool,
+    next_review: Duration,
+    /// After spreading did not pay.
+    next_attempt: Duration,
+    /// Is not logged again.
+    last_refusal: Option<&'static str>,
+    decisions: Vec<Decision>,
+}
+
+impl Planner {
+    /// An operator has moved a leader. It stays for `gather_delay`, unless its node goes.
+    pub(super) fn pin(&mut self, range: RangeId, node: NodeId, now: Duration) -> Decision {
+        self.assignment.insert(range, Placement { node, since: now, is_pinned: true });
+        Decision {
+            action: Action::Move,
+            reason: format!("range {} to node {}: pg_move_leader", range.0, node.0),
+        }
+    }
+
+    /// `commits` is called rarely.
+    pub(super) fn plan(&mut self, picture: &Picture, commits: impl FnOnce() -> Vec<Commit>) -> Plan {
+        self.expire(picture);
+        let mut split_into = None;
+        match (picture.settings.mode, picture.older_member) {
+            (SpreadMode::Off, _) => self.gather_all("phantom.spread is off"),
+            (SpreadMode::Always, Some(node)) => {
+                self.refuse("version", format!("node {} has an older version", node.0))
+            }
+            (SpreadMode::Auto, Some(_)) => {}
+            (SpreadMode::Always, None) => self.spread_always(picture),
+            (SpreadMode::Auto, None) => split_into = self.follow_load(picture, commits),
+        }
+        let is_delegated = |placement: &Placement| placement.node != picture.meta_leader;
+        Plan {
+            wants_gateways: self.is_spread || self.assignment.values().any(is_delegated),
+            moves: self.moves(picture),
+            split_into,
+            decisions: std::mem::take(&mut self.decisions),
+        }
+    }
+
+    /// Forgets the nodes that have gone, and old pins.
+    fn expire(&mut self, picture: &Picture) {
+        let before = self.assignment.len();
+        self.assignment.retain(|_, placement| picture.nodes.contains_key(&placement.node));
+        if self.assignment.len() < before {
+            let count = before - self.assignment.len();
+            self.decide(
+                Action::Move,
+                format!("{count} ranges to the meta leader: their node is down or leaving"),
+            );
+        }
+        for placement in self.assignment.values_mut() {
+            placement.is_pinned &= picture.now - placement.since < picture.settings.gather_delay;
+        }
+        if !self.is_spread {
+            let is_delegated = |it: &&Placement| !it.is_pinned && it.node != picture.meta_leader;
+            let count = self.assignment.values().filter(is_delegated).count();
+            self.assignment.retain(|_, placement| placement.is_pinned);
+            if count > 0 {
+                self.decide(
+                    Action::Move,
+                    format!("{count} ranges to the meta leader: pg_move_leader has expired"),
+                );
+            }
+        }
+    }
+
+    fn moves(&self, picture: &Picture) -> Vec<(RangeId, NodeId)> {
+        let is_ready = |node: &NodeId| picture.nodes.get(node).is_some_and(|it| it.is_open && it.can_lead);
+        let to_move = |(range, leader): (&RangeId, &NodeId)| {
+            let assigned = self.assignment.get(range).map_or(picture.meta_leader, |placement| placement.node);
+            (assigned != *leader && is_ready(&assigned)).then_some((*range, assigned))
+        };
+        picture.leaders.iter().filter_map(to_move).collect()
+    }
+
+    fn spread_always(&mut self, picture: &Picture) {
+        if !self.is_spread && picture.nodes.len() > 1 {
+            self.spread("phantom.spread is always".to_owned());
+        }
+        let moved = self.layout(picture, Duration::ZERO).by_count();
+        self.assign(picture, moved, "it leads the fewest");
+    }
+
+    /// Returns into how many ranges to divide the load.
+    fn follow_load(&mut self, picture: &Picture, commits: impl FnOnce() -> Vec<Commit>) -> Option<usize> {
+        let (now, settings) = (picture.now, &picture.settings);
+        let total: f64 = picture.nodes.values().map(|node| node.cpu).sum();
+        if self.quiet.lasts(self.is_spread && total < settings.busy_cpu, now, settings.gather_delay) {
+            self.gather(format!("all nodes together use {:.0} % of one node's processors", total * 100.0));
+        }
+        let has_split = std::mem::take(&mut self.has_split);
+        if has_split && !self.is_spread {
+            self.try_to_spread(picture, &commits());
+        } else if self.is_spread && (has_split || now >= self.next_review) {
+            self.review(picture, &commits());
+        }
+        if !self.busy.lasts(self.is_uneven(picture) && now >= self.next_attempt, now, settings.spread_delay) {
+            return None;
+        }
+        (self.busy, self.has_split) = (Streak::default(), true);
+        Some(picture.nodes.values().filter(|node| node.can_lead).count())
+    }
+
+    /// Whether a node that leads is busy, and another one could take some of that.
+    fn is_uneven(&self, Picture { nodes, settings, meta_leader, .. }: &Picture) -> bool {
+        let is_idle = |node: &NodeLoad| node.can_lead && node.cpu < settings.idle_cpu;
+        let leaders = nodes.iter().filter(|(id, _)| self.is_spread || *id == meta_leader);
+        let mut busy = leaders.filter(|(_, node)| node.cpu > settings.busy_cpu);
+        busy.any(|(busy, _)| nodes.iter().any(|(id, node)| id != busy && is_idle(node)))
+    }
+
+    fn try_to_spread(&mut self, picture: &Picture, commits: &[Commit]) {
+        if commits.len() < MIN_SAMPLES {
+            return self.refuse("samples", "the meta leader is busy, but with few commits".to_owned());
+        }
+        let mut layout = self.layout(picture, Duration::ZERO);
+        let (moved, percent) = (layout.by_load(commits), layout.local_share(commits) * 100.0);
+        if moved.is_empty() {
+            self.refuse(
+                "indivisible",
+                "the meta leader is busy, but no ranges divide its commits".to_owned(),
+            );
+        } else if percent < SPREAD_LOCAL_SHARE * 100.0 {
+            self.refuse("crossing", format!("only {percent:.0} % of commits would stay on one node"));
+        } else {
+            let cpu = picture.nodes.get(&picture.meta_leader).map_or(0.0, |node| node.cpu * 100.0);
+            self.spread(format!(
+                "the meta leader uses {cpu:.0} % of its processors, and {percent:.0} % of commits stay on one node"
+            ));
+            self.assign(picture, moved, "it has the least load");
+        }
+    }
+
+    fn review(&mut self, picture: &Picture, commits: &[Commit]) {
+        let (now, settings) = (picture.now, &picture.settings);
+        self.next_review = now + settings.spread_delay / REVIEWS_PER_DELAY;
+        let mut layout = self.layout(picture, settings.spread_delay * COOLDOWN_DELAYS);
+        let (is_known, local) = (commits.len() >= MIN_SAMPLES, layout.local_share(commits));
+        if self.crossing.lasts(is_known && local < MIN_LOCAL_SHARE, now, settings.spread_delay) {
+            self.next_attempt = now + settings.gather_delay;
+            return self.gather(format!("only {:.0} % of commits stay on one node", local * 100.0));
+        }
+        let moved = if is_known { layout.by_load(commits) } else { vec![] };
+        if layout.local_share(commits) >= local.min(SPREAD_LOCAL_SHARE) {
+            self.assign(picture, moved, "that evens out the load");
+        }
+    }
+
+    /// Ranges that have moved within `cooldown` are fixed.
+    fn layout(&self, picture: &Picture, cooldown: Duration) -> Layout {
+        let node_of = |range: &RangeId| self.assignment.get(range).map_or(picture.meta_leader, |it| it.node);
+        let is_fixed = |it: &Placement| it.is_pinned || picture.now - it.since < cooldown;
+        let fixed = self.assignment.iter().filter(|(_, placement)| is_fixed(placement));
+        Layout {
+            leaders: picture.leaders.keys().map(|range| (*range, node_of(range))).collect(),
+            fixed: fixed.map(|(range, _)| *range).chain([FIRST_DATA]).collect(),
+            targets: picture.nodes.iter().filter(|(_, node)| node.can_lead).map(|(id, _)| *id).collect(),
+        }
+    }
+
+    fn assign(&mut self, picture: &Picture, moved: Vec<(RangeId, NodeId)>, why: &str) {
+        for (range, node) in moved {
+            self.assignment.insert(range, Placement { node, since: picture.now, is_pinned: false });
+            self.decide(Action::Move, format!("range {} to node {}: {why}", range.0, node.0));
+        }
+    }
+
+    fn spread(&mut self, reason: String) {
+        (self.is_spread, self.last_refusal) = (true, None);
+        (self.quiet, self.crossing) = Default::default();
+        self.decide(Action::Spread, reason);
+    }
+
+    fn gather(&mut self, reason: String) {
+        (self.is_spread, self.has_split, self.busy) = (false, false, Streak::default());
+        self.assignment.retain(|_, placement| placement.is_pinned);
+        self.decide(Action::Gather, reason);
+    }
+
+    /// Pinned ranges too.
+    fn gather_all(&mut self, reason: &str) {
+        if self.is_spread || !self.assignment.is_empty() {
+            self.assignment.clear();
+            self.gather(reason.to_owned());
+        }
+    }
+
+    fn refuse(&mut self, kind: &'static str, reason: String) {
+        if self.last_refusal.replace(kind) != Some(kind) {
+            self.decide(Action::Stay, reason);
+        }
+    }
+
+    fn decide(&mut self, action: Action, reason: String) {
+        self.decisions.push(Decision { action, reason });
+    }
+}

@@ -1,0 +1,135 @@
+//! Evens out range leaders over nodes, by their number or by their load, with few moves.
+
+use super::Commit;
+use cluster::NodeId;
+use std::collections::{BTreeMap, BTreeSet};
+use storage::engine::RangeId;
+
+/// A node gives load only to one that has this percentage less. Sampling noise stays below it.
+const MIN_GAP_PERCENT: usize = 30;
+/// Two ranges stay on one node if they share this percentage of the commits of the less busy one.
+const AFFINITY_PERCENT: usize = 30;
+
+/// An assignment that is being improved.
+pub(super) struct Layout {
+    pub(super) leaders: BTreeMap<RangeId, NodeId>,
+    /// Ranges that must not move.
+    pub(super) fixed: BTreeSet<RangeId>,
+    /// Nodes that may get more.
+    pub(super) targets: Vec<NodeId>,
+}
+
+/// Ranges that move together.
+struct Unit {
+    ranges: Vec<RangeId>,
+    load: usize,
+}
+
+impl Layout {
+    /// Returns the moves.
+    pub(super) fn by_count(&mut self) -> Vec<(RangeId, NodeId)> {
+        let units: Vec<_> = self.leaders.keys().map(|range| Unit { ranges: vec![*range], load: 1 }).collect();
+        self.changes(|layout| layout.even_out(&units, 0))
+    }
+
+    /// Returns the moves.
+    pub(super) fn by_load(&mut self, commits: &[Commit]) -> Vec<(RangeId, NodeId)> {
+        let units = units(commits);
+        self.changes(|layout| {
+            units.iter().for_each(|unit| layout.unite(unit));
+            layout.even_out(&units, MIN_GAP_PERCENT);
+        })
+    }
+
+    /// The share of the commits whose ranges are all led by one node.
+    pub(super) fn local_share(&self, commits: &[Commit]) -> f64 {
+        let is_local = |commit: &&Commit| self.leader_of(commit.iter()).is_some() || commit.is_empty();
+        commits.iter().filter(is_local).count() as f64 / commits.len().max(1) as f64
+    }
+
+    fn changes(&mut self, change: impl FnOnce(&mut Layout)) -> Vec<(RangeId, NodeId)> {
+        let before = self.leaders.clone();
+        change(self);
+        let changed = self.leaders.iter().filter(|(range, node)| before.get(range) != Some(node));
+        changed.map(|(range, node)| (*range, *node)).collect()
+    }
+
+    /// `None`: they have several leaders.
+    fn leader_of<'r>(&self, ranges: impl Iterator<Item = &'r RangeId>) -> Option<NodeId> {
+        let mut leaders = ranges.filter_map(|range| self.leaders.get(range));
+        let first = leaders.next()?;
+        leaders.all(|other| other == first).then_some(*first)
+    }
+
+    /// Brings a unit to the node of its fixed ranges, or of its first one.
+    fn unite(&mut self, unit: &Unit) {
+        let anchor = unit.ranges.iter().find(|range| self.fixed.contains(range)).or(unit.ranges.first());
+        if let Some(node) = anchor.and_then(|range| self.leaders.get(range)).copied() {
+            self.place(unit, node);
+        }
+    }
+
+    fn place(&mut self, unit: &Unit, node: NodeId) {
+        for range in unit.ranges.iter().filter(|range| !self.fixed.contains(range)) {
+            self.leaders.entry(*range).and_modify(|leader| *leader = node);
+        }
+    }
+
+    /// Each step lowers the sum of the squares of the nodes' loads, so it ends.
+    fn even_out(&mut self, units: &[Unit], min_gap_percent: usize) {
+        let mut loads: BTreeMap<NodeId, usize> = BTreeMap::new();
+        let mut movable = vec![];
+        for unit in units {
+            let Some(node) = unit.ranges.first().and_then(|range| self.leaders.get(range)) else { continue };
+            *loads.entry(*node).or_default() += unit.load;
+            if !unit.ranges.iter().any(|range| self.fixed.contains(range)) {
+                movable.push((unit, *node));
+            }
+        }
+        loop {
+            let load = |node: &NodeId| loads.get(node).copied().unwrap_or(0);
+            let Some(target) = self.targets.iter().copied().min_by_key(load) else { return };
+            // From the busiest node, the unit that leaves the two most even. Of equal ones, the newest.
+            let gain = |(unit, node): &(&Unit, NodeId)| {
+                let peak = (load(node) - unit.load).max(load(&target) + unit.load);
+                let is_uneven = load(node).saturating_sub(load(&target)) * 100 > load(node) * min_gap_percent;
+                Some((load(node), load(node).checked_sub(peak).filter(|gain| is_uneven && *gain > 0)?))
+            };
+            let best =
+                movable.iter_mut().filter_map(|it| Some((gain(it)?, it))).max_by_key(|(gain, _)| *gain);
+            let Some((_, (unit, node))) = best else { return };
+            *loads.entry(std::mem::replace(node, target)).or_default() -= unit.load;
+            *loads.entry(target).or_default() += unit.load;
+            self.place(unit, target);
+        }
+    }
+}
+
+/// The connected components of the ranges that have affinity. A commit's load counts once in each unit that it writes.
+fn units(commits: &[Commit]) -> Vec<Unit> {
+    let (mut loads, mut shared) = (BTreeMap::<RangeId, usize>::new(), BTreeMap::<_, usize>::new());
+    for commit in commits {
+        for range in commit {
+            *loads.entry(*range).or_default() += 1;
+            commit.range(..range).for_each(|lower| *shared.entry((*lower, *range)).or_default() += 1);
+        }
+    }
+    // By range: the lowest range of its component.
+    let mut roots: BTreeMap<RangeId, RangeId> = loads.keys().map(|range| (*range, *range)).collect();
+    for ((a, b), count) in shared {
+        let (low, high) = (roots[&a].min(roots[&b]), roots[&a].max(roots[&b]));
+        if low != high && count * 100 >= loads[&a].min(loads[&b]) * AFFINITY_PERCENT {
+            roots.values_mut().filter(|root| **root == high).for_each(|root| *root = low);
+        }
+    }
+    let mut units: BTreeMap<RangeId, Unit> = BTreeMap::new();
+    for (range, root) in &roots {
+        units.entry(*root).or_insert(Unit { ranges: vec![], load: 0 }).ranges.push(*range);
+    }
+    for commit in commits {
+        for root in commit.iter().map(|range| roots[range]).collect::<BTreeSet<_>>() {
+            units.entry(root).and_modify(|unit| unit.load += 1);
+        }
+    }
+    units.into_values().collect()
+}

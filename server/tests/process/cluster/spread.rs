@@ -1,0 +1,277 @@
+//! Clusters whose followers run sessions and lead ranges.
+
+use super::nodes::{INSECURE, Nodes, metric};
+use crate::process::harness::{code, comes, connect, value};
+use std::sync::Arc;
+use tokio::sync::watch;
+use tokio::task::JoinHandle;
+use tokio_postgres::{Client, NoTls};
+
+const ALWAYS: &[&str] = &["--insecure", "--spread=always"];
+const NODE: &str = "SELECT pg_backend_node()";
+const GATEWAYS: &str = "SELECT count(*) FROM pg_nodes WHERE gateway";
+
+async fn becomes(client: &Client, query: &str, wanted: impl ToString) {
+    let wanted = wanted.to_string();
+    comes(&format!("{wanted} from {query}"), async || (value(client, query).await == wanted).then_some(()))
+        .await;
+}
+
+async fn error(client: &Client, query: &str) -> String {
+    code(&client.simple_query(query).await.unwrap_err())
+}
+
+async fn configure(client: &Client, setting: &str) {
+    value(client, &format!("ALTER SYSTEM SET {setting}")).await;
+    value(client, "SELECT pg_reload_conf()").await;
+}
+
+/// A session that runs on the node of its client, and stays there.
+async fn local_client(nodes: &Nodes, node: u64) -> Client {
+    let client = nodes.client(node).await;
+    value(&client, "SET phantom.follow_data = off").await;
+    becomes(&client, NODE, node).await;
+    client
+}
+
+/// Counters 1 to 3. Returns the ranges of the last two; the first stays with the meta leader.
+async fn counters(client: &Client) -> [String; 2] {
+    value(client, "CREATE TABLE counters (k int PRIMARY KEY, n int)").await;
+    value(client, "INSERT INTO counters SELECT generate_series(1, 3), 0").await;
+    let second = value(client, "SELECT pg_split_range('counters', 2)").await;
+    [second, value(client, "SELECT pg_split_range('counters', 3)").await]
+}
+
+fn leader_of(range: &str) -> String {
+    format!("SELECT leader FROM pg_ranges WHERE id = {range}")
+}
+
+/// Two clients a node increment counters, and fail the test at any error.
+struct Load {
+    stop: watch::Sender<bool>,
+    done: Arc<watch::Sender<u64>>,
+    writers: Vec<JoinHandle<()>>,
+}
+
+impl Load {
+    async fn start(nodes: &Nodes, through: &[u64]) -> Load {
+        let mut load = Load { stop: watch::Sender::new(false), done: Arc::default(), writers: vec![] };
+        for (node, k) in through.iter().chain(through).zip([3, 2, 1, 2, 3, 3]) {
+            let (client, stopped, done) =
+                (nodes.client(*node).await, load.stop.subscribe(), load.done.clone());
+            load.writers.push(tokio::spawn(async move {
+                let update = client.prepare("UPDATE counters SET n = n + 1 WHERE k = $1").await.unwrap();
+                while !*stopped.borrow() {
+                    assert_eq!(client.execute(&update, &[&k]).await.unwrap(), 1);
+                    done.send_modify(|done| *done += 1);
+                }
+            }));
+        }
+        load
+    }
+
+    async fn goes_on(&self) {
+        let before = *self.done.borrow();
+        comes("more commits", async || (*self.done.borrow() >= before + 20).then_some(())).await;
+    }
+
+    async fn verify(self, client: &Client) {
+        self.stop.send_replace(true);
+        futures::future::try_join_all(self.writers).await.unwrap();
+        let done = self.done.borrow().to_string();
+        assert_eq!(value(client, "SELECT sum(n) FROM counters").await, done);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_cluster_spreads_and_gathers_under_load_and_ends_no_session() {
+    let nodes = Nodes::three(INSECURE).await;
+    let [leader, a, b] = nodes.parts().await;
+    let (admin, features) = (local_client(&nodes, leader).await, nodes.dir(a).join("FEATURES"));
+    let is_named = || std::fs::read_to_string(&features).unwrap().contains("range-leaders");
+    counters(&admin).await;
+    assert_eq!((nodes.value(a, NODE).await, is_named()), (leader.to_string(), false));
+    let load = Load::start(&nodes, &[leader, a, b]).await;
+
+    configure(&admin, "phantom.spread = always").await;
+    becomes(&admin, "SELECT count(DISTINCT leader) FROM pg_ranges", 3).await;
+    let (bound, free) = (local_client(&nodes, a).await, local_client(&nodes, b).await);
+    value(&bound, "CREATE TEMP TABLE mine AS SELECT 7 AS v").await;
+    let seen = "SELECT count(*) FILTER (WHERE gateway) || ' ' || sum(led_ranges) || ' ' || sum(sessions) FROM pg_nodes";
+    becomes(&free, seen, "2 4 9").await;
+    assert!(is_named() && nodes.running[&a].page("/ready").starts_with("HTTP/1.1 200"));
+    load.goes_on().await;
+
+    configure(&free, "phantom.spread = off").await;
+    becomes(&admin, "SELECT count(DISTINCT leader) FROM pg_ranges", 1).await;
+    becomes(&free, NODE, leader).await;
+    becomes(&admin, GATEWAYS, 1).await;
+    assert_eq!(value(&bound, "SELECT v || ' ' || pg_backend_node() FROM mine").await, format!("7 {a}"));
+    value(&bound, "DROP TABLE mine").await;
+    becomes(&admin, GATEWAYS, 0).await;
+    assert_eq!(value(&bound, NODE).await, leader.to_string());
+    load.verify(&admin).await;
+    let decisions = |action| format!("phantomdb_balancer_decisions_total{{action=\"{action}\"}} ");
+    assert_eq!(
+        ["spread", "gather"].map(|action| metric(&nodes.running[&leader], &decisions(action))),
+        [1.0; 2]
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leaders_move_under_load_from_any_node_and_fail_no_statement() {
+    let nodes = Nodes::three(&["--insecure", "--spread=auto"]).await;
+    let [leader, a, b] = nodes.parts().await;
+    let admin = local_client(&nodes, leader).await;
+    let [second, third] = counters(&admin).await;
+    let load = Load::start(&nodes, &[leader, a, b]).await;
+    value(&admin, &format!("SELECT pg_move_leader({second}, {a})")).await;
+    let remote = local_client(&nodes, b).await;
+    for (node, client) in [a, b, leader].into_iter().cycle().zip([&admin, &remote].repeat(6)) {
+        value(client, &format!("SELECT pg_move_leader({third}, {node})")).await;
+        load.goes_on().await;
+        assert_eq!(value(client, &leader_of(&third)).await, node.to_string());
+    }
+    let fourth = value(&remote, "SELECT pg_split_range('counters', 4)").await;
+    assert_eq!(value(&remote, &leader_of(&fourth)).await, leader.to_string());
+    becomes(&remote, &leader_of(&second), a).await;
+    load.verify(&remote).await;
+
+    for (arguments, wanted) in
+        [("99, 1", "42704"), ("2, 99", "42704"), ("-1, 1", "42704"), (&format!("2, {a}"), "55000")]
+    {
+        assert_eq!(error(&remote, &format!("SELECT pg_move_leader({arguments})")).await, wanted);
+    }
+    let again = format!("SELECT pg_move_leader({third}, {a})");
+    value(&remote, "CREATE ROLE ann; SET ROLE ann").await;
+    assert_eq!(error(&remote, &again).await, "42501");
+    configure(&admin, "phantom.spread = off").await;
+    assert_eq!(error(&admin, &again).await, "55000");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_follows_its_data_unnoticed() {
+    let nodes = Nodes::three(ALWAYS).await;
+    let [leader, a, b] = nodes.parts().await;
+    let admin = local_client(&nodes, leader).await;
+    let [range, _] = counters(&admin).await;
+    let (client, bound) = (local_client(&nodes, a).await, local_client(&nodes, a).await);
+    value(&client, "CREATE SEQUENCE s START 41").await;
+    value(&client, "RESET phantom.follow_data; SELECT nextval('s')").await;
+    value(&bound, "RESET phantom.follow_data; LISTEN news").await;
+    let state = "SELECT format('%s %s %s %s', currval('s'), lastval(), pid, backend_start)
+                 FROM pg_stat_activity WHERE pid = pg_backend_pid()";
+    let before = value(&client, state).await;
+    let write = "UPDATE counters SET n = n + 1 WHERE k = 2 RETURNING pg_backend_node()";
+    for node in [b, leader, b, a] {
+        value(&admin, &format!("SELECT pg_move_leader({range}, {node})")).await;
+        let follows = async || {
+            assert_eq!(value(&bound, write).await, a.to_string());
+            (value(&client, write).await == node.to_string()).then_some(())
+        };
+        comes("the migration", follows).await;
+        becomes(&client, state, &before).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_death_of_a_gateway_ends_only_its_transactions() {
+    let mut nodes = Nodes::three(ALWAYS).await;
+    let [leader, a, b] = nodes.parts().await;
+    let admin = local_client(&nodes, leader).await;
+    let [range, _] = counters(&admin).await;
+    value(&admin, &format!("SELECT pg_move_leader({range}, {a})")).await;
+    let (idle, busy, other) = (nodes.client(b).await, nodes.client(b).await, local_client(&nodes, b).await);
+    let write = "UPDATE counters SET n = n + 1 WHERE k = 2 RETURNING pg_backend_node()";
+    for client in [&idle, &busy] {
+        becomes(client, write, a).await;
+    }
+    let count = "SELECT n FROM counters WHERE k = 2";
+    let committed = value(&idle, count).await;
+    value(&busy, "BEGIN; UPDATE counters SET n = -1 WHERE k = 2").await;
+    value(&other, "BEGIN; UPDATE counters SET n = 5 WHERE k = 1").await;
+    nodes.kill(a);
+    comes("the end of the transaction", async || busy.is_closed().then_some(())).await;
+    assert_eq!(value(&idle, &format!("{count} FOR UPDATE")).await, committed);
+    value(&other, "COMMIT").await;
+    nodes.start(a);
+    assert_eq!(value(&local_client(&nodes, a).await, "SELECT n FROM counters WHERE k = 1").await, "5");
+    becomes(&admin, "SELECT count(DISTINCT leader) FROM pg_ranges", 3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_leaves_a_gateway_that_hangs() {
+    let nodes = Nodes::three(ALWAYS).await;
+    let [leader, a, b] = nodes.parts().await;
+    let admin = local_client(&nodes, leader).await;
+    let [range, _] = counters(&admin).await;
+    value(&admin, &format!("SELECT pg_move_leader({range}, {a})")).await;
+    let (client, write) =
+        (nodes.client(b).await, "UPDATE counters SET n = 1 WHERE k = 2 RETURNING pg_backend_node()");
+    becomes(&client, write, a).await;
+    value(&client, "SELECT 1").await;
+    nodes.running[&a].signal(libc::SIGSTOP);
+    becomes(&admin, GATEWAYS, 1).await;
+    let relayed = || metric(&nodes.running[&b], "phantomdb_relayed_sessions ");
+    comes("the migration", async || (relayed() == 0.0).then_some(())).await;
+    assert_eq!(value(&client, write).await, b.to_string());
+    nodes.running[&a].signal(libc::SIGCONT);
+    local_client(&nodes, a).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn draining_and_stopping_any_node_fails_no_statement_of_the_others() {
+    let mut nodes = Nodes::three(ALWAYS).await;
+    let [leader, a, b] = nodes.parts().await;
+    let admin = local_client(&nodes, b).await;
+    counters(&admin).await;
+    let load = Load::start(&nodes, &[b, b, b]).await;
+    for node in [a, leader] {
+        becomes(&admin, "SELECT count(DISTINCT leader) FROM pg_ranges", 3).await;
+        load.goes_on().await;
+        nodes.admin(b, &["drain", &node.to_string()]).unwrap();
+        becomes(
+            &admin,
+            &format!("SELECT led_ranges + sessions + gateway::int FROM pg_nodes WHERE id = {node}"),
+            0,
+        )
+        .await;
+        nodes.admin(b, &["recommission", &node.to_string()]).unwrap();
+    }
+    for node in [a, leader] {
+        becomes(&admin, "SELECT count(DISTINCT leader) FROM pg_ranges", 3).await;
+        load.goes_on().await;
+        nodes.running.remove(&node).unwrap().stop();
+        load.goes_on().await;
+        nodes.start(node);
+    }
+    load.verify(&admin).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_gateway_outlives_its_meta_leader_and_shares_its_limits() {
+    let mut nodes = Nodes::three(&["--insecure", "--spread=always", "--max-connections=4"]).await;
+    let [leader, a, b] = nodes.parts().await;
+    let (sleeper, watcher) = (local_client(&nodes, a).await, local_client(&nodes, b).await);
+    let cancel = async {
+        becomes(&watcher, "SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(600)'", 1)
+            .await;
+        let elsewhere = tokio::net::TcpStream::connect(nodes.running[&b].sql).await.unwrap();
+        sleeper.cancel_token().cancel_query_raw(elsewhere, NoTls).await.unwrap();
+    };
+    assert_eq!(tokio::join!(error(&sleeper, "SELECT pg_sleep(600)"), cancel).0, "57014");
+
+    let (busy, _fourth) = (local_client(&nodes, a).await, local_client(&nodes, b).await);
+    comes("the count", async || {
+        (metric(&nodes.running[&leader], "phantomdb_connections ") == 4.0).then_some(())
+    })
+    .await;
+    assert_eq!(code(&connect(&nodes.running[&leader].login()).await.unwrap_err()), "53300");
+
+    value(&busy, "BEGIN").await;
+    nodes.kill(leader);
+    comes("the end of the transaction", async || busy.is_closed().then_some(())).await;
+    nodes.leader().await;
+    becomes(&watcher, GATEWAYS, 1).await;
+    becomes(&sleeper, NODE, a).await;
+}

@@ -1,0 +1,20 @@
+//! What one session, or a CancelRequest, does to another session.
+
+use super::SessionHandle;
+use crate::cancel::CancelReason;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Signal {
+    /// Stops its statement.
+    Cancel,
+    Terminate,
+}
+
+impl Signal {
+    pub fn send(self, to: &SessionHandle) {
+        match self {
+            Signal::Cancel => to.interrupt(CancelReason::UserRequest),
+            Signal::Terminate => to.terminate(),
+        }
+    }
+}

@@ -1,0 +1,129 @@
+//! Fresh snapshots, when other nodes lead some ranges: a statement must see every commit that was acknowledged before it began.
+//!
+//! This node's snapshot does for the ranges that it leads. At any snapshot, all ranges and so all indexes agree. So it is enough
+//! that the *primary keys* of all rows that a statement may find are led here, whichever index it reads. Otherwise the node first
+//! asks for a newer snapshot.
+
+use super::TxnHandle;
+use super::read::{push_value, span_of};
+use crate::expr::{CallContext, EvalContext};
+use crate::info::SessionInfo;
+use crate::node::SqlNode;
+use crate::plan::{Access, Bound, KeyItems, Plan, TableRead};
+use crate::table::{IndexSource, TableCodec};
+use crate::types::Datum;
+use crate::{Result, txn_error};
+use futures::future::BoxFuture;
+use storage::engine::Span;
+use storage::key::{ColumnOrder, prefix_end};
+use txn::ReadView;
+
+/// A statement that is about to take its snapshot.
+#[derive(Clone, Copy)]
+pub struct Upcoming<'s> {
+    pub plan: &'s Plan,
+    pub params: &'s [Datum],
+    pub info: &'s SessionInfo,
+}
+
+impl TxnHandle {
+    /// Whether the next statement's snapshot may miss commits of other nodes, unless `refresh_for` comes first.
+    pub fn may_be_stale(&self, node: &SqlNode) -> bool {
+        node.db.needs_refresh() && !self.has_lasting_snapshot()
+    }
+
+    /// Whether a statement needs no `refresh_for`.
+    pub fn is_fresh_for(&self, node: &SqlNode, statement: Upcoming<'_>) -> bool {
+        !self.may_be_stale(node)
+            || self.spans_of(statement).is_some_and(|spans| spans.iter().all(|span| node.db.leads(span)))
+    }
+
+    /// To be called when a statement has its table locks. `None`: it may read anything.
+    pub fn refresh_for<'n>(
+        &self,
+        node: &'n SqlNode,
+        statement: Option<Upcoming<'_>>,
+    ) -> BoxFuture<'n, Result<()>> {
+        let spans = statement.and_then(|statement| self.spans_of(statement));
+        Box::pin(async move {
+            match spans {
+                Some(spans) => node.db.refresh_for(&spans).await.map_err(txn_error),
+                None => node.refresh().await,
+            }
+        })
+    }
+
+    /// As `start_statement`, with a snapshot that is fresh for all ranges.
+    pub async fn start_fresh_statement(&mut self, node: &SqlNode) -> Result<()> {
+        if self.may_be_stale(node) {
+            node.refresh().await?;
+        }
+        self.start_statement();
+        Ok(())
+    }
+
+    /// All that has committed by now, with all the transaction's own writes.
+    pub async fn fresh_view(&mut self, node: &SqlNode) -> Result<ReadView> {
+        node.refresh().await?;
+        Ok(self.open(node).fresh_view())
+    }
+
+    /// As `fresh_view`, for a caller that looks only for entries or rows in a span.
+    pub async fn fresh_view_of(&mut self, node: &SqlNode, span: &Span) -> Result<ReadView> {
+        node.db.refresh_for(std::slice::from_ref(span)).await.map_err(txn_error)?;
+        Ok(self.open(node).fresh_view())
+    }
+
+    /// Where all rows lie that will be read at a statement's snapshot; `None`: anywhere.
+    fn spans_of(&self, Upcoming { plan, params, info }: Upcoming<'_>) -> Option<Vec<Span>> {
+        let footprint = plan.footprint().filter(|_| !self.options().isolation.keeps_snapshot())?;
+        let params = footprint.given.and_then(|given| params.get(..given)).unwrap_or(params);
+        let eval = EvalContext { call: CallContext::new(info, &plan.catalog), params };
+        Some(footprint.reads.iter().map(|read| span_of_rows(read, &eval)).collect())
+    }
+}
+
+/// A span of primary keys that holds all rows of a read.
+pub(crate) fn span_of_rows(read: &TableRead, eval: &EvalContext<'_>) -> Span {
+    let narrower = |a: Span, b: Span| Span { lo: a.lo.max(b.lo), hi: a.hi.min(b.hi) };
+    let span = read.paths().map(|path| span_of_path(&read.codec, &path.access, eval)).reduce(narrower);
+    span.filter(|span| span.lo < span.hi).unwrap_or_else(|| read.codec.span())
+}
+
+fn span_of_path(codec: &TableCodec, access: &Access, eval: &EvalContext<'_>) -> Span {
+    if let Access::Rows(range) = access
+        && let Ok(Some(span)) = span_of(codec.search_key(), range, eval)
+    {
+        return span;
+    }
+    let equal: &[Bound] = match access {
+        Access::Key(bounds) => bounds,
+        Access::Rows(range) | Access::Index { range, .. } => &range.equal,
+        Access::List(list) => match &list.items {
+            KeyItems::Array { before, .. } => before,
+            KeyItems::Each(_) => &[],
+        },
+        Access::Current(_) | Access::Terms(_) => &[],
+    };
+    let shared = access.index().map_or(equal.len(), |index| shared_columns(codec, index));
+    let mut key = codec.search_key();
+    for bound in equal.iter().take(shared) {
+        // A value that fails here is a column of another table, or fails the statement.
+        if !push_value(&mut key, bound, ColumnOrder::KEY, eval).unwrap_or(false) {
+            break;
+        }
+    }
+    let lo = key.finish();
+    Span { hi: prefix_end(&lo), lo }
+}
+
+/// How many of the primary key's first columns an index begins with.
+fn shared_columns(codec: &TableCodec, index: usize) -> usize {
+    let pairs = codec.indexes[index].parts.iter().zip(codec.key_columns());
+    pairs
+        .take_while(|(part, column)| {
+            matches!(part.source, IndexSource::Column(own) if own == *column)
+                && part.ty.oid == codec.column_type(*column).oid
+        })
+        .count()
+}

@@ -1,0 +1,55 @@
+//! Splits ranges so that the rows of a table group with one value stay together.
+//!
+//! `function` is `pg_split_range`. `size` and `load` choose where to split by themselves. `row_id` places the rows of tables
+//! without a primary key.
+
+mod function;
+mod load;
+mod row_id;
+mod size;
+
+pub use load::{LoadSplit, NoSplit};
+
+use super::SqlNode;
+use crate::catalog::{GroupMember, GroupValue, SPAN_SETS, TableGroup};
+use crate::table::push_key;
+use crate::types::Datum;
+use crate::{Oid, Result, SqlError, txn_error};
+use storage::engine::RangeId;
+use storage::key::{ColumnOrder, KeyKind, KeyWriter};
+use txn::SplitAt;
+
+impl SqlNode {
+    /// Splits the range that holds `value` of one member, unless it begins there. Returns the range that holds it afterwards.
+    async fn split_group(
+        &self,
+        group: &TableGroup,
+        member: &GroupMember,
+        value: &GroupValue,
+    ) -> Result<RangeId> {
+        let key = member.key_of(value).ok_or_else(|| SqlError::internal("a split value of another type"))?;
+        loop {
+            let range = self.db.ranges().find(&key).ok_or_else(|| SqlError::internal("a key in no range"))?;
+            let Some(given) = group.split(&range.spans, value) else { return Ok(range.range) };
+            self.options.requirements.require(&SPAN_SETS)?;
+            if self.db.meta_leader().is_some() {
+                self.options.cluster.split_range(range.route(), given).await?;
+            } else {
+                self.db.split_range(&range, SplitAt::Spans(given)).await.map_err(txn_error)?;
+            }
+        }
+    }
+
+    /// The groups of all databases.
+    fn table_groups(&self) -> Vec<TableGroup> {
+        self.catalog.all().iter().flat_map(|catalog| TableGroup::all(catalog)).collect()
+    }
+}
+
+/// `value` is not null, and of the base type `ty`, whose keys are of that kind.
+fn group_value(value: &Datum, ty: Oid, kind: KeyKind) -> Result<GroupValue> {
+    let mut key = KeyWriter::new();
+    push_key(&mut key, value, ty, ColumnOrder::KEY)?;
+    GroupValue::read(key.as_bytes(), kind, ColumnOrder::KEY)
+        .ok_or_else(|| SqlError::internal("a key that cannot be read back"))
+}

@@ -1,0 +1,102 @@
+//! Splits ranges that have grown too large: at a value of a table group if one has most of the bytes, else at a key.
+
+use super::SqlNode;
+use crate::catalog::{SPAN_SETS, TableGroup};
+use crate::{Result, txn_error};
+use storage::engine::Span;
+use storage::key::prefix_end;
+use txn::{SpanSet, SplitAt};
+
+/// Neither side of a split at a value may be lighter than this part of the group's bytes in the range: a tenth.
+const LIGHTEST: u64 = 10;
+
+impl SqlNode {
+    /// Splits every range of tables that holds more than `max` bytes, once. To be called periodically; reads the engine.
+    pub async fn split_by_size(&self, max: u64) -> Result<()> {
+        let mut groups = None;
+        for range in self.db.ranges().overlapping(&txn::lasting()) {
+            let bytes = self.bytes(&range.spans).await?;
+            if bytes <= max {
+                continue;
+            }
+            let groups = groups.get_or_insert_with(|| self.table_groups());
+            let at = match self.split_at_value(groups, &range.spans, bytes).await? {
+                // In the middle of a rolling upgrade a range still has to split.
+                Some(given) => match self.options.requirements.require(&SPAN_SETS) {
+                    Ok(()) => Some(SplitAt::Spans(given)),
+                    Err(storage::Error::NewerThanNode { .. }) => {
+                        self.split_at_key(&range.spans, bytes).await?
+                    }
+                    Err(error) => return Err(error.into()),
+                },
+                None => self.split_at_key(&range.spans, bytes).await?,
+            };
+            if let Some(at) = at {
+                self.db.split_range(&range, at).await.map_err(txn_error)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The upper half of the group that has most of a range's `bytes`.
+    async fn split_at_value(
+        &self,
+        groups: &[TableGroup],
+        held: &SpanSet,
+        bytes: u64,
+    ) -> Result<Option<SpanSet>> {
+        for group in groups.iter().filter(|group| !group.is_one_span()) {
+            let own = held.intersection(&group.spans());
+            if !own.is_empty() && self.bytes(&own).await? > bytes / 2 {
+                return self.upper_half(group, held, &own).await;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Looks for the middle in the heaviest member. `own` are the group's keys among those that the range holds.
+    async fn upper_half(&self, group: &TableGroup, held: &SpanSet, own: &SpanSet) -> Result<Option<SpanSet>> {
+        let tables = group.members().iter().filter(|member| member.index.is_none());
+        let tables = tables.map(|member| own.intersection(&member.span().into())).collect();
+        let Some((_, mut rest)) = self.heaviest(tables).await? else { return Ok(None) };
+        let whole = self.bytes(own).await?;
+        // If the lowest value has half of the rows, the middle of the others is the next try.
+        for _ in 0..2 {
+            let Some(key) = self.db.middle_key(rest.clone()).await.map_err(txn_error)? else { break };
+            let Some(value) = group.value_of(&key) else { break };
+            let upper = own.intersection(&group.spans_from(&value));
+            if self.bytes(&upper).await?.min(self.bytes(&own.difference(&upper)).await?) > whole / LIGHTEST {
+                return Ok(group.split(held, &value));
+            }
+            let of_value = group.members().iter().filter_map(|member| member.key_of(&value));
+            let Some(passed) = of_value.into_iter().find(|prefix| key.starts_with(prefix)) else { break };
+            rest = rest.intersection(&Span { lo: prefix_end(&passed), hi: vec![] }.into());
+        }
+        Ok(None)
+    }
+
+    async fn split_at_key(&self, held: &SpanSet, bytes: u64) -> Result<Option<SplitAt>> {
+        // A large table leaves alone, and the groups in the spans behind it stay whole.
+        if held.len() > 1 {
+            let lasting = held.intersection(&txn::lasting().into());
+            let spans = lasting.iter().map(|span| span.clone().into()).collect();
+            if let Some((_, span)) = self.heaviest(spans).await?.filter(|(own, _)| *own > bytes / 2) {
+                let key = self.db.middle_key(span.clone()).await.map_err(txn_error)?;
+                return Ok(key.map(|lo| SplitAt::Spans(span.intersection(&Span { lo, hi: vec![] }.into()))));
+            }
+        }
+        Ok(self.db.middle_key(held.clone()).await.map_err(txn_error)?.map(SplitAt::Key))
+    }
+
+    async fn heaviest(&self, candidates: Vec<SpanSet>) -> Result<Option<(u64, SpanSet)>> {
+        let mut weighed = vec![];
+        for spans in candidates {
+            weighed.push((self.bytes(&spans).await?, spans));
+        }
+        Ok(weighed.into_iter().max_by_key(|(bytes, _)| *bytes))
+    }
+
+    async fn bytes(&self, spans: &SpanSet) -> Result<u64> {
+        self.db.approx_bytes_of(spans.clone()).await.map_err(txn_error)
+    }
+}

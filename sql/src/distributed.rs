@@ -1,0 +1,49 @@
+//! Sessions on several nodes. A gateway runs statements by itself, with copies of the catalog, the statistics and the system
+//! settings. Whatever exists once in the cluster is at the meta leader, and so is all background work but columnar copies.
+//!
+//! The lower layers ask through the traits of `shared::peers`. `client` turns each call into a request of
+//! `cluster/proto/sql.proto`; `meta_leader` serves it, and asks the gateways (`gateway`) where it has to. The meta leader's own
+//! sessions take the same way, without the network.
+//!
+//! | Module | Both ends of |
+//! |---|---|
+//! | `catalog` | DDL commits, their publication, and the temporary schemas of a gateway that has gone |
+//! | `jobs` | online schema changes |
+//! | `numbers` | OIDs, row ids, sequences, transaction ids and exported snapshots |
+//! | `sessions` | activity, signals and notifications |
+//! | `settings` | ALTER SYSTEM and reloads |
+//! | `statistics` | planner statistics and counters |
+//! | `prepared` | prepared transactions |
+//! | `backups`, `restore` | backups and their schedules; reading one back |
+//!
+//! `wire` has the envelopes. A gateway answers every request at its first poll, so a thread that blocks for an answer never waits
+//! for another thread of the same kind.
+
+mod backups;
+mod catalog;
+mod client;
+mod gateway;
+mod jobs;
+mod meta_leader;
+mod numbers;
+mod prepared;
+mod restore;
+mod sessions;
+mod settings;
+mod statistics;
+mod wire;
+
+pub use gateway::start_gateway;
+pub use meta_leader::serve_gateway;
+
+use crate::node::SqlNode;
+use crate::shared::Sessions;
+use cluster::proto::sql as proto;
+use std::sync::Arc;
+
+/// What the handlers of one node work on.
+#[derive(Clone)]
+struct Local {
+    node: Arc<SqlNode>,
+    sessions: Arc<Sessions>,
+}

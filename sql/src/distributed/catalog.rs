@@ -1,0 +1,202 @@
+//! Catalog changes. A gateway's transaction with DDL commits at the meta leader, which publishes every change to all gateways
+//! before any lock goes. So on every node, a statement that gets one of the transaction's locks finds the new catalog.
+
+use super::client::LeaderClient;
+use super::meta_leader::GatewayState;
+use super::proto::gateway_request::Kind as ToGateway;
+use super::proto::leader_request::Kind as ToLeader;
+use super::{Local, proto, sessions, wire};
+use crate::catalog::store::{Subscribers, decode, descriptor_key, encode};
+use crate::catalog::{Change, Descriptor};
+use crate::info::temporary_schema_of;
+use crate::node::SqlNode;
+use crate::shared::JobRecord;
+use crate::shared::peers::SessionJobs;
+use crate::{Oid, Result, SqlError, SqlState, txn_error};
+use futures::future::BoxFuture;
+use parking_lot::Mutex;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use storage::Ts;
+use txn::{Commit, Transaction, TxnDb, Uncancellable};
+
+/// At a gateway. The transaction keeps its locks until the response has come.
+pub(super) async fn commit_at_leader(
+    leader: LeaderClient,
+    mut txn: Transaction,
+    changes: Vec<Change>,
+    jobs: Option<SessionJobs>,
+) -> Result<txn::Result<()>> {
+    let records = jobs.iter().flat_map(|jobs| &jobs.records).map(|record| Ok(record.encode()?.into()));
+    let (records, changes) = (records.collect::<Result<_>>()?, put_changes(&changes)?);
+    let exported = async {
+        txn.check_prefix_free()?;
+        txn.export().await
+    };
+    let transaction = match exported.await {
+        Ok(transaction) => transaction,
+        Err(error) => return Ok(Err(error)),
+    };
+    let request =
+        proto::CommitCatalog { transaction, changes, jobs: records, pid: jobs.map_or(0, |jobs| jobs.pid) };
+    match leader.commit(ToLeader::CommitCatalog(request)).await {
+        Ok(proto::CatalogCommitted { error: Some(error), .. }) => Ok(Err(txn::Error::from_proto(error))),
+        Ok(proto::CatalogCommitted { ts, .. }) => {
+            Ok(txn.committed_elsewhere(Commit { ts: ts.map(Ts) }).await)
+        }
+        Err(error) if error.code() == SqlState::STATEMENT_COMPLETION_UNKNOWN => {
+            Ok(Err(txn::Error::OutcomeUnknown))
+        }
+        Err(error) => Err(error),
+    }
+}
+
+/// The meta leader's half of `commit_at_leader`.
+pub(super) async fn commit(
+    node: Arc<SqlNode>,
+    gateway: Arc<GatewayState>,
+    request: proto::CommitCatalog,
+) -> Result<proto::CatalogCommitted> {
+    let txn = node.db.adopt(request.transaction).map_err(txn_error)?;
+    // Copying the catalog is too long for the channel's thread.
+    tokio::task::yield_now().await;
+    let records = request.jobs.iter().map(|record| JobRecord::decode(record)).collect::<Result<Vec<_>>>()?;
+    let (changes, pid) = (changes(&request.changes)?, request.pid);
+    gateway.temporary.note(&node, &changes);
+    let commit = async move {
+        match node.catalog.commit(txn, changes.clone(), node.db.gc_safe_point()).await {
+            Ok(ts) => {
+                gateway.temporary.forget(&changes);
+                gateway.jobs.begin(&node, pid, records);
+                Ok(proto::CatalogCommitted { ts: ts.map(|ts| ts.0), error: None })
+            }
+            // It has no form of its own between nodes.
+            Err(error @ txn::Error::Storage(_)) => Err(txn_error(error)),
+            Err(error) => Ok(proto::CatalogCommitted { ts: None, error: Some(error.to_proto()) }),
+        }
+    };
+    Uncancellable::new(commit).await
+}
+
+pub(super) async fn await_commit(node: Arc<SqlNode>) -> Result<()> {
+    node.catalog.await_commit().await;
+    Ok(())
+}
+
+/// The subscribers of the meta leader's catalog.
+pub(super) struct Gateways(pub(super) Arc<TxnDb>);
+
+impl Subscribers for Gateways {
+    fn begin_commit(&self) -> BoxFuture<'static, ()> {
+        wire::tell_gateways(&self.0, ToGateway::BeginCatalogCommit(proto::Empty {}))
+    }
+
+    fn end_commit(&self, changes: &[Change], ts: Option<Ts>) -> BoxFuture<'static, ()> {
+        let changes = put_changes(if ts.is_some() { changes } else { &[] }).unwrap_or_else(|error| {
+            tracing::error!(%error, "a catalog change cannot be sent: all gateways have to join again");
+            self.0.gateways().iter().for_each(|(_, channel)| channel.close());
+            vec![]
+        });
+        wire::tell_gateways(
+            &self.0,
+            ToGateway::PublishCatalog(proto::PublishCatalog { ts: ts.map(|ts| ts.0), changes }),
+        )
+    }
+}
+
+/// At a gateway.
+pub(super) fn follow(node: &SqlNode, publish: &proto::PublishCatalog) -> Result<()> {
+    let ts = publish.ts.map(Ts);
+    // No snapshot may be older than the catalog that it is read with.
+    ts.inspect(|ts| node.db.observe(*ts));
+    node.catalog.end_remote_commit(&changes(&publish.changes)?, ts, node.db.gc_safe_point());
+    Ok(())
+}
+
+fn put_changes(changes: &[Change]) -> Result<Vec<proto::Change>> {
+    let put = |change: &Change| {
+        Ok(match change {
+            Change::Put(put) => proto::Change {
+                database: put.database().0,
+                oid: put.oid().0,
+                descriptor: Some(encode(put)?.into()),
+            },
+            Change::Remove { database, oid } => {
+                proto::Change { database: database.0, oid: oid.0, descriptor: None }
+            }
+        })
+    };
+    changes.iter().map(put).collect()
+}
+
+fn changes(sent: &[proto::Change]) -> Result<Vec<Change>> {
+    let change = |sent: &proto::Change| {
+        let (database, oid) = (Oid(sent.database), Oid(sent.oid));
+        Ok::<_, SqlError>(match &sent.descriptor {
+            Some(row) => Change::Put(Arc::new(decode(&descriptor_key(database, oid), row)?.1)),
+            None => Change::Remove { database, oid },
+        })
+    };
+    sent.iter().map(change).collect()
+}
+
+/// Database and OID of the temporary schemas that a gateway's sessions have created or put objects into.
+#[derive(Clone, Default)]
+pub(super) struct TemporarySchemas(Arc<Mutex<BTreeSet<(Oid, Oid)>>>);
+
+impl TemporarySchemas {
+    /// Called before the commit, which may outlast the epoch.
+    fn note(&self, node: &SqlNode, changes: &[Change]) {
+        let mut schemas = self.0.lock();
+        for change in changes {
+            let Change::Put(put) = change else { continue };
+            let is_temporary = |schema: &Oid| {
+                node.catalog.snapshot(put.database()).is_some_and(|it| it.is_temporary(*schema))
+            };
+            let schema = match &**put {
+                Descriptor::Schema(schema) => schema.name.starts_with("pg_temp_").then_some(schema.oid),
+                other => other.schema().filter(is_temporary),
+            };
+            schemas.extend(schema.map(|schema| (put.database(), schema)));
+        }
+    }
+
+    /// Called after a commit.
+    fn forget(&self, changes: &[Change]) {
+        let mut schemas = self.0.lock();
+        for change in changes {
+            if let Change::Remove { database, oid } = change {
+                schemas.remove(&(*database, *oid));
+            }
+        }
+    }
+}
+
+/// Drops what the sessions of an epoch leave behind when it ends.
+pub(super) async fn drop_temporary_at_end(local: Local, schemas: TemporarySchemas, epoch: u32) {
+    let dropped = async {
+        local.node.db.epoch_ended(epoch).await;
+        local.node.catalog.await_commit().await;
+        drop_orphans(&local, &schemas).await
+    };
+    tokio::select! {
+        () = local.node.stops() => {}
+        dropped = dropped => if let Err(error) = dropped {
+            tracing::info!(%error, "the temporary objects of a gateway are left to the next meta leader");
+        }
+    }
+}
+
+async fn drop_orphans(local: &Local, schemas: &TemporarySchemas) -> Result<()> {
+    let schemas = std::mem::take(&mut *schemas.0.lock());
+    // A session takes its schema along when it moves.
+    let alive = sessions::list_all(local.clone()).await?.sessions;
+    let alive: BTreeSet<String> = alive.iter().map(|session| temporary_schema_of(session.pid)).collect();
+    for (database, schema) in schemas {
+        let catalog = local.node.catalog.snapshot(database);
+        if catalog.is_some_and(|catalog| catalog.get(schema).is_some_and(|it| !alive.contains(it.name()))) {
+            local.node.drop_temporary(database, schema).await?;
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,269 @@
+//! The calls of `shared::peers`, as requests to the meta leader.
+
+use super::proto::leader_request::Kind;
+use super::proto::{self, Empty};
+use super::wire::{self, call_leader, notify_leader};
+use super::{Local, catalog, jobs, meta_leader, numbers, prepared, sessions, settings, statistics};
+use crate::catalog::{Change, SequenceDescriptor};
+use crate::node::SqlNode;
+use crate::shared::activity::Activity;
+use crate::shared::backups::ScheduleAction;
+use crate::shared::jobs::Job;
+use crate::shared::peers::{AllNodes, MetaLeader, Pending, SessionJobs, block_on};
+use crate::shared::stats::{CountersPart, CountersReset};
+use crate::shared::system::Alteration;
+use crate::shared::{
+    ExportedSnapshot, Finisher, Notification, PreparedInfo, RunningXid, SequenceState, Sessions, Signal,
+    StatsCounters, XidSnapshot, XidStatus,
+};
+use crate::statistics::{TableId, TableStatistics};
+use crate::words::Ending;
+use crate::{Oid, Result, txn_error};
+use bytes::Bytes;
+use cluster::rpc::Channel;
+use futures::future::ready;
+use futures::{FutureExt, TryFutureExt};
+use prost::Message;
+use std::ops::Range;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use storage::Ts;
+use txn::{Transaction, TxnDb};
+
+/// A gateway's way to the meta leader.
+#[derive(Clone)]
+pub(super) struct LeaderClient {
+    pub(super) db: Arc<TxnDb>,
+    pub(super) channel: Arc<Channel>,
+}
+
+impl LeaderClient {
+    /// Sends the request at once.
+    pub(super) fn ask<M: Message + Default + 'static>(&self, kind: Kind) -> Pending<M> {
+        call_leader(&self.channel, kind, txn::Error::LeadershipLost)
+    }
+
+    /// The same for a request that commits something.
+    pub(super) fn commit<M: Message + Default + 'static>(&self, kind: Kind) -> Pending<M> {
+        call_leader(&self.channel, kind, txn::Error::OutcomeUnknown)
+    }
+
+    pub(super) fn notify(&self, kind: Kind) {
+        notify_leader(&self.channel, kind);
+    }
+
+    fn ask_of_sequence<M: Message + Default + 'static>(
+        &self,
+        sequence: &SequenceDescriptor,
+        kind: impl FnOnce(Bytes) -> Kind,
+    ) -> Pending<M> {
+        numbers::put_sequence(sequence)
+            .map_or_else(|error| ready(Err(error)).boxed(), |put| self.ask(kind(put)))
+    }
+}
+
+impl MetaLeader for LeaderClient {
+    fn commit_catalog(
+        &self,
+        txn: Transaction,
+        changes: Vec<Change>,
+        jobs: Option<SessionJobs>,
+    ) -> Pending<txn::Result<()>> {
+        txn::Uncancellable::new(catalog::commit_at_leader(self.clone(), txn, changes, jobs)).boxed()
+    }
+
+    fn run_jobs(&self, pid: i32, lock_timeout: Option<Duration>) -> Pending<()> {
+        self.commit(Kind::RunJobs(proto::RunJobs {
+            pid,
+            lock_timeout_micros: lock_timeout.map(wire::micros),
+        }))
+    }
+
+    fn cancel_jobs(&self, pid: i32) {
+        self.notify(Kind::CancelJobs(pid));
+    }
+
+    fn jobs(&self) -> Result<Vec<Arc<Job>>> {
+        let listed: proto::Jobs = block_on(self.ask(Kind::ListJobs(Empty {})))?;
+        listed.jobs.iter().map(jobs::copy).collect()
+    }
+
+    fn control_job(&self, id: Oid, action: ScheduleAction) -> Pending<bool> {
+        self.ask(Kind::ControlJob(wire::put_control(id, action)))
+            .map_ok(|flag: proto::Flag| flag.value)
+            .boxed()
+    }
+
+    fn next_oid(&self) -> Pending<Oid> {
+        let oid = |sent: proto::Range| u32::try_from(sent.start).map(Oid).map_err(|_| wire::malformed());
+        self.ask(Kind::NextOid(Empty {})).map(move |sent| oid(sent?)).boxed()
+    }
+
+    fn borrow_xids(&self, count: u64) -> Pending<Range<u64>> {
+        self.ask(Kind::LendXids(count)).map(|sent| wire::range(sent?)).boxed()
+    }
+
+    fn borrow_pids(&self) -> Result<Range<u64>> {
+        wire::range(block_on(self.ask(Kind::LendPids(Empty {})))?)
+    }
+
+    fn take_sequence(&self, sequence: &SequenceDescriptor, count: usize) -> Pending<Vec<i64>> {
+        let take = |descriptor| Kind::TakeSequence(proto::TakeSequence { descriptor, count: count as u64 });
+        let values = |sent: proto::SequenceValues| Some(sent.values).filter(|values| !values.is_empty());
+        self.ask_of_sequence(sequence, take)
+            .map(move |sent| values(sent?).ok_or_else(wire::malformed))
+            .boxed()
+    }
+
+    fn return_sequence(&self, sequence: &SequenceDescriptor, (first, last): (i64, i64), count: usize) {
+        if let (Ok(descriptor), Ok(count)) = (numbers::put_sequence(sequence), u32::try_from(count)) {
+            self.notify(Kind::ReturnSequence(proto::ReturnSequence { descriptor, first, last, count }));
+        }
+    }
+
+    fn set_sequence(&self, sequence: &SequenceDescriptor, state: SequenceState) -> Pending<()> {
+        let state = Some(proto::SequenceState { last: state.last, called: state.called });
+        self.ask_of_sequence(sequence, |descriptor| {
+            Kind::SetSequence(proto::SetSequence { descriptor, state })
+        })
+    }
+
+    fn sequence_state(&self, sequence: &SequenceDescriptor) -> Pending<SequenceState> {
+        let state = |sent: proto::SequenceState| SequenceState { last: sent.last, called: sent.called };
+        self.ask_of_sequence(sequence, Kind::SequenceState).map_ok(state).boxed()
+    }
+
+    fn forget_sequence(&self, sequence: &SequenceDescriptor) {
+        if let Ok(descriptor) = numbers::put_sequence(sequence) {
+            self.notify(Kind::ForgetSequence(descriptor));
+        }
+    }
+
+    fn prepare(&self, info: PreparedInfo, txn: Transaction, xid: Option<RunningXid>) -> Pending<()> {
+        prepared::prepare_at_leader(self.clone(), info, txn, xid).boxed()
+    }
+
+    fn finish_prepared(&self, gid: &str, ending: Ending, may: Finisher) -> Pending<()> {
+        self.commit(Kind::FinishPrepared(prepared::put_finish(gid, ending, may)))
+    }
+
+    fn prepared(&self) -> Result<Vec<PreparedInfo>> {
+        let listed: proto::PreparedList = block_on(self.ask(Kind::ListPrepared(Empty {})))?;
+        Ok(listed.prepared.into_iter().map(prepared::info).collect())
+    }
+}
+
+/// Any node's way to all nodes. It lives in what it points at.
+pub(super) struct ClusterClient {
+    node: Weak<SqlNode>,
+    sessions: Weak<Sessions>,
+}
+
+impl ClusterClient {
+    pub(super) fn connect(Local { node, sessions }: &Local) {
+        let client = ClusterClient { node: Arc::downgrade(node), sessions: Arc::downgrade(sessions) };
+        node.peers.connect(Arc::new(client));
+        sessions.connect(&node.peers);
+    }
+
+    fn local(&self) -> Result<Local> {
+        let (node, sessions) = self
+            .node
+            .upgrade()
+            .zip(self.sessions.upgrade())
+            .ok_or_else(|| txn_error(txn::Error::LeadershipLost))?;
+        Ok(Local { node, sessions })
+    }
+
+    fn call<M: Message + Default + 'static>(&self, kind: Kind, lost: txn::Error) -> Pending<M> {
+        match self.local() {
+            Ok(local) => match local.node.db.meta_leader() {
+                Some(channel) => call_leader(channel, kind, lost),
+                None => meta_leader::serve(local, kind).map(|body| wire::decode(body?)).boxed(),
+            },
+            Err(error) => ready(Err(error)).boxed(),
+        }
+    }
+
+    fn ask<M: Message + Default + 'static>(&self, kind: Kind) -> Pending<M> {
+        self.call(kind, txn::Error::LeadershipLost)
+    }
+}
+
+impl AllNodes for ClusterClient {
+    fn activity(&self) -> Result<Vec<(i32, Activity)>> {
+        let all: proto::Sessions = block_on(self.ask(Kind::Activity(Empty {})))?;
+        all.sessions.into_iter().map(sessions::activity).collect()
+    }
+
+    fn signal(&self, pid: i32, signal: Signal) -> Result<()> {
+        let terminates = signal == Signal::Terminate;
+        block_on(self.ask(Kind::Signal(proto::Signal { pid, terminates, secret: None })))
+    }
+
+    fn cancel(&self, pid: i32, secret: &[u8]) {
+        let signal = proto::Signal { pid, terminates: false, secret: Some(Bytes::copy_from_slice(secret)) };
+        tokio::spawn(self.ask::<()>(Kind::Signal(signal)));
+    }
+
+    fn notify(&self, database: u32, notifications: Vec<Notification>) -> Pending<()> {
+        self.ask(Kind::Notify(sessions::put_notify(database, &notifications)))
+    }
+
+    fn xid_status(&self, xid: u64) -> Result<Option<XidStatus>> {
+        block_on(self.ask(Kind::XidStatus(xid))).map(numbers::status)
+    }
+
+    fn xid_snapshot(&self, ts: Ts) -> Result<XidSnapshot> {
+        let proto::Xids { next, running } = block_on(self.ask(Kind::XidSnapshot(ts.0)))?;
+        Ok(XidSnapshot::new(next, running))
+    }
+
+    fn exported_snapshot(&self, id: &str) -> Result<Option<ExportedSnapshot>> {
+        let found: proto::FoundSnapshot = block_on(self.ask(Kind::FindSnapshot(id.to_owned())))?;
+        found.snapshot.map(|snapshot| numbers::import(&self.local()?.node, snapshot)).transpose()
+    }
+
+    fn count_beyond(&self, key: &[u8], row: &[u8]) -> Pending<()> {
+        let (key, row) = (Bytes::copy_from_slice(key), Bytes::copy_from_slice(row));
+        self.ask(Kind::CountBeyond(proto::CountBeyond { key, row }))
+    }
+
+    fn alter_system(&self, alteration: Alteration) -> Pending<()> {
+        self.call(Kind::AlterSystem(settings::put_alteration(alteration)), txn::Error::OutcomeUnknown)
+    }
+
+    fn reload_settings(&self) -> Result<()> {
+        block_on(self.ask(Kind::ReloadSettings(Empty {})))
+    }
+
+    fn put_statistics(&self, table: TableId, statistics: &TableStatistics) -> Pending<()> {
+        match statistics::put_table(table, Some(statistics)) {
+            Ok(put) => self.ask(Kind::PutStatistics(put)),
+            Err(error) => ready(Err(error)).boxed(),
+        }
+    }
+
+    fn forget_statistics(&self, tables: &[TableId]) {
+        if let Some(published) =
+            self.local().ok().and_then(|local| statistics::publish(&local.node, tables).ok())
+        {
+            tokio::spawn(published);
+        }
+    }
+
+    fn collect_counters(&self) -> Pending<()> {
+        self.ask(Kind::CollectCounters(Empty {}))
+    }
+
+    fn counters(&self, part: CountersPart) -> Result<Arc<StatsCounters>> {
+        let request = proto::ReadCounters { of_statements: part == CountersPart::Statements };
+        let totals = StatsCounters::default();
+        totals.add(block_on(self.ask(Kind::ReadCounters(request)))?, &self.local()?.node.catalog);
+        Ok(Arc::new(totals))
+    }
+
+    fn reset_counters(&self, reset: CountersReset) -> Result<()> {
+        block_on(self.ask(Kind::ResetCounters(statistics::put_reset(reset))))
+    }
+}

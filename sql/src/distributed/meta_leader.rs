@@ -1,0 +1,114 @@
+//! The meta leader's service: one for each gateway's channel.
+
+use super::client::ClusterClient;
+use super::proto::leader_request::Kind;
+use super::wire::{self, Reply, replied, reply};
+use super::{
+    Local, backups, catalog, jobs, numbers, prepared, proto, restore, sessions, settings, statistics,
+};
+use crate::node::SqlNode;
+use crate::shared::Sessions;
+use bytes::Bytes;
+use cluster::rpc::{Channel, Handler, Service};
+use futures::future::BoxFuture;
+use std::sync::Arc;
+
+/// At the meta leader: serves the SQL layer of the gateway at the other end of a channel, until that closes.
+pub fn serve_gateway(node: &Arc<SqlNode>, sessions: &Arc<Sessions>, channel: &Arc<Channel>) {
+    let local = Local { node: node.clone(), sessions: sessions.clone() };
+    ClusterClient::connect(&local);
+    node.catalog.subscribe(Box::new(catalog::Gateways(node.db.clone())));
+    channel.serve(Service::Sql, Arc::new(LeaderService { local, gateway: Arc::default() }));
+}
+
+/// What the meta leader keeps for one gateway.
+#[derive(Default)]
+pub(super) struct GatewayState {
+    pub(super) temporary: catalog::TemporarySchemas,
+    pub(super) jobs: jobs::AwaitedJobs,
+    pub(super) restores: restore::OpenBackups,
+}
+
+struct LeaderService {
+    local: Local,
+    gateway: Arc<GatewayState>,
+}
+
+impl Handler for LeaderService {
+    fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
+        wire::respond(match wire::decode(body) {
+            Ok(proto::LeaderRequest { kind: Some(kind) }) => self.serve(from, kind),
+            _ => replied::<()>(Err(wire::malformed())),
+        })
+    }
+}
+
+impl LeaderService {
+    /// The requests that only a gateway sends.
+    fn serve(&self, from: &Arc<Channel>, kind: Kind) -> Reply {
+        let (local, gateway) = (self.local.clone(), self.gateway.clone());
+        let node = local.node.clone();
+        match kind {
+            Kind::Join(join) => {
+                from.spawn(catalog::drop_temporary_at_end(local, gateway.temporary.clone(), join.epoch));
+                replied(Ok(settings::copy(&node)))
+            }
+            Kind::AwaitCatalog(_) => reply(catalog::await_commit(node)),
+            Kind::CommitCatalog(commit) => reply(catalog::commit(node, gateway, commit)),
+            Kind::RunJobs(run) => reply(jobs::run(node, gateway, run)),
+            Kind::CancelJobs(pid) => {
+                gateway.jobs.cancel(pid);
+                replied(Ok(()))
+            }
+            Kind::ListJobs(_) => replied(jobs::list(&node)),
+            Kind::ControlJob(control) => {
+                let (id, action) = wire::control(&control);
+                replied(Ok(proto::Flag { value: node.jobs.control(id, action) }))
+            }
+            Kind::NextOid(_) => reply(numbers::next_oid(node)),
+            Kind::TakeSequence(take) => reply(numbers::take_sequence(node, take)),
+            Kind::ReturnSequence(unused) => replied(numbers::take_back(&node, &unused)),
+            Kind::SetSequence(set) => reply(numbers::set_sequence(node, set)),
+            Kind::SequenceState(descriptor) => reply(numbers::sequence_state(node, descriptor)),
+            Kind::ForgetSequence(sent) => {
+                replied(numbers::sequence(&sent).map(|it| node.sequences.forget(&it)))
+            }
+            Kind::LendXids(count) => replied(node.xids.lend(count, from).map(wire::put_range)),
+            Kind::LendPids(_) => replied(Ok(wire::put_range(local.sessions.lend_pids()))),
+            Kind::AddCounters(counters) => {
+                node.stats.add(counters, &node.catalog);
+                replied(Ok(()))
+            }
+            Kind::Prepare(prepare) => reply(prepared::prepare(node, prepare)),
+            Kind::FinishPrepared(finish) => reply(prepared::finish(node, finish)),
+            Kind::ListPrepared(_) => replied(prepared::list(&node)),
+            Kind::WakeSagas(_) => {
+                node.sagas.ring();
+                replied(Ok(()))
+            }
+            Kind::Backup(request) => backups::serve(&node, gateway, request),
+            kind => serve(local, kind),
+        }
+    }
+}
+
+/// The requests that concern all nodes. They may come from the meta leader's own sessions.
+pub(super) fn serve(local: Local, kind: Kind) -> Reply {
+    let node = local.node.clone();
+    match kind {
+        Kind::CountBeyond(counter) => reply(numbers::count_beyond(node, counter)),
+        Kind::XidStatus(xid) => reply(numbers::xid_status(node, xid)),
+        Kind::XidSnapshot(ts) => reply(numbers::xid_snapshot(node, ts)),
+        Kind::FindSnapshot(id) => reply(numbers::find_snapshot(node, id)),
+        Kind::Activity(_) => reply(sessions::list_all(local)),
+        Kind::Signal(signal) => reply(sessions::signal_any(local, signal)),
+        Kind::Notify(notify) => reply(sessions::notify_all(&local, notify)),
+        Kind::AlterSystem(alter) => reply(txn::Uncancellable::new(settings::alter(node, alter))),
+        Kind::ReloadSettings(_) => reply(settings::reload(local)),
+        Kind::PutStatistics(put) => reply(txn::Uncancellable::new(statistics::store(node, put))),
+        Kind::CollectCounters(_) => reply(statistics::collect(node)),
+        Kind::ReadCounters(read) => reply(statistics::totals(node, read)),
+        Kind::ResetCounters(reset) => reply(statistics::reset(node, reset)),
+        _ => replied::<()>(Err(wire::malformed())),
+    }
+}

@@ -1,0 +1,123 @@
+//! The sessions of all nodes: what they do, signals to one of them, and notifications.
+
+use super::proto::gateway_request::Kind as ToGateway;
+use super::{Local, proto, wire};
+use crate::shared::activity::{Activity, BackendState};
+use crate::shared::{Notification, Peer, Sessions, Signal};
+use crate::{Oid, Result};
+use futures::TryFutureExt;
+
+pub(super) async fn list_all(local: Local) -> Result<proto::Sessions> {
+    let others: Vec<proto::Sessions> =
+        wire::ask_gateways(&local.node.db, ToGateway::Activity(proto::Empty {})).await?;
+    let mut sessions: Vec<_> =
+        others.into_iter().chain([list(&local.sessions)]).flat_map(|of| of.sessions).collect();
+    // One that is moving may be on two nodes; it began later on the new one.
+    sessions.sort_by_key(|session| (session.pid, -session.backend_start));
+    sessions.dedup_by_key(|session| session.pid);
+    Ok(proto::Sessions { sessions })
+}
+
+/// Those of this node.
+pub(super) fn list(sessions: &Sessions) -> proto::Sessions {
+    proto::Sessions { sessions: sessions.activity().into_iter().map(put_activity).collect() }
+}
+
+fn put_activity((pid, activity): (i32, Activity)) -> proto::Session {
+    let state = match activity.state {
+        BackendState::Idle => proto::SessionState::Idle,
+        BackendState::Active => proto::SessionState::Active,
+        BackendState::InTransaction => proto::SessionState::InTransaction,
+        BackendState::InFailedTransaction => proto::SessionState::InFailedTransaction,
+    };
+    proto::Session {
+        pid,
+        database: activity.database.0,
+        database_name: activity.database_name.to_string(),
+        role: activity.role.0,
+        role_name: activity.role_name.to_string(),
+        application_name: activity.application_name,
+        client: activity
+            .client
+            .map(|peer| peer.address().map_or_else(String::new, |address| address.to_string())),
+        is_encrypted: activity.is_encrypted,
+        backend_start: activity.backend_start,
+        transaction_start: activity.transaction_start,
+        query_start: activity.query_start,
+        state_change: activity.state_change,
+        state: state.into(),
+        query: activity.query,
+    }
+}
+
+pub(super) fn activity(sent: proto::Session) -> Result<(i32, Activity)> {
+    let state = match sent.state() {
+        proto::SessionState::Idle => BackendState::Idle,
+        proto::SessionState::Active => BackendState::Active,
+        proto::SessionState::InTransaction => BackendState::InTransaction,
+        proto::SessionState::InFailedTransaction => BackendState::InFailedTransaction,
+    };
+    let peer = |address: &str| match address {
+        "" => Ok(Peer::Local),
+        address => address.parse().map(Peer::Tcp).map_err(|_| wire::malformed()),
+    };
+    let activity = Activity {
+        database: Oid(sent.database),
+        database_name: sent.database_name.into(),
+        role: Oid(sent.role),
+        role_name: sent.role_name.into(),
+        application_name: sent.application_name,
+        client: sent.client.as_deref().map(peer).transpose()?,
+        // Only the session itself shows it.
+        server: None,
+        is_encrypted: sent.is_encrypted,
+        backend_start: sent.backend_start,
+        transaction_start: sent.transaction_start,
+        query_start: sent.query_start,
+        state_change: sent.state_change,
+        state,
+        query: sent.query,
+    };
+    Ok((sent.pid, activity))
+}
+
+pub(super) async fn signal_any(local: Local, sent: proto::Signal) -> Result<()> {
+    signal(&local.sessions, &sent);
+    wire::ask_gateways::<()>(&local.node.db, ToGateway::Signal(sent)).await.map(drop)
+}
+
+/// Nothing happens unless the session is on this node.
+pub(super) fn signal(sessions: &Sessions, sent: &proto::Signal) {
+    if let Some(handle) = sessions.find(sent.pid)
+        && sent.secret.as_ref().is_none_or(|secret| handle.secret == secret[..])
+    {
+        if sent.terminates { Signal::Terminate } else { Signal::Cancel }.send(&handle);
+    }
+}
+
+pub(super) fn put_notify(database: u32, notifications: &[Notification]) -> proto::Notify {
+    let put = |notification: &Notification| proto::Notification {
+        pid: notification.pid,
+        channel: notification.channel.to_string(),
+        payload: notification.payload.to_string(),
+    };
+    proto::Notify { database, notifications: notifications.iter().map(put).collect() }
+}
+
+/// They are on their way to all nodes when this returns, the sender's included.
+pub(super) fn notify_all(local: &Local, notify: proto::Notify) -> impl Future<Output = Result<()>> + use<> {
+    let sent = local.sessions.in_notify_order(|| {
+        deliver(&local.sessions, &notify);
+        wire::ask_gateways::<()>(&local.node.db, ToGateway::Notify(notify))
+    });
+    sent.map_ok(drop)
+}
+
+/// To the listeners of this node.
+pub(super) fn deliver(sessions: &Sessions, notify: &proto::Notify) {
+    for proto::Notification { pid, channel, payload } in &notify.notifications {
+        let notification =
+            Notification { pid: *pid, channel: channel.as_str().into(), payload: payload.as_str().into() };
+        sessions.deliver(notify.database, &notification);
+    }
+}

@@ -1,0 +1,248 @@
+//! The meta leader's side of epochs. An epoch lasts as long as its channel.
+//!
+//! A gateway answers clients only for the time that its last renewal has granted. So when the channel closes, the meta leader
+//! waits that time out: then the epoch has *expired*, and its locks go. It has *ended* when its ranges are led here again.
+
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
+use cluster::NodeId;
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{EndEpoch, Joined, Renew, Renewed, SafePoints};
+use cluster::rpc::{Channel, Service};
+use futures::future::{BoxFuture, join_all, select};
+use futures::{FutureExt, pin_mut};
+use parking_lot::Mutex;
+use storage::Ts;
+use tokio::sync::watch;
+
+use super::large::StandIns;
+use super::peer::Peer;
+use super::service::LeaderService;
+use super::{deadlock, locks, transfer};
+use crate::gc::Covered;
+use crate::injected::Bug;
+use crate::{Error, Result, TxnDb};
+
+/// How often a gateway renews its epoch, and the meta leader looks at all of them.
+pub(super) const RENEW_INTERVAL: Duration = Duration::from_millis(100);
+/// An epoch is closed after so many intervals without a renewal: 2 s. They are counted, so that a stall of the meta leader's own
+/// does not end any.
+const MAX_MISSED_RENEWALS: u32 = 20;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    Live,
+    Expired,
+    Ended,
+}
+
+/// One gateway, from its join on.
+pub(super) struct Epoch {
+    pub(super) peer: Peer,
+    pub(super) stand_ins: StandIns,
+    state: Mutex<EpochState>,
+    phase: watch::Sender<Phase>,
+}
+
+#[derive(Default)]
+struct EpochState {
+    /// By this node's monotonic clock.
+    granted_until: Duration,
+    missed_renewals: u32,
+    /// The oldest snapshots of the last two renewals: one may have been on its way while an older snapshot was sealed.
+    oldest_snapshots: [Ts; 2],
+    waiting: u32,
+    is_leaving: bool,
+}
+
+impl Epoch {
+    pub(super) fn renew(&self, db: &TxnDb, renew: Renew) -> Result<Renewed> {
+        let (node, mut state) = (db.peers.leader_node()?, self.state.lock());
+        if self.peer.channel.is_closed() {
+            return Err(Error::LeadershipLost);
+        }
+        let granted = node.lease().grant();
+        state.granted_until = state.granted_until.max(node.mono() + granted);
+        state.oldest_snapshots = [Ts(renew.oldest_snapshot), state.oldest_snapshots[0]];
+        (state.missed_renewals, state.waiting) = (0, renew.waiting);
+        for garbage in renew.garbage {
+            let covered = Covered { bytes: garbage.bytes, deletes: garbage.deletes };
+            db.participant.covered.add(garbage.index.into(), covered);
+        }
+        let granted_micros = u64::try_from(granted.as_micros()).unwrap_or(u64::MAX);
+        Ok(Renewed { granted_micros, snapshot: db.snapshot_ts().0, safe_points: Some(safe_points(db)) })
+    }
+
+    /// The gateway has ended the epoch itself: there is nothing to wait out.
+    pub(super) fn leave(&self) {
+        let mut state = self.state.lock();
+        self.peer.channel.close();
+        state.granted_until = Duration::ZERO;
+    }
+
+    /// Holds garbage collection back until the gateway's renewals do.
+    pub(super) fn pin(&self, ts: Ts) {
+        self.state.lock().oldest_snapshots.iter_mut().for_each(|oldest| *oldest = ts.min(*oldest));
+    }
+
+    pub(super) fn waiting(&self) -> u32 {
+        self.state.lock().waiting
+    }
+
+    pub(super) fn begin_leaving(&self) {
+        self.state.lock().is_leaving = true;
+    }
+
+    pub(super) fn takes_ranges(&self) -> bool {
+        !self.state.lock().is_leaving && !self.peer.channel.is_closed()
+    }
+
+    pub(super) async fn reaches(&self, phase: Phase) {
+        drop(self.phase.subscribe().wait_for(|reached| *reached >= phase).await);
+    }
+
+    fn miss_renewal(&self) {
+        let mut state = self.state.lock();
+        state.missed_renewals += 1;
+        if state.missed_renewals == MAX_MISSED_RENEWALS {
+            tracing::warn!(node = self.peer.channel.peer().0, "a gateway has not renewed its epoch");
+            self.peer.channel.close();
+        }
+    }
+}
+
+pub(super) fn safe_points(db: &TxnDb) -> SafePoints {
+    SafePoints { lsm: db.gc_safe_point().0, btree: db.btree_safe_point().0 }
+}
+
+pub(super) fn join(db: &Arc<TxnDb>, channel: Arc<Channel>, joined: &OnceLock<Arc<Epoch>>) -> Result<Joined> {
+    let floor = db.backend.next_ts()?;
+    let state = Mutex::new(EpochState { oldest_snapshots: [floor; 2], ..EpochState::default() });
+    let (epoch, holds) = db.peers.routing.change(|table| {
+        table.last_epoch += 1;
+        let (peer, phase) = (Peer { epoch: table.last_epoch, channel }, watch::Sender::new(Phase::Live));
+        let epoch = Arc::new(Epoch { peer, stand_ins: StandIns::default(), state, phase });
+        table.epochs.insert(epoch.peer.epoch, epoch.clone());
+        (epoch, locks::held_everywhere(db))
+    });
+    let Peer { epoch: number, channel } = &joined.get_or_init(|| epoch.clone()).peer;
+    tracing::info!(node = channel.peer().0, epoch = number, "a gateway has joined");
+    channel.spawn(run(db.clone(), epoch));
+    if *number == 1 {
+        channel.spawn(monitor(Arc::downgrade(db)));
+    }
+    Ok(Joined { epoch: *number, floor: floor.0, holds })
+}
+
+/// From an epoch's beginning to its end.
+async fn run(db: Arc<TxnDb>, epoch: Arc<Epoch>) {
+    let Ok(node) = db.peers.leader_node() else { return };
+    let Peer { epoch: number, channel } = &epoch.peer;
+    let (closed, lease_ended) = (channel.closed(), node.lease().ended());
+    pin_mut!(closed, lease_ended);
+    let mut over = select(closed, lease_ended);
+    while let futures::future::Either::Right(_) = select(&mut over, db.backend.pause(RENEW_INTERVAL)).await {
+        epoch.miss_renewal();
+    }
+    channel.close();
+    channel.closed().await;
+    let granted_until = epoch.state.lock().granted_until;
+    if !db.participant.injected.has(Bug::EpochNotWaitedOut) {
+        db.backend.pause(granted_until.saturating_sub(node.mono())).await;
+    }
+    epoch.stand_ins.clear();
+    db.peers.routing.change(|table| {
+        table.gateways().for_each(|peer| peer.notify(Kind::EndEpoch(EndEpoch { epoch: *number })));
+        db.participant.locks.end_epoch(*number);
+    });
+    epoch.phase.send_replace(Phase::Expired);
+    if let Err(error) = transfer::give_back(&db, &epoch).await {
+        tracing::debug!(%error, "the ranges of an ended epoch are left to the next meta leader");
+    }
+    db.peers.routing.change(|table| {
+        table.epochs.remove(number);
+        if table.epochs.is_empty() {
+            node.lease().forget_grants();
+        }
+    });
+    epoch.phase.send_replace(Phase::Ended);
+    tracing::info!(node = channel.peer().0, epoch = number, "a gateway has left");
+}
+
+/// What concerns all gateways, for as long as the lease lasts.
+async fn monitor(db: Weak<TxnDb>) {
+    while let Some(pause) = db.upgrade().map(|db| db.backend.pause(RENEW_INTERVAL)) {
+        pause.await;
+        let Some(db) = db.upgrade().filter(|db| !db.backend.is_over()) else { return };
+        if db.peers.has_remote_ranges() && db.peers.leader_node().is_ok_and(|node| node.needs_all_ranges()) {
+            tracing::info!("gathering all ranges: replication needs them at the meta leader");
+            // It fails only when the lease ends.
+            drop(db.gather().await);
+        }
+        if db.peers.is_spread() {
+            deadlock::detect(&db).await;
+        }
+    }
+}
+
+impl TxnDb {
+    /// At the meta leader: lets the other end of a channel join as a gateway.
+    pub fn serve_gateway(self: &Arc<Self>, channel: &Arc<Channel>) {
+        channel.serve(Service::Txn, Arc::new(LeaderService { db: self.clone(), epoch: Arc::default() }));
+    }
+
+    /// Numbers the gateways of one term from 1 on. Zero at the meta leader.
+    pub fn epoch(&self) -> u32 {
+        self.peers.epoch()
+    }
+
+    /// At the meta leader: the epochs whose channels are open.
+    pub fn gateways(&self) -> Vec<(u32, Arc<Channel>)> {
+        let table = self.peers.routing.table();
+        let open = table.gateways().filter(|peer| !peer.channel.is_closed());
+        open.map(|peer| (peer.epoch, peer.channel.clone())).collect()
+    }
+
+    /// At the meta leader: waits until nothing of an epoch can commit or answer a client any more.
+    pub async fn epoch_ended(&self, epoch: u32) {
+        if let Some(epoch) = self.epoch_of(epoch) {
+            epoch.reaches(Phase::Ended).await;
+        }
+    }
+
+    /// At the meta leader: sends a request to all gateways before it returns. The future ends when each has answered, or can
+    /// answer no client any more.
+    pub fn call_gateways(
+        &self,
+        service: Service,
+        request: &impl prost::Message,
+    ) -> BoxFuture<'static, Vec<(NodeId, Bytes)>> {
+        let call = |epoch: Arc<Epoch>| {
+            let call = epoch.peer.channel.call(service, request);
+            async move {
+                let response = call.await.ok();
+                if response.is_none() {
+                    epoch.reaches(Phase::Expired).await;
+                }
+                Some((epoch.peer.channel.peer(), response?))
+            }
+        };
+        let calls = join_all(self.epochs().into_iter().map(call).collect::<Vec<_>>());
+        calls.map(|responses| responses.into_iter().flatten().collect()).boxed()
+    }
+
+    pub(super) fn epochs(&self) -> Vec<Arc<Epoch>> {
+        self.peers.routing.table().epochs.values().cloned().collect()
+    }
+
+    pub(super) fn epoch_of(&self, epoch: u32) -> Option<Arc<Epoch>> {
+        self.peers.routing.table().epochs.get(&epoch).cloned()
+    }
+
+    /// The oldest snapshot that a gateway may be reading.
+    pub(crate) fn oldest_of_gateways(&self) -> Option<Ts> {
+        self.epochs().iter().flat_map(|epoch| epoch.state.lock().oldest_snapshots).min()
+    }
+}

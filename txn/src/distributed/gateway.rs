@@ -1,0 +1,105 @@
+//! A gateway's side of its epoch: it joins, renews, and leaves. The epoch and the channel end together.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{Garbage, GiveBack, Join, Joined, Leave, Renew, Renewed, SafePoints};
+use cluster::rpc::{Channel, Service};
+use futures::future::select;
+use futures::pin_mut;
+use storage::Ts;
+
+use super::epoch::RENEW_INTERVAL;
+use super::peer::Peer;
+use super::service::{GatewayEnd, GatewayService};
+use super::{GatewayNode, Role, locks};
+use crate::backend::Backend;
+use crate::{Limits, Participant, Result, TxnDb};
+
+/// How long a gateway waits for the meta leader to hear that it has left.
+const LEAVE_TIMEOUT: Duration = Duration::from_millis(200);
+
+impl TxnDb {
+    /// The transactions of one epoch. They become the node's handler, and end when the channel closes or the epoch's lease ends.
+    pub async fn join(node: cluster::Gateway, channel: Arc<Channel>, limits: Limits) -> Result<Arc<TxnDb>> {
+        let participant = Participant::new(&limits);
+        node.set_handler(participant.clone());
+        let node = Arc::new(node);
+        TxnDb::join_with(node.clone(), node, participant, channel, limits).await
+    }
+
+    /// The participant must already hear of every batch: the floor lies above all that it has missed.
+    pub(crate) async fn join_with(
+        backend: Arc<dyn Backend>,
+        node: Arc<dyn GatewayNode>,
+        participant: Arc<Participant>,
+        channel: Arc<Channel>,
+        limits: Limits,
+    ) -> Result<Arc<TxnDb>> {
+        let meta_leader = Peer { epoch: 0, channel: channel.clone() };
+        let Joined { epoch, floor, holds } = meta_leader.call(Kind::Join(Join {})).await?;
+        participant.on_lease_gained(Ts(floor));
+        let role = Role::Gateway { node: node.clone(), epoch, meta_leader: meta_leader.clone() };
+        let db = TxnDb::unrecovered(backend, role, participant, limits);
+        locks::install(&db, holds);
+        let end = GatewayEnd { db: db.clone(), latches: Default::default() };
+        channel.serve(Service::Txn, Arc::new(GatewayService(Arc::new(end))));
+        let renewed = renew(&db, &*node, &meta_leader).await;
+        channel.spawn(run(db.clone(), node, meta_leader));
+        renewed.map(|()| db)
+    }
+
+    /// At a gateway whose sessions have gone: gives its ranges back and ends the epoch, so that nobody waits for it to expire.
+    pub async fn leave(&self) {
+        let Role::Gateway { node, meta_leader, .. } = &self.peers.role else { return };
+        // If this fails, the meta leader takes the ranges.
+        let _ = meta_leader.call::<()>(Kind::GiveBack(GiveBack {})).await;
+        node.end();
+        meta_leader.channel.closed().await;
+    }
+
+    /// The channel of a gateway.
+    pub fn meta_leader(&self) -> Option<&Arc<Channel>> {
+        self.peers.meta_leader().map(|peer| &peer.channel)
+    }
+
+    pub(super) fn raise_safe_points(&self, safe_points: SafePoints) {
+        self.participant.raise_gc_floor(Ts(safe_points.lsm));
+        self.btree_gc.raise_floor(Ts(safe_points.btree));
+    }
+}
+
+async fn run(db: Arc<TxnDb>, node: Arc<dyn GatewayNode>, meta_leader: Peer) {
+    let renewals = async {
+        loop {
+            db.backend.pause(RENEW_INTERVAL).await;
+            if renew(&db, &*node, &meta_leader).await.is_err() {
+                break;
+            }
+        }
+    };
+    let ended = node.lease().ended();
+    pin_mut!(renewals, ended);
+    select(renewals, ended).await;
+    node.end();
+    select(meta_leader.call::<()>(Kind::Leave(Leave {})), db.backend.pause(LEAVE_TIMEOUT)).await;
+    meta_leader.channel.close();
+}
+
+async fn renew(db: &TxnDb, node: &dyn GatewayNode, meta_leader: &Peer) -> Result<()> {
+    // First: a snapshot that is taken after the look at the pins is not older.
+    let snapshot = db.snapshot_ts();
+    let oldest = db.pins.oldest().into_iter().chain(db.btree_gc.oldest_view()).fold(snapshot, Ts::min);
+    let covered = db.participant.covered.take(|_| true).into_iter();
+    let garbage =
+        covered.map(|(index, of)| Garbage { index: index.into(), bytes: of.bytes, deletes: of.deletes });
+    let waiting = u32::try_from(db.participant.locks.waiting()).unwrap_or(u32::MAX);
+    let renew = Renew { oldest_snapshot: oldest.0, waiting, garbage: garbage.collect() };
+    let sent = node.mono();
+    let renewed: Renewed = meta_leader.call(Kind::Renew(renew)).await?;
+    db.observe(Ts(renewed.snapshot));
+    db.raise_safe_points(renewed.safe_points.unwrap_or_default());
+    node.renew(sent, Duration::from_micros(renewed.granted_micros));
+    Ok(())
+}

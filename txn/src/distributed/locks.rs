@@ -1,0 +1,342 @@
+//! Taking locks, once sessions are on several nodes. A lock is held in the lock table of every node on its way.
+//!
+//! | Lock | Taken at, in this order |
+//! |---|---|
+//! | a row | the session's node; unless that leads the range, the meta leader; the range's leader |
+//! | a table, up to ROW EXCLUSIVE; anything temporary | the session's node |
+//! | a table in SHARE UPDATE EXCLUSIVE mode; an advisory key | the meta leader; the session's node |
+//! | a table, in a mode that excludes writers | the meta leader; all other gateways; the session's node |
+//!
+//! So when a gateway dies, the meta leader has the row locks of every session that lives. A request for a row starts again when
+//! the routing table has changed meanwhile.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{self as proto, AwaitHolders, Hold, Holds, Lock, Locked};
+use futures::future::{Either, select, try_join_all};
+use futures::{FutureExt, pin_mut};
+
+use super::epoch::{Epoch, Phase};
+use super::routing::Lead;
+use super::{deadlock, unlock, wire};
+use crate::backend::QUEUE_PAUSE;
+use crate::lock::acquire::Grant;
+use crate::lock::object::LockObject;
+use crate::lock::wait::within;
+use crate::lock::{Modes, TxnId};
+use crate::{Error, Key, Result, TableMode, TxnDb, WaitPolicy};
+
+/// Which nodes have to know of a lock on a table or an advisory key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Scope {
+    Local,
+    MetaLeader,
+    AllNodes,
+}
+
+impl Scope {
+    pub(crate) fn of(object: LockObject, modes: Modes) -> Scope {
+        match object {
+            _ if modes.is_none() => Scope::Local,
+            LockObject::Advisory { .. } => Scope::MetaLeader,
+            LockObject::Table { .. } if modes.conflicts(TableMode::RowExclusive.into()) => Scope::AllNodes,
+            LockObject::Table { .. } if modes.conflicts(modes) => Scope::MetaLeader,
+            LockObject::Table { .. } => Scope::Local,
+        }
+    }
+}
+
+/// One request, at one node of its way.
+#[derive(Clone, Copy)]
+struct Request<'r> {
+    db: &'r Arc<TxnDb>,
+    owner: TxnId,
+    key: &'r Key,
+    modes: Modes,
+    /// Without a timeout: the session's node keeps the time.
+    wait: WaitPolicy,
+}
+
+/// At the session's node. `None`: it was skipped.
+pub(crate) async fn acquire(
+    db: &Arc<TxnDb>,
+    owner: TxnId,
+    key: &Key,
+    modes: Modes,
+    wait: WaitPolicy,
+) -> Result<Option<Grant>> {
+    let (wait, timeout) = match wait {
+        WaitPolicy::Wait { timeout } => (WaitPolicy::Wait { timeout: None }, timeout),
+        other => (other, None),
+    };
+    let request = Request { db, owner, key, modes, wait };
+    within(timeout, key, async {
+        match deadlock::breakable(db, owner, request.acquire()).await {
+            // It may hold the key at one node only because it was there before another owner, for whom it waits at the next.
+            Err(Error::Deadlock { cycle }) if cycle.last().is_some_and(|edge| edge.key == *key) => {
+                db.backend.pause(QUEUE_PAUSE).await;
+                deadlock::breakable(db, owner, request.acquire()).await
+            }
+            outcome => outcome,
+        }
+    })
+    .await?
+}
+
+/// At the nodes behind it.
+pub(super) async fn serve(db: &Arc<TxnDb>, lock: Lock) -> Result<Locked> {
+    let wait = match lock.wait() {
+        proto::Wait::Queue => WaitPolicy::Wait { timeout: None },
+        proto::Wait::Fail => WaitPolicy::NoWait,
+        proto::Wait::Skip => WaitPolicy::Skip,
+    };
+    let (owner, key, modes) = read_hold(db, &lock.hold.ok_or_else(wire::malformed)?);
+    let Some(grant) = Request { db, owner, key: &key, modes, wait }.acquire().await? else {
+        return Ok(Locked::default());
+    };
+    let newest = match grant.newest {
+        None if LockObject::of_key(&key).is_none() => Some(db.read_newest(&key).await?),
+        newest => newest,
+    };
+    Ok(Locked { is_granted: true, newest: newest.map(wire::put_version) })
+}
+
+impl Request<'_> {
+    async fn acquire(self) -> Result<Option<Grant>> {
+        loop {
+            let outcome = match LockObject::of_key(self.key) {
+                Some(object) => self.lock_object(Scope::of(object, self.modes)).await,
+                None => self.lock_row().await,
+            };
+            match outcome {
+                Err(Error::NotLeader) if self.is_misrouted() => return Err(Error::NotLeader),
+                Err(error) if error.asks_again() && self.may_repeat() => self.db.await_leader().await?,
+                outcome => return outcome,
+            }
+        }
+    }
+
+    /// A gateway that fails an object's request has lost its epoch.
+    fn may_repeat(self) -> bool {
+        !self.db.peers.is_gateway() || LockObject::of_key(self.key).is_none()
+    }
+
+    fn is_own(self) -> bool {
+        self.owner.epoch() == self.db.peers.epoch()
+    }
+
+    /// Whether another node's request for a row has no business here: the sender has to look again who leads.
+    fn is_misrouted(self) -> bool {
+        let is_row = LockObject::of_key(self.key).is_none();
+        let is_elsewhere =
+            |peer: &super::Peer| self.db.peers.is_gateway() || peer.epoch == self.owner.epoch();
+        is_row && !self.is_own() && self.db.lead_of(self.key).peer().is_some_and(is_elsewhere)
+    }
+
+    async fn lock_row(self) -> Result<Option<Grant>> {
+        let (routing, generation) = (&self.db.peers.routing, self.db.peers.routing.generation());
+        if self.is_misrouted() {
+            return Err(Error::NotLeader);
+        }
+        let undo = Undo::new(self);
+        let outcome = {
+            let (attempt, changed) = (self.follow_route(), routing.changed_since(generation));
+            pin_mut!(attempt, changed);
+            match select(attempt, changed).await {
+                Either::Left((outcome, _)) => outcome?,
+                Either::Right(_) => return Err(Error::NotLeader),
+            }
+        };
+        if routing.generation() != generation {
+            return Err(Error::NotLeader);
+        }
+        Ok(outcome.inspect(|_| undo.keep()))
+    }
+
+    async fn follow_route(self) -> Result<Option<Grant>> {
+        let Some(before) = self.here().await? else { return Ok(None) };
+        let Some(peer) = self.db.lead_of(self.key).peer().cloned() else {
+            return Ok(Some(Grant { before, newest: None }));
+        };
+        if self.is_own() && before.contains(self.modes) {
+            return Ok(Some(Grant { before, newest: None }));
+        }
+        if self.is_misrouted() {
+            return Err(Error::NotLeader);
+        }
+        let Locked { is_granted, newest } = peer.call(self.message()).await?;
+        Ok(is_granted.then(|| Grant { before, newest: newest.map(|version| self.db.observed(version)) }))
+    }
+
+    async fn lock_object(self, scope: Scope) -> Result<Option<Grant>> {
+        let before = self.db.participant.locks.held(self.owner, self.key);
+        if scope == Scope::Local || self.is_own() && before.contains(self.modes) {
+            return Ok(self.here().await?.map(|before| Grant { before, newest: None }));
+        }
+        let undo = Undo::new(self);
+        if let Some(meta_leader) = self.db.peers.meta_leader().filter(|_| self.is_own())
+            && !meta_leader.call::<Locked>(self.message()).await?.is_granted
+        {
+            return Ok(None);
+        }
+        if !self.is_own() {
+            self.db.participant.locks.note_exclusion(self.owner, self.key, self.modes);
+        }
+        if self.here().await?.is_none() {
+            return Ok(None);
+        }
+        if scope == Scope::AllNodes && !self.db.peers.is_gateway() && !self.at_gateways().await? {
+            return Ok(None);
+        }
+        undo.keep();
+        Ok(Some(Grant { before, newest: None }))
+    }
+
+    /// Queues at all gateways at once, except the owner's. One that joins later finds the lock in the meta leader's table.
+    async fn at_gateways(self) -> Result<bool> {
+        let lock = async |epoch: Arc<Epoch>| match epoch.peer.call::<Locked>(self.message()).await {
+            Err(Error::Disconnected | Error::LeadershipLost) => {
+                epoch.reaches(Phase::Expired).await;
+                Ok(true)
+            }
+            locked => locked.map(|locked| locked.is_granted),
+        };
+        let others = self.db.epochs().into_iter().filter(|epoch| epoch.peer.epoch != self.owner.epoch());
+        let is_granted = try_join_all(others.map(lock)).await?.into_iter().all(|is_granted| is_granted);
+        // A holder that was prepared meanwhile has brought its lock here.
+        if is_granted && self.db.participant.locks.is_held(self.key, self.modes, self.owner) {
+            return Err(Error::NotLeader);
+        }
+        Ok(is_granted)
+    }
+
+    async fn here(self) -> Result<Option<Modes>> {
+        self.db.acquire_here(self.owner, self.key, self.modes, self.wait).await
+    }
+
+    fn message(self) -> Kind {
+        let wait = match self.wait {
+            WaitPolicy::Wait { .. } => proto::Wait::Queue,
+            WaitPolicy::NoWait => proto::Wait::Fail,
+            WaitPolicy::Skip => proto::Wait::Skip,
+        };
+        self.db.participant.metrics.remote_locks.add(1);
+        Kind::Lock(Lock { hold: Some(hold(self.db, self.owner, self.key, self.modes)), wait: wait.into() })
+    }
+}
+
+/// Takes an attempt back on all nodes, wherever it has stopped.
+struct Undo<'r> {
+    request: Request<'r>,
+    /// `None`: the attempt is kept.
+    before: Option<Modes>,
+}
+
+impl<'r> Undo<'r> {
+    fn new(request: Request<'r>) -> Undo<'r> {
+        Undo { request, before: Some(request.db.participant.locks.held(request.owner, request.key)) }
+    }
+
+    fn keep(mut self) {
+        self.before = None;
+    }
+}
+
+impl Drop for Undo<'_> {
+    fn drop(&mut self) {
+        let Some(before) = self.before else { return };
+        let Request { db, owner, key, modes, .. } = self.request;
+        // If the range has left, no unlock will come this way for what the owner held before.
+        let has_left = self.request.is_misrouted() && !matches!(db.lead_of(key), Lead::Arriving(_));
+        let kept = if has_left { Modes::NONE } else { before };
+        unlock::take_back(db, owner, key, kept, modes);
+    }
+}
+
+pub(super) fn hold(db: &TxnDb, owner: TxnId, key: &[u8], modes: Modes) -> Hold {
+    let session = db.participant.locks.number_of(owner);
+    Hold { owner: owner.0, session, key: wire::bytes(key), modes: modes.bits().into() }
+}
+
+/// Also learns the number of the owner's session.
+fn read_hold(db: &TxnDb, hold: &Hold) -> (TxnId, Key, Modes) {
+    let owner = TxnId(hold.owner);
+    if let Some(number) = hold.session.filter(|_| db.participant.locks.number_of(owner).is_none()) {
+        db.participant.locks.enter_session(owner, number);
+    }
+    (owner, wire::key(&hold.key), wire::modes(hold.modes))
+}
+
+pub(super) fn holds_where(db: &TxnDb, wanted: impl Fn(&[u8], TxnId, Modes) -> bool) -> Vec<Hold> {
+    let holds = db.participant.locks.holds_where(wanted);
+    holds.into_iter().map(|(key, owner, modes)| hold(db, owner, &key, modes)).collect()
+}
+
+fn is_everywhere(key: &[u8], modes: Modes) -> bool {
+    LockObject::of_key(key).is_some_and(|object| Scope::of(object, modes) == Scope::AllNodes)
+}
+
+/// What a new gateway has to hold.
+pub(super) fn held_everywhere(db: &TxnDb) -> Vec<Hold> {
+    holds_where(db, |key, _, modes| is_everywhere(key, modes))
+}
+
+/// Takes over locks that were granted elsewhere.
+pub(super) fn install(db: &TxnDb, holds: Vec<Hold>) {
+    for (owner, key, modes) in holds.iter().map(|hold| read_hold(db, hold)) {
+        db.participant.locks.note_exclusion(owner, &key, modes);
+        db.participant.locks.force(owner, &key, modes);
+    }
+}
+
+/// At the meta leader: a prepared transaction, `to`, has taken over these keys from a session.
+pub(crate) fn hand_over<'k>(db: &TxnDb, from: TxnId, to: TxnId, keys: impl Iterator<Item = &'k Key>) {
+    let table = db.peers.routing.table();
+    let held = keys.map(|key| (key, db.participant.locks.held(to, key)));
+    let holds: Vec<Hold> = held
+        .filter(|(key, modes)| is_everywhere(key, *modes))
+        .map(|(key, modes)| hold(db, to, key, modes))
+        .collect();
+    for peer in table.gateways().filter(|_| !holds.is_empty()) {
+        peer.notify(Kind::Holds(Holds { holds: holds.clone() }));
+        // A gateway releases its own when it has the answer.
+        if from.epoch() == 0 {
+            let keys = holds.iter().map(|hold| proto::Kept { key: hold.key.clone(), modes: 0 }).collect();
+            peer.notify(Kind::Unlock(proto::Unlock { owner: from.0, keys }));
+        }
+    }
+}
+
+/// Waits for those on other nodes who hold an object now. Must come before the wait for this node's own holders: a transaction
+/// that is prepared meanwhile brings its locks to the meta leader.
+pub(crate) async fn await_remote_holders(
+    db: &Arc<TxnDb>,
+    owner: TxnId,
+    key: &Key,
+    modes: Modes,
+    timeout: Option<Duration>,
+) -> Result<()> {
+    within(timeout, key, deadlock::breakable(db, owner, ask_for_holders(db, owner, key, modes))).await?
+}
+
+async fn ask_for_holders(db: &TxnDb, owner: TxnId, key: &Key, modes: Modes) -> Result<()> {
+    let request = || Kind::AwaitHolders(AwaitHolders { hold: Some(hold(db, owner, key, modes)) });
+    if let Some(meta_leader) = db.peers.meta_leader() {
+        return meta_leader.call(request()).await;
+    }
+    let ask = async |epoch: Arc<Epoch>| match epoch.peer.call(request()).await {
+        Err(Error::Disconnected) => epoch.reaches(Phase::Ended).map(Ok).await,
+        ended => ended,
+    };
+    try_join_all(db.epochs().into_iter().map(ask)).await.map(drop)
+}
+
+pub(super) async fn serve_holders(db: &Arc<TxnDb>, request: AwaitHolders) -> Result<()> {
+    let (owner, key, modes) = read_hold(db, &request.hold.ok_or_else(wire::malformed)?);
+    if !db.peers.is_gateway() {
+        ask_for_holders(db, owner, &key, modes).await?;
+    }
+    db.await_holders_here(owner, &key, modes, None, |_| {}).await
+}

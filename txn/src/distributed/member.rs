@@ -1,0 +1,116 @@
+//! What a member of a cluster needs from its node, beside the `Backend`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use cluster::snapshot::AppliedIndexes;
+use cluster::{Applied, Gateway, Leader, Lease, Node, NodeId, ProposeError};
+use futures::FutureExt;
+use futures::future::BoxFuture;
+use storage::engine::{ApplyState, RangeId};
+
+/// The outcome of a request to the node's loop, which is under way whether or not this is polled.
+pub(crate) type Outcome = BoxFuture<'static, Result<Applied, ProposeError>>;
+
+pub(crate) trait Member: Send + Sync + 'static {
+    fn id(&self) -> NodeId;
+    /// The meta leader's lease, or a gateway's epoch.
+    fn lease(&self) -> &Arc<Lease>;
+    /// The monotonic clock.
+    fn mono(&self) -> Duration;
+    /// At or beyond every entry that the participant has been notified of.
+    fn apply_state(&self, range: RangeId) -> Option<ApplyState>;
+    /// Ends when the participant has been notified of these entries.
+    fn reach(&self, applied_indexes: AppliedIndexes) -> Outcome;
+}
+
+/// See `cluster::Leader`.
+pub(crate) trait LeaderNode: Member {
+    fn delegate(&self, range: RangeId, to: NodeId) -> Outcome;
+    fn reclaim(&self, range: RangeId) -> Outcome;
+    fn can_lead(&self, node: NodeId) -> bool;
+    fn needs_all_ranges(&self) -> bool;
+}
+
+/// See `cluster::Gateway`.
+pub(crate) trait GatewayNode: Member {
+    fn renew(&self, sent: Duration, granted: Duration);
+    fn end(&self);
+    fn accept(&self, range: RangeId) -> Outcome;
+    fn give_back(&self, range: RangeId) -> Outcome;
+}
+
+/// A node under a lease or an epoch.
+pub(crate) trait Leased: std::ops::Deref<Target = Node> + Send + Sync + 'static {
+    fn held(&self) -> &Arc<Lease>;
+}
+
+impl Leased for Leader {
+    fn held(&self) -> &Arc<Lease> {
+        Leader::lease(self)
+    }
+}
+
+impl Leased for Gateway {
+    fn held(&self) -> &Arc<Lease> {
+        Gateway::lease(self)
+    }
+}
+
+impl<N: Leased> Member for N {
+    fn id(&self) -> NodeId {
+        Node::id(self)
+    }
+
+    fn lease(&self) -> &Arc<Lease> {
+        self.held()
+    }
+
+    fn mono(&self) -> Duration {
+        Node::env(self).mono()
+    }
+
+    fn apply_state(&self, range: RangeId) -> Option<ApplyState> {
+        Node::apply_state(self, range)
+    }
+
+    fn reach(&self, applied_indexes: AppliedIndexes) -> Outcome {
+        Node::reach(self, applied_indexes).boxed()
+    }
+}
+
+impl LeaderNode for Leader {
+    fn delegate(&self, range: RangeId, to: NodeId) -> Outcome {
+        Leader::delegate(self, range, to).boxed()
+    }
+
+    fn reclaim(&self, range: RangeId) -> Outcome {
+        Leader::reclaim(self, range).boxed()
+    }
+
+    fn can_lead(&self, node: NodeId) -> bool {
+        Leader::can_lead(self, node)
+    }
+
+    fn needs_all_ranges(&self) -> bool {
+        Leader::needs_all_ranges(self)
+    }
+}
+
+impl GatewayNode for Gateway {
+    fn renew(&self, sent: Duration, granted: Duration) {
+        Gateway::renew(self, sent, granted);
+    }
+
+    fn end(&self) {
+        Gateway::end(self);
+    }
+
+    fn accept(&self, range: RangeId) -> Outcome {
+        Gateway::accept(self, range).boxed()
+    }
+
+    fn give_back(&self, range: RangeId) -> Outcome {
+        Gateway::give_back(self, range).boxed()
+    }
+}

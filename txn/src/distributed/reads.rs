@@ -1,0 +1,296 @@
+//! Snapshots and reads, when some range is led by another node.
+//!
+//! Any timestamp that the oracle has issued is a consistent snapshot: a commit holds its latches, at the leaders of its keys,
+//! before it takes its own. A node's newest timestamp is also *fresh* for the ranges that it leads, since it applies every
+//! commit there before the client hears of it. For other ranges only the oracle's is (`refresh`).
+//!
+//! Rows are always read from this node's replica. The leader of another range first *closes* the timestamp for a whole index: it
+//! waits for the commits in progress, and says how far the reader has to apply. So a statement asks once an index and node,
+//! however many rows it reads.
+//!
+//! Order: a reader looks at the commits in progress first, and at the routing table second. If it leads the range then, a commit
+//! that it has to see was latched here or is applied.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use cluster::Descriptor;
+use cluster::keys::META;
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{self as proto, Close, Closed, ClosedIndex, Read, SafePoints, Seal, Timestamp};
+use cluster::snapshot::AppliedIndexes;
+use storage::Ts;
+use storage::engine::{RangeId, Span};
+
+use super::closed::ALL_INDEXES;
+use super::epoch::{Epoch, safe_points};
+use super::peer::Peer;
+use super::wire;
+use crate::injected::Bug;
+use crate::key::{self, Coverage};
+use crate::participant::cache::Newest;
+use crate::reserved::span_of;
+use crate::{Error, Key, Result, TxnDb};
+
+impl TxnDb {
+    /// Whether a snapshot of this node may miss acknowledged commits, unless `refresh` comes first.
+    pub fn needs_refresh(&self) -> bool {
+        self.peers.has_remote_ranges()
+    }
+
+    /// Snapshots from now on see every commit that was acknowledged before this call, on any node.
+    pub async fn refresh(&self) -> Result<()> {
+        if self.needs_refresh() { Box::pin(self.fetch_snapshot(&[])).await } else { Ok(()) }
+    }
+
+    /// As `refresh`, for a statement that reads nothing but these spans. It sends no message if they are led here.
+    pub async fn refresh_for(&self, spans: &[Span]) -> Result<()> {
+        let is_local = spans.iter().all(|span| self.leads(span));
+        if is_local { Ok(()) } else { Box::pin(self.fetch_snapshot(spans)).await }
+    }
+
+    /// Raises this node's snapshot to a timestamp that the oracle has issued.
+    pub fn observe(&self, ts: Ts) {
+        self.participant.observe(ts);
+    }
+
+    async fn fetch_snapshot(&self, spans: &[Span]) -> Result<()> {
+        let ts = match self.peers.meta_leader() {
+            _ if self.participant.injected.has(Bug::StaleSnapshots) => return Ok(()),
+            None => self.backend.next_ts()?,
+            Some(meta_leader) => {
+                let close = spans.iter().filter(|span| !self.leads(span)).map(wire::put_span).collect();
+                let request = Kind::Timestamp(Timestamp { is_for_commit: false, close });
+                let closed: Closed = meta_leader.call(request).await?;
+                self.admit(&closed.indexes, Ts(closed.ts)).await?;
+                Ts(closed.ts)
+            }
+        };
+        self.observe(ts);
+        Ok(())
+    }
+
+    /// At a gateway: a new timestamp. `stamp` hears of it before this waits for anything else. The spans are closed below it
+    /// if that costs nothing.
+    pub(crate) async fn fetch_timestamp(&self, spans: Vec<Span>, stamp: impl FnOnce(Ts)) -> Result<Ts> {
+        let close = spans.iter().map(wire::put_span).collect();
+        let request = Kind::Timestamp(Timestamp { is_for_commit: true, close });
+        let closed: Closed = self.peers.meta_leader().ok_or(Error::NotLeader)?.call(request).await?;
+        let ts = Ts(closed.ts);
+        stamp(ts);
+        self.admit(&closed.indexes, ts.prev()).await.map(|()| ts)
+    }
+
+    /// At a gateway: `seal`.
+    pub(crate) async fn seal_at_meta_leader(&self, ts: Ts) -> Result<()> {
+        let meta_leader = self.peers.meta_leader().ok_or(Error::NotLeader)?;
+        self.raise_safe_points(meta_leader.call(Kind::Seal(Seal { ts: ts.0 })).await?);
+        Ok(())
+    }
+
+    /// Whether this node's replica needs no word from another node to show a key at `ts`.
+    pub(crate) fn is_closed(&self, key: &[u8], ts: Ts) -> bool {
+        let is_closed = |range: Arc<Descriptor>| self.has_closed(key::index_prefix(key), &range, ts);
+        !self.peers.has_remote_ranges()
+            || storage::key::is_unlogged(key)
+            || self.backend.ranges().find(key).is_some_and(is_closed)
+    }
+
+    /// The same of a span.
+    pub(crate) fn is_span_closed(&self, span: &Span, ts: Ts) -> bool {
+        !self.peers.has_remote_ranges() || storage::key::is_unlogged(&span.lo) || self.is_complete(span, ts)
+    }
+
+    fn is_complete(&self, span: &Span, ts: Ts) -> bool {
+        let (prefix, ranges) = (index_of(span).0, self.backend.ranges().overlapping(span));
+        ranges.iter().all(|range| range.range == META || self.has_closed(prefix, range, ts))
+    }
+
+    fn has_closed(&self, prefix: &[u8], range: &Descriptor, ts: Ts) -> bool {
+        self.peers.routing.table().of_range(range.range).is_here()
+            || self.peers.closed.covers(prefix, range, ts)
+            || self.participant.injected.has(Bug::RemoteRangesUnclosed)
+    }
+
+    /// Has the leaders of a span close `ts`. If one of them has just changed, the span is still open afterwards.
+    pub(crate) async fn close_remote(&self, span: &Span, ts: Ts) -> Result<()> {
+        let indexes = close_elsewhere(self, self.peers.epoch(), std::slice::from_ref(span), ts).await;
+        self.admit(&indexes, ts).await?;
+        if self.is_complete(span, ts) { Ok(()) } else { self.await_leader().await }
+    }
+
+    /// Waits until a large transaction's rows of a temporary table have come through the log.
+    pub(super) async fn await_logged(&self, span: &Span, ts: Ts) -> Result<()> {
+        while !self.is_complete(span, ts) {
+            self.close_remote(span, ts).await?;
+        }
+        Ok(())
+    }
+
+    /// Applies what the leaders have closed. A range needs nothing if the index has not changed since it was last closed.
+    async fn admit(&self, indexes: &[ClosedIndex], ts: Ts) -> Result<()> {
+        let is_known = |index: &ClosedIndex, of: &proto::Applied| {
+            self.backend.ranges().get(RangeId(of.range)).is_some_and(|own| {
+                own.version >= of.version
+                    && self.peers.closed.covers(&index.prefix, &own, Ts(index.last_change))
+            })
+        };
+        let needed =
+            indexes.iter().flat_map(|index| index.ranges.iter().filter(move |of| !is_known(index, of)));
+        self.reach(wire::applied_indexes(needed)).await?;
+        indexes.iter().for_each(|index| self.peers.closed.add(index, ts));
+        Ok(())
+    }
+
+    pub(super) async fn reach(&self, applied_indexes: AppliedIndexes) -> Result<()> {
+        while !applied_indexes.is_empty()
+            && self.peers.member()?.reach(applied_indexes.clone()).await.is_err()
+        {
+            self.await_leader().await?;
+        }
+        Ok(())
+    }
+
+    /// The newest version of a key, from its leader. `None`: look again who that is.
+    pub(crate) async fn read_remote(&self, key: &[u8]) -> Result<Option<Newest>> {
+        let Some(peer) = self.lead_of(key).peer().cloned() else { return Ok(None) };
+        match peer.call(Kind::Read(Read { key: wire::bytes(key) })).await {
+            Ok(version) => Ok(Some(self.observed(version))),
+            Err(error) if error.asks_again() => self.await_leader().await.map(|()| None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Whoever has seen a version finds it in later snapshots too.
+    pub(super) fn observed(&self, version: proto::Version) -> Newest {
+        self.observe(Ts(version.ts));
+        wire::version(version)
+    }
+
+    /// How far this node has applied a range.
+    pub(super) fn applied(&self, range: &Descriptor) -> Option<proto::Applied> {
+        let state = self.peers.member().ok()?.apply_state(range.range)?;
+        Some(proto::Applied {
+            range: range.range.0,
+            index: state.applied,
+            term: state.term,
+            version: range.version,
+        })
+    }
+
+    /// One span for each index and range of these keys that is led elsewhere.
+    pub(crate) fn remote_spans<'k>(&self, keys: impl Iterator<Item = &'k Key>) -> Vec<Span> {
+        let mut remote: Vec<&Key> = keys.filter(|key| !self.leads_key(key)).collect();
+        remote.dedup_by_key(|key| key::index_prefix(key));
+        remote.into_iter().map(span_of).collect()
+    }
+}
+
+/// The prefix and the span of the index that holds a span, or of all indexes.
+fn index_of(span: &Span) -> (&[u8], Span) {
+    let prefix = match key::coverage(span) {
+        Coverage::Index(_) => key::index_prefix(&span.lo),
+        Coverage::All => ALL_INDEXES,
+    };
+    (prefix, Span { lo: prefix.to_vec(), hi: key::prefix_end(prefix) })
+}
+
+pub(super) async fn timestamp(db: &Arc<TxnDb>, from: &Epoch, request: Timestamp) -> Result<Closed> {
+    let spans: Vec<Span> = request.close.into_iter().map(wire::span).collect();
+    if request.is_for_commit {
+        // A wait here could be for a commit that waits for this one's timestamp.
+        let ts = Box::pin(db.now()).await?;
+        let indexes = spans.iter().filter_map(|span| try_close_here(db, span, ts.prev())).collect();
+        return Ok(Closed { ts: ts.0, indexes });
+    }
+    db.refresh().await?;
+    let ts = db.snapshot_ts();
+    Ok(Closed { ts: ts.0, indexes: Box::pin(close_all(db, from.peer.epoch, &spans, ts)).await? })
+}
+
+pub(super) async fn seal(db: &TxnDb, from: &Epoch, seal: Seal) -> Result<SafePoints> {
+    from.pin(Ts(seal.ts));
+    db.seal(Ts(seal.ts)).await.map(|()| safe_points(db))
+}
+
+pub(super) async fn close(db: &Arc<TxnDb>, from: u32, close: Close) -> Result<Closed> {
+    let spans: Vec<Span> = close.spans.into_iter().map(wire::span).collect();
+    Ok(Closed { ts: close.ts, indexes: Box::pin(close_all(db, from, &spans, Ts(close.ts))).await? })
+}
+
+pub(super) async fn read(db: &Arc<TxnDb>, read: Read) -> Result<proto::Version> {
+    if db.peers.is_gateway() && !db.leads_key(&read.key) {
+        return Err(Error::NotLeader);
+    }
+    db.read_newest(&read.key).await.map(wire::put_version)
+}
+
+/// Closes spans where this node leads them. The meta leader also asks the other gateways.
+async fn close_all(db: &TxnDb, from: u32, spans: &[Span], ts: Ts) -> Result<Vec<ClosedIndex>> {
+    let here = async {
+        let mut indexes = vec![];
+        for span in spans.iter().filter(|span| !led_here(db, span).is_empty()) {
+            indexes.push(close_here(db, span, ts).await?);
+        }
+        Ok::<_, Error>(indexes)
+    };
+    let elsewhere = close_elsewhere(db, from, if db.peers.is_gateway() { &[] } else { spans }, ts);
+    let (elsewhere, here) = futures::join!(elsewhere, here);
+    Ok([here?, elsewhere].concat())
+}
+
+/// Asks the leaders of these spans, except the epoch `but`. What fails is left out.
+async fn close_elsewhere(db: &TxnDb, but: u32, spans: &[Span], ts: Ts) -> Vec<ClosedIndex> {
+    let mut leaders: BTreeMap<u32, (Peer, Vec<proto::Span>)> = BTreeMap::new();
+    for span in spans {
+        for range in db.backend.ranges().overlapping(span) {
+            let Some(peer) = db.peers.routing.of_range(range.range).peer().cloned() else { continue };
+            let (_, of_leader) = leaders.entry(peer.epoch).or_insert((peer, vec![]));
+            of_leader.push(wire::put_span(span));
+            of_leader.dedup();
+        }
+    }
+    leaders.remove(&but);
+    let ask = |(peer, spans): (Peer, _)| peer.call::<Closed>(Kind::Close(Close { ts: ts.0, spans }));
+    let answers = futures::future::join_all(leaders.into_values().map(ask)).await;
+    answers.into_iter().flatten().flat_map(|closed| closed.indexes).collect()
+}
+
+async fn close_here(db: &TxnDb, span: &Span, ts: Ts) -> Result<ClosedIndex> {
+    loop {
+        if let Some(closed) = try_close_here(db, span, ts) {
+            return Ok(closed);
+        }
+        let (_, index) = index_of(span);
+        let commits = db.participant.close_ts_for_span(&index, key::coverage(&index), ts);
+        if commits.is_empty() && is_resolving(db, &index, ts) {
+            db.await_leader().await?;
+        }
+        for commit in commits {
+            db.await_commit(&commit, ts).await;
+        }
+    }
+}
+
+/// Closes the whole index of a span, in all ranges that are led here. `None`: that takes a wait.
+fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
+    let (prefix, index) = index_of(span);
+    let coverage = key::coverage(&index);
+    if !db.participant.close_ts_for_span(&index, coverage, ts).is_empty() || is_resolving(db, &index, ts) {
+        return None;
+    }
+    let ranges = led_here(db, &index).iter().filter_map(|range| db.applied(range)).collect();
+    let last_change = db.participant.changes.newest(coverage).0;
+    Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges })
+}
+
+/// Other nodes see the rows of a large transaction only when they lie in their ranges.
+fn is_resolving(db: &TxnDb, span: &Span, ts: Ts) -> bool {
+    db.participant.large.unresolved(ts).iter().any(|large| large.touches(span))
+}
+
+fn led_here(db: &TxnDb, span: &Span) -> Vec<Arc<Descriptor>> {
+    let (mut ranges, table) = (db.backend.ranges().overlapping(span), db.peers.routing.table());
+    ranges.retain(|range| range.range != META && table.of_range(range.range).is_here());
+    ranges
+}

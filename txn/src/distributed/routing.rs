@@ -1,0 +1,167 @@
+//! Which node leads each range, as far as this one has to know. The meta leader knows it of all ranges; a gateway knows its own,
+//! and asks the meta leader about every other key.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
+
+use parking_lot::{RwLock, RwLockReadGuard};
+use storage::engine::{RangeId, Span};
+use tokio::sync::Notify;
+
+use super::epoch::Epoch;
+use super::peer::Peer;
+use crate::TxnDb;
+use crate::backend::QUEUE_PAUSE;
+
+/// Where the latches and row locks of a range are.
+#[derive(Clone, Debug)]
+pub(super) enum Lead {
+    Here,
+    /// Here, but it is about to leave, and takes no new commits of this node.
+    Draining,
+    /// A gateway has its row locks, and waits for its Raft leadership. Until then this peer is asked.
+    Arriving(Peer),
+    At(Peer),
+}
+
+impl Lead {
+    /// Whom to ask; `None`: nobody.
+    pub(super) fn peer(&self) -> Option<&Peer> {
+        match self {
+            Lead::Here | Lead::Draining => None,
+            Lead::Arriving(peer) | Lead::At(peer) => Some(peer),
+        }
+    }
+
+    pub(super) fn is_here(&self) -> bool {
+        self.peer().is_none()
+    }
+}
+
+pub(super) struct RoutingTable {
+    default: Lead,
+    /// The ranges that are not led by default.
+    pub(super) leads: BTreeMap<RangeId, Lead>,
+    /// Of the meta leader: the epochs that may still hold a lock or a range.
+    pub(super) epochs: BTreeMap<u32, Arc<Epoch>>,
+    pub(super) last_epoch: u32,
+}
+
+impl RoutingTable {
+    pub(super) fn of_range(&self, range: RangeId) -> &Lead {
+        self.leads.get(&range).unwrap_or(&self.default)
+    }
+
+    /// A temporary table is its session's alone, whichever range holds its span.
+    pub(super) fn of_key(&self, db: &TxnDb, key: &[u8]) -> &Lead {
+        if storage::key::is_unlogged(key) {
+            return &Lead::Here;
+        }
+        db.backend.ranges().find(key).map_or(&self.default, |found| self.of_range(found.range))
+    }
+
+    pub(super) fn gateways(&self) -> impl Iterator<Item = &Peer> {
+        self.epochs.values().map(|epoch| &epoch.peer)
+    }
+}
+
+pub(super) struct Routing {
+    table: RwLock<RoutingTable>,
+    is_spread: AtomicBool,
+    has_remote_ranges: AtomicBool,
+    /// Counts the changes of the table.
+    generation: AtomicU64,
+    changed: Notify,
+}
+
+impl Routing {
+    pub(super) fn new(default: Lead) -> Routing {
+        let is_gateway = !default.is_here();
+        let (leads, epochs) = Default::default();
+        Routing {
+            table: RwLock::new(RoutingTable { default, leads, epochs, last_epoch: 0 }),
+            is_spread: AtomicBool::new(is_gateway),
+            has_remote_ranges: AtomicBool::new(is_gateway),
+            generation: AtomicU64::new(0),
+            changed: Notify::new(),
+        }
+    }
+
+    pub(super) fn is_spread(&self) -> bool {
+        self.is_spread.load(SeqCst)
+    }
+
+    pub(super) fn has_remote_ranges(&self) -> bool {
+        self.has_remote_ranges.load(SeqCst)
+    }
+
+    /// What is sent under this guard is ordered against what a `change` sends.
+    pub(super) fn table(&self) -> RwLockReadGuard<'_, RoutingTable> {
+        self.table.read()
+    }
+
+    pub(super) fn of_range(&self, range: RangeId) -> Lead {
+        self.table().of_range(range).clone()
+    }
+
+    pub(super) fn generation(&self) -> u64 {
+        self.generation.load(SeqCst)
+    }
+
+    /// Whoever takes or releases a lock looks at `is_spread` or `generation` afterwards. So either `change` finds that lock in
+    /// the lock table as it is, or the other one finds the change.
+    pub(super) fn change<T>(&self, change: impl FnOnce(&mut RoutingTable) -> T) -> T {
+        let mut table = self.table.write();
+        self.is_spread.store(true, SeqCst);
+        self.generation.fetch_add(1, SeqCst);
+        let result = change(&mut table);
+        let is_gateway = !table.default.is_here();
+        self.has_remote_ranges.store(is_gateway || table.leads.values().any(|lead| !lead.is_here()), SeqCst);
+        self.is_spread.store(is_gateway || !table.epochs.is_empty(), SeqCst);
+        drop(table);
+        self.changed.notify_waiters();
+        result
+    }
+
+    pub(super) async fn changed_since(&self, generation: u64) {
+        let changed = self.changed.notified();
+        if self.generation() == generation {
+            changed.await;
+        }
+    }
+}
+
+impl TxnDb {
+    /// Whether this node leads every range of a span.
+    pub fn leads(&self, span: &Span) -> bool {
+        if !self.peers.has_remote_ranges() || storage::key::is_unlogged(&span.lo) {
+            return true;
+        }
+        let table = self.peers.routing.table();
+        self.backend.ranges().overlapping(span).iter().all(|found| table.of_range(found.range).is_here())
+    }
+
+    pub(crate) fn leads_key(&self, key: &[u8]) -> bool {
+        !self.peers.has_remote_ranges() || self.peers.routing.table().of_key(self, key).is_here()
+    }
+
+    pub(super) fn lead_of(&self, key: &[u8]) -> Lead {
+        self.peers.routing.table().of_key(self, key).clone()
+    }
+
+    /// Whether a key is one of a range's.
+    pub(super) fn is_in(&self, range: RangeId, key: &[u8]) -> bool {
+        self.backend.ranges().find(key).is_some_and(|found| found.range == range)
+    }
+
+    /// Waits before a request is repeated that has met a range between two leaders. Fails when there will be no answer.
+    pub(crate) async fn await_leader(&self) -> crate::Result<()> {
+        let is_cut_off = self.peers.meta_leader().is_some_and(|peer| peer.channel.is_closed());
+        if is_cut_off || self.backend.is_over() {
+            return Err(crate::Error::LeadershipLost);
+        }
+        self.backend.pause(QUEUE_PAUSE).await;
+        Ok(())
+    }
+}

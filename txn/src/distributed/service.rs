@@ -1,0 +1,126 @@
+//! Hands each request of a channel to the module that answers it.
+
+use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{Request, Response};
+use cluster::rpc::{Channel, Handler};
+use futures::future::BoxFuture;
+use prost::Message;
+
+use super::epoch::Epoch;
+use super::latches::HeldLatches;
+use super::wire::{decode, malformed};
+use super::{commit, deadlock, epoch, large, lock_report, locks, propose, reads, transfer, unlock};
+use crate::{Error, Result, TxnDb};
+
+/// The meta leader's end of one channel.
+pub(super) struct LeaderService {
+    pub(super) db: Arc<TxnDb>,
+    pub(super) epoch: Arc<OnceLock<Arc<Epoch>>>,
+}
+
+/// A gateway's end.
+pub(super) struct GatewayService(pub(super) Arc<GatewayEnd>);
+
+pub(super) struct GatewayEnd {
+    pub(super) db: Arc<TxnDb>,
+    pub(super) latches: HeldLatches,
+}
+
+impl Drop for GatewayEnd {
+    /// Before the latches go: they hide parts of commits that are not decided.
+    fn drop(&mut self) {
+        self.db.peers.gateway_node().inspect(|node| node.end()).ok();
+    }
+}
+
+impl Handler for LeaderService {
+    fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
+        let (db, epoch, from) = (self.db.clone(), self.epoch.clone(), from.clone());
+        respond(async move {
+            match (kind(body)?, epoch.get()) {
+                (Kind::Join(_), None) => epoch::join(&db, from, &epoch).map(encode),
+                (kind, Some(epoch)) => at_meta_leader(&db, epoch, kind).await,
+                (_, None) => Err(malformed()),
+            }
+        })
+    }
+}
+
+impl Handler for GatewayService {
+    fn handle(&self, _: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
+        let end = self.0.clone();
+        respond(async move { at_gateway(&end, kind(body)?).await })
+    }
+}
+
+async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Result<Bytes> {
+    match kind {
+        Kind::Renew(renew) => from.renew(db, renew).map(encode),
+        Kind::GiveBack(_) => Box::pin(transfer::give_back(db, from)).await.map(encode),
+        Kind::Leave(_) => at_once(|| from.leave()),
+        Kind::Timestamp(request) => reads::timestamp(db, from, request).await.map(encode),
+        Kind::Seal(seal) => Box::pin(reads::seal(db, from, seal)).await.map(encode),
+        Kind::Commit(request) => Box::pin(commit::coordinate(db, request)).await.map(encode),
+        Kind::BeginLarge(begin) => Box::pin(large::begin_stand_in(db, from, begin)).await.map(encode),
+        Kind::UpdateLarge(update) => from.stand_ins.update(update).map(encode),
+        Kind::EndLarge(end) => at_once(|| drop(from.stand_ins.take(end.id))),
+        Kind::BulkLock(lock) => Box::pin(from.stand_ins.bulk_lock(db, lock)).await.map(encode),
+        Kind::EndBulkLock(end) => at_once(|| from.stand_ins.end_bulk_lock(end)),
+        other => anywhere(db, from.peer.epoch, other).await,
+    }
+}
+
+async fn at_gateway(end: &GatewayEnd, kind: Kind) -> Result<Bytes> {
+    let GatewayEnd { db, latches } = end;
+    match kind {
+        Kind::Lead(lead) => Box::pin(transfer::accept(db, lead)).await.map(encode),
+        Kind::Recall(recall) => Box::pin(transfer::surrender(db, recall)).await.map(encode),
+        Kind::Latch(latch) => latches.latch(db, latch).await.map(encode),
+        Kind::Stamp(stamp) => at_once(|| latches.stamp(stamp)),
+        Kind::Unlatch(unlatch) => at_once(|| latches.unlatch(unlatch)),
+        Kind::EndEpoch(ended) => at_once(|| db.participant.locks.end_epoch(ended.epoch)),
+        Kind::BreakWait(wait) => at_once(|| deadlock::break_wait(db, wait)),
+        other => anywhere(db, 0, other).await,
+    }
+}
+
+/// `from` is the sender's epoch.
+async fn anywhere(db: &Arc<TxnDb>, from: u32, kind: Kind) -> Result<Bytes> {
+    match kind {
+        Kind::Close(close) => reads::close(db, from, close).await.map(encode),
+        Kind::Read(read) => Box::pin(reads::read(db, read)).await.map(encode),
+        Kind::Propose(request) => propose::serve(db, request).await.map(encode),
+        Kind::Lock(lock) => Box::pin(locks::serve(db, lock)).await.map(encode),
+        Kind::Unlock(request) => {
+            unlock::serve(db, request).await;
+            Ok(Bytes::new())
+        }
+        Kind::Holds(holds) => at_once(|| locks::install(db, holds.holds)),
+        Kind::EndSession(end) => at_once(|| unlock::end_session(db, end)),
+        Kind::AwaitHolders(request) => Box::pin(locks::serve_holders(db, request)).await.map(encode),
+        Kind::ReportLocks(request) => Ok(encode(Box::pin(lock_report::collect(db, request)).await)),
+        _ => Err(malformed()),
+    }
+}
+
+fn kind(body: Bytes) -> Result<Kind> {
+    decode::<Request>(body)?.kind.ok_or_else(malformed)
+}
+
+/// Serves a request that has no response, and cannot fail.
+fn at_once(serve: impl FnOnce()) -> Result<Bytes> {
+    serve();
+    Ok(Bytes::new())
+}
+
+fn encode(message: impl Message) -> Bytes {
+    message.encode_to_vec().into()
+}
+
+fn respond(work: impl Future<Output = Result<Bytes>> + Send + 'static) -> BoxFuture<'static, Bytes> {
+    let failed = |error: Error| Response { body: Bytes::new(), error: Some(error.to_proto()) };
+    Box::pin(async move { encode(work.await.map_or_else(failed, |body| Response { body, error: None })) })
+}

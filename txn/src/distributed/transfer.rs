@@ -1,0 +1,257 @@
+//! Moves the leadership of a range from the meta leader to a gateway and back. Between two gateways it goes by way of the meta
+//! leader.
+//!
+//! The node that gives a range away does so in three steps:
+//! 1. It drains: new commits of its own wait or go elsewhere, and it waits for those that hold latches. Reads go on, since those
+//!    commits may need them.
+//! 2. In one change of the routing table it stops leading and sends the row locks, so that every unlock comes behind them.
+//! 3. It transfers Raft leadership.
+//!
+//! The meta leader's commits need not end before a gateway gives a range back: their latches are at the meta leader too.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+
+use cluster::keys::{FIRST_DATA, META};
+use cluster::proto::txn::request::Kind;
+use cluster::proto::txn::{self as proto, Holds, Recall};
+use cluster::{NodeId, ProposeError};
+use futures::future::try_join_all;
+use parking_lot::Mutex;
+use storage::engine::RangeId;
+use tokio::sync::Notify;
+
+use super::epoch::{Epoch, Phase};
+use super::routing::Lead;
+use super::{Peers, locks};
+use crate::injected::Bug;
+use crate::lock::TxnId;
+use crate::lock::object::LockObject;
+use crate::{Error, Result, TxnDb, Uncancellable};
+
+/// The moves that are under way, one a range.
+#[derive(Default)]
+pub(super) struct Moves {
+    claimed: Mutex<BTreeSet<RangeId>>,
+    released: Notify,
+    /// How many `Gathered` there are.
+    gatherers: AtomicUsize,
+}
+
+struct Claim<'m>(&'m Moves, RangeId);
+
+impl Moves {
+    async fn claim(&self, range: RangeId) -> Claim<'_> {
+        loop {
+            let released = self.released.notified();
+            if self.claimed.lock().insert(range) {
+                return Claim(self, range);
+            }
+            released.await;
+        }
+    }
+}
+
+impl Drop for Claim<'_> {
+    fn drop(&mut self) {
+        self.0.claimed.lock().remove(&self.1);
+        self.0.released.notify_waiters();
+    }
+}
+
+/// While it lives, no range leaves the meta leader.
+#[must_use = "ranges may leave again when it is dropped"]
+pub struct Gathered(Arc<Peers>);
+
+impl Gathered {
+    pub(crate) fn new(peers: &Arc<Peers>) -> Gathered {
+        peers.moves.gatherers.fetch_add(1, SeqCst);
+        Gathered(peers.clone())
+    }
+}
+
+impl Drop for Gathered {
+    fn drop(&mut self) {
+        self.0.moves.gatherers.fetch_sub(1, SeqCst);
+    }
+}
+
+impl TxnDb {
+    /// At the meta leader: makes `to` the leader of a range. A move that has begun ends even if the caller stops waiting.
+    pub async fn move_leader(self: &Arc<Self>, range: RangeId, to: NodeId) -> Result<()> {
+        let db = self.clone();
+        Uncancellable::new(async move {
+            let _claim = db.peers.moves.claim(range).await;
+            let target = target(&db, range, to)?;
+            let leader = db.peers.routing.of_range(range).peer().map(|peer| peer.epoch);
+            if leader == target.as_ref().map(|epoch| epoch.peer.epoch) {
+                return Ok(());
+            }
+            recall(&db, range).await?;
+            let Some(target) = target else { return Ok(()) };
+            delegate(&db, range, &target).await
+        })
+        .await
+    }
+
+    /// At the meta leader: the ranges that other nodes lead.
+    pub fn leaders(&self) -> BTreeMap<RangeId, NodeId> {
+        let table = self.peers.routing.table();
+        table.leads.iter().filter_map(|(range, lead)| Some((*range, lead.peer()?.channel.peer()))).collect()
+    }
+
+    /// At the meta leader: brings all ranges here.
+    pub async fn gather(self: &Arc<Self>) -> Result<Gathered> {
+        if self.peers.is_gateway() {
+            return Err(Error::NotLeader);
+        }
+        // A move claims its range and then looks for gatherers, so one of the two sees the other.
+        let gathered = Gathered::new(&self.peers);
+        recall_where(self, |_| true).await.map(|()| gathered)
+    }
+}
+
+/// The epoch that a range may go to; `None`: it is to be led here.
+fn target(db: &TxnDb, range: RangeId, to: NodeId) -> Result<Option<Arc<Epoch>>> {
+    let refuse = |reason| Err(Error::CannotMove { reason });
+    let Ok(node) = db.peers.leader_node() else { return refuse("this node does not lead a cluster") };
+    let epoch = db.epochs().into_iter().find(|epoch| epoch.peer.channel.peer() == to && epoch.takes_ranges());
+    match epoch {
+        _ if db.backend.ranges().get(range).is_none() => refuse("there is no such range"),
+        _ if to == node.id() => Ok(None),
+        _ if range == META || range == FIRST_DATA => refuse("the meta leader always leads this range"),
+        None => refuse("the node runs no sessions"),
+        _ if !node.can_lead(to) => refuse("the node is not a healthy voter"),
+        _ if node.needs_all_ranges() => refuse("replication needs all ranges at the meta leader for now"),
+        _ if db.peers.moves.gatherers.load(SeqCst) > 0 || db.participant.large.len() > 0 => refuse(
+            "a split, a large transaction or a prepared transaction keeps all ranges at the meta leader",
+        ),
+        epoch => Ok(epoch),
+    }
+}
+
+/// Brings back all ranges of an epoch, which gets no others.
+pub(super) async fn give_back(db: &Arc<TxnDb>, epoch: &Epoch) -> Result<()> {
+    epoch.begin_leaving();
+    let number = epoch.peer.epoch;
+    recall_where(db, move |leader| leader == number).await
+}
+
+/// Recalls the ranges of some epochs, also those that are on their way there.
+async fn recall_where(
+    db: &Arc<TxnDb>,
+    of: impl Fn(u32) -> bool + Copy + Send + Sync + 'static,
+) -> Result<()> {
+    let is_wanted = move |lead: &Lead| lead.peer().is_some_and(|peer| of(peer.epoch));
+    let mut ranges = db.peers.moves.claimed.lock().clone();
+    ranges
+        .extend(db.peers.routing.table().leads.iter().filter(|(_, lead)| is_wanted(lead)).map(|(id, _)| *id));
+    let recall_one = |range| {
+        let db = db.clone();
+        Uncancellable::new(async move {
+            let _claim = db.peers.moves.claim(range).await;
+            if is_wanted(&db.peers.routing.of_range(range)) { recall(&db, range).await } else { Ok(()) }
+        })
+    };
+    try_join_all(ranges.into_iter().map(recall_one)).await.map(drop)
+}
+
+/// The range is claimed, and led here.
+async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
+    let (node, peer) = (db.peers.leader_node()?, &to.peer);
+    drain(db, range).await;
+    let accepted = db.peers.routing.change(|table| {
+        table.leads.insert(range, Lead::At(peer.clone()));
+        // The gateway has the locks of its own sessions, and will not report their end.
+        db.participant
+            .locks
+            .release_where(|key, owner| owner.epoch() == peer.epoch && is_row(db, range, key));
+        let holds = row_locks(db, range, |_| true);
+        peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds }))
+    });
+    let delegated = match node.delegate(range, peer.channel.peer()).await {
+        Ok(_) => accepted.await,
+        Err(error) => Err(loop_error(error)).inspect_err(|_| drop(accepted)),
+    };
+    if let Err(error) = delegated {
+        tracing::warn!(%error, range = range.0, node = peer.channel.peer().0, "a gateway did not take a range");
+        recall(db, range).await?;
+        return Err(Error::CannotMove { reason: "the node did not take the range" });
+    }
+    db.participant.metrics.leader_transfers.add(1);
+    Ok(())
+}
+
+/// The range is claimed.
+async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
+    let Lead::At(peer) = db.peers.routing.of_range(range) else { return Ok(()) };
+    if peer.call::<()>(Kind::Recall(Recall { range: range.0 })).await.is_err() {
+        peer.channel.close();
+        if let Some(epoch) = db.epoch_of(peer.epoch) {
+            epoch.reaches(Phase::Expired).await;
+        }
+    }
+    db.peers.leader_node()?.reclaim(range).await.map_err(loop_error)?;
+    db.peers.routing.change(|table| table.leads.remove(&range));
+    db.participant.metrics.leader_transfers.add(1);
+    Ok(())
+}
+
+/// A gateway's half of `delegate`.
+pub(super) async fn accept(db: &TxnDb, lead: proto::Lead) -> Result<()> {
+    let (range, meta_leader) = (RangeId(lead.range), db.peers.meta_leader().ok_or(Error::NotLeader)?);
+    db.peers.routing.change(|table| {
+        table.leads.insert(range, Lead::Arriving(meta_leader.clone()));
+        locks::install(db, lead.holds);
+    });
+    db.peers.gateway_node()?.accept(range).await.map_err(loop_error)?;
+    db.peers.routing.change(|table| table.leads.insert(range, Lead::Here));
+    Ok(())
+}
+
+/// A gateway's half of `recall`.
+pub(super) async fn surrender(db: &TxnDb, recall: Recall) -> Result<()> {
+    let (range, meta_leader) = (RangeId(recall.range), db.peers.meta_leader().ok_or(Error::NotLeader)?);
+    if db.peers.routing.of_range(range).is_here() {
+        drain(db, range).await;
+    }
+    let is_own = |owner: TxnId| owner.epoch() == db.peers.epoch();
+    db.peers.routing.change(|table| {
+        table.leads.remove(&range);
+        meta_leader.notify(Kind::Holds(Holds { holds: row_locks(db, range, is_own) }));
+        db.participant.locks.release_where(|key, owner| !is_own(owner) && is_row(db, range, key));
+    });
+    // The meta leader wins the range either way.
+    let _ = db.peers.gateway_node()?.give_back(range).await;
+    Ok(())
+}
+
+/// Step 1. A commit latches and then looks at the routing table, so one of the two sees the other.
+async fn drain(db: &TxnDb, range: RangeId) {
+    db.peers.routing.change(|table| table.leads.insert(range, Lead::Draining));
+    if db.participant.injected.has(Bug::MovesWithoutDraining) {
+        return;
+    }
+    for commit in db.participant.inflight.slots_where(|key| db.is_in(range, key)) {
+        if !commit.is_foreign() {
+            commit.ended().await;
+        }
+    }
+}
+
+fn is_row(db: &TxnDb, range: RangeId, key: &[u8]) -> bool {
+    LockObject::of_key(key).is_none() && !storage::key::is_unlogged(key) && db.is_in(range, key)
+}
+
+fn row_locks(db: &TxnDb, range: RangeId, of: impl Fn(TxnId) -> bool) -> Vec<proto::Hold> {
+    let stay_behind = db.participant.injected.has(Bug::LocksStayBehind);
+    locks::holds_where(db, |key, owner, _| !stay_behind && of(owner) && is_row(db, range, key))
+}
+
+fn loop_error(error: ProposeError) -> Error {
+    match error {
+        ProposeError::LeadershipLost | ProposeError::Unknown => Error::LeadershipLost,
+        other => Error::Cluster(Box::new(other)),
+    }
+}

@@ -1,0 +1,160 @@
+//! The way into the lock table for transactions and sessions: on this node alone, or on several (`distributed::locks`).
+//!
+//! Each looks at `is_spread` again afterwards: a gateway that has joined in between may have copied the table.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::object::LockObject;
+use super::wait::{Request, Waiting, await_end, within};
+use super::{Modes, TxnId, WaitPolicy};
+use crate::distributed::locks::Scope;
+use crate::distributed::{locks, unlock};
+use crate::injected::Bug;
+use crate::large::Large;
+use crate::participant::cache::Newest;
+use crate::session::{Holders, SessionState};
+use crate::{Error, Key, Result, TxnDb};
+
+/// A lock that is held on every node that has to know of it.
+pub(crate) struct Grant {
+    /// What the owner held of the key before.
+    pub(crate) before: Modes,
+    /// The row's newest version, if another node has sent it along.
+    pub(crate) newest: Option<Newest>,
+}
+
+impl TxnDb {
+    /// `None`: the key is to be skipped. Dropping the future leaves every queue.
+    pub(crate) async fn acquire(
+        self: &Arc<Self>,
+        owner: TxnId,
+        key: &Key,
+        modes: Modes,
+        wait: WaitPolicy,
+    ) -> Result<Option<Grant>> {
+        if !self.peers.is_spread() {
+            let Some(before) = self.acquire_here(owner, key, modes, wait).await? else { return Ok(None) };
+            if !self.peers.is_spread() {
+                return Ok(Some(Grant { before, newest: None }));
+            }
+            self.release(owner, [(key, before)].into_iter(), None);
+        }
+        Box::pin(locks::acquire(self, owner, key, modes, wait)).await
+    }
+
+    /// Locks an object without a wait or a message; returns what was held before. `None`: that cannot be done.
+    pub(crate) fn try_acquire(
+        &self,
+        owner: TxnId,
+        object: LockObject,
+        key: &Key,
+        modes: Modes,
+    ) -> Option<Modes> {
+        let before = self.participant.locks.try_acquire(owner, key, modes)?.before;
+        let alone = if self.peers.is_gateway() { Scope::Local } else { Scope::MetaLeader };
+        if !self.peers.is_spread() || before.contains(modes) || Scope::of(object, modes) <= alone {
+            return Some(before);
+        }
+        self.release(owner, [(key, before)].into_iter(), None);
+        None
+    }
+
+    /// Takes each key back to the modes given.
+    pub(crate) fn release<'k>(
+        &self,
+        owner: TxnId,
+        keys: impl Iterator<Item = (&'k Key, Modes)> + Clone,
+        session: Option<&SessionState>,
+    ) {
+        if self.peers.is_spread() {
+            return unlock::release(self, owner, keys, Modes::NONE, session);
+        }
+        keys.clone().for_each(|(key, kept)| self.participant.locks.release(owner, key, kept));
+        if self.peers.is_spread() {
+            unlock::release(self, owner, keys, Modes::ALL, session);
+        }
+    }
+
+    /// In this node's table; returns what was held before.
+    ///
+    /// The spill areas of open large transactions are locks too. A lock that conflicts with one is released before the wait:
+    /// the other one may want to have it.
+    pub(crate) async fn acquire_here(
+        &self,
+        owner: TxnId,
+        key: &Key,
+        mode: Modes,
+        wait: WaitPolicy,
+    ) -> Result<Option<Modes>> {
+        let (table, metrics) = (&self.participant.locks, &self.participant.metrics);
+        loop {
+            let request = Request { table, metrics, txn: owner, key, mode };
+            let Some(before) = request.acquire(wait).await? else { return Ok(None) };
+            let holder = match self.large_holder(owner, key, mode) {
+                Ok(None) => return Ok(Some(before)),
+                found => {
+                    table.release(owner, key, before);
+                    found?.expect("not free")
+                }
+            };
+            match wait {
+                WaitPolicy::Skip => return Ok(None),
+                WaitPolicy::NoWait => return Err(Error::LockNotAvailable { key: key.clone() }),
+                WaitPolicy::Wait { timeout } => {
+                    metrics.lock_waits.add(1);
+                    self.await_large(owner, &holder, key, mode, timeout).await?;
+                }
+            }
+        }
+    }
+
+    /// Waits for as long as a large transaction holds a key in a mode that conflicts with `modes`.
+    pub(crate) async fn await_large(
+        &self,
+        owner: TxnId,
+        large: &Arc<Large>,
+        key: &Key,
+        modes: Modes,
+        timeout: Option<Duration>,
+    ) -> Result<()> {
+        let still_holds = large.still_holds();
+        let _waiting =
+            Waiting::begin(&self.participant.locks, owner, large.owner, Box::new(still_holds.clone()))?;
+        let blocking = || -> Result<bool> { Ok(still_holds() && large.held(self, key)?.conflicts(modes)) };
+        within(timeout, key, large.let_go(blocking)).await?
+    }
+
+    fn large_holder(&self, owner: TxnId, key: &Key, modes: Modes) -> Result<Option<Arc<Large>>> {
+        if modes.of_row() == 0 {
+            return Ok(None);
+        }
+        for large in self.participant.large.open_but(owner) {
+            if large.held(self, key)?.conflicts(modes) {
+                return Ok(Some(large));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Waits for those who hold a key in this node's table now, in a mode that conflicts with `modes`.
+    pub(crate) async fn await_holders_here(
+        &self,
+        owner: TxnId,
+        key: &Key,
+        modes: Modes,
+        timeout: Option<Duration>,
+        mut on_progress: impl FnMut(Holders),
+    ) -> Result<()> {
+        let table = &self.participant.locks;
+        let mut watched = table.watch(key, modes, owner);
+        watched.retain(|_| !self.participant.injected.has(Bug::WritersNotAwaited));
+        let total = watched.len();
+        for (done, watched) in watched.into_iter().enumerate() {
+            on_progress(Holders { total, done, current: table.number_of(watched.holder) });
+            await_end(table, owner, key, watched, timeout).await?;
+        }
+        on_progress(Holders { total, done: total, current: None });
+        Ok(())
+    }
+}

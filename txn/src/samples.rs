@@ -1,0 +1,112 @@
+//! The keys of a sample of recent commits. They show the load of each range, and where a split would divide it.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use storage::Ts;
+use storage::engine::RangeId;
+
+use crate::{Key, TxnDb};
+
+/// One commit in so many is sampled.
+const ONE_IN: u64 = 32;
+/// How long a sample counts.
+const WINDOW_MILLIS: u64 = 60_000;
+/// With the two limits below, the samples take 8 MiB at most.
+const MAX_SAMPLES: usize = 1024;
+/// A commit of more keys is represented by evenly spaced ones.
+const MAX_KEYS: usize = 64;
+/// The first column of a key decides its range.
+const MAX_KEY_BYTES: usize = 128;
+
+/// Keys that one commit wrote, ascending. Long ones are truncated.
+pub type CommitSample = Arc<[Vec<u8>]>;
+
+#[derive(Default)]
+pub(crate) struct Samples(Mutex<VecDeque<(Ts, CommitSample)>>);
+
+impl Samples {
+    /// A hash of the timestamp decides: commits share no counter, and a periodic workload cannot align with the choice.
+    pub(crate) fn note(&self, ts: Ts, keys: &[Key]) {
+        const ODD: u64 = 0x9E37_79B9_7F4A_7C15;
+        let mixed = ts.0.wrapping_mul(ODD);
+        if (mixed ^ (mixed >> 32)).wrapping_mul(ODD) > u64::MAX / ONE_IN {
+            return;
+        }
+        let spaced = keys.iter().step_by(keys.len().div_ceil(MAX_KEYS).max(1));
+        let logged = spaced.filter(|key| !storage::key::is_unlogged(key));
+        let sample = logged.map(|key| key[..key.len().min(MAX_KEY_BYTES)].to_vec()).collect();
+        self.push(ts, sample);
+    }
+
+    fn push(&self, ts: Ts, sample: CommitSample) {
+        let mut samples = self.0.lock();
+        if samples.len() == MAX_SAMPLES {
+            samples.pop_front();
+        }
+        samples.push_back((ts, sample));
+    }
+
+    /// The samples that still count, oldest first, and the commits per second that each stands for.
+    fn recent(&self, now: Ts) -> (Vec<CommitSample>, f64) {
+        let age = |ts: &Ts| now.millis().saturating_sub(ts.millis());
+        let samples = self.0.lock();
+        let millis = match samples.front() {
+            Some((oldest, _)) if samples.len() == MAX_SAMPLES => age(oldest).clamp(1, WINDOW_MILLIS),
+            _ => WINDOW_MILLIS,
+        };
+        let recent = samples.iter().filter(|(ts, _)| age(ts) <= WINDOW_MILLIS);
+        (recent.map(|(_, sample)| sample.clone()).collect(), (ONE_IN * 1000) as f64 / millis as f64)
+    }
+}
+
+impl TxnDb {
+    /// At a gateway: its samples since the last call, which belong to the meta leader's.
+    pub fn take_commit_samples(&self) -> Vec<(Ts, CommitSample)> {
+        self.samples.0.lock().drain(..).collect()
+    }
+
+    /// At the meta leader: a sample from a gateway.
+    pub fn add_commit_sample(&self, ts: Ts, sample: CommitSample) {
+        self.samples.push(ts, sample);
+    }
+
+    /// A sample of the commits of the last minute, oldest first. Large transactions are not among them.
+    pub fn commit_samples(&self) -> Vec<CommitSample> {
+        self.samples.recent(self.backend.clock()).0
+    }
+
+    /// The commits per second that write to each range, as the samples estimate them. Idle ranges are missing.
+    pub fn range_loads(&self) -> BTreeMap<RangeId, f64> {
+        let ((samples, rate), mut loads) = (self.samples.recent(self.backend.clock()), BTreeMap::new());
+        for sample in samples {
+            let written: BTreeSet<RangeId> =
+                sample.iter().filter_map(|key| Some(self.ranges().find(key)?.range)).collect();
+            written.into_iter().for_each(|range| *loads.entry(range).or_default() += rate);
+        }
+        loads
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn samples_estimate_the_rate_stay_bounded_and_expire() {
+        let keys: Vec<Key> = (0..1000).map(|n: u32| Key::from(n.to_be_bytes().repeat(50))).collect();
+        for per_second in [200, 1000] {
+            let (samples, end) = (Samples::default(), 100_000);
+            (0..end)
+                .step_by(1000 / per_second)
+                .for_each(|millis| samples.note(Ts::from_millis(millis), &keys));
+            let (recent, rate) = samples.recent(Ts::from_millis(end));
+            let estimate = recent.len() as f64 * rate / per_second as f64;
+            assert!((0.8..1.2).contains(&estimate), "{estimate}");
+            assert!(recent.len() <= MAX_SAMPLES && recent[0].len() <= MAX_KEYS);
+            assert_eq!(recent[0][0].len(), MAX_KEY_BYTES);
+            assert!(samples.recent(Ts::from_millis(end + WINDOW_MILLIS)).0.is_empty());
+        }
+    }
+}
