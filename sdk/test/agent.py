@@ -32,7 +32,7 @@ import threading
 from concurrent.futures import Future
 from typing import Any
 
-from cluster import PATIENCE
+from cluster import TIMEOUT
 
 Response = dict[str, Any]
 
@@ -54,7 +54,7 @@ class Agent:
         return future
 
     def call(self, op: str, **fields: object) -> Response:
-        return self.send(op, **fields).result(2 * PATIENCE)
+        return self.send(op, **fields).result(2 * TIMEOUT)
 
     def result(self, op: str, **fields: object) -> Any:
         response = self.call(op, **fields)
@@ -65,11 +65,11 @@ class Agent:
         self.result("open", url=url, discover=discover, node_timeout_ms=node_timeout_ms)
 
     def begin(self, *steps: object, **options: object) -> Future[Response]:
-        defaults = {"isolation": "serializable", "read_only": False, "resolve": True, "timeout_ms": PATIENCE * 1000}
+        defaults = {"isolation": "serializable", "read_only": False, "resolve": True, "timeout_ms": TIMEOUT * 1000}
         return self.send("transaction", steps=steps, **defaults | options)
 
     def transaction(self, *steps: object, **options: object) -> Response:
-        return self.begin(*steps, **options).result(2 * PATIENCE)
+        return self.begin(*steps, **options).result(2 * TIMEOUT)
 
     def close(self) -> None:
         self._process.kill()

@@ -18,14 +18,14 @@ import psycopg
 T = TypeVar("T")
 
 PASSWORD = "correct-horse-battery"
-PATIENCE = 120
+TIMEOUT = 120
 """Seconds after which something counts as hung. No test asserts a duration."""
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def eventually(what: str, check: Callable[[], T | None]) -> T:
     """Polls until `check` returns a true value."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + TIMEOUT
     while not (result := check()):
         if time.monotonic() > deadline:
             raise TimeoutError(f"waited in vain for {what}")
@@ -73,7 +73,7 @@ class Node:
 
     def get(self, path: str) -> str | None:
         try:
-            with HTTP.open(f"http://127.0.0.1:{self.http_port}{path}", timeout=PATIENCE) as response:
+            with HTTP.open(f"http://127.0.0.1:{self.http_port}{path}", timeout=TIMEOUT) as response:
                 return str(response.read().decode())
         except OSError:
             return None
@@ -142,4 +142,4 @@ class Cluster:
 
     def command(self, *args: str) -> None:
         command = [str(self.binary), *args, "--data-dir", str(self.nodes[0].directory)]
-        subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=PATIENCE)
+        subprocess.run(command, check=True, stdout=subprocess.DEVNULL, timeout=TIMEOUT)

@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from typing import Any
 
 from agent import Agent, Response
-from cluster import PASSWORD, PATIENCE, Cluster, Node, eventually, reserve_port
+from cluster import PASSWORD, TIMEOUT, Cluster, Node, eventually, reserve_port
 from proxy import Cut, Proxy
 
 ACCOUNTS, WORKERS = 100, 16
@@ -141,7 +141,7 @@ def paused_leader(cx: Context) -> None:
     try:
         responses = [cx.agent.begin(note(transfer)) for transfer in range(2, 10)]
         for response in responses:
-            succeeds(response.result(2 * PATIENCE))
+            succeeds(response.result(2 * TIMEOUT))
     finally:
         leader.process.send_signal(signal.SIGCONT)
     expect(cx.ledger(), list(range(1, 10)))
@@ -208,7 +208,7 @@ def cuts(cx: Context) -> None:
                 while not (pending.done() or cx.cluster.value(waiting)):
                     time.sleep(0.02)
                 proxy.release.set()
-            response = pending.result(2 * PATIENCE)
+            response = pending.result(2 * TIMEOUT)
             expect((succeeds(response), proxy.next_cut), (str(transfer), None))
             assert cut is not Cut.BEFORE or response["retries"] > 0, response
         expect(cx.ledger(), [0, 1, 2])
@@ -268,7 +268,7 @@ def deadline(cx: Context) -> None:
         eventually("the statements", lambda: pending[-1].done() or cluster.value(SLEEPING))
         has_slept = not pending[-1].done()
         for response in pending:
-            fails(response.result(PATIENCE), "deadline")
+            fails(response.result(TIMEOUT), "deadline")
         return has_slept
 
     eventually("a statement within the deadline", reaches_server)
@@ -276,7 +276,7 @@ def deadline(cx: Context) -> None:
     succeeds(agent.transaction(sql("SELECT 'read'"), read_only=True))
     shown = "current_setting('application_name') = 'leaked', current_setting('transaction_read_only')"
     for response in [agent.begin(note(2), sql(f"SELECT concat({shown})")) for _ in range(WORKERS)]:
-        expect(succeeds(response.result(2 * PATIENCE)), "foff")
+        expect(succeeds(response.result(2 * TIMEOUT)), "foff")
     expect(cx.ledger(), [2] * WORKERS)
 
 
@@ -285,7 +285,7 @@ def cancel(cx: Context) -> None:
     pending = cx.agent.begin(note(1), {"cancel": True})
     eventually("the statement", lambda: cx.cluster.value(SLEEPING))
     cx.agent.result("cancel")
-    fails(pending.result(PATIENCE), "canceled")
+    fails(pending.result(TIMEOUT), "canceled")
     eventually("the server to stop the statement", lambda: cx.cluster.value(BUSY) == 0)
     succeeds(cx.agent.transaction(note(2)))
     expect(cx.ledger(), [2])
