@@ -193,6 +193,7 @@ test-cluster: test-failover test-follower
 test-failover:
 	$(BIN)/system-tests failover --binary $(PHANTOMDB) --rounds 2 --stop-seconds 1 --hang-seconds 2 --rate 300
 	$(BIN)/system-tests failover --binary $(PHANTOMDB) --faults manual --rounds 1 --rate 200
+	$(BIN)/system-tests failover --binary $(PHANTOMDB) --faults transfer --rounds 30 --rate 200
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --spread --workloads lists,bank --kills 1
 

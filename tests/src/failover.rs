@@ -3,7 +3,7 @@
 //! 1. [`run`] bootstraps three nodes and sends transfers through all of them ([`crate::load::paced`]), at the rate that
 //!    [`pace`] finds for a share of the machine's CPUs.
 //! 2. [`rounds`] strikes a node, brings it back and waits until the cluster is healthy; [`disk`] makes syncs hang.
-//!    `manual` trusts `/ready` instead, as an operator does.
+//!    `manual` trusts `/ready` instead, as an operator does. `transfers` strikes no node, and moves the leaders of ranges.
 //! 3. [`times`] reads from the acknowledged commits when writes resumed and how long they paused.
 //! 4. At the end [`crate::load::verify`] demands every acknowledged transfer, and balances that fit the ledger.
 //!
@@ -14,7 +14,9 @@ mod manual;
 pub mod pace;
 pub mod rounds;
 pub mod times;
+mod transfers;
 
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use clap::ValueEnum;
@@ -44,19 +46,25 @@ pub enum Fault {
     Follower,
     /// As `roll`, but waiting only for /ready, with a node behind a slow link and an idle transaction.
     Manual,
+    /// As `roll`, from an older binary to this one; the next round goes back.
+    Upgrade,
+    /// The leader of one range moves to another node.
+    Transfer,
 }
 
 impl Fault {
     /// Whether nodes end by SIGTERM.
     pub fn is_planned(self) -> bool {
-        matches!(self, Fault::Roll | Fault::Manual)
+        matches!(self, Fault::Roll | Fault::Manual | Fault::Upgrade)
     }
 }
 
 /// The rounds of one kind of fault.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Plan {
     pub fault: Fault,
+    /// For `upgrade`: the binary that the nodes change to. They begin with the model's.
+    pub newer: PathBuf,
     pub rounds: u32,
     pub clients: usize,
     pub pace: Pace,
@@ -101,7 +109,11 @@ pub fn run(model: &Phantomdb, plan: &Plan) -> Result<Report, String> {
         // The cluster is moved in: a failure kills it, and so frees the clients that wait for a stopped node.
         let mut stage = Stage { cluster, disks, load, plan };
         let (rate, cpu_share) = plan.pace.settle(load, plan.clients);
-        let outages = if plan.fault == Fault::Manual { stage.restart_by_the_manual() } else { stage.play() };
+        let outages = match plan.fault {
+            Fault::Manual => stage.restart_by_the_manual(),
+            Fault::Transfer => stage.transfer_leaders(),
+            _ => stage.play(),
+        };
         load.stop();
         outages.map(|outages| (stage.cluster, rate, cpu_share, outages))
     })?;

@@ -24,6 +24,9 @@ pub(crate) struct Options {
     /// PhantomDB's binary.
     #[arg(long)]
     binary: PathBuf,
+    /// An earlier release's binary, for `upgrade`.
+    #[arg(long)]
+    older: Option<PathBuf>,
     /// The faults, each on a fresh cluster.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "kill,stop,hang,roll,follower")]
     faults: Vec<Fault>,
@@ -89,6 +92,7 @@ fn run(options: &Options, fault: Fault, dir: &Path) -> Result<Report, String> {
     let share = Pace::CpuShare(f64::from(options.cpu_percent) / 100.0);
     let plan = Plan {
         fault,
+        newer: options.binary.clone(),
         rounds: options.rounds.get(),
         clients: options.clients.get(),
         pace: options.rate.map_or(share, |rate| Pace::Rate(rate.get().into())),
@@ -98,8 +102,12 @@ fn run(options: &Options, fault: Fault, dir: &Path) -> Result<Report, String> {
             options.hang_seconds
         }),
     };
-    let arguments = cluster::arguments(&options.start_args, options.spread);
-    failover::run(&cluster::model(&options.binary, dir, &arguments)?, &plan)
+    let arguments = cluster::arguments(&options.start_args, options.spread || fault == Fault::Transfer);
+    let first = match fault {
+        Fault::Upgrade => options.older.as_ref().ok_or("`upgrade` needs --older")?,
+        _ => &options.binary,
+    };
+    failover::run(&cluster::model(first, dir, &arguments)?, &plan)
 }
 
 fn describe(fault: Fault, report: &Report) -> String {
@@ -114,13 +122,16 @@ fn describe(fault: Fault, report: &Report) -> String {
     if matches!(fault, Fault::Kill | Fault::Stop | Fault::Hang) {
         lines.push(format!("first commit begun after the fault   {}", times(|outage| outage.resumed)));
     }
-    lines.push(format!("longest gap while the node is away   {}", times(|outage| outage.gap_away)));
-    lines.push(format!("longest gap while it comes back      {}", times(|outage| outage.gap_back)));
+    if fault != Fault::Transfer {
+        lines.push(format!("longest gap while the node is away   {}", times(|outage| outage.gap_away)));
+        lines.push(format!("longest gap while it comes back      {}", times(|outage| outage.gap_back)));
+    }
     lines.push(format!(
         "longest gap between commits          {}",
         times(|outage| outage.gap_away.max(outage.gap_back))
     ));
-    lines.push(format!("until it has caught up               {}", times(|outage| outage.caught_up)));
+    let until = if fault == Fault::Transfer { "until the range has moved" } else { "until it has caught up" };
+    lines.push(format!("{until:37}{}", times(|outage| outage.caught_up)));
     lines.push(format!(
         "{} connections ended, {} inside of a transaction, {} at its COMMIT",
         seen.lost, seen.interrupted, seen.in_doubt

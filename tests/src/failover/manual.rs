@@ -57,13 +57,13 @@ impl Stage<'_> {
     }
 
     /// Waits for a commit that begins from now on, and returns when it was acknowledged.
-    fn next_commit(&self) -> Result<Instant, String> {
+    pub(super) fn next_commit(&self) -> Result<Instant, String> {
         let now = Instant::now();
         Ok(now + self.wait_resumed(now)?)
     }
 
     /// Returns the session, still open.
-    fn execute(&self, at: usize, statements: &str) -> Result<Wire, String> {
+    pub(super) fn execute(&self, at: usize, statements: &str) -> Result<Wire, String> {
         let failed = |error: WireError| format!("{statements}: {error}");
         let mut wire = Wire::connect(&self.cluster.target(at), STATEMENT_TIMEOUT).map_err(failed)?;
         wire.simple(statements).map_err(failed)?;

@@ -47,16 +47,23 @@ pub(super) struct Stage<'a> {
 impl Stage<'_> {
     /// All rounds.
     pub(super) fn play(&mut self) -> Result<Vec<Outage>, String> {
-        let mut outages = Vec::new();
+        let (mut outages, older) = (Vec::new(), self.cluster.node(0).binary.clone());
         for round in 1..=self.plan.rounds {
             let leader = self.cluster.wait_healthy()?;
             let next = self.cluster.next(leader);
             let victims = match self.plan.fault {
                 Fault::Kill | Fault::Stop | Fault::Hang => vec![leader],
                 Fault::Follower => vec![if round % 2 == 1 { next } else { self.cluster.next(next) }],
-                Fault::Roll | Fault::Manual => self.cluster.nodes().collect(),
+                _ => self.cluster.nodes().collect(),
             };
             for at in victims {
+                if self.plan.fault == Fault::Upgrade {
+                    self.cluster.node(at).binary.clone_from(if round % 2 == 1 {
+                        &self.plan.newer
+                    } else {
+                        &older
+                    });
+                }
                 let outage = self.outage(at);
                 outages.push(outage.map_err(|error| format!("round {round}, node {}: {error}", at + 1))?);
             }
@@ -95,26 +102,26 @@ impl Stage<'_> {
                 self.cluster.kill(at)?;
                 return Ok((struck, None));
             }
-            Fault::Roll | Fault::Manual => return Ok((struck, Some(self.cluster.terminate(at)?))),
             Fault::Stop => self.cluster.server(at)?.signal(libc::SIGSTOP),
             Fault::Hang => self.disks.hang(at)?,
+            _ => return Ok((struck, Some(self.cluster.terminate(at)?))),
         }
         Ok((Instant::now(), None))
     }
 
     fn time_away(&self) -> Duration {
         match self.plan.fault {
-            Fault::Kill | Fault::Roll | Fault::Manual => Duration::ZERO,
             Fault::Follower => FOLLOWER_AWAY,
             Fault::Stop | Fault::Hang => self.plan.hold,
+            _ => Duration::ZERO,
         }
     }
 
     fn bring_back(&mut self, at: usize) -> Result<(), String> {
         match self.plan.fault {
-            Fault::Kill | Fault::Follower | Fault::Roll | Fault::Manual => self.cluster.start(at)?,
             Fault::Stop => self.cluster.server(at)?.signal(libc::SIGCONT),
             Fault::Hang => self.disks.release(at)?,
+            _ => self.cluster.start(at)?,
         }
         Ok(())
     }

@@ -51,6 +51,8 @@ pub struct Seen {
     pub interrupted: u64,
     /// Those of them that ended after COMMIT was sent.
     pub in_doubt: u64,
+    /// Transfers that were sent again over the same connection, after a retryable error.
+    pub retried: u64,
     /// The error of each transfer that failed although its client had reconnected once.
     pub failed: Vec<String>,
     /// Errors that no client should get.
@@ -202,7 +204,10 @@ impl Client<'_> {
                     roll_back(wire)?;
                     break;
                 }
-                Err((_, error)) if classify(&error) == ErrorClass::Retry => roll_back(wire)?,
+                Err((_, error)) if classify(&error) == ErrorClass::Retry => {
+                    self.load.seen().retried += 1;
+                    roll_back(wire)?;
+                }
                 Err(lost) => return Err(lost),
             }
         }
