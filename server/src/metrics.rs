@@ -99,6 +99,12 @@ fn sessions_and_transactions(page: &mut Page, services: &Services) {
     latencies(page, "phantomdb_txn_commit_duration_seconds", help, services.sql.db.commit_latencies());
     let help = "Transactions that committed changes in more than one range";
     page.counter("phantomdb_txn_range_spanning_commits", help, total.range_spanning_commits);
+    let help = "Commits that this gateway has sent to the meta leader";
+    page.counter("phantomdb_txn_forwarded_commits", help, total.forwarded_commits);
+    let help = "Requests that statements have sent to another node for locks, rows or a snapshot";
+    page.counter("phantomdb_txn_remote_requests", help, total.remote_requests);
+    let help = "Times that this meta leader has delegated a range or taken one back";
+    page.counter("phantomdb_range_leader_transfers", help, total.leader_transfers);
     page.counter("phantomdb_txn_aborts", "Transactions with changes that were rolled back", total.aborts);
     page.counter(
         "phantomdb_txn_conflicts",

@@ -331,7 +331,7 @@ impl TxnDb {
             return Ok(false);
         }
         let index = key::index_prefix(key);
-        let span = Span { lo: index.to_vec(), hi: key::prefix_end(index) };
+        let span = key::span_of_prefix(index);
         let mut iter = self.backend.snapshot().iter(Space::Data, &span, ReadMode::CacheOnly)?;
         let end = match iter.seek_lt(&span.hi) {
             Ok(true) => mvcc::split(iter.key())?.0,

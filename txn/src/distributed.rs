@@ -5,8 +5,8 @@
 //! 1. The gateway has joined for an epoch (`gateway`), which the meta leader renews and ends (`epoch`). The meta leader may have
 //!    made it the leader of some ranges (`transfer`); `routing` knows of which.
 //! 2. A statement gets a snapshot, and reads this node's replica. For a range that is led elsewhere, its leader first closes
-//!    the timestamp (`reads`, `closed`).
-//! 3. A row lock is taken here, at the meta leader, and at the range's leader (`locks`, `unlock`). The meta leader collects all
+//!    the timestamp (`reads`, `closed`), unless the index is at rest (`read_lease`).
+//! 3. A row lock is taken here, at the meta leader, and at the range's leader (`locks`, `lock_batch`, `unlock`). The meta leader collects all
 //!    waits (`lock_report`) and finds the cycles that no node sees alone (`deadlock`).
 //! 4. A commit within one range that is led here asks only for its timestamp. Any other one goes to the meta leader (`commit`,
 //!    `export`), which coordinates two phases: it has the keys latched at their leaders (`latches`), and then proposes the
@@ -26,11 +26,13 @@ mod export;
 mod gateway;
 pub(crate) mod large;
 pub(crate) mod latches;
+pub(crate) mod lock_batch;
 mod lock_report;
 pub(crate) mod locks;
 mod member;
 mod peer;
 mod propose;
+pub(crate) mod read_lease;
 pub(crate) mod reads;
 mod routing;
 mod service;
@@ -66,6 +68,7 @@ pub(crate) struct Peers {
     role: Role,
     routing: Routing,
     closed: closed::ClosedIndexes,
+    read_leases: read_lease::ReadLeases,
     waiters: deadlock::Waiters,
     moves: transfer::Moves,
 }
@@ -77,7 +80,7 @@ impl Peers {
             Role::Alone | Role::MetaLeader(_) => Lead::Here,
         });
         let (closed, waiters, moves) = Default::default();
-        Arc::new(Peers { role, routing, closed, waiters, moves })
+        Arc::new(Peers { role, routing, closed, waiters, moves, read_leases: Default::default() })
     }
 
     /// Whether sessions run on more than one node.

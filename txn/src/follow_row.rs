@@ -40,8 +40,7 @@ impl Transaction {
         if db.needs_refresh() {
             // The chain may lead through any range of the index.
             db.refresh().await?;
-            db.close_span(&Span { lo: prefix.to_vec(), hi: key::prefix_end(prefix) }, db.snapshot_ts(), None)
-                .await?;
+            db.close_span(&key::span_of_prefix(prefix), db.snapshot_ts(), None).await?;
         }
         let key = key.clone();
         off_thread(move || follow(&db, key, since)).await

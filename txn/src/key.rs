@@ -93,6 +93,11 @@ pub(crate) fn index_prefix(key: &[u8]) -> &[u8] {
     }
 }
 
+/// All keys that begin with `prefix`.
+pub(crate) fn span_of_prefix(prefix: &[u8]) -> Span {
+    Span { lo: prefix.to_vec(), hi: prefix_end(prefix) }
+}
+
 /// The smallest key above every key that begins with `prefix`; empty when there is none.
 pub(crate) fn prefix_end(prefix: &[u8]) -> Vec<u8> {
     let keep = prefix.iter().rposition(|&b| b != 0xFF).map_or(0, |at| at + 1);

@@ -96,5 +96,5 @@ pub use samples::CommitSample;
 pub use scan::Scan;
 pub use session::{Holders, LockScope, LockSession};
 pub use storage::engine::{Direction, Span};
-pub use transaction::{Latest, LatestSource, Locked, SavepointId, Statement, Transaction};
+pub use transaction::{Latest, LatestSource, Locked, MAX_PREFETCH, SavepointId, Statement, Transaction};
 pub use view::{ReadView, Writer};

@@ -45,8 +45,8 @@ counters! {
     range_spanning_commits,
     /// Commits that a gateway has sent to the meta leader.
     forwarded_commits,
-    /// Lock requests sent to another node.
-    remote_locks,
+    /// Requests to another node for locks, rows or a snapshot.
+    remote_requests,
     /// Ranges whose leadership has gone to a gateway or come back.
     leader_transfers,
     /// Commits of temporary tables alone, which no log holds.

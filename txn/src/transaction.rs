@@ -1,14 +1,16 @@
 //! The handle that sql holds: reads, buffered writes, savepoints, the end. `locks` takes and gives back those of
 //! rows and tables, `required` keeps what has to hold at the commit, `spilled_locks` says what of them a spill takes along; `snapshot`: reading at another one than now;
-//! `tag`: what its versions are marked with.
+//! `tag`: what its versions are marked with; `prefetch`: locks of other nodes' rows, in batches.
 
 mod locks;
+mod prefetch;
 mod required;
 mod snapshot;
 mod spilled_locks;
 mod tag;
 
 pub use locks::Locked;
+pub use prefetch::MAX_PREFETCH;
 pub(crate) use required::{MayChange, Require, RequiredSpan};
 pub(crate) use spilled_locks::Hold;
 
@@ -84,6 +86,7 @@ pub struct Transaction {
     pub(crate) options: TxnOptions,
     pub(crate) buffer: Arc<RwLock<Buffer>>,
     pub(crate) locks: Vec<HeldLock>,
+    prefetch: Option<Box<prefetch::Prefetch>>,
     /// Required reads beside the locks: they survive a rollback to a savepoint, since the client has seen what they represent.
     pub(crate) required: Vec<(Key, Require)>,
     pub(crate) required_spans: Vec<RequiredSpan>,
@@ -129,6 +132,7 @@ impl Transaction {
             options,
             buffer: Arc::default(),
             locks: Vec::new(),
+            prefetch: None,
             required: Vec::new(),
             required_spans: Vec::new(),
             large: Arc::default(),
@@ -174,6 +178,7 @@ impl Transaction {
     /// Begins a statement: READ COMMITTED takes a new snapshot, the levels above their only one at the
     /// first call. Writes of earlier statements become visible to `view`.
     pub fn start_statement(&mut self) -> Ts {
+        self.end_prefetch();
         let limit = self.freeze();
         let ts = match (&self.statement, self.options.isolation) {
             (Some(statement), level) if level.keeps_snapshot() && !self.injected(Bug::SnapshotMoves) => {
@@ -290,8 +295,16 @@ impl Transaction {
         if let Some(own) = self.written(key).await? {
             return Ok(own);
         }
-        let newest = self.db.read_newest(key).await?;
+        let newest = match self.prefetched(key) {
+            Some(newest) => newest.clone(),
+            None => self.db.read_newest(key).await?,
+        };
         Ok(Latest { row: newest.row, source: LatestSource::Committed(newest.ts) })
+    }
+
+    /// The newest committed row of a key as far as this node knows, which takes no message.
+    pub async fn guess_committed(&self, key: &[u8]) -> Result<Option<Bytes>> {
+        Ok(self.db.guess_newest(key).await?.row)
     }
 
     /// The newest state of a key if the transaction wrote it.
@@ -380,6 +393,7 @@ impl Transaction {
 
     /// As `commit`. The locks are released when the transaction is dropped, which is all that is left to do with it.
     pub async fn commit_before_unlock(&mut self) -> Result<Commit> {
+        self.end_prefetch();
         let had_writes = self.has_writes();
         let begin = had_writes.then(Instant::now);
         let outcome = commit::commit(self).await;
@@ -442,6 +456,7 @@ impl Transaction {
     pub async fn spill_if_needed(&mut self) -> Result<()> {
         let held = self.buffered_bytes() + self.required.len() * REQUIRED_BYTES;
         if self.memory.set(held) | self.has_many_locks() {
+            self.end_prefetch();
             spill::spill(self).await?;
             self.memory.set(0);
             self.note_locks();

@@ -73,6 +73,7 @@ pub(crate) async fn admit(db: &TxnDb, keys: &[Key]) -> Result<Admission> {
             }
         }
     }
+    super::read_lease::recall_for_keys(db, keys).await;
     if participants.is_empty() {
         return Ok(Admission::Latched(RemoteLatches::default()));
     }

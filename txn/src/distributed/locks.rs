@@ -103,7 +103,7 @@ pub(super) async fn serve(db: &Arc<TxnDb>, lock: Lock) -> Result<Locked> {
     Ok(Locked { is_granted: true, newest: newest.map(wire::put_version) })
 }
 
-impl Request<'_> {
+impl<'r> Request<'r> {
     async fn acquire(self) -> Result<Option<Grant>> {
         loop {
             let outcome = match LockObject::of_key(self.key) {
@@ -127,12 +127,8 @@ impl Request<'_> {
         self.owner.epoch() == self.db.peers.epoch()
     }
 
-    /// Whether another node's request for a row has no business here: the sender has to look again who leads.
     fn is_misrouted(self) -> bool {
-        let is_row = LockObject::of_key(self.key).is_none();
-        let is_elsewhere =
-            |peer: &super::Peer| self.db.peers.is_gateway() || peer.epoch == self.owner.epoch();
-        is_row && !self.is_own() && self.db.lead_of(self.key).peer().is_some_and(is_elsewhere)
+        is_misrouted(self.db, self.owner, self.key)
     }
 
     async fn lock_row(self) -> Result<Option<Grant>> {
@@ -140,7 +136,7 @@ impl Request<'_> {
         if self.is_misrouted() {
             return Err(Error::NotLeader);
         }
-        let undo = Undo::new(self);
+        let undo = self.undo();
         let outcome = {
             let (attempt, changed) = (self.follow_route(), routing.changed_since(generation));
             pin_mut!(attempt, changed);
@@ -175,7 +171,7 @@ impl Request<'_> {
         if scope == Scope::Local || self.is_own() && before.contains(self.modes) {
             return Ok(self.here().await?.map(|before| Grant { before, newest: None }));
         }
-        let undo = Undo::new(self);
+        let undo = self.undo();
         if let Some(meta_leader) = self.db.peers.meta_leader().filter(|_| self.is_own())
             && !meta_leader.call::<Locked>(self.message()).await?.is_granted
         {
@@ -212,6 +208,12 @@ impl Request<'_> {
         Ok(is_granted)
     }
 
+    fn undo(self) -> Undo<'r> {
+        let mut undo = Undo::new(self.db, self.owner, self.modes);
+        undo.add(self.key, self.db.participant.locks.held(self.owner, self.key));
+        undo
+    }
+
     async fn here(self) -> Result<Option<Modes>> {
         self.db.acquire_here(self.owner, self.key, self.modes, self.wait).await
     }
@@ -222,36 +224,60 @@ impl Request<'_> {
             WaitPolicy::NoWait => proto::Wait::Fail,
             WaitPolicy::Skip => proto::Wait::Skip,
         };
-        self.db.participant.metrics.remote_locks.add(1);
+        self.db.participant.metrics.remote_requests.add(1);
         Kind::Lock(Lock { hold: Some(hold(self.db, self.owner, self.key, self.modes)), wait: wait.into() })
     }
 }
 
+/// Whether another node's request for a row has no business here: the sender has to look again who leads.
+pub(super) fn is_misrouted(db: &TxnDb, owner: TxnId, key: &[u8]) -> bool {
+    let is_elsewhere = |peer: &super::Peer| db.peers.is_gateway() || peer.epoch == owner.epoch();
+    owner.epoch() != db.peers.epoch()
+        && LockObject::of_key(key).is_none()
+        && db.lead_of(key).peer().is_some_and(is_elsewhere)
+}
+
 /// Takes an attempt back on all nodes, wherever it has stopped.
-struct Undo<'r> {
-    request: Request<'r>,
-    /// `None`: the attempt is kept.
-    before: Option<Modes>,
+pub(super) struct Undo<'r> {
+    db: &'r TxnDb,
+    owner: TxnId,
+    modes: Modes,
+    /// Each with what the owner held of it before.
+    keys: Vec<(&'r Key, Modes)>,
 }
 
 impl<'r> Undo<'r> {
-    fn new(request: Request<'r>) -> Undo<'r> {
-        Undo { request, before: Some(request.db.participant.locks.held(request.owner, request.key)) }
+    pub(super) fn new(db: &'r TxnDb, owner: TxnId, modes: Modes) -> Undo<'r> {
+        Undo { db, owner, modes, keys: vec![] }
+    }
+
+    pub(super) fn add(&mut self, key: &'r Key, before: Modes) {
+        self.keys.push((key, before));
     }
 
     fn keep(mut self) {
-        self.before = None;
+        self.keys.clear();
+    }
+
+    /// Keeps the locks of some keys, by their positions.
+    pub(super) fn keep_where(mut self, is_kept: impl Fn(usize) -> bool) {
+        let mut positions = 0..;
+        self.keys.retain(|_| !positions.next().is_some_and(&is_kept));
     }
 }
 
 impl Drop for Undo<'_> {
     fn drop(&mut self) {
-        let Some(before) = self.before else { return };
-        let Request { db, owner, key, modes, .. } = self.request;
-        // If the range has left, no unlock will come this way for what the owner held before.
-        let has_left = self.request.is_misrouted() && !matches!(db.lead_of(key), Lead::Arriving(_));
-        let kept = if has_left { Modes::NONE } else { before };
-        unlock::take_back(db, owner, key, kept, modes);
+        let Undo { db, owner, modes, .. } = *self;
+        for (key, kept) in &mut self.keys {
+            // If the range has left, no unlock will come this way for what the owner held before.
+            if is_misrouted(db, owner, key) && !matches!(db.lead_of(key), Lead::Arriving(_)) {
+                *kept = Modes::NONE;
+            }
+        }
+        if !self.keys.is_empty() {
+            unlock::release(db, owner, self.keys.drain(..), modes, None);
+        }
     }
 }
 
@@ -261,7 +287,7 @@ pub(super) fn hold(db: &TxnDb, owner: TxnId, key: &[u8], modes: Modes) -> Hold {
 }
 
 /// Also learns the number of the owner's session.
-fn read_hold(db: &TxnDb, hold: &Hold) -> (TxnId, Key, Modes) {
+pub(super) fn read_hold(db: &TxnDb, hold: &Hold) -> (TxnId, Key, Modes) {
     let owner = TxnId(hold.owner);
     if let Some(number) = hold.session.filter(|_| db.participant.locks.number_of(owner).is_none()) {
         db.participant.locks.enter_session(owner, number);

@@ -25,6 +25,7 @@ use storage::engine::{RangeId, Span};
 use super::closed::ALL_INDEXES;
 use super::epoch::{Epoch, safe_points};
 use super::peer::Peer;
+use super::read_lease::{self, Recalls};
 use super::wire;
 use crate::injected::Bug;
 use crate::key::{self, Coverage};
@@ -43,10 +44,15 @@ impl TxnDb {
         if self.needs_refresh() { Box::pin(self.fetch_snapshot(&[])).await } else { Ok(()) }
     }
 
-    /// As `refresh`, for a statement that reads nothing but these spans. It sends no message if they are led here.
+    /// As `refresh`, for a statement that reads nothing but these spans. It sends no message if they are all fresh.
     pub async fn refresh_for(&self, spans: &[Span]) -> Result<()> {
-        let is_local = spans.iter().all(|span| self.leads(span));
-        if is_local { Ok(()) } else { Box::pin(self.fetch_snapshot(spans)).await }
+        let is_fresh = spans.iter().all(|span| self.is_fresh(span));
+        if is_fresh { Ok(()) } else { Box::pin(self.fetch_snapshot(spans)).await }
+    }
+
+    /// Whether snapshots from now on see every acknowledged commit of a span, without a `refresh`.
+    pub fn is_fresh(&self, span: &Span) -> bool {
+        self.leads(span) || self.peers.read_leases.holds(index_of(span).0)
     }
 
     /// Raises this node's snapshot to a timestamp that the oracle has issued.
@@ -59,10 +65,13 @@ impl TxnDb {
             _ if self.participant.injected.has(Bug::StaleSnapshots) => return Ok(()),
             None => self.backend.next_ts()?,
             Some(meta_leader) => {
-                let close = spans.iter().filter(|span| !self.leads(span)).map(wire::put_span).collect();
+                let close = spans.iter().filter(|span| !self.is_fresh(span)).map(wire::put_span).collect();
+                let asked_at = self.peers.read_leases.recalls();
+                self.participant.metrics.remote_requests.add(1);
                 let request = Kind::Timestamp(Timestamp { is_for_commit: false, close });
                 let closed: Closed = meta_leader.call(request).await?;
                 self.admit(&closed.indexes, Ts(closed.ts)).await?;
+                self.hold_leases(&closed.indexes, Ts(closed.ts), asked_at);
                 Ts(closed.ts)
             }
         };
@@ -109,13 +118,16 @@ impl TxnDb {
     fn has_closed(&self, prefix: &[u8], range: &Descriptor, ts: Ts) -> bool {
         self.peers.routing.table().of_range(range.range).is_here()
             || self.peers.closed.covers(prefix, range, ts)
+            || self.peers.read_leases.holds(prefix)
             || self.participant.injected.has(Bug::RemoteRangesUnclosed)
     }
 
     /// Has the leaders of a span close `ts`. If one of them has just changed, the span is still open afterwards.
     pub(crate) async fn close_remote(&self, span: &Span, ts: Ts) -> Result<()> {
+        let asked_at = self.peers.read_leases.recalls();
         let indexes = close_elsewhere(self, self.peers.epoch(), std::slice::from_ref(span), ts).await;
         self.admit(&indexes, ts).await?;
+        self.hold_leases(&indexes, ts, asked_at);
         if self.is_complete(span, ts) { Ok(()) } else { self.await_leader().await }
     }
 
@@ -142,6 +154,16 @@ impl TxnDb {
         Ok(())
     }
 
+    /// The indexes have been admitted.
+    fn hold_leases(&self, indexes: &[ClosedIndex], ts: Ts, asked_at: Recalls) {
+        // A range that has just split off may be missing from the answer.
+        let is_whole = |index: &ClosedIndex| self.is_complete(&key::span_of_prefix(&index.prefix), ts);
+        for index in indexes.iter().filter(|index| index.is_leased && is_whole(index)) {
+            self.observe(Ts(index.last_change));
+            self.peers.read_leases.hold(&index.prefix, asked_at);
+        }
+    }
+
     pub(super) async fn reach(&self, applied_indexes: AppliedIndexes) -> Result<()> {
         while !applied_indexes.is_empty()
             && self.peers.member()?.reach(applied_indexes.clone()).await.is_err()
@@ -154,6 +176,7 @@ impl TxnDb {
     /// The newest version of a key, from its leader. `None`: look again who that is.
     pub(crate) async fn read_remote(&self, key: &[u8]) -> Result<Option<Newest>> {
         let Some(peer) = self.lead_of(key).peer().cloned() else { return Ok(None) };
+        self.participant.metrics.remote_requests.add(1);
         match peer.call(Kind::Read(Read { key: wire::bytes(key) })).await {
             Ok(version) => Ok(Some(self.observed(version))),
             Err(error) if error.asks_again() => self.await_leader().await.map(|()| None),
@@ -192,7 +215,7 @@ fn index_of(span: &Span) -> (&[u8], Span) {
         Coverage::Index(_) => key::index_prefix(&span.lo),
         Coverage::All => ALL_INDEXES,
     };
-    (prefix, Span { lo: prefix.to_vec(), hi: key::prefix_end(prefix) })
+    (prefix, key::span_of_prefix(prefix))
 }
 
 pub(super) async fn timestamp(db: &Arc<TxnDb>, from: &Epoch, request: Timestamp) -> Result<Closed> {
@@ -230,7 +253,8 @@ async fn close_all(db: &TxnDb, from: u32, spans: &[Span], ts: Ts) -> Result<Vec<
     let here = async {
         let mut indexes = vec![];
         for span in spans.iter().filter(|span| !led_here(db, span).is_empty()) {
-            indexes.push(close_here(db, span, ts).await?);
+            let is_leased = !db.peers.is_gateway() && read_lease::grant(db, span, ts);
+            indexes.push(ClosedIndex { is_leased, ..close_here(db, span, ts).await? });
         }
         Ok::<_, Error>(indexes)
     };
@@ -251,6 +275,7 @@ async fn close_elsewhere(db: &TxnDb, but: u32, spans: &[Span], ts: Ts) -> Vec<Cl
         }
     }
     leaders.remove(&but);
+    db.participant.metrics.remote_requests.add(leaders.len() as u64);
     let ask = |(peer, spans): (Peer, _)| peer.call::<Closed>(Kind::Close(Close { ts: ts.0, spans }));
     let answers = futures::future::join_all(leaders.into_values().map(ask)).await;
     answers.into_iter().flatten().flat_map(|closed| closed.indexes).collect()
@@ -281,7 +306,7 @@ fn try_close_here(db: &TxnDb, span: &Span, ts: Ts) -> Option<ClosedIndex> {
     }
     let ranges = led_here(db, &index).iter().filter_map(|range| db.applied(range)).collect();
     let last_change = db.participant.changes.newest(coverage).0;
-    Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges })
+    Some(ClosedIndex { prefix: wire::bytes(prefix), last_change, ranges, is_leased: false })
 }
 
 /// Other nodes see the rows of a large transaction only when they lie in their ranges.

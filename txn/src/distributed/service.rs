@@ -12,7 +12,9 @@ use prost::Message;
 use super::epoch::Epoch;
 use super::latches::HeldLatches;
 use super::wire::{decode, malformed};
-use super::{commit, deadlock, epoch, large, lock_report, locks, propose, reads, transfer, unlock};
+use super::{
+    commit, deadlock, epoch, large, lock_batch, lock_report, locks, propose, reads, transfer, unlock,
+};
 use crate::{Error, Result, TxnDb};
 
 /// The meta leader's end of one channel.
@@ -82,6 +84,7 @@ async fn at_gateway(end: &GatewayEnd, kind: Kind) -> Result<Bytes> {
         Kind::Stamp(stamp) => at_once(|| latches.stamp(stamp)),
         Kind::Unlatch(unlatch) => at_once(|| latches.unlatch(unlatch)),
         Kind::EndEpoch(ended) => at_once(|| db.participant.locks.end_epoch(ended.epoch)),
+        Kind::RecallLeases(recall) => at_once(|| db.peers.read_leases.give_back(&recall)),
         Kind::BreakWait(wait) => at_once(|| deadlock::break_wait(db, wait)),
         other => anywhere(db, 0, other).await,
     }
@@ -94,6 +97,7 @@ async fn anywhere(db: &Arc<TxnDb>, from: u32, kind: Kind) -> Result<Bytes> {
         Kind::Read(read) => Box::pin(reads::read(db, read)).await.map(encode),
         Kind::Propose(request) => propose::serve(db, request).await.map(encode),
         Kind::Lock(lock) => Box::pin(locks::serve(db, lock)).await.map(encode),
+        Kind::LockBatch(batch) => Box::pin(lock_batch::serve(db, batch)).await.map(encode),
         Kind::Unlock(request) => {
             unlock::serve(db, request).await;
             Ok(Bytes::new())

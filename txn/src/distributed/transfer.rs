@@ -160,7 +160,10 @@ async fn recall_where(
 /// The range is claimed, and led here.
 async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     let (node, peer) = (db.peers.leader_node()?, &to.peer);
+    // A range that has just been split off may not have elected this node yet.
+    node.reclaim(range).await.map_err(loop_error)?;
     drain(db, range).await;
+    super::read_lease::recall_for_range(db, range).await;
     let accepted = db.peers.routing.change(|table| {
         table.leads.insert(range, Lead::At(peer.clone()));
         // The gateway has the locks of its own sessions, and will not report their end.

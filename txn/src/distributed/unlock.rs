@@ -42,11 +42,6 @@ pub(crate) fn release<'k>(
     });
 }
 
-/// Undoes a request for `attempted` that has failed or was cancelled.
-pub(super) fn take_back(db: &TxnDb, owner: TxnId, key: &Key, kept: Modes, attempted: Modes) {
-    release(db, owner, [(key, kept)].into_iter(), attempted, None);
-}
-
 pub(super) async fn serve(db: &TxnDb, unlock: Unlock) {
     let keys: Vec<_> =
         unlock.keys.iter().map(|kept| (wire::key(&kept.key), wire::modes(kept.modes))).collect();

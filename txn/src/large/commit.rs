@@ -22,6 +22,7 @@ use super::{Large, record, resolve, spill, spill_area};
 use crate::buffer::{Expect, Write};
 use crate::commit::{check_required, check_write, validate_reads};
 use crate::db::off_thread;
+use crate::distributed::read_lease;
 use crate::gc::CoveredKeys;
 use crate::injected::Bug;
 use crate::key;
@@ -43,6 +44,7 @@ pub(crate) async fn commit(txn: &mut Transaction) -> Result<Ts> {
     let snapshot = txn.options.isolation.keeps_snapshot().then(|| txn.statement_ts());
     let (validated, checked) = (db.clone(), large.clone());
     let covered = off_thread(move || validate(&validated, &checked, snapshot)).await?;
+    read_lease::recall_all(&db).await;
     db.keep_time().await;
     let ts = stamp(&db, &large)?;
     let required = txn.take_required();

@@ -24,6 +24,12 @@ pub(crate) struct HeldLock {
     _exclusion: Option<Exclusion>,
 }
 
+impl HeldLock {
+    pub(super) fn of_row(key: &Key, before: Modes) -> HeldLock {
+        HeldLock { key: key.clone(), require: None, before, _exclusion: None }
+    }
+}
+
 /// The result of `Transaction::lock` for one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Locked {
@@ -50,9 +56,15 @@ impl Transaction {
     pub async fn lock(&mut self, keys: &[Key], mode: LockMode, wait: WaitPolicy) -> Result<Vec<Locked>> {
         self.spill_if_needed().await?;
         let mut results = Vec::with_capacity(keys.len());
-        for key in keys {
+        for (at, key) in keys.iter().enumerate() {
+            if let Some(window) =
+                self.prefetch_window(key).filter(|_| wait != WaitPolicy::Skip && keys.len() > 1)
+            {
+                self.prefetch_locks(keys[at..].iter().take(window).cloned().collect(), &[mode]).await?;
+            }
             results.push(self.lock_one(key, mode, wait).await?);
         }
+        self.end_prefetch();
         Ok(results)
     }
 
@@ -79,6 +91,14 @@ impl Transaction {
         }
     }
 
+    /// Locks a key that is about to be inserted or deleted, and returns its newest committed row, which counts at any
+    /// isolation level.
+    pub async fn lock_unique(&mut self, key: &Key, timeout: Option<Duration>) -> Result<Option<Bytes>> {
+        self.spill_if_needed().await?;
+        let sent = self.hold(key, LockMode::Update, WaitPolicy::Wait { timeout }).await?.flatten();
+        Ok(self.require_newest(key, LockMode::Update, sent).await?.row)
+    }
+
     /// Waits for transactions that are inserting or deleting a key, and returns its newest row, own writes included.
     /// A key without a row stays locked, for an insert. A key with a row does not.
     pub async fn lock_if_absent(&mut self, key: &Key, timeout: Option<Duration>) -> Result<Option<Bytes>> {
@@ -87,7 +107,14 @@ impl Transaction {
         let own = self.written(key).await?.map(|own| own.row);
         let mut row = match &own {
             Some(row) => row.clone(),
-            None => self.db.guess_newest(key).await?.row,
+            None => match self.prefetched(key).map(|newest| newest.row.clone()) {
+                Some(Some(row)) => {
+                    self.reach_prefetched(key);
+                    return Ok(Some(row));
+                }
+                Some(None) => None,
+                None => self.db.guess_newest(key).await?.row,
+            },
         };
         loop {
             let mode = if row.is_some() { LockMode::KeyShare } else { LockMode::Update };
@@ -113,20 +140,25 @@ impl Transaction {
         }
     }
 
-    /// The newest version of the row that was locked last, which its leader may have `sent` with the lock.
     async fn look_at_locked(&mut self, key: &Key, mode: LockMode, sent: Option<Newest>) -> Result<Locked> {
+        let newest = self.require_newest(key, mode, sent).await?;
+        let changed = newest.ts > self.statement_ts();
+        if changed && self.options.isolation.keeps_snapshot() && !needs_only_row(mode, &newest) {
+            return Err(Error::WriteConflict { key: key.clone() });
+        }
+        Ok(Locked { newest: newest.row, ts: newest.ts, changed_since_snapshot: changed, skipped: false })
+    }
+
+    /// The newest version of the row that was locked last, which its leader may have `sent` with the lock. It has to hold at commit.
+    async fn require_newest(&mut self, key: &Key, mode: LockMode, sent: Option<Newest>) -> Result<Newest> {
         let newest = match sent {
             Some(newest) => newest,
             None => self.db.read_newest(key).await?,
         };
-        let changed = newest.ts > self.statement_ts();
-        let alive = mode == LockMode::KeyShare && newest.row.is_some();
-        let require = if alive { Require::Alive } else { Require::Unchanged(newest.ts) };
+        let require =
+            if needs_only_row(mode, &newest) { Require::Alive } else { Require::Unchanged(newest.ts) };
         self.locks.last_mut().expect("just taken").require = Some(require);
-        if changed && self.options.isolation.keeps_snapshot() && !alive {
-            return Err(Error::WriteConflict { key: key.clone() });
-        }
-        Ok(Locked { newest: newest.row, ts: newest.ts, changed_since_snapshot: changed, skipped: false })
+        Ok(newest)
     }
 
     /// Whether the row that a statement sees may be the transaction's own.
@@ -144,16 +176,27 @@ impl Transaction {
         wait: WaitPolicy,
     ) -> Result<Option<Option<Newest>>> {
         self.gc_pin();
+        if self.has_prefetched()
+            && let Some(sent) = Box::pin(self.claim(key, mode.into())).await?
+        {
+            return Ok(Some(sent));
+        }
         let Some(Grant { before, newest }) = self.db.acquire(self.id, key, mode.into(), wait).await? else {
             return Ok(None);
         };
-        self.locks.push(HeldLock { key: key.clone(), require: None, before, _exclusion: None });
+        self.locks.push(HeldLock::of_row(key, before));
         Ok(Some(newest))
     }
 
     /// Locks a table until the transaction ends or goes back to a savepoint before this call. Under
     /// `WaitPolicy::Skip` the table may be left unlocked.
     pub async fn lock_table(&mut self, table: LockObject, mode: TableMode, wait: WaitPolicy) -> Result<()> {
+        if self.has_prefetched() {
+            if self.try_lock_table(table, mode) {
+                return Ok(());
+            }
+            self.end_prefetch();
+        }
         let key = table.key();
         let exclusion = (mode == TableMode::AccessExclusive).then(|| Exclusion::new(&self.db));
         if let Some(Grant { before, .. }) = self.db.acquire(self.id, &key, mode.into(), wait).await?
@@ -177,6 +220,7 @@ impl Transaction {
 
     /// Releases the locks from the `from`th on, newest first.
     pub(super) fn release_locks(&mut self, from: usize) {
+        self.end_prefetch();
         if self.locks.len() > from {
             let keys = self.locks[from..].iter().rev().map(|held| (&held.key, held.before));
             self.db.release(self.id, keys, self.session.as_deref());
@@ -201,6 +245,11 @@ impl Transaction {
         self.locks.push(HeldLock { key, require, before, _exclusion: exclusion });
         true
     }
+}
+
+/// Whether a lock lets the columns of its row change.
+fn needs_only_row(mode: LockMode, newest: &Newest) -> bool {
+    mode == LockMode::KeyShare && newest.row.is_some()
 }
 
 /// An ACCESS EXCLUSIVE lock, from before it is granted: while there is one, readers lock their tables.

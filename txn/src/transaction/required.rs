@@ -8,8 +8,8 @@ use storage::engine::Span;
 
 use crate::commit::check_span;
 use crate::injected::Bug;
-use crate::key::coverage;
-use crate::{Error, Key, Result, Transaction};
+use crate::key::{coverage, hash};
+use crate::{Error, Key, Result, Transaction, TxnDb};
 
 /// A required read: what must still hold when the transaction commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -62,6 +62,19 @@ pub(super) fn each_key_once<T: Copy>(mut all: Vec<(Key, T)>, and: impl Fn(T, T) 
     all
 }
 
+/// Waits until this node's replica has all acknowledged commits of some keys and spans.
+async fn catch_up(db: &TxnDb, keys: &[Key], spans: &[Span]) -> Result<()> {
+    db.refresh().await?;
+    let now = db.snapshot_ts();
+    for key in keys.iter().filter(|key| !db.leads_key(key)) {
+        db.close_key(hash(key), key, now, None).await?;
+    }
+    for span in spans.iter().filter(|span| !db.leads(span)) {
+        db.close_span(span, now, None).await?;
+    }
+    Ok(())
+}
+
 impl Transaction {
     /// At commit the key must have no version newer than `observed`.
     pub fn require(&mut self, key: Key, observed: Ts) {
@@ -106,6 +119,9 @@ impl Transaction {
         let Some(reads) = &self.reads else { return Ok(()) };
         let (db, since) = (&self.db, self.statement_ts());
         let (keys, spans) = reads.all();
+        if db.needs_refresh() {
+            Box::pin(catch_up(db, &keys, &spans)).await?;
+        }
         for key in keys {
             if !db.is_unchanged(&key, since) && db.guess_newest(&key).await?.ts > since {
                 return Err(Error::ReadConflict { key });
