@@ -13,6 +13,7 @@
 //! | `sessions` | activity, signals and notifications |
 //! | `settings` | ALTER SYSTEM and reloads |
 //! | `statistics` | planner statistics and counters |
+//! | `pending_rows` | new rows under exclusion constraints |
 //! | `prepared` | prepared transactions |
 //! | `backups`, `restore` | backups and their schedules; reading one back |
 //!
@@ -26,6 +27,7 @@ mod gateway;
 mod jobs;
 mod meta_leader;
 mod numbers;
+mod pending_rows;
 mod prepared;
 mod restore;
 mod sessions;

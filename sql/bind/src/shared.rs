@@ -4,7 +4,7 @@
 //!   each is doing.
 //! - `xids`: transaction ids. `exports`: exported snapshots. `prepared`: prepared transactions.
 //! - `sequence`, `counter`: allocators of unique numbers. `jobs`: online schema changes under way.
-//! - `stats`: statistics counters.
+//! - `stats`: statistics counters. `pending_rows`: new rows under exclusion constraints.
 //! - `cluster`: the other nodes; `peers`: those that run sessions. `configured`: this one's configuration.
 //! - `backups`: the backup interface; `backup_values`: conversions for its SQL values.
 //! - `system`: the settings of ALTER SYSTEM. `secret`: the login secret.
@@ -19,6 +19,7 @@ mod exports;
 pub mod jobs;
 pub mod notification;
 pub mod peers;
+pub mod pending_rows;
 mod prepared;
 mod secret;
 mod sequence;

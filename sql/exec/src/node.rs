@@ -2,7 +2,7 @@
 //!
 //! - `bootstrap`: a new directory's objects. `temporary`: what sessions left behind.
 //! - `collector`: garbage collection. `balance`: memory between store and queries. `split`: where ranges split.
-//! - `pending_rows`: new rows under exclusion constraints. `sagas`: signals and counts of sagas.
+//! - `sagas`: signals and counts of sagas.
 //! - `followers`: streams to the nodes that run queries for this one. `columnar`: copies that want work.
 
 mod balance;
@@ -10,7 +10,6 @@ mod bootstrap;
 mod collector;
 mod columnar;
 mod followers;
-mod pending_rows;
 mod sagas;
 mod split;
 mod temporary;
@@ -18,7 +17,6 @@ mod temporary;
 pub use columnar::ColumnarWork;
 pub(crate) use followers::Followers;
 pub use followers::{ClosedSnapshot, FollowerConnection};
-pub(crate) use pending_rows::{PendingRows, Published};
 pub use sagas::{SagaMetrics, Sagas};
 pub use split::{LoadSplit, NoSplit};
 
@@ -29,6 +27,7 @@ use crate::resources::Engine;
 use crate::shared::backups::MaybeBackups;
 use crate::shared::counter::{self, Counter};
 use crate::shared::peers::{MetaLeader, SessionJobs};
+use crate::shared::pending_rows::PendingRows;
 use crate::shared::{
     Cluster, ExportedSnapshots, Jobs, NodeView, Peers, PreparedTransactions, Sequences, StatsCounters,
     SystemSettings, Xids,
@@ -72,7 +71,7 @@ pub struct SqlNode {
     pub sagas: Arc<Sagas>,
     pub system: Arc<SystemSettings>,
     pub functions: Bodies,
-    pub(crate) pending_rows: PendingRows,
+    pub pending_rows: PendingRows,
     pub followers: Followers,
     pub exported: ExportedSnapshots,
     pub xids: Arc<Xids>,

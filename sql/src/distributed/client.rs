@@ -3,13 +3,16 @@
 use super::proto::leader_request::Kind;
 use super::proto::{self, Empty};
 use super::wire::{self, call_leader, notify_leader};
-use super::{Local, catalog, jobs, meta_leader, numbers, prepared, sessions, settings, statistics};
+use super::{
+    Local, catalog, jobs, meta_leader, numbers, pending_rows, prepared, sessions, settings, statistics,
+};
 use crate::catalog::{Change, SequenceDescriptor};
 use crate::node::SqlNode;
 use crate::shared::activity::Activity;
 use crate::shared::backups::ScheduleAction;
 use crate::shared::jobs::Job;
 use crate::shared::peers::{AllNodes, MetaLeader, Pending, SessionJobs, block_on};
+use crate::shared::pending_rows::{PendingAnswer, PendingQuery};
 use crate::shared::stats::{CountersPart, CountersReset};
 use crate::shared::system::Alteration;
 use crate::shared::{
@@ -137,6 +140,16 @@ impl MetaLeader for LeaderClient {
         if let Ok(descriptor) = numbers::put_sequence(sequence) {
             self.notify(Kind::ForgetSequence(descriptor));
         }
+    }
+
+    fn pending_rows(&self, query: &PendingQuery) -> Pending<PendingAnswer> {
+        self.ask(Kind::PendingRows(pending_rows::put_query(query)))
+            .map(|sent| pending_rows::answer(sent?))
+            .boxed()
+    }
+
+    fn withdraw_rows(&self, owner: u32) {
+        self.notify(Kind::WithdrawRows(owner));
     }
 
     fn prepare(&self, info: PreparedInfo, txn: Transaction, xid: Option<RunningXid>) -> Pending<()> {

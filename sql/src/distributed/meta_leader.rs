@@ -4,7 +4,8 @@ use super::client::ClusterClient;
 use super::proto::leader_request::Kind;
 use super::wire::{self, Reply, replied, reply};
 use super::{
-    Local, backups, catalog, jobs, numbers, prepared, proto, restore, sessions, settings, statistics,
+    Local, backups, catalog, jobs, numbers, pending_rows, prepared, proto, restore, sessions, settings,
+    statistics,
 };
 use crate::node::SqlNode;
 use crate::shared::Sessions;
@@ -27,6 +28,7 @@ pub(super) struct GatewayState {
     pub(super) temporary: catalog::TemporarySchemas,
     pub(super) jobs: jobs::AwaitedJobs,
     pub(super) restores: restore::OpenBackups,
+    pending_rows: pending_rows::GatewayRows,
 }
 
 struct LeaderService {
@@ -72,6 +74,11 @@ impl LeaderService {
             Kind::SequenceState(descriptor) => reply(numbers::sequence_state(node, descriptor)),
             Kind::ForgetSequence(sent) => {
                 replied(numbers::sequence(&sent).map(|it| node.sequences.forget(&it)))
+            }
+            Kind::PendingRows(query) => replied(gateway.pending_rows.answer(&node, query)),
+            Kind::WithdrawRows(owner) => {
+                gateway.pending_rows.withdraw(owner);
+                replied(Ok(()))
             }
             Kind::LendXids(count) => replied(node.xids.lend(count, from).map(wire::put_range)),
             Kind::LendPids(_) => replied(Ok(wire::put_range(local.sessions.lend_pids()))),

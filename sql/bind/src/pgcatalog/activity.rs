@@ -8,6 +8,8 @@ use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
 use crate::shared::activity::{Activity, BackendState, Peer};
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result};
+use std::collections::BTreeMap;
+use txn::{LockEntry, LockObject, LockedThing};
 
 /// All sessions that have published their identity, by process id.
 fn sessions(cx: &CatalogCx<'_>) -> Result<Vec<(i32, Activity)>> {
@@ -34,7 +36,21 @@ pub(super) fn cursors(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     Ok(cx.session.objects.cursor_rows(own.map(|(_, own)| (own.query, cx.session.statement_start))))
 }
 
+/// The wait event of each session that waits for a lock.
+fn lock_waits(cx: &CatalogCx<'_>) -> BTreeMap<i32, &'static str> {
+    let event = |entry: LockEntry| {
+        let event = match entry.what {
+            LockedThing::Object(LockObject::Table { .. }, _) => "relation",
+            LockedThing::Object(LockObject::Advisory { .. }, _) => "advisory",
+            LockedThing::Owner(_) => "transactionid",
+        };
+        Some((i32::try_from(entry.session?).ok()?, event))
+    };
+    cx.session.locks.all().into_iter().filter(|entry| !entry.granted).filter_map(event).collect()
+}
+
 pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let lock_waits = lock_waits(cx);
     let time = |at: Option<i64>| at.map_or(Datum::Null, Datum::Timestamp);
 
     let address = |a: &Activity| match a.client.and_then(Peer::address) {
@@ -48,8 +64,10 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |(pid, a): (i32, Activity)| {
         let seen = may_see(cx, &a);
         let hidden = |value: Datum| if seen { value } else { Datum::Null };
-        let waits = a.state != BackendState::Active;
-        let event = |word: &str| if waits { name(word) } else { Datum::Null };
+        let wait = match a.state {
+            BackendState::Active => lock_waits.get(&pid).map(|event| ("Lock", *event)),
+            _ => Some(("Client", "ClientRead")),
+        };
         vec![
             Datum::Oid(a.database),
             name(&*a.database_name),
@@ -65,8 +83,8 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
             hidden(time(a.transaction_start)),
             hidden(time(a.query_start)),
             hidden(time(a.state_change)),
-            hidden(event("Client")),
-            hidden(event("ClientRead")),
+            hidden(wait.map_or(Datum::Null, |(kind, _)| name(kind))),
+            hidden(wait.map_or(Datum::Null, |(_, event)| name(event))),
             hidden(name(a.state.name())),
             Datum::Null,
             Datum::Null,

@@ -5,6 +5,7 @@
 use super::activity::Activity;
 use super::backups::ScheduleAction;
 use super::jobs::Job;
+use super::pending_rows::{PendingAnswer, PendingQuery};
 use super::stats::{CountersPart, CountersReset};
 use super::system::Alteration;
 use super::{
@@ -84,6 +85,10 @@ pub trait MetaLeader: Send + Sync {
     fn set_sequence(&self, sequence: &SequenceDescriptor, state: SequenceState) -> Pending<()>;
     fn sequence_state(&self, sequence: &SequenceDescriptor) -> Pending<SequenceState>;
     fn forget_sequence(&self, sequence: &SequenceDescriptor);
+
+    fn pending_rows(&self, query: &PendingQuery) -> Pending<PendingAnswer>;
+    /// The transaction has ended. Nobody waits for it.
+    fn withdraw_rows(&self, owner: u32);
 
     fn prepare(&self, info: PreparedInfo, txn: Transaction, xid: Option<RunningXid>) -> Pending<()>;
     fn finish_prepared(&self, gid: &str, ending: Ending, may: Finisher) -> Pending<()>;

@@ -5,6 +5,7 @@
 //! - `constraint`: what a row has to pass by itself. `shared_key`: deferrable unique keys. `exclusion`: exclusion constraints.
 //! - `foreign_key`: lookups on both sides of one; `children`: the rows that refer to a key; `referential`: its actions.
 //!   `key_side`: the partitions that its rows are in; `key_value`: its values as the other side's type.
+//!   `referenced_locks`: referenced rows that other nodes lead, in batches.
 //! - `route`: the partition that takes a row.
 //! - `trigger`: fires triggers. `after`: what waits for the statement's end; `deferred`: for the transaction's.
 
@@ -19,6 +20,7 @@ mod key_side;
 mod key_value;
 pub mod modify;
 pub mod modifying_cte;
+mod referenced_locks;
 mod references;
 mod referential;
 mod route;

@@ -187,6 +187,19 @@ impl Compiled {
         }
     }
 
+    /// Whether it is a constant, a parameter or a slot, perhaps under casts or other built-in functions of one argument.
+    pub fn is_converted_value(&self) -> bool {
+        let mut node = &self.0;
+        loop {
+            node = match node {
+                Node::Const(_) | Node::Param(_) | Node::Slot(_) => return true,
+                Node::InOut { arg, .. } | Node::Length { arg, .. } => arg,
+                Node::Call { args, .. } if args.len() == 1 => &args[0],
+                _ => return false,
+            };
+        }
+    }
+
     /// The slot that this expression reads, if it does nothing else.
     pub fn as_slot(&self) -> Option<usize> {
         match self.0 {

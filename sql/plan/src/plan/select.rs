@@ -23,6 +23,8 @@ pub struct SelectPlan {
     pub offset: Option<Compiled>,
     /// One row by its key and plain expressions: it can be served from memory.
     pub immediate: bool,
+    /// A target or the filter calls a volatile function, so no row may be looked at ahead of its turn.
+    pub is_volatile: bool,
     /// The clause that locks the table's rows.
     pub lock: Option<RowLock>,
     /// The row's key goes out behind the targets, for a cursor.
@@ -41,6 +43,7 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
     let constant = |e: &Option<Expr>| e.as_ref().map(|e| compile(e, &|_| None)).transpose();
     let (limit, offset) = (constant(&query.limit)?, constant(&query.offset)?);
     let sequences = sequence_calls(visible.clone())?;
+    let is_volatile = query.targets.iter().map(|t| &t.expr).chain(&query.filter).any(has_volatile);
     let SelectSource::Table(range, descriptor) = source else {
         if !query.order_by.is_empty() {
             return Ok(None);
@@ -53,6 +56,7 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
             limit,
             offset,
             immediate: false,
+            is_volatile,
             lock: None,
             shows_key: false,
             otherwise: None,
@@ -69,9 +73,8 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
     }
     let targets = visible.map(|e| compile(e, &|c| slot_of(c, range, width))).collect::<Result<_>>()?;
     let lock = query.lock_on(range).copied();
-    let plain = !query.targets.iter().map(|t| &t.expr).chain(&query.filter).any(has_volatile);
     let one = matches!(read.access, Access::Key(_)) && limit.is_none() && offset.is_none();
-    let immediate = plain && one && lock.is_none();
+    let immediate = !is_volatile && one && lock.is_none();
     Ok(Some(SelectPlan {
         read: Some(read),
         filter: None,
@@ -80,6 +83,7 @@ pub fn plan_select(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Se
         limit,
         offset,
         immediate,
+        is_volatile,
         lock,
         shows_key: false,
         otherwise: None,

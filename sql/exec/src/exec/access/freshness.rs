@@ -1,6 +1,6 @@
 //! Fresh snapshots, when other nodes lead some ranges: a statement must see every commit that was acknowledged before it began.
 //!
-//! This node's snapshot does for the ranges that it leads. At any snapshot, all ranges and so all indexes agree. So it is enough
+//! This node's snapshot does for the ranges that it leads, and for indexes under a read lease. At any snapshot, all ranges and so all indexes agree. So it is enough
 //! that the *primary keys* of all rows that a statement may find are led here, whichever index it reads. Otherwise the node first
 //! asks for a newer snapshot.
 
@@ -35,7 +35,7 @@ impl TxnHandle {
     /// Whether a statement needs no `refresh_for`.
     pub fn is_fresh_for(&self, node: &SqlNode, statement: Upcoming<'_>) -> bool {
         !self.may_be_stale(node)
-            || self.spans_of(statement).is_some_and(|spans| spans.iter().all(|span| node.db.leads(span)))
+            || self.spans_of(statement).is_some_and(|spans| spans.iter().all(|span| node.db.is_fresh(span)))
     }
 
     /// To be called when a statement has its table locks. `None`: it may read anything.

@@ -233,6 +233,24 @@ pub(crate) async fn take_selected(
     }
 }
 
+/// As `Transaction::prefetch_window`, for the locking clause of a query. SKIP LOCKED expects to meet held rows, each of which
+/// would end a prefetch.
+pub(crate) fn prefetch_window(cx: &mut ExecContext<'_>, lock: &RowLock, key: &Key) -> Option<usize> {
+    cx.txn.open(cx.node).prefetch_window(key).filter(|_| lock.wait != LockWait::SkipLocked)
+}
+
+/// Prefetches the locks of rows that a query is certain to lock next.
+pub(crate) async fn prefetch_selected(
+    cx: &mut ExecContext<'_>,
+    lock: &RowLock,
+    keys: Vec<Key>,
+) -> Result<()> {
+    if keys.len() < 2 {
+        return Ok(());
+    }
+    cx.txn.open(cx.node).prefetch_locks(keys, &[lock.strength.into()]).await.map_err(txn_error)
+}
+
 /// The columns of a row that a foreign key could refer to, encoded.
 fn unique_values(cx: &ExecContext<'_>, codec: &TableCodec, key: &Key, row: &[u8]) -> Result<Vec<u8>> {
     let indexes = cx.txn.catalog().snapshot().indexes_of(codec.table.oid);

@@ -157,6 +157,11 @@ impl Cursor {
         self.at < self.block.len()
     }
 
+    /// What `next_in_block` has not returned yet.
+    pub(crate) fn rest_of_block(&self) -> impl Iterator<Item = (&[u8], &[u8])> {
+        (self.at..self.block.len()).map(|at| (self.block.key(at), self.block.row(at)))
+    }
+
     /// The rows of the current block.
     pub fn block(&self) -> &KvBlock {
         &self.block

@@ -10,8 +10,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// Values that a statement takes one by one.
-const SINGLE_VALUES: usize = 8;
-/// A batch has as many values as the statement has taken so far, up to this.
+const SINGLE_VALUES: usize = 3;
+/// A batch has so many times the values that the statement has taken so far, up to `MAX_BATCH`.
+const GROWTH: usize = 20;
 const MAX_BATCH: usize = 4096;
 
 /// Those of the running statement.
@@ -50,7 +51,7 @@ impl SequenceBatches {
                 Ok(value) => return Ok(value),
                 Err(taken) => taken,
             };
-            let count = if taken < SINGLE_VALUES { 1 } else { taken.min(MAX_BATCH) };
+            let count = if taken < SINGLE_VALUES { 1 } else { (taken * GROWTH).min(MAX_BATCH) };
             let values = meta_leader.take_sequence(sequence, count).await?;
             self.with(meta_leader, sequence, |batch| batch.left.extend(values));
         }

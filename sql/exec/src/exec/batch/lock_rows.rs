@@ -10,9 +10,10 @@ use super::env::QueryEnv;
 use super::leaf::{BatchBuilder, PlanColumn};
 use super::lower::{Pins, Requery, RowSource};
 use super::physical::Planned;
+use super::requests::Request;
 use crate::catalog::ColumnMap;
 use crate::exec::access::lock::Taken;
-use crate::ir::{CTID, ROW_KEY, TABLE_OID};
+use crate::ir::{CTID, LockWait, ROW_KEY, RowLock, TABLE_OID};
 use crate::resources::engine::Threads;
 use crate::resources::error::from_df;
 use crate::table::{TableCodec, system_value};
@@ -150,23 +151,57 @@ pub(super) struct LockRun {
     batch: Option<RecordBatch>,
     /// Next row of the batch.
     at: usize,
+    /// Rows from there on whose locks have been prefetched.
+    prefetched: usize,
 }
 
 impl LockRun {
     pub(super) fn new(input: SendableRecordBatchStream, env: Arc<QueryEnv>) -> LockRun {
-        LockRun { input: input.fuse(), env, batch: None, at: 0 }
+        LockRun { input: input.fuse(), env, batch: None, at: 0, prefetched: 0 }
     }
 
     /// The next rows, locked: `demand` at most.
     pub(super) async fn next(&mut self, work: &LockRows, demand: usize) -> Result<Option<RecordBatch>> {
         let mut builder = BatchBuilder::new(&work.columns);
+        let lock = work.sources.iter().find_map(|source| source.lock);
+        let lock = lock.filter(|lock| {
+            lock.wait != LockWait::SkipLocked && demand > 1 && self.env.session.node.db.needs_refresh()
+        });
         while builder.rows() < demand {
             let Some(values) = self.next_row(work).await? else { break };
+            if let Some(lock) = lock {
+                self.prefetch(work, lock, demand - builder.rows()).await?;
+            }
             if let Some(row) = work.locked(&self.env, values).await? {
                 builder.push(row.iter())?;
             }
         }
+        if let Some(lock) = lock {
+            // The other parts of a row that was left out stay unclaimed.
+            self.env.session.send_request(|reply| Request::Prefetch { keys: vec![], lock, reply }).await?;
+        }
         if builder.rows() == 0 { Ok(None) } else { builder.finish().map(Some) }
+    }
+
+    /// Prefetches the locks of the current row and of those behind it, `wanted` rows at most, unless that is done.
+    async fn prefetch(&mut self, work: &LockRows, lock: RowLock, wanted: usize) -> Result<()> {
+        if let (Some(batch), 0) = (&self.batch, self.prefetched) {
+            let is_same = |own: RowLock| (own.strength, own.wait) == (lock.strength, lock.wait);
+            let sources: Vec<&RowSource> = work
+                .sources
+                .iter()
+                .filter(|source| source.table.is_some() && source.lock.is_some_and(is_same))
+                .collect();
+            let mut keys = vec![];
+            for row in (self.at - 1..batch.num_rows()).take(wanted.min(txn::MAX_PREFETCH)) {
+                let values = read_row(batch, &work.columns, row)?;
+                keys.extend(sources.iter().filter_map(|source| row_key(source, &values)));
+                self.prefetched += 1;
+            }
+            self.env.session.send_request(|reply| Request::Prefetch { keys, lock, reply }).await?;
+        }
+        self.prefetched -= 1;
+        Ok(())
     }
 
     async fn next_row(&mut self, work: &LockRows) -> Result<Option<Vec<Datum>>> {

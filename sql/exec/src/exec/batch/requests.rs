@@ -2,7 +2,7 @@
 //! user-defined functions are requests to it, served one after the other.
 
 use crate::exec::access::ExecContext;
-use crate::exec::access::lock::{Taken, lock_tables, take_definition, take_selected};
+use crate::exec::access::lock::{Taken, lock_tables, prefetch_selected, take_definition, take_selected};
 use crate::exec::access::sequence::store_set;
 use crate::functions::set::Rows as Values;
 use crate::ir::RowLock;
@@ -40,6 +40,8 @@ pub(super) enum Request {
     Definition { relation: Oid, lock: RowLock, reply: oneshot::Sender<Result<bool>> },
     /// Locks one row.
     Lock { table: Arc<TableCodec>, key: Key, lock: RowLock, reply: oneshot::Sender<Result<Taken>> },
+    /// Prefetches the locks of the rows that come next, in place of those before.
+    Prefetch { keys: Vec<Key>, lock: RowLock, reply: oneshot::Sender<Result<()>> },
     /// Runs a function's body.
     Call { function: Oid, types: Vec<Oid>, args: Vec<Datum>, reply: oneshot::Sender<Result<Values>> },
     /// Waits for the advisory lock or the sleep that a call has begun, and stores what `setval` has set.
@@ -101,6 +103,10 @@ impl Request {
             Request::Lock { table, key, lock, reply } => {
                 let taken = take_selected(cx, &table, &key, &lock).await;
                 let _ = reply.send(taken);
+            }
+            Request::Prefetch { keys, lock, reply } => {
+                cx.txn.open(cx.node).end_prefetch();
+                let _ = reply.send(prefetch_selected(cx, &lock, keys).await);
             }
             Request::Settle { reply } => {
                 let settled = match cx.info.settle().await {

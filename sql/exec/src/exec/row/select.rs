@@ -1,6 +1,6 @@
 //! SELECT in the row executor: a cursor, a filter, a projection, straight into the sink.
 
-use crate::exec::access::lock::take_found;
+use crate::exec::access::lock::{prefetch_selected, prefetch_window, take_found};
 use crate::exec::access::read::{Cursor, whole_key};
 use crate::exec::access::sequence::fetch_for_row;
 use crate::exec::access::{ExecContext, Progress, RowSink};
@@ -269,6 +269,13 @@ pub(super) async fn scan(
             let mut key = key;
             if let Some(lock) = &select.lock {
                 let found = Key::copy_from_slice(key);
+                if let Some(window) = prefetch_window(cx, lock, &found).filter(|_| !select.is_volatile) {
+                    let wanted = left.iter().copied().chain(max_rows.map(|max| max - now)).min();
+                    let wanted =
+                        wanted.map_or(window, |rows| rows.saturating_add(*skip).min(window as u64) as usize);
+                    let keys = upcoming(read, eval, &found, cursor, wanted);
+                    Box::pin(prefetch_selected(cx, lock, keys)).await?;
+                }
                 match Box::pin(take_found(cx, read, lock, found, eval, values)).await? {
                     Some(now) => locked = now,
                     None => continue,
@@ -305,6 +312,22 @@ pub(super) async fn scan(
             return Ok(Progress::Done(format!("SELECT {sent}")));
         }
     }
+}
+
+/// The keys of at most `max` rows that pass the filter, from the current one on. An error is left to its row.
+fn upcoming(
+    read: &TableRead,
+    eval: &EvalContext<'_>,
+    current: &Key,
+    cursor: &Cursor,
+    max: usize,
+) -> Vec<Key> {
+    let mut values = vec![Datum::Null; read.codec.width()];
+    let passing = cursor.rest_of_block().map_while(|(key, row)| {
+        read.codec.decode(key, row, &read.wanted, &mut values).ok()?;
+        Some(passes(read, eval, &values).ok()?.then(|| Key::copy_from_slice(key)))
+    });
+    std::iter::once(current.clone()).chain(passing.flatten()).take(max).collect()
 }
 
 pub(crate) fn project(

@@ -10,7 +10,7 @@ mod command;
 mod enqueue;
 
 use super::referential::{KeyChange, Rules};
-use super::{BulkRows, exclusion, foreign_key, shared_key, trigger};
+use super::{BulkRows, exclusion, foreign_key, referenced_locks, shared_key, trigger};
 use crate::Result;
 use crate::exec::access::deferred::keys::Missing;
 use crate::exec::access::deferred::triggers::WaitingTrigger;
@@ -155,13 +155,35 @@ impl<'e> Firing<'e, '_> {
             match event {
                 AfterEvent::RowTriggers(row) => self.row_triggers(&row).await?,
                 AfterEvent::StatementTriggers(command) => self.statement_triggers(command).await?,
-                AfterEvent::Check(missing) => Box::pin(self.check_key(&missing)).await?,
+                AfterEvent::Check(missing) => {
+                    if self.cx.node.db.needs_refresh() {
+                        Box::pin(self.prefetch_checks(&missing)).await?;
+                    }
+                    Box::pin(self.check_key(&missing)).await?;
+                }
                 AfterEvent::CheckBulk(mut rows) => Box::pin(rows.check_references(self.cx)).await?,
                 AfterEvent::Action(change) => Box::pin(self.act(change)).await?,
                 AfterEvent::Deferrable => Box::pin(self.check_deferrable()).await?,
             }
         }
+        self.cx.txn.open(self.cx.node).end_prefetch();
         Ok(())
+    }
+
+    /// Prefetches the referenced rows of a check, and of the checks right behind it.
+    async fn prefetch_checks(&mut self, next: &Missing) -> Result<()> {
+        if !is_due(&self.cx.txn.constraints, next) {
+            return Ok(());
+        }
+        let Some(window) = referenced_locks::window(self.cx, next)? else { return Ok(()) };
+        let constraints = &self.cx.txn.constraints;
+        let checks = self.queue.events.iter().take(window).map_while(|event| match event {
+            AfterEvent::Check(missing) => Some(missing),
+            _ => None,
+        });
+        let upcoming: Vec<&Missing> =
+            std::iter::once(next).chain(checks).filter(|it| is_due(constraints, it)).collect();
+        referenced_locks::prefetch(self.cx, &upcoming).await
     }
 
     /// Runs row triggers. Those of deferred constraints move to the transaction's queue.
@@ -196,10 +218,9 @@ impl<'e> Firing<'e, '_> {
 
     /// Checks a key now, or at the transaction's end if its constraint is deferred.
     pub(super) async fn check_key(&mut self, missing: &Missing) -> Result<()> {
-        let key = &missing.reference.key;
-        match self.cx.txn.constraints.timing(key.oid, key.deferral()) {
-            Timing::Deferred => self.cx.txn.constraints.wait(&self.cx.node.engine, missing),
-            Timing::Immediate => foreign_key::settle(missing, &self.eval, self.cx).await,
+        match is_due(&self.cx.txn.constraints, missing) {
+            true => foreign_key::settle(missing, &self.eval, self.cx).await,
+            false => self.cx.txn.constraints.wait(&self.cx.node.engine, missing),
         }
     }
 
@@ -212,4 +233,9 @@ impl<'e> Firing<'e, '_> {
         }
         exclusion::check_deferrable(self.cx, since.excluded, false).await
     }
+}
+
+fn is_due(constraints: &ConstraintState, missing: &Missing) -> bool {
+    let key = &missing.reference.key;
+    constraints.timing(key.oid, key.deferral()) == Timing::Immediate
 }

@@ -1,8 +1,8 @@
 //! Checks deferred constraints.
 
-use super::{exclusion, foreign_key, shared_key, trigger};
+use super::{exclusion, foreign_key, referenced_locks, shared_key, trigger};
 use crate::Result;
-use crate::exec::access::deferred::keys::WaitingKeys;
+use crate::exec::access::deferred::keys::{Missing, WaitingKeys};
 use crate::exec::access::{ExecContext, Timing};
 use crate::expr::CallContext;
 use crate::expr::EvalContext;
@@ -20,20 +20,38 @@ pub async fn check_waiting(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
 async fn check_keys(cx: &mut ExecContext<'_>, all: bool) -> Result<()> {
     let waiting = std::mem::take(&mut cx.txn.constraints.waiting);
     let mut remaining = WaitingKeys::default();
+    let mut due = Vec::new();
     for missing in waiting.iter() {
         let missing = missing?;
         let key = &missing.reference.key;
-        if !all && cx.txn.constraints.timing(key.oid, key.deferral()) == Timing::Deferred {
-            remaining.push(&missing);
-            continue;
+        match all || cx.txn.constraints.timing(key.oid, key.deferral()) == Timing::Immediate {
+            true => due.push(missing),
+            false => remaining.push(&missing),
         }
-        cx.cancel.check()?;
-        let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
-        let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
-        foreign_key::settle(&missing, &eval, cx).await?;
+        if due.len() == txn::MAX_PREFETCH {
+            settle_keys(cx, &std::mem::take(&mut due)).await?;
+        }
+    }
+    if !due.is_empty() {
+        settle_keys(cx, &due).await?;
     }
     cx.txn.constraints.waiting = remaining;
     shared_key::settle(cx, 0, all).await?;
     exclusion::check_deferrable(cx, 0, all).await?;
     if all { exclusion::require(cx).await } else { Ok(()) }
+}
+
+async fn settle_keys(cx: &mut ExecContext<'_>, keys: &[Missing]) -> Result<()> {
+    let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
+    let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+    for (at, missing) in keys.iter().enumerate() {
+        cx.cancel.check()?;
+        if let Some(window) = referenced_locks::window(cx, missing)? {
+            let upcoming: Vec<&Missing> = keys[at..].iter().take(window).collect();
+            referenced_locks::prefetch(cx, &upcoming).await?;
+        }
+        foreign_key::settle(missing, &eval, cx).await?;
+    }
+    cx.txn.open(cx.node).end_prefetch();
+    Ok(())
 }

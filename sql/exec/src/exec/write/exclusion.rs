@@ -1,7 +1,7 @@
 //! Exclusion constraints: no two rows may meet all of their operators.
 //!
 //! A new row looks for those that conflict with it where they can appear in the constraint's index (`table::exclusion`), and
-//! for new rows of transactions that are still open (`node::PendingRows`): it waits for them. These checks are only hints. When
+//! for new rows of transactions that are still open (`shared::pending_rows`): it waits for them. These checks are only hints. When
 //! the transaction commits, the places where conflicts could appear are read once more and required to stay as they are: so of
 //! two rows that do not know of each other only one gets through. While it commits, a transaction holds the group of rows that
 //! are equal to its own, so that no transaction fails because of a neighbouring row.
@@ -13,6 +13,7 @@ use crate::expr::CallContext;
 use crate::expr::EvalContext;
 use crate::pgcatalog::index_columns;
 use crate::privilege::disclosure::may_know;
+use crate::shared::pending_rows::PendingRow;
 use crate::table::{Exclusion, IndexCodec, IndexSource, TableCodec, push_key};
 use crate::types::Datum;
 use crate::{Result, SqlError, SqlState, txn_error};
@@ -160,7 +161,7 @@ impl<'c> Candidate<'c> {
             let next = match &found {
                 Some(conflict) if awaited.contains(&conflict.row) => return Ok(found),
                 Some(conflict) => conflict.row.clone(),
-                None => match self.pending(cx, eval, &awaited)? {
+                None => match self.pending(cx, eval, &awaited).await? {
                     Some(entry) => entry,
                     None => return Ok(None),
                 },
@@ -180,16 +181,21 @@ impl<'c> Candidate<'c> {
     }
 
     /// The entry of a conflicting row that another transaction has not committed.
-    fn pending(
+    async fn pending(
         &self,
         cx: &mut ExecContext<'_>,
         eval: &EvalContext<'_>,
         awaited: &[Key],
     ) -> Result<Option<Key>> {
         let owner = cx.txn.open(cx.node).number();
-        cx.node.pending_rows.find(self.index.oid, owner, |entry, there| {
-            Ok(!awaited.contains(entry) && self.exclusion.conflict(eval, there, &self.values)?)
-        })
+        cx.node
+            .pending_rows
+            .find(&cx.node.peers, self.index.oid, owner, |there| self.must_await(there, eval, awaited))
+            .await
+    }
+
+    fn must_await(&self, there: &PendingRow, eval: &EvalContext<'_>, awaited: &[Key]) -> Result<bool> {
+        Ok(!awaited.contains(&there.entry) && self.exclusion.conflict(eval, &there.values, &self.values)?)
     }
 
     /// Publishes the row to other transactions. Of two that conflict the first one gets in, and the second waits for it; a
@@ -197,15 +203,15 @@ impl<'c> Candidate<'c> {
     async fn publish(&self, cx: &mut ExecContext<'_>, eval: &EvalContext<'_>) -> Result<()> {
         let entry = Key::copy_from_slice(&self.entry);
         self.wait_for(cx, &entry, LockMode::Update).await?;
+        let row = Arc::new(PendingRow { entry, values: self.values.clone() });
         let waits = !self.index.deferral.is_deferrable();
         let mut awaited: Vec<Key> = vec![];
         loop {
             let owner = cx.txn.open(cx.node).number();
-            let published = cx.txn.published.get_or_insert_with(|| cx.node.pending_rows.publish(owner));
-            let row = (self.index.oid, &entry, &self.values[..]);
-            let other = published.add(row, |entry, there| {
-                Ok(waits && !awaited.contains(entry) && self.exclusion.conflict(eval, there, &self.values)?)
-            })?;
+            let published =
+                cx.txn.published.get_or_insert_with(|| cx.node.pending_rows.publish(&cx.node.peers, owner));
+            let conflicts = |there: &PendingRow| Ok(waits && self.must_await(there, eval, &awaited)?);
+            let other = published.add(self.index.oid, row.clone(), conflicts).await?;
             let Some(other) = other else { return Ok(()) };
             self.wait_for(cx, &other, LockMode::Share).await?;
             awaited.push(other);

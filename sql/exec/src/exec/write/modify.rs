@@ -7,6 +7,7 @@
 //!
 //! - `insert`, `update`: the three commands. `store`: rows and index entries in the buffer.
 //! - `first`: subqueries that run before. `targets`: the rows to change; `row_lock`: their locks and newest versions.
+//! - `lock_batches`: locks of rows that other nodes lead, many with one message.
 //! - `conflict`: ON CONFLICT. `part`: a modification in a statement with data-modifying CTEs; `pipe`: two that alternate.
 //! - `merge`: MERGE, which does all three. `child_tables`: partitions and inheritance children, and rows that move between partitions.
 //! - `instead`: changes of a view that its triggers make. `row_check`: what policies and views require of rows.
@@ -22,6 +23,7 @@ mod expressions;
 mod first;
 mod insert;
 mod instead;
+mod lock_batches;
 mod merge;
 mod part;
 mod pipe;
@@ -52,6 +54,7 @@ use row_lock::ChangedKeys;
 use rustc_hash::FxHashMap;
 use std::collections::VecDeque;
 use storage::Ts;
+use store::UniqueLock;
 
 /// Rows between two checks of the size of the write buffer and at the cancel token.
 const SPILL_EVERY: u64 = 256;
@@ -93,6 +96,7 @@ pub(super) struct ModifyExecutor<'e, 'c> {
     pub(super) action_sets: Option<&'e [usize]>,
     /// Tracked where both the statement itself and its functions may reach a row a second time.
     changed_keys: Option<ChangedKeys>,
+    deferred_locks: Vec<UniqueLock>,
     /// The values of uncorrelated subqueries, which run once.
     subqueries: FxHashMap<SubqueryId, Datum>,
     /// Rows for a RETURNING that needs a query, which runs at the end.
@@ -184,9 +188,9 @@ pub(crate) fn integer_of(ty: Oid, value: i64) -> Result<Datum> {
 }
 
 /// The rows that a SELECT gives to an INSERT.
-#[derive(Default)]
 struct Collected {
     rows: Vec<Vec<Datum>>,
+    max_rows: usize,
 }
 
 impl RowSink for Collected {
@@ -196,7 +200,7 @@ impl RowSink for Collected {
     }
 
     fn is_full(&self) -> bool {
-        self.rows.len() >= BATCH
+        self.rows.len() >= self.max_rows
     }
 }
 
@@ -225,6 +229,7 @@ impl<'e, 'c> ModifyExecutor<'e, 'c> {
             reader: None,
             action_sets: None,
             changed_keys: None,
+            deferred_locks: vec![],
             subqueries: FxHashMap::default(),
             returned: vec![],
             after,
@@ -238,6 +243,15 @@ impl<'e, 'c> ModifyExecutor<'e, 'c> {
 impl ModifyExecutor<'_, '_> {
     fn codec(&self) -> &TableCodec {
         &self.modify.codec
+    }
+
+    /// Rows to read ahead of the one that is changed.
+    fn batch_rows(&self) -> usize {
+        if self.batches_locks() { txn::MAX_PREFETCH } else { BATCH }
+    }
+
+    fn collector(&self) -> Collected {
+        Collected { rows: vec![], max_rows: self.batch_rows() }
     }
 
     async fn execute(&mut self) -> Result<()> {

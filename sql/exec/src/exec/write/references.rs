@@ -238,7 +238,7 @@ impl Referenced {
             None => cx.txn.fresh_view(cx.node).await?,
         };
         let mut rows = AscendingSearch::new(view.clone(), [last.key, &[0]].concat());
-        let (mut missing, mut before) = (self.unfindable(), None);
+        let (mut missing, mut found, mut before) = (self.unfindable(), vec![], None);
         for (n, write) in self.keys.index(FINDABLE).enumerate() {
             // The first one of equal keys has the first line.
             if before.replace(write.key) == Some(write.key) {
@@ -253,21 +253,17 @@ impl Referenced {
                 }
                 continue;
             }
-            let there = match rows.find(write.key).await? {
-                None => false,
-                Some(_) if hold != Hold::Each => true,
-                Some(suffix) => {
-                    let row = match by_primary_key {
-                        true => Key::copy_from_slice(write.key),
-                        false => parent.key_from_suffix(&suffix).into(),
-                    };
-                    stays(reference, &row, write.row, cx).await?
-                }
-            };
-            if !there {
-                missing.push(FINDABLE, write);
+            match rows.find(write.key).await? {
+                None => missing.push(FINDABLE, write),
+                Some(_) if hold != Hold::Each => {}
+                Some(_) if by_primary_key => found.push((Key::copy_from_slice(write.key), write)),
+                Some(suffix) => found.push((parent.key_from_suffix(&suffix).into(), write)),
+            }
+            if found.len() == txn::MAX_PREFETCH {
+                lock_found(reference, std::mem::take(&mut found), &mut missing, cx).await?;
             }
         }
+        lock_found(reference, found, &mut missing, cx).await?;
         self.keys = missing;
         Ok(())
     }
@@ -286,6 +282,26 @@ async fn is_routed_there(
         Hold::Each => parent_exists(reference, &key, cx).await,
         Hold::Table | Hold::EnforcedByWriters => is_in_partition(reference, &key, &catalog, view).await,
     }
+}
+
+/// Locks referenced rows that were there a moment ago. The keys of those that have gone are `missing`.
+async fn lock_found(
+    reference: &ForeignKeyPlan,
+    found: Vec<(Key, RunWrite<'_>)>,
+    missing: &mut Run,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    for (at, (row, write)) in found.iter().enumerate() {
+        let txn = cx.txn.open(cx.node);
+        if let Some(window) = txn.prefetch_window(row) {
+            let rows = found[at..].iter().take(window).map(|(row, _)| row.clone()).collect();
+            txn.prefetch_locks(rows, &[LockMode::KeyShare]).await.map_err(txn_error)?;
+        }
+        if !stays(reference, row, write.row, cx).await? {
+            missing.push(FINDABLE, *write);
+        }
+    }
+    Ok(())
 }
 
 /// Locks a referenced row that was there a moment ago; whether it still is.

@@ -30,7 +30,10 @@ impl CopiedRows {
     ) -> Result<bool> {
         let before = self.affected;
         let mut change = self.change(plan, modify, *eval, cx).await?;
-        let done = change.insert_values(values, None).await;
+        let done = match change.insert_values(values, None).await {
+            Ok(()) => change.settle_locks().await,
+            failed => failed,
+        };
         let ModifyExecutor { affected, router, .. } = change;
         (self.affected, self.router) = (affected, router);
         // COPY counts every row that it has handed to the triggers of a view.

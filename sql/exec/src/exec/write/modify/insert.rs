@@ -1,5 +1,6 @@
 //! INSERT: new rows from values or a query, one by one or in bulk.
 
+use super::lock_batches::Upcoming;
 use super::{Collected, ModifyExecutor};
 use crate::exec::access::newest::Restart;
 use crate::exec::access::{Progress, RowChange};
@@ -33,9 +34,14 @@ impl ModifyExecutor<'_, '_> {
                     None => vec![],
                 };
                 if let [only] = &rows[..] {
-                    return self.insert_single(only, &computed, columns, on_conflict).await;
+                    self.insert_single(only, &computed, columns, on_conflict).await?;
+                    return self.settle_locks().await;
                 }
-                for row in rows {
+                for (at, row) in rows.iter().enumerate() {
+                    if on_conflict.is_some() && self.batches_locks() {
+                        let upcoming = Upcoming::Values { rows: &rows[at..], computed: &computed };
+                        Box::pin(self.prefetch_conflicts(upcoming, columns)).await?;
+                    }
                     let mut input = Vec::with_capacity(row.len());
                     for source in row {
                         input.push(self.source_value(source, &computed).await?);
@@ -46,7 +52,7 @@ impl ModifyExecutor<'_, '_> {
             InsertRows::Select(query) => {
                 let mut state = SelectState::default();
                 loop {
-                    let mut batch = Collected::default();
+                    let mut batch = self.collector();
                     let params = self.eval.params;
                     let run = select::run(&mut state, self.plan, query, params, self.cx, None, &mut batch);
                     let progress = Box::pin(run).await?;
@@ -59,7 +65,7 @@ impl ModifyExecutor<'_, '_> {
             InsertRows::Batch(query) => {
                 let (mut state, fetch) = (BatchState::over(self.given.clone()), self.statement.fetch_size());
                 loop {
-                    let mut batch = Collected::default();
+                    let mut batch = self.collector();
                     let params = self.eval.params;
                     let run =
                         batch_exec::run(&mut state, self.plan, query, params, self.cx, fetch, &mut batch);
@@ -71,6 +77,7 @@ impl ModifyExecutor<'_, '_> {
                 }
             }
         }
+        self.settle_locks().await?;
         self.end_bulk().await
     }
 
@@ -82,9 +89,15 @@ impl ModifyExecutor<'_, '_> {
         columns: &[(usize, ColumnSource)],
         on_conflict: Option<&ConflictPlan>,
     ) -> Result<()> {
-        for row in batch.rows {
+        let mut rows = batch.rows.into_iter();
+        loop {
+            if on_conflict.is_some() && stages.is_empty() && self.batches_locks() {
+                Box::pin(self.prefetch_conflicts(Upcoming::Rows(rows.as_slice()), columns)).await?;
+            }
+            let Some(row) = rows.next() else { break };
             self.insert_staged(row, stages, columns, on_conflict).await?;
         }
+        self.settle_locks().await?;
         self.go_on_in_bulk(on_conflict).await
     }
 

@@ -13,7 +13,8 @@ impl ModifyExecutor<'_, '_> {
     pub(super) async fn merge(&mut self, rows: &TargetRows, steps: &[MergeStep]) -> Result<()> {
         let mut targets = Targets::open(self, rows).await?;
         while let Some(batch) = targets.next(self, rows, LockMode::NoKeyUpdate).await? {
-            for found in batch {
+            let mut batch = batch.into_iter();
+            while let Some(found) = self.next_found(&mut batch).await? {
                 let unmatched = match found {
                     Found::Keyless(row) => Some(row),
                     Found::Unlocked(key, row) | Found::Locked(key, row) => {

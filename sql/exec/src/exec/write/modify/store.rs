@@ -7,7 +7,14 @@ use crate::table::{Entries, Entry, duplicate_key};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError, txn_error};
 use bytes::Bytes;
-use txn::{Key, LockMode, WaitPolicy};
+use txn::{Key, Latest, LockMode, WaitPolicy};
+
+/// The lock of a unique key that the statement inserts or deletes.
+pub(super) struct UniqueLock {
+    pub(super) key: Key,
+    /// The index in which no committed row may have the key.
+    pub(super) new_in: Option<Oid>,
+}
 
 impl ModifyExecutor<'_, '_> {
     /// Writes a new row and its index entries; 23505 when a unique key is taken.
@@ -67,7 +74,7 @@ impl ModifyExecutor<'_, '_> {
         }
         let key = Key::from(entry.key);
         if entry.exclusive {
-            self.lock_new(&key).await?;
+            self.lock_unique(&key, None).await?;
         }
         // An index that is being built may get the entry meanwhile: the row is what others could have changed.
         self.cx.txn.open(self.cx.node).delete_own(key);
@@ -77,27 +84,41 @@ impl ModifyExecutor<'_, '_> {
     /// Buffers a key that must be new. It is locked first, so that a concurrent inserter of the same
     /// key is waited for and a taken key is reported here, not at COMMIT.
     async fn insert_unique(&mut self, key: Key, row: Vec<u8>, index: Oid) -> Result<()> {
-        if self.lock_new(&key).await?.is_some() {
-            let error = duplicate_key(self.eval.call.catalog, self.cx.info.role, index, &key);
-            return Err(error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index")));
-        }
+        self.lock_unique(&key, Some(index)).await?;
         self.cx.txn.open(self.cx.node).insert(key, row.into(), index.0);
         Ok(())
     }
 
-    /// Locks a key that is about to be written; its newest row, which counts at any isolation level.
-    async fn lock_new(&mut self, key: &Key) -> Result<Option<Bytes>> {
-        let wait = WaitPolicy::Wait { timeout: self.cx.info.lock_timeout() };
-        let txn = self.cx.txn.open(self.cx.node);
-        if storage::key::is_unlogged(key) {
+    /// Locks a unique key that is about to be written. If it has to be new in an index, 23505 when it is taken.
+    async fn lock_unique(&mut self, key: &Key, new_in: Option<Oid>) -> Result<()> {
+        let own = self.cx.txn.open(self.cx.node).written(key).await.map_err(txn_error)?;
+        if let (Some(index), Some(Latest { row: Some(_), .. })) = (new_in, &own) {
+            self.take_deferred_locks().await?;
+            return Err(self.duplicate(index, key));
+        }
+        let lock = UniqueLock { key: key.clone(), new_in: new_in.filter(|_| own.is_none()) };
+        match self.batches_locks() {
+            true => Box::pin(self.defer_lock(lock)).await,
+            false => self.take_unique(&lock).await,
+        }
+    }
+
+    pub(super) async fn take_unique(&mut self, UniqueLock { key, new_in }: &UniqueLock) -> Result<()> {
+        let (timeout, txn) = (self.cx.info.lock_timeout(), self.cx.txn.open(self.cx.node));
+        let committed = match storage::key::is_unlogged(key) {
             // Nobody else writes the tables of a session.
-            return txn.get_latest(key).await.map_err(txn_error);
+            true => txn.guess_committed(key).await,
+            false => txn.lock_unique(key, timeout).await,
+        };
+        match (new_in, committed.map_err(txn_error)?) {
+            (Some(index), Some(_)) => Err(self.duplicate(*index, key)),
+            _ => Ok(()),
         }
-        match txn.lock_row(key, LockMode::Update, wait).await {
-            Ok(locked) => self.newest(key, locked).await,
-            Err(txn::Error::WriteConflict { .. }) => txn.get_latest(key).await.map_err(txn_error),
-            Err(error) => Err(txn_error(error)),
-        }
+    }
+
+    fn duplicate(&self, index: Oid, key: &Key) -> SqlError {
+        let error = duplicate_key(self.eval.call.catalog, self.cx.info.role, index, key);
+        error.unwrap_or_else(|| SqlError::internal("duplicate key of an unknown index"))
     }
 
     pub(super) async fn lock(&mut self, key: &Key, mode: LockMode) -> Result<txn::Locked> {

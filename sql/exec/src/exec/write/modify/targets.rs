@@ -1,6 +1,6 @@
 //! The rows that an UPDATE, DELETE or MERGE finds, in batches.
 
-use super::{BATCH, Collected, ModifyExecutor};
+use super::ModifyExecutor;
 use crate::exec::access::Progress;
 use crate::exec::access::read::{Cursor, lookup, whole_key};
 use crate::exec::batch::{self as batch_exec, BatchState};
@@ -129,14 +129,14 @@ impl Targets {
             }
             Targets::Cursor(cursor, path) => {
                 let read = read.by(*path);
-                let mut batch = vec![];
+                let (mut batch, max_rows) = (vec![], change.batch_rows());
                 loop {
                     while let Some((key, row)) = cursor.next_in_block() {
                         let values = change.decode(key, row)?;
                         if passes(read, &change.eval, &values)? {
                             batch.push(Found::Unlocked(Key::copy_from_slice(key), values));
                         }
-                        if batch.len() == BATCH {
+                        if batch.len() >= max_rows {
                             return Ok(Some(batch));
                         }
                     }
@@ -182,7 +182,7 @@ impl ModifyExecutor<'_, '_> {
         query: &TargetQuery,
         ended: &mut bool,
     ) -> Result<Batch> {
-        let mut batch = Collected::default();
+        let mut batch = self.collector();
         let (params, fetch) = (self.eval.params, self.statement.fetch_size());
         let run = batch_exec::run(state, self.plan, &query.rows, params, self.cx, fetch, &mut batch);
         *ended = matches!(Box::pin(run).await?, Progress::Done(_));

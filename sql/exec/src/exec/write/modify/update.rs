@@ -23,7 +23,8 @@ impl ModifyExecutor<'_, '_> {
         let mode = LockMode::NoKeyUpdate;
         let mut targets = Targets::open(self, rows).await?;
         while let Some(batch) = targets.next(self, rows, mode).await? {
-            for found in batch {
+            let mut batch = batch.into_iter();
+            while let Some(found) = self.next_found(&mut batch).await? {
                 let Some((key, row)) = self.lock_target(rows, found, mode).await? else { continue };
                 let (old, elsewhere) = row.split_at(self.codec().width());
                 let values = self.assigned(old, columns, set, &self.as_named(&row)).await?;
@@ -77,7 +78,8 @@ impl ModifyExecutor<'_, '_> {
     pub(in crate::exec::write) async fn delete(&mut self, rows: &TargetRows) -> Result<()> {
         let mut targets = Targets::open(self, rows).await?;
         while let Some(batch) = targets.next(self, rows, LockMode::Update).await? {
-            for found in batch {
+            let mut batch = batch.into_iter();
+            while let Some(found) = self.next_found(&mut batch).await? {
                 if let Some((key, row)) = self.lock_target(rows, found, LockMode::Update).await?
                     && self.is_first_change(rows, &key, "deleted").await?
                 {
