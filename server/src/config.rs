@@ -83,7 +83,7 @@ pub struct Options {
     /// The same for tables with access method btree, if it is shorter [default: 10s]
     #[arg(long, env = "PHANTOMDB_BTREE_GC_TTL", value_name = "TIME")]
     pub btree_gc_ttl: Option<String>,
-    /// Size at which a range splits [default: ranges do not split]
+    /// Size at which a range splits [default: 512MiB while a cluster is spread, otherwise none]
     #[arg(long, env = "PHANTOMDB_RANGE_SIZE", value_name = "SIZE")]
     pub range_size: Option<String>,
     /// When range leaders and sessions spread over the nodes; the default of the setting phantom.spread [default: off]
@@ -164,7 +164,7 @@ pub struct Config {
     /// Age at which old row versions may be removed.
     pub gc_ttl: Duration,
     pub btree_gc_ttl: Duration,
-    /// Bytes from which on a range splits; `None`: no range does.
+    /// Bytes from which on a range splits; `None`: the balancer decides.
     pub range_size: Option<u64>,
     /// Where steps of sagas may call.
     pub saga_urls: BTreeMap<String, Url>,

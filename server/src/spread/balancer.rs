@@ -34,6 +34,8 @@ const DIRECTIVE_INTERVAL: Duration = Duration::from_secs(1);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How often range sizes are checked.
 const SPLIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Without `--range-size`. A split pays only if it can move work, so this holds only while the cluster is spread.
+const SPREAD_RANGE_BYTES: u64 = 512 << 20;
 /// How long `pg_move_leader` waits for a node to become a gateway that can lead.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// Each move pauses the commits of its range.
@@ -96,10 +98,9 @@ impl Balancer {
         if self.net.is_some() {
             tokio::spawn(self.stopped.clone().run_until_cancelled_owned(self.clone().balance(sql.clone())));
         }
-        if let Some(max) = range_size {
-            tokio::spawn(
-                self.stopped.clone().run_until_cancelled_owned(self.clone().split_large(sql.clone(), max)),
-            );
+        if self.net.is_some() || range_size.is_some() {
+            let splits = self.clone().split_large(sql.clone(), range_size);
+            tokio::spawn(self.stopped.clone().run_until_cancelled_owned(splits));
         }
     }
 
@@ -358,9 +359,11 @@ impl Balancer {
         tracing::info!(action = action.name(), reason, "the balancer has decided");
     }
 
-    async fn split_large(self: Arc<Self>, sql: Arc<SqlNode>, max: u64) {
+    async fn split_large(self: Arc<Self>, sql: Arc<SqlNode>, range_size: Option<u64>) {
         loop {
             sleep(SPLIT_CHECK_INTERVAL).await;
+            let is_spread = self.wants_gateways.load(Relaxed);
+            let Some(max) = range_size.or(is_spread.then_some(SPREAD_RANGE_BYTES)) else { continue };
             if let Err(error) = sql.split_by_size(max).await
                 && !self.leader.lease().is_over()
             {

@@ -8,6 +8,7 @@ mod log;
 mod members;
 mod nodes;
 mod older;
+mod remote_rows;
 mod sessions;
 mod spread;
 mod strangers;

@@ -11,13 +11,13 @@ const ALWAYS: &[&str] = &["--insecure", "--spread=always"];
 const NODE: &str = "SELECT pg_backend_node()";
 const GATEWAYS: &str = "SELECT count(*) FROM pg_nodes WHERE gateway";
 
-async fn becomes(client: &Client, query: &str, wanted: impl ToString) {
+pub(super) async fn becomes(client: &Client, query: &str, wanted: impl ToString) {
     let wanted = wanted.to_string();
     comes(&format!("{wanted} from {query}"), async || (value(client, query).await == wanted).then_some(()))
         .await;
 }
 
-async fn error(client: &Client, query: &str) -> String {
+pub(super) async fn error(client: &Client, query: &str) -> String {
     code(&client.simple_query(query).await.unwrap_err())
 }
 
@@ -27,7 +27,7 @@ async fn configure(client: &Client, setting: &str) {
 }
 
 /// A session that runs on the node of its client, and stays there.
-async fn local_client(nodes: &Nodes, node: u64) -> Client {
+pub(super) async fn local_client(nodes: &Nodes, node: u64) -> Client {
     let client = nodes.client(node).await;
     value(&client, "SET phantom.follow_data = off").await;
     becomes(&client, NODE, node).await;
