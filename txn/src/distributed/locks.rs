@@ -3,7 +3,7 @@
 //! | Lock | Taken at, in this order |
 //! |---|---|
 //! | a row | the session's node; unless that leads the range, the meta leader; the range's leader |
-//! | a table, up to ROW EXCLUSIVE; anything temporary | the session's node |
+//! | a table, up to ROW EXCLUSIVE; anything temporary | the session's node; if it has to wait, first the meta leader's queue |
 //! | a table in SHARE UPDATE EXCLUSIVE mode; an advisory key | the meta leader; the session's node |
 //! | a table, in a mode that excludes writers | the meta leader; all other gateways; the session's node |
 //!
@@ -19,6 +19,7 @@ use futures::future::{Either, select, try_join_all};
 use futures::{FutureExt, pin_mut};
 
 use super::epoch::{Epoch, Phase};
+use super::peer::Peer;
 use super::routing::Lead;
 use super::{deadlock, unlock, wire};
 use crate::backend::QUEUE_PAUSE;
@@ -168,6 +169,14 @@ impl<'r> Request<'r> {
 
     async fn lock_object(self, scope: Scope) -> Result<Option<Grant>> {
         let before = self.db.participant.locks.held(self.owner, self.key);
+        // Who holds the table already may pass the queue.
+        if scope == Scope::Local
+            && before.is_none()
+            && matches!(self.wait, WaitPolicy::Wait { .. })
+            && let Some(meta_leader) = self.db.peers.meta_leader()
+        {
+            return Ok(self.in_turn(meta_leader).await?.map(|before| Grant { before, newest: None }));
+        }
         if scope == Scope::Local || self.is_own() && before.contains(self.modes) {
             return Ok(self.here().await?.map(|before| Grant { before, newest: None }));
         }
@@ -188,6 +197,16 @@ impl<'r> Request<'r> {
         }
         undo.keep();
         Ok(Some(Grant { before, newest: None }))
+    }
+
+    /// A weak lock at a gateway. Only the meta leader knows of strong requests that wait, so a wait goes through its queue.
+    async fn in_turn(self, meta_leader: &Peer) -> Result<Option<Modes>> {
+        if let Some(before) = (Request { wait: WaitPolicy::Skip, ..self }).here().await? {
+            return Ok(Some(before));
+        }
+        let _turn = Turn { meta_leader, request: self };
+        meta_leader.call::<Locked>(self.message()).await?;
+        self.here().await
     }
 
     /// Queues at all gateways at once, except the owner's. One that joins later finds the lock in the meta leader's table.
@@ -229,9 +248,22 @@ impl<'r> Request<'r> {
     }
 }
 
+/// A weak lock at the meta leader, held only until its gateway has granted it.
+struct Turn<'r> {
+    meta_leader: &'r Peer,
+    request: Request<'r>,
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        let keys = vec![proto::Kept { key: wire::bytes(self.request.key), modes: 0 }];
+        self.meta_leader.notify(Kind::Unlock(proto::Unlock { owner: self.request.owner.0, keys }));
+    }
+}
+
 /// Whether another node's request for a row has no business here: the sender has to look again who leads.
 pub(super) fn is_misrouted(db: &TxnDb, owner: TxnId, key: &[u8]) -> bool {
-    let is_elsewhere = |peer: &super::Peer| db.peers.is_gateway() || peer.epoch == owner.epoch();
+    let is_elsewhere = |peer: &Peer| db.peers.is_gateway() || peer.epoch == owner.epoch();
     owner.epoch() != db.peers.epoch()
         && LockObject::of_key(key).is_none()
         && db.lead_of(key).peer().is_some_and(is_elsewhere)
