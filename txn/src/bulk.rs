@@ -244,10 +244,13 @@ impl Load {
         timeout: Option<Duration>,
     ) -> Result<()> {
         if last && self.is_small() {
-            let wait = WaitPolicy::Wait { timeout };
-            for key in self.run.indexes().flat_map(|index| self.run.new_keys(index)) {
-                txn.hold(&Key::copy_from_slice(key), LockMode::Update, wait).await?;
+            let keys = self.run.indexes().flat_map(|index| self.run.new_keys(index));
+            let keys: Vec<Key> = keys.map(Key::copy_from_slice).collect();
+            for (at, key) in keys.iter().enumerate() {
+                txn.prefetch_ahead(&keys[at..], LockMode::Update).await?;
+                txn.hold(key, LockMode::Update, WaitPolicy::Wait { timeout }).await?;
             }
+            txn.end_prefetch();
             return Ok(());
         }
         let large = spill::spill_area_of(txn).await?;

@@ -57,10 +57,8 @@ impl Transaction {
         self.spill_if_needed().await?;
         let mut results = Vec::with_capacity(keys.len());
         for (at, key) in keys.iter().enumerate() {
-            if let Some(window) =
-                self.prefetch_window(key).filter(|_| wait != WaitPolicy::Skip && keys.len() > 1)
-            {
-                self.prefetch_locks(keys[at..].iter().take(window).cloned().collect(), &[mode]).await?;
+            if wait != WaitPolicy::Skip {
+                self.prefetch_ahead(&keys[at..], mode).await?;
             }
             results.push(self.lock_one(key, mode, wait).await?);
         }

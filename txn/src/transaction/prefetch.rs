@@ -86,6 +86,13 @@ impl Transaction {
         Ok(())
     }
 
+    /// Prefetches the next window of some keys, if the lock of the first one would take a message.
+    pub(crate) async fn prefetch_ahead(&mut self, keys: &[Key], mode: LockMode) -> Result<()> {
+        let [next, _, ..] = keys else { return Ok(()) };
+        let Some(window) = self.prefetch_window(next) else { return Ok(()) };
+        Box::pin(self.prefetch_locks(keys.iter().take(window).cloned().collect(), &[mode])).await
+    }
+
     /// Releases the prefetched locks that were not claimed.
     pub fn end_prefetch(&mut self) {
         let Some(prefetch) = self.prefetch.as_mut().filter(|prefetch| prefetch.asked > 0) else { return };

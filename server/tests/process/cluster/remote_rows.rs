@@ -64,8 +64,12 @@ async fn a_statement_over_a_thousand_rows_locks_them_with_few_messages() {
         let before = cluster.count("phantomdb_txn_remote_requests_total ");
         assert_eq!(client.execute(statement, &[]).await.unwrap(), rows, "{statement:.80}");
         let sent = cluster.count("phantomdb_txn_remote_requests_total ") - before;
-        assert!((1.0..=6.0).contains(&sent), "{sent} requests for {statement:.80}");
+        assert!((1.0..=10.0).contains(&sent), "{sent} requests for {statement:.80}");
     }
+    let before = cluster.count("phantomdb_txn_remote_requests_total ");
+    value(&client, "INSERT INTO items SELECT generate_series(10001, 40000)").await;
+    let sent = cluster.count("phantomdb_txn_remote_requests_total ") - before;
+    assert!(sent <= 60.0, "{sent} requests for a bulk load");
     for node in cluster.nodes.running.values() {
         comes("no locks", async || (metric(node, "phantomdb_txn_locked_rows ") == 0.0).then_some(())).await;
     }

@@ -257,14 +257,17 @@ impl ModifyExecutor<'_, '_> {
     async fn execute(&mut self) -> Result<()> {
         let modify = self.modify;
         self.begin_commands().await?;
-        match &modify.action {
+        let changed = match &modify.action {
             ModifyAction::Insert { rows, stages, columns, on_conflict } => {
-                self.insert(rows, stages, columns, on_conflict.as_ref()).await?;
+                self.insert(rows, stages, columns, on_conflict.as_ref()).await
             }
-            ModifyAction::Update { rows, columns, values } => self.update(rows, columns, values).await?,
-            ModifyAction::Delete { rows } => self.delete(rows).await?,
-            ModifyAction::Merge { rows, steps } => Box::pin(self.merge(rows, steps)).await?,
-            ModifyAction::Referential => return Err(SqlError::internal("an action without its statement")),
+            ModifyAction::Update { rows, columns, values } => self.update(rows, columns, values).await,
+            ModifyAction::Delete { rows } => self.delete(rows).await,
+            ModifyAction::Merge { rows, steps } => Box::pin(self.merge(rows, steps)).await,
+            ModifyAction::Referential => Err(SqlError::internal("an action without its statement")),
+        };
+        if let Err(error) = changed {
+            return Err(Box::pin(self.first_error(error)).await);
         }
         self.leave();
         self.finish_returning().await?;

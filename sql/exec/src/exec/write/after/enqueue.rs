@@ -6,6 +6,7 @@ use crate::Result;
 use crate::exec::access::Timing;
 use crate::exec::write::foreign_key::{new_reference, referenced_row_exists};
 use crate::exec::write::modify::ModifyExecutor;
+use crate::exec::write::referenced_locks;
 use crate::exec::write::referential::KeyChange;
 use crate::plan::{ForeignKeyPlan, TriggerPlan};
 use crate::types::Datum;
@@ -103,14 +104,17 @@ impl ModifyExecutor<'_, '_> {
     }
 
     /// Queues the checks of a row's new references. If no other part, trigger or action comes before a check's turn,
-    /// a reference whose row exists now passes at once and takes no memory.
+    /// a reference whose row exists now passes at once and takes no memory. Rows of other nodes are locked later, in batches.
     async fn queue_checks(&mut self, old: Option<&[Datum]>, new: &[Datum]) -> Result<()> {
         let modify = self.modify;
         let is_alone = !self.is_part && !self.after.may_change_rows;
         for reference in &modify.references {
             let Some(missing) = new_reference(reference, &self.eval, self.cx, old, new)? else { continue };
             let timing = self.cx.txn.constraints.timing(reference.key.oid, reference.key.deferral());
-            if (is_alone || timing == Timing::Deferred) && referenced_row_exists(&missing, self.cx).await? {
+            if (is_alone || timing == Timing::Deferred)
+                && referenced_locks::window(self.cx, &missing)?.is_none()
+                && referenced_row_exists(&missing, self.cx).await?
+            {
                 continue;
             }
             match timing {

@@ -32,7 +32,7 @@ impl CopiedRows {
         let mut change = self.change(plan, modify, *eval, cx).await?;
         let done = match change.insert_values(values, None).await {
             Ok(()) => change.settle_locks().await,
-            failed => failed,
+            Err(error) => Err(change.first_error(error).await),
         };
         let ModifyExecutor { affected, router, .. } = change;
         (self.affected, self.router) = (affected, router);

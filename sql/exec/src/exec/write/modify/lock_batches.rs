@@ -13,7 +13,7 @@ use super::targets::Found;
 use crate::plan::{ColumnSource, ModifyAction};
 use crate::table::{IndexCodec, IndexSource};
 use crate::types::Datum;
-use crate::{Result, txn_error};
+use crate::{Result, SqlError, txn_error};
 use txn::{Key, LockMode, MAX_PREFETCH};
 
 const ANY_CHANGE: &[LockMode] = &[LockMode::NoKeyUpdate, LockMode::Update];
@@ -155,6 +155,14 @@ impl ModifyExecutor<'_, '_> {
         self.take_deferred_locks().await?;
         self.cx.txn.open(self.cx.node).end_prefetch();
         Ok(())
+    }
+
+    /// The error of a row, unless a deferred lock fails: that one comes earlier in the statement.
+    pub(super) async fn first_error(&mut self, error: SqlError) -> SqlError {
+        if self.cx.cancel.check().is_err() {
+            return error;
+        }
+        self.take_deferred_locks().await.err().unwrap_or(error)
     }
 
     pub(super) async fn take_deferred_locks(&mut self) -> Result<()> {
