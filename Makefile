@@ -195,7 +195,7 @@ test-failover:
 	$(BIN)/system-tests failover --binary $(PHANTOMDB) --faults manual --rounds 1 --rate 200
 	$(BIN)/system-tests failover --binary $(PHANTOMDB) --faults transfer --rounds 30 --rate 200
 	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --workloads lists --kills 1
-	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --spread --workloads lists,bank --kills 1
+	$(BIN)/system-tests histories --binary $(PHANTOMDB) --nodes 3 --spread --workloads lists,bank --kills 1 --transfers 2
 
 test-follower:
 	$(SQLLOGIC) --nodes 3 --through follower --protocol $(PROTOCOL) sqllogic/suites

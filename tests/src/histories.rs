@@ -85,7 +85,16 @@ pub struct Plan {
     pub faults: Vec<Fault>,
     /// The share of transactions, from 0 to 1, that only read, and ask for a follower to do it.
     pub follower_share: f64,
+    /// Over how many ranges the lists and the accounts are divided; 1: the server is not asked to split.
+    pub shards: u64,
     pub seed: u64,
+}
+
+impl Plan {
+    /// The first key of each shard, when shards have so many keys.
+    fn splits(&self, keys: u64) -> impl Iterator<Item = u64> {
+        (0..self.shards).filter(|_| self.shards > 1).map(move |shard| shard * keys)
+    }
 }
 
 /// What a round showed.

@@ -7,14 +7,14 @@ use std::time::Instant;
 
 use clap::{Args, ValueEnum};
 use launcher::LaunchError;
-use launcher::cluster::{self, Cluster};
+use launcher::cluster::{self, Cluster, FOLLOWER_READS};
 use launcher::network::Network;
 use launcher::node::Node;
 use launcher::wire::Target;
 use system_tests::failover::times::summary;
 use system_tests::histories::check::{add_finals, check};
 use system_tests::histories::partition::{Observation, Shape};
-use system_tests::histories::site::{Fault, Site};
+use system_tests::histories::site::{FORWARDED, Fault, SPANNING, Site};
 use system_tests::histories::{Level, Plan, Round, Workload, inject, lists};
 
 /// The minimum share of transactions that must commit: with fewer a history proves little.
@@ -61,6 +61,12 @@ pub(crate) struct Options {
     /// How often the server is killed in each workload at each level.
     #[arg(long, default_value_t = 0)]
     kills: u64,
+    /// How often a node is paused for 3 s.
+    #[arg(long, requires = "nodes", default_value_t = 0)]
+    pauses: u64,
+    /// How often the leaders of all ranges move on.
+    #[arg(long, requires = "spread", default_value_t = 0)]
+    transfers: u64,
     /// Connections.
     #[arg(long, default_value_t = 12)]
     sessions: usize,
@@ -119,7 +125,7 @@ fn run(options: &Options, dir: &Path) -> Result<bool, String> {
     }
     describe_cuts(&site.cuts()).into_iter().for_each(|line| report(Ok(line)));
     if follower_share(options) > 0.0 {
-        report(match site.follower_reads()? {
+        report(match site.count(FOLLOWER_READS)? {
             0 => Err("no statement ran on a follower: this run proves nothing of their reads".into()),
             reads => Ok(format!("{reads} statements ran on followers")),
         });
@@ -150,6 +156,20 @@ fn site(options: &Options, dir: &Path) -> Result<Site, LaunchError> {
 
 fn follower_share(options: &Options) -> f64 {
     options.nodes.map_or(0.0, |_| f64::from(options.follower_percent) / 100.0)
+}
+
+fn shards(options: &Options) -> u64 {
+    options.nodes.filter(|_| options.spread).map_or(1, u64::from)
+}
+
+/// Those of one workload at one level, the kinds in turn.
+fn faults(options: &Options) -> Vec<Fault> {
+    let repeated =
+        [(Fault::Kill, options.kills), (Fault::Pause, options.pauses), (Fault::Transfer, options.transfers)];
+    let mut kinds = repeated.map(|(fault, count)| vec![fault; count as usize]).to_vec();
+    kinds.insert(0, options.partitions.iter().map(|shape| Fault::Partition(*shape)).collect());
+    let turns = kinds.iter().map(Vec::len).max().unwrap_or(0);
+    (0..turns).flat_map(|turn| kinds.iter().filter_map(move |kind| kind.get(turn).copied())).collect()
 }
 
 /// A line for each shape of cut that was made.
@@ -188,9 +208,11 @@ fn measure(
     let rounds = transactions.div_ceil(ROUND);
     let mut sum = Round::default();
     let part = |of: u64, round: u64| of * (round + 1) / rounds - of * round / rounds;
-    let cuts = options.partitions.iter().map(|shape| Fault::Partition(*shape));
-    let mut faults = cuts.chain((0..options.kills).map(|_| Fault::Kill));
-    let all_faults = options.partitions.len() as u64 + options.kills;
+    let mut faults = faults(options).into_iter();
+    let all_faults = faults.len() as u64;
+    // These counters restart with each lease.
+    let remote = || Ok::<_, LaunchError>([site.count(FORWARDED)?, site.count(SPANNING)?]);
+    let before = options.spread.then(remote).transpose()?;
     for round in 0..rounds {
         let plan = Plan {
             level,
@@ -198,23 +220,29 @@ fn measure(
             transactions: part(transactions, round),
             faults: faults.by_ref().take(part(all_faults, round) as usize).collect(),
             follower_share: follower_share(options),
+            shards: shards(options),
             seed: seed.wrapping_add(round << 32),
         };
         let one = workload.round(site, &plan);
         sum.add(one.map_err(|error| format!("{} {workload:?}: {error}", level.sql()))?);
     }
-    let line = format!(
-        "{:<15} {:<9} {:>7} committed, {:>6} aborted, {:>3} open, {} kills, {} cuts, {} anomalies, {:.1} s",
+    let mut line = format!(
+        "{:<15} {:<9} {:>7} committed, {:>6} aborted, {:>3} open, {all_faults} faults, {} anomalies, {:.1} s",
         level.sql(),
         format!("{workload:?}"),
         sum.committed,
         sum.aborted,
         sum.open,
-        options.kills,
-        options.partitions.len(),
         sum.anomalies.len(),
         began.elapsed().as_secs_f64(),
     );
+    if let Some(before) = before {
+        let now = remote()?;
+        let [forwarded, spanning] = [0, 1].map(|at| now[at].saturating_sub(before[at]));
+        line += &format!(
+            "\n      gateways forwarded at least {forwarded} commits, and {spanning} changed several ranges"
+        );
+    }
     let share = sum.committed as f64 / (sum.committed + sum.aborted + sum.open).max(1) as f64;
     if share < MIN_COMMITTED {
         return Err(format!("{line}\n  too few transactions committed: this run proves nothing"));
@@ -265,6 +293,7 @@ fn recorded(
         transactions,
         faults: Vec::new(),
         follower_share: follower_share(options),
+        shards: shards(options),
         seed,
     };
     let (mut history, finals) = lists::record(site, &plan)?;

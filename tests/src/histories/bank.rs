@@ -23,6 +23,7 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
         ))
     });
     made.map_err(|error| format!("making the accounts: {error}"))?;
+    site.split("history_bank", plan.splits(ACCOUNTS / plan.shards).map(|id| id + 1))?;
     let records = run(site, plan, &[], transaction)?;
     let end = site.connect().and_then(|mut wire| numbers(&mut wire, "SELECT sum(balance) FROM history_bank"));
     let end = end.map_err(|error| format!("adding up the accounts: {error}"))?;

@@ -13,6 +13,8 @@ use super::{Plan, Round};
 const ACTIVE: u64 = 5;
 /// Transactions after which one list retires and a new one begins, so that none grows long.
 const RETIRE: u64 = 60;
+/// The ids of one shard. Lists go to the shards in turn, so that the active ones lie in all of them.
+const SHARD_IDS: u64 = 1_000_000;
 
 /// Runs the workload and checks its history.
 pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
@@ -28,53 +30,56 @@ pub fn round(site: &Site, plan: &Plan) -> Result<Round, String> {
 pub fn record(site: &Site, plan: &Plan) -> Result<(Transactions, Vec<Op>), String> {
     let made = site.connect().and_then(|mut wire| {
         wire.simple("DROP TABLE IF EXISTS history_list")?;
-        // `twin` is the same number again: reads by it go through an index of its own.
+        // `twin` is the list's number, like `id` without shards: reads by it go through an index of its own.
         wire.simple(
             "CREATE TABLE history_list (id int PRIMARY KEY, twin int NOT NULL, numbers text NOT NULL)",
         )?;
         wire.simple("CREATE INDEX ON history_list (twin)")
     });
     made.map_err(|error| format!("making the lists: {error}"))?;
-    let transactions = run(site, plan, &[], transaction)?;
+    site.split("history_list", plan.splits(SHARD_IDS))?;
+    let transactions = run(site, plan, &[], |client, ops| transaction(client, plan.shards, ops))?;
     let finals = site.connect().and_then(|mut wire| all(&mut wire));
     Ok((transactions, finals.map_err(|error| format!("reading the lists: {error}"))?))
 }
 
 /// Reads of single lists and of all active ones, by key, by index and by range, and appends.
-fn transaction(client: &mut Client<'_>, ops: &mut Vec<Op>) -> Result<(), WireError> {
+fn transaction(client: &mut Client<'_>, shards: u64, ops: &mut Vec<Op>) -> Result<(), WireError> {
+    let id = |list: u64| list % shards * SHARD_IDS + list / shards;
+    let ordered = if shards == 1 { "id" } else { "twin" };
     let first = client.done() / RETIRE;
     let last = first + ACTIVE - 1;
     for _ in 0..client.random.random_range(1..=4) {
         let list = client.random.random_range(first..=last);
         match client.choose(0..10, 5..10) {
-            0..5 => append(client, list, ops)?,
-            5..7 => read(client, &format!("id = {list}"), &[list], ops)?,
+            0..5 => append(client, id(list), list, ops)?,
+            5..7 => read(client, &format!("id = {}", id(list)), &[list], ops)?,
             7 => read(client, &format!("twin = {list}"), &[list], ops)?,
             8 => {
                 let range: Vec<u64> = (first..=last).collect();
-                read(client, &format!("id BETWEEN {first} AND {last}"), &range, ops)?;
+                read(client, &format!("{ordered} BETWEEN {first} AND {last}"), &range, ops)?;
             }
-            _ if list == last => read(client, &format!("id = {last}"), &[last], ops)?,
-            _ => read(client, &format!("id IN ({list}, {last})"), &[list, last], ops)?,
+            _ if list == last => read(client, &format!("id = {}", id(last)), &[last], ops)?,
+            _ => read(client, &format!("id IN ({}, {})", id(list), id(last)), &[list, last], ops)?,
         }
     }
     Ok(())
 }
 
 /// A list is there from its first number on.
-fn append(client: &mut Client<'_>, list: u64, ops: &mut Vec<Op>) -> Result<(), WireError> {
+fn append(client: &mut Client<'_>, id: u64, list: u64, ops: &mut Vec<Op>) -> Result<(), WireError> {
     let number = client.number();
     // Noted first: an append whose statement failed must never be seen.
     ops.push(Op::Append { list, number });
     client.run(&format!(
-        "INSERT INTO history_list VALUES ({list}, {list}, '{number} ') \
+        "INSERT INTO history_list VALUES ({id}, {list}, '{number} ') \
          ON CONFLICT (id) DO UPDATE SET numbers = history_list.numbers || excluded.numbers"
     ))
 }
 
 /// A list without a row is an empty one.
 fn read(client: &mut Client<'_>, condition: &str, lists: &[u64], ops: &mut Vec<Op>) -> Result<(), WireError> {
-    let rows = client.texts(&format!("SELECT id, numbers FROM history_list WHERE {condition}"))?;
+    let rows = client.texts(&format!("SELECT twin, numbers FROM history_list WHERE {condition}"))?;
     let found = parse(rows)?;
     let empty =
         |list: &&u64| !found.iter().any(|op| matches!(op, Op::List { list: there, .. } if there == *list));
@@ -84,7 +89,7 @@ fn read(client: &mut Client<'_>, condition: &str, lists: &[u64], ops: &mut Vec<O
 }
 
 fn all(wire: &mut Wire) -> Result<Vec<Op>, WireError> {
-    let result = wire.simple("SELECT id, numbers FROM history_list ORDER BY id")?.pop().unwrap_or_default();
+    let result = wire.simple("SELECT twin, numbers FROM history_list ORDER BY id")?.pop().unwrap_or_default();
     parse(result.rows)
 }
 

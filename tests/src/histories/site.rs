@@ -1,5 +1,6 @@
 //! The server or the cluster under test: where it listens now, and how it is struck.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -18,12 +19,24 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a killed node of a cluster stays away: the others have to go on without it.
 const AWAY: Duration = Duration::from_millis(1500);
+/// How long a node is paused: longer than a lease and an epoch last.
+const PAUSE: Duration = Duration::from_secs(3);
+
+/// Commits that a gateway has sent to the meta leader, and commits that have changed several ranges.
+pub const FORWARDED: &str = "phantomdb_txn_forwarded_commits_total";
+pub const SPANNING: &str = "phantomdb_txn_range_spanning_commits_total";
+/// The counters that outlive their nodes here.
+const COUNTERS: [&str; 3] = [FOLLOWER_READS, FORWARDED, SPANNING];
 
 /// What is done to a site while transactions run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// kill -9, and a new start on the same data. In a cluster it hits the leader twice, then a follower.
     Kill,
+    /// SIGSTOP, then SIGCONT, for the nodes of a cluster in turn.
+    Pause,
+    /// The leader of every range with rows moves to the next node.
+    Transfer,
     Partition(Shape),
 }
 
@@ -45,9 +58,10 @@ enum Own {
 struct Struck {
     cluster: Cluster,
     kills: usize,
+    pauses: usize,
     cuts: Vec<Observation>,
     /// What nodes had counted when they were killed.
-    earlier_follower_reads: u64,
+    earlier_counts: BTreeMap<&'static str, u64>,
 }
 
 impl Site {
@@ -66,10 +80,8 @@ impl Site {
     pub fn bootstrap(mut cluster: Cluster) -> Result<Site, LaunchError> {
         cluster.bootstrap()?;
         let targets = cluster.targets();
-        Ok(Site::new(
-            targets,
-            Own::Cluster(Struck { cluster, kills: 0, cuts: vec![], earlier_follower_reads: 0 }),
-        ))
+        let struck = Struck { cluster, kills: 0, pauses: 0, cuts: vec![], earlier_counts: BTreeMap::new() };
+        Ok(Site::new(targets, Own::Cluster(struck)))
     }
 
     fn new(targets: Vec<Target>, own: Own) -> Site {
@@ -90,14 +102,45 @@ impl Site {
                 *held(&self.targets) = vec![server.target.clone()];
             }
             (Own::Cluster(struck), Fault::Kill) => struck.kill()?,
+            (Own::Cluster(struck), Fault::Pause) => struck.pause()?,
+            (Own::Cluster(_), Fault::Transfer) => self.transfer_leaders()?,
             (Own::Cluster(Struck { cluster, cuts, .. }), Fault::Partition(shape)) => {
                 let iteration = cuts.iter().filter(|observation| observation.shape == shape).count();
                 cuts.push(partition::strike(cluster, shape, iteration)?);
             }
             (Own::Nothing, _) => return Err("only a server of our own can be struck".into()),
-            (Own::Server(..), Fault::Partition(_)) => return Err("only a cluster can be cut apart".into()),
+            (Own::Server(..), _) => return Err(format!("{fault:?} needs a cluster")),
         }
         Ok(())
+    }
+
+    fn transfer_leaders(&self) -> Result<(), String> {
+        let nodes = held(&self.targets).len();
+        self.administer(&format!(
+            "SELECT pg_move_leader(id, leader % {nodes} + 1) FROM pg_ranges WHERE id > 2 AND tables <> '{{}}'"
+        ))
+    }
+
+    /// Gives a table a range from each of these values on.
+    pub fn split(&self, table: &str, values: impl Iterator<Item = u64>) -> Result<(), String> {
+        values
+            .into_iter()
+            .try_for_each(|value| self.administer(&format!("SELECT pg_split_range('{table}', {value})")))
+    }
+
+    /// Repeats a statement while the cluster refuses it for now, as it does during a split or after a failover.
+    fn administer(&self, statement: &str) -> Result<(), String> {
+        let began = Instant::now();
+        let passes =
+            |error: &WireError| error.sqlstate() == Some("55000") || classify(error) != ErrorClass::Fault;
+        loop {
+            match self.connect().and_then(|mut wire| wire.simple(statement)) {
+                Err(error) if passes(&error) && began.elapsed() < RESTART_TIMEOUT => {
+                    std::thread::sleep(Duration::from_millis(50));
+                }
+                ended => return ended.map(drop).map_err(|error| format!("{statement}: {error}")),
+            }
+        }
     }
 
     /// What the clients met during each cut so far.
@@ -108,10 +151,12 @@ impl Site {
         }
     }
 
-    /// Statements that followers have run for a leader so far.
-    pub fn follower_reads(&self) -> Result<u64, LaunchError> {
+    /// One of `COUNTERS`, summed over all nodes and their restarts.
+    pub fn count(&self, counter: &str) -> Result<u64, LaunchError> {
         match &*held(&self.own) {
-            Own::Cluster(struck) => Ok(struck.earlier_follower_reads + struck.cluster.total(FOLLOWER_READS)?),
+            Own::Cluster(struck) => {
+                Ok(struck.earlier_counts.get(counter).unwrap_or(&0) + struck.cluster.total(counter)?)
+            }
             Own::Nothing | Own::Server(..) => Ok(0),
         }
     }
@@ -138,10 +183,23 @@ impl Struck {
         let leader = self.cluster.wait_healthy()?;
         let victim = if self.kills % 3 == 2 { self.cluster.next(leader) } else { leader };
         self.kills += 1;
-        self.earlier_follower_reads += self.cluster.metrics(victim)?.count(FOLLOWER_READS)?;
+        let metrics = self.cluster.metrics(victim)?;
+        for counter in COUNTERS {
+            *self.earlier_counts.entry(counter).or_default() += metrics.count(counter)?;
+        }
         self.cluster.kill(victim)?;
         std::thread::sleep(AWAY);
         self.cluster.start(victim)?;
+        self.cluster.wait_healthy().map(drop)
+    }
+
+    fn pause(&mut self) -> Result<(), LaunchError> {
+        self.cluster.wait_healthy()?;
+        let victim = self.cluster.server(self.pauses % self.cluster.nodes().len())?;
+        self.pauses += 1;
+        victim.signal(libc::SIGSTOP);
+        std::thread::sleep(PAUSE);
+        victim.signal(libc::SIGCONT);
         self.cluster.wait_healthy().map(drop)
     }
 }
