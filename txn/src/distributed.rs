@@ -70,6 +70,7 @@ pub(crate) struct Peers {
     closed: closed::ClosedIndexes,
     read_leases: read_lease::ReadLeases,
     waiters: deadlock::Waiters,
+    announced: locks::queue::Announced,
     moves: transfer::Moves,
 }
 
@@ -79,8 +80,8 @@ impl Peers {
             Role::Gateway { meta_leader, .. } => Lead::At(meta_leader.clone()),
             Role::Alone | Role::MetaLeader(_) => Lead::Here,
         });
-        let (closed, waiters, moves) = Default::default();
-        Arc::new(Peers { role, routing, closed, waiters, moves, read_leases: Default::default() })
+        let (closed, waiters, announced, moves) = Default::default();
+        Arc::new(Peers { role, routing, closed, waiters, announced, moves, read_leases: Default::default() })
     }
 
     /// Whether sessions run on more than one node.

@@ -3,12 +3,14 @@
 //! | Lock | Taken at, in this order |
 //! |---|---|
 //! | a row | the session's node; unless that leads the range, the meta leader; the range's leader |
-//! | a table, up to ROW EXCLUSIVE; anything temporary | the session's node; if it has to wait, first the meta leader's queue |
+//! | a table, up to ROW EXCLUSIVE; anything temporary | the session's node, after its turn (`queue`) |
 //! | a table in SHARE UPDATE EXCLUSIVE mode; an advisory key | the meta leader; the session's node |
 //! | a table, in a mode that excludes writers | the meta leader; all other gateways; the session's node |
 //!
 //! So when a gateway dies, the meta leader has the row locks of every session that lives. A request for a row starts again when
 //! the routing table has changed meanwhile.
+
+pub(crate) mod queue;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -108,7 +110,11 @@ impl<'r> Request<'r> {
     async fn acquire(self) -> Result<Option<Grant>> {
         loop {
             let outcome = match LockObject::of_key(self.key) {
-                Some(object) => self.lock_object(Scope::of(object, self.modes)).await,
+                Some(object) => {
+                    let scope = Scope::of(object, self.modes);
+                    let _announced = self.announce(scope);
+                    self.lock_object(scope).await
+                }
                 None => self.lock_row().await,
             };
             match outcome {
@@ -172,7 +178,6 @@ impl<'r> Request<'r> {
         // Who holds the table already may pass the queue.
         if scope == Scope::Local
             && before.is_none()
-            && matches!(self.wait, WaitPolicy::Wait { .. })
             && let Some(meta_leader) = self.db.peers.meta_leader()
         {
             return Ok(self.in_turn(meta_leader).await?.map(|before| Grant { before, newest: None }));
@@ -197,16 +202,6 @@ impl<'r> Request<'r> {
         }
         undo.keep();
         Ok(Some(Grant { before, newest: None }))
-    }
-
-    /// A weak lock at a gateway. Only the meta leader knows of strong requests that wait, so a wait goes through its queue.
-    async fn in_turn(self, meta_leader: &Peer) -> Result<Option<Modes>> {
-        if let Some(before) = (Request { wait: WaitPolicy::Skip, ..self }).here().await? {
-            return Ok(Some(before));
-        }
-        let _turn = Turn { meta_leader, request: self };
-        meta_leader.call::<Locked>(self.message()).await?;
-        self.here().await
     }
 
     /// Queues at all gateways at once, except the owner's. One that joins later finds the lock in the meta leader's table.
@@ -245,19 +240,6 @@ impl<'r> Request<'r> {
         };
         self.db.participant.metrics.remote_requests.add(1);
         Kind::Lock(Lock { hold: Some(hold(self.db, self.owner, self.key, self.modes)), wait: wait.into() })
-    }
-}
-
-/// A weak lock at the meta leader, held only until its gateway has granted it.
-struct Turn<'r> {
-    meta_leader: &'r Peer,
-    request: Request<'r>,
-}
-
-impl Drop for Turn<'_> {
-    fn drop(&mut self) {
-        let keys = vec![proto::Kept { key: wire::bytes(self.request.key), modes: 0 }];
-        self.meta_leader.notify(Kind::Unlock(proto::Unlock { owner: self.request.owner.0, keys }));
     }
 }
 

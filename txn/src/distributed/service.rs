@@ -85,6 +85,10 @@ async fn at_gateway(end: &GatewayEnd, kind: Kind) -> Result<Bytes> {
         Kind::Unlatch(unlatch) => at_once(|| latches.unlatch(unlatch)),
         Kind::EndEpoch(ended) => at_once(|| db.participant.locks.end_epoch(ended.epoch)),
         Kind::RecallLeases(recall) => at_once(|| db.peers.read_leases.give_back(&recall)),
+        Kind::AnnounceLock(request) => {
+            locks::queue::serve_announcement(db, request).await;
+            Ok(Bytes::new())
+        }
         Kind::BreakWait(wait) => at_once(|| deadlock::break_wait(db, wait)),
         other => anywhere(db, 0, other).await,
     }

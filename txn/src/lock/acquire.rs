@@ -53,7 +53,11 @@ impl TxnDb {
     ) -> Option<Modes> {
         let before = self.participant.locks.try_acquire(owner, key, modes)?.before;
         let alone = if self.peers.is_gateway() { Scope::Local } else { Scope::MetaLeader };
-        if !self.peers.is_spread() || before.contains(modes) || Scope::of(object, modes) <= alone {
+        let is_in_turn = || !before.is_none() || !locks::queue::is_announced(self, key);
+        if !self.peers.is_spread()
+            || before.contains(modes)
+            || Scope::of(object, modes) <= alone && is_in_turn()
+        {
             return Some(before);
         }
         self.release(owner, [(key, before)].into_iter(), None);
