@@ -3,13 +3,15 @@
 //! Two threads: the loop (`threads`), which alone touches driver, log and raft groups, and the
 //! checkpointer (`checkpoint`), which makes the engine durable in the background. Everyone else
 //! talks to the loop through the `mailbox`; proposals come from the `leader` or a `gateway`. An error or panic of either thread
-//! ends the process: what is on the disk is right, what is in memory may not be.
+//! ends the process: what is on the disk is right, what is in memory may not be. The simulator only `open`s a node, and
+//! runs its loop itself.
 
 mod checkpoint;
 mod gateway;
 mod ids;
 mod leader;
 mod mailbox;
+mod open;
 mod status;
 mod threads;
 
@@ -25,19 +27,20 @@ use storage::engine::{AnyEngine, ApplyState, Engine as _, RangeId, WriteBatch};
 use storage::log::RaftLog;
 use tokio::sync::{oneshot, watch};
 
-use crate::driver::{Driver, Event, Followers, Network, Parts, Shared};
+use crate::driver::{Event, Followers, Network, Shared};
 use crate::latency::Latencies;
 use crate::metrics::Counters;
 use crate::snapshot::AppliedIndexes;
 use crate::transport::{Frame, Full};
 use crate::{
-    Applied, Env, Error, Lease, Leaseholder, Liveness, Members, NoHandler, NodeId, NodeMetrics, ProposeError,
+    Applied, Env, Error, Lease, Leaseholder, Liveness, Members, NodeId, NodeMetrics, ProposeError,
     RangeHandler, Ranges, ReserveOptions, Result, Term, Tso,
 };
 use checkpoint::Checkpointer;
 pub use gateway::Gateway;
 pub use leader::Leader;
-use mailbox::{Mailbox, Ticket};
+use mailbox::Mailbox;
+pub use mailbox::Ticket;
 pub use status::NodeStatus;
 
 /// What a node needs to know of itself.
@@ -100,34 +103,17 @@ impl Node {
         log: RaftLog,
         env: Arc<dyn Env>,
     ) -> Result<Arc<Node>> {
-        let NodeOptions { node_id: id, checkpoint_bytes, network, reserve } = options;
-        let (mailbox, has_network) = (Arc::new(Mailbox::default()), network.is_some());
-        let bell = Arc::clone(&mailbox);
-        let tso = Arc::new(Tso::new(Arc::clone(&env), Box::new(move || bell.post(Event::RaiseTsoLimit))));
-        let handler = Arc::new(Switch([(); 2].map(|()| ArcSwap::from_pointee(Arc::new(NoHandler) as _))));
-        let mut driver = Driver::open(Parts {
-            node: id,
-            engine: Arc::clone(&engine),
-            log,
-            handler: handler.clone(),
-            env: Arc::clone(&env),
-            tso: Arc::clone(&tso),
-            network,
-            reserve,
-            injected: None,
-        })?;
-        let shared = driver.shared().clone();
-        if !has_network && shared.members.present().iter().any(|member| member.id != id) {
-            return Err(Error::NotAlone);
-        }
+        let checkpoint_bytes = options.checkpoint_bytes;
+        let (node, mut driver) = Node::open(options, engine, log, env, None)?;
         threads::begin(&mut driver)?;
+        let mailbox = node.mailbox.clone();
         let checkpointer =
-            Checkpointer::new(engine.clone(), mailbox.clone(), shared.clone(), checkpoint_bytes);
-        let tick_at = has_network.then_some(Duration::ZERO);
+            Checkpointer::new(node.engine.clone(), mailbox.clone(), node.shared.clone(), checkpoint_bytes);
+        let tick_at = node.has_network.then_some(Duration::ZERO);
         let threads =
-            threads::Threads::spawn(driver, mailbox.clone(), Arc::new(checkpointer), env.clone(), tick_at)?;
-        let (ids, threads) = (ids::Allocators::default(), Mutex::new(Some(threads)));
-        Ok(Arc::new(Node { id, has_network, engine, env, tso, mailbox, shared, handler, ids, threads }))
+            threads::Threads::spawn(driver, mailbox, Arc::new(checkpointer), node.env.clone(), tick_at)?;
+        *node.threads.lock() = Some(threads);
+        Ok(node)
     }
 
     pub fn id(&self) -> NodeId {

@@ -13,7 +13,7 @@ use crate::transport::{Frame, Full};
 use crate::{Applied, NodeId, ProposeError, Result};
 
 /// Who waits for a proposal, and what it holds of the queue's budget.
-pub(super) struct Ticket {
+pub struct Ticket {
     pub(super) sender: oneshot::Sender<Result<Applied, ProposeError>>,
     pub(super) bytes: usize,
 }
@@ -140,6 +140,19 @@ impl Mailbox {
         }
     }
 
+    /// As `take`, without a wait.
+    pub(super) fn take_now(&self) -> Vec<Event<Ticket>> {
+        let mut inner = self.inner.lock();
+        inner.frame_bytes = 0;
+        std::mem::take(&mut inner.events)
+    }
+
+    pub(super) fn reply(&self, ticket: Ticket, result: Result<Applied, ProposeError>) {
+        self.release(ticket.bytes);
+        // The proposer may have stopped listening.
+        let _ = ticket.sender.send(result);
+    }
+
     pub(super) fn end(&self, ending: Ending) {
         self.closed.store(true, SeqCst);
         self.inner.lock().ending = Some(ending);
@@ -156,9 +169,7 @@ impl Mailbox {
 
     fn reject(&self, event: Event<Ticket>) {
         if let Some(waiter) = event.into_waiter() {
-            self.release(waiter.bytes);
-            // The proposer may have stopped listening.
-            let _ = waiter.sender.send(Err(ProposeError::ShuttingDown));
+            self.reply(waiter, Err(ProposeError::ShuttingDown));
         }
     }
 }

@@ -194,9 +194,7 @@ impl Loop {
 
     fn reply(&mut self) {
         for (ticket, result) in self.driver.take_replies() {
-            self.mailbox.release(ticket.bytes);
-            // The proposer may have stopped listening.
-            let _ = ticket.sender.send(result);
+            self.mailbox.reply(ticket, result);
         }
     }
 

@@ -4,11 +4,10 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use cluster::NodeId;
 use cluster::driver::{Event, InjectedBug};
-
-use crate::host::Ending;
-use crate::operator::{MAX_NODES, MIN_NODES};
-use crate::report::{Counter, Report};
-use crate::world::{MS, SECOND, Verdict, World};
+use simulator::host::Ending;
+use simulator::operator::{MAX_NODES, MIN_NODES};
+use simulator::report::{Counter, Report};
+use simulator::world::{MS, SECOND, Verdict, World};
 
 /// Storms end then; the rest of the minute is for converging.
 const LAST_STORM: u64 = 55 * SECOND;
@@ -32,181 +31,176 @@ pub(crate) fn run<T>(
     verdict.map_err(|why| format!("seed {seed}, at {} ms: {why}", world.now / MS))
 }
 
-impl World {
-    /// The first storm may meet the bootstrap.
-    pub(crate) fn storms(&mut self) -> Verdict<Report> {
-        let calm = self.random(0..2 * SECOND);
-        self.run_for(calm)?;
-        while self.now < LAST_STORM {
-            let lasts = self.random(2 * SECOND..12 * SECOND).min(LAST_STORM - self.now);
-            self.storm(lasts)?;
-            self.lull()?;
+/// The first storm may meet the bootstrap.
+pub(crate) fn storms(world: &mut World) -> Verdict<Report> {
+    let calm = world.random(0..2 * SECOND);
+    world.run_for(calm)?;
+    while world.now < LAST_STORM {
+        let lasts = world.random(2 * SECOND..12 * SECOND).min(LAST_STORM - world.now);
+        world.storm(lasts)?;
+        lull(world)?;
+    }
+    quiesce(world)?;
+    world.run_for(RUN.saturating_sub(world.now))?;
+    Ok(world.report.clone())
+}
+
+/// Often one node stays away: the others must do without it.
+fn lull(world: &mut World) -> Verdict {
+    world.heal();
+    world.run_for(0)?;
+    if world.can_spare_one() && world.chance(50) {
+        let node = world.pick(&world.nodes()).expect("a majority stays");
+        world.end(node, Ending::Kill, RUN)?;
+    }
+    let took = wait_for_commits(world, COMMITS_WITHIN)?;
+    world.report.recoveries.0.push(took);
+    world.heal();
+    world.audit_all()
+}
+
+pub(crate) fn wait_for_commits(world: &mut World, limit: u64) -> Verdict<u64> {
+    let since = world.now;
+    (world.load.is_quiet, world.load.is_probing) = (false, true);
+    let took = world.wait(limit, |world| world.lacks_commits(since))?;
+    world.load.is_probing = false;
+    Ok(took)
+}
+
+/// The votes are where they belong, and all members hold the same.
+pub(crate) fn quiesce(world: &mut World) -> Verdict {
+    world.wait(PLACED_WITHIN, World::lacks_placement)?;
+    wait_for_commits(world, COMMITS_WITHIN)?;
+    world.load.is_quiet = true;
+    world.wait(CONVERGED_WITHIN, World::lacks_convergence)?;
+    world.load.is_quiet = false;
+    world.audit_all()
+}
+
+/// An idle cluster with a few ranges.
+pub(crate) fn found(world: &mut World) -> Verdict {
+    quiesce(world)?;
+    for _ in 0..world.random(0..4) {
+        world.split()?;
+        world.run_for(100 * MS)?;
+    }
+    quiesce(world)
+}
+
+pub(crate) fn leading_node(world: &World) -> Verdict<NodeId> {
+    Ok(world.leader().ok_or("nobody serves in a calm")?.pid.node)
+}
+
+/// How long writes stop when that happens to the leader, for ten seconds.
+pub(crate) fn failover(world: &mut World, leader_fault: LeaderFault) -> Verdict<u64> {
+    let calm = world.random(0..SECOND);
+    world.run_for(calm)?;
+    let node = leading_node(world)?;
+    befall(world, node, leader_fault, 10 * SECOND)?;
+    let took = wait_for_commits(world, COMMITS_WITHIN)?;
+    world.heal();
+    world.run_for(5 * SECOND)?;
+    quiesce(world)?;
+    Ok(took)
+}
+
+/// The worst that clocks can do: the leader's is slow and all others are fast, by thousandths, when it is cut off.
+pub(crate) fn drift_apart(world: &mut World, drift: u64) -> Verdict {
+    found(world)?;
+    for _ in 0..5 {
+        let leader = leading_node(world)?;
+        for (node, host) in &mut world.hosts {
+            host.rate = if *node == leader { 1000 - drift } else { 1000 + drift };
         }
-        self.quiesce()?;
-        self.run_for(RUN.saturating_sub(self.now))?;
-        Ok(self.report.clone())
+        failover(world, LeaderFault::Partition)?;
     }
+    Ok(())
+}
 
-    /// Often one node stays away: the others must do without it.
-    fn lull(&mut self) -> Verdict {
-        self.heal();
-        self.run_for(0)?;
-        if self.can_spare_one() && self.chance(50) {
-            let node = self.pick(&self.nodes()).expect("a majority stays");
-            self.end(node, Ending::Kill, RUN)?;
-        }
-        let took = self.wait_for_commits(COMMITS_WITHIN)?;
-        self.report.recoveries.0.push(took);
-        self.heal();
-        self.audit_all()
+/// What happens to a follower, and its return, costs nobody the lease.
+pub(crate) fn follower_returns(world: &mut World, leader_fault: LeaderFault) -> Verdict {
+    let (leader, term) = (leading_node(world)?, world.ledger.serving());
+    let others: Vec<NodeId> = world.nodes().into_iter().filter(|node| *node != leader).collect();
+    let (node, lasts) = (world.pick(&others).expect("there are three"), world.random(MS..8 * SECOND));
+    befall(world, node, leader_fault, lasts)?;
+    world.run_for(lasts + 2 * SECOND)?;
+    quiesce(world)?;
+    match world.ledger.serving() == term {
+        true => Ok(()),
+        false => Err(format!("{leader_fault:?} of follower {} has cost the lease", node.0)),
     }
+}
 
-    pub(crate) fn wait_for_commits(&mut self, limit: u64) -> Verdict<u64> {
-        let since = self.now;
-        (self.load.is_quiet, self.load.is_probing) = (false, true);
-        let took = self.wait(limit, |world| world.lacks_commits(since))?;
-        self.load.is_probing = false;
-        Ok(took)
+/// Commits wait, but another leader would do no better.
+pub(crate) fn all_followers_suffer(world: &mut World, leader_fault: LeaderFault) -> Verdict {
+    let (leader, term) = (leading_node(world)?, world.ledger.serving());
+    for node in world.nodes().into_iter().filter(|node| *node != leader) {
+        befall(world, node, leader_fault, 8 * SECOND)?;
     }
-
-    /// The votes are where they belong, and all members hold the same.
-    pub(crate) fn quiesce(&mut self) -> Verdict {
-        self.wait(PLACED_WITHIN, World::lacks_placement)?;
-        self.wait_for_commits(COMMITS_WITHIN)?;
-        self.load.is_quiet = true;
-        self.wait(CONVERGED_WITHIN, World::lacks_convergence)?;
-        self.load.is_quiet = false;
-        self.audit_all()
+    world.run_for(9 * SECOND)?;
+    quiesce(world)?;
+    match world.ledger.serving() == term {
+        true => Ok(()),
+        false => Err(format!("{leader_fault:?} of all followers has cost the lease")),
     }
+}
 
-    /// An idle cluster with a few ranges.
-    pub(crate) fn found(&mut self) -> Verdict {
-        self.quiesce()?;
-        for _ in 0..self.random(0..4) {
-            self.split()?;
-            self.run_for(100 * MS)?;
-        }
-        self.quiesce()
+/// Each follower lags in another range while all logs outgrow their size; then the leader dies for the rest of the run.
+pub(crate) fn leader_dies_after_cuts(world: &mut World) -> Verdict {
+    found(world)?;
+    let (leader, lasts) = (leading_node(world)?, world.random(SECOND..3 * SECOND));
+    world.skew(lasts);
+    world.load.is_probing = true;
+    world.run_for(lasts - MS)?;
+    world.end(leader, Ending::PowerCut, RUN)?;
+    wait_for_commits(world, COMMITS_WITHIN)?;
+    world.heal();
+    quiesce(world)
+}
+
+/// Without load no frame travels and no node looks at its groups; also while a follower is away.
+pub(crate) fn idle(world: &mut World) -> Verdict {
+    let is_awake = |world: &World| {
+        world.processes().find(|p| !p.driver.is_quiesced()).map(|p| format!("node {} is awake", p.pid.node.0))
+    };
+    world.load.is_quiet = true;
+    world.run_for(6 * SECOND)?;
+    let frames = world.net.frames;
+    for _ in 0..100 {
+        world.run_for(30 * MS)?;
+        is_awake(world).map_or(Ok(()), Err)?;
     }
-
-    pub(crate) fn leading_node(&self) -> Verdict<NodeId> {
-        Ok(self.leader().ok_or("nobody serves in a calm")?.pid.node)
+    match world.net.frames - frames {
+        0 => Ok(()),
+        sent => Err(format!("an idle cluster has sent {sent} packets of frames")),
     }
+}
 
-    /// How long writes stop when that happens to the leader, for ten seconds.
-    pub(crate) fn failover(&mut self, leader_fault: LeaderFault) -> Verdict<u64> {
-        let calm = self.random(0..SECOND);
-        self.run_for(calm)?;
-        let node = self.leading_node()?;
-        self.befall(node, leader_fault, 10 * SECOND)?;
-        let took = self.wait_for_commits(COMMITS_WITHIN)?;
-        self.heal();
-        self.run_for(5 * SECOND)?;
-        self.quiesce()?;
-        Ok(took)
-    }
-
-    /// The worst that clocks can do: the leader's is slow and all others are fast, by thousandths, when it is cut off.
-    pub(crate) fn drift_apart(&mut self, drift: u64) -> Verdict {
-        self.found()?;
-        for _ in 0..5 {
-            let leader = self.leading_node()?;
-            for (node, host) in &mut self.hosts {
-                host.rate = if *node == leader { 1000 - drift } else { 1000 + drift };
-            }
-            self.failover(LeaderFault::Partition)?;
-        }
-        Ok(())
-    }
-
-    /// What happens to a follower, and its return, costs nobody the lease.
-    pub(crate) fn follower_returns(&mut self, leader_fault: LeaderFault) -> Verdict {
-        let (leader, term) = (self.leading_node()?, self.ledger.serving());
-        let others: Vec<NodeId> = self.nodes().into_iter().filter(|node| *node != leader).collect();
-        let (node, lasts) = (self.pick(&others).expect("there are three"), self.random(MS..8 * SECOND));
-        self.befall(node, leader_fault, lasts)?;
-        self.run_for(lasts + 2 * SECOND)?;
-        self.quiesce()?;
-        match self.ledger.serving() == term {
-            true => Ok(()),
-            false => Err(format!("{leader_fault:?} of follower {} has cost the lease", node.0)),
-        }
-    }
-
-    /// Commits wait, but another leader would do no better.
-    pub(crate) fn all_followers_suffer(&mut self, leader_fault: LeaderFault) -> Verdict {
-        let (leader, term) = (self.leading_node()?, self.ledger.serving());
-        for node in self.nodes().into_iter().filter(|node| *node != leader) {
-            self.befall(node, leader_fault, 8 * SECOND)?;
-        }
-        self.run_for(9 * SECOND)?;
-        self.quiesce()?;
-        match self.ledger.serving() == term {
-            true => Ok(()),
-            false => Err(format!("{leader_fault:?} of all followers has cost the lease")),
-        }
-    }
-
-    /// Each follower lags in another range while all logs outgrow their size; then the leader dies for the rest of the run.
-    pub(crate) fn leader_dies_after_cuts(&mut self) -> Verdict {
-        self.found()?;
-        let (leader, lasts) = (self.leading_node()?, self.random(SECOND..3 * SECOND));
-        self.skew(lasts);
-        self.load.is_probing = true;
-        self.run_for(lasts - MS)?;
-        self.end(leader, Ending::PowerCut, RUN)?;
-        self.wait_for_commits(COMMITS_WITHIN)?;
-        self.heal();
-        self.quiesce()
-    }
-
-    /// Without load no frame travels and no node looks at its groups; also while a follower is away.
-    pub(crate) fn idle(&mut self) -> Verdict {
-        let is_awake = |world: &World| {
-            world
-                .processes()
-                .find(|p| !p.driver.is_quiesced())
-                .map(|p| format!("node {} is awake", p.pid.node.0))
-        };
-        self.load.is_quiet = true;
-        self.run_for(6 * SECOND)?;
-        let frames = self.net.frames;
-        for _ in 0..100 {
-            self.run_for(30 * MS)?;
-            is_awake(self).map_or(Ok(()), Err)?;
-        }
-        match self.net.frames - frames {
-            0 => Ok(()),
-            sent => Err(format!("an idle cluster has sent {sent} packets of frames")),
-        }
-    }
-
-    pub(crate) fn befall(&mut self, node: NodeId, leader_fault: LeaderFault, lasts: u64) -> Verdict {
-        self.log_event(format_args!("{leader_fault:?} at node {} for {} ms", node.0, lasts / MS));
-        match leader_fault {
-            LeaderFault::Kill => return self.end(node, Ending::PowerCut, lasts),
-            LeaderFault::Pause => self.pause(node, lasts),
-            LeaderFault::DiskStall => self.stall_disk(node, lasts),
-            LeaderFault::DiskFull => {
-                // From when the log has used up what it had reserved.
-                let (rejected, until) = (self.report.of(Counter::AppendRejected), self.now + lasts);
-                self.fill_disk(node, lasts);
-                while self.report.of(Counter::AppendRejected) == rejected && self.now < until {
-                    self.run_for(MS)?;
-                }
-            }
-            LeaderFault::Partition => self.cut(lasts, |from, to| from == node || to == node),
-            LeaderFault::Deaf => self.cut(lasts, |_, to| to == node),
-            LeaderFault::Mute => self.cut(lasts, |from, _| from == node),
-            LeaderFault::FramesUnsent => self.muffle(lasts, |from, _| from == node),
-            LeaderFault::FramesUnheard => self.muffle(lasts, |_, to| to == node),
-            LeaderFault::HandOver => {
-                let pid = self.host(node).process.as_ref().expect("all run in a calm").pid;
-                return self.post(pid, Event::HandOver);
+pub(crate) fn befall(world: &mut World, node: NodeId, leader_fault: LeaderFault, lasts: u64) -> Verdict {
+    world.log_event(format_args!("{leader_fault:?} at node {} for {} ms", node.0, lasts / MS));
+    match leader_fault {
+        LeaderFault::Kill => return world.end(node, Ending::PowerCut, lasts),
+        LeaderFault::Pause => world.pause(node, lasts),
+        LeaderFault::DiskStall => world.stall_disk(node, lasts),
+        LeaderFault::DiskFull => {
+            // From when the log has used up what it had reserved.
+            let (rejected, until) = (world.report.of(Counter::AppendRejected), world.now + lasts);
+            world.fill_disk(node, lasts);
+            while world.report.of(Counter::AppendRejected) == rejected && world.now < until {
+                world.run_for(MS)?;
             }
         }
-        Ok(())
+        LeaderFault::Partition => world.cut(lasts, |from, to| from == node || to == node),
+        LeaderFault::Deaf => world.cut(lasts, |_, to| to == node),
+        LeaderFault::Mute => world.cut(lasts, |from, _| from == node),
+        LeaderFault::FramesUnsent => world.muffle(lasts, |from, _| from == node),
+        LeaderFault::FramesUnheard => world.muffle(lasts, |_, to| to == node),
+        LeaderFault::HandOver => {
+            let pid = world.host(node).process.as_ref().expect("all run in a calm").pid;
+            return world.post(pid, Event::HandOver);
+        }
     }
+    Ok(())
 }
 
 #[derive(Clone, Copy, Debug)]

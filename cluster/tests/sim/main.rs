@@ -3,7 +3,7 @@
 //!
 //! A run proposes batches, splits ranges (`splits`), takes timestamps, moves the clocks, checkpoints, fills the disk, fails
 //! single operations and cuts the power, also in the middle of an operation and of a recovery.
-//! `world` is the run, `model` what must hold, `clock` the virtual time. What must hold:
+//! `world` is the run and `model` what must hold. What must hold:
 //! 1. No acknowledged command is lost; what the engine holds after a crash is exactly the effect of a
 //!    prefix of the accepted commands, and no rejected command is in it.
 //! 2. Timestamps strictly increase, across crashes and clocks that jump.
@@ -16,7 +16,6 @@
 //! seed; `PHANTOM_SEED=n` runs one. `PHANTOM_CASES` sets how many crash points are tried at least, each in a
 //! run of its own.
 
-mod clock;
 mod model;
 mod splits;
 mod world;

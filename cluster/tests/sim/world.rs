@@ -11,12 +11,12 @@ use cluster::{Error, Lease, NodeId, ProposeError, RangeHandler, Tso};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use simulator::clock::Clock;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine, Op, RangeId, Space, WriteBatch};
 use storage::log::{LogOptions, RaftLog};
 use storage::vfs::{Faults, SimVfs};
 
-use crate::clock::Clock;
 use crate::model::{KEYS, Model};
 use crate::splits::{SPLIT, Splits};
 
@@ -190,7 +190,7 @@ impl World {
         let mem = MemEngine::new();
         World {
             rng: StdRng::seed_from_u64(seed),
-            clock: Arc::new(Clock::new()),
+            clock: Arc::new(Clock::default()),
             vfs: SimVfs::new(seed),
             engine: Arc::new(AnyEngine::from(mem.clone())),
             mem,

@@ -12,19 +12,19 @@ use crate::net::NetworkFaults;
 use crate::world::{SECOND, Verdict, World};
 
 /// Above a failover that has to wait for a snapshot on a slow link.
-pub(crate) const LIVENESS_BOUND: u64 = 10 * SECOND;
+pub const LIVENESS_BOUND: u64 = 10 * SECOND;
 
 type Voters = BTreeSet<NodeId>;
 
 #[derive(Default)]
-pub(crate) struct Availability {
+pub struct Availability {
     /// The last stable voters, and those of the changes that have begun since.
     configurations: BTreeSet<Voters>,
     healthy_since: BTreeMap<NodeId, u64>,
     /// The last time that some configuration had no healthy majority.
     lacked_majority_at: u64,
     /// Checks that demanded commits although some voter was not healthy.
-    pub(crate) degraded_checks: u64,
+    pub degraded_checks: u64,
 }
 
 impl Availability {
@@ -39,7 +39,7 @@ impl Availability {
     }
 
     /// The node has had a fault between two checks.
-    pub(crate) fn excuse(&mut self, node: NodeId) {
+    pub fn excuse(&mut self, node: NodeId) {
         self.healthy_since.remove(&node);
     }
 }
@@ -55,7 +55,7 @@ fn stable_voters(process: &Process) -> Option<Voters> {
 }
 
 impl World {
-    pub(crate) fn check_liveness(&mut self) -> Verdict {
+    pub fn check_liveness(&mut self) -> Verdict {
         self.track_configurations();
         let (healthy, state) = (self.healthy_nodes(), &mut self.availability);
         let since = |node| (node, state.healthy_since.get(&node).copied().unwrap_or(self.now));

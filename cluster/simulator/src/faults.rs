@@ -11,11 +11,11 @@ use crate::report::Counter;
 use crate::world::{Due, MS, SECOND, Verdict, World};
 
 /// Thousandths by which a clock may run fast or slow.
-pub(crate) const MAX_DRIFT: u64 = 50;
+pub const MAX_DRIFT: u64 = 50;
 const HOUR_MILLIS: u64 = 3_600_000;
 
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum FaultKind {
+pub enum FaultKind {
     NetworkFaults,
     Partition,
     OneWay,
@@ -66,7 +66,7 @@ const KINDS: [(FaultKind, usize); 23] = [
     (FaultKind::Audit, 3),
 ];
 
-pub(crate) enum Fault {
+pub enum Fault {
     /// One of the storm that ends then.
     Next {
         storm_until: u64,
@@ -81,7 +81,7 @@ pub(crate) enum Fault {
 
 impl World {
     /// Most storms know a few kinds of fault only, which then pile up.
-    pub(crate) fn storm(&mut self, micros: u64) -> Verdict {
+    pub fn storm(&mut self, micros: u64) -> Verdict {
         self.storm_until = self.now + micros;
         let share = self.pick(&[20, 40, 100]).expect("there are some");
         let chosen =
@@ -92,7 +92,7 @@ impl World {
     }
 
     /// Ends every fault. Clocks go on drifting, and nodes that are gone permanently stay so.
-    pub(crate) fn heal(&mut self) {
+    pub fn heal(&mut self) {
         self.log_event(format_args!("all heals"));
         self.net.cut.clear();
         self.net.muffled.clear();
@@ -108,7 +108,7 @@ impl World {
         }
     }
 
-    pub(crate) fn strike(&mut self, fault: Fault) -> Verdict {
+    pub fn strike(&mut self, fault: Fault) -> Verdict {
         match fault {
             Fault::Next { storm_until, kinds } if self.now < storm_until => {
                 let max = if self.chance(40) { 60 * MS } else { 1100 * MS };
@@ -126,11 +126,12 @@ impl World {
     }
 
     /// Those that are not gone permanently.
-    pub(crate) fn nodes(&self) -> Vec<NodeId> {
+    pub fn nodes(&self) -> Vec<NodeId> {
         self.hosts.iter().filter(|(_, host)| host.down_until != u64::MAX).map(|(node, _)| *node).collect()
     }
 
-    fn any_fault(&mut self, kinds: &[FaultKind]) -> Verdict {
+    /// Begins one fault of these kinds, which ends by itself.
+    pub fn any_fault(&mut self, kinds: &[FaultKind]) -> Verdict {
         let anybody = self.pick(&self.nodes()).expect("a majority stays");
         let leads = |process: &&Process| !process.driver.leads().is_empty();
         let leaders: Vec<NodeId> = self.processes().filter(leads).map(|process| process.pid.node).collect();
@@ -177,14 +178,14 @@ impl World {
     }
 
     /// Cuts the links for which `is_cut` holds.
-    pub(crate) fn cut(&mut self, lasts: u64, is_cut: impl Fn(NodeId, NodeId) -> bool) {
+    pub fn cut(&mut self, lasts: u64, is_cut: impl Fn(NodeId, NodeId) -> bool) {
         let links = self.links(is_cut);
         self.net.cut.extend(&links);
         self.after(lasts, Due::Fault(Fault::Reconnect(links)));
     }
 
     /// As `cut`, for frames alone.
-    pub(crate) fn muffle(&mut self, lasts: u64, is_muffled: impl Fn(NodeId, NodeId) -> bool) {
+    pub fn muffle(&mut self, lasts: u64, is_muffled: impl Fn(NodeId, NodeId) -> bool) {
         let links = self.links(is_muffled);
         self.net.muffled.extend(&links);
         self.count(Counter::Muffled);
@@ -198,7 +199,7 @@ impl World {
     }
 
     /// The followers take turns in falling behind in one range each.
-    pub(crate) fn skew(&mut self, lasts: u64) {
+    pub fn skew(&mut self, lasts: u64) {
         let Some(leader) = self.leader() else { return };
         let (node, mut ranges) =
             (leader.pid.node, Vec::from_iter(leader.driver.shared().ranges.all().into_keys()));
@@ -237,7 +238,7 @@ impl World {
         });
     }
 
-    pub(crate) fn pause(&mut self, node: NodeId, lasts: u64) {
+    pub fn pause(&mut self, node: NodeId, lasts: u64) {
         let until = self.now + lasts;
         let Some(process) = &mut self.host(node).process else { return };
         process.paused_until = until;
@@ -258,13 +259,13 @@ impl World {
         self.count(Counter::WallClockJump);
     }
 
-    pub(crate) fn stall_disk(&mut self, node: NodeId, lasts: u64) {
+    pub fn stall_disk(&mut self, node: NodeId, lasts: u64) {
         self.host(node).stalled_until = self.now + lasts;
         self.count(Counter::DiskStall);
     }
 
     /// What the log has reserved is still its own; what it frees, somebody else takes.
-    pub(crate) fn fill_disk(&mut self, node: NodeId, lasts: u64) {
+    pub fn fill_disk(&mut self, node: NodeId, lasts: u64) {
         let space = if self.chance(50) { self.host(node).vfs.used() } else { 0 };
         self.host(node).set_faults(|faults| faults.space = Some(space));
         self.count(Counter::DiskFull);

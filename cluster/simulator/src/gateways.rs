@@ -18,35 +18,35 @@ use crate::world::{Due, MS, Pid, Verdict, World};
 const MAX_REMEMBERED: usize = 8;
 
 #[derive(Default)]
-pub(crate) struct Gateways {
+pub struct Gateways {
     /// In percent of the steps: a range is delegated, and each delegated one is recalled.
-    pub(crate) delegates: u64,
-    pub(crate) recalls: u64,
+    pub delegates: u64,
+    pub recalls: u64,
     /// The leaseholder that `delegated` belongs to.
     leader: Option<(Pid, Term)>,
-    pub(crate) delegated: BTreeMap<RangeId, (Delegation, Stage)>,
+    pub delegated: BTreeMap<RangeId, (Delegation, Stage)>,
     /// Those that have been accepted and not given back.
     accepted: Vec<Delegation>,
     /// The commands of gateways since their range was last reclaimed.
     commands: BTreeMap<RangeId, Vec<u64>>,
     count: u64,
     /// From the later of the two requests until the range is served.
-    pub(crate) accept_times: Times,
-    pub(crate) reclaim_times: Times,
+    pub accept_times: Times,
+    pub reclaim_times: Times,
 }
 
 #[derive(Clone)]
-pub(crate) struct Delegation {
+pub struct Delegation {
     number: u64,
     range: RangeId,
-    pub(crate) to: Pid,
+    pub to: Pid,
     epoch: Arc<Lease>,
     requested_at: u64,
 }
 
 /// A stage that ends in `-ing` waits for a reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Stage {
+pub enum Stage {
     Delegating,
     Delegated,
     Accepting,
@@ -59,7 +59,7 @@ pub(crate) enum Stage {
 
 impl Gateways {
     /// Whether the leaseholder of `term` has the range.
-    pub(crate) fn is_at_leader(&self, term: Term, range: RangeId) -> bool {
+    pub fn is_at_leader(&self, term: Term, range: RangeId) -> bool {
         self.leader.is_none_or(|(_, of)| of != term) || !self.delegated.contains_key(&range)
     }
 
@@ -69,12 +69,12 @@ impl Gateways {
 }
 
 impl World {
-    pub(crate) fn start_gateways(&mut self, delegates: u64, recalls: u64) {
+    pub fn start_gateways(&mut self, delegates: u64, recalls: u64) {
         (self.gateways.delegates, self.gateways.recalls) = (delegates, recalls);
         self.after(0, Due::Gateways);
     }
 
-    pub(crate) fn step_gateways(&mut self) -> Verdict {
+    pub fn step_gateways(&mut self) -> Verdict {
         self.within(MS..40 * MS, Due::Gateways);
         let awake = self.processes().filter(|process| process.paused_until <= self.now);
         let awake = Vec::from_iter(awake.map(|process| process.pid));
@@ -170,7 +170,7 @@ impl World {
     }
 
     /// Enters a stage that waits for a reply.
-    pub(crate) fn request(&mut self, range: RangeId, stage: Stage) -> Verdict {
+    pub fn request(&mut self, range: RangeId, stage: Stage) -> Verdict {
         let Some(entry) = self.gateways.delegated.get_mut(&range) else { return Ok(()) };
         (entry.0.requested_at, entry.1) = (self.now, stage);
         let (Delegation { to, epoch, .. }, waiter) = (entry.0.clone(), Waiter::Move(entry.0.clone(), stage));
@@ -187,13 +187,7 @@ impl World {
         }
     }
 
-    pub(crate) fn on_move_reply(
-        &mut self,
-        pid: Pid,
-        delegation: Delegation,
-        to: Stage,
-        is_ok: bool,
-    ) -> Verdict {
+    pub fn on_move_reply(&mut self, pid: Pid, delegation: Delegation, to: Stage, is_ok: bool) -> Verdict {
         let (range, took) = (delegation.range, self.now - delegation.requested_at);
         self.log_event(format_args!("range {} at node {}: {to:?} succeeds: {is_ok}", range.0, pid.node.0));
         let Some(stage) = self.gateways.stage(&delegation) else { return Ok(()) };
@@ -242,7 +236,7 @@ impl World {
         Ok(())
     }
 
-    pub(crate) fn work_at_gateways(&mut self) -> Verdict {
+    pub fn work_at_gateways(&mut self) -> Verdict {
         for delegation in self.gateways.accepted.clone() {
             let Delegation { range, to, ref epoch, .. } = delegation;
             let (now, stage) = (self.now, self.gateways.stage(&delegation));

@@ -63,7 +63,7 @@ fn roles(range: &Descriptor) -> String {
 
 impl World {
     /// A lease becomes valid only by something that happens, so this sees every instant that counts.
-    pub(crate) fn check_leases(&mut self) -> Verdict {
+    pub fn check_leases(&mut self) -> Verdict {
         let leases = self.processes().filter_map(|process| Some((process.pid.node, process.lease.as_ref()?)));
         let mut valid = leases.filter(|(_, lease)| lease.is_valid());
         let Some((node, lease)) = valid.next() else { return Ok(()) };
@@ -94,7 +94,7 @@ impl World {
     }
 
     /// Compares an engine with all that any engine has shown.
-    pub(crate) fn audit(&mut self, node: NodeId) -> Verdict {
+    pub fn audit(&mut self, node: NodeId) -> Verdict {
         let host = &self.hosts[&node];
         let Some(process) = host.process.as_ref().filter(|process| !process.is_importing) else {
             return Ok(());
@@ -109,12 +109,12 @@ impl World {
         Ok(())
     }
 
-    pub(crate) fn audit_all(&mut self) -> Verdict {
+    pub fn audit_all(&mut self) -> Verdict {
         self.hosts.keys().copied().collect::<Vec<_>>().into_iter().try_for_each(|node| self.audit(node))
     }
 
     /// Why not every range has acknowledged a command that was proposed after `since`, if so.
-    pub(crate) fn lacks_commits(&self, since: u64) -> Option<String> {
+    pub fn lacks_commits(&self, since: u64) -> Option<String> {
         let Some(leader) = self.leader() else { return Some("nobody serves".to_owned()) };
         let born = self.ledger.splits.values().map(|(_, child)| *child);
         let mut ranges = leader.driver.shared().ranges.all().into_keys().chain(born);
@@ -124,7 +124,7 @@ impl World {
     }
 
     /// Why the members and their votes are not as they should be in the end, if so.
-    pub(crate) fn lacks_placement(&self) -> Option<String> {
+    pub fn lacks_placement(&self) -> Option<String> {
         let Some(leader) = self.leader() else { return Some("nobody serves".to_owned()) };
         let (members, ranges) =
             (leader.driver.shared().members.present(), leader.driver.shared().ranges.all());
@@ -163,7 +163,7 @@ impl World {
     }
 
     /// Which member has applied less than its leader, if any.
-    pub(crate) fn lacks_convergence(&self) -> Option<String> {
+    pub fn lacks_convergence(&self) -> Option<String> {
         let Some(leader) = self.leader() else { return Some("nobody serves".to_owned()) };
         let (members, applied) = (leader.driver.shared().members.present(), leader.driver.applied());
         let mut others = self.processes().filter(|other| members.iter().any(|m| m.id == other.pid.node));
@@ -171,7 +171,7 @@ impl World {
     }
 
     /// For the message of a failure.
-    pub(crate) fn picture(&self) -> String {
+    pub fn picture(&self) -> String {
         let mut text = String::new();
         for process in self.processes() {
             let (shared, leads) = (process.driver.shared(), process.driver.leads());

@@ -21,7 +21,7 @@ enum Payload {
 }
 
 #[derive(Clone)]
-pub(crate) struct Packet {
+pub struct Packet {
     from: NodeId,
     to: NodeId,
     payload: Payload,
@@ -29,7 +29,7 @@ pub(crate) struct Packet {
 
 /// The transport of one process: it holds what was said until the world takes it.
 #[derive(Default)]
-pub(crate) struct Wire {
+pub struct Wire {
     said: Mutex<Vec<(NodeId, Payload)>>,
     snapshots: Mutex<Vec<(NodeId, Export)>>,
     /// The next frames find no room.
@@ -56,42 +56,42 @@ impl Transport for Wire {
 
 /// In percent of the packets.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub(crate) struct NetworkFaults {
-    pub(crate) dropped: u64,
-    pub(crate) delayed: u64,
-    pub(crate) reordered: u64,
-    pub(crate) repeated: u64,
+pub struct NetworkFaults {
+    pub dropped: u64,
+    pub delayed: u64,
+    pub reordered: u64,
+    pub repeated: u64,
 }
 
 #[derive(Default)]
-pub(crate) struct Net {
-    pub(crate) network_faults: NetworkFaults,
+pub struct Net {
+    pub network_faults: NetworkFaults,
     /// Nothing passes from the first node to the second.
-    pub(crate) cut: BTreeSet<(NodeId, NodeId)>,
+    pub cut: BTreeSet<(NodeId, NodeId)>,
     /// Heartbeats and snapshots pass from the first node to the second, frames do not.
-    pub(crate) muffled: BTreeSet<(NodeId, NodeId)>,
+    pub muffled: BTreeSet<(NodeId, NodeId)>,
     /// A node hears nothing of a range, and so falls behind in that one alone.
-    pub(crate) skewed: BTreeSet<(NodeId, RangeId)>,
+    pub skewed: BTreeSet<(NodeId, RangeId)>,
     /// Bytes a second that reach a node, of frames and of snapshots.
-    pub(crate) slow: BTreeMap<NodeId, u64>,
+    pub slow: BTreeMap<NodeId, u64>,
     /// Packets of frames that have been sent.
-    pub(crate) frames: u64,
+    pub frames: u64,
     /// Snapshots, by sender and receiver, for whose installation the sender waits.
-    pub(crate) installs: Vec<(Pid, Pid)>,
+    pub installs: Vec<(Pid, Pid)>,
     /// When the last packet of a connection arrives; heartbeats have their own.
     busy_until: BTreeMap<(NodeId, NodeId, bool), u64>,
 }
 
 impl Net {
     /// How long so many bytes take on the link to a node.
-    pub(crate) fn transmission_time(&self, to: NodeId, bytes: usize) -> u64 {
+    pub fn transmission_time(&self, to: NodeId, bytes: usize) -> u64 {
         self.slow.get(&to).map_or(0, |rate| bytes as u64 * SECOND / rate)
     }
 }
 
 impl World {
     /// Sends the messages of a process.
-    pub(crate) fn transmit(&mut self, pid: Pid) {
+    pub fn transmit(&mut self, pid: Pid) {
         let Some(process) = self.process(pid) else { return };
         let said = std::mem::take(&mut *process.wire.said.lock());
         let snapshots = std::mem::take(&mut *process.wire.snapshots.lock());
@@ -147,7 +147,7 @@ impl World {
     }
 
     /// What was meant for one process may reach the next one.
-    pub(crate) fn arrive(&mut self, packet: Packet) -> Verdict {
+    pub fn arrive(&mut self, packet: Packet) -> Verdict {
         let Some(process) = self.hosts.get(&packet.to).and_then(|host| host.process.as_ref()) else {
             return Ok(());
         };
@@ -170,7 +170,7 @@ impl World {
         }
     }
 
-    pub(crate) fn are_connected(&self, a: NodeId, b: NodeId) -> bool {
+    pub fn are_connected(&self, a: NodeId, b: NodeId) -> bool {
         !self.net.cut.contains(&(a, b)) && !self.net.cut.contains(&(b, a))
     }
 }

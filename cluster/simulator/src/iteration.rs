@@ -1,10 +1,10 @@
 //! The threads of a process, as `cluster::Node` has them: the loop, which waits for its disk, and the liveness beside it.
 
-use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 use cluster::driver::{Event, Step};
 use cluster::limits::{ENGINE_FULL_PAUSE, TICK};
+use cluster::node::Ticket;
 use cluster::{Applied, Env as _, Error, ProposeError};
 
 use crate::host::{Ending, Waiter};
@@ -13,7 +13,7 @@ use crate::world::{Due, MS, Pid, Verdict, World};
 
 impl World {
     /// Both timers of a process.
-    pub(crate) fn tick(&mut self, pid: Pid) -> Verdict {
+    pub fn tick(&mut self, pid: Pid) -> Verdict {
         let now = self.now;
         let Some(process) = self.process(pid) else { return Ok(()) };
         if process.paused_until <= now {
@@ -36,7 +36,7 @@ impl World {
         Ok(())
     }
 
-    pub(crate) fn post(&mut self, pid: Pid, event: Event<Waiter>) -> Verdict {
+    pub fn post(&mut self, pid: Pid, event: Event<Waiter>) -> Verdict {
         let now = self.now;
         let Some(process) = self.process(pid) else { return Ok(()) };
         process.mailbox.push(event);
@@ -46,8 +46,16 @@ impl World {
         self.resume(pid)
     }
 
+    /// Wakes an idle loop if tasks have posted something.
+    pub(crate) fn wake_loop(&mut self, pid: Pid) -> Verdict {
+        match self.process(pid).is_some_and(|process| process.iteration.is_none()) {
+            true => self.resume(pid),
+            false => Ok(()),
+        }
+    }
+
     /// The loop goes on until it has to wait.
-    pub(crate) fn resume(&mut self, pid: Pid) -> Verdict {
+    pub fn resume(&mut self, pid: Pid) -> Verdict {
         let (now, stalled_until) = (self.now, self.host(pid.node).stalled_until);
         let Some(process) = self.process(pid) else { return Ok(()) };
         let is_syncing = process.iteration == Some(Step::Appended);
@@ -72,9 +80,7 @@ impl World {
         if process.iteration.is_some() {
             return true;
         }
-        if process.upwards.wants_limit.swap(false, SeqCst) {
-            process.mailbox.push(Event::RaiseTsoLimit);
-        }
+        process.mailbox.extend(process.node.take_events().into_iter().map(of_task));
         if process.mailbox.is_empty() {
             return false;
         }
@@ -147,7 +153,7 @@ impl World {
         }
     }
 
-    pub(crate) fn checkpoint(&mut self, pid: Pid) {
+    pub fn checkpoint(&mut self, pid: Pid) {
         if !self.host(pid.node).can_checkpoint() {
             return;
         }
@@ -157,7 +163,7 @@ impl World {
     }
 
     /// Takes all that has come out of the driver.
-    pub(crate) fn observe(&mut self, pid: Pid) -> Verdict {
+    pub fn observe(&mut self, pid: Pid) -> Verdict {
         let Some(process) = self.process(pid) else { return Ok(()) };
         let applied = std::mem::take(&mut *process.upwards.applied.lock());
         let replies = process.driver.take_replies();
@@ -180,6 +186,7 @@ impl World {
     fn on_reply(&mut self, pid: Pid, waiter: Waiter, reply: Result<Applied, ProposeError>) -> Verdict {
         self.trace(&[pid.node.0, reply.map_or(0, |applied| applied.index)]);
         match (waiter, reply) {
+            (Waiter::Task(ticket), _) => self.process(pid).expect("it has replied").node.reply(ticket, reply),
             (Waiter::Command(id), _) => return self.on_command_reply(pid, id, reply),
             (Waiter::Member(change), _) => self.on_member_reply(pid, change, reply.is_ok()),
             (Waiter::Move(delegation, stage), _) => {
@@ -197,5 +204,32 @@ impl World {
             (Waiter::Split { .. } | Waiter::Reach(..), Err(_)) => {}
         }
         Ok(())
+    }
+}
+
+/// An event that the layer above has posted to its node.
+fn of_task(event: Event<Ticket>) -> Event<Waiter> {
+    use Event::*;
+    let task = Waiter::Task;
+    match event {
+        Propose { term, route, batch, waiter } => Propose { term, route, batch, waiter: task(waiter) },
+        Split { term, route, at, child, waiter } => Split { term, route, at, child, waiter: task(waiter) },
+        Delegate { term, range, to, waiter } => Delegate { term, range, to, waiter: task(waiter) },
+        Reclaim { term, range, waiter } => Reclaim { term, range, waiter: task(waiter) },
+        Accept { epoch, range, waiter } => Accept { epoch, range, waiter: task(waiter) },
+        GiveBack { epoch, range, waiter } => GiveBack { epoch, range, waiter: task(waiter) },
+        ProposeInEpoch { epoch, route, batch, waiter } => {
+            ProposeInEpoch { epoch, route, batch, waiter: task(waiter) }
+        }
+        Reach { applied_indexes, waiter } => Reach { applied_indexes, waiter: task(waiter) },
+        Install { applied_indexes, waiter } => Install { applied_indexes, waiter: task(waiter) },
+        BeginEpoch(epoch) => BeginEpoch(epoch),
+        EpochEnded => EpochEnded,
+        RaiseTsoLimit => RaiseTsoLimit,
+        Durable(ranges) => Durable(ranges),
+        Tick => Tick,
+        Frames(from, frames) => Frames(from, frames),
+        HandOver => HandOver,
+        SnapshotSent { to, installed } => SnapshotSent { to, installed },
     }
 }

@@ -14,29 +14,29 @@ use crate::host::{Ending, Waiter};
 use crate::report::Counter;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
-pub(crate) const MIN_NODES: usize = 3;
-pub(crate) const MAX_NODES: usize = 7;
+pub const MIN_NODES: usize = 3;
+pub const MAX_NODES: usize = 7;
 
-pub(crate) struct Operator {
+pub struct Operator {
     /// Nodes join while fewer stay.
-    pub(crate) nodes: usize,
+    pub nodes: usize,
     has_zones: bool,
     /// Members change one at a time under each lease.
     changing: Vec<(Pid, Term)>,
     /// A voter that is gone permanently, until it has lost its vote.
     dead_voter: Option<NodeId>,
     /// A member that is to be decommissioned, once its replacement has joined.
-    pub(crate) leaver: Option<NodeId>,
+    pub leaver: Option<NodeId>,
 }
 
 impl Operator {
-    pub(crate) fn new(nodes: usize, has_zones: bool) -> Operator {
+    pub fn new(nodes: usize, has_zones: bool) -> Operator {
         Operator { nodes, has_zones, changing: vec![], dead_voter: None, leaver: None }
     }
 }
 
 impl World {
-    pub(crate) fn run_timers(&mut self) -> Verdict {
+    pub fn run_timers(&mut self) -> Verdict {
         self.after(100 * MS, Due::Timers);
         self.give_up_installs()?;
         let Some(leader) = self.leader().filter(|leader| leader.paused_until <= self.now) else {
@@ -118,7 +118,7 @@ impl World {
     }
 
     /// A loop replies in the order of its leases.
-    pub(crate) fn on_member_reply(&mut self, pid: Pid, change: Counter, is_stored: bool) {
+    pub fn on_member_reply(&mut self, pid: Pid, change: Counter, is_stored: bool) {
         if let Some(oldest) = self.operator.changing.iter().position(|(of, _)| *of == pid) {
             self.operator.changing.remove(oldest);
         }
@@ -127,12 +127,12 @@ impl World {
         }
     }
 
-    pub(crate) fn is_gone(&self, node: NodeId) -> bool {
+    pub fn is_gone(&self, node: NodeId) -> bool {
         self.hosts.get(&node).is_some_and(|host| host.down_until == u64::MAX)
     }
 
     /// Drains or decommissions a member, or takes that back, by the rules of the real requests.
-    pub(crate) fn change_member(&mut self) -> Verdict {
+    pub fn change_member(&mut self) -> Verdict {
         let Some(leader) = self.leader() else { return Ok(()) };
         let shared = leader.driver.shared().clone();
         let (mut others, voters) = (shared.members.present(), shared.ranges.all()[&META].voters());
@@ -158,7 +158,7 @@ impl World {
 
     /// Whether the others can go on without any one node: no view of any range has fewer than three voters, and no
     /// member is gone already.
-    pub(crate) fn can_spare_one(&self) -> bool {
+    pub fn can_spare_one(&self) -> bool {
         let Some(newest) = self.processes().max_by_key(|process| process.driver.applied().first().copied())
         else {
             return false;
@@ -172,7 +172,7 @@ impl World {
     }
 
     /// A voter dies permanently, and a spare node is there or joins.
-    pub(crate) fn lose_voter(&mut self) -> Verdict {
+    pub fn lose_voter(&mut self) -> Verdict {
         let Some(leader) = self.leader().filter(|_| self.can_spare_one()) else { return Ok(()) };
         let voters = leader.driver.shared().ranges.all()[&META].voters();
         let node = self.pick(&voters).expect("there are three");

@@ -13,7 +13,7 @@ use crate::world::{Due, MS, Pid, SECOND, Verdict, World};
 /// Disk operations of an installation, about.
 const INSTALL_OPERATIONS: u64 = 14;
 
-pub(crate) struct Transfer {
+pub struct Transfer {
     from: Pid,
     to: NodeId,
     export: Export,
@@ -22,12 +22,12 @@ pub(crate) struct Transfer {
 }
 
 impl World {
-    pub(crate) fn begin_transfer(&mut self, from: Pid, to: NodeId, export: Export) {
+    pub fn begin_transfer(&mut self, from: Pid, to: NodeId, export: Export) {
         self.log_event(format_args!("node {} sends a snapshot to {}", from.node.0, to.0));
         self.within(MS..5 * MS, Due::Transfer(Box::new(Transfer { from, to, export, import: None })));
     }
 
-    pub(crate) fn transfer(&mut self, mut transfer: Box<Transfer>) -> Verdict {
+    pub fn transfer(&mut self, mut transfer: Box<Transfer>) -> Verdict {
         let (from, to) = (transfer.from, transfer.to);
         let receiver = self.hosts.get(&to).and_then(|host| host.process.as_ref());
         let receiver = receiver.filter(|process| process.paused_until <= self.now).map(|process| process.pid);
@@ -93,7 +93,7 @@ impl World {
     }
 
     /// The loop is about to install: in a storm its disk may fail in the middle of that.
-    pub(crate) fn threaten_install(&mut self, node: NodeId) {
+    pub fn threaten_install(&mut self, node: NodeId) {
         if self.now >= self.storm_until || !self.chance(40) {
             return;
         }
@@ -108,7 +108,7 @@ impl World {
     }
 
     /// The receiver is done with it, one way or the other.
-    pub(crate) fn installed(&mut self, from: Pid, pid: Pid, is_installed: bool) -> Verdict {
+    pub fn installed(&mut self, from: Pid, pid: Pid, is_installed: bool) -> Verdict {
         self.net.installs.retain(|install| *install != (from, pid));
         self.report_transfer(from, pid.node, is_installed);
         let Some(process) = self.process(pid) else { return Ok(()) };
@@ -123,7 +123,7 @@ impl World {
     }
 
     /// Senders learn that their receivers have ended.
-    pub(crate) fn give_up_installs(&mut self) -> Verdict {
+    pub fn give_up_installs(&mut self) -> Verdict {
         for (from, to) in self.net.installs.clone() {
             if self.process(to).is_none() {
                 self.installed(from, to, false)?;

@@ -7,7 +7,7 @@ macro_rules! counters {
     ($($name:ident),* $(,)?) => {
         /// What is counted. A macro keeps `ALL` complete.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub(crate) enum Counter { $($name),* }
+        pub enum Counter { $($name),* }
         const ALL: &[Counter] = &[$(Counter::$name),*];
     };
 }
@@ -25,30 +25,30 @@ counters! {
 }
 
 #[derive(Clone, Default)]
-pub(crate) struct Report {
+pub struct Report {
     counts: BTreeMap<Counter, u64>,
     /// From the end of each storm until every range had committed again.
-    pub(crate) recoveries: Times,
-    pub(crate) trace: u64,
+    pub recoveries: Times,
+    pub trace: u64,
 }
 
 impl Report {
-    pub(crate) fn count(&mut self, what: Counter) {
+    pub fn count(&mut self, what: Counter) {
         *self.counts.entry(what).or_default() += 1;
     }
 
-    pub(crate) fn of(&self, what: Counter) -> u64 {
+    pub fn of(&self, what: Counter) -> u64 {
         self.counts.get(&what).copied().unwrap_or(0)
     }
 
-    pub(crate) fn add(&mut self, other: &Report) {
+    pub fn add(&mut self, other: &Report) {
         other.counts.iter().for_each(|(what, count)| *self.counts.entry(*what).or_default() += count);
         self.recoveries.0.extend(&other.recoveries.0);
         self.trace ^= other.trace;
     }
 
     /// What has happened less often than that.
-    pub(crate) fn rarer_than(&self, min: u64) -> Vec<Counter> {
+    pub fn rarer_than(&self, min: u64) -> Vec<Counter> {
         ALL.iter().copied().filter(|what| self.of(*what) < min).collect()
     }
 }
@@ -62,10 +62,10 @@ impl fmt::Display for Report {
 
 /// Virtual microseconds.
 #[derive(Clone, Default)]
-pub(crate) struct Times(pub(crate) Vec<u64>);
+pub struct Times(pub Vec<u64>);
 
 impl Times {
-    pub(crate) fn percentile(&self, percent: usize) -> u64 {
+    pub fn percentile(&self, percent: usize) -> u64 {
         let mut sorted = self.0.clone();
         sorted.sort_unstable();
         sorted.get(sorted.len().saturating_sub(1) * percent / 100).copied().unwrap_or(0)

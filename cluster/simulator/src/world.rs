@@ -3,13 +3,16 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::ops::Range;
+use std::task::Waker;
 
 use cluster::NodeId;
 use cluster::driver::{Event, InjectedBug};
+use futures::channel::oneshot;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 
 use crate::availability::Availability;
+use crate::channels::{Channels, Direction};
 use crate::faults::Fault;
 use crate::gateways::Gateways;
 use crate::host::{Host, Process, Waiter};
@@ -18,23 +21,24 @@ use crate::load::Load;
 use crate::net::{Net, Packet};
 use crate::operator::Operator;
 use crate::report::{Counter, Report};
+use crate::tasks::Program;
 use crate::transfer::Transfer;
 
 /// True time is counted in microseconds.
-pub(crate) const MS: u64 = 1000;
-pub(crate) const SECOND: u64 = 1000 * MS;
+pub const MS: u64 = 1000;
+pub const SECOND: u64 = 1000 * MS;
 
 /// `Err` reports which invariant was violated.
-pub(crate) type Verdict<T = ()> = Result<T, String>;
+pub type Verdict<T = ()> = Result<T, String>;
 
 /// One process of a node: what is due for it is void when that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Pid {
-    pub(crate) node: NodeId,
-    pub(crate) start: u64,
+pub struct Pid {
+    pub node: NodeId,
+    pub start: u64,
 }
 
-pub(crate) enum Due {
+pub enum Due {
     Start(NodeId),
     Tick(Pid),
     /// The loop has waited for long enough.
@@ -42,26 +46,35 @@ pub(crate) enum Due {
     Post(Pid, Event<Waiter>),
     Arrive(Packet),
     Transfer(Box<Transfer>),
+    /// A sleep of a task is over.
+    Alarm(oneshot::Sender<()>),
+    Wake(Waker),
+    Deliver(Direction),
     Load,
     Gateways,
     Timers,
     Fault(Fault),
 }
 
-pub(crate) struct World {
-    pub(crate) injected: Option<InjectedBug>,
-    pub(crate) now: u64,
-    pub(crate) rng: StdRng,
-    pub(crate) hosts: BTreeMap<NodeId, Host>,
-    pub(crate) net: Net,
-    pub(crate) load: Load,
-    pub(crate) gateways: Gateways,
-    pub(crate) operator: Operator,
-    pub(crate) ledger: Ledger,
-    pub(crate) availability: Availability,
-    pub(crate) report: Report,
+pub struct World {
+    pub injected: Option<InjectedBug>,
+    pub now: u64,
+    pub rng: StdRng,
+    pub hosts: BTreeMap<NodeId, Host>,
+    pub net: Net,
+    pub channels: Channels,
+    /// What each process runs beside its loop.
+    pub program: Option<Program>,
+    /// In percent of their wakeups, tasks wait for a processor first.
+    pub task_delays: u64,
+    pub load: Load,
+    pub gateways: Gateways,
+    pub operator: Operator,
+    pub ledger: Ledger,
+    pub availability: Availability,
+    pub report: Report,
     /// Faults begin until then.
-    pub(crate) storm_until: u64,
+    pub storm_until: u64,
     agenda: Agenda,
     logs_events: bool,
 }
@@ -96,13 +109,16 @@ impl Agenda {
 
 impl World {
     /// The first node starts, and the others begin to join.
-    pub(crate) fn new(seed: u64, nodes: usize, injected: Option<InjectedBug>) -> World {
+    pub fn new(seed: u64, nodes: usize, injected: Option<InjectedBug>) -> World {
         let mut world = World {
             injected,
             now: 0,
             rng: StdRng::seed_from_u64(seed),
             hosts: BTreeMap::new(),
             net: Net::default(),
+            channels: Channels::default(),
+            program: None,
+            task_delays: 0,
             load: Load::default(),
             gateways: Gateways::default(),
             operator: Operator::new(nodes, seed.is_multiple_of(3)),
@@ -119,28 +135,36 @@ impl World {
         world
     }
 
-    pub(crate) fn after(&mut self, micros: u64, due: Due) {
+    pub fn after(&mut self, micros: u64, due: Due) {
         self.agenda.push(self.now + micros, due);
     }
 
     /// After a random time.
-    pub(crate) fn within(&mut self, micros: Range<u64>, due: Due) {
+    pub fn within(&mut self, micros: Range<u64>, due: Due) {
         let micros = self.random(micros);
         self.after(micros, due);
     }
 
-    pub(crate) fn run_for(&mut self, micros: u64) -> Verdict {
+    pub fn run_for(&mut self, micros: u64) -> Verdict {
         let until = self.now + micros;
-        while let Some((at, due)) = self.agenda.pop(until) {
-            self.pass_to(at);
-            self.happen(due)?;
-        }
-        self.pass_to(until);
+        self.run_tasks()?;
+        while self.step(until)? {}
         Ok(())
     }
 
+    /// Lets the next thing happen; `false`: nothing is due until then, and that time has come.
+    pub fn step(&mut self, until: u64) -> Verdict<bool> {
+        let Some((at, due)) = self.agenda.pop(until) else {
+            self.pass_to(until);
+            return Ok(false);
+        };
+        self.pass_to(at);
+        self.happen(due)?;
+        self.run_tasks().map(|()| true)
+    }
+
     /// Runs until nothing is `lacking`, and returns how long that took.
-    pub(crate) fn wait(&mut self, limit: u64, lacking: impl Fn(&World) -> Option<String>) -> Verdict<u64> {
+    pub fn wait(&mut self, limit: u64, lacking: impl Fn(&World) -> Option<String>) -> Verdict<u64> {
         let begin = self.now;
         while let Some(what) = lacking(self) {
             if self.now - begin > limit {
@@ -164,6 +188,16 @@ impl World {
             Due::Post(pid, event) => self.post(pid, event),
             Due::Arrive(packet) => self.arrive(packet),
             Due::Transfer(transfer) => self.transfer(transfer),
+            // The task may have been dropped.
+            Due::Alarm(alarm) => alarm.send(()).or(Ok(())),
+            Due::Wake(waker) => {
+                waker.wake();
+                Ok(())
+            }
+            Due::Deliver(direction) => {
+                self.deliver(direction);
+                Ok(())
+            }
             Due::Load => self.work(),
             Due::Gateways => self.step_gateways(),
             Due::Timers => self.check_liveness().and_then(|()| self.run_timers()),
@@ -171,49 +205,49 @@ impl World {
         }
     }
 
-    pub(crate) fn host(&mut self, node: NodeId) -> &mut Host {
+    pub fn host(&mut self, node: NodeId) -> &mut Host {
         self.hosts.get_mut(&node).expect("hosts are never taken away")
     }
 
-    pub(crate) fn process(&mut self, pid: Pid) -> Option<&mut Process> {
+    pub fn process(&mut self, pid: Pid) -> Option<&mut Process> {
         self.host(pid.node).process.as_mut().filter(|process| process.pid == pid)
     }
 
-    pub(crate) fn processes(&self) -> impl Iterator<Item = &Process> {
+    pub fn processes(&self) -> impl Iterator<Item = &Process> {
         self.hosts.values().filter_map(|host| host.process.as_ref())
     }
 
     /// The process whose lease is valid.
-    pub(crate) fn leader(&self) -> Option<&Process> {
+    pub fn leader(&self) -> Option<&Process> {
         self.processes().find(|process| process.lease.as_ref().is_some_and(|lease| lease.is_valid()))
     }
 
-    pub(crate) fn random(&mut self, range: Range<u64>) -> u64 {
+    pub fn random(&mut self, range: Range<u64>) -> u64 {
         self.rng.random_range(range)
     }
 
-    pub(crate) fn chance(&mut self, percent: u64) -> bool {
+    pub fn chance(&mut self, percent: u64) -> bool {
         percent > 0 && self.random(0..100) < percent
     }
 
-    pub(crate) fn pick<T: Copy>(&mut self, of: &[T]) -> Option<T> {
+    pub fn pick<T: Copy>(&mut self, of: &[T]) -> Option<T> {
         (!of.is_empty()).then(|| of[self.rng.random_range(0..of.len())])
     }
 
-    pub(crate) fn count(&mut self, what: Counter) {
+    pub fn count(&mut self, what: Counter) {
         self.report.count(what);
         self.trace(&[what as u64]);
     }
 
     /// Hashes what happens, and when.
-    pub(crate) fn trace(&mut self, what: &[u64]) {
+    pub fn trace(&mut self, what: &[u64]) {
         for number in what.iter().chain([&self.now]) {
             self.report.trace = (self.report.trace.rotate_left(5) ^ number).wrapping_mul(0x0100_0000_01b3);
         }
     }
 
     /// For whoever follows one seed with `PHANTOM_TRACE`.
-    pub(crate) fn log_event(&self, what: std::fmt::Arguments<'_>) {
+    pub fn log_event(&self, what: std::fmt::Arguments<'_>) {
         if self.logs_events {
             eprintln!("{:10.3} {what}", self.now as f64 / MS as f64);
         }

@@ -11,10 +11,10 @@ use storage::engine::{AnySnapshot, Op, RangeId, ReadMode, Snapshot as _, Space, 
 
 use crate::world::Verdict;
 
-pub(crate) const SLOTS: u64 = 6;
+pub const SLOTS: u64 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum CommandState {
+pub enum CommandState {
     Open,
     /// Some engine has held it.
     Applied,
@@ -26,23 +26,23 @@ pub(crate) enum CommandState {
     Overtaken,
 }
 
-pub(crate) struct Command {
-    pub(crate) route: Route,
-    pub(crate) term: Term,
-    pub(crate) proposed_at: u64,
-    pub(crate) fate: CommandState,
+pub struct Command {
+    pub route: Route,
+    pub term: Term,
+    pub proposed_at: u64,
+    pub fate: CommandState,
 }
 
 #[derive(Default)]
-pub(crate) struct Ledger {
+pub struct Ledger {
     /// By id.
-    pub(crate) commands: Vec<Command>,
+    pub commands: Vec<Command>,
     /// The acknowledged command with the highest id, of each range.
-    pub(crate) newest: BTreeMap<RangeId, u64>,
+    pub newest: BTreeMap<RangeId, u64>,
     /// By parent and the version that it had: the index of the split, and the new range.
-    pub(crate) splits: BTreeMap<(RangeId, u64), (u64, RangeId)>,
+    pub splits: BTreeMap<(RangeId, u64), (u64, RangeId)>,
     /// The floors of the leases that have been valid.
-    pub(crate) floors: BTreeMap<Term, Ts>,
+    pub floors: BTreeMap<Term, Ts>,
     /// The newest timestamp issued under each lease.
     given: BTreeMap<Term, Ts>,
     leaders: BTreeMap<(RangeId, u64), NodeId>,
@@ -53,17 +53,17 @@ pub(crate) struct Ledger {
     markers: BTreeMap<RangeId, Vec<u64>>,
 }
 
-pub(crate) fn key(range: RangeId, number: u64) -> Vec<u8> {
+pub fn key(range: RangeId, number: u64) -> Vec<u8> {
     [&[3][..], &range.0.to_be_bytes(), &number.to_be_bytes()].concat()
 }
 
-pub(crate) fn id_of(marker: &[u8]) -> u64 {
+pub fn id_of(marker: &[u8]) -> u64 {
     u64::from_be_bytes(*marker.last_chunk().expect("a marker ends with an id"))
 }
 
 impl Ledger {
     /// A new command, which writes `bytes` to a slot or deletes it.
-    pub(crate) fn propose(&mut self, command: Command, bytes: Option<usize>) -> (u64, WriteBatch) {
+    pub fn propose(&mut self, command: Command, bytes: Option<usize>) -> (u64, WriteBatch) {
         let (id, range, mut batch) = (self.commands.len() as u64, command.route.range, WriteBatch::new());
         let is_late = self.serving().is_some_and(|newest| command.term < newest);
         self.commands.push(Command {
@@ -81,16 +81,16 @@ impl Ledger {
     }
 
     /// The newest lease that has been valid.
-    pub(crate) fn serving(&self) -> Option<Term> {
+    pub fn serving(&self) -> Option<Term> {
         self.floors.last_key_value().map(|(term, _)| *term)
     }
 
-    pub(crate) fn holds(&self, engine: &AnySnapshot, id: u64) -> bool {
+    pub fn holds(&self, engine: &AnySnapshot, id: u64) -> bool {
         let marker = key(self.commands[id as usize].route.range, id);
         engine.get(Space::Intent, &marker, ReadMode::Block).expect("memory does not fail").is_some()
     }
 
-    pub(crate) fn leads(&mut self, node: NodeId, leads: &[(RangeId, u64)]) -> Verdict {
+    pub fn leads(&mut self, node: NodeId, leads: &[(RangeId, u64)]) -> Verdict {
         for (range, term) in leads {
             let first = *self.leaders.entry((*range, *term)).or_insert(node);
             if first != node {
@@ -104,13 +104,15 @@ impl Ledger {
     }
 
     /// A handler has been notified of a batch.
-    pub(crate) fn applied(&mut self, range: RangeId, index: u64, batch: &WriteBatch) -> Verdict {
+    pub fn applied(&mut self, range: RangeId, index: u64, batch: &WriteBatch) -> Verdict {
         let hash = crc32c::crc32c(batch.as_bytes());
         if *self.batches.entry((range, index)).or_insert(hash) != hash {
             return Err(format!("I2: another node has applied another entry {index} of range {}", range.0));
         }
         match batch.iter().next() {
-            Some(Op::Put { space: Space::Intent, key, .. }) => self.seen(id_of(key)),
+            Some(Op::Put { space: Space::Intent, key, .. }) if !self.commands.is_empty() => {
+                self.seen(id_of(key))
+            }
             _ => Ok(()),
         }
     }
@@ -130,7 +132,7 @@ impl Ledger {
         Ok(())
     }
 
-    pub(crate) fn acknowledged(&mut self, id: u64, index: u64) -> Verdict {
+    pub fn acknowledged(&mut self, id: u64, index: u64) -> Verdict {
         let command = &mut self.commands[id as usize];
         if command.fate != CommandState::Applied {
             return Err(format!("I3: command {id} is acknowledged, and is {:?}", command.fate));
@@ -141,19 +143,19 @@ impl Ledger {
         Ok(())
     }
 
-    pub(crate) fn rejected(&mut self, id: u64, why: ProposeError) -> Verdict {
+    pub fn rejected(&mut self, id: u64, why: ProposeError) -> Verdict {
         match std::mem::replace(&mut self.commands[id as usize].fate, CommandState::Rejected(why)) {
             CommandState::Open | CommandState::Overtaken => Ok(()),
             _ => Err(format!("I3: command {id} was applied, and is rejected: {why}")),
         }
     }
 
-    pub(crate) fn split(&mut self, parent: RangeId, version: u64, child: RangeId, index: u64) {
+    pub fn split(&mut self, parent: RangeId, version: u64, child: RangeId, index: u64) {
         self.splits.insert((parent, version), (index, child));
     }
 
     /// A lease is valid for the first time; what older ones have left open is decided by what its engine holds.
-    pub(crate) fn lease_began(&mut self, term: Term, floor: Ts, engine: &AnySnapshot) -> Verdict {
+    pub fn lease_began(&mut self, term: Term, floor: Ts, engine: &AnySnapshot) -> Verdict {
         if let Some((older, ts)) = self.given.range(..term).find(|(_, ts)| **ts >= floor) {
             return Err(format!("I6: lease {} begins at {floor}, lease {} gave out {ts}", term.0, older.0));
         }
@@ -174,7 +176,7 @@ impl Ledger {
     }
 
     /// Whether or not its lease is valid, a timestamp stays below the floors of later leases.
-    pub(crate) fn timestamp(&mut self, term: Term, ts: Ts) -> Verdict {
+    pub fn timestamp(&mut self, term: Term, ts: Ts) -> Verdict {
         let before = self.given.insert(term, ts).unwrap_or(Ts::ZERO);
         let later = self.floors.range(Term(term.0 + 1)..).next().map_or(Ts::MAX, |(_, floor)| *floor);
         if ts <= before || ts >= later {
@@ -187,7 +189,7 @@ impl Ledger {
     }
 
     /// An engine has applied a range up to `index`.
-    pub(crate) fn state(&mut self, range: RangeId, index: u64, hash: u32, markers: Vec<u64>) -> Verdict {
+    pub fn state(&mut self, range: RangeId, index: u64, hash: u32, markers: Vec<u64>) -> Verdict {
         if *self.states.entry((range, index)).or_insert(hash) != hash {
             return Err(format!("I2: range {} was something else at index {index}", range.0));
         }
@@ -216,7 +218,7 @@ impl Ledger {
     }
 
     /// Only the outcomes of the commands and the timestamps are retained.
-    pub(crate) fn forget_history(&mut self) {
+    pub fn forget_history(&mut self) {
         let Ledger { commands, floors, given, splits, .. } = std::mem::take(self);
         *self = Ledger { commands, floors, given, splits, ..Ledger::default() };
     }

@@ -17,20 +17,20 @@ use crate::world::{Due, MS, Pid, Verdict, World};
 const MAX_SPLITS: u64 = 5;
 
 #[derive(Default)]
-pub(crate) struct Load {
+pub struct Load {
     /// Of all leases so far.
-    pub(crate) terms: Vec<Term>,
+    pub terms: Vec<Term>,
     /// Nothing is written.
-    pub(crate) is_quiet: bool,
+    pub is_quiet: bool,
     /// Somebody waits for commits: every range gets a command, often.
-    pub(crate) is_probing: bool,
+    pub is_probing: bool,
     splits: u64,
     /// Commands that name a staged file.
     files: Vec<(u64, String)>,
 }
 
 impl World {
-    pub(crate) fn work(&mut self) -> Verdict {
+    pub fn work(&mut self) -> Verdict {
         let max = if self.load.is_probing || self.chance(30) { 4 * MS } else { 120 * MS };
         self.within(100..max, Due::Load);
         let awake: Vec<Pid> =
@@ -80,7 +80,7 @@ impl World {
         own.map(|(_, id)| *id)
     }
 
-    pub(crate) fn command(&mut self, route: Route, term: Term) -> (u64, WriteBatch) {
+    pub fn command(&mut self, route: Route, term: Term) -> (u64, WriteBatch) {
         let max = if self.chance(10) { 4000 } else { 200 };
         let bytes = (!self.chance(15)).then(|| self.random(0..max) as usize);
         self.ledger.propose(Command { route, term, proposed_at: self.now, fate: CommandState::Open }, bytes)
@@ -103,12 +103,7 @@ impl World {
         self.post(pid, Event::Propose { term, route, batch, waiter: Waiter::Command(id) })
     }
 
-    pub(crate) fn on_command_reply(
-        &mut self,
-        pid: Pid,
-        id: u64,
-        reply: Result<Applied, ProposeError>,
-    ) -> Verdict {
+    pub fn on_command_reply(&mut self, pid: Pid, id: u64, reply: Result<Applied, ProposeError>) -> Verdict {
         let names_file = self.load.files.iter().any(|(of, _)| *of == id);
         let is_old = self.process(pid).and_then(|p| Some(p.driver.lease()?.term()))
             > Some(self.ledger.commands[id as usize].term);
@@ -143,7 +138,7 @@ impl World {
     /// As `Leader::next_ts`: what was taken counts unless the lease is over.
     fn take_timestamps(&mut self, pid: Pid, lease: &Lease) -> Verdict {
         for _ in 0..self.random(1..8) {
-            let next = self.process(pid).expect("it was just looked at").tso.try_next();
+            let next = self.process(pid).expect("it was just looked at").node.tso().try_next();
             let Some(ts) = next.ok().flatten().filter(|_| !lease.is_over()) else { break };
             self.ledger.timestamp(lease.term(), ts)?;
             self.count(Counter::Timestamp);
@@ -151,12 +146,7 @@ impl World {
         Ok(())
     }
 
-    pub(crate) fn reached(
-        &mut self,
-        node: NodeId,
-        applied_indexes: &AppliedIndexes,
-        commands: &[u64],
-    ) -> Verdict {
+    pub fn reached(&mut self, node: NodeId, applied_indexes: &AppliedIndexes, commands: &[u64]) -> Verdict {
         self.count(Counter::Reached);
         let (own, engine) = (self.host(node).applied_indexes(), self.host(node).engine.snapshot());
         let has = |range, index| own.iter().any(|(of, state)| *of == range && state.applied >= index);
@@ -167,7 +157,7 @@ impl World {
         }
     }
 
-    pub(crate) fn split(&mut self) -> Verdict {
+    pub fn split(&mut self) -> Verdict {
         let key = vec![3, self.random(0..256) as u8, self.load.splits as u8];
         let Some(leader) = self.leader().filter(|_| self.load.splits < MAX_SPLITS) else { return Ok(()) };
         let (pid, term) = (leader.pid, leader.lease.as_ref().expect("it leads").term());

@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
 
-use cluster::driver::{Driver, Event, Network, Parts, Step};
+use cluster::driver::{Driver, Event, Network, Step};
+use cluster::node::Ticket;
 use cluster::snapshot::{AppliedIndexes, Inbox};
-use cluster::{Error, Lease, Leaseholder, NodeId, RangeHandler, ReserveOptions, Tso};
+use cluster::{Error, Lease, Leaseholder, Node, NodeId, NodeOptions, RangeHandler, ReserveOptions};
 use parking_lot::Mutex;
 use storage::engine::mem::MemEngine;
 use storage::engine::{AnyEngine, Engine as _, RangeId, WriteBatch};
@@ -18,17 +19,20 @@ use crate::clock::Clock;
 use crate::gateways::{Delegation, Stage};
 use crate::net::Wire;
 use crate::report::Counter;
+use crate::tasks::Tasks;
 use crate::world::{Due, MS, Pid, Verdict, World};
 
 /// Small, so that logs are truncated and followers need snapshots.
 const LOG: LogOptions = LogOptions { segment_bytes: 8 << 10, cache_bytes: 4 << 10, max_bytes: 32 << 10 };
-pub(crate) const RESERVE_BYTES: u64 = LOG.segment_bytes;
+pub const RESERVE_BYTES: u64 = LOG.segment_bytes;
 /// A disk that has room for the reserve and two segments, and not for all the log that a node would like to keep.
-pub(crate) const SMALL_DISK_BYTES: u64 = LOG.max_bytes + RESERVE_BYTES / 2;
+pub const SMALL_DISK_BYTES: u64 = LOG.max_bytes + RESERVE_BYTES / 2;
 const REPLACE_AFTER: Duration = Duration::from_secs(3);
 
 /// Who waits for the loop.
-pub(crate) enum Waiter {
+pub enum Waiter {
+    /// A task of the program.
+    Task(Ticket),
     Command(u64),
     Split {
         parent: RangeId,
@@ -45,54 +49,54 @@ pub(crate) enum Waiter {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Ending {
+pub enum Ending {
     Clean,
     Kill,
     PowerCut,
 }
 
-pub(crate) struct Host {
-    pub(crate) vfs: SimVfs,
-    pub(crate) engine: Arc<AnyEngine>,
+pub struct Host {
+    pub vfs: SimVfs,
+    pub engine: Arc<AnyEngine>,
     mem: MemEngine,
-    pub(crate) process: Option<Process>,
+    pub process: Option<Process>,
     starts: u64,
     /// It is not started before then; `u64::MAX`: never again.
-    pub(crate) down_until: u64,
-    pub(crate) faults: Faults,
-    pub(crate) stalled_until: u64,
-    pub(crate) sync_micros: u64,
+    pub down_until: u64,
+    pub faults: Faults,
+    pub stalled_until: u64,
+    pub sync_micros: u64,
     /// Its clock's microseconds in a true millisecond.
-    pub(crate) rate: u64,
+    pub rate: u64,
     /// Thousandths of a microsecond that its clock has not been given yet.
     pending_ack: u64,
     wall_offset_millis: i64,
 }
 
-pub(crate) struct Process {
-    pub(crate) pid: Pid,
-    pub(crate) driver: Driver<Waiter>,
-    pub(crate) clock: Arc<Clock>,
-    pub(crate) tso: Arc<Tso>,
-    pub(crate) wire: Arc<Wire>,
-    pub(crate) upwards: Arc<Upwards>,
+pub struct Process {
+    pub pid: Pid,
+    pub driver: Driver<Waiter>,
+    pub clock: Arc<Clock>,
+    pub node: Arc<Node>,
+    pub tasks: Tasks,
+    pub wire: Arc<Wire>,
+    pub upwards: Arc<Upwards>,
     /// The last one that it has had.
-    pub(crate) lease: Option<Arc<Lease>>,
-    pub(crate) epoch: Option<Arc<Lease>>,
-    pub(crate) mailbox: Vec<Event<Waiter>>,
+    pub lease: Option<Arc<Lease>>,
+    pub epoch: Option<Arc<Lease>>,
+    pub mailbox: Vec<Event<Waiter>>,
     /// The last step of the iteration that the loop is in.
-    pub(crate) iteration: Option<Step>,
-    pub(crate) paused_until: u64,
-    pub(crate) is_importing: bool,
-    pub(crate) quiet_ticks: u32,
+    pub iteration: Option<Step>,
+    pub paused_until: u64,
+    pub is_importing: bool,
+    pub quiet_ticks: u32,
 }
 
-/// Notes what the driver and the oracle say to the layers above.
+/// Notes what the driver says to the layers above.
 #[derive(Default)]
-pub(crate) struct Upwards {
-    pub(crate) applied: Mutex<Vec<(RangeId, u64, WriteBatch)>>,
-    pub(crate) wants_limit: AtomicBool,
-    pub(crate) is_installing: AtomicBool,
+pub struct Upwards {
+    pub applied: Mutex<Vec<(RangeId, u64, WriteBatch)>>,
+    pub is_installing: AtomicBool,
 }
 
 impl RangeHandler for Upwards {
@@ -106,38 +110,38 @@ impl RangeHandler for Upwards {
 }
 
 impl Host {
-    pub(crate) fn pass(&mut self, micros: u64) {
+    pub fn pass(&mut self, micros: u64) {
         let Some(process) = &self.process else { return };
         self.pending_ack += micros * self.rate;
         process.clock.pass(self.pending_ack / 1000);
         self.pending_ack %= 1000;
     }
 
-    pub(crate) fn jump(&mut self, millis: i64) {
+    pub fn jump(&mut self, millis: i64) {
         self.wall_offset_millis += millis;
         self.process.iter().for_each(|process| process.clock.jump(millis));
     }
 
-    pub(crate) fn set_faults(&mut self, change: impl FnOnce(&mut Faults)) {
+    pub fn set_faults(&mut self, change: impl FnOnce(&mut Faults)) {
         change(&mut self.faults);
         self.vfs.set_faults(self.faults);
     }
 
-    pub(crate) fn inbox(&self) -> Inbox {
+    pub fn inbox(&self) -> Inbox {
         Inbox { vfs: Arc::new(self.vfs.clone()), dir: "/inbox".into() }
     }
 
-    pub(crate) fn applied_indexes(&self) -> AppliedIndexes {
+    pub fn applied_indexes(&self) -> AppliedIndexes {
         self.engine.ranges().expect("memory does not fail")
     }
 
     /// The engine lies in memory, but a checkpoint needs room as if it wrote to the disk.
-    pub(crate) fn can_checkpoint(&self) -> bool {
+    pub fn can_checkpoint(&self) -> bool {
         self.faults.space.is_none_or(|space| self.vfs.used() + RESERVE_BYTES / 2 <= space)
     }
 
     /// Makes the engine durable, and returns how far.
-    pub(crate) fn checkpoint(&self) -> Vec<(RangeId, u64)> {
+    pub fn checkpoint(&self) -> Vec<(RangeId, u64)> {
         self.engine.checkpoint().expect("memory does not fail");
         self.applied_indexes().into_iter().map(|(range, state)| (range, state.applied)).collect()
     }
@@ -150,7 +154,7 @@ impl Host {
 }
 
 impl World {
-    pub(crate) fn add_host(&mut self, node: NodeId) {
+    pub fn add_host(&mut self, node: NodeId) {
         let mem = MemEngine::new();
         let slowest = if self.chance(20) { 15 * MS } else { 2 * MS };
         let host = Host {
@@ -171,7 +175,7 @@ impl World {
         self.after(0, Due::Start(node));
     }
 
-    pub(crate) fn start(&mut self, node: NodeId) -> Verdict {
+    pub fn start(&mut self, node: NodeId) -> Verdict {
         if self.host(node).process.is_some() || self.host(node).down_until > self.now {
             return Ok(());
         }
@@ -179,6 +183,9 @@ impl World {
         match self.open(node) {
             Ok(process) => {
                 self.after(0, Due::Tick(process.pid));
+                if let Some(program) = &self.program {
+                    process.tasks.runtime.spawn(program(process.node.clone()));
+                }
                 self.host(node).process = Some(process);
                 self.audit(node)
             }
@@ -187,21 +194,14 @@ impl World {
     }
 
     /// As with a real process, the monotonic clock begins at zero.
-    pub(crate) fn open(&mut self, node: NodeId) -> Result<Process, Error> {
+    pub fn open(&mut self, node: NodeId) -> Result<Process, Error> {
         let (injected, millis) = (self.injected, (self.now / MS).cast_signed());
         let host = self.host(node);
-        let (clock, wire) = (Arc::new(Clock::new()), Arc::new(Wire::default()));
+        let (clock, wire) = (Arc::new(Clock::default()), Arc::new(Wire::default()));
         clock.jump(millis + host.wall_offset_millis);
         let upwards = Arc::new(Upwards::default());
-        let bell = upwards.clone();
-        let tso = Arc::new(Tso::new(clock.clone(), Box::new(move || bell.wants_limit.store(true, SeqCst))));
-        let driver = Driver::open(Parts {
-            node,
-            engine: host.engine.clone(),
-            log: RaftLog::open(Arc::new(host.vfs.clone()), Path::new("/log"), LOG)?,
-            handler: upwards.clone(),
-            env: clock.clone(),
-            tso: tso.clone(),
+        let options = NodeOptions {
+            node_id: node,
             network: Some(Network {
                 transport: wire.clone(),
                 inbox: host.inbox(),
@@ -212,14 +212,18 @@ impl World {
                 dir: "/".into(),
                 bytes: RESERVE_BYTES,
             }),
-            injected,
-        })?;
+            ..NodeOptions::default()
+        };
+        let log = RaftLog::open(Arc::new(host.vfs.clone()), Path::new("/log"), LOG)?;
+        let (opened, driver) = Node::open(options, host.engine.clone(), log, clock.clone(), injected)?;
+        opened.set_replica_handler(upwards.clone());
         host.starts += 1;
         Ok(Process {
             pid: Pid { node, start: host.starts },
             driver,
             clock,
-            tso,
+            node: opened,
+            tasks: Tasks::default(),
             wire,
             upwards,
             lease: None,
@@ -233,7 +237,7 @@ impl World {
     }
 
     /// The process ends over an error that was injected; any other is a fault of the machine.
-    pub(crate) fn fail(&mut self, node: NodeId, error: &Error) -> Verdict {
+    pub fn fail(&mut self, node: NodeId, error: &Error) -> Verdict {
         if !self.host(node).excuses(error) {
             return Err(format!("node {} stopped without a fault: {error}", node.0));
         }
@@ -242,7 +246,7 @@ impl World {
     }
 
     /// Ends the process, if there is one, and starts the next one after a while.
-    pub(crate) fn end(&mut self, node: NodeId, mut ending: Ending, down_for: u64) -> Verdict {
+    pub fn end(&mut self, node: NodeId, mut ending: Ending, down_for: u64) -> Verdict {
         if ending == Ending::Clean && !self.finish(node)? {
             ending = Ending::Kill;
         }

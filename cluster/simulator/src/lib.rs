@@ -1,0 +1,50 @@
+//! The simulator of a cluster: nodes of the shipped machine on simulated disks, in one thread, under one seed with virtual time.
+//! `cluster/tests/cluster_sim` runs it alone, and `txn/src/testing/spread.rs` with transactions on top.
+//!
+//! `world` is true time and what is due. A `host` has a `clock` and runs a process, whose loop takes its `iteration`s and waits
+//! for its disk; the `net` carries what it says, snapshots go by `transfer`. The `operator` changes the members, `faults` break
+//! things, the `report` counts.
+//!
+//! The layer above is either a model, in which the `load` proposes and reads and `gateways` move ranges, or a real program: then
+//! each process runs its `tasks`, which call other nodes over `channels`.
+//!
+//! `ledger`, `checks` and `availability` hold these invariants; those about commands concern the model's.
+//!
+//! | | |
+//! |---|---|
+//! | I1 | A group has one leader in a term. |
+//! | I2 | Replicas that have applied equally far hold the same. |
+//! | I3 | No acknowledged command is lost, no rejected one is applied. |
+//! | I4 | Never are two leases valid, nor an epoch beside a later lease, and a read under a lease sees all that was acknowledged. |
+//! | I5 | The ranges tile the keys, and take no command that was routed before a split. |
+//! | I6 | Nothing of one lease is applied after the next began to serve, whose floor is above all timestamps before. |
+//! | I7 | Timestamps strictly increase. |
+//! | I8 | A range that is accepted or reclaimed holds all that earlier leaders ever commit. |
+//! | I14 | A follower that has reached applied indexes holds all that they name. |
+//! | L1 | While a majority of the voters runs and is connected, every range commits within 10 s. |
+
+pub mod availability;
+pub mod channels;
+pub mod checks;
+pub mod clock;
+pub mod faults;
+pub mod gateways;
+pub mod host;
+pub mod iteration;
+pub mod ledger;
+pub mod load;
+pub mod net;
+pub mod operator;
+pub mod report;
+pub mod tasks;
+pub mod transfer;
+pub mod world;
+
+use std::ops::Range;
+
+/// The seeds of a test that runs one `part` of as many as `PHANTOM_SEEDS` says. `PHANTOM_SEED` is the first, or the only one.
+pub fn seeds(default_count: u64, part: u64) -> Range<u64> {
+    let number = |variable| std::env::var(variable).ok().map(|value| value.parse::<u64>().expect("a number"));
+    let (first, count) = number("PHANTOM_SEED").map_or((0, default_count), |seed| (seed, 1));
+    first..first + number("PHANTOM_SEEDS").unwrap_or(count).div_ceil(part)
+}
