@@ -19,6 +19,9 @@ use crate::{Error, Result};
 /// How long a full queue, or a range that is changing, is given before a batch is retried.
 pub(crate) const QUEUE_PAUSE: Duration = Duration::from_millis(2);
 
+/// Pause after a full disk, before work in the background is retried.
+const DISK_FULL_PAUSE: Duration = Duration::from_secs(1);
+
 /// Why a proposal failed.
 #[derive(Debug)]
 pub(crate) enum Rejected {
@@ -37,6 +40,9 @@ pub(crate) type Parts = Vec<(Route, Vec<usize>)>;
 
 /// A batch in flight.
 pub(crate) type Proposed = BoxFuture<'static, Result<(), Rejected>>;
+
+/// Work in the background. It gets a thread of its own, so it may block on the disk.
+pub(crate) type Job = BoxFuture<'static, ()>;
 
 pub(crate) trait Backend: Send + Sync + 'static {
     /// A timestamp above every one issued before.
@@ -77,7 +83,7 @@ pub(crate) trait Backend: Send + Sync + 'static {
         false
     }
     /// Runs work that takes long and may wait for the disk and for proposals, later and elsewhere.
-    fn spawn(&self, job: Box<dyn FnOnce() + Send>);
+    fn spawn(&self, job: Job);
     /// Lets time pass before something is retried.
     fn pause(&self, time: Duration) -> BoxFuture<'static, ()>;
 }
@@ -121,6 +127,20 @@ impl dyn Backend {
             rest = moved.into_iter().map(|at| rest[at]).collect();
         }
         Ok(())
+    }
+
+    /// Repeats a step of work in the background until the disk has room for it.
+    pub(crate) async fn with_retries<T, F>(&self, step: impl Fn() -> F) -> Result<T>
+    where
+        F: Future<Output = Result<T>>,
+    {
+        loop {
+            match step().await {
+                Err(Error::DiskFull) if !self.is_over() => {}
+                ended => return ended,
+            }
+            self.pause(DISK_FULL_PAUSE).await;
+        }
     }
 
     /// Replicates a batch, with retries; `false`: its keys have moved.

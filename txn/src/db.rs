@@ -63,11 +63,11 @@ impl TxnDb {
         participant: Arc<Participant>,
         limits: Limits,
     ) -> Result<Arc<TxnDb>> {
-        TxnDb::with_role(backend, Role::Alone, participant, limits)
+        cluster::rpc::block_on(TxnDb::with_role(backend, Role::Alone, participant, limits))
     }
 
     /// Of a node that leads every range now.
-    pub(crate) fn with_role(
+    pub(crate) async fn with_role(
         backend: Arc<dyn Backend>,
         role: Role,
         participant: Arc<Participant>,
@@ -79,7 +79,7 @@ impl TxnDb {
         db.restore_safe_point()?;
         // In this order: a commit that is rolled back leaves what was there before, also what a large one wrote.
         resolve::recover(&db)?;
-        parallel_commit::recover(&db)?;
+        parallel_commit::recover(&db).await?;
         Ok(db)
     }
 

@@ -41,6 +41,7 @@ pub(crate) mod unlock;
 mod wire;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 pub(crate) use export::Exported;
 pub(crate) use member::{GatewayNode, LeaderNode, Member};
@@ -72,6 +73,8 @@ pub(crate) struct Peers {
     waiters: deadlock::Waiters,
     announced: locks::queue::Announced,
     moves: transfer::Moves,
+    /// Numbers the attempts to latch at gateways.
+    last_commit: AtomicU64,
 }
 
 impl Peers {
@@ -80,8 +83,8 @@ impl Peers {
             Role::Gateway { meta_leader, .. } => Lead::At(meta_leader.clone()),
             Role::Alone | Role::MetaLeader(_) => Lead::Here,
         });
-        let (closed, waiters, announced, moves) = Default::default();
-        Arc::new(Peers { role, routing, closed, waiters, announced, moves, read_leases: Default::default() })
+        let (closed, read_leases, waiters, announced, moves, last_commit) = Default::default();
+        Arc::new(Peers { role, routing, closed, read_leases, waiters, announced, moves, last_commit })
     }
 
     /// Whether sessions run on more than one node.

@@ -34,7 +34,6 @@ pub(crate) mod steps;
 use std::sync::Arc;
 
 use cluster::Route;
-use futures::executor::block_on;
 use storage::Ts;
 use storage::engine::{RangeId, ReadMode, Snapshot as _, WriteBatch};
 
@@ -100,7 +99,7 @@ async fn run(commit: Stamped, mut parts: Parts) -> Result<()> {
         }
     };
     match db.participant.injected.has(Bug::CommittedLocksBlock) {
-        true => db.backend.spawn(Box::new(move || publish(&commit))),
+        true => db.backend.spawn(Box::pin(async move { publish(&commit) })),
         false => publish(&commit),
     }
     db.resolver.add(&db, metadata);
@@ -243,13 +242,13 @@ async fn remove_record(db: &TxnDb, metadata: &CommitMetadata) -> Result<()> {
 /// The client need not wait for it; whoever wants the same keys has to.
 fn take_back_later(commit: Stamped, metadata: CommitMetadata, pin: crate::pins::Pin) {
     let backend = commit.db.backend.clone();
-    backend.spawn(Box::new(move || {
+    backend.spawn(Box::pin(async move {
         let _pin = pin;
         loop {
-            match block_on(take_back(&commit.db, &metadata, &commit.work.keys)) {
+            match take_back(&commit.db, &metadata, &commit.work.keys).await {
                 Ok(()) => break,
                 // What has not happened must not be read.
-                Err(Error::DiskFull) => block_on(commit.db.backend.pause(TAKE_BACK_PAUSE)),
+                Err(Error::DiskFull) => commit.db.backend.pause(TAKE_BACK_PAUSE).await,
                 Err(error) => {
                     tracing::warn!(%error, "a commit that has not happened is taken back by the next leader");
                     return abandon(&commit);

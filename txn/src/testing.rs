@@ -38,7 +38,7 @@ use storage::engine::{
 };
 use tokio::sync::oneshot;
 
-use crate::backend::{Backend, Proposed, Rejected};
+use crate::backend::{Backend, Job, Proposed, Rejected};
 use crate::participant::RANGE;
 use crate::{Error, Key, Limits, Participant, Result, TxnDb};
 
@@ -71,7 +71,7 @@ pub(crate) struct TestNode {
     hold: AtomicBool,
     queue: Mutex<VecDeque<(RangeId, WriteBatch, ReplySender)>>,
     ranges: Ranges,
-    jobs: Mutex<VecDeque<Box<dyn FnOnce() + Send>>>,
+    jobs: Mutex<VecDeque<Job>>,
     /// Proposals that still get through before the node dies.
     left: AtomicU64,
     /// Where a range splits just before the next proposal arrives.
@@ -196,7 +196,7 @@ impl TestNode {
     pub(crate) fn run_jobs(&self) -> usize {
         let jobs = std::mem::take(&mut *self.jobs.lock());
         let count = jobs.len();
-        jobs.into_iter().for_each(|job| job());
+        jobs.into_iter().for_each(cluster::rpc::block_on);
         count
     }
 
@@ -305,7 +305,7 @@ impl Backend for TestNode {
         self.log.lock().is_none()
     }
 
-    fn spawn(&self, job: Box<dyn FnOnce() + Send>) {
+    fn spawn(&self, job: Job) {
         self.jobs.lock().push_back(job);
     }
 

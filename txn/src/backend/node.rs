@@ -12,7 +12,7 @@ use futures::future::{BoxFuture, Either, select};
 use storage::Ts;
 use storage::engine::{AnyEngine, RangeId, WriteBatch};
 
-use super::{Backend, Proposed, Rejected};
+use super::{Backend, Job, Proposed, Rejected};
 use crate::distributed::Role;
 use crate::{Error, Limits, Participant, Result, TxnDb};
 
@@ -59,7 +59,7 @@ impl Backend for Leader {
         self.lease().is_over()
     }
 
-    fn spawn(&self, job: Box<dyn FnOnce() + Send>) {
+    fn spawn(&self, job: Job) {
         spawn(job);
     }
 
@@ -106,7 +106,7 @@ impl Backend for Gateway {
         self.lease().is_over()
     }
 
-    fn spawn(&self, job: Box<dyn FnOnce() + Send>) {
+    fn spawn(&self, job: Job) {
         spawn(job);
     }
 
@@ -115,8 +115,9 @@ impl Backend for Gateway {
     }
 }
 
-fn spawn(job: Box<dyn FnOnce() + Send>) {
-    let spawned = std::thread::Builder::new().name("txn-resolve".into()).spawn(job);
+fn spawn(job: Job) {
+    let thread = std::thread::Builder::new().name("txn-resolve".into());
+    let spawned = thread.spawn(move || futures::executor::block_on(job));
     if let Err(error) = spawned {
         // What the job would have moved stays readable where it is, until the next start.
         tracing::error!(%error, "could not start a thread to resolve a large transaction");
@@ -180,12 +181,17 @@ impl RangeHandler for Participant {
 impl TxnDb {
     /// The transactions of one lease. Takes up what those of the lease before have left behind; waits for the log.
     pub fn new(leader: Leader, limits: Limits) -> Result<Arc<TxnDb>> {
+        cluster::rpc::block_on(TxnDb::lead(leader, limits))
+    }
+
+    /// As `new`. It blocks only on the disk.
+    pub(crate) async fn lead(leader: Leader, limits: Limits) -> Result<Arc<TxnDb>> {
         let participant = Participant::new(&limits);
         participant.on_lease_gained(leader.lease().floor());
         leader.set_handler(participant.clone());
         let leader = Arc::new(leader);
         let role = if leader.has_network() { Role::MetaLeader(leader.clone()) } else { Role::Alone };
-        TxnDb::with_role(leader, role, participant, limits)
+        TxnDb::with_role(leader, role, participant, limits).await
     }
 
     /// What `new` has made the node's handler: another one that takes its place has to pass everything on to it.

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::Ordering::Relaxed;
 
 use bytes::Bytes;
 use cluster::proto::txn::request::Kind;
@@ -21,9 +21,6 @@ use super::wire;
 use crate::injected::Bug;
 use crate::participant::inflight::{CommitSlot, Latches};
 use crate::{Error, Key, Participant, Result, TxnDb};
-
-/// Numbers the attempts of this process.
-static LAST_COMMIT: AtomicU64 = AtomicU64::new(0);
 
 /// What a commit that holds its local latches is to do.
 pub(crate) enum Admission {
@@ -89,7 +86,7 @@ async fn latch_all(db: &TxnDb, participants: &Participants) -> Result<RemoteLatc
     let mut queue_at = participants.keys().next().copied().filter(|_| participants.len() == 1);
     loop {
         let peers = participants.values().map(|(peer, _)| peer.clone()).collect();
-        let latches = RemoteLatches { commit: LAST_COMMIT.fetch_add(1, Relaxed) + 1, peers };
+        let latches = RemoteLatches { commit: db.peers.last_commit.fetch_add(1, Relaxed) + 1, peers };
         let latch = |epoch: u32| {
             let (peer, keys) = &participants[&epoch];
             let latch = Latch { commit: latches.commit, keys: keys.clone(), waits: Some(epoch) == queue_at };

@@ -18,7 +18,7 @@ use storage::engine::{AnyEngine, Op, RangeId, ReadMode, Snapshot as _, WriteBatc
 use super::peer::{Peer, Reply};
 use super::routing::Lead;
 use super::{Peers, wire};
-use crate::backend::{Backend, Proposed, QUEUE_PAUSE, Rejected};
+use crate::backend::{Backend, Job, Proposed, QUEUE_PAUSE, Rejected};
 use crate::injected::Bug;
 use crate::participant::RANGE;
 use crate::{Error, Participant, Result, TxnDb};
@@ -153,7 +153,7 @@ impl Backend for RoutedBackend {
         self.local.is_over()
     }
 
-    fn spawn(&self, job: Box<dyn FnOnce() + Send>) {
+    fn spawn(&self, job: Job) {
         self.local.spawn(job);
     }
 

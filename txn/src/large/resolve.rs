@@ -1,10 +1,8 @@
 //! Ends large transactions in the background: moves what is committed to the data space, removes what
-//! is not.
+//! is not. Each step waits for room on the disk: garbage collection and backups cannot pass a transaction that is not resolved.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures::executor::block_on;
 use storage::Ts;
 use storage::engine::{
     AnySnapshot, Direction, Engine as _, Iter, ReadMode, Snapshot, Space, Span, WriteBatch,
@@ -18,17 +16,14 @@ use super::spill_area::SpillAreaCursor;
 use super::{Large, record, spill_area};
 use crate::injected::Bug;
 use crate::participant::RANGE;
-use crate::{Error, Result, TxnDb, key};
-
-/// Pause after a full disk, before a step is retried.
-const FULL_PAUSE: Duration = Duration::from_secs(1);
+use crate::{Result, TxnDb, key};
 
 /// Puts the end of a transaction onto the background: called when its record has been decided, or when it is aborted.
 pub(crate) fn finish_later(db: &Arc<TxnDb>, large: &Arc<Large>) {
     let (db, large) = (db.clone(), large.clone());
     let backend = db.backend.clone();
-    backend.spawn(Box::new(move || {
-        if let Err(error) = finish(&db, &large) {
+    backend.spawn(Box::pin(async move {
+        if let Err(error) = finish(&db, &large).await {
             tracing::warn!(%error, id = large.id, "a large transaction will be resolved by the next leader");
             if db.backend.is_over() {
                 give_up(&db, &large);
@@ -37,16 +32,16 @@ pub(crate) fn finish_later(db: &Arc<TxnDb>, large: &Arc<Large>) {
     }));
 }
 
-fn finish(db: &Arc<TxnDb>, large: &Arc<Large>) -> Result<()> {
+async fn finish(db: &Arc<TxnDb>, large: &Arc<Large>) -> Result<()> {
     // A barrier: proposals are applied in order, so behind this one the record is there, or never.
     let mut barrier = WriteBatch::new();
     barrier.delete(Space::Intent, &spill_area::span(RANGE, large.id).lo);
-    send(db, &barrier)?;
+    send(db, &barrier).await?;
     match large.committed() {
-        Some(ts) => resolve(db, large, ts),
+        Some(ts) => resolve(db, large, ts).await,
         None => {
             give_up(db, large);
-            remove_spill_area(db, large.id)
+            remove_spill_area(db, large.id).await
         }
     }
 }
@@ -59,23 +54,23 @@ pub(crate) fn give_up(db: &TxnDb, large: &Large) {
     large.slot.end();
 }
 
-fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
+async fn resolve(db: &Arc<TxnDb>, large: &Arc<Large>, ts: Ts) -> Result<()> {
     for span in large.spans() {
         let mut rest = Some(span);
         while let Some(span) = rest {
-            rest = with_retries(db, || move_some(db, large, span.clone(), ts))?;
+            rest = db.backend.with_retries(|| move_some(db, large, span.clone(), ts)).await?;
         }
     }
     let mut batch = removal(large.id);
     batch.delete(Space::Data, &record::engine_key(RANGE, large.id));
-    send(db, &batch)?;
+    send(db, &batch).await?;
     db.participant.large.remove(large.id);
     reclaim(db, large.id)
 }
 
 /// Removes a spill area that means nothing.
-fn remove_spill_area(db: &Arc<TxnDb>, id: u64) -> Result<()> {
-    send(db, &removal(id))?;
+async fn remove_spill_area(db: &Arc<TxnDb>, id: u64) -> Result<()> {
+    send(db, &removal(id)).await?;
     reclaim(db, id)
 }
 
@@ -86,14 +81,14 @@ fn reclaim(db: &TxnDb, id: u64) -> Result<()> {
 
 /// Moves the first writes of a span to the range that holds them, as one file; returns what is left. It reads from a snapshot
 /// of its own: holding one for the whole walk would pin files.
-fn move_some(db: &Arc<TxnDb>, large: &Large, span: Span, ts: Ts) -> Result<Option<Span>> {
+async fn move_some(db: &Arc<TxnDb>, large: &Large, span: Span, ts: Ts) -> Result<Option<Span>> {
     let (route, part) = db.backend.first_part(&span)?;
     let mut file = Files::new(db, Space::Data);
     let next = match fill(&mut file, db, large, &part, ts)? {
         Some(next) => next,
         None => part.hi,
     };
-    if !block_on(file.load(route, None))? {
+    if !file.load(route, None).await? {
         return Ok(Some(span));
     }
     Ok(key::rest(span, next))
@@ -132,22 +127,14 @@ fn removal(id: u64) -> WriteBatch {
     batch
 }
 
-fn send(db: &Arc<TxnDb>, batch: &WriteBatch) -> Result<()> {
-    with_retries(db, || {
-        let mut pipeline = Pipeline::new(db.clone());
-        block_on(pipeline.send(batch.clone()))?;
-        block_on(pipeline.drain())
-    })
-}
-
-/// Waits for room on the disk: garbage collection and backups cannot pass a transaction that is not resolved.
-fn with_retries<T>(db: &TxnDb, step: impl Fn() -> Result<T>) -> Result<T> {
-    loop {
-        match step() {
-            Err(Error::DiskFull) if !db.backend.is_over() => block_on(db.backend.pause(FULL_PAUSE)),
-            ended => return ended,
-        }
-    }
+async fn send(db: &Arc<TxnDb>, batch: &WriteBatch) -> Result<()> {
+    db.backend
+        .with_retries(|| async {
+            let mut pipeline = Pipeline::new(db.clone());
+            pipeline.send(batch.clone()).await?;
+            pipeline.drain().await
+        })
+        .await
 }
 
 /// What large transactions left behind when the node stopped: committed ones are resolved, the spill areas of others are
@@ -161,7 +148,7 @@ pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
     }
     if db.participant.injected.has(Bug::LeftoversSoughtLate) {
         let late = db.clone();
-        db.backend.spawn(Box::new(move || drop(remove_lost(&late, &late.backend.snapshot()))));
+        db.backend.spawn(Box::pin(async move { drop(remove_lost(&late, &late.backend.snapshot())) }));
         return Ok(());
     }
     remove_lost(db, &snapshot)
@@ -179,8 +166,8 @@ fn remove_lost(db: &Arc<TxnDb>, snapshot: &AnySnapshot) -> Result<()> {
         if !committed.contains(&id) {
             let db = db.clone();
             let backend = db.backend.clone();
-            backend.spawn(Box::new(move || {
-                if let Err(error) = remove_spill_area(&db, id) {
+            backend.spawn(Box::pin(async move {
+                if let Err(error) = remove_spill_area(&db, id).await {
                     tracing::warn!(%error, id, "the spilled intents of a lost transaction stay until the next start");
                 }
             }));

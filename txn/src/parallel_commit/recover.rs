@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use futures::executor::block_on;
 use storage::engine::{Direction, Iter as _, RangeId, ReadMode, Snapshot as _, Space, Span};
 use storage::{Ts, mvcc};
 
@@ -26,7 +25,7 @@ pub(super) struct Found {
 
 /// Removes the versions of commits that have not happened, then returns: reads are right from here on. Those
 /// that have happened are resolved in the background.
-pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
+pub(crate) async fn recover(db: &Arc<TxnDb>) -> Result<()> {
     for ((primary, ts), found) in find(db)? {
         let happened = found.has_happened() || db.participant.injected.has(Bug::IntentsUncounted);
         let intents = found.locks.keys().cloned().collect();
@@ -35,7 +34,7 @@ pub(crate) fn recover(db: &Arc<TxnDb>) -> Result<()> {
             db.resolver.add(db, metadata);
         } else {
             tracing::info!(ts = ts.0, "an incomplete parallel commit is rolled back");
-            block_on(take_back(db, &metadata, &found.keys()))?;
+            take_back(db, &metadata, &found.keys()).await?;
         }
     }
     Ok(())

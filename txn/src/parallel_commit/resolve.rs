@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
-use futures::executor::block_on;
 use parking_lot::Mutex;
 use storage::Ts;
 use storage::engine::{RangeId, WriteBatch};
@@ -28,9 +27,7 @@ impl Resolver {
     pub(super) fn add(&self, db: &Arc<TxnDb>, metadata: CommitMetadata) {
         self.waiting.lock().push(metadata);
         if !self.running.swap(true, SeqCst) {
-            let db = db.clone();
-            let backend = db.backend.clone();
-            backend.spawn(Box::new(move || run(&db)));
+            db.backend.spawn(Box::pin(run(db.clone())));
         }
     }
 
@@ -44,15 +41,15 @@ impl Resolver {
     }
 }
 
-fn run(db: &Arc<TxnDb>) {
+async fn run(db: Arc<TxnDb>) {
     loop {
         // A pause lets more come together: these rounds share the log with everybody's commits.
-        block_on(db.backend.pause(db.limits.resolve_pause));
+        db.backend.pause(db.limits.resolve_pause).await;
         let commits = db.resolver.take();
         if commits.is_empty() {
             return;
         }
-        if let Err(error) = block_on(resolve(db, &commits)) {
+        if let Err(error) = resolve(&db, &commits).await {
             tracing::debug!(%error, "records and intents of parallel commits stay until the next start");
         }
     }

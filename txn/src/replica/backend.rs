@@ -9,7 +9,7 @@ use futures::future::{BoxFuture, ready};
 use storage::Ts;
 use storage::engine::{AnyEngine, WriteBatch};
 
-use crate::backend::{Backend, Proposed, Rejected};
+use crate::backend::{Backend, Job, Proposed, Rejected};
 use crate::{Error, Result};
 
 pub(super) struct ReadOnly {
@@ -42,7 +42,7 @@ impl Backend for ReadOnly {
     }
 
     /// Such work ends what was proposed, and nothing was.
-    fn spawn(&self, _: Box<dyn FnOnce() + Send>) {}
+    fn spawn(&self, _: Job) {}
 
     /// Only a proposal is retried, and none is worth it.
     fn pause(&self, _: Duration) -> BoxFuture<'static, ()> {

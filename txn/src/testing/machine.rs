@@ -20,7 +20,7 @@ use storage::vfs::SimVfs;
 use tokio::sync::oneshot;
 
 use super::pause;
-use crate::backend::{Backend, Proposed, Rejected, result};
+use crate::backend::{Backend, Job, Proposed, Rejected, result};
 use crate::injected::Bug;
 use crate::parallel_commit::steps::Step;
 use crate::{Error, Limits, Participant, Result, TxnDb};
@@ -131,7 +131,7 @@ pub(super) struct Machine {
     requested: Arc<AtomicBool>,
     /// A proposal is applied before `propose` returns: whoever waits for it holds the only thread.
     eager: AtomicBool,
-    jobs: Mutex<VecDeque<Box<dyn FnOnce() + Send>>>,
+    jobs: Mutex<VecDeque<Job>>,
     /// Proposals that the node has not taken yet, if it takes them one by one.
     late: Option<Mutex<VecDeque<Proposal>>>,
     fate: Mutex<Fate>,
@@ -285,7 +285,7 @@ impl Machine {
         self.advance(u32::MAX);
         loop {
             let Some(job) = self.jobs.lock().pop_front() else { break };
-            job();
+            cluster::rpc::block_on(job);
         }
         self.eager.store(false, SeqCst);
     }
@@ -322,7 +322,7 @@ impl Backend for Machine {
         result(async { outcome.await.unwrap_or(Err(ProposeError::Unknown)) })
     }
 
-    fn spawn(&self, job: Box<dyn FnOnce() + Send>) {
+    fn spawn(&self, job: Job) {
         self.jobs.lock().push_back(job);
     }
 
