@@ -49,12 +49,13 @@ async fn run(db: Arc<TxnDb>) {
         if commits.is_empty() {
             return;
         }
-        if let Err(error) = resolve(&db, &commits).await {
+        if let Err(error) = db.backend.with_retries(|| resolve(&db, &commits)).await {
             tracing::debug!(%error, "records and intents of parallel commits stay until the next start");
         }
     }
 }
 
+/// Idempotent.
 async fn resolve(db: &Arc<TxnDb>, commits: &[CommitMetadata]) -> Result<()> {
     let mut by_primary: BTreeMap<RangeId, Vec<Ts>> = BTreeMap::new();
     commits.iter().for_each(|commit| by_primary.entry(commit.primary).or_default().push(commit.ts));

@@ -12,6 +12,7 @@ use storage::engine::mem::MemEngine;
 
 use super::TestNode;
 use crate::injected::Bug;
+use crate::parallel_commit::steps::left_behind;
 use crate::{Error, Key, Limits, Lookup, TxnDb, TxnOptions};
 
 /// The first and the last one lie in one range, and each of the others in its own.
@@ -139,6 +140,24 @@ fn a_rejected_part_takes_the_others_back() {
     assert!(matches!((&mut commit).now_or_never(), Some(Err(Error::DiskFull))));
     node.run_jobs();
     assert_eq!((rows(&db), node.intents(), db.gauges().inflight_keys), (vec!["old".to_string(); 4], 0, 0));
+}
+
+#[test]
+fn a_commit_is_resolved_whichever_step_meets_a_full_disk() {
+    for full_at in 0..4 {
+        let (node, db) = start(MemEngine::new(), Ts(100));
+        block_on(write(&db, "new")).unwrap();
+        node.hold(true);
+        let mut step = 0;
+        std::thread::scope(|scope| {
+            let jobs = scope.spawn(|| node.run_jobs());
+            while !jobs.is_finished() {
+                step += usize::from(if step == full_at { node.reject_next() } else { node.apply_next() });
+            }
+        });
+        assert!(step > full_at, "no step was rejected");
+        assert_eq!((rows(&db), left_behind(&db)), (vec!["new".to_string(); 4], 0));
+    }
 }
 
 /// Rolls back a commit of which one part has split since it was written, while only `survive` proposals get through, and starts
