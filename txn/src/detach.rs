@@ -9,6 +9,10 @@ use futures::future::BoxFuture;
 
 /// Runs `rest` to its end, on a task or, without a runtime, on a thread of its own.
 pub(crate) fn detach(rest: impl Future<Output = ()> + Send + 'static) {
+    #[cfg(test)]
+    if let Some(simulated) = simulator::tasks::Runtime::current() {
+        return simulated.spawn(rest.boxed());
+    }
     match tokio::runtime::Handle::try_current() {
         Ok(runtime) => drop(runtime.spawn(rest)),
         Err(_) => drop(std::thread::spawn(move || futures::executor::block_on(rest))),

@@ -89,6 +89,8 @@ pub(crate) enum Bug {
     StaleSnapshots,
     /// Such ranges are read without a word from their leaders.
     RemoteRangesUnclosed,
+    /// A commit, or a range that leaves, does not recall the read leases of its indexes.
+    LeasesNotRecalled,
     /// The coordinator of a commit latches its keys only on its own node.
     LeadersNotLatched,
     /// Readers pass a commit whose timestamp is on its way.

@@ -18,6 +18,7 @@ mod restart;
 mod restart_simulation;
 mod rules;
 mod scripts;
+mod spread;
 mod tombstones;
 mod unlogged;
 

@@ -116,6 +116,10 @@ impl Backend for Gateway {
 }
 
 fn spawn(job: Job) {
+    #[cfg(test)]
+    if let Some(simulated) = simulator::tasks::Runtime::current() {
+        return simulated.spawn(job);
+    }
     let thread = std::thread::Builder::new().name("txn-resolve".into());
     let spawned = thread.spawn(move || futures::executor::block_on(job));
     if let Err(error) = spawned {
@@ -127,6 +131,10 @@ fn spawn(job: Job) {
 /// Holds no thread of a runtime, if there is one.
 fn pause(time: Duration) -> BoxFuture<'static, ()> {
     async move {
+        #[cfg(test)]
+        if let Some(simulated) = simulator::tasks::Runtime::current() {
+            return simulated.sleep(time).await;
+        }
         match tokio::runtime::Handle::try_current() {
             Ok(_) => tokio::time::sleep(time).await,
             Err(_) => std::thread::sleep(time),

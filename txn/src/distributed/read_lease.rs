@@ -18,6 +18,7 @@ use storage::engine::{RangeId, Span};
 
 use super::routing::Lead;
 use super::wire;
+use crate::injected::Bug;
 use crate::key::{self, Coverage};
 use crate::{Key, TxnDb};
 
@@ -120,7 +121,7 @@ pub(crate) async fn recall_all(db: &TxnDb) {
 
 /// The leases stay listed until they are back, so that a concurrent commit waits too.
 async fn recall(db: &TxnDb, indexes: BTreeSet<Vec<u8>>) {
-    if indexes.is_empty() {
+    if indexes.is_empty() || db.participant.injected.has(Bug::LeasesNotRecalled) {
         return;
     }
     let recall = RecallLeases { indexes: indexes.iter().map(|prefix| wire::bytes(prefix)).collect() };

@@ -1,0 +1,213 @@
+//! A test's handle on the simulated nodes. Whatever does not go as a method says is a panic.
+
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+
+use bytes::Bytes;
+use cluster::proto::rpc;
+use cluster::proto::txn::Request;
+use cluster::proto::txn::request::Kind;
+use cluster::{NodeId, SplitAt};
+use futures::FutureExt;
+use prost::Message as _;
+use simulator::channels::Message;
+use simulator::world::{MS, SECOND, Verdict, World};
+use storage::engine::RangeId;
+
+use super::role::{self, Service, Services};
+use super::{WAIT, key};
+use crate::injected::Bug;
+use crate::parallel_commit::steps::left_behind;
+use crate::{Key, LockMode, Result, Transaction, TxnDb, TxnOptions};
+
+/// Of anything that has to end: above a failover and the timeouts of connections.
+pub(super) const TIMEOUT: u64 = 20 * SECOND;
+
+pub(super) struct Cluster {
+    pub(super) world: World,
+    pub(super) services: Arc<Services>,
+    last_tag: u64,
+}
+
+/// The simulator's own invariants hold under transactions too.
+pub(super) fn holds<T>(verdict: Verdict<T>) -> T {
+    verdict.unwrap_or_else(|why| panic!("{why}"))
+}
+
+/// `None`: it is a response or a cancellation.
+pub(super) fn request(message: &Message) -> Option<Kind> {
+    let body =
+        Some(message.envelope.body.clone()).filter(|_| message.envelope.kind() == rpc::Kind::Request)?;
+    Request::decode(body).expect("a node has encoded it").kind
+}
+
+/// Splits the range of a key there, unless one begins there already.
+pub(super) async fn split(db: &Arc<TxnDb>, key: &Key) -> Result<RangeId> {
+    loop {
+        let (range, at) = (db.ranges().find(key).expect("ranges tile the keys"), SplitAt::Key(key.to_vec()));
+        if !range.can_split(&at) {
+            return Ok(range.range);
+        }
+        db.split_range(&range, at).await?;
+    }
+}
+
+impl Cluster {
+    pub(super) fn new(seed: u64, nodes: usize, bug: Option<Bug>) -> Cluster {
+        let (mut world, services) =
+            (World::new(seed, nodes, None), Arc::new(Services { bug, ..Services::default() }));
+        let shared = services.clone();
+        world.program = Some(Box::new(move |node| role::run(node, shared.clone()).boxed()));
+        (world.load.is_quiet, world.task_delays) = (true, 5);
+        Cluster { world, services, last_tag: 0 }
+    }
+
+    /// Gives each node one range of the table. Returns the meta leader and the two gateways, which lead them in this order.
+    pub(super) fn spread(&mut self) -> [NodeId; 3] {
+        self.await_gateways();
+        let leader = self.meta_leader();
+        let (db, mut nodes) = (self.db(leader), self.world.nodes());
+        nodes.sort_by_key(|node| *node != leader);
+        for range in 0..3 {
+            self.on(leader, split(&db, &key(range, 0))).expect("a split without faults");
+        }
+        self.run_for(300 * MS);
+        for (range, node) in (0..).zip(&nodes) {
+            self.move_leader(&key(range, 0), *node);
+        }
+        nodes.try_into().expect("there are three")
+    }
+
+    /// Until every node runs sessions, and every voter could lead a range.
+    pub(super) fn await_gateways(&mut self) {
+        let services = self.services.clone();
+        let lacking = |world: &World| {
+            let Some(leader) = world.leader() else { return Some("nobody serves".to_owned()) };
+            let (shared, term) = (leader.driver.shared(), leader.lease.as_ref()?.term());
+            let is_ready = |node: &NodeId| {
+                services.of(*node).is_some_and(|it| it.lease.is_valid() && it.lease.term() == term)
+                    && (*node == leader.pid.node || world.operator.nodes < 3 || shared.can_lead(*node))
+            };
+            let late = world.nodes().into_iter().find(|node| !is_ready(node));
+            (world.lacks_placement())
+                .or(late.map(|node| format!("node {} is no gateway", node.0)))
+                .or(shared.needs_all_ranges().then(|| "replication needs all ranges".to_owned()))
+        };
+        holds(self.world.wait(TIMEOUT, lacking));
+    }
+
+    /// Ends all faults, and waits until the cluster has recovered.
+    pub(super) fn heal(&mut self) {
+        self.world.heal();
+        // Connections that are broken take their time to close.
+        self.run_for(4 * SECOND);
+        self.await_gateways();
+    }
+
+    /// Until no node holds a lock, a latch or a spill area, and no commit is left to resolve.
+    pub(super) fn await_cleanup(&mut self) {
+        let services = self.services.clone();
+        let lacking = |_: &World| {
+            services.open.lock().iter().find_map(|(node, Service { db, .. })| {
+                // A follower that has restarted may not know that its last entries are committed, until it reads them.
+                let (gauges, commits) = (db.gauges(), if db.epoch() == 0 { left_behind(db) } else { 0 });
+                let left = gauges.locked_keys + gauges.inflight_keys + gauges.large_txns + commits;
+                (left > 0).then(|| format!("node {} is left with {commits} commits and {gauges:?}", node.0))
+            })
+        };
+        holds(self.world.wait(TIMEOUT, lacking));
+    }
+
+    pub(super) fn meta_leader(&self) -> NodeId {
+        self.world.leader().expect("a node has the lease").pid.node
+    }
+
+    pub(super) fn service(&self, node: NodeId) -> Service {
+        self.services.of(node).unwrap_or_else(|| panic!("node {} runs no sessions", node.0))
+    }
+
+    pub(super) fn db(&self, node: NodeId) -> Arc<TxnDb> {
+        self.service(node).db
+    }
+
+    pub(super) fn run_for(&mut self, micros: u64) {
+        holds(self.world.run_for(micros));
+    }
+
+    /// Runs a future on a node, to its end.
+    pub(super) fn on<T>(&mut self, node: NodeId, future: impl Future<Output = T>) -> T {
+        self.try_for(node, TIMEOUT, pin!(future))
+            .unwrap_or_else(|| panic!("a statement hangs on node {}", node.0))
+    }
+
+    /// `None`: it still waits after that time.
+    pub(super) fn try_for<T>(
+        &mut self,
+        node: NodeId,
+        micros: u64,
+        future: Pin<&mut impl Future<Output = T>>,
+    ) -> Option<T> {
+        holds(self.world.run_future(node, micros, future))
+    }
+
+    /// Runs a future on a node, beside all that the test does next. The result appears in the receiver.
+    pub(super) fn spawn<T: Send + 'static>(
+        &mut self,
+        node: NodeId,
+        future: impl Future<Output = T> + Send + 'static,
+    ) -> std::sync::mpsc::Receiver<T> {
+        let (sender, result) = std::sync::mpsc::channel();
+        let process = self.world.host(node).process.as_ref().expect("the node is up");
+        process.tasks.runtime.spawn(future.map(move |output| drop(sender.send(output))).boxed());
+        self.run_for(0);
+        result
+    }
+
+    pub(super) fn range_of(&self, key: &Key) -> RangeId {
+        self.db(self.meta_leader()).ranges().find(key).expect("ranges tile the keys").range
+    }
+
+    /// Of the range that holds a key.
+    pub(super) fn move_leader(&mut self, key: &Key, to: NodeId) {
+        let (leader, range) = (self.meta_leader(), self.range_of(key));
+        self.on(leader, self.db(leader).move_leader(range, to)).expect("a move without faults");
+    }
+
+    /// A READ COMMITTED transaction in its first statement.
+    pub(super) fn begin(&mut self, node: NodeId) -> Transaction {
+        self.begin_with(node, TxnOptions::default())
+    }
+
+    pub(super) fn begin_with(&mut self, node: NodeId, options: TxnOptions) -> Transaction {
+        let mut txn = self.db(node).begin(options);
+        self.last_tag += 1;
+        txn.set_tag(self.last_tag);
+        txn.start_statement();
+        txn
+    }
+
+    /// A transaction that has locked these rows, and has buffered `row` for each.
+    pub(super) fn update(&mut self, node: NodeId, keys: &[Key], row: &'static str) -> Transaction {
+        let mut txn = self.begin(node);
+        self.on(node, txn.lock(keys, LockMode::Update, WAIT)).expect("the rows are free");
+        keys.iter().for_each(|key| txn.put(key.clone(), Bytes::from_static(row.as_bytes())));
+        txn
+    }
+
+    /// What a new statement reads; a missing row is empty.
+    pub(super) fn read(&mut self, node: NodeId, keys: &[Key]) -> Vec<Bytes> {
+        let db = self.db(node);
+        let rows = self.on(node, async {
+            db.refresh().await?;
+            db.view(db.snapshot_ts()).get_many(keys).await
+        });
+        rows.expect("a read without faults").into_iter().map(Option::unwrap_or_default).collect()
+    }
+
+    /// The envelopes that are sent during `work`.
+    pub(super) fn record(&mut self, work: impl FnOnce(&mut Cluster)) -> Vec<Message> {
+        self.world.channels.recorded = Some(vec![]);
+        work(self);
+        self.world.channels.recorded.take().expect("it was just set")
+    }
+}

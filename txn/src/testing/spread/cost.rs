@@ -1,0 +1,193 @@
+//! What statements and commits cost in a spread cluster: the tables of `docs/cluster.md`.
+//!
+//! Calls take far longer here than anything else, so the virtual time of a step tells how many round trips it makes in a row.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cluster::NodeId;
+use cluster::keys::META;
+use cluster::proto::txn::request::Kind;
+use simulator::channels::Message;
+use simulator::world::MS;
+
+use super::cluster::{Cluster, request};
+use super::leases::lease_table;
+use super::{ADVISORY, TABLE, WAIT, key, passes, seeds, table};
+use crate::reserved::span_of;
+use crate::{Key, LockMode, LockScope, LockSession, TableMode};
+
+const LATENCY: u64 = 20 * MS;
+
+/// Round trips in a row, and messages, until the client has its answer.
+type Cost = (u64, usize);
+
+/// The meta leader, the gateway of the session, and the other gateway.
+fn spread(cluster: &mut Cluster) -> [NodeId; 3] {
+    let nodes = cluster.spread();
+    slow_down_calls(cluster);
+    nodes
+}
+
+fn slow_down_calls(cluster: &mut Cluster) {
+    cluster.world.hosts.values_mut().for_each(|host| host.sync_micros = 200);
+    (cluster.world.channels.latency, cluster.world.task_delays) = (LATENCY..LATENCY + 1, 0);
+}
+
+/// Renewals go on whatever the sessions do.
+fn without_renewals(mut messages: Vec<Message>) -> Vec<Message> {
+    let mut calls = BTreeSet::new();
+    messages.retain(|message| match request(message) {
+        Some(Kind::Renew(_)) => false,
+        Some(_) => {
+            calls.insert((message.from, message.to, message.envelope.call));
+            true
+        }
+        None => calls.contains(&(message.to, message.from, message.envelope.call)),
+    });
+    messages
+}
+
+fn measure<T>(
+    cluster: &mut Cluster,
+    node: NodeId,
+    step: impl Future<Output = crate::Result<T>>,
+) -> (u64, Vec<Message>) {
+    cluster.run_for(500 * MS);
+    let begin = cluster.world.now;
+    let messages = cluster.record(|cluster| drop(cluster.on(node, step).expect("a step without faults")));
+    ((cluster.world.now - begin) / (2 * LATENCY), without_renewals(messages))
+}
+
+fn cost<T>(cluster: &mut Cluster, node: NodeId, step: impl Future<Output = crate::Result<T>>) -> Cost {
+    let (round_trips, messages) = measure(cluster, node, step);
+    (round_trips, messages.len())
+}
+
+/// A READ COMMITTED statement that reads these keys.
+fn read(cluster: &mut Cluster, node: NodeId, keys: &[Key]) -> Cost {
+    let db = cluster.db(node);
+    // Otherwise the node's snapshot may be closed already.
+    cluster.on(node, db.now()).expect("the oracle answers");
+    cost(cluster, node, async {
+        db.refresh_for(&Vec::from_iter(keys.iter().map(span_of))).await?;
+        db.view(db.snapshot_ts()).get_many(keys).await
+    })
+}
+
+fn lock(cluster: &mut Cluster, node: NodeId, key: &Key) -> Cost {
+    let mut txn = cluster.begin(node);
+    cost(cluster, node, txn.lock_row(key, LockMode::Update, WAIT))
+}
+
+/// With the entries that it has added to the logs of tables.
+fn commit(cluster: &mut Cluster, node: NodeId, keys: &[Key]) -> (Cost, u64) {
+    let entries = |cluster: &Cluster| {
+        let mut newest = BTreeMap::new();
+        for (range, index) in cluster.world.processes().flat_map(|process| process.driver.applied()) {
+            newest.insert(range, index.max(newest.get(&range).copied().unwrap_or(0)));
+        }
+        newest.into_iter().filter(|(range, _)| *range != META).map(|(_, index)| index).sum::<u64>()
+    };
+    cluster.await_cleanup();
+    let (mut txn, before) = (cluster.update(node, keys, "new"), entries(cluster));
+    (cost(cluster, node, txn.commit_before_unlock()), entries(cluster) - before)
+}
+
+#[test]
+fn a_cluster_that_is_gathered_sends_no_call_for_the_sessions_of_its_meta_leader() {
+    passes(seeds(12), |cluster| {
+        let ([leader, ..], keys) = (spread(cluster), [key(0, 0), key(1, 0), key(2, 0)]);
+        let _gathered = cluster.on(leader, cluster.db(leader).gather()).unwrap();
+        assert_eq!([read(cluster, leader, &keys), lock(cluster, leader, &keys[1])], [(0, 0); 2]);
+        assert_eq!(commit(cluster, leader, &keys[..1]), ((0, 0), 1));
+        assert_eq!(commit(cluster, leader, &keys), ((0, 0), 3));
+    });
+}
+
+#[test]
+fn the_round_trips_of_reads_and_row_locks() {
+    passes(seeds(12), |cluster| {
+        let [leader, gateway, _] = spread(cluster);
+        // The session's node, and the range.
+        let places = [(leader, 0), (leader, 1), (gateway, 1), (gateway, 0), (gateway, 2)];
+        let costs = [(0, 0), (1, 2), (0, 0), (1, 2), (2, 4)];
+        assert_eq!(places.map(|(node, range)| read(cluster, node, &[key(range, 0)])), costs);
+        assert_eq!(places.map(|(node, range)| lock(cluster, node, &key(range, 0))), costs);
+        let many = |range| Vec::from_iter((0..1000).map(|n| key(range, n)));
+        assert_eq!(places.map(|(node, range)| read(cluster, node, &many(range))), costs);
+        let snapshots = [leader, gateway].map(|node| cost(cluster, node, cluster.db(node).refresh()));
+        assert_eq!(snapshots, [(0, 0), (1, 2)]);
+    });
+}
+
+#[test]
+fn a_read_under_a_lease_sends_no_call_and_the_next_commit_recalls_it() {
+    passes(seeds(12), |cluster| {
+        let ([leader, gateway, _], keys) = (lease_table(cluster), [key(0, 0)]);
+        slow_down_calls(cluster);
+        assert_eq!(read(cluster, gateway, &keys), (0, 0));
+        assert_eq!([(); 2].map(|()| commit(cluster, leader, &keys)), [((1, 4), 1), ((0, 0), 1)]);
+    });
+}
+
+#[test]
+fn a_statement_over_a_thousand_rows_sends_at_most_ten_messages_per_node() {
+    passes(seeds(12), |cluster| {
+        let nodes = spread(cluster);
+        let keys = Vec::from_iter((0..3).flat_map(|range| (0..334).map(move |n| key(range, n))));
+        for (node, round_trips) in [(nodes[0], 2), (nodes[1], 4)] {
+            let (db, mut txn) = (cluster.db(node), cluster.begin(node));
+            let (took, messages) = measure(cluster, node, async {
+                db.refresh_for(&[table()]).await?;
+                txn.start_statement();
+                txn.view().get_many(&keys).await?;
+                txn.lock(&keys, LockMode::Update, WAIT).await
+            });
+            let sent = nodes.map(|node| messages.iter().filter(|message| message.from == node).count());
+            assert!(sent.iter().all(|count| (1..=10).contains(count)), "{sent:?} from {node:?}");
+            assert_eq!(took, round_trips);
+            drop(txn);
+            let few = commit(cluster, node, &[key(0, 0), key(1, 0), key(2, 0)]);
+            assert_eq!(commit(cluster, node, &keys), few);
+        }
+    });
+}
+
+#[test]
+fn the_round_trips_of_commits() {
+    passes(seeds(12), |cluster| {
+        let [leader, gateway, _] = spread(cluster);
+        // The session's node, the ranges, the cost, and the entries.
+        let table: [(NodeId, &[u32], Cost, u64); 7] = [
+            (leader, &[0], (0, 0), 1),
+            (gateway, &[1], (1, 2), 1),
+            (gateway, &[0], (1, 2), 1),
+            (leader, &[1], (2, 6), 1),
+            (gateway, &[2], (3, 8), 1),
+            (leader, &[0, 1, 2], (2, 12), 3),
+            (gateway, &[0, 1, 2], (3, 14), 3),
+        ];
+        for (node, ranges, cost, entries) in table {
+            let keys = Vec::from_iter(ranges.iter().flat_map(|range| [key(*range, 0), key(*range, 1)]));
+            assert_eq!(commit(cluster, node, &keys), (cost, entries), "{ranges:?} from {node:?}");
+        }
+    });
+}
+
+#[test]
+fn the_round_trips_of_table_and_advisory_locks() {
+    passes(seeds(12), |cluster| {
+        let [leader, gateway, _] = spread(cluster);
+        let modes = [TableMode::RowExclusive, TableMode::ShareUpdateExclusive, TableMode::AccessExclusive];
+        for (node, costs) in [(leader, [(0, 0), (0, 0), (1, 4)]), (gateway, [(0, 0), (1, 2), (2, 4)])] {
+            let lock_table = |mode| {
+                let mut txn = cluster.begin(node);
+                cost(cluster, node, txn.lock_table(TABLE, mode, WAIT))
+            };
+            assert_eq!(modes.map(lock_table), costs);
+            let session = LockSession::new(cluster.db(node), 1);
+            let advisory = session.lock(ADVISORY, TableMode::Exclusive, LockScope::Session, WAIT);
+            assert_eq!(cost(cluster, node, advisory), costs[1]);
+        }
+    });
+}

@@ -1,0 +1,76 @@
+//! Each injected bug of a spread cluster fails a scenario that passes without it, and with the message that names its effect.
+
+use super::cluster::Cluster;
+use super::commits::{Fault, fault_at_each_message};
+use super::leases::{Change, read_after};
+use super::workload::Mix;
+use super::{locks, moves, run, storms};
+use crate::Isolation;
+use crate::injected::Bug;
+
+const SEEDS: u64 = 30;
+const ANOMALIES: &[&str] = &["stale read", "wrong read", "lost update", "not serializable"];
+
+fn caught<T>(bug: Bug, words: &[&str], scenario: impl Fn(&mut Cluster) -> T) {
+    let mut failures = (0..SEEDS).filter_map(|seed| run(seed, 3, Some(bug), &scenario).err());
+    let found = failures.find(|why| words.iter().any(|word| why.contains(word)));
+    eprintln!("{bug:?}: {}", found.unwrap_or_else(|| panic!("{bug:?} was not seen in {SEEDS} seeds")));
+}
+
+fn counters(cluster: &mut Cluster) {
+    storms::calm(cluster, Mix::Counters, Isolation::Serializable);
+}
+
+#[test]
+fn stale_snapshots() {
+    caught(Bug::StaleSnapshots, &["stale read"], counters);
+}
+
+#[test]
+fn remote_ranges_unclosed() {
+    caught(Bug::RemoteRangesUnclosed, ANOMALIES, counters);
+}
+
+#[test]
+fn leases_not_recalled() {
+    for change in Change::ALL {
+        caught(Bug::LeasesNotRecalled, &["stale read"], |cluster| read_after(cluster, change));
+    }
+}
+
+#[test]
+fn leaders_not_latched() {
+    caught(Bug::LeadersNotLatched, ANOMALIES, counters);
+}
+
+#[test]
+fn unstamped_commits_passed() {
+    caught(Bug::UnstampedCommitsPassed, ANOMALIES, counters);
+}
+
+#[test]
+fn moves_without_draining() {
+    caught(Bug::MovesWithoutDraining, ANOMALIES, counters);
+}
+
+#[test]
+fn lost_parts_count() {
+    caught(Bug::LostPartsCount, &["half a commit"], |cluster| {
+        fault_at_each_message(cluster, &[0, 1, 2], 2, Fault::Kill)
+    });
+}
+
+#[test]
+fn locks_stay_behind() {
+    caught(Bug::LocksStayBehind, &["two holders"], moves::locks_follow_their_range);
+}
+
+#[test]
+fn epoch_not_waited_out() {
+    caught(Bug::EpochNotWaitedOut, &["two holders"], locks::advisory_lock_of_a_lost_gateway);
+}
+
+#[test]
+fn deadlocks_stay_local() {
+    caught(Bug::DeadlocksStayLocal, &["a deadlock lasts"], locks::deadlock_of_rows);
+}
