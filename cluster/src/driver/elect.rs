@@ -120,10 +120,14 @@ impl<W> Driver<W> {
             return;
         }
         let Some(meta) = self.groups.get(&META).filter(|meta| meta.may_campaign(now)) else { return };
-        if meta.is_only_voter() {
-            return self.with_group(META, |meta| meta.campaign(now));
-        }
         let lease_ack = self.shared.liveness.lease_ack();
+        if meta.is_only_voter() {
+            // After a restart, a learner may still be a gateway on a grant of the process before.
+            if meta.is_alone() || lease_ack.until <= now {
+                self.with_group(META, |meta| meta.campaign(now));
+            }
+            return;
+        }
         // The delay looks at every group.
         if lease_ack.until <= now && lease_ack.until + self.delay(lease_ack, now) <= now {
             self.vote(|meta| meta.campaign(now));

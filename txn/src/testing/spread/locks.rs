@@ -9,7 +9,7 @@ use simulator::world::{MS, SECOND};
 
 use super::cluster::{Cluster, holds};
 use super::role::prepared_key;
-use super::{ADVISORY, TABLE, WAIT, key, passes, seeds};
+use super::{ADVISORY, TABLE, WAIT, key, passes, run, seeds};
 use crate::{Error, Key, LockMode, LockScope, LockSession, TableMode, Transaction, WaitPolicy};
 
 pub(super) fn is_row_locked(cluster: &mut Cluster, node: NodeId, key: &Key) -> bool {
@@ -169,4 +169,24 @@ fn a_prepared_transaction_keeps_its_locks_over_failovers() {
         assert_eq!(cluster.read(nodes[1], &keys), ["new"; 3]);
         cluster.spread();
     });
+}
+
+/// Of two nodes one votes, and it needs nobody's acknowledgement.
+#[test]
+fn the_only_voter_waits_out_its_gateways_after_a_restart() {
+    for seed in seeds(3) {
+        let restarts = |cluster: &mut Cluster| {
+            cluster.await_gateways();
+            let (voter, epoch) = (cluster.meta_leader(), cluster.service(NodeId(2)).lease);
+            cluster.world.cut(2 * SECOND, |_, _| true);
+            holds(cluster.world.end(voter, Ending::Kill, MS));
+            holds(
+                cluster
+                    .world
+                    .wait(2 * SECOND, |world| world.leader().is_none().then(|| "nobody serves".to_owned())),
+            );
+            assert!(!epoch.is_valid(), "an epoch is valid beside a later lease");
+        };
+        holds(run(seed, 2, None, restarts));
+    }
 }
