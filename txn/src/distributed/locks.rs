@@ -5,7 +5,7 @@
 //! | a row | the session's node; unless that leads the range, the meta leader; the range's leader |
 //! | a table, up to ROW EXCLUSIVE; anything temporary | the session's node, after its turn (`queue`) |
 //! | a table in SHARE UPDATE EXCLUSIVE mode; an advisory key | the meta leader; the session's node |
-//! | a table, in a mode that excludes writers | the meta leader; all other gateways; the session's node |
+//! | a table, in a mode that excludes writers | the meta leader; all other gateways; the session's node; confirmed at the meta leader |
 //!
 //! So when a gateway dies, the meta leader has the row locks of every session that lives. A request for a row starts again when
 //! the routing table has changed meanwhile.
@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{self as proto, AwaitHolders, Hold, Holds, Lock, Locked};
+use cluster::proto::txn::{self as proto, AwaitHolders, ConfirmLock, Hold, Holds, Lock, Locked};
 use futures::future::{Either, select, try_join_all};
 use futures::{FutureExt, pin_mut};
 
@@ -106,6 +106,12 @@ pub(super) async fn serve(db: &Arc<TxnDb>, lock: Lock) -> Result<Locked> {
     Ok(Locked { is_granted: true, newest: newest.map(wire::put_version) })
 }
 
+/// The meta leader's half of `Request::is_confirmed`.
+pub(super) fn confirm(db: &TxnDb, request: ConfirmLock) -> Result<Locked> {
+    let (owner, key, modes) = read_hold(db, &request.hold.ok_or_else(wire::malformed)?);
+    Ok(Locked { is_granted: !db.participant.locks.is_held(&key, modes, owner), newest: None })
+}
+
 impl<'r> Request<'r> {
     async fn acquire(self) -> Result<Option<Grant>> {
         loop {
@@ -185,23 +191,32 @@ impl<'r> Request<'r> {
         if scope == Scope::Local || self.is_own() && before.contains(self.modes) {
             return Ok(self.here().await?.map(|before| Grant { before, newest: None }));
         }
-        let undo = self.undo();
+        loop {
+            let undo = self.undo();
+            if !self.at_each_node(scope).await? {
+                return Ok(None);
+            }
+            if scope != Scope::AllNodes || self.is_confirmed().await? {
+                undo.keep();
+                return Ok(Some(Grant { before, newest: None }));
+            }
+        }
+    }
+
+    /// `false`: it was skipped.
+    async fn at_each_node(self, scope: Scope) -> Result<bool> {
         if let Some(meta_leader) = self.db.peers.meta_leader().filter(|_| self.is_own())
             && !meta_leader.call::<Locked>(self.message()).await?.is_granted
         {
-            return Ok(None);
+            return Ok(false);
         }
         if !self.is_own() {
             self.db.participant.locks.note_exclusion(self.owner, self.key, self.modes);
         }
         if self.here().await?.is_none() {
-            return Ok(None);
+            return Ok(false);
         }
-        if scope == Scope::AllNodes && !self.db.peers.is_gateway() && !self.at_gateways().await? {
-            return Ok(None);
-        }
-        undo.keep();
-        Ok(Some(Grant { before, newest: None }))
+        Ok(scope != Scope::AllNodes || self.db.peers.is_gateway() || self.at_gateways().await?)
     }
 
     /// Queues at all gateways at once, except the owner's. One that joins later finds the lock in the meta leader's table.
@@ -214,12 +229,21 @@ impl<'r> Request<'r> {
             locked => locked.map(|locked| locked.is_granted),
         };
         let others = self.db.epochs().into_iter().filter(|epoch| epoch.peer.epoch != self.owner.epoch());
-        let is_granted = try_join_all(others.map(lock)).await?.into_iter().all(|is_granted| is_granted);
-        // A holder that was prepared meanwhile has brought its lock here.
-        if is_granted && self.db.participant.locks.is_held(self.key, self.modes, self.owner) {
-            return Err(Error::NotLeader);
+        Ok(try_join_all(others.map(lock)).await?.into_iter().all(|is_granted| is_granted))
+    }
+
+    /// A gateway's holder that was prepared meanwhile has brought its lock to the meta leader, past this request. So the session's
+    /// node, which is the last on the way, looks there again.
+    async fn is_confirmed(self) -> Result<bool> {
+        match self.db.peers.meta_leader() {
+            _ if !self.is_own() => Ok(true),
+            None => Ok(!self.db.participant.locks.is_held(self.key, self.modes, self.owner)),
+            Some(meta_leader) => {
+                self.db.participant.metrics.remote_requests.add(1);
+                let hold = Some(hold(self.db, self.owner, self.key, self.modes));
+                Ok(meta_leader.call::<Locked>(Kind::ConfirmLock(ConfirmLock { hold })).await?.is_granted)
+            }
         }
-        Ok(is_granted)
     }
 
     fn undo(self) -> Undo<'r> {

@@ -71,6 +71,7 @@ async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Resul
         Kind::EndLarge(end) => at_once(|| drop(from.stand_ins.take(end.id))),
         Kind::BulkLock(lock) => Box::pin(from.stand_ins.bulk_lock(db, lock)).await.map(encode),
         Kind::EndBulkLock(end) => at_once(|| from.stand_ins.end_bulk_lock(end)),
+        Kind::ConfirmLock(request) => locks::confirm(db, request).map(encode),
         other => anywhere(db, from.peer.epoch, other).await,
     }
 }

@@ -179,7 +179,7 @@ fn the_round_trips_of_table_and_advisory_locks() {
     passes(seeds(12), |cluster| {
         let [leader, gateway, _] = spread(cluster);
         let modes = [TableMode::RowExclusive, TableMode::ShareUpdateExclusive, TableMode::AccessExclusive];
-        for (node, costs) in [(leader, [(0, 0), (0, 0), (1, 4)]), (gateway, [(0, 0), (1, 2), (2, 4)])] {
+        for (node, costs) in [(leader, [(0, 0), (0, 0), (1, 4)]), (gateway, [(0, 0), (1, 2), (3, 6)])] {
             let lock_table = |mode| {
                 let mut txn = cluster.begin(node);
                 cost(cluster, node, txn.lock_table(TABLE, mode, WAIT))

@@ -190,3 +190,22 @@ fn the_only_voter_waits_out_its_gateways_after_a_restart() {
         holds(run(seed, 2, None, restarts));
     }
 }
+
+#[test]
+fn a_table_lock_waits_for_a_holder_that_is_prepared_meanwhile() {
+    passes(seeds(6), |cluster| {
+        for at in 0..3 {
+            let nodes = cluster.spread();
+            let (mut writer, mut other) =
+                (cluster.update(nodes[1], &[key(1, 0)], "new"), cluster.begin(nodes[at]));
+            cluster.on(nodes[1], writer.lock_table(TABLE, TableMode::RowExclusive, WAIT)).unwrap();
+            let mut waits = pin!(other.lock_table(TABLE, TableMode::AccessExclusive, WAIT));
+            assert!(cluster.try_for(nodes[at], SECOND, waits.as_mut()).is_none());
+            let prepared = prepare(cluster, nodes[1], writer);
+            let is_granted = cluster.try_for(nodes[at], SECOND, waits.as_mut()).is_some();
+            assert!(!is_granted, "two holders: node {} has passed a prepared transaction", nodes[at].0);
+            drop(prepared);
+            cluster.on(nodes[at], waits).unwrap();
+        }
+    });
+}
