@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use cluster::keys::{FIRST_DATA, META};
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{self as proto, Holds, Recall};
+use cluster::proto::txn::{self as proto, AwaitRange, Holds, Recall};
 use cluster::{NodeId, ProposeError};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
@@ -24,7 +24,7 @@ use tokio::sync::Notify;
 
 use super::epoch::{Epoch, Phase};
 use super::routing::Lead;
-use super::{Peers, locks};
+use super::{Peers, locks, wire};
 use crate::injected::Bug;
 use crate::lock::TxnId;
 use crate::lock::object::LockObject;
@@ -162,6 +162,11 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     let (node, peer) = (db.peers.leader_node()?, &to.peer);
     // A range that has just been split off may not have elected this node yet.
     node.reclaim(range).await.map_err(loop_error)?;
+    // The gateway finds a range's row locks by its spans. With old ones it would lose some when it gives the range back.
+    let applied = db.backend.ranges().get(range).and_then(|range| db.applied(&range));
+    if peer.call::<()>(Kind::AwaitRange(AwaitRange { applied })).await.is_err() {
+        return Err(Error::CannotMove { reason: "the node has not caught up with the range" });
+    }
     drain(db, range).await;
     super::read_lease::recall_for_range(db, range).await;
     let accepted = db.peers.routing.change(|table| {
@@ -199,6 +204,15 @@ async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
     db.peers.routing.change(|table| table.leads.remove(&range));
     db.participant.metrics.leader_transfers.add(1);
     Ok(())
+}
+
+/// At a gateway: waits, for a limited time, until it has applied the last split of a range.
+pub(super) async fn await_range(db: &TxnDb, request: AwaitRange) -> Result<()> {
+    let applied = request.applied.ok_or_else(wire::malformed)?;
+    if db.backend.ranges().get(RangeId(applied.range)).is_some_and(|known| known.version >= applied.version) {
+        return Ok(());
+    }
+    db.peers.member()?.reach(wire::applied_indexes([&applied])).await.map(drop).map_err(|_| Error::NotLeader)
 }
 
 /// A gateway's half of `delegate`.

@@ -1,8 +1,11 @@
 //! Moves of leaders, and splits among them.
 
+use simulator::world::{MS, SECOND};
+
 use super::cluster::{Cluster, split};
 use super::locks::is_row_locked;
-use super::{key, passes, seeds};
+use super::{WAIT, key, passes, seeds};
+use crate::{LockMode, WaitPolicy};
 
 /// Sessions of all nodes hold rows of a range that goes to each node in turn.
 pub(super) fn locks_follow_their_range(cluster: &mut Cluster) {
@@ -38,5 +41,30 @@ fn a_range_moves_right_after_its_split() {
             });
             assert_eq!(db.leaders().get(&moved.unwrap()), Some(&to));
         }
+    });
+}
+
+/// The gateway gets no entries, so it takes the keys of the new range for the old one's.
+#[test]
+fn row_locks_survive_a_move_to_a_node_that_has_not_seen_the_split() {
+    passes(seeds(3), |cluster| {
+        let ([leader, a, b], rows) = (cluster.spread(), [key(0, 5), key(0, 6)]);
+        let (db, own) = (cluster.db(leader), cluster.update(a, &rows[..1], "new"));
+        let mut foreign = cluster.begin(b);
+        cluster.on(b, foreign.lock_row(&rows[1], LockMode::Share, WAIT)).unwrap();
+        cluster.world.net.skewed.insert((a, cluster.range_of(&rows[0])));
+        let child = cluster.on(leader, split(&db, &rows[0])).unwrap();
+        cluster.run_for(50 * MS);
+        let moved = cluster.spawn(leader, async move { db.move_leader(child, a).await });
+        cluster.run_for(3 * SECOND);
+        assert!(moved.try_recv().expect("the move has ended").is_err());
+        cluster.world.net.skewed.clear();
+        for (node, row) in [leader, a, b].into_iter().flat_map(|node| rows.each_ref().map(|row| (node, row)))
+        {
+            assert!(is_row_locked(cluster, node, row), "two holders of {row:?}, one on node {}", node.0);
+        }
+        cluster.on(b, foreign.lock_row(&rows[1], LockMode::Update, WaitPolicy::NoWait)).unwrap();
+        drop((own, foreign));
+        cluster.await_cleanup();
     });
 }
