@@ -49,6 +49,8 @@ use peer::Peer;
 pub(crate) use propose::RoutedBackend;
 use routing::{Lead, Routing};
 pub use transfer::Gathered;
+#[cfg(test)]
+pub(crate) use transfer::MAX_CONCURRENT_RECALLS;
 
 use crate::{Error, Result};
 

@@ -17,7 +17,11 @@ impl TxnDb {
     /// Gives some keys of a range to a new one. `false`: nothing has happened, because the range has split since `parent`
     /// was read, or is not served yet. The caller may look it up again at once.
     pub async fn split_range(self: &Arc<Self>, parent: &Descriptor, at: SplitAt) -> Result<bool> {
-        let _gathered = self.gather().await?;
+        let (db, range, parent) = (self.clone(), parent.range, parent.clone());
+        self.with_range_here(range, async move { db.split_here(&parent, at).await }).await
+    }
+
+    async fn split_here(&self, parent: &Descriptor, at: SplitAt) -> Result<bool> {
         match self.backend.split_range(parent, at).await {
             Ok(()) => Ok(true),
             Err(error) if error.retry() && !self.backend.is_over() => {

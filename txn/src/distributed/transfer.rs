@@ -30,6 +30,10 @@ use crate::lock::TxnId;
 use crate::lock::object::LockObject;
 use crate::{Error, Result, TxnDb, Uncancellable};
 
+/// Each recall is an election, and a walk over the lock table. Too many at once could outlast the time that a reclaim is given,
+/// which costs the lease.
+pub(crate) const MAX_CONCURRENT_RECALLS: usize = 32;
+
 /// The moves that are under way, one a range.
 #[derive(Default)]
 pub(super) struct Moves {
@@ -101,6 +105,24 @@ impl TxnDb {
         table.leads.iter().filter_map(|(range, lead)| Some((*range, lead.peer()?.channel.peer()))).collect()
     }
 
+    /// At the meta leader: brings a range here, where it stays until `work` has ended. Neither can be cancelled.
+    pub(crate) async fn with_range_here<T: Send + 'static>(
+        self: &Arc<Self>,
+        range: RangeId,
+        work: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Result<T> {
+        if self.peers.is_gateway() {
+            return Err(Error::NotLeader);
+        }
+        let db = self.clone();
+        Uncancellable::new(async move {
+            let _claim = db.peers.moves.claim(range).await;
+            recall(&db, range).await?;
+            work.await
+        })
+        .await
+    }
+
     /// At the meta leader: brings all ranges here.
     pub async fn gather(self: &Arc<Self>) -> Result<Gathered> {
         if self.peers.is_gateway() {
@@ -124,9 +146,9 @@ fn target(db: &TxnDb, range: RangeId, to: NodeId) -> Result<Option<Arc<Epoch>>> 
         None => refuse("the node runs no sessions"),
         _ if !node.can_lead(to) => refuse("the node is not a healthy voter"),
         _ if node.needs_all_ranges() => refuse("replication needs all ranges at the meta leader for now"),
-        _ if db.peers.moves.gatherers.load(SeqCst) > 0 || db.participant.large.len() > 0 => refuse(
-            "a split, a large transaction or a prepared transaction keeps all ranges at the meta leader",
-        ),
+        _ if db.peers.moves.gatherers.load(SeqCst) > 0 || db.participant.large.len() > 0 => {
+            refuse("a large or prepared transaction keeps all ranges at the meta leader")
+        }
         epoch => Ok(epoch),
     }
 }
@@ -154,7 +176,10 @@ async fn recall_where(
             if is_wanted(&db.peers.routing.of_range(range)) { recall(&db, range).await } else { Ok(()) }
         })
     };
-    try_join_all(ranges.into_iter().map(recall_one)).await.map(drop)
+    for some in Vec::from_iter(ranges).chunks(MAX_CONCURRENT_RECALLS) {
+        try_join_all(some.iter().copied().map(recall_one)).await?;
+    }
+    Ok(())
 }
 
 /// The range is claimed, and led here.

@@ -1,10 +1,14 @@
 //! Moves of leaders, and splits among them.
 
+use std::collections::BTreeSet;
+
+use cluster::proto::txn::request::Kind;
 use simulator::world::{MS, SECOND};
 
-use super::cluster::{Cluster, split};
+use super::cluster::{Cluster, request, split};
 use super::locks::is_row_locked;
 use super::{WAIT, key, passes, seeds};
+use crate::distributed::MAX_CONCURRENT_RECALLS;
 use crate::{LockMode, WaitPolicy};
 
 /// Sessions of all nodes hold rows of a range that goes to each node in turn.
@@ -66,5 +70,39 @@ fn row_locks_survive_a_move_to_a_node_that_has_not_seen_the_split() {
         cluster.on(b, foreign.lock_row(&rows[1], LockMode::Update, WaitPolicy::NoWait)).unwrap();
         drop((own, foreign));
         cluster.await_cleanup();
+    });
+}
+
+#[test]
+fn a_split_recalls_only_its_own_range() {
+    passes(seeds(6), |cluster| {
+        let [leader, _, b] = cluster.spread();
+        let db = cluster.db(leader);
+        cluster.on(leader, split(&db, &key(1, 5))).unwrap();
+        assert_eq!(db.leaders(), [(cluster.range_of(&key(2, 0)), b)].into());
+    });
+}
+
+#[test]
+fn many_ranges_are_recalled_some_at_a_time() {
+    passes(seeds(12), |cluster| {
+        let [leader, a, _] = cluster.spread();
+        let (db, keys) = (cluster.db(leader), (1..MAX_CONCURRENT_RECALLS as u32 + 5).map(|n| key(0, n)));
+        for key in keys.clone() {
+            cluster.on(leader, split(&db, &key)).unwrap();
+        }
+        cluster.await_gateways();
+        keys.for_each(|key| cluster.move_leader(&key, a));
+        let messages = cluster.record(|cluster| drop(cluster.on(leader, db.gather()).unwrap()));
+        let (mut open, mut max) = (BTreeSet::new(), 0);
+        for message in messages {
+            match request(&message) {
+                Some(Kind::Recall(_)) => drop(open.insert((message.to, message.envelope.call))),
+                None => drop(open.remove(&(message.from, message.envelope.call))),
+                Some(_) => {}
+            }
+            max = max.max(open.len());
+        }
+        assert_eq!((max, db.leaders().len()), (MAX_CONCURRENT_RECALLS, 0));
     });
 }
