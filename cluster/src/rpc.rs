@@ -5,6 +5,7 @@
 //!
 //! Order: a request's handler is polled once before the next envelope is looked at, and a cancelled one is dropped before it.
 //! So what handlers do before their first wait, and what their guards undo, happens in the order in which the caller sent it.
+//! A cancel therefore waits for a poll that is under way; a handler whose polls may take long goes through [`Channel::offload`].
 //!
 //! One lock, never held while a handler runs or is dropped.
 
@@ -56,6 +57,8 @@ pub struct Channel {
     open: Mutex<Option<OpenChannel>>,
     /// Set when it is closed and all handlers are dropped.
     closed: watch::Sender<bool>,
+    /// Has a receiver for each offloaded handler.
+    offloaded: watch::Sender<()>,
 }
 
 #[derive(Default)]
@@ -73,7 +76,13 @@ struct OpenChannel {
 impl Channel {
     pub fn new(peer: NodeId, wire: Arc<dyn Wire>) -> Arc<Channel> {
         let open = Mutex::new(Some(OpenChannel::default()));
-        Arc::new(Channel { peer, wire, open, closed: watch::Sender::new(false) })
+        Arc::new(Channel {
+            peer,
+            wire,
+            open,
+            closed: watch::Sender::new(false),
+            offloaded: watch::Sender::new(()),
+        })
     }
 
     /// The node at the other end.
@@ -119,6 +128,29 @@ impl Channel {
         self.wire.spawn(work.boxed());
     }
 
+    /// Wraps a handler that may block or compute for long after its first wait. It is polled once now, in order. A cancel does
+    /// not wait for it: it is dropped at its next wait, possibly after later requests, but before the channel counts as closed.
+    pub fn offload<T: Send + 'static>(&self, mut work: BoxFuture<'static, T>) -> BoxFuture<'static, T> {
+        if let Some(output) = (&mut work).now_or_never() {
+            return std::future::ready(output).boxed();
+        }
+        let ((mut sender, output), running) = (oneshot::channel(), self.offloaded.subscribe());
+        self.spawn(async move {
+            tokio::select! {
+                biased;
+                () = sender.closed() => {}
+                output = work => drop(sender.send(output)),
+            }
+            drop(running);
+        });
+        async move {
+            // Its task has panicked, or its runtime has ended.
+            let Ok(output) = output.await else { return std::future::pending().await };
+            output
+        }
+        .boxed()
+    }
+
     /// Takes what the other end has sent, in its order, from one caller at a time.
     pub fn receive(self: &Arc<Self>, envelope: Envelope) {
         let mut guard = self.open.lock();
@@ -154,9 +186,10 @@ impl Channel {
     /// Fails all calls and drops all handlers. Idempotent; a handler may call it.
     pub fn close(&self) {
         let Some(OpenChannel { running, handlers, .. }) = self.open.lock().take() else { return };
-        let closed = self.closed.clone();
+        let (closed, offloaded) = (self.closed.clone(), self.offloaded.clone());
         self.spawn(async move {
             running.values().for_each(|running| running.cancel());
+            offloaded.closed().await;
             drop(handlers);
             closed.send_replace(true);
         });

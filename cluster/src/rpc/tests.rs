@@ -90,3 +90,41 @@ async fn closing_fails_calls_and_drops_handlers() {
     assert_eq!(call.await, Err(Closed));
     assert_eq!(caller.call(Service::Txn, &Open { term: 2 }).wait(), Err(Closed));
 }
+
+/// After its first wait, blocks its thread between two meetings with the test. Then it waits for ever.
+struct Blocking {
+    meeting: Arc<std::sync::Barrier>,
+    log: Arc<Mutex<Vec<String>>>,
+}
+
+impl Handler for Blocking {
+    fn handle(&self, from: &Arc<Channel>, _: Bytes) -> BoxFuture<'static, Bytes> {
+        let (meeting, guard) = (self.meeting.clone(), LogsDrop(self.log.clone(), 1));
+        from.offload(Box::pin(async move {
+            let _guard = guard;
+            tokio::task::yield_now().await;
+            meeting.wait();
+            meeting.wait();
+            std::future::pending().await
+        }))
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_cancel_does_not_wait_for_an_offloaded_handler_but_the_close_does() {
+    let ((caller, calls), (callee, _), echo) = (end(), end(), Arc::new(Echo::default()));
+    let meeting = Arc::new(std::sync::Barrier::new(2));
+    callee.serve(Service::Txn, echo.clone());
+    callee.serve(Service::Sql, Arc::new(Blocking { meeting: meeting.clone(), log: echo.0.clone() }));
+    let call = caller.call(Service::Sql, &Open { term: 1 });
+    deliver(&calls, &callee);
+    meeting.wait();
+    drop(call);
+    caller.notify(Service::Txn, &Open { term: 2 });
+    deliver(&calls, &callee);
+    callee.close();
+    assert_eq!((callee.closed().now_or_never(), echo.0.lock().len()), (None, 2));
+    meeting.wait();
+    callee.closed().await;
+    assert_eq!(*echo.0.lock(), ["start 2", "end 2", "end 1"]);
+}

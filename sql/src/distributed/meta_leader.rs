@@ -39,10 +39,21 @@ struct LeaderService {
 impl Handler for LeaderService {
     fn handle(&self, from: &Arc<Channel>, body: Bytes) -> BoxFuture<'static, Bytes> {
         wire::respond(match wire::decode(body) {
+            Ok(proto::LeaderRequest { kind: Some(kind) }) if may_block(&kind) => {
+                from.offload(self.serve(from, kind))
+            }
             Ok(proto::LeaderRequest { kind: Some(kind) }) => self.serve(from, kind),
             _ => replied::<()>(Err(wire::malformed())),
         })
     }
+}
+
+/// The requests whose handlers leave the channel's thread to block or to compute for long.
+fn may_block(kind: &Kind) -> bool {
+    matches!(
+        kind,
+        Kind::CommitCatalog(_) | Kind::RunJobs(_) | Kind::Prepare(_) | Kind::Backup(_) | Kind::AlterSystem(_)
+    )
 }
 
 impl LeaderService {

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use cluster::NodeId;
 use cluster::proto::txn::request::Kind;
 use cluster::proto::txn::{self as proto, Committed};
+use cluster::rpc::Channel;
 use storage::Ts;
 use storage::mvcc::TxnTag;
 
@@ -96,12 +97,21 @@ async fn forward(db: &TxnDb, transaction: proto::Transaction) -> Result<Committe
 }
 
 /// The meta leader's half of `forward`.
-pub(super) async fn coordinate(db: &Arc<TxnDb>, request: proto::Commit) -> Result<Committed> {
+pub(super) async fn coordinate(db: &Arc<TxnDb>, from: &Channel, request: proto::Commit) -> Result<Committed> {
     let state = request.transaction.ok_or_else(wire::malformed)?;
     // A stand-in has to be taken before the request behind this one ends it. Anything else leaves the connection's thread first.
-    if state.large.is_none() && state.writes.len() > export::FEW_WRITES {
-        export::yield_once().await;
+    if state.large.is_some() || state.writes.len() <= export::FEW_WRITES {
+        return commit_copy(db, state).await;
     }
+    let db = db.clone();
+    let commit = async move {
+        export::yield_once().await;
+        commit_copy(&db, state).await
+    };
+    from.offload(Box::pin(commit)).await
+}
+
+async fn commit_copy(db: &Arc<TxnDb>, state: proto::Transaction) -> Result<Committed> {
     let (mut txn, session) = (export::adopt(db, state)?, Arc::new(SessionState::default()));
     txn.session = Some(session.clone());
     let commit = crate::commit::commit(&mut txn).await;

@@ -65,7 +65,9 @@ async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Resul
         Kind::Leave(_) => at_once(|| from.leave()),
         Kind::Timestamp(request) => reads::timestamp(db, from, request).await.map(encode),
         Kind::Seal(seal) => Box::pin(reads::seal(db, from, seal)).await.map(encode),
-        Kind::Commit(request) => Box::pin(commit::coordinate(db, request)).await.map(encode),
+        Kind::Commit(request) => {
+            Box::pin(commit::coordinate(db, &from.peer.channel, request)).await.map(encode)
+        }
         Kind::BeginLarge(begin) => Box::pin(large::begin_stand_in(db, from, begin)).await.map(encode),
         Kind::UpdateLarge(update) => from.stand_ins.update(update).map(encode),
         Kind::EndLarge(end) => at_once(|| drop(from.stand_ins.take(end.id))),
