@@ -50,6 +50,7 @@ CANCELS    ?= 2000
 CUTS       ?= 1000
 SEEDS      ?= 500
 CLUSTERS   ?= 1000
+STORMS     ?= 1000
 # LIVES is an alias.
 RESTARTS   ?= $(or $(LIVES),1000)
 CASES      ?= 100000
@@ -335,6 +336,7 @@ sim: setup
 	PHANTOM_SEEDS=$(SEEDS) $(call RUN_CARGO,test) --test sim -- --nocapture
 	PHANTOM_SEEDS=$(CLUSTERS) $(call RUN_CARGO,test) --test cluster_sim -- --nocapture
 	PHANTOM_SEEDS=$(RESTARTS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::restart_simulation testing::crashes
+	PHANTOM_SEEDS=$(STORMS) $(call cargo,release,test) -p txn -p features --lib -- --nocapture testing::spread
 
 log-cases: setup
 	PHANTOM_CASES=$(CASES) $(call RUN_CARGO,test) --test log_model --test conformance -- --nocapture
