@@ -82,6 +82,8 @@ impl<W> Driver<W> {
             unopened = ranges.find(|range| !self.groups.contains_key(range));
         }
         if !matches!(self.lease_state, LeaseState::Following) {
+            // Splits in a row may leave some range without a leader all the time.
+            self.timers.gathers_since = None;
             self.gather();
         }
         Ok(())
