@@ -81,7 +81,6 @@ async fn at_meta_leader(db: &Arc<TxnDb>, from: &Arc<Epoch>, kind: Kind) -> Resul
 async fn at_gateway(end: &GatewayEnd, kind: Kind) -> Result<Bytes> {
     let GatewayEnd { db, latches } = end;
     match kind {
-        Kind::AwaitRange(request) => Box::pin(transfer::await_range(db, request)).await.map(encode),
         Kind::Lead(lead) => Box::pin(transfer::accept(db, lead)).await.map(encode),
         Kind::Recall(recall) => Box::pin(transfer::surrender(db, recall)).await.map(encode),
         Kind::Latch(latch) => latches.latch(db, latch).await.map(encode),

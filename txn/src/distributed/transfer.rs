@@ -15,8 +15,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 
 use cluster::keys::{FIRST_DATA, META};
 use cluster::proto::txn::request::Kind;
-use cluster::proto::txn::{self as proto, AwaitRange, Holds, Recall};
-use cluster::{NodeId, ProposeError};
+use cluster::proto::txn::{self as proto, Holds, Recall};
+use cluster::{NodeId, ProposeError, SpanSet};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 use storage::engine::RangeId;
@@ -187,20 +187,14 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
     let (node, peer) = (db.peers.leader_node()?, &to.peer);
     // A range that has just been split off may not have elected this node yet.
     node.reclaim(range).await.map_err(loop_error)?;
-    // The gateway finds a range's row locks by its spans. With old ones it would lose some when it gives the range back.
-    let applied = db.backend.ranges().get(range).and_then(|range| db.applied(&range));
-    if peer.call::<()>(Kind::AwaitRange(AwaitRange { applied })).await.is_err() {
-        return Err(Error::CannotMove { reason: "the node has not caught up with the range" });
-    }
     drain(db, range).await;
     super::read_lease::recall_for_range(db, range).await;
+    let spans = spans_of(db, range);
     let accepted = db.peers.routing.change(|table| {
         table.leads.insert(range, Lead::At(peer.clone()));
         // The gateway has the locks of its own sessions, and will not report their end.
-        db.participant
-            .locks
-            .release_where(|key, owner| owner.epoch() == peer.epoch && is_row(db, range, key));
-        let holds = row_locks(db, range, |_| true);
+        db.participant.locks.release_where(|key, owner| owner.epoch() == peer.epoch && is_row(&spans, key));
+        let holds = row_locks(db, &spans, |_| true);
         peer.call::<()>(Kind::Lead(proto::Lead { range: range.0, holds }))
     });
     let delegated = match node.delegate(range, peer.channel.peer()).await {
@@ -219,7 +213,8 @@ async fn delegate(db: &Arc<TxnDb>, range: RangeId, to: &Epoch) -> Result<()> {
 /// The range is claimed.
 async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
     let Lead::At(peer) = db.peers.routing.of_range(range) else { return Ok(()) };
-    if peer.call::<()>(Kind::Recall(Recall { range: range.0 })).await.is_err() {
+    let spans = spans_of(db, range).iter().map(wire::put_span).collect();
+    if peer.call::<()>(Kind::Recall(Recall { range: range.0, spans })).await.is_err() {
         peer.channel.close();
         if let Some(epoch) = db.epoch_of(peer.epoch) {
             epoch.reaches(Phase::Expired).await;
@@ -229,15 +224,6 @@ async fn recall(db: &TxnDb, range: RangeId) -> Result<()> {
     db.peers.routing.change(|table| table.leads.remove(&range));
     db.participant.metrics.leader_transfers.add(1);
     Ok(())
-}
-
-/// At a gateway: waits, for a limited time, until it has applied the last split of a range.
-pub(super) async fn await_range(db: &TxnDb, request: AwaitRange) -> Result<()> {
-    let applied = request.applied.ok_or_else(wire::malformed)?;
-    if db.backend.ranges().get(RangeId(applied.range)).is_some_and(|known| known.version >= applied.version) {
-        return Ok(());
-    }
-    db.peers.member()?.reach(wire::applied_indexes([&applied])).await.map(drop).map_err(|_| Error::NotLeader)
 }
 
 /// A gateway's half of `delegate`.
@@ -258,11 +244,12 @@ pub(super) async fn surrender(db: &TxnDb, recall: Recall) -> Result<()> {
     if db.peers.routing.of_range(range).is_here() {
         drain(db, range).await;
     }
+    let spans: SpanSet = recall.spans.into_iter().map(wire::span).collect();
     let is_own = |owner: TxnId| owner.epoch() == db.peers.epoch();
     db.peers.routing.change(|table| {
         table.leads.remove(&range);
-        meta_leader.notify(Kind::Holds(Holds { holds: row_locks(db, range, is_own) }));
-        db.participant.locks.release_where(|key, owner| !is_own(owner) && is_row(db, range, key));
+        meta_leader.notify(Kind::Holds(Holds { holds: row_locks(db, &spans, is_own) }));
+        db.participant.locks.release_where(|key, owner| !is_own(owner) && is_row(&spans, key));
     });
     // The meta leader wins the range either way.
     let _ = db.peers.gateway_node()?.give_back(range).await;
@@ -282,13 +269,18 @@ async fn drain(db: &TxnDb, range: RangeId) {
     }
 }
 
-fn is_row(db: &TxnDb, range: RangeId, key: &[u8]) -> bool {
-    LockObject::of_key(key).is_none() && !storage::key::is_unlogged(key) && db.is_in(range, key)
+/// At the meta leader. They do not change while the range is claimed.
+fn spans_of(db: &TxnDb, range: RangeId) -> SpanSet {
+    db.backend.ranges().get(range).expect("only a range that exists is moved").spans.clone()
 }
 
-fn row_locks(db: &TxnDb, range: RangeId, of: impl Fn(TxnId) -> bool) -> Vec<proto::Hold> {
+fn is_row(spans: &SpanSet, key: &[u8]) -> bool {
+    LockObject::of_key(key).is_none() && !storage::key::is_unlogged(key) && spans.contains(key)
+}
+
+fn row_locks(db: &TxnDb, spans: &SpanSet, of: impl Fn(TxnId) -> bool) -> Vec<proto::Hold> {
     let stay_behind = db.participant.injected.has(Bug::LocksStayBehind);
-    locks::holds_where(db, |key, owner, _| !stay_behind && of(owner) && is_row(db, range, key))
+    locks::holds_where(db, |key, owner, _| !stay_behind && of(owner) && is_row(spans, key))
 }
 
 fn loop_error(error: ProposeError) -> Error {
