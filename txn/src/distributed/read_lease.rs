@@ -77,7 +77,9 @@ pub(super) fn grant(db: &TxnDb, span: &Span, ts: Ts) -> bool {
         return false;
     };
     let is_settled = || {
-        ts.millis().saturating_sub(db.participant.changes.newest(coverage).millis()) >= MIN_UNCHANGED_MILLIS
+        // The age is by the clock: in a cluster that only reads, snapshots stay at the last commit.
+        let changed = db.participant.changes.newest(coverage);
+        changed <= ts && db.backend.clock().millis().saturating_sub(changed.millis()) >= MIN_UNCHANGED_MILLIS
     };
     if !is_settled() {
         return false;
