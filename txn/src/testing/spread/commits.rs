@@ -103,7 +103,7 @@ fn read_during_fault(cluster: &mut Cluster, keys: &[Key], victim: NodeId) -> Vec
 
 fn each_node_suffers(ranges: &[u32], fault: Fault, min_messages: u32) {
     for victim in 0..3 {
-        let counts = passes(seeds(24), |cluster| fault_at_each_message(cluster, ranges, victim, fault));
+        let counts = passes(seeds(200), |cluster| fault_at_each_message(cluster, ranges, victim, fault));
         assert!(counts.iter().all(|count| *count >= min_messages), "only {counts:?} messages");
     }
 }

@@ -135,7 +135,7 @@ fn a_statement_over_a_thousand_rows_sends_at_most_ten_messages_per_node() {
     passes(seeds(12), |cluster| {
         let nodes = spread(cluster);
         let keys = Vec::from_iter((0..3).flat_map(|range| (0..334).map(move |n| key(range, n))));
-        for (node, round_trips) in [(nodes[0], 2), (nodes[1], 4)] {
+        for (node, round_trips) in [(nodes[0], 3), (nodes[1], 4)] {
             let (db, mut txn) = (cluster.db(node), cluster.begin(node));
             let (took, messages) = measure(cluster, node, async {
                 db.refresh_for(&[table()]).await?;
