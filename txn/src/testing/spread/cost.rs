@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cluster::NodeId;
 use cluster::keys::META;
+use cluster::proto::rpc;
 use cluster::proto::txn::request::Kind;
 use simulator::channels::Message;
 use simulator::world::MS;
@@ -33,7 +34,7 @@ fn slow_down_calls(cluster: &mut Cluster) {
     (cluster.world.channels.latency, cluster.world.task_delays) = (LATENCY..LATENCY + 1, 0);
 }
 
-/// Renewals go on whatever the sessions do.
+/// The requests and their responses. Renewals go on whatever the sessions do.
 fn without_renewals(mut messages: Vec<Message>) -> Vec<Message> {
     let mut calls = BTreeSet::new();
     messages.retain(|message| match request(message) {
@@ -42,7 +43,10 @@ fn without_renewals(mut messages: Vec<Message>) -> Vec<Message> {
             calls.insert((message.from, message.to, message.envelope.call));
             true
         }
-        None => calls.contains(&(message.to, message.from, message.envelope.call)),
+        None => {
+            message.envelope.kind() == rpc::Kind::Response
+                && calls.contains(&(message.to, message.from, message.envelope.call))
+        }
     });
     messages
 }
@@ -179,7 +183,7 @@ fn the_round_trips_of_table_and_advisory_locks() {
     passes(seeds(12), |cluster| {
         let [leader, gateway, _] = spread(cluster);
         let modes = [TableMode::RowExclusive, TableMode::ShareUpdateExclusive, TableMode::AccessExclusive];
-        for (node, costs) in [(leader, [(0, 0), (0, 0), (1, 4)]), (gateway, [(0, 0), (1, 2), (3, 6)])] {
+        for (node, costs) in [(leader, [(0, 0), (0, 0), (1, 6)]), (gateway, [(0, 0), (1, 2), (3, 8)])] {
             let lock_table = |mode| {
                 let mut txn = cluster.begin(node);
                 cost(cluster, node, txn.lock_table(TABLE, mode, WAIT))
