@@ -1,8 +1,9 @@
 //! Configuration: flag over `PHANTOMDB_…` variable over TOML file over default, as one checked value. `cluster` has the
 //! part that a node needs to be one of several, `password` the first password; `file` reads the file.
-//! `saga_headers` reads the HTTP headers of saga calls.
+//! `saga_headers` reads the HTTP headers of saga calls. `console` has the options of the console and the HTTP API.
 
 mod cluster;
+mod console;
 mod defaults;
 mod file;
 mod password;
@@ -10,6 +11,7 @@ pub(crate) mod saga_headers;
 
 pub use self::cluster::ClusterConfig;
 pub(crate) use self::cluster::{rpc_address, security};
+pub use self::console::{ConsoleConfig, ConsoleMode};
 pub use self::password::Password;
 use crate::{machine, telemetry};
 use reqwest::Url;
@@ -53,6 +55,15 @@ pub struct Options {
     /// Address of the HTTP port [default: 127.0.0.1:8080]
     #[arg(long, env = "PHANTOMDB_HTTP_ADDR", value_name = "HOST:PORT")]
     pub http_addr: Option<String>,
+    /// Who may use the console and the HTTP API: clients on this machine (auto), all (on) or none (off) [default: auto]
+    #[arg(long, env = "PHANTOMDB_CONSOLE", value_name = "auto|on|off", hide_possible_values = true)]
+    pub console: Option<ConsoleMode>,
+    /// Host names of the console, in addition to localhost, IP addresses and the advertised name [default: none]
+    #[arg(long, env = "PHANTOMDB_HTTP_HOSTS", value_name = "NAME,..")]
+    pub http_hosts: Option<String>,
+    /// Directory with a build of the console, for its development [default: the embedded build]
+    #[arg(long, env = "PHANTOMDB_CONSOLE_DIR", value_name = "DIR")]
+    pub console_dir: Option<PathBuf>,
     /// Address of the port for other nodes; the node runs alone unless this, --advertise-addr or --join is given [default: 127.0.0.1:7432]
     #[arg(long, env = "PHANTOMDB_RPC_ADDR", value_name = "HOST:PORT")]
     pub rpc_addr: Option<String>,
@@ -157,6 +168,7 @@ pub struct Config {
     /// Where the Unix socket is, if there is one.
     pub socket_dir: Option<PathBuf>,
     pub http_addr: SocketAddr,
+    pub console: ConsoleConfig,
     /// `None`: the node is alone.
     pub cluster: Option<ClusterConfig>,
     /// Bytes.
@@ -221,6 +233,9 @@ impl Options {
             sql_addr: self.sql_addr.or(file.sql_addr),
             socket_dir: self.socket_dir.or(file.socket_dir),
             http_addr: self.http_addr.or(file.http_addr),
+            console: self.console.or(file.console),
+            http_hosts: self.http_hosts.or(file.http_hosts),
+            console_dir: self.console_dir.or(file.console_dir),
             rpc_addr: self.rpc_addr.or(file.rpc_addr),
             advertise_addr: self.advertise_addr.or(file.advertise_addr),
             join: self.join.or(file.join),
@@ -261,6 +276,7 @@ impl Options {
         let first_password = Password::of(&self)?;
         let sql_addr = address("sql-addr", self.sql_addr.as_deref().unwrap_or("127.0.0.1:5432"))?;
         let http_addr = address("http-addr", self.http_addr.as_deref().unwrap_or("127.0.0.1:8080"))?;
+        let console = ConsoleConfig::of(&self, http_addr)?;
         let insecure = self.insecure.unwrap_or(false);
         let rpc_addr = cluster.as_ref().map(|cluster| ("rpc-addr", cluster.rpc_addr));
         let beyond =
@@ -298,6 +314,7 @@ impl Options {
             sql_addr,
             socket_dir: self.socket_dir,
             http_addr,
+            console,
             cluster,
             memory: memory(self.memory.as_deref().unwrap_or("25%"))?,
             gc_ttl: gc_ttl("gc-ttl", self.gc_ttl.as_deref().unwrap_or("10min"))?,

@@ -1,36 +1,65 @@
-//! The HTTP endpoints for liveness, readiness and metrics. `port` manages the connections.
+//! The HTTP port: liveness, readiness and metrics, the console's files (`assets`) and its `api`.
+//!
+//! `port` manages the connections and their TLS. `guard` decides who reaches the console and the API.
 
+mod api;
+mod assets;
+mod guard;
 mod port;
 
-use crate::metrics;
-use crate::pgwire::Shared;
+use crate::config::{ConsoleConfig, ConsoleMode};
+use crate::metrics::{self, history::History};
+use crate::pgwire::{Listener, Shared};
 use crate::role::{Role, Serving};
-use axum::Router;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use std::sync::{Arc, OnceLock};
+use axum::{Router, middleware};
+use port::{Client, Port};
+use std::sync::{Arc, OnceLock, Weak};
+use tokio::net::TcpListener;
 
-pub(crate) use port::Port;
+pub use assets::embed_console;
 
 const NOT_READY: &str = "not ready\n";
 
-/// What the pages show, once the node has opened its directory and found its cluster.
-pub(crate) type Status = OnceLock<Arc<Shared>>;
+/// Set once the node has opened its directory and found its cluster.
+pub(crate) type Status = OnceLock<Backend>;
 
-/// The pages.
-pub(crate) fn router(status: Arc<Status>) -> Router {
-    Router::new()
+/// What the routes use.
+pub(crate) struct Backend {
+    pub(crate) shared: Arc<Shared>,
+    /// Weak, because the listener owns the threads that serve HTTP.
+    pub(crate) listener: Weak<Listener>,
+    pub(crate) history: History,
+}
+
+/// Serves the port until dropped.
+pub(crate) async fn serve(port: TcpListener, status: Arc<Status>, console: ConsoleConfig) {
+    let api = Arc::new(api::Api::new(status.clone()));
+    let mut router = Router::new()
         .route("/health", get(async || "ok\n"))
         .route("/ready", get(ready))
         .route("/metrics", get(metrics))
-        .with_state(status)
+        .with_state(status.clone());
+    if console.mode != ConsoleMode::Off {
+        let routes = assets::router(console.dir.clone()).merge(api::router(api.clone()));
+        let state = (Arc::new(console), status.clone());
+        router = router.merge(routes.route_layer(middleware::from_fn_with_state(state, guard::check)));
+    }
+    let service = router.into_make_service_with_connect_info::<Client>();
+    tokio::select! {
+        Err(error) = axum::serve(Port::new(port, status), service).into_future() => {
+            tracing::error!(%error, "the HTTP port failed");
+        }
+        () = api.expire_logins() => {}
+    }
 }
 
 async fn ready(State(status): State<Arc<Status>>) -> (StatusCode, &'static str) {
-    match status.get().map_or(Some(NOT_READY), |shared| why_not_ready(&shared.role)) {
+    match status.get().map_or(Some(NOT_READY), |backend| why_not_ready(&backend.shared.role)) {
         None => (StatusCode::OK, "ready\n"),
         Some(why) => (StatusCode::SERVICE_UNAVAILABLE, why),
     }
@@ -51,7 +80,7 @@ fn why_not_ready(role: &Role) -> Option<&'static str> {
 }
 
 async fn metrics(State(status): State<Arc<Status>>) -> Response {
-    let Some(shared) = status.get().cloned() else {
+    let Some(shared) = status.get().map(|backend| backend.shared.clone()) else {
         return (StatusCode::SERVICE_UNAVAILABLE, "the node is starting\n").into_response();
     };
     match tokio::task::spawn_blocking(move || metrics::page(&shared)).await {

@@ -15,7 +15,7 @@
 //! - `pgwire`: one task per connection: startup, authentication, the session loop, rows to bytes.
 //! - `proxy`: forwards clients to the nodes that run their sessions, and migrates these.
 //! - `spread`: decides which nodes run sessions and lead ranges.
-//! - `tls`: certificates made or read, the acceptor; `http`: health, readiness, and the page of `metrics`.
+//! - `tls`: certificates made or read, the acceptor; `http`: health, readiness, the page of `metrics`, the console and its API.
 //! - `start`: startup, the status block, shutdown. `reload`: configuration reloads.
 
 mod access;
@@ -45,3 +45,5 @@ pub mod start;
 mod store;
 pub mod telemetry;
 pub mod tls;
+
+pub use http::embed_console;

@@ -1,8 +1,10 @@
 //! `/metrics`: what every layer counts, written to a `page`; `backups` has those of schedules, `spread` those of gateways.
+//! `history` records some of them for the console's charts.
 //!
 //! `docs/metrics.md` and the directory `monitoring` are made from this page, by `tests/reference.rs`.
 
 mod backups;
+pub(crate) mod history;
 mod page;
 mod spread;
 

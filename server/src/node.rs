@@ -9,6 +9,7 @@
 //! | `lsm/`, `btree/` | the two stores of the row engine |
 //! | `NODE`, `join-token` | in a cluster: who the node is (`cluster::net`) |
 //! | `snapshot/` | in a cluster: the data of the leader while it arrives (`cluster::snapshot`) |
+//! | `metrics-history` | this node's recent metrics (`metrics::history`) |
 //! | `certs/` | the certificate made at the first secure start |
 //! | `postgres-password` | the password made at the first secure start |
 

@@ -7,7 +7,8 @@
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal for
 //! `sql::session::retry`, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
 //! of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
-//! 64 KiB; `row` is the sink of result rows, `socket` and `keepalive` the connection itself, `local` the Unix socket.
+//! 64 KiB; `row` is the sink of result rows, `socket` and `keepalive` the connection itself, `local` the Unix socket,
+//! `pipe` a connection from the HTTP API.
 //! `connection_log` and `statements` write to the log.
 //!
 //! In a cluster, `crate::proxy` forwards clients to the nodes that run their sessions, and `cancel` finds the statement that a cancel request names.
@@ -35,6 +36,7 @@ mod listener;
 mod local;
 pub(crate) mod login;
 mod mock;
+pub(crate) mod pipe;
 mod row;
 mod run;
 mod scram;

@@ -105,6 +105,7 @@ fn needs_start(old: &Config, new: &Config) -> Vec<&'static str> {
         ("sql-addr", old.sql_addr == new.sql_addr),
         ("socket-dir", old.socket_dir == new.socket_dir),
         ("http-addr", old.http_addr == new.http_addr),
+        ("an option of the console", old.console == new.console),
         ("an option of the cluster", old.cluster == new.cluster),
         ("memory", old.memory == new.memory),
         ("gc-ttl", old.gc_ttl == new.gc_ttl),

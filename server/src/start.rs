@@ -3,8 +3,9 @@
 use crate::access::Pauses;
 use crate::config::{Authentication, Config, Options};
 use crate::descriptors::{self, Shares};
-use crate::http::{self, Status};
+use crate::http::{self, Backend, Status};
 use crate::http_client::SagaTargets;
+use crate::metrics::history::History;
 use crate::node::{Node, Ports};
 use crate::pgwire::{Cancels, Listener, NetworkThreads, Shared, SocketFile};
 use crate::proxy::multiplexer::Multiplexers;
@@ -56,6 +57,7 @@ pub struct Server {
     accepting: AbortOnDropHandle<()>,
     socket_file: Option<SocketFile>,
     serving: AbortOnDropHandle<()>,
+    recording: AbortOnDropHandle<()>,
 }
 
 impl Server {
@@ -78,7 +80,8 @@ impl Server {
         let rpc = read.cluster.as_ref().map(|cluster| bind_rpc(cluster.rpc_addr)).transpose()?;
         let (sql_addr, http_addr, status) = (local(&sql)?, local(&web)?, Arc::new(Status::new()));
         let (socket_file, unix) = bind_unix(&threads, read, sql_addr.port())?.unzip();
-        let serving = AbortOnDropHandle::new(threads.accept_runtime().spawn(serve_http(web, status.clone())));
+        let serving = http::serve(web, status.clone(), read.console.clone());
+        let serving = AbortOnDropHandle::new(threads.accept_runtime().spawn(serving));
         let (config, shares) = with_descriptors(read)?;
         let ports = rpc.as_ref().map(|rpc| Ports { rpc, sql: sql_addr });
         let node = Node::open(&config, shares.engine, ports).await.map_err(StartError)?;
@@ -100,7 +103,13 @@ impl Server {
         let accepting = AbortOnDropHandle::new(
             listener.threads.accept_runtime().spawn(Listener::clone(&listener).run(sql, unix)),
         );
-        status.get_or_init(|| shared.clone());
+        let history = History::new(&config.data_dir);
+        let recording = AbortOnDropHandle::new(tokio::spawn(history.clone().record(shared.role.clone())));
+        status.get_or_init(|| Backend {
+            shared: shared.clone(),
+            listener: Arc::downgrade(&listener),
+            history,
+        });
         let (password, read) = (shared.role.password.lock().take(), read.clone());
         Ok(Server {
             sql_addr,
@@ -114,6 +123,7 @@ impl Server {
             accepting,
             socket_file,
             serving,
+            recording,
         })
     }
 
@@ -136,9 +146,9 @@ impl Server {
 
     /// Stops accepting clients, hands the lease over, ends the sessions of its clients with 57P01 and closes the node.
     pub async fn shutdown(self) -> Result<(), StartError> {
-        let Server { shared, running, listener, accepting, socket_file, serving, .. } = self;
+        let Server { shared, running, listener, accepting, socket_file, serving, recording, .. } = self;
         shared.role.close();
-        drop((accepting, socket_file));
+        drop((accepting, socket_file, recording));
         let ended = match running {
             Some(running) => running.await.map_err(failed).and_then(|ended| ended.map_err(StartError)),
             None => Ok(()),
@@ -229,12 +239,6 @@ impl Host for RpcHost {
 
     fn needs(&self) -> Vec<String> {
         self.0.upgrade().map(|listener| listener.shared.role.node.store.features()).unwrap_or_default()
-    }
-}
-
-async fn serve_http(port: TcpListener, status: Arc<Status>) {
-    if let Err(error) = axum::serve(http::Port::new(port), http::router(status)).await {
-        tracing::error!(%error, "the HTTP port failed");
     }
 }
 

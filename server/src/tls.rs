@@ -1,4 +1,4 @@
-//! TLS of the SQL port: the user's certificate, or one made at the first start, and the check of clients' certificates.
+//! TLS of the SQL and HTTP ports: the user's certificate, or one made at the first start, and the check of clients' certificates.
 //! `binding`: channel binding.
 
 mod binding;
@@ -21,6 +21,8 @@ use x509_certificate::X509Certificate;
 /// An acceptor, and the certificate's hash for channel binding if it has one.
 pub struct Tls {
     pub acceptor: TlsAcceptor,
+    /// The same certificate with the ALPN name of HTTP.
+    pub http_acceptor: TlsAcceptor,
     pub certificate_hash: Option<Vec<u8>>,
 }
 
@@ -70,7 +72,10 @@ pub fn load(certificate: &Path, key: &Path, client_ca: Option<&Path>) -> Result<
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
     }
-    Ok(Tls { acceptor: TlsAcceptor::from(Arc::new(config)), certificate_hash })
+    let mut http = config.clone();
+    http.alpn_protocols = vec![b"http/1.1".to_vec()];
+    let [acceptor, http_acceptor] = [config, http].map(|config| TlsAcceptor::from(Arc::new(config)));
+    Ok(Tls { acceptor, http_acceptor, certificate_hash })
 }
 
 /// At least one.

@@ -9,6 +9,7 @@ mod costs;
 mod databases;
 mod deferred;
 mod garbage;
+mod http_api;
 mod identity;
 mod inverted;
 mod notify;

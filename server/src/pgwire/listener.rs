@@ -6,6 +6,7 @@ use super::input::Input;
 use super::keepalive::TcpKeepalive;
 use super::local;
 use super::login::{self, Admitted};
+use super::pipe::Pipe;
 use super::socket::Socket;
 use super::startup::{self, Opened, Startup};
 use super::threads::{NetworkThreads, ThreadHandle};
@@ -86,6 +87,8 @@ pub(crate) struct Listener {
 enum Accepted {
     Tcp(TcpStream, SocketAddr),
     Local(UnixStream),
+    /// With the origin of the HTTP client that it stands for.
+    Pipe(Pipe, Box<Origin>),
 }
 
 impl Accepted {
@@ -101,6 +104,7 @@ impl Accepted {
                 let uid = Some(socket.peer_cred()?.uid());
                 Ok((Socket::local(socket), Origin { uid, ..Origin::new(Peer::Local) }))
             }
+            Accepted::Pipe(pipe, origin) => Ok((Socket::pipe(pipe), *origin)),
         }
     }
 }
@@ -122,20 +126,28 @@ impl Listener {
                 }
             };
             match accepted {
-                Ok(accepted) => {
-                    let (listener, pass) = (self.clone(), self.shared.connection_limit.enter());
-                    tokio::spawn(async move {
-                        let received =
-                            listener.shared.while_unknown(&pass, listener.receive(accepted, &pass)).await;
-                        listener.assign(&listener.threads.freest(), received, pass);
-                    });
-                }
+                Ok(accepted) => self.take_client(accepted),
                 Err(error) => {
                     tracing::warn!(%error, "accept failed");
                     tokio::time::sleep(ACCEPT_PAUSE).await;
                 }
             }
         }
+    }
+
+    /// Opens a connection in memory. The server treats it like one to the SQL port from `origin`.
+    pub(crate) fn connect(&self, origin: Origin) -> Pipe {
+        let (client, server) = Pipe::pair();
+        self.take_client(Accepted::Pipe(server, Box::new(origin)));
+        client
+    }
+
+    fn take_client(&self, accepted: Accepted) {
+        let (listener, pass) = (self.clone(), self.shared.connection_limit.enter());
+        self.threads.accept_runtime().spawn(async move {
+            let received = listener.shared.while_unknown(&pass, listener.receive(accepted, &pass)).await;
+            listener.assign(&listener.threads.freest(), received, pass);
+        });
     }
 
     /// Accepts a link over which another node relays clients. Their sessions run on its thread.

@@ -1,6 +1,7 @@
 //! What a session reads from and writes to: a client's connection, encrypted or not, or another node's stream that represents it.
 
 use super::keepalive;
+use super::pipe::Pipe;
 use crate::proxy::multiplexer::Stream;
 use cluster::Lease;
 use cluster::net::{Encoding, MaybeTlsStream};
@@ -23,6 +24,7 @@ enum Transport {
     Direct(MaybeTlsStream),
     Local(UnixStream),
     Relayed(Stream),
+    Pipe(Pipe),
 }
 
 impl Socket {
@@ -36,6 +38,10 @@ impl Socket {
 
     pub(super) fn relayed(stream: Stream) -> Socket {
         Socket { transport: Transport::Relayed(stream), lease: None }
+    }
+
+    pub(super) fn pipe(pipe: Pipe) -> Socket {
+        Socket { transport: Transport::Pipe(pipe), lease: None }
     }
 
     /// Performs the TLS handshake, unless it is done already.
@@ -56,7 +62,7 @@ impl Socket {
     pub(crate) fn relay_encoding(&self) -> Option<Encoding> {
         match &self.transport {
             Transport::Relayed(stream) => Some(stream.encoding()),
-            Transport::Direct(_) | Transport::Local(_) => None,
+            Transport::Direct(_) | Transport::Local(_) | Transport::Pipe(_) => None,
         }
     }
 
@@ -87,7 +93,7 @@ impl Socket {
     pub(crate) fn tcp(&self) -> Option<&TcpStream> {
         match &self.transport {
             Transport::Direct(link) => Some(link.tcp()),
-            Transport::Local(_) | Transport::Relayed(_) => None,
+            Transport::Local(_) | Transport::Relayed(_) | Transport::Pipe(_) => None,
         }
     }
 
@@ -97,6 +103,7 @@ impl Socket {
             Transport::Direct(link) => Box::new(keepalive::has_ended(link.tcp().as_fd())?),
             Transport::Local(socket) => Box::new(keepalive::has_ended(socket.as_fd())?),
             Transport::Relayed(stream) => Box::new(stream.has_ended()),
+            Transport::Pipe(pipe) => Box::new(pipe.has_ended()),
         })
     }
 
@@ -108,7 +115,7 @@ impl Socket {
                 *socket = UnixStream::from_std(socket.as_fd().try_clone_to_owned()?.into())?;
                 Ok(())
             }
-            Transport::Relayed(_) => Ok(()),
+            Transport::Relayed(_) | Transport::Pipe(_) => Ok(()),
         }
     }
 }
@@ -119,6 +126,7 @@ impl AsyncRead for Socket {
             Transport::Direct(link) => Pin::new(link).poll_read(cx, buf),
             Transport::Local(socket) => Pin::new(socket).poll_read(cx, buf),
             Transport::Relayed(stream) => Pin::new(stream).poll_read(cx, buf),
+            Transport::Pipe(pipe) => Pin::new(&mut pipe.stream).poll_read(cx, buf),
         }
     }
 }
@@ -129,6 +137,7 @@ impl AsyncWrite for Socket {
             Transport::Direct(link) => Pin::new(link).poll_write(cx, buf),
             Transport::Local(socket) => Pin::new(socket).poll_write(cx, buf),
             Transport::Relayed(stream) => Pin::new(stream).poll_write(cx, buf),
+            Transport::Pipe(pipe) => Pin::new(&mut pipe.stream).poll_write(cx, buf),
         }
     }
 
@@ -137,6 +146,7 @@ impl AsyncWrite for Socket {
             Transport::Direct(link) => Pin::new(link).poll_flush(cx),
             Transport::Local(socket) => Pin::new(socket).poll_flush(cx),
             Transport::Relayed(stream) => Pin::new(stream).poll_flush(cx),
+            Transport::Pipe(pipe) => Pin::new(&mut pipe.stream).poll_flush(cx),
         }
     }
 
@@ -145,6 +155,7 @@ impl AsyncWrite for Socket {
             Transport::Direct(link) => Pin::new(link).poll_shutdown(cx),
             Transport::Local(socket) => Pin::new(socket).poll_shutdown(cx),
             Transport::Relayed(stream) => Pin::new(stream).poll_shutdown(cx),
+            Transport::Pipe(pipe) => Pin::new(&mut pipe.stream).poll_shutdown(cx),
         }
     }
 }

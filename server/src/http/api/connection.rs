@@ -1,0 +1,237 @@
+//! The client side of the wire protocol, over a pipe. Dropping a connection cancels its statement and rolls back its transaction.
+
+use super::ApiError;
+use super::event::{Diagnostic, Event, Transaction};
+use super::scram::{self, Exchange, Secret};
+use crate::pgwire::Listener;
+use crate::pgwire::pipe::Pipe;
+use crate::proxy::tunnel::Origin;
+use bytes::BytesMut;
+use postgres_protocol::IsNull;
+use postgres_protocol::message::backend::Message;
+use postgres_protocol::message::frontend;
+use serde::Deserialize;
+use sql::SqlState;
+use std::io;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+/// How soon a running statement notices that its connection was dropped.
+const CONNECTION_CHECK_INTERVAL: &str = "250ms";
+const READ_BYTES: usize = 16 << 10;
+
+#[derive(Clone)]
+pub(super) struct Credentials {
+    pub(super) user: String,
+    pub(super) database: String,
+    pub(super) secret: Secret,
+}
+
+/// SQL to run. With `params` or `limit` it is one statement in the extended protocol, otherwise a simple query.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Query {
+    pub(super) sql: String,
+    pub(super) params: Option<Vec<Option<String>>>,
+    /// The maximum number of rows; 0 is no limit.
+    pub(super) limit: Option<u32>,
+}
+
+/// The contents of BackendKeyData.
+#[derive(Clone, Copy, Default)]
+pub(super) struct BackendKey {
+    pub(super) pid: i32,
+    secret: i32,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Protocol {
+    Simple,
+    Extended,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Running(Protocol),
+    Ready(Transaction),
+}
+
+pub(super) struct Connection {
+    pipe: Pipe,
+    input: BytesMut,
+    output: BytesMut,
+    state: State,
+    pub(super) key: BackendKey,
+}
+
+impl Connection {
+    /// Logs in. The returned secret opens further connections without the password.
+    pub(super) async fn open(
+        listener: &Listener,
+        origin: Origin,
+        credentials: &Credentials,
+        application: &str,
+    ) -> Result<(Connection, Secret), ApiError> {
+        let mut output = BytesMut::new();
+        let parameters = [
+            ("user", credentials.user.as_str()),
+            ("database", &credentials.database),
+            ("application_name", application),
+            ("client_encoding", "UTF8"),
+            ("client_connection_check_interval", CONNECTION_CHECK_INTERVAL),
+        ];
+        frontend::startup_message(parameters, &mut output).map_err(ApiError::bad_request)?;
+        let (pipe, state) = (listener.connect(origin), State::Ready(Transaction::Idle));
+        let mut connection =
+            Connection { pipe, input: BytesMut::new(), output, state, key: BackendKey::default() };
+        let secret = connection.authenticate(&credentials.secret).await?;
+        Ok((connection, secret))
+    }
+
+    async fn authenticate(&mut self, secret: &Secret) -> Result<Secret, ApiError> {
+        let mut proven = Secret::None;
+        loop {
+            match self.receive().await? {
+                Message::AuthenticationSasl(_) => proven = self.scram(secret.clone()).await?,
+                Message::BackendKeyData(body) => {
+                    self.key = BackendKey { pid: body.process_id(), secret: body.secret_key() }
+                }
+                Message::ErrorResponse(body) => {
+                    return Err(ApiError::rejected(Diagnostic::parse(body.fields())?));
+                }
+                Message::ReadyForQuery(_) => return Ok(proven),
+                _ => {}
+            }
+        }
+    }
+
+    async fn scram(&mut self, secret: Secret) -> Result<Secret, ApiError> {
+        let exchange = Exchange::new();
+        frontend::sasl_initial_response(
+            scram::MECHANISM,
+            exchange.client_first().as_bytes(),
+            &mut self.output,
+        )?;
+        let server_first = match self.receive().await? {
+            Message::AuthenticationSaslContinue(body) => String::from_utf8_lossy(body.data()).into_owned(),
+            Message::ErrorResponse(body) => {
+                return Err(ApiError::rejected(Diagnostic::parse(body.fields())?));
+            }
+            _ => return Err(ApiError::internal("unexpected message during SCRAM authentication")),
+        };
+        let proof = tokio::task::spawn_blocking(move || exchange.client_final(&secret, &server_first));
+        let (message, proven) = proof.await.map_err(ApiError::internal)?.map_err(ApiError::unauthorized)?;
+        frontend::sasl_response(message.as_bytes(), &mut self.output)?;
+        Ok(proven)
+    }
+
+    /// `None` while a query runs.
+    pub(super) fn transaction(&self) -> Option<Transaction> {
+        match self.state {
+            State::Running(_) => None,
+            State::Ready(transaction) => Some(transaction),
+        }
+    }
+
+    /// Queues a query, which [`Connection::next`] sends. No query may be running.
+    pub(super) fn start(&mut self, query: &Query) -> Result<(), ApiError> {
+        let mut messages = BytesMut::new();
+        let protocol = encode(query, &mut messages).map_err(ApiError::bad_request)?;
+        self.output.unsplit(messages);
+        self.state = State::Running(protocol);
+        Ok(())
+    }
+
+    /// The next event of the running query, or `Done` if there is none. Cancel safe.
+    pub(super) async fn next(&mut self) -> Event {
+        let protocol = match self.state {
+            State::Running(protocol) => protocol,
+            State::Ready(transaction) => return Event::Done { transaction },
+        };
+        let event = self.read_event(protocol).await.unwrap_or_else(|error| Event::Error(fatal(&error)));
+        match &event {
+            Event::Done { transaction } => self.state = State::Ready(*transaction),
+            Event::Error(error) if error.is_fatal() => self.state = State::Ready(Transaction::Closed),
+            _ => {}
+        }
+        event
+    }
+
+    async fn read_event(&mut self, protocol: Protocol) -> io::Result<Event> {
+        loop {
+            match self.receive().await? {
+                Message::CopyInResponse(_) => {
+                    frontend::copy_fail("the HTTP API does not support COPY FROM STDIN", &mut self.output)?;
+                    // The server has ignored the first Sync, which arrived during COPY.
+                    if protocol == Protocol::Extended {
+                        frontend::sync(&mut self.output);
+                    }
+                }
+                message => {
+                    if let Some(event) = Event::of(message)? {
+                        return Ok(event);
+                    }
+                }
+            }
+        }
+    }
+
+    async fn receive(&mut self) -> io::Result<Message> {
+        // A server that has closed the connection may have left its reason to be read.
+        if self.pipe.stream.write_all_buf(&mut self.output).await.is_err() {
+            self.output.clear();
+        }
+        loop {
+            if let Some(message) = Message::parse(&mut self.input)? {
+                return Ok(message);
+            }
+            self.input.reserve(READ_BYTES);
+            if self.pipe.stream.read_buf(&mut self.input).await? == 0 {
+                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the server closed the session"));
+            }
+        }
+    }
+}
+
+impl BackendKey {
+    /// Sends a cancel request, and waits until the server has handled it.
+    pub(super) async fn cancel(self, listener: &Listener, origin: Origin) -> io::Result<()> {
+        let (mut pipe, mut request) = (listener.connect(origin), BytesMut::new());
+        frontend::cancel_request(self.pid, self.secret, &mut request);
+        pipe.stream.write_all(&request).await?;
+        pipe.stream.read_to_end(&mut vec![]).await.map(drop)
+    }
+}
+
+fn encode(query: &Query, out: &mut BytesMut) -> io::Result<Protocol> {
+    if query.params.is_none() && query.limit.is_none() {
+        return frontend::query(&query.sql, out).map(|()| Protocol::Simple);
+    }
+    let write = |value: &Option<String>, out: &mut BytesMut| {
+        let Some(text) = value else { return Ok(IsNull::Yes) };
+        out.extend_from_slice(text.as_bytes());
+        Ok(IsNull::No)
+    };
+    frontend::parse("", &query.sql, [], out)?;
+    frontend::bind("", "", [], query.params.iter().flatten(), write, [], out)
+        .map_err(|_| io::Error::other("too many parameters"))?;
+    frontend::describe(b'P', "", out)?;
+    let limit =
+        i32::try_from(query.limit.unwrap_or(0)).map_err(|_| io::Error::other("limit is too large"))?;
+    frontend::execute("", limit, out)?;
+    frontend::sync(out);
+    Ok(Protocol::Extended)
+}
+
+fn fatal(error: &io::Error) -> Diagnostic {
+    let code = match error.kind() {
+        io::ErrorKind::Unsupported => SqlState::FEATURE_NOT_SUPPORTED,
+        _ => SqlState::CONNECTION_FAILURE,
+    };
+    Diagnostic::new("FATAL", code, error.to_string())
+}
+
+impl From<io::Error> for ApiError {
+    fn from(error: io::Error) -> ApiError {
+        ApiError::rejected(fatal(&error))
+    }
+}
