@@ -1,5 +1,6 @@
-"""Prints the licences and notices of the crates that are linked into phantomdb, from their own files. build.sh calls it."""
+"""Prints the licences and notices of the crates and the console's packages in phantomdb. build.sh calls it."""
 
+import gzip
 import io
 import json
 import os
@@ -71,6 +72,8 @@ def main() -> None:
             users[text.strip("\n")].append(f"{crate} ({place})")
     for text, crates in users.items():
         print("", RULE, *crates, RULE, text, sep="\n")
+    console = gzip.decompress((ROOT / "console/dist/licenses.txt.gz").read_bytes()).decode()
+    print("", RULE, "The web console", RULE, console, sep="\n")
 
 
 if __name__ == "__main__":

@@ -6,10 +6,12 @@
 pub mod nodes;
 mod shopper;
 
+use crate::config::{Config, ConsoleMode};
 use crate::internal_sql::InternalSession;
-use crate::start::{Server, StartError};
+use crate::start::{Server, StartError, reachable};
 use sql::SqlError;
 use std::fmt::Write;
+use std::net::SocketAddr;
 
 const CUSTOMERS: usize = 60;
 const ORDERS: usize = 200;
@@ -88,6 +90,17 @@ pub async fn load(server: &Server) -> Result<String, StartError> {
         PRODUCTS.len(),
         items.len()
     ))
+}
+
+/// The status block's line for the console, if there is one.
+pub(crate) fn console_line(config: &Config, http_addr: SocketAddr, password: Option<&str>) -> String {
+    let login = password.map(|password| format!(" (role postgres, password {password})")).unwrap_or_default();
+    match config.console.mode {
+        ConsoleMode::Off => String::new(),
+        ConsoleMode::Auto | ConsoleMode::On => {
+            format!("  console     http://{}{login}\n", reachable(http_addr))
+        }
+    }
 }
 
 fn failed(error: &SqlError) -> StartError {

@@ -294,7 +294,8 @@ pub async fn run(options: Options) -> Result<(), StartError> {
 pub async fn run_demo(options: Options, with_data: bool) -> Result<(), StartError> {
     run_with(options, async |server| {
         let data = if with_data { demo::load(server).await? } else { "none".to_owned() };
-        Ok(format!("  sample data {data}\n  Ctrl-C ends the server and removes its directory.\n"))
+        let console = demo::console_line(&server.config, server.http_addr, server.password.as_deref());
+        Ok(format!("{console}  sample data {data}\n  Ctrl-C ends the server and removes its directory.\n"))
     })
     .await
 }

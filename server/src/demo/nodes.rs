@@ -66,9 +66,11 @@ impl Demo {
             held.push(port.map_err(failed)?);
             held[held.len() - 1].local_addr().map_err(failed)
         };
+        // A demo that takes any SQL port claims no well-known port either.
+        let rpc_port = if config.sql_addr.port() == 0 { 0 } else { RPC_PORT };
         let member = |number: u16| {
             let (sql, http) = (near(config.sql_addr, number)?, near(config.http_addr, number)?);
-            let rpc = near(SocketAddr::from(([127, 0, 0, 1], RPC_PORT)), number)?;
+            let rpc = near(SocketAddr::from(([127, 0, 0, 1], rpc_port)), number)?;
             Ok(Member {
                 dir: config.data_dir.join(format!("node{}", number + 1)),
                 sql,
@@ -209,6 +211,7 @@ impl Demo {
     }
 
     fn status_block(&self, password: Option<&str>, data: &str) -> String {
+        let console = super::console_line(&self.config, self.members[0].http, password);
         let (password, mode) =
             password.map_or((String::new(), "disable"), |password| (format!(":{password}"), "require"));
         let mut text = format!("PhantomDB {}, {} nodes\n", cluster::version::full(), self.members.len());
@@ -221,7 +224,7 @@ impl Demo {
         let all =
             self.members.iter().map(|member| reachable(member.sql).to_string()).collect::<Vec<_>>().join(",");
         text + &format!(
-            "  connect     postgresql://postgres{password}@{all}/postgres?sslmode={mode}\n  data, logs  {}\n  sample data {data}\n  \
+            "  connect     postgresql://postgres{password}@{all}/postgres?sslmode={mode}\n{console}  data, logs  {}\n  sample data {data}\n  \
              Type a node's number and Enter to kill it or to start it again, Enter alone to see nodes and leaders.\n  \
              q or Ctrl-C ends the cluster and removes its directory.\n",
             self.config.data_dir.display()
@@ -247,8 +250,6 @@ async fn leaders(shops: Option<&Shops>) -> String {
 fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
     const MIN_MEMORY: u64 = 64 << 20;
     let urls = config.saga_urls.iter().map(|(name, url)| format!("{name}={url}"));
-    let format =
-        clap::ValueEnum::to_possible_value(&config.log_format).map(|value| value.get_name().to_owned());
     let texts = [
         ("--memory", Some((config.memory / nodes as u64).max(MIN_MEMORY).to_string())),
         ("--gc-ttl", Some(format!("{}ms", config.gc_ttl.as_millis()))),
@@ -260,7 +261,9 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
         ("--max-connections", Some(config.max_connections.to_string())),
         ("--superuser-reserved-connections", Some(config.reserved_connections.to_string())),
         ("--authentication-timeout", Some(format!("{}s", config.authentication_timeout.as_secs()))),
-        ("--log-format", format),
+        ("--console", value_name(&config.console.mode)),
+        ("--http-hosts", Some(config.console.hosts.join(","))),
+        ("--log-format", value_name(&config.log_format)),
         ("--log", Some(config.log.clone())),
     ];
     let texts = texts.into_iter().filter_map(|(flag, value)| Some([flag.into(), value?.into()]));
@@ -275,10 +278,15 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
         ("--tls-client-ca", &config.tls_client_ca),
         ("--saga-tls-ca", &config.saga_tls_ca),
         ("--saga-headers-file", &config.saga_headers_file),
+        ("--console-dir", &config.console.dir),
         ("--socket-dir", &config.socket_dir),
     ];
     let access = access.into_iter().filter_map(|(flag, path)| Some([flag.into(), path.as_ref()?.into()]));
     texts.chain(files).chain(access).chain(defaults).flatten().collect()
+}
+
+fn value_name(value: &impl clap::ValueEnum) -> Option<String> {
+    value.to_possible_value().map(|value| value.get_name().to_owned())
 }
 
 /// Lines of the standard input, read by a thread that nobody waits for at the end.

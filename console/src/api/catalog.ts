@@ -1,0 +1,98 @@
+// The console's own queries: read-only, with a timeout, and out of reach of other roles' functions.
+
+import { login } from '../state/login.svelte';
+import { currentDatabase } from '../state/route.svelte';
+import { Session, type Value } from './session';
+
+/** Marks the console's own queries, so that screens can leave them out. It follows SELECT: statistics drop a leading comment. */
+export const MARK = '/* console */';
+export const USER_SCHEMA = `n.nspname !~ '^pg_' AND n.nspname <> 'information_schema'`;
+/** A relation `c` in a user's schema `n` that belongs to no extension. */
+export const USER_RELATION = `${USER_SCHEMA}
+  AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE classid = 'pg_class'::regclass AND deptype = 'e')`;
+
+const SETUP = `SELECT ${MARK} pg_catalog.set_config('search_path', 'pg_catalog', false),
+  pg_catalog.set_config('default_transaction_read_only', 'on', false),
+  pg_catalog.set_config('statement_timeout', '15s', false), pg_catalog.set_config('lock_timeout', '2s', false)`;
+
+let shared: { session: Session; token?: string } | undefined;
+
+/** Rows as objects. Every field of `T` is text or null; a boolean is `t` or `f`. */
+export async function query<T>(sql: string, params: Value[] = []): Promise<T[]> {
+  const [database, token] = [currentDatabase(), login.current?.token];
+  if (shared?.session.database !== database || shared.token !== token) {
+    shared?.session.close();
+    shared = { session: new Session(database, SETUP), token };
+  }
+  const { columns = [], rows } = await shared.session.read(sql.trim().replace('SELECT', `SELECT ${MARK}`), params);
+  return rows.map((row) => Object.fromEntries(columns.map((column, at) => [column.name, row[at]])) as T);
+}
+
+export interface Relation {
+  oid: string;
+  schema: string;
+  name: string;
+  kind: string;
+  partition: string;
+}
+
+export function relations(): Promise<Relation[]> {
+  return query(`
+    SELECT c.oid, n.nspname AS schema, c.relname AS name, c.relkind AS kind, c.relispartition AS partition
+    FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+    WHERE c.relkind IN ('r', 'p', 'v', 'm') AND ${USER_RELATION} ORDER BY 2, 3`);
+}
+
+export function label(relation: Pick<Relation, 'schema' | 'name'>): string {
+  return relation.schema === 'public' ? relation.name : `${relation.schema}.${relation.name}`;
+}
+
+export interface Attribute {
+  relation: string;
+  number: string;
+  name: string;
+  type: string;
+  not_null: string;
+  generated: string;
+}
+
+/** The columns of one relation, or of all. */
+export function attributes(oid?: string): Promise<Attribute[]> {
+  return query(
+    `
+    SELECT a.attrelid AS relation, a.attnum AS number, a.attname AS name,
+           format_type(a.atttypid, a.atttypmod) AS type, a.attnotnull AS not_null, a.attgenerated <> '' AS generated
+    FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid JOIN pg_namespace n ON n.oid = c.relnamespace
+    WHERE a.attnum > 0 AND NOT a.attisdropped AND c.relkind IN ('r', 'p', 'v', 'm')
+      AND ${oid ? 'a.attrelid = $1' : `${USER_SCHEMA} AND NOT c.relispartition`}
+    ORDER BY 1, 2`,
+    oid ? [oid] : [],
+  );
+}
+
+/** A primary key (`p`) or a foreign key (`f`). `columns` and `target_columns` are arrays of column numbers. */
+export interface Key {
+  name: string;
+  kind: string;
+  relation: string;
+  columns: string;
+  target: string;
+  target_columns: Value;
+}
+
+/** The keys of one relation, or of all. */
+export function keys(oid?: string): Promise<Key[]> {
+  return query(
+    `
+    SELECT conname AS name, contype AS kind, conrelid AS relation, conkey AS columns,
+           confrelid AS target, confkey AS target_columns
+    FROM pg_constraint WHERE (contype = 'p' OR contype = 'f' AND conparentid = 0) ${oid ? 'AND conrelid = $1' : ''}
+    ORDER BY 3, 1`,
+    oid ? [oid] : [],
+  );
+}
+
+/** The elements of an array or vector of integers. */
+export function numbers(text: Value | undefined): string[] {
+  return text?.match(/\d+/g) ?? [];
+}

@@ -1,0 +1,51 @@
+// Requests to `/api/v1`. `schema.d.ts` is generated from the server's OpenAPI description.
+
+import { login } from '../state/login.svelte';
+import type { components } from './schema';
+
+export type Schemas = components['schemas'];
+export type Diagnostic = Schemas['Diagnostic'];
+
+/** The API answers within 2 s, or within the time that a login waits for a leader. */
+const TIMEOUT_MS = 60_000;
+
+export class ApiError extends Error {
+  constructor(
+    readonly fields: Diagnostic,
+    readonly status = 0,
+  ) {
+    super(fields.message);
+  }
+}
+
+export function diagnostic(error: unknown): Diagnostic {
+  if (error instanceof ApiError) return error.fields;
+  return { severity: 'ERROR', code: '', message: error instanceof Error ? error.message : String(error) };
+}
+
+export async function fetchOk(path: string, init: RequestInit = {}): Promise<Response> {
+  const response = await fetch(path, { signal: AbortSignal.timeout(TIMEOUT_MS), ...init }).catch(() => {
+    throw new ApiError({ severity: 'FATAL', code: '08006', message: 'The node does not respond.' });
+  });
+  if (response.ok) return response;
+  const fallback = { error: { severity: 'ERROR', code: '', message: `HTTP status ${response.status}` } };
+  const body: Schemas['Error'] = await response.json().catch(() => fallback);
+  throw new ApiError(body.error, response.status);
+}
+
+export async function request<T = undefined>(method: string, path: string, body?: object): Promise<T> {
+  const token = login.current?.token ?? '';
+  try {
+    const response = await fetchOk(`/api/v1/${path}`, {
+      method,
+      headers: { 'Content-Type': 'application/json', 'X-PhantomDB-Token': token },
+      body: JSON.stringify(body),
+      // Lets a page that is closing end its sessions.
+      keepalive: method === 'DELETE',
+    });
+    return response.status === 204 ? (undefined as T) : await response.json();
+  } catch (error) {
+    if (error instanceof ApiError && error.status === 401 && token === login.current?.token) login.end(error.fields);
+    throw error;
+  }
+}

@@ -1,0 +1,70 @@
+<script lang="ts">
+  import Eye from '@lucide/svelte/icons/eye';
+  import TableIcon from '@lucide/svelte/icons/table-2';
+  import { label, relations } from '../../api/catalog';
+  import { Resource } from '../../state/resource.svelte';
+  import { href, param } from '../../state/route.svelte';
+  import Loaded from '../../ui/Loaded.svelte';
+  import Rows from './Rows.svelte';
+
+  const MAX_LISTED = 100;
+  const resource = new Resource(relations);
+  let search = $state('');
+
+  const found = $derived(resource.data?.filter((it) => label(it).toLowerCase().includes(search.toLowerCase())) ?? []);
+  const chosen = $derived(
+    param('table') ? resource.data?.find(({ oid }) => oid === param('table')) : resource.data?.[0],
+  );
+</script>
+
+<div class="workspace">
+  <nav aria-label="Tables">
+    <div class="toolbar">
+      <input class="grow" type="search" aria-label="Find a table" placeholder="Find a table" bind:value={search} />
+    </div>
+    <div class="list">
+      {#each found.slice(0, MAX_LISTED) as it (it.oid)}
+        {const Icon = $derived(it.kind === 'v' || it.kind === 'm' ? Eye : TableIcon)}
+        <a class="row" href={href('data', { table: it.oid })} aria-current={it === chosen}>
+          <Icon size={14} color="var(--muted)" /><span class="clip">{label(it)}</span>
+        </a>
+      {/each}
+      {#if found.length > MAX_LISTED}<p class="empty">Search to find {found.length - MAX_LISTED} more.</p>{/if}
+    </div>
+  </nav>
+  <div class="pane">
+    <Loaded {resource}>
+      {#if chosen}
+        {#key chosen.oid}<Rows relation={chosen} />{/key}
+      {:else if param('table')}
+        <p class="empty">This table does not exist.</p>
+      {:else}
+        <p class="empty">This database has no tables. Create one in <a href={href('query')}>Query</a>.</p>
+      {/if}
+    </Loaded>
+  </div>
+</div>
+
+<style>
+  nav {
+    display: flex;
+    flex: none;
+    flex-direction: column;
+    width: 208px;
+    border-right: 1px solid var(--border);
+  }
+  .list {
+    padding: 8px;
+    overflow-y: auto;
+  }
+  nav a {
+    padding: 4px 8px;
+    border-radius: var(--radius);
+    color: inherit;
+    text-decoration: none;
+  }
+  nav a:hover,
+  nav a[aria-current='true'] {
+    background: var(--selected);
+  }
+</style>

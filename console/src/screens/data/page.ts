@@ -1,0 +1,111 @@
+// Reads one page of a table. Filters come from the URL, so they never become SQL text: values are parameters.
+
+import { attributes, keys, numbers, query, type Attribute, type Relation } from '../../api/catalog';
+import type { Column, Session, Value } from '../../api/session';
+import { identifier, literal, qualified } from '../../sql/quote';
+import { rowId, undoEdits, type Edit } from './edits';
+
+export const PAGE_ROWS = 200;
+export const OPERATORS = ['=', '<>', '<', '<=', '>', '>=', 'contains', 'is null', 'is not null'];
+
+export type Filter = [column: string, operator: string, value: string];
+
+export interface Table extends Relation {
+  columns: Attribute[];
+  /** Positions of the primary key's columns. */
+  key: number[];
+  references: { target: string; from: number[]; to: string[] }[];
+}
+
+export interface View {
+  filters: Filter[];
+  sort: string;
+  descending: boolean;
+  /** A timestamp or a negative interval, or empty for the present. */
+  asOf: string;
+  /** The last row of the previous page. */
+  after?: Value[];
+  offset: number;
+}
+
+export interface Page {
+  columns: Column[];
+  rows: Value[][];
+  hasMore: boolean;
+  offset: number;
+  /** For a page of an earlier time: the edits that would undo what has happened to its rows since. */
+  undo: Map<string, Edit>;
+}
+
+export async function describe(relation: Relation): Promise<Table> {
+  const [columns, all, targets] = await Promise.all([
+    attributes(relation.oid),
+    keys(relation.oid),
+    query<{ relation: string; number: string; name: string }>(
+      `SELECT attrelid AS relation, attnum AS number, attname AS name FROM pg_attribute
+       WHERE attrelid IN (SELECT confrelid FROM pg_constraint WHERE conrelid = $1)`,
+      [relation.oid],
+    ),
+  ]);
+  const positions = (list?: string): number[] =>
+    numbers(list).map((number) => columns.findIndex((it) => it.number === number));
+  const references = all
+    .filter(({ kind }) => kind === 'f')
+    .map((key) => ({
+      target: key.target,
+      from: positions(key.columns),
+      to: numbers(key.target_columns).map(
+        (number) => targets.find((it) => it.relation === key.target && it.number === number)?.name ?? '',
+      ),
+    }));
+  return { ...relation, columns, key: positions(all.find(({ kind }) => kind === 'p')?.columns), references };
+}
+
+export function parseFilters(text: string): Filter[] {
+  const isFilter = (it: unknown): boolean =>
+    Array.isArray(it) && it.length === 3 && it.every((part) => typeof part === 'string') && OPERATORS.includes(it[1]);
+  const filters: unknown = JSON.parse(text || '[]');
+  if (!Array.isArray(filters) || !filters.every(isFilter)) throw new Error('The filter in the URL is invalid.');
+  return filters;
+}
+
+export async function readPage(session: Session, table: Table, view: View): Promise<Page> {
+  const params: Value[] = [];
+  const bind = (value: Value): string => `$${params.push(value)}`;
+  const conditions = view.filters.map(([column, operator, value]) => {
+    if (operator === 'contains') return `strpos(lower(${identifier(column)}::text), lower(${bind(value)})) > 0`;
+    return `${identifier(column)} ${operator}${operator.startsWith('is') ? '' : ` ${bind(value)}`}`;
+  });
+  const key = table.key.map((at) => identifier(table.columns[at].name));
+  // In key order, a page continues after the last key, which costs the same on every page.
+  const after = !view.sort && key.length ? view.after : undefined;
+  if (after) conditions.push(`(${key.join(', ')}) > (${table.key.map((at) => bind(after[at])).join(', ')})`);
+  const order = view.sort ? [`${identifier(view.sort)}${view.descending ? ' DESC' : ''}`, ...key] : key;
+  const sql = [
+    selectAll(table),
+    view.asOf && `AS OF SYSTEM TIME ${literal(view.asOf)}`,
+    conditions.length && `WHERE ${conditions.join(' AND ')}`,
+    order.length && `ORDER BY ${order.join(', ')}`,
+    `LIMIT ${PAGE_ROWS + 1} OFFSET ${after ? 0 : view.offset}`,
+  ];
+  const { columns = [], rows: all } = await session.read(sql.filter(Boolean).join(' '), params);
+  const rows = all.slice(0, PAGE_ROWS);
+  const undo =
+    view.asOf && key.length && rows.length
+      ? undoEdits(table, rows, await readCurrent(session, table, rows))
+      : new Map();
+  return { columns, rows, hasMore: all.length > PAGE_ROWS, offset: view.offset, undo };
+}
+
+function selectAll(table: Table): string {
+  return `SELECT ${table.columns.map(({ name }) => identifier(name)).join(', ')} FROM ${qualified(table)}`;
+}
+
+/** Today's rows with the keys of these, by `rowId`. */
+async function readCurrent(session: Session, table: Table, rows: Value[][]): Promise<Map<string, Value[]>> {
+  const params: Value[] = [];
+  const key = table.key.map((at) => identifier(table.columns[at].name));
+  const tuples = rows.map((row) => `(${table.key.map((at) => `$${params.push(row[at])}`).join(', ')})`);
+  const current = await session.read(`${selectAll(table)} WHERE (${key.join(', ')}) IN (${tuples.join(', ')})`, params);
+  return new Map(current.rows.map((row) => [rowId(table, row), row]));
+}

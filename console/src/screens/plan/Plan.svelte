@@ -1,0 +1,85 @@
+<script lang="ts">
+  import { onDestroy } from 'svelte';
+  import { diagnostic, type Diagnostic } from '../../api/http';
+  import { statementAt } from '../../sql/split';
+  import { currentDatabase, param, setParams } from '../../state/route.svelte';
+  import Editor from '../../ui/Editor.svelte';
+  import ErrorBox from '../../ui/ErrorBox.svelte';
+  import Parameters from '../../ui/Parameters.svelte';
+  import { explain, type Plan } from './steps';
+  import Tree from './Tree.svelte';
+
+  // SQL from the URL only fills the editor. Even planning can run functions.
+  let text = $state(param('sql'));
+  let values = $state<string[]>([]);
+  let executor = $state('');
+  let plan = $state.raw<Plan>();
+  let pinned = $state.raw<Plan>();
+  let error = $state<Diagnostic>();
+  let running = $state.raw<AbortController>();
+  onDestroy(() => running?.abort());
+
+  const statement = $derived(statementAt(text, 0));
+
+  async function run(analyze: boolean): Promise<void> {
+    if (!statement || running) return;
+    setParams({ sql: text });
+    const params = Array.from({ length: statement.parameters }, (_, at) => values[at] ?? null);
+    running = new AbortController();
+    try {
+      [plan, error] = [
+        await explain(currentDatabase(), { sql: statement.text, params, analyze, executor }, running.signal),
+        undefined,
+      ];
+    } catch (failure) {
+      [plan, error] = [undefined, diagnostic(failure)];
+    }
+    running = undefined;
+  }
+</script>
+
+<div class="workspace">
+  <div class="pane" style:--height="160px">
+    <div class="toolbar">
+      <button class="primary" title="Ctrl-Enter" disabled={!statement || !!running} onclick={() => run(false)}>
+        Explain
+      </button>
+      <button title="Ctrl-Shift-Enter" disabled={!statement || !!running} onclick={() => run(true)}>Analyze</button>
+      {#if running}<button class="bad" onclick={() => running?.abort()}>Cancel</button>{/if}
+      <span class="muted grow clip">Analyze runs the first statement in a transaction, and rolls it back.</span>
+      <select aria-label="Executor" bind:value={executor}>
+        <option value="">Default executor</option>
+        <option value="row">Row executor</option>
+        <option value="batch">Batch executor</option>
+      </select>
+      <button disabled={!plan && !pinned} onclick={() => (pinned = pinned ? undefined : plan)}>
+        {pinned ? 'Unpin' : 'Pin to compare'}
+      </button>
+    </div>
+    <Editor bind:text onrun={run} />
+    <Parameters count={statement?.parameters ?? 0} bind:values />
+    <div class="plans">
+      {#if pinned}<Tree title="Pinned plan" plan={pinned} />{/if}
+      {#if error}<div class="grow"><ErrorBox {error} /></div>
+      {:else if plan && plan !== pinned}<Tree title="Plan" {plan} />
+      {:else}<p class="empty">
+          {pinned ? 'Change the statement, and explain it again.' : 'Explain a statement to see its plan.'}
+        </p>{/if}
+    </div>
+  </div>
+</div>
+
+<style>
+  .plans {
+    display: flex;
+    flex: 1;
+    align-items: start;
+    gap: 16px;
+    min-height: 0;
+    padding: 16px;
+    overflow: auto;
+  }
+  .plans > :global(*) {
+    flex: 1;
+  }
+</style>

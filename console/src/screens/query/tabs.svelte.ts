@@ -1,0 +1,124 @@
+// The tabs of the Query screen. Each has its own session, and they outlive the screen. The browser stores their text.
+
+import { emptyResult, Session, type Result, type Transaction, type Value } from '../../api/session';
+import { controlsTransaction, type Statement } from '../../sql/split';
+import { login } from '../../state/login.svelte';
+
+export interface Outcome extends Result {
+  statement: Statement;
+}
+
+/** Browsers store about 5 MB for a site. */
+const MAX_STORED_LENGTH = 100_000;
+const LOCKS = `SELECT relation::regclass AS relation, mode FROM pg_catalog.pg_locks
+  WHERE pid = pg_catalog.pg_backend_pid() AND relation >= 16384 ORDER BY 1, 2`;
+
+export class Tab {
+  text = $state('');
+  params = $state<string[]>([]);
+  outcomes = $state.raw<Outcome[]>([]);
+  /** The outcome on display. */
+  shown = $state(0);
+  isRunning = $state(false);
+  wasDryRun = $state(false);
+  transaction = $state<Transaction>('idle');
+  readonly session: Session;
+  #isCancelled = false;
+
+  constructor(database: string, text: string) {
+    this.session = new Session(database);
+    this.text = text;
+  }
+
+  /** Stops at the first error. */
+  run(statements: Statement[], limit: number): Promise<void> {
+    return this.#running(false, async () => void (await this.#runEach(statements, limit)));
+  }
+
+  /** Runs the statements in a transaction, lists the locks that they took, and rolls back. */
+  dryRun(statements: Statement[], limit: number): Promise<void> {
+    return this.#running(true, async () => {
+      const control = statements.find(controlsTransaction);
+      if (control) {
+        const error = {
+          severity: 'ERROR',
+          code: '',
+          message: 'A dry run cannot contain transaction control. Nothing was run.',
+        };
+        return this.#add({ ...emptyResult(), error, statement: control });
+      }
+      const begin = await this.session.run({ sql: 'BEGIN' });
+      if (begin.error) return this.#add({ ...begin, statement: statements[0] });
+      if (await this.#runEach(statements, limit)) {
+        const statement = { text: LOCKS, from: 0, parameters: 0 };
+        this.outcomes = [...this.outcomes, { ...(await this.session.run({ sql: LOCKS })), tag: 'Locks', statement }];
+      }
+      await this.session.run({ sql: 'ROLLBACK' });
+    });
+  }
+
+  cancel(): void {
+    this.#isCancelled = true;
+    void this.session.cancel();
+  }
+
+  async #running(isDryRun: boolean, work: () => Promise<void>): Promise<void> {
+    if (this.isRunning) return;
+    [this.isRunning, this.wasDryRun, this.outcomes, this.#isCancelled] = [true, isDryRun, [], false];
+    await work();
+    [this.isRunning, this.transaction] = [false, this.session.transaction];
+  }
+
+  async #runEach(statements: Statement[], limit: number): Promise<boolean> {
+    for (const statement of statements) {
+      const params = Array.from({ length: statement.parameters }, (_, at): Value => this.params[at] ?? null);
+      const result = await this.session.run({ sql: statement.text, params, limit });
+      this.#add({ ...result, statement });
+      if (result.error || this.#isCancelled) return false;
+    }
+    return true;
+  }
+
+  #add(outcome: Outcome): void {
+    this.outcomes = [...this.outcomes, outcome];
+    this.shown = this.outcomes.length - 1;
+  }
+}
+
+export class Workspace {
+  tabs = $state.raw<Tab[]>([]);
+  active = $state(0);
+  readonly #key: string;
+
+  constructor(readonly database: string) {
+    this.#key = `tabs ${JSON.stringify([login.current?.user, database])}`;
+    const texts: string[] = JSON.parse(localStorage.getItem(this.#key) ?? '[""]');
+    this.tabs = texts.map((text) => new Tab(database, text));
+  }
+
+  save(): void {
+    localStorage.setItem(
+      this.#key,
+      JSON.stringify(this.tabs.map(({ text }) => (text.length > MAX_STORED_LENGTH ? '' : text))),
+    );
+  }
+
+  add(text = ''): void {
+    this.tabs = [...this.tabs, new Tab(this.database, text)];
+    this.active = this.tabs.length - 1;
+  }
+
+  close(tab: Tab): void {
+    tab.session.close();
+    const at = this.tabs.indexOf(tab);
+    this.tabs = this.tabs.toSpliced(at, 1);
+    if (at < this.active || this.active === this.tabs.length) this.active -= 1;
+    if (!this.tabs.length) this.add();
+  }
+}
+
+const workspaces: Record<string, Workspace> = {};
+
+export function workspaceOf(database: string): Workspace {
+  return (workspaces[`${login.current?.token} ${database}`] ??= new Workspace(database));
+}

@@ -1,0 +1,111 @@
+<!-- The SQL editor. It completes the names of the current database. -->
+<script lang="ts">
+  import { autocompletion, closeBrackets } from '@codemirror/autocomplete';
+  import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
+  import { PostgreSQL, SQLDialect, sql } from '@codemirror/lang-sql';
+  import { HighlightStyle, bracketMatching, syntaxHighlighting } from '@codemirror/language';
+  import { setDiagnostics } from '@codemirror/lint';
+  import { searchKeymap } from '@codemirror/search';
+  import { Compartment } from '@codemirror/state';
+  import { EditorView, keymap, lineNumbers, placeholder } from '@codemirror/view';
+  import { tags } from '@lezer/highlight';
+  import { untrack } from 'svelte';
+  import { attributes, relations } from '../api/catalog';
+  import { Resource } from '../state/resource.svelte';
+
+  interface Props {
+    /** The editor owns the text after it has started. */
+    text: string;
+    /** The offset of an error. */
+    error?: { at: number; message: string };
+    /** Ctrl-Enter, or with Shift. */
+    onrun: (all: boolean) => void;
+  }
+  let { text = $bindable(), error, onrun }: Props = $props();
+
+  const dialect = SQLDialect.define({ ...PostgreSQL.spec, doubleDollarQuotedStrings: false });
+  const language = new Compartment();
+  const highlight = HighlightStyle.define([
+    { tag: tags.keyword, color: 'var(--accent)' },
+    { tag: tags.string, color: 'var(--good)' },
+    { tag: [tags.number, tags.bool, tags.null], color: 'var(--warning)' },
+    { tag: tags.typeName, color: 'var(--second)' },
+    { tag: tags.comment, color: 'var(--muted)' },
+  ]);
+  const theme = EditorView.theme({
+    '&': { height: '100%' },
+    '&.cm-focused': { outline: 'none' },
+    '.cm-scroller': { font: '13px/20px var(--mono)', fontVariantLigatures: 'none' },
+    '.cm-content': { padding: '8px 0', caretColor: 'var(--text) !important' },
+    '.cm-gutters': { border: 'none', background: 'var(--ground)', color: 'var(--muted)' },
+    '.cm-lineNumbers .cm-gutterElement': { minWidth: '40px', paddingRight: '8px' },
+    '.cm-placeholder': { color: 'var(--muted)' },
+    '.cm-tooltip, .cm-panels': { border: '1px solid var(--border)', background: 'var(--panel)', color: 'var(--text)' },
+    '.cm-tooltip-autocomplete ul li[aria-selected]': { background: 'var(--accent)', color: 'var(--ground)' },
+    '.cm-button': { background: 'var(--ground)' },
+  });
+  const names = new Resource(async () => {
+    const [all, columns] = await Promise.all([relations(), attributes()]);
+    const byRelation = Object.groupBy(columns, (column) => column.relation);
+    const schemas = Object.entries(Object.groupBy(all, (relation) => relation.schema));
+    const tables = (list: typeof all = []): Record<string, string[]> =>
+      Object.fromEntries(list.map(({ oid, name }) => [name, byRelation[oid]?.map((column) => column.name) ?? []]));
+    return Object.fromEntries(schemas.map(([schema, list]) => [schema, tables(list)]));
+  });
+  let view = $state.raw<EditorView>();
+
+  export function selection(): { from: number; to: number } {
+    return view?.state.selection.main ?? { from: 0, to: 0 };
+  }
+
+  function create(parent: HTMLElement): () => void {
+    const run = (all: boolean): boolean => (onrun(all), true);
+    const created = new EditorView({
+      parent,
+      doc: untrack(() => text),
+      extensions: [
+        keymap.of([
+          { key: 'Mod-Enter', run: () => run(false), shift: () => run(true) },
+          ...defaultKeymap,
+          ...historyKeymap,
+          ...searchKeymap,
+        ]),
+        [lineNumbers(), history(), bracketMatching(), closeBrackets(), autocompletion({ icons: false })],
+        [language.of(sql({ dialect })), syntaxHighlighting(highlight), theme, placeholder('SELECT …')],
+        EditorView.cspNonce.of(document.getElementById('csp')?.nonce ?? ''),
+        EditorView.contentAttributes.of({ 'aria-label': 'SQL', tabindex: '0' }),
+        EditorView.updateListener.of((update) => {
+          if (update.docChanged) text = update.state.doc.toString();
+        }),
+      ],
+    });
+    created.focus();
+    view = created;
+    return () => created.destroy();
+  }
+
+  $effect(() => {
+    const config = { dialect, schema: names.data, defaultSchema: 'public', upperCaseKeywords: true };
+    view?.dispatch({ effects: language.reconfigure(sql(config)) });
+  });
+  $effect(() => {
+    if (!view) return;
+    const from = Math.min(error?.at ?? 0, view.state.doc.length);
+    const to = view.state.wordAt(from)?.to ?? from;
+    view.dispatch(setDiagnostics(view.state, error ? [{ from, to, severity: 'error', message: error.message }] : []));
+  });
+</script>
+
+<div {@attach create}></div>
+
+<style>
+  div {
+    flex: none;
+    height: var(--height, 34vh);
+    min-height: 60px;
+    max-height: 70vh;
+    overflow: hidden;
+    border-bottom: 1px solid var(--border);
+    resize: vertical;
+  }
+</style>

@@ -1,0 +1,261 @@
+<!-- The user's data. Only the visible rows and columns are in the document. -->
+<script lang="ts">
+  import type { Column, Value } from '../api/session';
+  import { isNumeric, toTsv, typeName } from '../sql/values';
+
+  interface Props {
+    columns: Column[];
+    rows: Value[][];
+    /** The row of the cursor. */
+    row?: number;
+    /** The number of rows on earlier pages. */
+    offset?: number;
+    sort?: { name: string; descending: boolean };
+    onsort?: (name: string) => void;
+    /** Enter or a double click. */
+    onopen: (row: number, column: number) => void;
+    mark?: (row: number, column: number) => 'changed' | 'deleted' | undefined;
+    link?: (row: number, column: number) => string | undefined;
+  }
+  let { columns, rows, row = $bindable(0), offset = 0, sort, onsort, onopen, mark, link }: Props = $props();
+
+  const ROW_HEIGHT = 28;
+  const GUTTER = 56;
+  const CHAR_WIDTH = 7.3;
+  const MAX_WIDTH = 400;
+  /** Rows beyond the visible ones, and rows that determine a column's width. */
+  const OVERSCAN = 8;
+  const SAMPLE = 100;
+  const MAX_CHARS = 200;
+
+  const id = $props.id();
+  let element: HTMLElement;
+  let view = $state({ top: 0, left: 0, width: 0, height: 0 });
+  let column = $state(0);
+  /** The other corner of the selection. */
+  let anchor = $state<{ row: number; column: number }>();
+
+  const layout = $derived.by(() => {
+    let left = GUTTER;
+    return columns.map((column, at) => {
+      const lengths = rows.slice(0, SAMPLE).map((values) => values[at]?.length ?? 4);
+      const chars = Math.max(column.name.length + typeName(column).length + 3, ...lengths);
+      const width = Math.min(Math.ceil(chars * CHAR_WIDTH) + 26, MAX_WIDTH);
+      left += width;
+      return { ...column, at, width, left: left - width, numeric: isNumeric(column) };
+    });
+  });
+  const totalWidth = $derived(layout.reduce((sum, { width }) => sum + width, GUTTER));
+  const visibleColumns = $derived(
+    layout.filter(({ left, width }) => left + width > view.left && left < view.left + view.width + MAX_WIDTH),
+  );
+  const visibleRows = $derived.by(() => {
+    const first = Math.max(Math.floor(view.top / ROW_HEIGHT) - OVERSCAN, 0);
+    const end = Math.min(Math.ceil((view.top + view.height) / ROW_HEIGHT) + OVERSCAN, rows.length);
+    return Array.from({ length: end - first }, (_, at) => first + at);
+  });
+  const selection = $derived.by(() => {
+    const other = anchor ?? { row, column };
+    return {
+      top: Math.min(row, other.row),
+      bottom: Math.max(row, other.row),
+      left: Math.min(column, other.column),
+      right: Math.max(column, other.column),
+    };
+  });
+  const hasCursor = $derived(visibleRows.includes(row) && visibleColumns.some(({ at }) => at === column));
+
+  function select(toRow: number, toColumn: number, extend: boolean): void {
+    anchor = extend ? (anchor ?? { row, column }) : undefined;
+    row = Math.max(Math.min(toRow, rows.length - 1), 0);
+    column = Math.max(Math.min(toColumn, columns.length - 1), 0);
+  }
+
+  function onkeydown(event: KeyboardEvent): void {
+    if (event.target !== element || !rows.length || !columns.length) return;
+    const page = Math.floor(view.height / ROW_HEIGHT) - 1;
+    const moves: Record<string, [number, number]> = {
+      ArrowUp: [-1, 0],
+      ArrowDown: [1, 0],
+      ArrowLeft: [0, -1],
+      ArrowRight: [0, 1],
+      PageUp: [-page, 0],
+      PageDown: [page, 0],
+      Home: [-Infinity, 0],
+      End: [Infinity, 0],
+    };
+    if (event.key === 'Enter') onopen(row, column);
+    else if (event.key in moves) {
+      select(row + moves[event.key][0], column + moves[event.key][1], event.shiftKey);
+      const { left, width } = layout[column];
+      element.scrollTop = Math.min(Math.max(view.top, (row + 2) * ROW_HEIGHT - view.height), row * ROW_HEIGHT);
+      element.scrollLeft = Math.min(Math.max(view.left, left + width - view.width), left - GUTTER);
+    } else return;
+    event.preventDefault();
+  }
+
+  function oncopy(event: ClipboardEvent): void {
+    if (document.activeElement !== element) return;
+    const { top, bottom, left, right } = selection;
+    const values = rows.slice(top, bottom + 1).map((values) => values.slice(left, right + 1));
+    event.clipboardData?.setData('text/plain', toTsv(columns.slice(left, right + 1), values));
+    event.preventDefault();
+  }
+</script>
+
+<svelte:document {oncopy} />
+
+<div
+  class="grid mono"
+  role="grid"
+  tabindex="0"
+  aria-label="Rows"
+  aria-rowcount={rows.length + 1}
+  aria-colcount={columns.length}
+  aria-activedescendant={hasCursor ? `${id}-${row}-${column}` : undefined}
+  bind:this={element}
+  bind:clientWidth={view.width}
+  bind:clientHeight={view.height}
+  onscroll={() => ([view.top, view.left] = [element.scrollTop, element.scrollLeft])}
+  {onkeydown}
+>
+  <div class="content" style:width="{totalWidth}px" style:height="{(rows.length + 1) * ROW_HEIGHT}px">
+    <div class="line head" role="row" aria-rowindex={1}>
+      <span class="gutter" aria-hidden="true"></span>
+      {#each visibleColumns as it (it.at)}
+        <div
+          class={['cell', { numeric: it.numeric }]}
+          role="columnheader"
+          aria-colindex={it.at + 1}
+          style:left="{it.left}px"
+          style:width="{it.width}px"
+        >
+          {#if onsort}
+            <button onclick={() => onsort(it.name)}>
+              {it.name}{sort?.name === it.name ? (sort.descending ? ' ↓' : ' ↑') : ''}
+            </button>
+          {:else}<strong>{it.name}</strong>{/if}
+          <span class="muted">{typeName(it)}</span>
+        </div>
+      {/each}
+    </div>
+    {#each visibleRows as at (at)}
+      <div class="line" role="row" aria-rowindex={at + 2} style:top="{(at + 1) * ROW_HEIGHT}px">
+        <span class="gutter" aria-hidden="true">{offset + at + 1}</span>
+        {#each visibleColumns as it (it.at)}
+          {const value = $derived(rows[at][it.at])}
+          {const target = $derived(link?.(at, it.at))}
+          <div
+            id="{id}-{at}-{it.at}"
+            class={['cell', mark?.(at, it.at), { numeric: it.numeric, cursor: at === row && it.at === column }]}
+            role="gridcell"
+            tabindex="-1"
+            aria-colindex={it.at + 1}
+            aria-selected={at >= selection.top &&
+              at <= selection.bottom &&
+              it.at >= selection.left &&
+              it.at <= selection.right}
+            style:left="{it.left}px"
+            style:width="{it.width}px"
+            onmousedown={(event) => select(at, it.at, event.shiftKey)}
+            onfocus={() => element.focus({ preventScroll: true })}
+            onmouseenter={(event) => event.buttons === 1 && select(at, it.at, true)}
+            ondblclick={() => onopen(at, it.at)}
+          >
+            {#if value === null}<i>NULL</i>
+            {:else if value === ''}<i>empty</i>
+            {:else if target}<a href={target} tabindex="-1">{value}</a>
+            {:else}{value.slice(0, MAX_CHARS).replaceAll('\n', '↵')}{value.length > MAX_CHARS ? '…' : ''}{/if}
+          </div>
+        {/each}
+      </div>
+    {/each}
+  </div>
+</div>
+
+<style>
+  .grid {
+    flex: 1;
+    min-height: 0;
+    overflow: auto;
+    outline: 0;
+    contain: strict;
+    user-select: none;
+  }
+  .content {
+    position: relative;
+    min-width: 100%;
+  }
+  .line {
+    position: absolute;
+    width: 100%;
+    height: 28px;
+    border-bottom: 1px solid var(--border);
+    line-height: 27px;
+  }
+  .head {
+    position: sticky;
+    top: 0;
+    z-index: 2;
+    background: var(--panel);
+    font-family: var(--sans);
+  }
+  .head button {
+    height: 26px;
+    padding: 0;
+    border: 0;
+    background: none;
+    font-weight: 600;
+  }
+  .gutter {
+    position: sticky;
+    left: 0;
+    z-index: 1;
+    display: block;
+    width: 56px;
+    height: 27px;
+    padding-right: 8px;
+    border-right: 1px solid var(--border);
+    background: var(--panel);
+    color: var(--muted);
+    font-size: 11px;
+    text-align: right;
+  }
+  .cell {
+    position: absolute;
+    top: 0;
+    height: 27px;
+    padding: 0 12px;
+    overflow: hidden;
+    border-right: 1px solid var(--border);
+    text-overflow: ellipsis;
+    white-space: pre;
+  }
+  .numeric {
+    text-align: right;
+  }
+  .cell[aria-selected='true'] {
+    background: var(--selected);
+  }
+  .grid:focus .cursor {
+    box-shadow: inset 0 0 0 2px var(--accent);
+  }
+  .cell.changed {
+    background: color-mix(in srgb, var(--warning) 16%, var(--ground));
+    font-weight: 600;
+  }
+  .cell.deleted {
+    color: var(--bad);
+    text-decoration: line-through;
+  }
+  .deleted a {
+    color: inherit;
+  }
+  i {
+    padding: 0 4px;
+    border: 1px solid var(--border);
+    border-radius: 4px;
+    color: var(--muted);
+    font: 11px var(--sans);
+  }
+</style>
