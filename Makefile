@@ -67,6 +67,7 @@ HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
 FAILOVER_ARGS ?=
 PARTITION_ARGS ?= --workloads lists --transactions 67000 --kills 3 --partitions whole,one-way,ring,whole,one-way,whole,one-way
 SPEED_ARGS ?=
+CONSOLE_ARGS ?=
 SDK_ARGS   ?= --slow --transfers 5000 --kills 10
 BACKUP_ARGS ?= --store directory,s3 --missing-limit 5
 # PostgreSQL 15, made by `initdb --locale=C`: the reference of `make kernel-diff`.
@@ -79,7 +80,7 @@ DIST       ?= $(CARGO_TARGET_DIR)/dist
 OLDER      ?=
 
 # Parts of `make test` that run concurrently, longest first. Parts with several nodes form their own group: a node that
-# is starved of CPU loses its lease.
+# is starved of CPU loses its lease. For that reason test-console, with its browser, runs alone.
 NODE_PARTS    := test-sql test-smoke test-diff test-clients test-dumps
 CLUSTER_PARTS := test-follower test-sdk test-failover test-deploy test-docs
 
@@ -96,6 +97,7 @@ help:
 	@echo "make t          Rust tests: CRATE=sql-functions T=name, or IN='--test server' T=name"
 	@echo "make sql        SQL suites on a fresh server: FILE=sqllogic/suites/types"
 	@echo "make quick      all programs, unoptimized"
+	@echo "make console    the web console's bundle (console/README.md)"
 	@echo "make lint       rustfmt, clippy, ruff, mypy, eslint, tsc and go vet"
 	@echo "tests/README.md lists the parts of make test and the long tests, bench/README.md the benchmarks."
 
@@ -137,7 +139,14 @@ demo: server
 cluster: server
 	$(PHANTOMDB) demo --nodes 3
 
-lint: lint-rust lint-scripts lint-sdk
+console:
+	@scripts/setup.sh console
+	console/run.sh build
+
+screenshots: console server
+	console/run.sh screenshots $(PHANTOMDB)
+
+lint: lint-rust lint-scripts lint-sdk lint-console
 
 lint-rust: setup fmt-check
 	$(call cargo,ci,clippy) --workspace --all-targets -- -D warnings
@@ -150,12 +159,17 @@ lint-sdk:
 	@scripts/setup.sh sdk
 	sdk/test/run.sh lint
 
+lint-console:
+	@scripts/setup.sh console
+	console/run.sh lint
+
 fmt-check:
 	$(CARGO) fmt --all -- --check
 
 test: setup
-	@scripts/setup.sh nextest lint clients deploy sdk
-	@scripts/test.sh $(JOBS) "lint-rust lint-scripts lint-sdk" test-build test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)"
+	@scripts/setup.sh nextest lint clients deploy sdk console
+	@scripts/test.sh $(JOBS) "lint-rust lint-scripts lint-sdk lint-console" test-build test-unit "$(NODE_PARTS)" "$(CLUSTER_PARTS)" \
+	  test-console
 
 test-full:
 	@$(MAKE) --no-print-directory test TEST_BUILD=release PROTOCOL=both DOCS_ARGS=--all-drivers
@@ -163,8 +177,8 @@ test-full:
 test-build: setup
 	$(TEST_ENV) $(call cargo,$(TEST_BUILD),build) --workspace --bins --tests
 
-test-unit $(NODE_PARTS) $(CLUSTER_PARTS): test-build
-$(NODE_PARTS) $(CLUSTER_PARTS): BIN = $(call target_dir,$(TEST_BUILD))/release
+test-unit $(NODE_PARTS) $(CLUSTER_PARTS) test-console: test-build
+$(NODE_PARTS) $(CLUSTER_PARTS) test-console: BIN = $(call target_dir,$(TEST_BUILD))/release
 ifeq ($(TEST_BUILD),quick)
 export $(LARGE_STACK)
 endif
@@ -208,6 +222,10 @@ test-clients:
 test-sdk:
 	@scripts/setup.sh sdk
 	sdk/test/run.sh $(PHANTOMDB)
+
+test-console:
+	@scripts/setup.sh console
+	console/run.sh test $(PHANTOMDB) $(CONSOLE_ARGS)
 
 # Without PostgreSQL's server the original is made here; without pg_dump 15 there is nothing to test with.
 PG_BIN   := /usr/lib/postgresql/15/bin

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs what the build and the tests need and this machine lacks. Changes nothing on a machine that has it all.
-# Each argument adds the tools of one job: nextest, lint, clients, sdk, deploy, package, test-package, backups.
+# Each argument adds the tools of one job: nextest, lint, clients, sdk, console, deploy, package, test-package, backups.
 set -eu
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/phantomdb
@@ -49,6 +49,19 @@ if wants sdk && ! go version 2>/dev/null | grep -Eq 'go1\.(2[2-9]|[3-9][0-9])' &
     else
         missing="$missing golang-go"
     fi
+fi
+if wants console; then
+    [ -n "${CHROMIUM:-}" ] || command -v chromium >/dev/null 2>&1 || missing="$missing chromium"
+    # Vite needs Node.js 20.19. Debian 13 has it; Debian 12 has 18.
+    if ! node --version 2>/dev/null | grep -Eq '^v(20\.(19|[2-9][0-9])|2[2-9]|[3-9][0-9])\.' && [ ! -x "$cache/node/bin/node" ]; then
+        if command -v micromamba >/dev/null 2>&1; then
+            micromamba create -q -y -p "$cache/node" --override-channels -c conda-forge nodejs=22
+        elif command -v node >/dev/null 2>&1; then
+            echo "setup: the console needs Node.js 20.19 or newer; install it, or micromamba, which then fetches it" >&2
+            exit 1
+        fi
+    fi
+    command -v npm >/dev/null 2>&1 || [ -x "$cache/node/bin/npm" ] || missing="$missing nodejs npm"
 fi
 if wants package; then
     command -v dpkg-shlibdeps >/dev/null 2>&1 || missing="$missing dpkg-dev"

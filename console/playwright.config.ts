@@ -1,0 +1,21 @@
+import { defineConfig } from '@playwright/test';
+
+// The timeouts only end a test that hangs. They leave room for a busy machine.
+export default defineConfig({
+  testDir: 'test',
+  workers: 1,
+  forbidOnly: true,
+  timeout: 300_000,
+  expect: { timeout: 60_000 },
+  reporter: 'list',
+  use: {
+    actionTimeout: 60_000,
+    viewport: { width: 1440, height: 900 },
+    screenshot: 'only-on-failure',
+    launchOptions: { executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium' },
+  },
+  projects: [
+    { name: 'tests', testMatch: '*.spec.ts' },
+    { name: 'screenshots', testMatch: 'screenshots.ts', timeout: 900_000 },
+  ],
+});

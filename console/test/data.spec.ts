@@ -1,0 +1,84 @@
+// The Data screen: values pass through the grid, an edit and an export unchanged.
+
+import { expect, test } from './fixtures.ts';
+
+const VALUES = {
+  int8: '9223372036854775807',
+  jsonb: '{"n": 123456789012345678901234567890}',
+  json: '{"a":  1.10}',
+  numeric: '-0.100000000000000000000000000010',
+  float8: '1.0000000000000002',
+  bool: 't',
+  bytea: '\\x00ff',
+  timestamptz: '2024-02-29 12:00:00.000001+00',
+  interval: '-1 days +02:00:00',
+  uuid: 'a0eebc99-9c0b-4ef8-bb6d-6bb9bd380a11',
+  'text[]': '{"a,b",NULL,"NULL"}',
+  point: '(1.5,2)',
+  text: `it's \\ "quoted"`,
+};
+
+test('every type is entered, shown, edited and exported unchanged', async ({ ui, db, page }) => {
+  const [types, values] = [Object.keys(VALUES), Object.values(VALUES)];
+  await db.sql(`CREATE TABLE kinds (${types.map((type) => `"${type}" ${type}`).join(', ')}, PRIMARY KEY (int8))`);
+  await ui.logIn();
+  await ui.open('Data');
+  await ui.click('Add row');
+  for (const [type, value] of Object.entries(VALUES))
+    await page.getByRole('textbox', { name: type, exact: true }).fill(value);
+  await ui.click('Stage');
+  await ui.click('Review 1 change');
+  await ui.confirm(VALUES.int8);
+  expect(await db.sql('TABLE kinds')).toBe(values.join('|'));
+  await expect(ui.cells).toContainText(values.slice(0, 4));
+  expect(JSON.parse(await ui.download('JSON'))).toEqual({ columns: types, rows: [values] });
+
+  await ui.cells.first().dblclick();
+  for (const type of types.slice(1)) await page.getByLabel(`${type} is NULL`, { exact: true }).check();
+  await ui.click('Stage');
+  await ui.click('Review 1 change');
+  await ui.confirm('UPDATE');
+  expect(await db.sql('TABLE kinds')).toBe(VALUES.int8 + '|'.repeat(types.length - 1));
+
+  await ui.click('Delete row');
+  await ui.click('Review 1 change');
+  await ui.confirm('DELETE');
+  expect(await db.sql('SELECT count(*) FROM kinds')).toBe('0');
+});
+
+test('a long text is exported whole, and NULL differs from its look-alikes', async ({ ui, db }) => {
+  await db.sql(`CREATE TABLE texts (id int PRIMARY KEY, body text);
+    INSERT INTO texts VALUES (1, NULL), (2, ''), (3, 'NULL'), (4, repeat('x', 5000000))`);
+  await ui.logIn();
+  await ui.open('Data');
+  await expect(ui.cells).toHaveText(['1', 'NULL', '2', 'empty', '3', 'NULL', '4', /^x+…$/]);
+  await expect(ui.cells.locator('i')).toHaveText(['NULL', 'empty']);
+  const csv = await ui.download('CSV');
+  expect(csv.replace('x'.repeat(5_000_000), 'LONG')).toBe('id,body\r\n1,\r\n2,""\r\n3,NULL\r\n4,LONG\r\n');
+});
+
+test('pages, filters and foreign keys find a row, and an edit loses to a newer change', async ({ ui, db, page }) => {
+  await db.sql(`
+    CREATE TABLE owners (id int PRIMARY KEY, name text);
+    CREATE TABLE cars (id int PRIMARY KEY, owner int REFERENCES owners);
+    INSERT INTO owners SELECT n, 'owner ' || n FROM generate_series(1, 300) n;
+    INSERT INTO cars SELECT n, 301 - n FROM generate_series(1, 300) n;`);
+  await ui.logIn();
+  await ui.open('Data');
+  await ui.click('Next page');
+  await expect(page.getByText('Rows 201 to 300')).toBeVisible();
+  await ui.cells.getByRole('link', { name: '100', exact: true }).click();
+  await expect(ui.cells).toHaveText(['100', 'owner 100']);
+
+  await ui.cells.last().dblclick();
+  await page.getByRole('textbox', { name: 'name' }).fill('mine');
+  await ui.click('Stage');
+  await ui.open('Access');
+  await page.goBack();
+  await expect(ui.cells).toHaveText(['100', 'mine']);
+  await db.sql(`UPDATE owners SET name = 'theirs' WHERE id = 100`);
+  await ui.click('Review 1 change');
+  await ui.click('Run');
+  await expect(page.getByRole('alert')).toContainText('Nothing was saved');
+  expect(await db.sql('SELECT name FROM owners WHERE id = 100')).toBe('theirs');
+});

@@ -1,0 +1,150 @@
+// Each test has its own database in a shared cluster. A page error, a CSP report or a request to another origin fails it.
+
+import { test as base, expect, type Locator, type Page } from '@playwright/test';
+import { readFile } from 'node:fs/promises';
+import { Cluster, type Database } from './cluster.ts';
+
+export { expect };
+
+export const SCREENS = [
+  'Overview',
+  'Query',
+  'Data',
+  'Schema',
+  'Plan',
+  'Statements',
+  'Advice',
+  'Activity',
+  'Cluster',
+  'Work',
+  'Access',
+];
+
+/** What a user does on more than one screen. */
+export class Console {
+  constructor(
+    readonly page: Page,
+    private readonly cluster: Cluster,
+    private readonly database: string,
+  ) {}
+
+  async logIn({
+    origin = this.cluster.console,
+    role = 'postgres',
+    password = this.cluster.password,
+    database = this.database,
+  } = {}): Promise<void> {
+    await this.page.goto(origin);
+    await this.page.getByLabel('Role').fill(role);
+    await this.page.getByLabel('Password').fill(password);
+    await this.page.getByLabel('Database').fill(database);
+    await this.click('Log in');
+    await expect(this.page.getByRole('heading', { level: 1 })).toHaveText('Overview');
+  }
+
+  async open(screen: string): Promise<void> {
+    await this.page.getByRole('navigation', { name: 'Screens' }).getByRole('link', { name: screen }).click();
+    await expect(this.page.getByRole('heading', { level: 1 })).toHaveText(screen);
+  }
+
+  /** Waits until the screen has its data. */
+  async loaded(): Promise<void> {
+    await expect(this.page.locator('main > *').first()).toBeVisible();
+    await expect(this.page.locator('[aria-busy]')).toHaveCount(0);
+  }
+
+  async click(name: string, within: Page | Locator = this.page): Promise<void> {
+    await within.getByRole('button', { name, exact: true }).click();
+  }
+
+  /** Replaces the editor's text. */
+  async write(sql: string): Promise<void> {
+    // `fill` would bypass the editor's key bindings, and leave the browser's inline styles in its lines.
+    const editor = this.page.getByRole('textbox', { name: 'SQL' });
+    await editor.press('Control+a');
+    await editor.press('Backspace');
+    await this.page.keyboard.insertText(sql);
+  }
+
+  async run(sql: string): Promise<void> {
+    await this.write(sql);
+    await this.click('Run all');
+  }
+
+  /** Runs the action that the dialog shows, which must contain this SQL. */
+  async confirm(sql: string): Promise<void> {
+    const dialog = this.page.getByRole('dialog');
+    await expect(dialog).toContainText(sql);
+    await this.click('Run', dialog);
+    await expect(dialog).toBeHidden();
+  }
+
+  async download(format: string): Promise<string> {
+    const [file] = await Promise.all([this.page.waitForEvent('download'), this.click(format)]);
+    return readFile(await file.path(), 'utf8');
+  }
+
+  panel(name: string): Locator {
+    return this.page.getByRole('region', { name, exact: true });
+  }
+
+  row(panel: string, text: string): Locator {
+    return this.panel(panel).getByRole('row').filter({ hasText: text });
+  }
+
+  get cells(): Locator {
+    return this.page.getByRole('gridcell');
+  }
+}
+
+interface TestFixtures {
+  db: Database;
+  ui: Console;
+}
+
+interface WorkerFixtures {
+  demoOptions: string[];
+  cluster: Cluster;
+}
+
+let databases = 0;
+
+export const test = base.extend<TestFixtures, WorkerFixtures>({
+  demoOptions: [['--no-load', '--spread', 'off'], { option: true, scope: 'worker' }],
+
+  cluster: [
+    async ({ demoOptions }, use) => {
+      const cluster = await Cluster.start(demoOptions);
+      await use(cluster);
+      await cluster.stop();
+    },
+    { scope: 'worker' },
+  ],
+
+  db: async ({ cluster }, use) => {
+    const db = cluster.database(`test${++databases}`);
+    await cluster.database('postgres').sql(`CREATE DATABASE ${db.name}`);
+    await use(db);
+    db.close();
+  },
+
+  ui: async ({ page, cluster, db }, use) => {
+    const problems: string[] = [];
+    page.on('pageerror', (error) => problems.push(`page error: ${error.stack}`));
+    page.on('request', (request) => {
+      const { origin, protocol } = new URL(request.url());
+      if (protocol !== 'data:' && !request.isNavigationRequest() && origin !== new URL(page.url()).origin)
+        problems.push(`request to ${origin}`);
+    });
+    page.on('framenavigated', (frame) => {
+      if (!cluster.origins.includes(new URL(frame.url()).origin)) problems.push(`navigation to ${frame.url()}`);
+    });
+    await page.addInitScript(() =>
+      addEventListener('securitypolicyviolation', (event) =>
+        reportError(new Error(`CSP: ${event.violatedDirective} ${event.blockedURI}`)),
+      ),
+    );
+    await use(new Console(page, cluster, db.name));
+    expect(problems).toEqual([]);
+  },
+});

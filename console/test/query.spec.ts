@@ -1,0 +1,112 @@
+// The Query and Plan screens.
+
+import { controlsTransaction, split } from '../src/sql/split.ts';
+import { expect, test } from './fixtures.ts';
+
+test('a script is split where psql splits it', () => {
+  const statements = [
+    `SELECT ';', E'\\';', "a;" /* ; /* ; */ ; */ FROM t`,
+    'DO $x$ BEGIN PERFORM $$;$$; END $x$',
+    'CREATE FUNCTION f() RETURNS int BEGIN ATOMIC SELECT CASE WHEN true THEN $1 END; END',
+    'SELECT a$1, $2',
+    'Commit',
+  ];
+  const found = split(statements.join('; -- ;\n'));
+  expect(found.map(({ text }) => text)).toEqual(statements);
+  expect(found.map(({ parameters }) => parameters)).toEqual([0, 0, 0, 2, 0]);
+  expect(found.map(controlsTransaction)).toEqual([false, false, false, false, true]);
+});
+
+test('each tab has its own transaction, and a statement can be cancelled', async ({ ui, db, page }) => {
+  await db.sql('CREATE TABLE items (id int)');
+  await ui.logIn();
+  await ui.open('Query');
+  await ui.run('BEGIN; INSERT INTO items VALUES (1)');
+  await expect(page.getByText('Transaction open')).toBeVisible();
+
+  await ui.click('New tab');
+  await ui.run('SELECT count(*) FROM items');
+  await expect(ui.cells).toHaveText(['0']);
+  await ui.run('SELECT pg_sleep(3600)');
+  const sleeping = `SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'SELECT pg_sleep%'`;
+  await expect.poll(() => db.sql(sleeping)).toBe('1');
+  await ui.click('Cancel');
+  await expect(page.getByRole('alert')).toContainText('57014');
+  await ui.run('SELECT id, missing FROM items');
+  await expect(page.locator('.cm-lintRange-error')).toHaveText('missing');
+
+  await ui.click('Close tab 2');
+  await ui.click('Commit');
+  await expect(page.getByText('Transaction open')).toBeHidden();
+  expect(await db.sql('TABLE items')).toBe('1');
+});
+
+test('a dry run, Analyze and SQL in a URL change nothing', async ({ ui, db, page }) => {
+  await db.sql('CREATE TABLE items (id int); INSERT INTO items VALUES (1), (2)');
+  await ui.logIn();
+  await ui.open('Query');
+  await ui.write('DELETE FROM items RETURNING id');
+  await ui.click('Dry run');
+  await expect(page.getByText('all changes were rolled back')).toBeVisible();
+  await expect(ui.cells).toHaveText(['1', '2']);
+  await ui.click('2. Locks');
+  await expect(ui.cells).toHaveText(['items', 'RowExclusiveLock']);
+  await ui.write('DELETE FROM items; COMMIT');
+  await ui.click('Dry run');
+  await expect(page.getByRole('alert')).toContainText('Nothing was run');
+
+  await page.evaluate(() => (location.hash = '#/plan?sql=DELETE+FROM+items'));
+  await expect(page.getByText('Explain a statement to see its plan.')).toBeVisible();
+  await ui.click('Analyze');
+  await expect(ui.panel('Plan')).toContainText('Delete items');
+  expect(await db.sql('SELECT count(*) FROM items')).toBe('2');
+});
+
+test('a tab that is closed during a dry run runs none of its remaining statements', async ({ ui, db, page }) => {
+  await db.sql('CREATE TABLE items (id int)');
+  await ui.logIn();
+  await ui.open('Query');
+  // The response to the first statement arrives just after the tab has closed.
+  const delivered = new Promise<void>((resolve) => {
+    void page.route('**/run', async (route) => {
+      if (!route.request().postData()?.includes('VALUES (1)')) return route.continue();
+      const response = await route.fetch();
+      await ui.click('Close tab 1');
+      resolve(await route.fulfill({ response }));
+    });
+  });
+  await ui.write('INSERT INTO items VALUES (1); INSERT INTO items VALUES (2)');
+  await ui.click('Dry run');
+  await delivered;
+  await ui.run('INSERT INTO items VALUES (3)');
+  await expect(page.getByText('INSERT 0 1')).toBeVisible();
+  expect(await db.sql('TABLE items')).toBe('3');
+});
+
+test('a plan shows rows per step only where the server has measured them', async ({ ui, db, page }) => {
+  await db.sql('CREATE TABLE items (id int); INSERT INTO items SELECT generate_series(1, 30); ANALYZE');
+  await ui.logIn();
+  await ui.open('Plan');
+  await ui.write('SELECT sum(id) FROM items');
+  for (const [executor, rows] of [
+    ['row', '–'],
+    ['batch', '30'],
+  ]) {
+    await page.getByLabel('Executor').selectOption(executor);
+    await ui.click('Analyze');
+    await expect(ui.row('Plan', 'Scan').getByRole('cell').nth(2)).toHaveText(rows);
+  }
+});
+
+test('the grid draws only the visible part of a large result', async ({ ui, page }) => {
+  await ui.logIn();
+  await ui.open('Query');
+  await page.getByLabel('Row limit').selectOption('10000');
+  await ui.run(
+    `SELECT ${Array.from({ length: 50 }, (_, at) => `n * 100 + ${at}`).join(', ')} FROM generate_series(1, 10001) n`,
+  );
+  await expect(page.getByText('Row limit reached')).toBeVisible();
+  await page.getByRole('grid').press('End');
+  await expect(page.getByRole('gridcell', { name: '1000000', exact: true })).toBeInViewport();
+  expect(await ui.cells.count()).toBeLessThan(1000);
+});

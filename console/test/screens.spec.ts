@@ -1,0 +1,146 @@
+// Every screen, with hostile text in every kind of name, and with a role that has few rights.
+
+import type { Page } from '@playwright/test';
+import axe from 'axe-core';
+import { identifier, literal } from '../src/sql/quote.ts';
+import { expect, SCREENS, test } from './fixtures.ts';
+
+const HOSTILE = `=cmd()<img src=x onerror=alert(1)>"';--`;
+const MAX_FIRST_SCRIPT_BYTES = 200_000;
+
+/** Only colors differ between the themes, so the dark one is checked for contrast alone. */
+async function expectAccessible(page: Page): Promise<void> {
+  await page.evaluate(`window.axe || (() => { ${axe.source} })(), 0`);
+  for (const colorScheme of ['light', 'dark'] as const) {
+    await page.emulateMedia({ colorScheme });
+    const options: axe.RunOptions = {
+      preload: false,
+      resultTypes: ['violations'],
+      ...(colorScheme === 'dark' && { runOnly: ['color-contrast'] }),
+    };
+    const violations = await page.evaluate(async (options) => {
+      const { violations } = await (window as unknown as { axe: typeof axe }).axe.run(options);
+      return violations.flatMap(({ id, nodes }) =>
+        nodes.slice(0, 3).map(({ html, failureSummary }) => `${id}: ${html} ${failureSummary}`),
+      );
+    }, options);
+    expect.soft(violations, `${page.url()}, ${colorScheme}`).toEqual([]);
+  }
+}
+
+test('hostile text stays text, and axe finds nothing in either theme', async ({ ui, db, page }) => {
+  const [name, text] = [identifier(HOSTILE), literal(HOSTILE)];
+  await db.sql(`
+    CREATE EXTENSION pg_stat_statements;
+    CREATE ROLE ${name};
+    CREATE SCHEMA ${name};
+    CREATE TABLE ${name}.${name} (id int PRIMARY KEY, ${name} text, parent int REFERENCES ${name}.${name});
+    COMMENT ON TABLE ${name}.${name} IS ${text};
+    GRANT SELECT ON ${name}.${name} TO ${name};
+    INSERT INTO ${name}.${name} VALUES (1, ${text}, 1);
+    CREATE SAGA ${name}(id int) AS (STEP one DO $$ SELECT (${text} || $id)::int $$);
+    SELECT saga_start(${text}, ROW(1));`);
+  db.keepOpen(HOSTILE, `BEGIN; SELECT ${text} FROM ${name}.${name}`);
+  const main = page.getByRole('main');
+  const check = async (expected = HOSTILE): Promise<void> => {
+    await expect(main).toContainText(expected);
+    await ui.loaded();
+    await expect(page.locator('img[src=x]')).toHaveCount(0);
+    await expectAccessible(page);
+  };
+
+  await ui.logIn();
+  await check('nodes are live');
+
+  await ui.open('Query');
+  await ui.run(`SELECT ${text}::int`);
+  await expect(page.getByRole('alert')).toContainText(HOSTILE);
+  await ui.run(`SELECT ${name}, -1 AS n FROM ${name}.${name}`);
+  await expect(ui.cells).toHaveText([HOSTILE, '-1']);
+  const field = `"'${HOSTILE.replace('"', '""')}"`;
+  expect(await ui.download('CSV')).toBe(`${field},n\r\n${field},-1\r\n`);
+  await check();
+
+  await ui.click('Explain');
+  await ui.click('Analyze');
+  await expect(ui.panel('Plan')).toContainText(HOSTILE);
+  await check();
+
+  await ui.open('Data');
+  await ui.cells.nth(1).dblclick();
+  await page.getByRole('dialog').getByRole('textbox').nth(1).fill(`${HOSTILE}\\`);
+  await expectAccessible(page);
+  await ui.click('Stage');
+  await check();
+  await ui.click('Review 1 change');
+  await ui.confirm('UPDATE');
+  expect(await db.sql(`SELECT ${name} FROM ${name}.${name}`)).toBe(`${HOSTILE}\\`);
+
+  await ui.open('Schema');
+  await page.getByRole('group', { name: 'Diagram' }).getByRole('button').click();
+  await expect(page.getByRole('complementary')).toContainText('CREATE TABLE');
+  await check();
+  expect(await ui.download('SVG')).not.toContain('<img');
+
+  await ui.open('Advice');
+  await check(name);
+  await ui.click('Review fix');
+  await ui.confirm('CREATE INDEX');
+  expect(await db.sql(`SELECT count(*) FROM pg_indexes WHERE tablename = ${text}`)).toBe('2');
+
+  for (const [screen, expected] of [
+    ['Statements', name],
+    ['Activity', HOSTILE],
+    ['Cluster', 'Meta range'],
+    ['Work', HOSTILE],
+    ['Access', HOSTILE],
+  ]) {
+    await ui.open(screen);
+    if (screen === 'Cluster') await page.getByLabel('Find metrics').fill('memory');
+    await check(expected);
+  }
+});
+
+test('a role sees what its privileges allow, until it logs out', async ({ ui, db, page, cluster }) => {
+  await db.sql(`CREATE ROLE reader LOGIN PASSWORD 'secret'; CREATE EXTENSION pg_stat_statements;
+    CREATE TABLE hidden (id int PRIMARY KEY)`);
+  await page.goto(cluster.console);
+  await page.getByLabel('Role').fill('reader');
+  await page.getByLabel('Password').fill('wrong');
+  await ui.click('Log in');
+  await expect(page.getByRole('alert')).toContainText('28P01');
+  await expectAccessible(page);
+
+  await ui.logIn({ role: 'reader', password: 'secret' });
+  for (const screen of SCREENS) {
+    await ui.open(screen);
+    await ui.loaded();
+    await expect(page.getByRole('alert'), screen).toHaveText(
+      screen === 'Data' ? [/permission denied for table hidden/] : [],
+    );
+  }
+  await expect(ui.panel('Access rules')).toContainText('Your role cannot see this');
+  await ui.click('Log out');
+  await expect(page.getByLabel('Password')).toBeVisible();
+  await expect.poll(() => db.sql(`SELECT count(*) FROM pg_stat_activity WHERE usename = 'reader'`)).toBe('0');
+});
+
+test('the first screen is small, and the keyboard reaches a table', async ({ ui, db, page }) => {
+  await db.sql(`CREATE TABLE apples (id int); CREATE TABLE pears (id int); INSERT INTO pears VALUES (42)`);
+  await ui.logIn();
+  await ui.loaded();
+  const sizes = await page.evaluate(() =>
+    performance
+      .getEntriesByType('resource')
+      .filter(({ name }) => name.endsWith('.js'))
+      .map((entry) => (entry as PerformanceResourceTiming).encodedBodySize),
+  );
+  expect(Math.min(...sizes)).toBeGreaterThan(0);
+  expect(sizes.reduce((sum, size) => sum + size)).toBeLessThanOrEqual(MAX_FIRST_SCRIPT_BYTES);
+
+  await page.keyboard.press('Control+k');
+  await page.keyboard.type('pea');
+  await expect(page.getByRole('dialog').getByRole('link')).toHaveText([/pears/]);
+  await page.keyboard.press('Enter');
+  await expect(ui.cells).toHaveText(['42']);
+});

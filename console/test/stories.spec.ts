@@ -1,0 +1,160 @@
+// What an operator comes to the console for. SQL checks the outcome of each story.
+
+import { literal } from '../src/sql/quote.ts';
+import { expect, test } from './fixtures.ts';
+
+test('find a blocker and end it', async ({ ui, db }) => {
+  await db.sql('CREATE TABLE stock (id int PRIMARY KEY, n int); INSERT INTO stock VALUES (1, 0)');
+  db.keepOpen('holder', 'BEGIN; UPDATE stock SET n = n + 100');
+  const holding = `SELECT count(*) FROM pg_stat_activity WHERE state = 'idle in transaction' AND query LIKE '%+ 100%'`;
+  await expect.poll(() => db.sql(holding)).toBe('1');
+  db.keepOpen('waiter', 'UPDATE stock SET n = n + 7');
+
+  await ui.logIn();
+  await ui.open('Activity');
+  await expect(ui.panel('Blocking tree').locator('tbody tr')).toHaveText([
+    /idle in transaction.*\+ 100/,
+    /waits for a row.*\+ 7/,
+  ]);
+  await ui.click('Terminate', ui.row('Blocking tree', '+ 100'));
+  await ui.confirm('pg_terminate_backend');
+  await expect(ui.panel('Blocking tree')).toContainText('No session waits');
+  await expect.poll(() => db.sql('SELECT n FROM stock')).toBe('7');
+});
+
+test('find a statement that scans, and apply the advice', async ({ ui, db, page }) => {
+  await db.sql(`
+    CREATE TABLE customers (id int PRIMARY KEY);
+    CREATE TABLE orders (id int PRIMARY KEY, customer int REFERENCES customers);
+    INSERT INTO customers SELECT generate_series(1, 500);
+    INSERT INTO orders SELECT n, n % 500 + 1 FROM generate_series(1, 2000) n;
+    ANALYZE;
+    SELECT id FROM orders WHERE customer = 7;`);
+  await ui.logIn();
+  await ui.open('Statements');
+  await ui.click('Create extension');
+  await ui.confirm('CREATE EXTENSION pg_stat_statements');
+  await expect(page.getByRole('table')).toContainText('CREATE EXTENSION');
+  await expect(page.getByRole('table')).not.toContainText('pg_extension');
+  await ui.click('SELECT id FROM orders WHERE customer = $1');
+  await page.getByRole('link', { name: 'Open in Plan' }).click();
+  await page.getByLabel('$1').fill('7');
+  await ui.click('Explain');
+  await expect(ui.panel('Plan')).toContainText('Seq Scan');
+
+  await ui.open('Advice');
+  await ui.click('Review fix', ui.row('Foreign keys without an index', 'orders'));
+  await ui.confirm('CREATE INDEX CONCURRENTLY ON public.orders (customer)');
+  await expect(ui.panel('Checks without findings')).toContainText('Foreign keys without an index');
+  await page.goBack();
+  await page.getByLabel('$1').fill('7');
+  await ui.click('Analyze');
+  await expect(ui.panel('Plan')).toContainText('orders_customer_idx');
+  expect(await db.sql('EXPLAIN SELECT id FROM orders WHERE customer = 7')).toContain('orders_customer_idx');
+});
+
+test('drop a duplicate index, and pause a backup schedule', async ({ ui, db, page }, info) => {
+  await db.sql(`
+    CREATE TABLE tags (id smallserial, name text);
+    CREATE INDEX first ON tags (name);
+    CREATE INDEX second ON tags (name);
+    SELECT setval('tags_id_seq', 32000);
+    CREATE BACKUP SCHEDULE nightly TO ${literal(info.outputPath('backups'))};`);
+  await ui.logIn();
+  await ui.open('Advice');
+  await expect(ui.panel('Sequences near their end')).toContainText('at 32000 of 32767');
+  await ui.click('Review fix', ui.panel('Duplicate indexes'));
+  await expect(page.getByRole('button', { name: 'Run' })).toBeDisabled();
+  await page.getByLabel('to confirm').fill('second');
+  await ui.confirm('DROP INDEX public.second');
+  expect(await db.sql(`SELECT indexname FROM pg_indexes WHERE tablename = 'tags'`)).toBe('first');
+
+  await ui.open('Work');
+  await ui.click('Pause', ui.row('Backups', 'nightly'));
+  await ui.confirm('pg_pause_job');
+  await expect(ui.row('Backups', 'nightly')).toContainText('paused');
+  expect(await db.sql('SELECT paused FROM pg_backup_schedules; DROP BACKUP SCHEDULE nightly')).toBe('t');
+});
+
+test('bring back deleted and changed rows', async ({ ui, db, page }) => {
+  await db.sql(`
+    CREATE TABLE notes (id int GENERATED ALWAYS AS IDENTITY, part text, body text, size int GENERATED ALWAYS AS (length(body)) STORED,
+                        PRIMARY KEY (id, part));
+    INSERT INTO notes (part, body) VALUES ('a', 'one'), ('a', NULL), ('b', 'three'), ('b', 'four');`);
+  const [before, time] = [await db.sql('TABLE notes ORDER BY id'), await db.sql('SELECT clock_timestamp()')];
+  await db.sql(`DELETE FROM notes WHERE id <= 2; UPDATE notes SET body = 'wrong' WHERE id = 4`);
+
+  await ui.logIn();
+  await ui.open('Data');
+  await expect(page.getByText('Rows 1 to 2')).toBeVisible();
+  await ui.click('History');
+  await page.getByLabel('As of').fill(time);
+  await page.keyboard.press('Enter');
+  await ui.click('Restore 3 rows');
+  await ui.confirm('INSERT INTO "public"."notes"');
+  await expect(page.getByText('0 rows changed or deleted since')).toBeVisible();
+  expect(await db.sql('TABLE notes ORDER BY id')).toBe(before);
+});
+
+test('repair a stuck saga', async ({ ui, db }) => {
+  await db.sql(`
+    CREATE TABLE payments (id int);
+    CREATE TABLE parcels (id int PRIMARY KEY);
+    INSERT INTO parcels VALUES (1);
+    CREATE SAGA deliver(id int) AS (
+      STEP pay DO $$ INSERT INTO payments VALUES ($id) $$ PIVOT,
+      STEP ship DO $$ INSERT INTO parcels VALUES ($id) $$ RETRY (max 1));
+    SELECT saga_start('deliver', ROW(1));`);
+  await ui.logIn();
+  await expect(ui.panel('Health')).toContainText('1 saga is stuck');
+  await ui.open('Work');
+  await expect(ui.panel('Sagas').getByRole('listitem')).toHaveText([/pay/, /ship.*parcels_pkey/]);
+  await db.sql('DELETE FROM parcels');
+  await ui.click('Retry', ui.row('Sagas', 'deliver'));
+  await ui.confirm('saga_retry');
+  await expect(ui.row('Sagas', 'deliver')).toContainText('completed');
+  expect(
+    await db.sql('SELECT state, (SELECT count(*) FROM payments), (SELECT count(*) FROM parcels) FROM pg_sagas'),
+  ).toBe('completed|1|1');
+});
+
+test('lose the leader, then the majority, with the page open', async ({ ui, db, cluster, page }) => {
+  await db.sql('CREATE TABLE marks (id int)');
+  const leaderId = async (): Promise<number> => Number(await db.sql(`SELECT id FROM pg_nodes WHERE role = 'leader'`));
+  const leader = await leaderId();
+  const [watched, third] = [1, 2, 3].filter((id) => id !== leader);
+  await ui.logIn({ origin: cluster.origins[watched - 1] });
+  const health = ui.panel('Health');
+  await expect(health).toContainText(`3 of 3 nodes are live, and node ${leader} leads.`);
+
+  cluster.toggle(leader);
+  await expect(health).toContainText(`Node ${leader} does not respond`);
+  await expect(health).toContainText(`2 of 3 nodes are live, and node ${await leaderId()} leads.`);
+
+  cluster.toggle(third);
+  await expect(health).toContainText('No statement can run.');
+  const visitor = await page.context().browser()?.newPage();
+  if (!visitor) throw new Error('the browser is gone');
+  await visitor.goto(`${cluster.origins[watched - 1]}/#/status`);
+  await expect(visitor.getByText('No leader')).toBeVisible();
+  await expect(visitor.getByRole('figure').filter({ hasText: 'Memory' })).toContainText('MiB');
+  await visitor.close();
+
+  cluster.toggle(leader);
+  cluster.toggle(third);
+  await expect(health).toContainText('3 of 3 nodes are live');
+  await ui.open('Query');
+  await ui.run('INSERT INTO marks VALUES (1)');
+  await expect(page.getByText('INSERT 0 1')).toBeVisible();
+  expect(await db.sql('TABLE marks')).toBe('1');
+
+  await ui.open('Cluster');
+  await expect(ui.panel(`Node ${watched}`)).toContainText('live');
+  cluster.toggle(watched);
+  await expect(page.getByText('Node unreachable')).toBeVisible();
+  await expect(page.getByText(/Stale: loaded .* ago/).first()).toBeVisible();
+  await expect(ui.panel(`Node ${watched}`)).toBeVisible();
+  cluster.toggle(watched);
+  await expect(page.getByRole('alert')).toContainText('not logged in');
+  await expect.poll(() => db.sql('SELECT count(*) FROM pg_nodes WHERE live').catch(String)).toBe('3');
+});
