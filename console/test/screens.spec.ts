@@ -96,7 +96,12 @@ test('hostile text stays text, and axe finds nothing in either theme', async ({ 
     ['Access', HOSTILE],
   ]) {
     await ui.open(screen);
-    if (screen === 'Cluster') await page.getByLabel('Find metrics').fill('memory');
+    if (screen === 'Cluster') {
+      await page.getByLabel('Find metrics').fill('cpu_utilization');
+      await expect(ui.row('Metrics of this node', 'phantomdb_cpu').getByRole('cell').nth(1)).toHaveText(
+        /^\d(\.0*\d{1,3})?$/,
+      );
+    }
     await check(expected);
   }
 });

@@ -28,6 +28,14 @@
   const gateways = $derived(
     members.data?.filter((node) => node.gateway === 't' || node.role === 'leader').map(({ id }) => id) ?? [],
   );
+
+  function formatMetric(name: string, value: string): string {
+    if (name.includes('_bytes')) return bytes(value);
+    // The safe point is a timestamp, not a duration.
+    if (name.includes('safe_point')) return value;
+    if (/_seconds(_total|_sum)?(\{|$)/.test(name)) return seconds(value);
+    return /^-?\d+$/.test(value) ? integer(value) : amount(value);
+  }
 </script>
 
 {#snippet tables(row: Range)}{#if row.id === '1'}<span class="muted">Meta range</span>{:else}{row.tables}{/if}{/snippet}
@@ -45,13 +53,7 @@
   </span>
 {/snippet}
 {#snippet measure({ name, value }: Metric)}
-  <span title={value}>
-    {(name.includes('_bytes')
-      ? bytes
-      : /_seconds(_total|_sum)?$/.test(name) && !name.includes('safe_point')
-        ? seconds
-        : integer)(value)}
-  </span>
+  <span title={value}>{formatMetric(name, value)}</span>
 {/snippet}
 
 <div class="page">

@@ -11,7 +11,7 @@
 
 {#if resource.data !== undefined}
   {#if resource.isStale}
-    <p class="note warning" role="status">
+    <p class="note stale" role="status">
       Stale: loaded {ago((resource.triedAt - resource.loadedAt) / 1000)}. {resource.error?.message ??
         'The refresh has not ended yet.'}
     </p>
@@ -26,6 +26,10 @@
 {/if}
 
 <style>
+  .stale {
+    background: color-mix(in srgb, var(--warning) 10%, var(--ground));
+    color: var(--warning);
+  }
   .skeleton {
     height: 44px;
     margin: 12px;
