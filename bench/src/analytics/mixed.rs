@@ -74,8 +74,9 @@ fn measure(options: &Options, runtime: &Runtime, name: &str, target: &Target) ->
 
     let (warm_up, time) = (Duration::from_secs(options.warm_up), Duration::from_secs(options.seconds));
     let terminals = options.terminals;
-    let transactions =
-        || runtime.block_on(terminal::run(target, scale, Level::ReadCommitted, terminals, warm_up, time));
+    let transactions = || {
+        runtime.block_on(terminal::run(target, scale, Level::ReadCommitted, terminals, warm_up, time, None))
+    };
     let mut stream = Stream::open(target)?;
     let (mut alone, mut mixed) = (vec![], vec![]);
     for iteration in 0..options.runs {

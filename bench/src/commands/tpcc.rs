@@ -1,5 +1,6 @@
 //! `bench tpcc`: the transactions of TPC-C on PhantomDB and PostgreSQL 15 alternately. See bench/README.md.
 
+use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -37,6 +38,9 @@ pub(crate) struct Options {
     /// Connections.
     #[arg(long, default_value_t = 64)]
     terminals: usize,
+    /// Transactions a second, of all terminals together; without it, as many as possible.
+    #[arg(long)]
+    rate: Option<NonZeroU32>,
     /// Isolation levels, one after the other on the same tables.
     #[arg(long, value_delimiter = ',', default_value = "read-committed,serializable")]
     levels: Vec<Level>,
@@ -219,7 +223,7 @@ fn measure(
     let target = &side.target;
     let before = side.cpu_times().map_err(|error| error.to_string())?;
     let stats: Stats = runtime
-        .block_on(terminal::run(target, scale, level, options.terminals, warm_up, time))
+        .block_on(terminal::run(target, scale, level, options.terminals, warm_up, time, options.rate))
         .map_err(|error| format!("{} at {}: {error}", side.name, level.sql()))?;
     let after = side.cpu_times().map_err(|error| error.to_string())?;
     side.orders += stats.orders;

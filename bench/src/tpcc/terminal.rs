@@ -1,5 +1,6 @@
 //! A terminal: one connection that sends the standard mix (clause 5.2.3), each transaction until it is done.
 
+use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
@@ -114,7 +115,7 @@ impl Terminal {
 }
 
 /// Runs terminals, each at a warehouse of its own as far as there are enough, for a time. What they did while warming
-/// up counts only as orders.
+/// up counts only as orders. With a `rate`, they begin at most so many transactions a second together.
 pub async fn run(
     target: &Target,
     scale: Scale,
@@ -122,10 +123,12 @@ pub async fn run(
     terminals: usize,
     warm_up: Duration,
     time: Duration,
+    rate: Option<NonZeroU32>,
 ) -> Result<Stats, String> {
     let opened = try_join_all((0..terminals).map(|_| Terminal::new(target, level))).await;
     let opened = opened.map_err(|error| format!("opening the terminals: {}", describe(&error)))?;
     let began = Instant::now();
+    let interval = rate.map(|rate| Duration::from_secs(terminals as u64) / rate.get());
     let running: Vec<_> = opened
         .into_iter()
         .zip((1..=scale.warehouses).cycle())
@@ -133,7 +136,12 @@ pub async fn run(
             tokio::spawn(async move {
                 let mut random = StdRng::from_os_rng();
                 let (mut warming, mut stats) = (Stats::default(), Stats::default());
+                let mut due = tokio::time::Instant::now();
                 while began.elapsed() < warm_up + time {
+                    if let Some(interval) = interval {
+                        due += interval.mul_f64(random.random_range(0.5..1.5));
+                        tokio::time::sleep_until(due).await;
+                    }
                     let work = Work::draw(&mut random, scale, warehouse);
                     let current = if began.elapsed() < warm_up { &mut warming } else { &mut stats };
                     terminal.finish(&work, current).await?;
