@@ -32,8 +32,10 @@ const SPREAD_DIRECTIVE_INTERVAL: Duration = Duration::from_millis(100);
 const DIRECTIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// A follower that takes so long to respond loses its channel.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
-/// How often range sizes are checked.
+/// A check of the range sizes reads the memtables. It is repeated after this time for each so many bytes that a range may have.
 const SPLIT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const SPLIT_CHECK_BYTES: u64 = 16 << 20;
+const MAX_SPLIT_CHECK_INTERVALS: u64 = 60;
 /// Without `--range-size`. A split pays only if it can move work, so this holds only while the cluster is spread.
 const SPREAD_RANGE_BYTES: u64 = 512 << 20;
 /// How long `pg_move_leader` waits for a node to become a gateway that can lead.
@@ -360,8 +362,10 @@ impl Balancer {
     }
 
     async fn split_large(self: Arc<Self>, sql: Arc<SqlNode>, range_size: Option<u64>) {
+        let intervals = (range_size.unwrap_or(SPREAD_RANGE_BYTES) / SPLIT_CHECK_BYTES)
+            .clamp(1, MAX_SPLIT_CHECK_INTERVALS);
         loop {
-            sleep(SPLIT_CHECK_INTERVAL).await;
+            sleep(SPLIT_CHECK_INTERVAL * intervals as u32).await;
             let is_spread = self.wants_gateways.load(Relaxed);
             let Some(max) = range_size.or(is_spread.then_some(SPREAD_RANGE_BYTES)) else { continue };
             if let Err(error) = sql.split_by_size(max).await
