@@ -72,6 +72,21 @@ async fn a_copy_keeps_its_statistics_and_its_prepared_transactions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_database_with_a_session_keeps_its_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let (client, rename) = (connect(&server).await, "alter database shop rename to store");
+    query_rows(&client, "create database shop").await.unwrap();
+    let inside = connect_to(&server, "shop").await;
+    assert!(query_rows(&inside, rename).await.unwrap_err().starts_with("0A000"));
+    assert!(query_rows(&client, rename).await.unwrap_err().starts_with("55006"));
+    drop(inside);
+    query_rows(&client, rename).await.unwrap();
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_table_that_is_copied_in_bulk_keeps_all_rows_and_index_entries() {
     let (dir, backup_dir) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let server = start(options(dir.path())).await;

@@ -1,10 +1,10 @@
-//! Ensures that no other session is connected to a database that is dropped or copied.
+//! Ensures that no other session is connected to a database that is dropped, copied or renamed.
 
 use super::lifecycle::Session;
 use crate::privilege::member::{SIGNAL_BACKEND, has_privileges_of, is_superuser};
 use crate::shared::Signal;
 use crate::syntax::alone::runs_alone;
-use crate::syntax::ddl::ObjectKind;
+use crate::syntax::ddl::{AlterAction, ObjectKind};
 use crate::syntax::{Body, DdlStatement, Statement};
 use crate::{Oid, Result, SqlError, SqlState};
 use futures::future::BoxFuture;
@@ -17,7 +17,7 @@ const MAX_POLLS: u32 = 100;
 const PAUSE: Duration = Duration::from_millis(50);
 
 impl Session {
-    /// What some DDL statements require: no enclosing transaction block, and no session in a database that is dropped or copied.
+    /// What some DDL statements require: no enclosing transaction block, and no session in a database that it drops, copies or renames.
     pub(super) fn check_alone<'a>(&'a mut self, statement: &'a Statement) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             if let Some(what) = runs_alone(statement) {
@@ -38,9 +38,24 @@ impl Session {
                         None => Ok(()),
                     }
                 }
+                DdlStatement::Alter { kind: ObjectKind::Database, name, actions, .. } => {
+                    match (name.0.last().and_then(|part| part.as_ident()), &actions[..]) {
+                        (Some(name), [AlterAction::Rename(_)]) if self.owns_other(&name.value)? => {
+                            self.empty_database(&name.value, "database", false).await
+                        }
+                        _ => Ok(()),
+                    }
+                }
                 _ => Ok(()),
             }
         })
+    }
+
+    /// Whether the role owns a database that is not the session's. If not, a rename has another error to report.
+    fn owns_other(&mut self, name: &str) -> Result<bool> {
+        let info = self.info()?;
+        let database = info.catalog.database(name).filter(|database| database.oid != info.database);
+        Ok(database.is_some_and(|database| has_privileges_of(&info.catalog, info.role, database.owner)))
     }
 
     /// Waits for the other sessions to leave a database, terminating them first with `force`. 55006 if they stay.
