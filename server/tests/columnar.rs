@@ -106,7 +106,10 @@ async fn a_copy_is_named_pruned_and_there_after_a_restart() {
     drop(client);
     server.shutdown().await.unwrap();
     let (server, client) = start(dir.path()).await;
-    assert_eq!((segments_read(&client).await, files(dir.path())), (10, before));
+    // The three segments with changes may have been rebuilt by now.
+    let kept = files(dir.path()).into_iter().filter(|file| before.contains(file)).count();
+    assert!(kept >= 7, "{kept} of {before:?}");
+    assert_eq!(segments_read(&client).await, 10);
     rows_and_columns_agree(&client).await;
     run(&client, "set phantom.columnar = off").await;
     assert!(analyzed(&client, "select * from t").await.contains("Seq Scan on t"));
