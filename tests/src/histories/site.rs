@@ -155,7 +155,8 @@ impl Site {
     pub fn count(&self, counter: &str) -> Result<u64, LaunchError> {
         match &*held(&self.own) {
             Own::Cluster(struck) => {
-                Ok(struck.earlier_counts.get(counter).unwrap_or(&0) + struck.cluster.total(counter)?)
+                let now: Result<u64, _> = struck.cluster.nodes().map(|at| struck.count(at, counter)).sum();
+                Ok(struck.earlier_counts.get(counter).unwrap_or(&0) + now?)
             }
             Own::Nothing | Own::Server(..) => Ok(0),
         }
@@ -179,13 +180,17 @@ impl Site {
 }
 
 impl Struck {
+    /// A node that runs no transactions does not have their counters.
+    fn count(&self, at: usize, counter: &str) -> Result<u64, LaunchError> {
+        Ok(self.cluster.metrics(at)?.count(counter).unwrap_or(0))
+    }
+
     fn kill(&mut self) -> Result<(), LaunchError> {
         let leader = self.cluster.wait_healthy()?;
         let victim = if self.kills % 3 == 2 { self.cluster.next(leader) } else { leader };
         self.kills += 1;
-        let metrics = self.cluster.metrics(victim)?;
         for counter in COUNTERS {
-            *self.earlier_counts.entry(counter).or_default() += metrics.count(counter)?;
+            *self.earlier_counts.entry(counter).or_default() += self.count(victim, counter)?;
         }
         self.cluster.kill(victim)?;
         std::thread::sleep(AWAY);
