@@ -97,7 +97,7 @@ pub struct Options {
     /// Size at which a range splits [default: 512MiB while a cluster is spread, otherwise none]
     #[arg(long, env = "PHANTOMDB_RANGE_SIZE", value_name = "SIZE")]
     pub range_size: Option<String>,
-    /// When range leaders and sessions spread over the nodes; the default of the setting phantom.spread [default: off]
+    /// When range leaders and sessions spread over the nodes; the default of the setting phantom.spread [default: auto]
     #[arg(long, env = "PHANTOMDB_SPREAD", value_name = "auto|off|always")]
     pub spread: Option<String>,
     /// HTTP services that steps of sagas may call, by the names that http_post takes [default: none]
