@@ -15,8 +15,7 @@ pub use runner::context;
 
 use crate::exec::access::sequence::store_set;
 use crate::exec::access::{ExecContext, Progress, RowSink};
-use crate::exec::batch::{self, BatchState};
-use crate::exec::row::nested::{self, NestedState};
+use crate::exec::query::{self, QueryState};
 use crate::exec::row::partition_tree::{self, PartitionTreeState};
 use crate::exec::row::select::{self, SelectState};
 use crate::exec::write::modify::{self, ModifyState};
@@ -42,8 +41,7 @@ pub struct Execution {
 enum ExecutionState {
     Select(SelectState),
     PartitionTree(PartitionTreeState),
-    Nested(NestedState),
-    Batch(Box<BatchState>),
+    Query(QueryState),
     Modify(ModifyState),
     Parts(Box<PartsState>),
     Ddl,
@@ -58,8 +56,7 @@ pub fn start(plan: &Arc<Plan>, params: Vec<Datum>) -> Execution {
     let state = match &plan.kind {
         PlanKind::Select(_) => ExecutionState::Select(SelectState::default()),
         PlanKind::PartitionTree(_) => ExecutionState::PartitionTree(PartitionTreeState::default()),
-        PlanKind::Nested(_) => ExecutionState::Nested(NestedState::default()),
-        PlanKind::Batch(_) => ExecutionState::Batch(Box::default()),
+        PlanKind::Query(_) => ExecutionState::Query(QueryState::default()),
         PlanKind::Modify(_) => ExecutionState::Modify(ModifyState::default()),
         PlanKind::Parts(_) => ExecutionState::Parts(Box::default()),
         PlanKind::Ddl(_) | PlanKind::Denied(_) => ExecutionState::Ddl,
@@ -91,8 +88,7 @@ impl ExecutionState {
         match self {
             ExecutionState::Select(state) => state.sent() == 0,
             ExecutionState::PartitionTree(state) => state.sent() == 0,
-            ExecutionState::Nested(state) => state.sent == 0,
-            ExecutionState::Batch(state) => state.sent() == 0,
+            ExecutionState::Query(state) => state.sent() == 0,
             // Its own errors say so.
             ExecutionState::Modify(_) => true,
             ExecutionState::Parts(_)
@@ -120,9 +116,9 @@ impl Execution {
     ) -> Result<Progress> {
         let plan = self.plan.clone();
         let is_first = !std::mem::replace(&mut self.begun, true);
-        if is_first && plan.batch().is_some() {
+        if is_first && plan.query().is_some() && !matches!(self.state, ExecutionState::Query(_)) {
             match self.begins_in_batch(cx, max_rows) {
-                Ok(true) => self.state = ExecutionState::Batch(Box::default()),
+                Ok(true) => self.state = ExecutionState::Query(QueryState::default()),
                 Ok(false) => {}
                 Err(error) => return self.end(Err(error), is_first, cx).await,
             }
@@ -144,13 +140,10 @@ impl Execution {
         max_rows: Option<u64>,
         sink: &'r mut dyn RowSink,
     ) -> BoxFuture<'r, Result<Progress>> {
-        if let (ExecutionState::Nested(_), PlanKind::Nested(_)) = (&self.state, &plan.kind) {
-            return Box::pin(self.run_nested(plan, cx, max_rows, sink));
-        }
         let params = &self.params;
         match (&mut self.state, &plan.kind) {
-            (ExecutionState::Batch(state), _) => match plan.batch() {
-                Some(query) => Box::pin(batch::run(state, plan, query, params, cx, max_rows, sink)),
+            (ExecutionState::Query(state), _) => match plan.query() {
+                Some(query) => query::run(state, (plan, query), params, cx, max_rows, sink),
                 None => Box::pin(ready(Err(SqlError::internal("a query without its plan")))),
             },
             (ExecutionState::PartitionTree(state), PlanKind::PartitionTree(select)) => {
@@ -178,23 +171,6 @@ impl Execution {
             // PostgreSQL's response to Execute on a portal that has ended: nothing more.
             _ => Box::pin(ready(Ok(Progress::Done(finished_tag(&plan.kind))))),
         }
-    }
-
-    /// Nested loops, and the batch executor if they give up.
-    async fn run_nested(
-        &mut self,
-        plan: &Arc<Plan>,
-        cx: &mut ExecContext<'_>,
-        max_rows: Option<u64>,
-        sink: &mut dyn RowSink,
-    ) -> Result<Progress> {
-        if let (ExecutionState::Nested(state), PlanKind::Nested(nested)) = (&mut self.state, &plan.kind)
-            && let Some(progress) = nested::run(state, plan, nested, &self.params, cx, max_rows, sink).await?
-        {
-            return Ok(progress);
-        }
-        self.state = ExecutionState::Batch(Box::default());
-        self.run_boxed(plan, cx, max_rows, sink).await
     }
 
     fn begins_in_batch(&self, cx: &mut ExecContext<'_>, max_rows: Option<u64>) -> Result<bool> {
@@ -236,8 +212,7 @@ fn finished_tag(kind: &PlanKind) -> String {
     match kind {
         PlanKind::Select(_)
         | PlanKind::PartitionTree(_)
-        | PlanKind::Nested(_)
-        | PlanKind::Batch(_)
+        | PlanKind::Query(_)
         | PlanKind::Parts(_)
         | PlanKind::Call(_) => "SELECT 0".into(),
         PlanKind::Modify(plan) => plan.tag(0),

@@ -1,7 +1,7 @@
 //! EXPLAIN: a statement's plan as PostgreSQL shows plans.
 //!
 //! A plan of either executor becomes a tree (`plan::explain`): `row` and `nested` for the row executor and for changes, with
-//! `partition_tree`, `exec::batch::explain` for the rest. `text` and `document` print it, `run` executes the statement, and with
+//! `partition_tree`, `exec::batch::explain` for the rest; `query` picks one. `text` and `document` print it, `run` executes the statement, and with
 //! ANALYZE runs the plan first. `creation`: statements that make a table of a query.
 
 mod creation;
@@ -9,6 +9,7 @@ mod document;
 mod nested;
 mod output;
 mod partition_tree;
+mod query;
 mod row;
 mod run;
 mod text;

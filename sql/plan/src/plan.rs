@@ -2,11 +2,12 @@
 //!
 //! - `table_read`: how to reach the rows of one table: by key, by index, by range, all; `access`: what it chose.
 //!   `terms`: what an inverted index finds. `catalog_read`: the same for system catalogs. `prune`: which partitions are read.
-//! - `select`: SELECT in the row executor, of one table. `nested`: joins, groups and sorted rows, as long as they are few.
-//!   What does not fit there goes to the batch executor, which replans at each execution. `choose` decides between them.
+//!   `operand`: the values that keys are compared with. `custom`: expressions for the values of one execution.
+//! - `select`: SELECT of one table in the row executor. `query`: any other query, and the choice of its executor; `choose` decides
+//!   between the two. `nested`: join order and methods of the row executor. `mixed`: its parts in a plan of the batch executor.
 //! - `partition_tree_select`, `partition_tree_read`: the same two for a table with those below it, child table by child table.
 //!   `partitionwise`: joins and groups that stay within partitions.
-//! - `size`: how many rows a table gives; `cost`: which access path an execution takes.
+//! - `size`: how many rows a table gives; `cost`: the cost model, and which access path an execution takes.
 //! - `key_subquery`, `order`, `predicate`, `explain`: what both executors go by.
 //! - `inner`, `body`: plans of the statements in functions.
 //! - `modify`: INSERT, UPDATE, DELETE with defaults, checks, foreign keys and triggers compiled in.
@@ -14,25 +15,28 @@
 //! - `call`: a user-defined function, called by a statement of its own. `cursor`: queries whose rows know their places.
 //! - `cost_class`: what takes long though it touches few rows. `follower_safe`: what another node can run. `outline`: a plan in one line.
 //! - `footprint`: what a statement reads at its snapshot.
-//! - `prepare`: statement in, plan out. `pull_up`: simple queries in FROM become a part of the query around them.
+//! - `prepare`: statement in, plan out. `pull_up`: the rewrites that both executors get.
 
 mod access;
 mod body;
 mod call;
 mod catalog_read;
-pub mod choose;
+mod choose;
 mod constant;
-mod cost;
+pub mod cost;
 mod cost_class;
 mod cursor;
+mod custom;
 pub mod explain;
 mod follower_safe;
 mod footprint;
 mod inner;
 pub mod key_subquery;
+mod mixed;
 mod modify;
 mod modifying_cte;
 mod nested;
+mod operand;
 pub mod order;
 mod outline;
 mod partition_tree_read;
@@ -42,6 +46,7 @@ mod predicate;
 pub mod prepare;
 mod prune;
 mod pull_up;
+mod query;
 mod select;
 mod size;
 mod table_read;
@@ -49,20 +54,22 @@ mod tables;
 mod terms;
 
 pub use crate::bind::conjuncts_of;
-pub use access::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
+pub use access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
 pub use body::Bodies;
 pub use call::{CallPlan, ProcedurePlan};
 pub use catalog_read::{CatalogKey, CatalogRead};
-pub use choose::{begins_in_batch, may_be_short};
+pub use choose::begins_in_batch;
 pub use constant::has_failing_constant;
 pub use cost::{AccessPath, ReaderKind};
 pub use cost_class::CostClass;
 pub use cursor::prepare_cursor;
+pub use custom::with_values;
 pub use explain::scan::{Shown, scan};
 pub use follower_safe::FollowerSafe;
 pub use footprint::Footprint;
 pub use inner::{Planned, Plans, plan_inner};
 pub use key_subquery::in_list;
+pub use mixed::{MixedPlan, RowPart, mixed_plan};
 pub use modify::{
     Around, default_of, plan_modify, plan_referential, source_of_column, trigger_condition, trigger_plans,
 };
@@ -72,11 +79,12 @@ pub use modify::{
     StepWork, TargetQuery, TargetRows, TriggerPlan,
 };
 pub use modifying_cte::{Part, PartsPlan};
-pub use nested::NestedSource;
 pub use nested::{
-    GroupCall, GroupPlan, NestedPlan, NestedQuery, NestedSubPlan, NestedTable, Number, Numbering, Question,
+    Cost, GroupCall, GroupPlan, HashJoin, InnerQuery, JoinStep, NestedPlan, NestedQuery, NestedSource,
+    NestedSubPlan, NestedTable, Number, Numbering, Question, Sizes,
 };
-pub use order::{CallOrder, compare_keys, row_key};
+pub use operand::{Bound, Derivation};
+pub use order::{CallOrder, compare_keys, hash_key, row_key};
 pub use partition_tree_read::{ChildTableRead, PartitionTreeRead, in_child_table};
 pub use partition_tree_select::PartitionTreeSelect;
 pub use partitionwise::{FirstRows, Partitionwise};
@@ -86,6 +94,7 @@ pub use prepare::{PlanContext, prepare};
 pub use prune::Pruning;
 pub use prune::carried_to;
 pub use pull_up::pull_up;
+pub use query::{QueryPlan, RowRun};
 pub use select::SelectPlan;
 pub use select::plan_select;
 pub(crate) use select::sequence_calls;
@@ -96,7 +105,7 @@ pub use tables::{Locks, TableUse};
 pub use terms::TermSearch;
 
 use crate::catalog::CatalogSnapshot;
-use crate::ir::{OutputColumn, Query};
+use crate::ir::OutputColumn;
 use crate::syntax::Statement;
 use crate::{Oid, SqlError};
 use explain::ExplainPlan;
@@ -131,10 +140,8 @@ pub enum PlanKind {
     Select(SelectPlan),
     /// The same over a table with those below it.
     PartitionTree(Box<PartitionTreeSelect>),
-    /// A few rows, of several tables or grouped or sorted.
-    Nested(Box<NestedPlan>),
-    /// What the row executor does not take.
-    Batch(Box<BatchPlan>),
+    /// Any other query.
+    Query(Box<QueryPlan>),
     Modify(Box<ModifyPlan>),
     /// Data-modifying CTEs, with the statement around them.
     Parts(Box<PartsPlan>),
@@ -168,15 +175,17 @@ impl Plan {
     pub fn finds_its_rows(&self) -> bool {
         let found = |read: &TableRead| match &read.access {
             Access::Key(_) | Access::List(_) | Access::Current(_) => true,
-            Access::Rows(range) | Access::Index { range, .. } => !range.equal.is_empty(),
+            Access::Rows(range) | Access::Index { range, .. } => {
+                range.equal.iter().any(|bound| !bound.is_null())
+            }
             // Some values have no terms.
-            Access::Terms(_) => false,
+            Access::Terms(_) | Access::Union(_) => false,
         };
         match &self.kind {
             PlanKind::Select(_) | PlanKind::PartitionTree(_) => {
                 self.select().is_some_and(|select| select.read.as_ref().is_none_or(found))
             }
-            PlanKind::Nested(nested) => nested.query.finds_its_rows(&found),
+            PlanKind::Query(query) => query.shape().is_some_and(|shape| shape.finds_its_rows(&found)),
             PlanKind::Modify(modify) => match &modify.action {
                 ModifyAction::Insert { rows: InsertRows::Values { .. }, .. } => true,
                 ModifyAction::Update { rows: TargetRows::Table(read), .. }
@@ -211,7 +220,7 @@ impl Plan {
             Access::Rows(range) | Access::Index { range, .. } => {
                 range.lower.is_some() || range.upper.is_some()
             }
-            Access::Key(_) | Access::List(_) | Access::Current(_) | Access::Terms(_) => false,
+            _ => false,
         };
         is_range && read.codec.indexes.iter().all(|index| index.predicate.is_none())
     }
@@ -234,11 +243,10 @@ impl Plan {
             && !matches!(&self.kind, PlanKind::Modify(modify) if !has_few_effects(modify))
     }
 
-    /// What the plan requires of the batch executor, or would for many rows.
-    pub fn batch(&self) -> Option<&BatchPlan> {
+    /// The query of a SELECT, unless it always streams from one table.
+    pub fn query(&self) -> Option<&QueryPlan> {
         match &self.kind {
-            PlanKind::Batch(plan) => Some(plan),
-            PlanKind::Nested(nested) => Some(&nested.otherwise),
+            PlanKind::Query(plan) => Some(plan),
             PlanKind::Select(select) => select.otherwise.as_deref(),
             PlanKind::PartitionTree(partition_tree) => partition_tree.model.otherwise.as_deref(),
             _ => None,
@@ -251,17 +259,5 @@ impl Plan {
             && self.catalog.database == catalog.database
             && self.catalog.version == catalog.version
             && self.catalog.local_version == catalog.local_version
-    }
-}
-
-/// A query for the batch executor.
-#[derive(Debug)]
-pub struct BatchPlan {
-    pub query: Query,
-}
-
-impl BatchPlan {
-    pub fn new(query: Query) -> BatchPlan {
-        BatchPlan { query }
     }
 }

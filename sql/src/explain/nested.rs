@@ -4,89 +4,86 @@ use super::row::{limited, table};
 use crate::bind::Names;
 use crate::catalog::virtual_table_by_oid;
 use crate::exec::access::ExecContext;
-use crate::ir::{Expr, ExprKind, Query, SortKey};
+use crate::ir::{Expr, ExprKind, FromIndex, Query, SortKey, rewrite};
 use crate::pgcatalog::query_expression;
-use crate::plan::explain::{Detail, Estimate, ExplainPlan, Node, OPERATOR_COST, ROW_COST, Relation};
-use crate::plan::{CatalogRead, NestedPlan, NestedQuery, NestedSource, NestedTable};
+use crate::plan::explain::{Detail, Estimate, ExplainPlan, Node, ROW_COST, Relation};
+use crate::plan::{CatalogRead, Cost, JoinStep, NestedQuery, NestedSource, NestedTable};
 use crate::types::{Datum, TypeRef};
-use crate::{Oid, Result, SqlError};
+use crate::{Oid, Result};
 
-/// Columns of items that were read before appear in predicates as parameters behind the statement's own.
+/// `query`: what it was planned from, for the keys of its clauses. `given`: what a row begins with. Columns of items that were
+/// read before appear in the predicates of a scan as parameters behind the statement's own.
 pub(super) fn nested(
     explain: &ExplainPlan,
-    nested: &NestedPlan,
-    params: &[Datum],
+    (query, nested): (&Query, &NestedQuery),
+    given: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    let nested = &nested.query;
-    let mut given = params.to_vec();
-    given.resize(nested.given, Datum::Null);
     let mut node = steps(explain, nested, given, cx)?;
-    let query = explain.query.as_ref().ok_or_else(|| SqlError::internal("EXPLAIN without its query"))?;
     let text = |expr: &Expr| query_expression(&explain.plan.catalog, cx.info, query, expr);
-    if nested.groups.is_some() {
-        node = grouped(query, node, &text);
+    // What needs all rows has the cost of the query, and its rows unless a limit cuts them.
+    let whole = estimate(nested.cost, if nested.limit.is_some() { node.estimate.rows } else { nested.rows });
+    let whole = if nested.can_stop_early() && nested.limit.is_some() { node.estimate } else { whole };
+    let mut clauses = vec![];
+    clauses.extend(nested.groups.as_ref().map(|groups| grouped(query, groups.keys.is_empty(), &text)));
+    clauses.extend(nested.numbers.first().map(|_| Node::new("WindowAgg")));
+    clauses.extend(nested.distinct.then(|| unique(query, &text)));
+    let names = Names { catalog: &explain.plan.catalog, session: cx.info };
+    clauses.extend(nested.order.first().map(|_| sorted(&query.order_by, nested.presorted, &names, &text)));
+    clauses.extend(nested.distinct_on.first().map(|_| Node::new("Unique")));
+    clauses.extend(nested.steps.iter().find_map(|step| step.lock).map(|_| Node::new("LockRows")));
+    for mut clause in clauses {
+        clause.details.retain(|(_, keys)| !matches!(keys, Detail::List(keys) if keys.is_empty()));
+        node = Node { estimate: whole, ..clause }.over(node);
     }
-    if !nested.numbers.is_empty() {
-        let estimate = node.estimate;
-        node = Node { estimate, ..Node::new("WindowAgg") }.over(node);
-    }
-    if nested.distinct {
-        node = unique(query, node, &text);
-    }
-    if !nested.order.is_empty() {
-        let names = Names { catalog: &explain.plan.catalog, session: cx.info };
-        node = sorted(&query.order_by, node, &names, &text);
-    }
-    if !nested.distinct_on.is_empty() {
-        let estimate = node.estimate;
-        node = Node { estimate, ..Node::new("Unique") }.over(node);
-    }
-    limited(explain, (&nested.limit, &nested.offset), node, params, cx)
+    // The planner's fence around a WITH query is an OFFSET of 0.
+    let offset = if query.offset.is_some() || nested.limit.is_some() { &nested.offset } else { &None };
+    limited(explain, (&nested.limit, offset), node, given, cx)
 }
 
-/// The items of FROM inside each other, with the subqueries that their rows evaluate. `given`: what a row begins with.
+/// A scanned row is the unit of the planner's costs.
+fn estimate(cost: Cost, rows: f64) -> Estimate {
+    let (startup, total) = ((cost.once + cost.startup) * ROW_COST, cost.total() * ROW_COST);
+    Estimate { startup, total, rows: rows.max(1.0), width: 0 }
+}
+
+/// The items of FROM inside each other, with the subqueries that their rows evaluate.
 fn steps(
     explain: &ExplainPlan,
     query: &NestedQuery,
-    mut given: Vec<Datum>,
+    given: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    // What a row holds is not known before it is read: estimates take nulls.
-    let columns: usize = query.tables.iter().map(|table| table.wanted.len()).sum();
-    let subplans = query.subplans.iter().chain(&query.inner);
-    given.resize(given.len() + columns + subplans.clone().count(), Datum::Null);
     let mut node: Option<Node> = None;
-    for next in &query.tables {
-        let scan = match &next.source {
-            NestedSource::Stored(read) => table(explain, read, Some(&next.step), &given, cx)?,
-            NestedSource::PartitionTree(read) => {
-                super::partition_tree::item(explain, read, &next.step, &given, cx)?
-            }
-            NestedSource::Queries { queries, .. } => {
-                let mut scan = match queries.len() {
-                    1 => named("Subquery Scan", next),
-                    _ => Node::new("Append"),
-                };
-                for query in queries {
-                    scan = scan.over(steps(explain, query, given.clone(), cx)?);
-                }
-                scan
-            }
-            _ => in_memory(explain, next, cx),
-        };
+    for step in &query.steps {
+        let scan = item(explain, step.planned(), given, cx)?;
         node = Some(match node {
             None => scan,
-            Some(outer) => joined(outer, scan, next.optional),
+            Some(outer) => joined(explain, (query, step), (outer, scan), cx)?,
         });
     }
-    let mut node = node.unwrap_or_else(|| Node::new("Result"));
-    for nested in subplans {
-        let mut subplan = steps(explain, &nested.query, given.clone(), cx)?;
-        subplan.role = "SubPlan";
-        subplan.name = Some("SubPlan".into());
-        node = node.over(subplan);
+    let mut node =
+        node.unwrap_or_else(|| Node { estimate: estimate(query.cost, 1.0), ..Node::new("Result") });
+    for subplan in query.subplans.iter().chain(&query.inner) {
+        let subplan = nested(explain, (&Query::default(), &subplan.inner.query), given, cx)?;
+        node = node.over(Node { role: "SubPlan", name: Some("SubPlan".into()), ..subplan });
     }
+    Ok(node)
+}
+
+fn item(explain: &ExplainPlan, of: &NestedTable, given: &[Datum], cx: &mut ExecContext<'_>) -> Result<Node> {
+    let mut node = match &of.source {
+        NestedSource::Stored(read) => table(explain, read, Some(&of.step), given, cx)?,
+        NestedSource::PartitionTree(read) => super::partition_tree::item(explain, read, &of.step, given, cx)?,
+        NestedSource::Queries(queries) if queries.len() == 1 => named("Subquery Scan", of),
+        NestedSource::Queries(_) => Node::new(if of.order.is_empty() { "Append" } else { "Merge Append" }),
+        NestedSource::Recursive { .. } => Node::new("Recursive Union"),
+        _ => in_memory(explain, of, cx),
+    };
+    for query in of.source.queries() {
+        node = node.over(nested(explain, (&Query::default(), query), given, cx)?);
+    }
+    node.estimate = Estimate { width: node.estimate.width, ..estimate(of.cost, of.rows) };
     Ok(node)
 }
 
@@ -107,63 +104,93 @@ fn in_memory(explain: &ExplainPlan, of: &NestedTable, cx: &ExecContext<'_>) -> N
                 _ => node.detail("Index Cond", text(&Expr::new(ExprKind::And(keys), TypeRef::of(Oid::BOOL)))),
             }
         }
-        NestedSource::Values { .. } => named("Values Scan", of),
+        NestedSource::Values(_) => named("Values Scan", of),
+        NestedSource::WorkTable => named("WorkTable Scan", of),
+        NestedSource::Given(_) => named("CTE Scan", of),
         _ => named("Function Scan", of),
     };
     if let Some(filter) = &of.step.filter {
         node = node.detail("Filter", text(filter));
     }
-    node.estimate = Estimate { startup: 0.0, total: ROW_COST, rows: 1.0, width: 0 };
     node
 }
 
 fn named(kind: &str, of: &NestedTable) -> Node {
     let alias = of.step.ranges.first().map_or_else(String::new, |entry| entry.alias.clone());
     let mut node = Node::new(kind);
-    node.relation = Some(Relation { schema: String::new(), name: alias.clone(), alias });
+    node.relation =
+        (!alias.is_empty()).then(|| Relation { schema: String::new(), name: alias.clone(), alias });
     node
 }
 
-fn unique(query: &Query, input: Node, text: &dyn Fn(&Expr) -> String) -> Node {
+fn unique(query: &Query, text: &dyn Fn(&Expr) -> String) -> Node {
     let mut node = Node::new("Aggregate");
     node.title = "HashAggregate".to_owned();
     node.traits.extend([("Strategy", "Hashed".to_owned()), ("Partial Mode", "Simple".to_owned())]);
     let keys = query.targets.iter().map(|target| text(&target.expr)).collect();
     node.details.push(("Group Key".into(), Detail::List(keys)));
-    node.estimate = input.estimate;
-    node.over(input)
+    node
 }
 
-fn joined(outer: Node, inner: Node, optional: bool) -> Node {
-    let mut node = Node::new("Nested Loop");
-    node.join = Some(if optional { "Left" } else { "Inner" });
-    if optional {
-        node.title = "Nested Loop Left Join".to_owned();
+fn joined(
+    explain: &ExplainPlan,
+    (query, step): (&NestedQuery, &JoinStep),
+    (outer, inner): (Node, Node),
+    cx: &ExecContext<'_>,
+) -> Result<Node> {
+    let hash = step.hash.as_ref().filter(|hash| hash.after_lookups == 0);
+    let has_keys = hash.is_some_and(|hash| !hash.inner.is_empty());
+    let mut node = Node::new(if has_keys { "Hash Join" } else { "Nested Loop" });
+    let kind = if step.optional { Some("Left") } else { step.first_match.then_some("Semi") };
+    node.join = Some(kind.unwrap_or("Inner"));
+    node.title = kind.map_or_else(String::new, |kind| {
+        format!("{} {kind} Join", if has_keys { "Hash" } else { "Nested Loop" })
+    });
+    node.estimate = estimate(step.cost, step.rows);
+    let Some(hash) = hash else { return Ok(node.over(outer).over(inner)) };
+    if let Some(condition) = &hash.shown {
+        node = node.detail(
+            if has_keys { "Hash Cond" } else { "Join Filter" },
+            with_names(explain, query, condition, cx)?,
+        );
     }
-    let rows = outer.estimate.rows.max(1.0) * inner.estimate.rows.max(1.0);
-    let total = outer.estimate.total + outer.estimate.rows.max(1.0) * inner.estimate.total;
-    node.estimate = Estimate { startup: 0.0, total, rows, width: 0 };
-    node.over(outer).over(inner)
+    let table = Node { estimate: inner.estimate, ..Node::new(if has_keys { "Hash" } else { "Materialize" }) };
+    Ok(node.over(outer).over(table.over(inner)))
 }
 
-fn grouped(query: &Query, input: Node, text: &dyn Fn(&Expr) -> String) -> Node {
+/// An expression over a query's row, with the names of its items' columns.
+fn with_names(
+    explain: &ExplainPlan,
+    query: &NestedQuery,
+    expr: &Expr,
+    cx: &ExecContext<'_>,
+) -> Result<String> {
+    let (mut named, tables) = (expr.clone(), || query.steps.iter().map(|step| &step.table));
+    rewrite::replace(&mut named, &mut |e| {
+        let ExprKind::Param(number) = e.kind else { return Ok(None) };
+        Ok(tables().zip(0..).find_map(|(table, range)| {
+            let position = table.wanted.get((usize::from(number) - 1).checked_sub(table.at)?)?;
+            Some(Expr::column(FromIndex(range), *position as i16 + 1, e.ty))
+        }))
+    })?;
+    let items =
+        Query { ranges: tables().flat_map(|table| table.step.ranges.clone()).collect(), ..Query::default() };
+    Ok(query_expression(&explain.plan.catalog, cx.info, &items, &named))
+}
+
+fn grouped(query: &Query, is_one_group: bool, text: &dyn Fn(&Expr) -> String) -> Node {
     let mut node = Node::new("Aggregate");
-    let (title, strategy) = match query.group_by.is_empty() {
+    let (title, strategy) = match is_one_group {
         true => ("Aggregate", "Plain"),
         false => ("HashAggregate", "Hashed"),
     };
     node.title = title.to_owned();
     node.traits.extend([("Strategy", strategy.to_owned()), ("Partial Mode", "Simple".to_owned())]);
-    if !query.group_by.is_empty() {
-        node.details.push(("Group Key".into(), Detail::List(query.group_by.iter().map(text).collect())));
-    }
-    let rows = if query.group_by.is_empty() { 1.0 } else { input.estimate.rows };
-    let total = input.estimate.total + input.estimate.rows * OPERATOR_COST;
-    node.estimate = Estimate { startup: total, total, rows, width: 0 };
-    node.over(input)
+    node.details.push(("Group Key".into(), Detail::List(query.group_by.iter().map(text).collect())));
+    node
 }
 
-fn sorted(keys: &[SortKey], input: Node, names: &Names<'_>, text: &dyn Fn(&Expr) -> String) -> Node {
+fn sorted(keys: &[SortKey], presorted: usize, names: &Names<'_>, text: &dyn Fn(&Expr) -> String) -> Node {
     let key = |key: &SortKey| {
         let path = match (key.descending, key.nulls_first) {
             (false, false) => "",
@@ -175,9 +202,9 @@ fn sorted(keys: &[SortKey], input: Node, names: &Names<'_>, text: &dyn Fn(&Expr)
         let under = under.map_or_else(String::new, |name| format!(" COLLATE {name}"));
         format!("{}{under}{path}", text(key.value()))
     };
-    let mut node = Node::new("Sort");
+    let mut node = Node::new(if presorted > 0 { "Incremental Sort" } else { "Sort" });
     node.details.push(("Sort Key".into(), Detail::List(keys.iter().map(key).collect())));
-    let total = input.estimate.total + input.estimate.rows * OPERATOR_COST;
-    node.estimate = Estimate { startup: input.estimate.total, total, ..input.estimate };
-    node.over(input)
+    let presorted = keys.iter().take(presorted).map(|key| text(key.value()));
+    node.details.push(("Presorted Key".into(), Detail::List(presorted.collect())));
+    node
 }

@@ -2,14 +2,13 @@
 
 use crate::catalog::schema_name;
 use crate::exec::access::ExecContext;
-use crate::exec::batch as batch_exec;
 use crate::expr::{CallContext, Compiled, EvalContext};
 use crate::ir::{Expr, FromIndex, Query};
 use crate::plan::explain::scan::width_of;
-use crate::plan::explain::{Estimate, ExplainPlan, Node, Options, ROW_COST, Relation};
+use crate::plan::explain::{Estimate, ExplainPlan, Node, ROW_COST, Relation};
 use crate::plan::{
-    BatchPlan, InsertRows, ModifyAction, ModifyPlan, Reached, SelectPlan, Shown, TableRead, TargetRows,
-    conjuncts_of, reach_as, scan, table_size,
+    AccessPath, InsertRows, ModifyAction, ModifyPlan, QueryPlan, Reached, SelectPlan, Shown, TableRead,
+    TargetRows, conjuncts_of, reach_as, scan, table_size, with_values,
 };
 use crate::types::Datum;
 use crate::{Result, SqlError};
@@ -67,11 +66,15 @@ pub(super) fn table(
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
     let filter = query.and_then(|query| query.filter.as_ref());
-    let predicates: Vec<Expr> = filter.map(conjuncts_of).into_iter().flatten().cloned().collect();
+    let mut predicates: Vec<Expr> = filter.map(conjuncts_of).into_iter().flatten().cloned().collect();
     let catalog = &explain.plan.catalog;
     let eval = EvalContext { call: CallContext::new(cx.info, catalog), params };
     let view = cx.txn.view(cx.node);
-    let read = read.by(read.cheapest(&cx.node.statistics, &view, &eval)?);
+    let path = read.cheapest(&cx.node.statistics, &view, &eval)?;
+    let read = read.by(&path);
+    if let AccessPath::Custom(_) = path {
+        predicates = with_values(filter, &eval)?;
+    }
     let Reached { bounds, rest, .. } = reach_as(read, FromIndex(0), &predicates)?;
     let size = table_size(&cx.node.statistics, &view, catalog, read, &predicates, &eval)?;
     let alias = query.and_then(|query| query.ranges.first()).map_or(&read.codec.table.name, |r| &r.alias);
@@ -96,7 +99,7 @@ pub(super) async fn modify(
         None => explain.query.as_ref(),
     };
     let (title, child) = match &modify.action {
-        ModifyAction::Insert { rows: InsertRows::Batch(rows), .. } => {
+        ModifyAction::Insert { rows: InsertRows::Query(rows), .. } => {
             ("Insert", planned(explain, rows, &params, cx).await?)
         }
         ModifyAction::Insert { rows, .. } => ("Insert", source(rows)),
@@ -194,10 +197,9 @@ fn source(rows: &InsertRows) -> Node {
 /// The steps of a query that is a part of the statement; it does not run here.
 pub(super) async fn planned(
     explain: &ExplainPlan,
-    query: &BatchPlan,
+    query: &QueryPlan,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    let options = Options { analyze: false, ..explain.options };
-    Ok(batch_exec::explain(&explain.plan, query, params, &options, cx).await?.root)
+    Ok(super::query::query(explain, query, false, params, cx).await?.root)
 }

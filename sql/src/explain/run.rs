@@ -1,12 +1,11 @@
 //! Executes EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
 
-use super::{creation, document, nested, output, partition_tree, row as point, text};
+use super::{creation, document, output, partition_tree, query, row as point, text};
 use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
-use crate::exec::batch as batch_exec;
 use crate::expr::{CallContext, EvalContext};
 use crate::pgcatalog::query_expression;
 use crate::plan::explain::{Actual, ExplainPlan, Node, Options};
-use crate::plan::{PartsPlan, Plan, PlanKind, begins_in_batch, may_be_short};
+use crate::plan::{PartsPlan, Plan, PlanKind, begins_in_batch};
 use crate::syntax::ExplainFormat;
 use crate::types::Datum;
 use crate::{Result, SqlError};
@@ -60,26 +59,28 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     let begun = Instant::now();
     let mut planning = explain.planning;
     let mut execution = None;
-    let batch_exec = if is_of_batches(&explain.plan, params, cx)? { explain.plan.batch() } else { None };
-    let mut root = match batch_exec {
-        Some(query) if explain.creation.is_some() => point::planned(explain, query, params, cx).await?,
+    let of_query = if runs_as_query(&explain.plan, params, cx)? { explain.plan.query() } else { None };
+    let mut root = match of_query {
         Some(query) => {
-            let explained = batch_exec::explain(&explain.plan, query, params, options, cx).await?;
-            planning += explained.planning;
+            let analyze = options.analyze && explain.creation.is_none();
+            let explained = query::query(explain, query, analyze, params, cx).await?;
             execution = explained.execution;
+            if execution.is_some() || !options.analyze {
+                planning += explained.planning;
+            }
             explained.root
         }
         None => steps(explain, &explain.plan.kind, params, cx).await?,
     };
     if options.verbose
-        && let Some(query) = explain.query.as_ref().or(batch_exec.map(|plan| &plan.query))
+        && let Some(query) = explain.query.as_ref().or(of_query.map(|plan| &plan.query))
     {
         output::add(&mut root, query, &|value| {
             query_expression(&explain.plan.catalog, cx.info, query, value)
         });
     }
     // What is analyzed runs here.
-    if !options.analyze && is_for_follower(&explain.plan, cx)? {
+    if !options.analyze && is_for_follower(&explain.plan, params, cx)? {
         root = root.detail("Read From", "follower");
     }
     if options.analyze && execution.is_none() {
@@ -100,18 +101,14 @@ async fn lines(explain: &ExplainPlan, params: &[Datum], cx: &mut ExecContext<'_>
     Ok(lines.into_iter().map(Datum::text).collect())
 }
 
-/// Whether the batch executor runs a plan from its beginning.
-fn is_of_batches(plan: &Plan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<bool> {
-    if plan.batch().is_none() {
-        return Ok(false);
-    }
+/// Whether a plan runs through its `QueryPlan`.
+fn runs_as_query(plan: &Plan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<bool> {
     let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
-    let (view, store) = (cx.txn.view(cx.node), &cx.node.statistics);
-    Ok(match &plan.kind {
-        PlanKind::Batch(_) => true,
-        PlanKind::Nested(nested) if !may_be_short(nested, &plan.catalog, &view, store)? => true,
-        _ => begins_in_batch(plan, store, &view, &eval, None)?,
-    })
+    match (&plan.kind, plan.query()) {
+        (_, None) => Ok(false),
+        (PlanKind::Query(_), _) => Ok(true),
+        _ => begins_in_batch(plan, &cx.node.statistics, &cx.txn.view(cx.node), &eval, None),
+    }
 }
 
 /// The output for a statement without a plan: `line` in the text format, else its name.
@@ -132,9 +129,8 @@ async fn steps(
     match kind {
         PlanKind::Select(select) => point::select(explain, select, params, cx),
         PlanKind::PartitionTree(select) => partition_tree::select(explain, select, params, cx),
-        PlanKind::Nested(plan) => nested::nested(explain, plan, params, cx),
         PlanKind::Modify(modify) => point::modify(explain, modify, params, cx).await,
-        PlanKind::Batch(query) => point::planned(explain, query, params, cx).await,
+        PlanKind::Query(query) => point::planned(explain, query, params, cx).await,
         PlanKind::Parts(plan) => Box::pin(parts(explain, plan, params, cx)).await,
         PlanKind::Call(_) => Ok(Node::new("Result")),
         PlanKind::Denied(error) => Err(error.clone()),

@@ -23,7 +23,9 @@ impl Session {
         Box::pin(async move {
             let info = self.info()?;
             // A follower binds the text at a different time, and caches the plan.
-            if !is_for_follower(plan, &mut self.context(&info)?)? || has_relative_time(&statement.text) {
+            if !is_for_follower(plan, params, &mut self.context(&info)?)?
+                || has_relative_time(&statement.text)
+            {
                 return Ok(None);
             }
             let modes = self.txn.modes;

@@ -6,6 +6,11 @@ use super::{
 use crate::types::TypeRef;
 
 impl Expr {
+    /// A column of the expression's own query.
+    pub fn column(range: FromIndex, column: i16, ty: TypeRef) -> Expr {
+        Expr::new(ExprKind::Column(ColumnRef { levels_up: 0, range, column }), ty)
+    }
+
     /// `CASE WHEN guard THEN self END`.
     pub fn only_if(self, guard: &Expr) -> Expr {
         let ty = self.ty;
@@ -20,7 +25,58 @@ impl Target {
     }
 }
 
+impl FromEntry {
+    /// A query as an item of FROM, with its visible columns.
+    pub fn of_query(query: Query, lateral: bool) -> FromEntry {
+        let visible = query.targets.iter().filter(|target| !target.junk);
+        let column = |(target, number): (&Target, i16)| FromColumn {
+            name: target.name.clone(),
+            ty: target.expr.ty,
+            number,
+        };
+        let columns = visible.zip(1..).map(column).collect();
+        FromEntry {
+            kind: FromKind::Subquery { query: Box::new(query), lateral },
+            alias: String::new(),
+            columns,
+        }
+    }
+
+    /// Stands in for an item that has moved to another query, so that the others keep their numbers.
+    pub fn vacant() -> FromEntry {
+        FromEntry { kind: FromKind::Values(vec![]), alias: String::new(), columns: vec![] }
+    }
+}
+
+impl FromItem {
+    /// Appends the tables, subqueries and the like that it joins.
+    pub fn add_ranges(&self, out: &mut Vec<FromIndex>) {
+        match self {
+            FromItem::Range(range) => out.push(*range),
+            FromItem::Join { left, right, .. } => {
+                left.add_ranges(out);
+                right.add_ranges(out);
+            }
+        }
+    }
+}
+
 impl Query {
+    /// `SELECT * FROM entry`.
+    pub fn all_of(entry: FromEntry) -> Query {
+        let range = FromIndex(0);
+        let targets = entry.columns.iter().map(|c| Target::of(Expr::column(range, c.number, c.ty))).collect();
+        Query { ranges: vec![entry], from: vec![FromItem::Range(range)], targets, ..Query::default() }
+    }
+
+    /// Adds an item to FROM.
+    pub fn join(&mut self, entry: FromEntry) -> FromIndex {
+        let range = FromIndex(self.ranges.len() as u32);
+        self.ranges.push(entry);
+        self.from.push(FromItem::Range(range));
+        range
+    }
+
     /// A system column of a table in FROM. Under row security its subquery gets it as one more output.
     pub fn system_column(&mut self, range: FromIndex, mut column: i16, ty: TypeRef) -> Expr {
         let entry = &mut self.ranges[range.0 as usize];
@@ -35,23 +91,6 @@ impl Query {
 
     /// This query as the only item of FROM under `ctes`: what it reads one level up is theirs.
     pub fn under(self, ctes: Vec<Cte>) -> Query {
-        let range = FromIndex(0);
-        let visible = self.targets.iter().filter(|t| !t.junk).enumerate();
-        let columns: Vec<FromColumn> = visible
-            .map(|(i, t)| FromColumn { name: t.name.clone(), ty: t.expr.ty, number: i as i16 + 1 })
-            .collect();
-        let target = |c: &FromColumn| {
-            let column = ColumnRef { levels_up: 0, range, column: c.number };
-            Target::of(Expr::new(ExprKind::Column(column), c.ty))
-        };
-        let targets = columns.iter().map(target).collect();
-        let kind = FromKind::Subquery { query: Box::new(self), lateral: false };
-        Query {
-            ctes,
-            ranges: vec![FromEntry { kind, alias: String::new(), columns }],
-            from: vec![FromItem::Range(range)],
-            targets,
-            ..Query::default()
-        }
+        Query { ctes, ..Query::all_of(FromEntry::of_query(self, false)) }
     }
 }

@@ -1,7 +1,7 @@
-//! The batch executor: every query that the row executor does not take, run by DataFusion.
+//! The batch executor: queries over many rows, and all that the row executor cannot do, run by DataFusion.
 //!
 //! The path of a query:
-//! 1. `plan::BatchPlan` keeps the typed tree; `run` plans it when it starts, with its parameters'
+//! 1. `run` plans the typed tree when it starts, with its parameters'
 //!    values as constants.
 //! 2. `lower` makes a plan of DataFusion from the tree: columns named by id, casts explicit.
 //!    `vector` (column by column), `scalar` (row by row), `guarded`, `key`, `aggregate` are our functions in that plan.
@@ -60,7 +60,7 @@ mod virtual_table;
 mod window;
 mod wrap;
 
-pub(crate) use env::GivenRows;
-pub use explain::explain;
+pub use env::GivenRows;
+pub use explain::{Explained, explain};
 pub use physical::with_planner;
 pub use run::{BatchState, run};

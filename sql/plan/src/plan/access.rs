@@ -1,10 +1,12 @@
 //! Access paths to the rows of one table, with the values that name them.
 
 use super::TermSearch;
+use super::operand::Bound;
+use crate::Result;
 use crate::expr::{Compiled, EvalContext};
+use crate::ir::{Expr, FromIndex, SortKey};
 use crate::table::{TableCodec, Through};
 use crate::types::Datum;
-use crate::{Oid, Result};
 use std::sync::Arc;
 use storage::engine::Direction;
 use storage::key::ColumnOrder;
@@ -27,6 +29,18 @@ pub struct TableRead {
     pub(super) limited: bool,
     /// Other access paths to the same rows: see `cost`.
     pub(super) rivals: Vec<TableRead>,
+    /// An access path that a further predicate narrows was left out, because it lacks the requested order.
+    pub(super) forgoes_index: bool,
+    /// What it was chosen for, if the values of parameters may allow other access paths.
+    pub(super) request: Option<Box<Request>>,
+}
+
+/// The rows that are wanted of a table.
+#[derive(Debug)]
+pub(super) struct Request {
+    pub(super) range: FromIndex,
+    pub(super) filter: Expr,
+    pub(super) order_by: Vec<SortKey>,
 }
 
 /// Expressions see no row: constants, parameters, functions of them.
@@ -44,6 +58,8 @@ pub enum Access {
     Index { index: usize, range: RangeBound },
     /// The candidates of an inverted index: the filter is evaluated on each.
     Terms(TermSearch),
+    /// The rows of several access paths, each once and in key order: the filter is evaluated on each.
+    Union(Vec<Access>),
 }
 
 /// A list of values for the first columns of a key.
@@ -89,15 +105,6 @@ pub enum Inclusive {
     No,
 }
 
-/// A value to compare a key column with, of a type that the key column's can represent.
-#[derive(Debug)]
-pub struct Bound {
-    pub value: Compiled,
-    /// Type of the key column.
-    pub ty: Oid,
-    pub order: ColumnOrder,
-}
-
 impl Access {
     /// Whether every row of the table is read.
     pub fn is_whole(&self) -> bool {
@@ -108,7 +115,7 @@ impl Access {
                     && range.upper.is_none()
                     && range.present.is_none()
             }
-            Access::Key(_) | Access::List(_) | Access::Current(_) | Access::Terms(_) => false,
+            _ => false,
         }
     }
 
@@ -127,7 +134,7 @@ impl Access {
             Access::Index { index, .. } => Some(*index),
             Access::List(list) => list.index,
             Access::Terms(search) => Some(search.index),
-            Access::Key(_) | Access::Current(_) | Access::Rows(_) => None,
+            Access::Key(_) | Access::Current(_) | Access::Rows(_) | Access::Union(_) => None,
         }
     }
 }
@@ -142,7 +149,21 @@ impl TableRead {
     pub(crate) fn position_at(&mut self, cursor: &str) {
         self.filter = self.recheck.take().or(self.filter.take());
         self.access = Access::Current(cursor.to_owned());
-        self.rivals.clear();
+        (self.rivals, self.request) = (vec![], None);
+    }
+
+    /// Whether it finds one row at most.
+    pub fn is_single(&self) -> bool {
+        match &self.access {
+            Access::Key(_) | Access::Current(_) => true,
+            Access::Index { index, range } => {
+                let index = &self.codec.indexes[*index];
+                let is_whole =
+                    range.equal.len() == index.parts.len() && !range.equal.iter().any(Bound::is_null);
+                index.unique && !index.is_shared() && is_whole
+            }
+            _ => false,
+        }
     }
 
     /// The whole predicate on a row that changed since it was found: an index access guaranteed some conjuncts of the old row

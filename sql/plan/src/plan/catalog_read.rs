@@ -110,11 +110,6 @@ pub(super) fn expected(relation: Oid, range: FromIndex, predicates: &[&Expr]) ->
 const FEW: f64 = 8.0;
 const OTHER: f64 = 0.5;
 
-/// Whether a predicate names rows by the value of a column.
-pub(super) fn is_key(predicate: &Expr, range: FromIndex) -> bool {
-    equality(predicate, range).is_some()
-}
-
 /// `column = value`, `value = column` and `column = ANY (array)`, with values that need no row.
 fn equality(e: &Expr, range: FromIndex) -> Option<(usize, &Expr, bool)> {
     let is_equality = |operator| Registry::get().operator(operator).is_some_and(|row| row.name == "=");

@@ -1,44 +1,55 @@
-//! Which executor runs a query. Both decisions are here: `plan_query` goes by its shape when it is planned, `begins_in_batch`
-//! and `may_be_short` by the sizes of its tables and the values of its parameters each time that it starts.
+//! The kind of plan for a SELECT. One that reads a single table in the order of its result streams its rows from a cursor
+//! (`select`), unless `begins_in_batch` finds a scan of columns cheaper. Any other is a `QueryPlan`.
 
-use super::cost::{LARGE_TABLE, ReaderKind};
-use super::nested::plan_nested;
+use super::cost::{AccessPath, BATCH_START, LARGE_TABLE, ReaderKind};
 use super::prepare::PlanContext;
 use super::pull_up::pull_up;
 use super::select::plan_select;
 use super::size::{Contents, rows_of};
 use super::table_read::has_volatile;
-use super::{Access, NestedSource, PartitionTreeSelect, Plan, PlanKind, SelectPlan, TableRead, conjuncts_of};
+use super::{Access, PartitionTreeSelect, Plan, PlanKind, QueryPlan, SelectPlan, TableRead, conjuncts_of};
 use crate::catalog::CatalogSnapshot;
-use crate::expr::{Compiled, EvalContext};
+use crate::expr::{CallContext, Compiled, EvalContext};
+use crate::info::SessionInfo;
 use crate::ir::{Expr, Query};
-use crate::plan::{BatchPlan, NestedPlan, NestedQuery};
 use crate::statistics::StatisticsStore;
 use crate::table::TableCodec;
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError};
+use crate::{Result, SqlError};
 use txn::ReadView;
 
-pub(super) fn executor(cx: &PlanContext) -> &str {
-    match cx.info.settings.get("phantom.executor").map_or("auto", String::as_str) {
+pub(super) fn executor(info: &SessionInfo) -> &str {
+    match info.settings.get("phantom.executor").map_or("auto", String::as_str) {
         "point" => "row",
         "relational" => "batch",
         name => name,
     }
 }
 
-/// The path of a query: the row executor where it can, unless `phantom.executor` names one.
-pub(super) fn plan_query(cx: &PlanContext, mut query: Query) -> Result<PlanKind> {
+/// Who reads a query's rows.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reader {
+    Client,
+    /// It can go back only in rows that come in the order of an index.
+    Cursor,
+}
+
+pub(super) fn plan_query(cx: &PlanContext, mut query: Query, reader: Reader) -> Result<PlanKind> {
     pull_up(&mut query, &cx.catalog)?;
-    let executor = executor(cx);
-    let batch = |query| PlanKind::Batch(Box::new(BatchPlan::new(query)));
+    let executor = executor(&cx.info);
     if executor == "batch" {
-        return Ok(batch(query));
+        return Ok(PlanKind::Query(Box::new(QueryPlan::new(query))));
     }
     let otherwise = |plan: &SelectPlan, query: Query| {
-        (executor == "auto" && may_gain(plan, &query)).then(|| Box::new(BatchPlan::new(query)))
+        (executor == "auto" && may_gain(plan, &query)).then(|| Box::new(QueryPlan::new(query)))
     };
-    if let Some(mut plan) = plan_select(&query, &cx.catalog)? {
+    // Whether another index and a sort cost less is for the estimates to say.
+    let is_settled = |plan: &SelectPlan| {
+        reader == Reader::Cursor
+            || plan.is_volatile
+            || !plan.read.as_ref().is_some_and(|read| read.forgoes_index)
+    };
+    if let Some(mut plan) = plan_select(&query, &cx.catalog)?.filter(is_settled) {
         plan.otherwise = otherwise(&plan, query);
         return Ok(PlanKind::Select(plan));
     }
@@ -46,11 +57,12 @@ pub(super) fn plan_query(cx: &PlanContext, mut query: Query) -> Result<PlanKind>
         plan.model.otherwise = otherwise(&plan.model, query);
         return Ok(PlanKind::PartitionTree(Box::new(plan)));
     }
-    match plan_nested(&query, &cx.catalog)? {
-        Some(plan) => Ok(PlanKind::Nested(Box::new(plan))),
-        None if executor == "row" => Err(SqlError::not_built("this query with phantom.executor = row")),
-        None => Ok(batch(query)),
+    let eval = EvalContext { call: CallContext::new(&cx.info, &cx.catalog), params: &[] };
+    let plan = QueryPlan::shaped(query, &eval)?;
+    if executor == "row" && plan.shape().is_none() {
+        return Err(SqlError::not_built("this query with phantom.executor = row"));
     }
+    Ok(PlanKind::Query(Box::new(plan)))
 }
 
 /// Whether a read of one table may throw away many rows, and nobody can tell in which order and how far it has read them.
@@ -67,13 +79,11 @@ fn may_gain(select: &SelectPlan, query: &Query) -> bool {
         && !counts.any(has_volatile)
 }
 
-/// What the batch executor has to gain, in the unit of `cost`: its planning, and the uncertainty of an estimate.
-const BATCH_START: f64 = 4.0 * MAX_ROWS as f64;
 /// The cost of returning a row from the batch executor, and of sorting it there.
 const HAND_OVER: f64 = 1.0;
 const SORT: f64 = 1.0;
 
-/// Whether a query that the row executor could run is known to be cheaper in batches. `max_rows`: what the client fetches at once.
+/// Whether a query over one table is known to be cheaper in batches. `max_rows`: what the client fetches at once.
 pub fn begins_in_batch(
     plan: &Plan,
     store: &StatisticsStore,
@@ -81,8 +91,7 @@ pub fn begins_in_batch(
     eval: &EvalContext<'_>,
     max_rows: Option<u64>,
 ) -> Result<bool> {
-    match (&plan.kind, plan.batch()) {
-        (PlanKind::Nested(nested), _) => begins_with_many(&nested.query, store, view, eval),
+    match (&plan.kind, plan.query()) {
         _ if ReaderKind::of_batches(view) != ReaderKind::Batch => Ok(false),
         (PlanKind::Select(select @ SelectPlan { read: Some(read), .. }), Some(batch)) => {
             let contents = match read.access.is_whole() {
@@ -92,6 +101,8 @@ pub fn begins_in_batch(
             let Some(contents) = contents.filter(|contents| contents.rows >= LARGE_TABLE) else {
                 return Ok(false);
             };
+            let path = read.cheapest(store, view, eval)?;
+            let read = if matches!(path, AccessPath::Custom(_)) { read.by(&path) } else { read };
             Ok(gains(read, &batch.query, &contents, wanted_rows(select, eval, max_rows)))
         }
         (PlanKind::PartitionTree(partition_tree), Some(_))
@@ -165,89 +176,4 @@ fn scans_large_child_tables(
         large += if rows >= LARGE_TABLE { rows } else { 0.0 };
     }
     Ok(large > all / 2.0)
-}
-
-/// Whether the statistics say that the first table of a nested loop has far more rows for it than it takes.
-fn begins_with_many(
-    query: &NestedQuery,
-    store: &StatisticsStore,
-    view: &ReadView,
-    eval: &EvalContext<'_>,
-) -> Result<bool> {
-    let Some(read) = query.tables.first().and_then(|table| table.source.stored()) else { return Ok(false) };
-    if matches!(read.access, Access::Key(_)) || (query.limit.is_some() && query.is_plain()) {
-        return Ok(false);
-    }
-    let Some(contents) = Contents::analyzed(store, view, &read.codec, eval)? else { return Ok(false) };
-    let is_many = |read: &TableRead| {
-        let named = contents.named(&read.access);
-        named.is_known && named.rows >= BATCH_START
-    };
-    Ok(is_many(read) && read.rivals.iter().all(is_many))
-}
-
-/// Stored rows that a query reads in the row executor. They take about as long as planning for the batch executor.
-pub const MAX_ROWS: usize = 2048;
-
-/// Tables that are read from their beginning to their end, and look too large for that.
-pub fn large_reads(
-    nested: &NestedPlan,
-    catalog: &CatalogSnapshot,
-    view: &ReadView,
-    store: &StatisticsStore,
-) -> Result<Vec<Oid>> {
-    let mut found = vec![];
-    let mut visit = |query: &NestedQuery| -> Result<()> {
-        let stops = query.limit.is_some() && query.is_plain();
-        for read in query.tables.iter().filter_map(|table| table.source.stored()) {
-            if read.access.is_whole() && !stops && rows_of(store, view, &read.codec)? > MAX_ROWS as f64 {
-                found.push(read.codec.table.oid);
-            }
-        }
-        for table in &query.tables {
-            let NestedSource::PartitionTree(partition_tree) = &table.source else { continue };
-            let (table, stops) =
-                (partition_tree.model.codec.table.oid, stops || (query.limit.is_some() && query.is_led));
-            let is_whole = partition_tree.model.access.is_whole() && !partition_tree.pruning.narrows();
-            if is_whole && !stops && is_large_partition_tree(table, catalog, view, store)? {
-                found.push(table);
-            }
-        }
-        Ok(())
-    };
-    let mut visited = Ok(());
-    nested.query.for_each_query(&mut |query| {
-        if visited.is_ok() {
-            visited = visit(query);
-        }
-    });
-    visited.map(|()| found)
-}
-
-fn is_large_partition_tree(
-    table: Oid,
-    catalog: &CatalogSnapshot,
-    view: &ReadView,
-    store: &StatisticsStore,
-) -> Result<bool> {
-    let mut rows = 0.0;
-    for child_table in
-        catalog.partition_tree(table).into_iter().filter(|child_table| child_table.partitioned.is_none())
-    {
-        rows += rows_of(store, view, &*TableCodec::of(catalog, child_table.oid)?)?;
-        if rows > MAX_ROWS as f64 {
-            return Ok(true);
-        }
-    }
-    Ok(false)
-}
-
-/// Whether the rows are few, as far as is known: no large table is read whole.
-pub fn may_be_short(
-    nested: &NestedPlan,
-    catalog: &CatalogSnapshot,
-    view: &ReadView,
-    store: &StatisticsStore,
-) -> Result<bool> {
-    Ok(large_reads(nested, catalog, view, store)?.into_iter().all(|table| store.tries.is_small(table)))
 }

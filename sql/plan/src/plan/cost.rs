@@ -5,21 +5,31 @@
 //! decodes.
 
 use super::access::{Access, TableRead};
+use super::custom::fold;
 use super::size::{Contents, Named};
+use super::table_read::choose;
 use crate::Result;
 use crate::expr::EvalContext;
+use crate::ir::rewrite;
 use crate::statistics::StatisticsStore;
 use txn::ReadView;
 
 /// A row that is looked up by its key, which a list or an index has named.
-const FETCH: f64 = 10.0;
+pub const FETCH: f64 = 10.0;
+/// Beginning to read a span of rows or of an index.
+pub const SEEK: f64 = 25.0;
+/// A row that the row executor joins, groups or sorts, and the same in the batch executor.
+pub const ROW: f64 = 3.0;
+pub(super) const BATCH_ROW: f64 = 0.3;
+/// Planning for the batch executor, and starting it.
+pub(super) const BATCH_START: f64 = 8192.0;
 /// A row of a scan of columns, and what opening them costs.
 const IN_COLUMNS: f64 = 0.05;
 const OPEN_COLUMNS: f64 = 1000.0;
 /// Rows from which a table may be read by columns.
 pub(super) const LARGE_TABLE: f64 = 50_000.0;
 /// What an alternative has to save: less is within the error of the estimates.
-const WORTH: f64 = 500.0;
+pub(super) const WORTH: f64 = 500.0;
 /// Added for a whole table, which may have grown since its statistics.
 const GROWN: f64 = 2000.0;
 /// Rows that an index is given in the batch executor while nothing is known of them.
@@ -41,8 +51,16 @@ impl ReaderKind {
     }
 }
 
-/// The place of an alternative; `None`: the planned access.
-pub type AccessPath = Option<usize>;
+/// The access path of one execution.
+#[derive(Debug, Default)]
+pub enum AccessPath {
+    #[default]
+    Planned,
+    /// The place of an alternative.
+    Rival(usize),
+    /// One that only the values of this execution allow.
+    Custom(Box<TableRead>),
+}
 
 impl Contents<'_> {
     /// Of reading so many rows in the order of their keys.
@@ -58,18 +76,39 @@ impl Contents<'_> {
         let cost = match access {
             _ if reader == ReaderKind::FirstRows => named.rows * FETCH,
             Access::Rows(_) => self.cost_of_scan(named.rows, reader),
+            Access::Union(arms) => named.rows * FETCH + arms.len() as f64 * SEEK,
             Access::List(list) if list.index.is_none() && !list.whole => named.rows,
             _ => named.rows * FETCH,
         };
         (cost, named)
     }
 
+    /// Of one read in a nested loop. A small table is not scanned for less than a lookup: it may have grown.
+    pub(super) fn cost_of_lookup(&self, access: &Access) -> f64 {
+        let start = match access {
+            Access::Key(_) => 0.0,
+            _ if access.is_whole() => WORTH,
+            _ => SEEK,
+        };
+        start + self.cost(access, ReaderKind::Row).0
+    }
+
+    /// Of a read of so many columns in the batch executor, by an access path or in a scan. `None`: it needs whole rows.
+    pub(super) fn cost_in_batches(&self, access: &Access, columns: Option<usize>, reader: ReaderKind) -> f64 {
+        let scan = match columns {
+            Some(columns) => self.rows.min(self.cost_of_scan(self.rows, reader) * (columns + 1) as f64),
+            None => self.rows * ROW,
+        };
+        if access.is_whole() { scan } else { scan.min(self.cost(access, ReaderKind::Row).0) }
+    }
+
+    /// The place of the alternative to take instead of the planned access path.
     pub(super) fn cheapest<'a>(
         &self,
         planned: &Access,
         rivals: impl Iterator<Item = &'a Access>,
         reader: ReaderKind,
-    ) -> AccessPath {
+    ) -> Option<usize> {
         let (cost, named) = self.cost(planned, reader);
         let (mut min, mut path) = (cost - WORTH, None);
         if min <= 0.0 {
@@ -98,16 +137,48 @@ impl TableRead {
         view: &ReadView,
         eval: &EvalContext<'_>,
     ) -> Result<AccessPath> {
-        if self.rivals.is_empty() {
-            return Ok(None);
+        if self.rivals.is_empty() && self.request.is_none() {
+            return Ok(AccessPath::Planned);
         }
-        let Some(contents) = Contents::analyzed(store, view, &self.codec, eval)? else { return Ok(None) };
+        let contents = match self.request {
+            Some(_) => Some(Contents::of(store, view, &self.codec, eval)?),
+            None => Contents::analyzed(store, view, &self.codec, eval)?,
+        };
+        let Some(contents) = contents else { return Ok(AccessPath::Planned) };
+        let path = self.cheapest_rival(&contents).map_or(AccessPath::Planned, AccessPath::Rival);
+        let cost = |read: &TableRead| contents.cost(&read.access, ReaderKind::Row).0;
+        let known = cost(self.by(&path));
+        let custom = if known > WORTH { self.custom(&contents, eval)? } else { None };
+        let custom = custom.filter(|custom| (custom.ordered || !self.ordered) && cost(custom) < known / 2.0);
+        Ok(custom.map_or(path, |custom| AccessPath::Custom(Box::new(custom))))
+    }
+
+    pub(super) fn cheapest_rival(&self, contents: &Contents<'_>) -> Option<usize> {
         let reader = if self.limited { ReaderKind::FirstRows } else { ReaderKind::Row };
-        Ok(contents.cheapest(&self.access, self.rivals.iter().map(|rival| &rival.access), reader))
+        let rivals = self.rivals.iter().map(|rival| &rival.access);
+        contents.cheapest(&self.access, rivals, reader).filter(|_| contents.is_analyzed())
+    }
+
+    /// The cheapest access path with the values of the parameters in the filter.
+    fn custom(&self, contents: &Contents<'_>, eval: &EvalContext<'_>) -> Result<Option<TableRead>> {
+        let Some(request) = &self.request else { return Ok(None) };
+        let mut filter = request.filter.clone();
+        rewrite::expr(&mut filter, 0, &mut |e, _| fold(e, eval))?;
+        let wanted = self.wanted.clone();
+        let mut read =
+            choose(&self.codec, request.range, Some(&filter), &request.order_by, self.limited, wanted)?;
+        Ok(Some(match read.cheapest_rival(contents) {
+            Some(at) => read.rivals.swap_remove(at),
+            None => read,
+        }))
     }
 
     /// It gives the same rows, and in the requested order if this one does.
-    pub fn by(&self, path: AccessPath) -> &TableRead {
-        path.and_then(|at| self.rivals.get(at)).unwrap_or(self)
+    pub fn by<'r>(&'r self, path: &'r AccessPath) -> &'r TableRead {
+        match path {
+            AccessPath::Planned => self,
+            AccessPath::Rival(at) => &self.rivals[*at],
+            AccessPath::Custom(read) => read,
+        }
     }
 }

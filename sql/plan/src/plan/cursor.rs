@@ -1,7 +1,7 @@
 //! The plan of a declared cursor. Behind its columns each row has the storage keys of the rows that it was made of: WHERE
 //! CURRENT OF finds them by these.
 
-use super::choose::plan_query;
+use super::choose::{Reader, plan_query};
 use super::{CostClass, Plan, PlanContext, PlanKind, locks_of};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::Descriptor;
@@ -24,7 +24,7 @@ pub fn prepare_cursor(
     if tables.is_empty() {
         return Ok(None);
     }
-    let mut kind = plan_query(cx, query.clone())?;
+    let mut kind = plan_query(cx, query.clone(), Reader::Cursor)?;
     // A cursor may read its rows again, and must find them in the same order: it stays in the row executor.
     if let PlanKind::Select(select) = &mut kind {
         (select.shows_key, select.otherwise) = (true, None);
@@ -32,7 +32,7 @@ pub fn prepare_cursor(
         (partition_tree.model.shows_key, partition_tree.model.otherwise) = (true, None);
     } else {
         tables.iter().for_each(|(range, _)| add_key(&mut query, *range));
-        kind = plan_query(cx, query)?;
+        kind = plan_query(cx, query, Reader::Cursor)?;
     }
     let (catalog, role) = (cx.catalog.clone(), cx.info.role);
     let plan = Plan {

@@ -38,20 +38,19 @@ impl Plan {
             _ if self.shows_snapshot => None,
             PlanKind::Select(select) => of(select.read.iter().collect()),
             PlanKind::Modify(modify) if is_plain(modify) => of(modify.action.read().into_iter().collect()),
-            PlanKind::Nested(nested) => {
-                let (mut reads, mut is_known) = (SmallVec::new(), true);
-                nested.query.for_each_query(&mut |query| {
-                    for table in &query.tables {
-                        match &table.source {
+            PlanKind::Query(query) => {
+                let (shape, mut reads, mut is_known) = (query.shape()?, SmallVec::new(), true);
+                shape.for_each_query(&mut |query| {
+                    for step in &query.steps {
+                        match &step.planned().source {
                             NestedSource::Stored(read) => reads.push(read),
                             NestedSource::PartitionTree(_) | NestedSource::Catalog(_) => is_known = false,
-                            NestedSource::Functions { .. }
-                            | NestedSource::Values { .. }
-                            | NestedSource::Queries { .. } => {}
+                            _ => {}
                         }
+                        is_known &= step.lock.is_none();
                     }
                 });
-                is_known.then_some(Footprint { reads, given: Some(nested.query.given) })
+                is_known.then_some(Footprint { reads, given: Some(shape.given) })
             }
             _ => None,
         }

@@ -55,10 +55,9 @@ impl Planned {
         }
         let cx = PlanContext { catalog: self.plan.catalog.clone(), info: info.clone() };
         let keyed = match (&self.plan.kind, syntax::parse(text)?.pop()) {
-            (
-                PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Nested(_) | PlanKind::Batch(_),
-                Some(statement),
-            ) => plan::prepare_cursor(&cx, &statement, self.params.clone())?,
+            (PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Query(_), Some(statement)) => {
+                plan::prepare_cursor(&cx, &statement, self.params.clone())?
+            }
             _ => None,
         };
         Ok(self.keyed.get_or_init(|| keyed.unwrap_or_else(|| (self.plan.clone(), vec![]))).clone())

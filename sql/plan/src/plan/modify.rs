@@ -1,6 +1,6 @@
 //! INSERT, UPDATE and DELETE: the rows to change, and everything a changed row has to pass.
 //!
-//! `first`: subqueries that name the rows to change; `listed`: joins that do the same. `by_query`: what FROM, USING, WITH and
+//! `first`: subqueries that name the rows to change. `by_query`: what FROM, USING, WITH and
 //! subqueries require of the batch executor. `merge`: MERGE. `default`: the values of columns that no statement gives.
 //! `partition_tree`: partitions and inheritance children of the target. `foreign_key`: the keys that a changed row may break.
 //! `trigger`: when triggers run. `row_check`: what policies and views require of rows. `effects`: which expressions wait for
@@ -11,7 +11,6 @@ mod default;
 mod effects;
 mod first;
 mod foreign_key;
-mod listed;
 mod merge;
 mod partition_tree;
 mod row_check;
@@ -31,7 +30,7 @@ use crate::ir::{
     ColumnRef, ConflictAction, Expr, ExprKind, FromIndex, InsertSource, Modify, ModifyKind, OnConflict,
     OutputColumn, Overriding, Query, TABLE_OID, XMAX, rewrite,
 };
-use crate::plan::BatchPlan;
+use crate::plan::QueryPlan;
 use crate::table::{PartitionConstraint, TableCodec};
 use crate::types::TypeRef;
 use crate::words::TriggerTiming;
@@ -256,10 +255,10 @@ pub enum InsertRows {
     /// `ColumnSource::Input` takes from.
     Values {
         rows: Vec<Vec<ColumnSource>>,
-        computed: Option<Box<BatchPlan>>,
+        computed: Option<Box<QueryPlan>>,
     },
     Select(Box<SelectPlan>),
-    Batch(Box<BatchPlan>),
+    Query(Box<QueryPlan>),
 }
 
 /// Where the value of a column of a new row comes from.
@@ -308,8 +307,7 @@ pub fn plan_modify(
     around: Around<'_>,
 ) -> Result<(ModifyPlan, Option<Vec<OutputColumn>>)> {
     let catalog = &cx.catalog;
-    let listed = listed::as_list(modify)?;
-    if let Some((rewritten, first)) = take_first(listed.as_ref().unwrap_or(modify), catalog)? {
+    if let Some((rewritten, first)) = take_first(modify, catalog)? {
         let (plan, columns) = plan_modify(cx, &rewritten, around)?;
         if plan.action.read().is_some() {
             return Ok((ModifyPlan { first: Some(first), ..plan }, columns));
@@ -582,7 +580,7 @@ impl RowCompiler<'_> {
                 let (catalog, own) = (&self.cx.catalog, &self.modify.query.ctes);
                 let split = match Effect::of_query(query, catalog) >= Effect::Session {
                     true => stages::split(query, catalog, &|query| {
-                        BatchPlan::new(self.around.source(own, &query))
+                        QueryPlan::new(self.around.source(own, &query))
                     })?,
                     false => None,
                 };
@@ -590,7 +588,7 @@ impl RowCompiler<'_> {
                 stages.extend(split.into_iter().flat_map(|(_, stages)| stages));
                 match plan_select(&query, &self.cx.catalog)? {
                     Some(plan) => InsertRows::Select(Box::new(plan)),
-                    None => InsertRows::Batch(Box::new(BatchPlan::new(query))),
+                    None => InsertRows::Query(Box::new(QueryPlan::new(query))),
                 }
             }
         };

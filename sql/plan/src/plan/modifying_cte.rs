@@ -5,7 +5,7 @@
 //! statement itself, as in PostgreSQL: `WITH d AS (DELETE …) INSERT …` does not free a key for the INSERT.
 
 use super::PlanKind;
-use super::choose::plan_query;
+use super::choose::{Reader, plan_query};
 use super::modify::{Around, Effect, ModifyPlan, RowExprs, RowStage, given, over_cte, plan_modify};
 use super::prepare::PlanContext;
 use crate::Result;
@@ -13,7 +13,7 @@ use crate::ir::{
     Bound, ColumnRef, Cte, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind,
     Modify, OutputColumn, Query, Rewrite, Target,
 };
-use crate::plan::BatchPlan;
+use crate::plan::QueryPlan;
 use std::collections::BTreeSet;
 
 /// The parts in their order, the statement itself among them.
@@ -64,7 +64,7 @@ pub(super) fn plan_parts(
             query.ctes.clone_from(&handed);
             query.for_each_query(0, &mut |query, depth| read.extend(ctes_read(query, depth)));
             let columns = super::prepare::output_columns(&query.targets);
-            (plan_query(cx, std::mem::take(query))?, Some(columns))
+            (plan_query(cx, std::mem::take(query), Reader::Client)?, Some(columns))
         }
         Bound::Modify(modify) => {
             modify.query.ctes.clone_from(&handed);
@@ -126,7 +126,7 @@ impl PartOrder<'_> {
             }
             CteBody::Query(query) => {
                 query.for_each_query(1, &mut note);
-                PlanKind::Batch(Box::new(BatchPlan::new(all_of(before, cte.clone()))))
+                PlanKind::Query(Box::new(QueryPlan::new(all_of(before, cte.clone()))))
             }
         };
         if !self.is_part[index as usize] {

@@ -1,44 +1,61 @@
-//! Queries over a few rows, whatever they are made of: joins by key and index, system catalogs, functions, groups, sorted rows,
-//! and queries inside queries.
+//! Plans of the row executor for queries of any shape: joins, system catalogs, functions, groups, sorted rows, row locks, and
+//! queries inside queries. See `docs/decisions/020-one-cost-model.md`.
 //!
-//! The items of FROM are read one inside the other (a nested loop). The columns of a row that was read are constants for what
-//! comes after it: they follow the statement's parameters, item after item. So each table is read by the key or index that its
-//! predicates name, as the row executor reads it, and a subquery finds the row around it among its parameters. `order` finds
-//! the order of the items, `source` how each is read, `subplans` plans subqueries, `number` window functions, `sets` functions
-//! that return sets, `extremes` `min` and `max`, `union` UNION ALL, `lift` subqueries in FROM.
+//! The items of FROM are read one inside the other. Each column that is read has a place in one row, behind the statement's
+//! parameters, and is a parameter for all expressions. So a table is read by the key or index that its predicates name, and a
+//! subquery finds the row around it among its parameters.
 //!
-//! It is not known in advance how many rows that will be. When they are too many, the statement restarts on the batch executor
-//! (`exec::row::nested`).
+//! 1. Rewrites: `cte` inlines WITH queries, `union` makes an item of a union, `sets` of functions that return sets, `extremes`
+//!    turns `min` and `max` into first rows.
+//! 2. `from` lists items and predicates, with `semi_join` and `lift` for subqueries in WHERE and `equality` for what follows.
+//! 3. `order` searches the join orders. `step` joins one item by lookups or a hash table, `path` finds its access paths, and
+//!    `planner` has the sizes. The result is in the types of `source`.
+//! 4. `subplans` plans the other subqueries, `number` window functions, and `estimate` adds up what the clauses cost.
 
+mod catalog_columns;
+mod cte;
+mod equality;
+mod estimate;
 mod extremes;
+mod from;
 mod lift;
 mod number;
 mod order;
+mod path;
+mod planner;
+mod semi_join;
 mod sets;
 mod source;
+mod step;
 mod subplans;
 mod union;
 
 pub use number::{Number, Numbering};
-pub(super) use order::{all_of, parameter};
-pub use source::NestedSource;
-pub use source::NestedTable;
+pub use planner::{Cost, Sizes};
+pub use source::{HashJoin, InnerQuery, JoinStep, NestedSource, NestedTable};
 pub use subplans::{NestedSubPlan, Question};
 
 use super::access::TableRead;
 use super::order::{CallOrder, is_sortable};
+use super::pull_up::pull_up;
 use crate::catalog::CatalogSnapshot;
-use crate::expr::{Compiled, compile};
-use crate::ir::{Distinct, Expr, ExprKind, FromKind, Query, Rewrite, SortKey, TableFunction, rewrite};
-use crate::plan::BatchPlan;
-use crate::{Oid, Result, functions};
+use crate::expr::{Compiled, EvalContext, compile};
+use crate::ir::{Distinct, Expr, ExprKind, FromKind, Query, Rewrite, SortKey, rewrite};
+use crate::table::TableCodec;
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError, SqlState, functions};
+use from::Join;
+use planner::{Demand, Planner};
+use std::sync::Arc;
 use subplans::SubPlanBuilder;
 
+/// The plan of a whole query.
 #[derive(Debug)]
 pub struct NestedPlan {
     pub query: NestedQuery,
-    /// For more rows than fit here.
-    pub otherwise: BatchPlan,
+    /// The rows that its tables were taken to have.
+    pub(super) tables: Vec<(Arc<TableCodec>, f64)>,
+    pub locks_rows: bool,
 }
 
 /// Expressions see no row: all that they need are parameters. A row grows from left to right: what is given, the columns of
@@ -47,21 +64,26 @@ pub struct NestedPlan {
 pub struct NestedQuery {
     /// Parameters that the statement uses; in a subquery the whole row around it.
     pub given: usize,
+    /// Those and the columns.
+    pub width: usize,
+    /// Predicates that read no item: without them there is no row.
+    pub gate: Option<Compiled>,
     /// In the order in which they are read.
-    pub tables: Vec<NestedTable>,
-    /// Predicates that cannot be evaluated on any single item.
-    pub filter: Option<Compiled>,
-    /// Subqueries that `late` reads, for rows that pass `filter`.
+    pub steps: Vec<JoinStep>,
+    /// Subqueries that `late` reads, for the joined rows.
     pub subplans: Vec<NestedSubPlan>,
     pub late: Option<Compiled>,
     /// Subqueries that everything below reads, for rows that pass `late`.
     pub inner: Vec<NestedSubPlan>,
+    /// Only the select list reads `inner`: it is evaluated for the rows that go out.
+    pub defers_inner: bool,
     pub groups: Option<GroupPlan>,
     pub numbers: Vec<Numbering>,
     /// Empty: rows come in the requested order.
     pub order: Vec<(Compiled, CallOrder)>,
-    /// The order is that of the partition tree that gives the rows: its first rows in that order give the first ones of all.
-    pub is_led: bool,
+    /// The joined rows come in the order of so many of these keys: rows that are equal in them are grouped and sorted by
+    /// themselves, and a limit ends the join.
+    pub presorted: usize,
     /// Of equal rows one is left.
     pub distinct: bool,
     /// DISTINCT ON: of rows that have the same values here the first is left.
@@ -69,6 +91,10 @@ pub struct NestedQuery {
     pub targets: Vec<(Compiled, Oid)>,
     pub limit: Option<Compiled>,
     pub offset: Option<Compiled>,
+    /// Estimates for one run, and what the batch executor would spend on the query.
+    pub rows: f64,
+    pub cost: Cost,
+    pub batch_cost: f64,
 }
 
 impl NestedQuery {
@@ -83,19 +109,25 @@ impl NestedQuery {
 
     /// Whether `found` holds for every read of a stored table, and everything that is read is stored.
     pub fn finds_its_rows(&self, found: &dyn Fn(&TableRead) -> bool) -> bool {
-        self.tables.iter().all(|table| table.source.model().is_some_and(found))
-            && self.subplans.iter().chain(&self.inner).all(|subplan| subplan.query.finds_its_rows(found))
+        self.steps.iter().all(|step| step.planned().source.model().is_some_and(found))
+            && self
+                .subplans
+                .iter()
+                .chain(&self.inner)
+                .all(|subplan| subplan.inner.query.finds_its_rows(found))
     }
 
     /// Calls `visit` for this query and all queries in it.
     pub fn for_each_query<'q>(&'q self, visit: &mut dyn FnMut(&'q NestedQuery)) {
         visit(self);
-        for table in &self.tables {
-            if let NestedSource::Queries { queries, .. } = &table.source {
-                queries.iter().for_each(|query| query.for_each_query(visit));
-            }
-        }
-        self.subplans.iter().chain(&self.inner).for_each(|subplan| subplan.query.for_each_query(visit));
+        let items = self.steps.iter().flat_map(|step| step.planned().source.queries());
+        let subplans = self.subplans.iter().chain(&self.inner).map(|subplan| &subplan.inner.query);
+        items.chain(subplans).for_each(|query| query.for_each_query(visit));
+    }
+
+    /// Whether its first rows cost less than all.
+    pub fn can_stop_early(&self) -> bool {
+        self.is_plain() || self.presorted > 0
     }
 }
 
@@ -121,10 +153,36 @@ pub struct GroupCall {
     pub order: Vec<(Compiled, CallOrder)>,
 }
 
-/// Plans a query; `None`: its shape needs the batch executor.
-pub(super) fn plan_nested(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<NestedPlan>> {
-    let planned = plan(query, catalog, highest_param(query)?)?;
-    Ok(planned.map(|planned| NestedPlan { query: planned, otherwise: BatchPlan::new(query.clone()) }))
+/// A query after the rewrites that depend on neither sizes nor values.
+#[derive(Debug)]
+pub(super) struct Rewritten {
+    pub(super) query: Query,
+    /// Parameters that it uses.
+    pub(super) params: usize,
+}
+
+/// `None`: its WITH queries need the batch executor.
+pub(super) fn rewritten(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Rewritten>> {
+    let (mut query, mut reads) = (query.clone(), vec![]);
+    if !cte::inline_ctes(&mut query, catalog)? {
+        return Ok(None);
+    }
+    pull_up(&mut query, catalog)?;
+    from::add_reads(&query, &mut reads);
+    Ok(Some(Rewritten { query, params: reads.last().map_or(0, |last| last + 1) }))
+}
+
+/// Plans a query; `None`: its shape needs the batch executor. The values of `eval` are not used.
+pub(super) fn plan_nested(
+    Rewritten { query, params }: &Rewritten,
+    eval: &EvalContext<'_>,
+    sizes: Option<Sizes<'_>>,
+) -> Result<Option<NestedPlan>> {
+    let eval = EvalContext { params: &[], ..*eval };
+    let planner = Planner::new(&eval, sizes, *params);
+    let locks_rows = query.properties(None).locks_rows;
+    let planned = plan(&planner, query, *params, Demand::ALL)?;
+    Ok(planned.map(|query| NestedPlan { query, tables: planner.tables.take(), locks_rows }))
 }
 
 /// Rows of DISTINCT ON come sorted by its keys, also by those that ORDER BY does not name.
@@ -138,19 +196,30 @@ fn sort_by_distinct_keys(query: &mut Query) {
 }
 
 /// Plans a query whose rows begin with `given` values.
-fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option<NestedQuery>> {
-    let mut query = union::wrapped(query);
-    sets::move_to_from(&mut query)?;
-    extremes::look_at_ends(&mut query, catalog)?;
-    if !fits(&query, catalog) {
+fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> Result<Option<NestedQuery>> {
+    let catalog = planner.catalog;
+    let mut rest = union::wrapped(query);
+    sets::move_to_from(&mut rest)?;
+    extremes::look_at_ends(&mut rest, catalog)?;
+    if !planner.spend(0) || !fits(&rest, catalog) {
         return Ok(None);
     }
-    sort_by_distinct_keys(&mut query);
-    let Some(ordered) = order::order(query, catalog, given)? else { return Ok(None) };
-    let order::Ordered { known, tables, mut rest, sorted } = ordered;
-    let mut subplan_builder = SubPlanBuilder::new(catalog, known);
-    let (filter, mut late) = rest.filter.take().map_or((None, None), subplans::split);
-    let Some(subplans) = subplan_builder.take(late.as_mut())? else { return Ok(None) };
+    sort_by_distinct_keys(&mut rest);
+    let Some(mut join) = Join::take(&mut rest, catalog, given, planner.params)? else { return Ok(None) };
+    let Some((steps, mut estimate)) = estimate::cheapest(planner, &join, &rest, demand)? else {
+        return Ok(None);
+    };
+    rest.ctes.clear();
+    let defers_inner = !rest.is_grouped()
+        && rest.windows.is_empty()
+        && !matches!(rest.distinct, Distinct::All)
+        && !rest.order_by.iter().any(|key| has_subquery(&key.expr));
+    let mut subplan_builder = SubPlanBuilder::new(planner, join.width);
+    subplan_builder.loops = demand.loops * estimate.joined_rows();
+    let Some(subplans) = subplan_builder.take(join.late.as_mut())? else { return Ok(None) };
+    if defers_inner {
+        subplan_builder.loops = demand.loops * estimate.given_rows();
+    }
     let outputs = rest.targets.iter_mut().map(|target| &mut target.expr);
     let keys = rest.order_by.iter_mut().map(|key| &mut key.expr);
     let Some(inner) =
@@ -158,6 +227,7 @@ fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option
     else {
         return Ok(None);
     };
+    estimate.add_subplans(&subplans, &inner, defers_inner);
     let groups = if rest.aggregated || !rest.group_by.is_empty() {
         let calls = take_calls(&mut rest, subplan_builder.known())?;
         let keys = rest.group_by.iter().map(|key| Ok((constant(key)?, key.ty.oid)));
@@ -175,30 +245,46 @@ fn plan(query: &Query, catalog: &CatalogSnapshot, given: usize) -> Result<Option
         }
         Distinct::No | Distinct::All => vec![],
     };
-    let sorted = sorted && groups.is_none() && numbers.is_empty();
-    // The rows of several child tables are sorted together.
-    let leads = |table: &NestedTable| matches!(&table.source, NestedSource::PartitionTree(own) if !own.order_by.is_empty());
-    let has_leader = tables.iter().any(leads);
-    let order = if sorted && !has_leader { vec![] } else { sort_keys(&rest.order_by)? };
-    let is_led = sorted && has_leader && !distinct && distinct_on.is_empty();
+    let is_sorted =
+        estimate.presorted == rest.order_by.len() && groups.is_none() && !distinct && distinct_on.is_empty();
+    let order = if is_sorted { vec![] } else { sort_keys(&rest.order_by)? };
     let visible = rest.targets.iter().filter(|target| !target.junk);
     Ok(Some(NestedQuery {
         given,
-        tables,
-        filter: filter.as_ref().map(constant).transpose()?,
+        width: join.width,
+        gate: join.gate.as_ref().map(constant).transpose()?,
+        steps,
         subplans,
-        late: late.as_ref().map(constant).transpose()?,
+        late: join.late.as_ref().map(constant).transpose()?,
         inner,
+        defers_inner,
         groups,
         numbers,
+        presorted: estimate.presorted.min(order.len()),
         order,
-        is_led,
         distinct,
         distinct_on,
         targets: visible.map(|t| Ok((constant(&t.expr)?, t.expr.ty.oid))).collect::<Result<_>>()?,
         limit: rest.limit.as_ref().map(constant).transpose()?,
         offset: rest.offset.as_ref().map(constant).transpose()?,
+        rows: estimate.rows(),
+        cost: estimate.cost(),
+        batch_cost: estimate.batch_cost,
     }))
+}
+
+/// The parameter behind `before` others.
+pub(super) fn parameter(before: usize) -> Result<ExprKind> {
+    let number = u16::try_from(before + 1)
+        .map_err(|_| SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, "too many aggregates in a query"))?;
+    Ok(ExprKind::Param(number))
+}
+
+pub(super) fn all_of(mut predicates: Vec<Expr>) -> Option<Expr> {
+    match predicates.len() {
+        0 | 1 => predicates.pop(),
+        _ => Some(Expr::new(ExprKind::And(predicates), TypeRef::of(Oid::BOOL))),
+    }
 }
 
 fn constant(expr: &Expr) -> Result<Compiled> {
@@ -228,8 +314,8 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
             }
         }
         && query.set_op.is_none()
-        && query.ctes.is_empty()
-        && query.locking.is_empty()
+        && !(query.limit.is_some() && has_locking_subquery(query))
+        && (query.locking.is_empty() || !query.secured)
         && query.samples.is_empty()
         && (groups || query.having.is_none())
         && query.order_by.iter().all(|key| sortable(&key.expr))
@@ -237,20 +323,22 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
     let mut visit = |expr: &Expr| {
         plain &= is_computable(expr, groups) && expr.own_properties(None).allows(Rewrite::Repeat)
     };
-    let mut sources = vec![];
-    for entry in &query.ranges {
-        match &entry.kind {
-            FromKind::Functions { calls, .. } => sources.extend(calls.iter().flat_map(operands)),
-            FromKind::Values(rows) => sources.extend(rows.iter().flatten().cloned()),
-            _ => {}
-        }
-    }
-    sources.iter().for_each(&mut visit);
-    let functions = |kind: &FromKind| matches!(kind, FromKind::Functions { .. });
-    let mut others = query.clone();
-    others.ranges.retain(|entry| !functions(&entry.kind));
-    others.for_each_expr(&mut |expr| visit(expr));
+    let is_function = |e: &Expr| {
+        query.ranges.iter().any(|entry| {
+            matches!(&entry.kind, FromKind::Functions { calls, .. } if calls.iter().any(|f| std::ptr::eq(&f.call, e)))
+        })
+    };
+    query.for_each_expr(&mut |expr| {
+        if is_function(expr) { operands(expr).iter().for_each(&mut visit) } else { visit(expr) }
+    });
     plain
+}
+
+/// A subquery gives all its rows at once here, so it would lock more than a LIMIT around it reaches.
+fn has_locking_subquery(query: &Query) -> bool {
+    let mut locks = false;
+    query.for_each_query(0, &mut |inner, depth| locks |= depth > 0 && !inner.locking.is_empty());
+    locks
 }
 
 fn is_numbered(expr: &Expr) -> bool {
@@ -258,10 +346,10 @@ fn is_numbered(expr: &Expr) -> bool {
 }
 
 /// What a function in FROM gets; the function itself where it gives no set.
-fn operands(function: &TableFunction) -> Vec<Expr> {
-    match &function.call.kind {
-        ExprKind::SetCall { function, args } if !function.runs_statements() => args.clone(),
-        _ => vec![function.call.clone()],
+fn operands(call: &Expr) -> &[Expr] {
+    match &call.kind {
+        ExprKind::SetCall { function, args } if !function.runs_statements() => args,
+        _ => std::slice::from_ref(call),
     }
 }
 
@@ -270,7 +358,7 @@ fn has_subquery(expr: &Expr) -> bool {
 }
 
 /// As `is_scalar`, with subqueries, numbers of rows, and in a query with groups aggregates.
-fn is_computable(expr: &Expr, groups: bool) -> bool {
+pub(super) fn is_computable(expr: &Expr, groups: bool) -> bool {
     let mut computable = true;
     expr.walk(&mut |e| {
         computable &= match &e.kind {
@@ -284,18 +372,6 @@ fn is_computable(expr: &Expr, groups: bool) -> bool {
         };
     });
     computable
-}
-
-/// The highest number of a parameter, those of subqueries among them.
-fn highest_param(query: &Query) -> Result<usize> {
-    let mut highest = 0;
-    rewrite::query(&mut query.clone(), 0, &mut |e, _| {
-        if let ExprKind::Param(number) = e.kind {
-            highest = highest.max(usize::from(number));
-        }
-        Ok(())
-    })?;
-    Ok(highest)
 }
 
 /// Takes the aggregates out of what is above the groups: their results are parameters behind `known`.
@@ -312,7 +388,7 @@ fn take_calls(query: &mut Query, known: usize) -> Result<Vec<GroupCall>> {
             filter: call.filter.as_ref().map(constant).transpose()?,
             order: sort_keys(&call.order_by)?,
         });
-        expr.kind = order::parameter(known + calls.len() - 1)?;
+        expr.kind = parameter(known + calls.len() - 1)?;
         Ok(())
     })?;
     Ok(calls)

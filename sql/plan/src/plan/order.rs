@@ -117,3 +117,13 @@ fn is_enum(ty: Oid, catalog: &CatalogSnapshot) -> bool {
 pub fn row_key(values: &[(Oid, &Datum)], out: &mut Vec<u8>) -> Result<()> {
     values.iter().try_for_each(|(ty, value)| push_item(value, *ty, out))
 }
+
+/// Appends the key of a value in a hash join, the same for equal values of types that are compared without a cast.
+pub fn hash_key(value: &Datum, ty: Oid, out: &mut Vec<u8>) -> Result<()> {
+    match (value, ty) {
+        (Datum::Int2(value), _) => push_item(&Datum::Int8(i64::from(*value)), Oid::INT8, out),
+        (Datum::Int4(value), _) => push_item(&Datum::Int8(i64::from(*value)), Oid::INT8, out),
+        (_, Oid::VARCHAR | Oid::NAME) => push_item(value, Oid::TEXT, out),
+        _ => push_item(value, ty, out),
+    }
+}

@@ -3,23 +3,26 @@
 use super::{InsertRows, ModifyAction, Plan, PlanKind, TableRead};
 use crate::table::Through;
 
+const BY_COST: &str = "row, then batch if large";
+
 impl Plan {
     /// `None` for what is neither a query nor a change of rows.
     pub fn outline(&self) -> Option<String> {
         let reads: Vec<&TableRead> = match &self.kind {
             PlanKind::Select(select) => select.read.iter().collect(),
             PlanKind::PartitionTree(partition_tree) => partition_tree.model.read.iter().collect(),
-            PlanKind::Nested(nested) => {
-                let reads = nested.query.tables.iter().filter_map(|table| table.source.model());
-                return Some(self.listed("row, then batch if large", reads));
+            PlanKind::Query(query) if let Some(shape) = query.shape() => {
+                let reads = shape.steps.iter().filter_map(|step| step.planned().source.model());
+                return Some(self.listed(BY_COST, reads));
             }
             PlanKind::Modify(modify) => match &modify.action {
                 action if action.read().is_some() => action.read().into_iter().collect(),
                 ModifyAction::Insert { rows: InsertRows::Values { .. }, .. } => vec![],
                 ModifyAction::Insert { rows: InsertRows::Select(select), .. } => select.read.iter().collect(),
-                _ => return Some("batch".to_owned()),
+                _ => return Some(BY_COST.to_owned()),
             },
-            PlanKind::Batch(_) | PlanKind::Parts(_) => return Some("batch".to_owned()),
+            PlanKind::Parts(_) => return Some(BY_COST.to_owned()),
+            PlanKind::Query(_) => return Some("batch".to_owned()),
             PlanKind::Call(_) => vec![],
             PlanKind::Ddl(_) | PlanKind::Explain(_) | PlanKind::Denied(_) | PlanKind::Procedure(_) => {
                 return None;

@@ -1,7 +1,7 @@
 //! From a parsed statement to a plan.
 
 use super::call::{lone_call, plan_procedure};
-use super::choose::{executor, plan_query};
+use super::choose::{Reader, executor, plan_query};
 use super::explain::{ExplainPlan, Options};
 use super::modify::{Around, plan_modify};
 use super::modifying_cte::plan_parts;
@@ -112,10 +112,10 @@ fn plan_bound(cx: &PlanContext, mut bound: Bound) -> Result<(PlanKind, Option<Ve
     match bound {
         Bound::Query(query) => {
             let columns = output_columns(&query.targets);
-            let call = if executor(cx) == "batch" { None } else { lone_call(&query)? };
+            let call = if executor(&cx.info) == "batch" { None } else { lone_call(&query)? };
             let kind = match call {
                 Some(call) => PlanKind::Call(Box::new(call)),
-                None => plan_query(cx, query)?,
+                None => plan_query(cx, query, Reader::Client)?,
             };
             Ok((kind, Some(columns)))
         }
@@ -143,16 +143,15 @@ fn prepare_explain(cx: &PlanContext, explain: &Explain, mut types: ParamTypes) -
     let plan = prepare_with(cx, statement, types.clone())?;
     let cost_class = if creation.is_some() { CostClass::Any } else { plan.cost_class };
     let query = match (&plan.kind, &statement.body) {
-        (
-            PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Nested(_) | PlanKind::Modify(_),
-            Body::Bindable(_),
-        ) => Some(match bind::bind(&mut cx.bind_context(&mut types), statement)? {
-            Bound::Query(mut query) => {
-                pull_up(&mut query, &cx.catalog)?;
-                query
-            }
-            Bound::Modify(modify) => modify.query,
-        }),
+        (PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Modify(_), Body::Bindable(_)) => {
+            Some(match bind::bind(&mut cx.bind_context(&mut types), statement)? {
+                Bound::Query(mut query) => {
+                    pull_up(&mut query, &cx.catalog)?;
+                    query
+                }
+                Bound::Modify(modify) => modify.query,
+            })
+        }
         _ => None,
     };
     let options = Options {

@@ -1,8 +1,19 @@
 //! Subquery pull-up: queries in FROM that only filter rows and compute columns become a part of the query around them: its
 //! predicates choose their keys, and what they compute is computed for the rows that are left. Row locks move up with their
-//! tables, so that only the rows that come out are locked. `push_down`: predicates for the queries that remain.
+//! tables, so that only the rows that come out are locked.
+//!
+//! The other rewrites that both executors get happen in the same pass. `outer_join`: outer joins become inner ones. `push_down`:
+//! predicates for the queries that remain. `limit`: LIMIT below windows. `enclose` makes a subquery of some items.
 
+mod enclose;
+mod limit;
+mod outer_join;
 mod push_down;
+
+pub(super) use enclose::{enclose, expand_joins};
+pub(super) use limit::{count, rows_reached};
+pub(super) use outer_join::reduce_outer_joins;
+pub(super) use push_down::push_into;
 
 use crate::bind::conjuncts_of;
 use crate::bind::same_expr;
@@ -63,6 +74,7 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     if query.locking.iter().any(|lock| is_subquery(query, lock.range) && is_read_whole(query, lock.range)) {
         expand_ranges(query)?;
     }
+    reduce_outer_joins(query);
     let mut merged = vec![];
     for range in (0..query.ranges.len() as u32).map(FromIndex) {
         let place = query.from.iter().find_map(|item| place_of(item, range, true));
@@ -72,8 +84,12 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
             merged.push(range);
         }
     }
+    if !merged.is_empty() {
+        reduce_outer_joins(query);
+        forget(query, &merged)?;
+    }
     push_predicates(query, catalog)?;
-    if merged.is_empty() { Ok(()) } else { forget(query, &merged) }
+    limit::push_limit(query, catalog)
 }
 
 fn is_subquery(query: &Query, range: FromIndex) -> bool {

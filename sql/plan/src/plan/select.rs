@@ -1,6 +1,6 @@
 //! SELECT in the row executor: rows of one table, filtered, projected, limited.
 
-use super::BatchPlan;
+use super::QueryPlan;
 use super::access::{Access, TableRead};
 use super::table_read::{choose, has_volatile, slot_of};
 use crate::Result;
@@ -30,7 +30,7 @@ pub struct SelectPlan {
     /// The row's key goes out behind the targets, for a cursor.
     pub shows_key: bool,
     /// For the values with which it would read many more rows than it gives: see `choose`.
-    pub(super) otherwise: Option<Box<BatchPlan>>,
+    pub(super) otherwise: Option<Box<QueryPlan>>,
 }
 
 /// Plans a query over one table at most; `None`: it does more than read it.

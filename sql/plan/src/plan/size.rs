@@ -95,8 +95,10 @@ fn unique_keys(catalog: &CatalogSnapshot, table: &TableDescriptor) -> Vec<Vec<i1
 const EQUAL: f64 = 0.005;
 const UNEQUAL: f64 = 0.333;
 const OTHER: f64 = 0.25;
+/// Items of an array that is not known yet.
+const UNKNOWN_LIST: f64 = 10.0;
 /// Distinct values of a column that nothing is known of.
-const DISTINCT: f64 = 200.0;
+pub(super) const DISTINCT: f64 = 200.0;
 /// A table that was truncated or rewritten since its statistics has no more than so many times the rows that its bytes suggest.
 const DENSEST: f64 = 10.0;
 
@@ -150,6 +152,21 @@ impl<'a> Contents<'a> {
         Ok(Some(Contents { codec, statistics: Some(statistics), rows, eval }))
     }
 
+    /// Of a table of which nothing is known yet.
+    pub(super) fn assumed(codec: &'a TableCodec, rows: f64, eval: &'a EvalContext<'a>) -> Contents<'a> {
+        Contents { codec, statistics: None, rows, eval }
+    }
+
+    /// The distinct values of a column, by its number.
+    pub(super) fn distinct(&self, number: i16) -> f64 {
+        let count = match self.column(number) {
+            _ if self.codec.table.key_columns == [number] => self.rows,
+            Some(known) => known.distinct_of(self.rows),
+            None => DISTINCT.min(self.rows),
+        };
+        count.max(1.0)
+    }
+
     pub(super) fn is_analyzed(&self) -> bool {
         self.statistics.is_some()
     }
@@ -196,7 +213,7 @@ impl<'a> Contents<'a> {
                 values.map(|value| column.share_equal(Some(value), self.rows)).sum::<f64>()
             }
             Some(Datum::Array(list)) => list.items.len() as f64 * column.share_equal(None, self.rows),
-            _ => column.share_equal(None, self.rows),
+            _ => UNKNOWN_LIST * column.share_equal(None, self.rows),
         };
         share.min(1.0)
     }

@@ -2,13 +2,17 @@
 //! of them is planned; `cost` says when another is taken.
 //!
 //! `range`: values for the first columns of a key, and the ends of a range behind them. `list`: several keys at once.
+//! `union`: several access paths under OR. `sorted`: the order that a path gives.
 
 mod list;
 mod range;
+mod sorted;
+mod union;
 
 use super::TermSearch;
-use super::access::{Access, RangeBound, TableRead};
+use super::access::{Access, RangeBound, Request, TableRead};
 use super::cost::ReaderKind;
+use super::custom::{has_optional_predicate, has_parameter};
 use super::predicate::conjunction;
 use super::size::Contents;
 use crate::bind::{conjuncts_of, is_implied, same_over};
@@ -20,8 +24,7 @@ use crate::types::TypeRef;
 use crate::{Oid, Result};
 use std::mem::discriminant;
 use std::sync::Arc;
-use storage::engine::Direction;
-use storage::key::{ColumnOrder, Nulls, SortOrder};
+use storage::key::ColumnOrder;
 
 /// A key or index column as the choice sees it.
 struct Part<'a> {
@@ -65,16 +68,72 @@ pub fn choose(
     let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by, indexes: Indexes::All };
     let (planned, others) = chooser.planned(limited)?;
     let guards = chooser.guards(&planned);
+    let consumed = planned.consumed.clone();
     let mut read = chooser.read(planned, &[], limited, wanted)?;
-    for other in others {
-        let is_narrow =
-            other.score > 0 || chooser.is_partial(&other.access) || other.access.index().is_none();
-        if is_narrow && (!read.ordered || chooser.order(&other.access).0) {
+    for other in others.into_iter().filter(|other| chooser.is_narrow(other)) {
+        if !read.ordered || chooser.is_ordered(&other.access) {
             let rival = chooser.read(other, &guards, limited, read.wanted.clone())?;
             read.rivals.push(rival);
+        } else {
+            read.forgoes_index |= other.consumed.iter().any(|at| !consumed.contains(at));
         }
     }
+    let has_computed_index = || {
+        codec.indexes.iter().any(|index| {
+            index.predicate.is_some()
+                || index.inverted.is_some()
+                || index.parts.iter().any(|part| matches!(part.source, IndexSource::Expression(_)))
+        })
+    };
+    let may_narrow = |filter: &&Expr| {
+        !read.is_single()
+            && (has_optional_predicate(filter) || (has_parameter(filter) && has_computed_index()))
+    };
+    let request =
+        |filter: &Expr| Box::new(Request { range, filter: filter.clone(), order_by: order_by.to_vec() });
+    read.request = filter.filter(may_narrow).map(request);
     Ok(read)
+}
+
+/// An access path with its estimates for one read.
+pub(super) struct Costed {
+    pub(super) read: TableRead,
+    pub(super) cost: f64,
+    pub(super) rows: f64,
+    /// The leading sort keys that its rows are in the order of.
+    pub(super) presorted: usize,
+}
+
+/// The cheapest access path to the rows of range 0, and the cheapest of those that have more of the requested order.
+pub(super) fn costed(
+    codec: &Arc<TableCodec>,
+    conjuncts: &[&Expr],
+    order_by: &[SortKey],
+    wanted: &[usize],
+    contents: &Contents<'_>,
+) -> Result<(Costed, Option<Costed>)> {
+    let chooser = Chooser { codec, range: FromIndex(0), conjuncts, order_by, indexes: Indexes::All };
+    let (planned, others) = chooser.planned(false)?;
+    let guards = chooser.guards(&planned);
+    let (mut others, unbounded): (Vec<Choice>, Vec<Choice>) =
+        others.into_iter().partition(|other| chooser.is_narrow(other));
+    let rival = contents.cheapest(&planned.access, others.iter().map(|other| &other.access), ReaderKind::Row);
+    let cheapest = match rival {
+        Some(at) => std::mem::replace(&mut others[at], planned),
+        None => planned,
+    };
+    let rest = (0..conjuncts.len()).filter(|at| !cheapest.consumed.contains(at));
+    let rest: Vec<&Expr> = rest.map(|at| conjuncts[at]).collect();
+    let rows = contents.named(&cheapest.access).rows * contents.share_passing(&rest);
+    let cost = |choice: &Choice| contents.cost_of_lookup(&choice.access);
+    let presorted = |choice: &Choice| chooser.order(&choice.access).0;
+    let sorted = others.into_iter().chain(unbounded).filter(|other| presorted(other) > presorted(&cheapest));
+    let sorted = sorted.min_by(|a, b| cost(a).total_cmp(&cost(b)).then(presorted(b).cmp(&presorted(a))));
+    let costed = |choice: Choice| -> Result<Costed> {
+        let (cost, presorted) = (cost(&choice), presorted(&choice));
+        Ok(Costed { read: chooser.read(choice, &guards, false, wanted.to_vec())?, cost, rows, presorted })
+    };
+    Ok((costed(cheapest)?, sorted.map(costed).transpose()?))
 }
 
 /// An access, the conjuncts that it guarantees, and those that are left to evaluate.
@@ -133,6 +192,7 @@ fn reach_by(
     })
 }
 
+#[derive(Clone, Copy)]
 struct Chooser<'a> {
     codec: &'a Arc<TableCodec>,
     range: FromIndex,
@@ -141,7 +201,7 @@ struct Chooser<'a> {
     indexes: Indexes,
 }
 
-/// An access with the conjuncts that it alone guarantees, and how narrow it is.
+/// An access with the conjuncts that it goes by, and how narrow it is.
 struct Choice {
     score: u32,
     access: Access,
@@ -170,9 +230,10 @@ impl Chooser<'_> {
 
     fn reach(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Reached {
         let Choice { access, mut consumed, .. } = choice;
-        let (ordered, direction) = self.order(&access);
+        let (presorted, direction) = self.order(&access);
+        let has_candidates = matches!(access, Access::Terms(_) | Access::Union(_));
         let rest = (0..self.conjuncts.len())
-            .filter(|at| matches!(access, Access::Terms(_)) || !consumed.contains(at));
+            .filter(|at| has_candidates || !consumed.contains(at) || self.is_lossy(self.conjuncts[*at]));
         let mut rest: Vec<usize> = rest.collect();
         rest.sort_by_key(|at| !first.contains(at));
         let rest = rest.into_iter().map(|at| self.conjuncts[at].clone()).collect();
@@ -187,9 +248,11 @@ impl Chooser<'_> {
             filter: None,
             recheck: None,
             wanted,
-            ordered,
+            ordered: presorted == self.order_by.len(),
             limited,
             rivals,
+            forgoes_index: false,
+            request: None,
         };
         Reached { read, bounds, rest }
     }
@@ -209,7 +272,7 @@ impl Chooser<'_> {
         let mut all = self.choices()?;
         let mut best = (0..all.len()).min_by_key(|at| std::cmp::Reverse(all[*at].score)).unwrap_or(0);
         if limited && all[best].score == 0 && !self.order_by.is_empty() {
-            best = all.iter().position(|choice| self.order(&choice.access).0).unwrap_or(best);
+            best = all.iter().position(|choice| self.is_ordered(&choice.access)).unwrap_or(best);
         }
         Ok((all.remove(best), all))
     }
@@ -246,11 +309,14 @@ impl Chooser<'_> {
             all.push(Choice { score, access: Access::Index { index: i, range }, consumed });
             all.extend(self.list(Some(i), &parts, &comparisons)?);
         }
+        self.add_unions(&mut all)?;
         Ok(all)
     }
 
-    fn is_partial(&self, access: &Access) -> bool {
-        access.index().is_some_and(|index| self.codec.indexes[index].predicate.is_some())
+    /// Whether it is more than the read of a whole table through an index.
+    fn is_narrow(&self, choice: &Choice) -> bool {
+        choice.score > 0
+            || choice.access.index().is_none_or(|index| self.codec.indexes[index].predicate.is_some())
     }
 
     /// Whether an index has every row that the filter lets pass.
@@ -305,57 +371,12 @@ impl Chooser<'_> {
         });
         parts.collect()
     }
-
-    /// Whether the access gives the rows in the requested order, and in which direction.
-    fn order(&self, access: &Access) -> (bool, Direction) {
-        let (parts, bound) = match access {
-            Access::Key(_) | Access::Current(_) => return (true, Direction::Forward),
-            Access::List(_) => return (self.order_by.is_empty(), Direction::Forward),
-            Access::Rows(range) => (self.key_parts(), range.equal.len()),
-            Access::Terms(_) => (self.key_parts(), 0),
-            Access::Index { index, range } => (self.index_parts(*index), range.equal.len()),
-        };
-        // A cast that changes no bits may change the order all the same: `citext` as `text`.
-        let sorts = |key: &SortKey, part: &Part<'_>| {
-            self.is(&key.expr, part) && comparable(self.type_of(&key.expr), key.expr.ty.oid)
-        };
-        let mut direction = None;
-        let mut free = parts[bound.min(parts.len())..].iter();
-        for key in self.order_by {
-            if parts[..bound].iter().any(|part| sorts(key, part)) {
-                continue;
-            }
-            let Some(part) = free.next().filter(|part| part.is_in_order() && sorts(key, part)) else {
-                return (false, Direction::Forward);
-            };
-            let Some(path) = path(key, part.order) else { return (false, Direction::Forward) };
-            if *direction.get_or_insert(path) != path {
-                return (false, Direction::Forward);
-            }
-        }
-        if matches!(access, Access::Terms(_)) {
-            return (direction != Some(Direction::Reverse), Direction::Forward);
-        }
-        (true, direction.unwrap_or(Direction::Forward))
-    }
 }
 
-/// In which direction an index column must be walked for a sort key; `None`: its nulls are at the other end.
-fn path(key: &SortKey, order: ColumnOrder) -> Option<Direction> {
-    let descending = order.sort == SortOrder::Descending;
-    let path = if key.descending == descending { Direction::Forward } else { Direction::Reverse };
-    let nulls_first = match (order.nulls, path) {
-        (Nulls::NotNull, _) => return Some(path),
-        (nulls, Direction::Forward) => nulls == Nulls::First,
-        (nulls, Direction::Reverse) => nulls == Nulls::Last,
-    };
-    (nulls_first == key.nulls_first).then_some(path)
-}
-
-/// Prefers more equalities, then a range with two ends, then one with one.
+/// Prefers more equalities, then a range with two ends, then one with one. Many rows tend to be null.
 fn score(range: &RangeBound) -> u32 {
     let ends = u32::from(range.lower.is_some()) + u32::from(range.upper.is_some());
-    4 * range.equal.len() as u32 + ends
+    range.equal.iter().map(|bound| if bound.is_null() { 1 } else { 4 }).sum::<u32>() + ends
 }
 
 /// The slot of a column of `range` in the table's row.

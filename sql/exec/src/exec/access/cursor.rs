@@ -71,11 +71,7 @@ pub fn only_reads(plan: &Plan) -> bool {
 pub fn is_query(plan: &Plan) -> bool {
     matches!(
         plan.kind,
-        PlanKind::Select(_)
-            | PlanKind::PartitionTree(_)
-            | PlanKind::Nested(_)
-            | PlanKind::Batch(_)
-            | PlanKind::Call(_)
+        PlanKind::Select(_) | PlanKind::PartitionTree(_) | PlanKind::Query(_) | PlanKind::Call(_)
     )
 }
 

@@ -9,7 +9,7 @@ use super::read::{push_value, span_of};
 use crate::expr::{CallContext, EvalContext};
 use crate::info::SessionInfo;
 use crate::node::SqlNode;
-use crate::plan::{Access, Bound, KeyItems, Plan, TableRead};
+use crate::plan::{Access, Bound, Derivation, KeyItems, Plan, TableRead};
 use crate::table::{IndexSource, TableCodec};
 use crate::types::Datum;
 use crate::{Result, txn_error};
@@ -103,11 +103,11 @@ fn span_of_path(codec: &TableCodec, access: &Access, eval: &EvalContext<'_>) -> 
             KeyItems::Array { before, .. } => before,
             KeyItems::Each(_) => &[],
         },
-        Access::Current(_) | Access::Terms(_) => &[],
+        Access::Current(_) | Access::Terms(_) | Access::Union(_) => &[],
     };
     let shared = access.index().map_or(equal.len(), |index| shared_columns(codec, index));
     let mut key = codec.search_key();
-    for bound in equal.iter().take(shared) {
+    for bound in equal.iter().take(shared).take_while(|bound| matches!(bound.derivation, Derivation::Value)) {
         // A value that fails here is a column of another table, or fails the statement.
         if !push_value(&mut key, bound, ColumnOrder::KEY, eval).unwrap_or(false) {
             break;

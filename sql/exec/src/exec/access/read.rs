@@ -1,14 +1,22 @@
-//! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index, by terms.
+//! Rows of one table, in blocks: by key, by a list of keys, by spans of the rows or of an index, by terms, by several of
+//! these. `span` computes the keys and spans that an access path names.
+
+mod span;
+
+pub(crate) use span::{as_type, whole_key};
+pub(super) use span::{push_value, span_of};
 
 use super::candidates::Candidates;
 use crate::expr::EvalContext;
-use crate::plan::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound, TableRead};
+use crate::plan::{Access, TableRead};
 use crate::resources::blocking_task::yield_on_network_thread;
-use crate::table::{IndexCodec, TableCodec, Through, push_key};
+use crate::table::{IndexCodec, TableCodec, Through};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, txn_error};
+use crate::{Result, SqlError, txn_error};
+use futures::future::BoxFuture;
+use span::listed;
 use storage::engine::{Direction, Span};
-use storage::key::{ColumnOrder, KeyWriter, Nulls, prefix_end};
+use storage::key::{KeyWriter, prefix_end};
 use txn::{Key, KvBlock, Lookup, ReadView, Scan};
 
 /// Rows and bytes that one block of a scan holds at most.
@@ -16,6 +24,10 @@ const BLOCK_ROWS: usize = 1024;
 const BLOCK_BYTES: usize = 256 << 10;
 /// Rows of the first block of a scan that is wanted for few rows: some may not pass its filter.
 const MIN_ROWS: usize = 32;
+/// Each block of such a scan has so many times the rows of the one before.
+const GROWTH: usize = 4;
+/// Keys that a union collects. With more it reads the whole table, which has the same order.
+const MAX_UNION: usize = 100_000;
 
 /// Walks the rows that a `TableRead` names, over one view.
 pub struct Cursor {
@@ -51,9 +63,19 @@ enum ReadSource {
 impl Cursor {
     /// Opens a cursor; a single key is looked up at once.
     pub async fn open(read: &TableRead, view: ReadView, eval: &EvalContext<'_>) -> Result<Cursor> {
-        let (mut through, mut candidates) = (read.access.through(), None);
-        if let Access::Terms(search) = &read.access {
-            let opened = Box::pin(Candidates::open(&view, &read.codec, search.index, search.terms(eval)?));
+        Cursor::by(&read.codec, &read.access, read.direction, view, eval).await
+    }
+
+    async fn by(
+        codec: &TableCodec,
+        access: &Access,
+        direction: Direction,
+        view: ReadView,
+        eval: &EvalContext<'_>,
+    ) -> Result<Cursor> {
+        let (mut through, mut candidates) = (access.through(), None);
+        if let Access::Terms(search) = access {
+            let opened = Box::pin(Candidates::open(&view, codec, search.index, search.terms(eval)?));
             candidates = opened.await?.map(Box::new);
             if candidates.is_none() {
                 through = Through::Table;
@@ -66,12 +88,22 @@ impl Cursor {
             at: 0,
             more: false,
             ahead: BLOCK_ROWS,
-            direction: read.direction,
+            direction,
             later: vec![].into_iter(),
-            counted: read.codec.count_scan(eval.call.session, through),
+            counted: None,
         };
-        let codec = &read.codec;
-        match &read.access {
+        if let Access::Union(arms) = access {
+            match union_keys(codec, arms, &cursor.view, eval).await? {
+                Some(keys) => cursor.start_keys(keys),
+                None => {
+                    cursor.counted = codec.count_scan(eval.call.session, Through::Table);
+                    cursor.start_spans(None, vec![codec.span()]);
+                }
+            }
+            return Ok(cursor);
+        }
+        cursor.counted = codec.count_scan(eval.call.session, through);
+        match access {
             Access::Key(bounds) => {
                 if let Some(key) = whole_key(codec, bounds, eval)?
                     && let Some(row) = lookup(&cursor.view, &key).await?
@@ -80,15 +112,13 @@ impl Cursor {
                     codec.count_rows(cursor.counted, 1);
                 }
             }
-            Access::Current(_) => {
+            Access::Current(_) | Access::Union(_) => {
                 return Err(SqlError::internal("a cursor's row is looked up by its change"));
             }
             Access::List(list) => {
                 let keys = listed(codec, list, eval)?;
                 if list.whole {
-                    cursor.start(ReadSource::Keys(
-                        keys.into_iter().map(Key::from).collect::<Vec<_>>().into_iter(),
-                    ));
+                    cursor.start_keys(keys.into_iter().map(Key::from).collect());
                 } else {
                     let span = |key: Vec<u8>| Span { hi: prefix_end(&key), lo: key };
                     cursor.start_spans(list.index, keys.into_iter().map(span).collect());
@@ -116,13 +146,29 @@ impl Cursor {
         self.ahead = ahead.clamp(MIN_ROWS, BLOCK_ROWS);
     }
 
+    /// The next block has so many rows.
+    pub(crate) fn read_ahead(&mut self, rows: usize) {
+        self.ahead = rows.clamp(1, BLOCK_ROWS);
+    }
+
+    /// `keys` are ascending.
+    fn start_keys(&mut self, mut keys: Vec<Key>) {
+        if self.direction == Direction::Reverse {
+            keys.reverse();
+        }
+        self.start(ReadSource::Keys(keys.into_iter()));
+    }
+
     fn start(&mut self, source: ReadSource) {
         self.source = source;
         self.more = true;
     }
 
-    /// Starts with the first of some spans of the rows or of an index, which lie in the direction of the read.
-    fn start_spans(&mut self, index: Option<usize>, spans: Vec<Span>) {
+    /// Starts with the first of some ascending spans of the rows or of an index.
+    fn start_spans(&mut self, index: Option<usize>, mut spans: Vec<Span>) {
+        if self.direction == Direction::Reverse {
+            spans.reverse();
+        }
         self.later = spans.into_iter();
         let Some(first) = self.later.next() else { return };
         let scan = self.view.scan(first, self.direction);
@@ -152,9 +198,9 @@ impl Cursor {
         Some((self.block.key(at), self.block.row(at)))
     }
 
-    /// Whether the current block has a next row.
-    pub(crate) fn has_row(&self) -> bool {
-        self.at < self.block.len()
+    /// Whether it is known to have no more rows.
+    pub(crate) fn is_at_end(&self) -> bool {
+        self.at >= self.block.len() && !self.more
     }
 
     /// What `next_in_block` has not returned yet.
@@ -167,6 +213,21 @@ impl Cursor {
         &self.block
     }
 
+    /// Appends the keys of the next block, without fetching the rows that an index points at; `false` at the end.
+    async fn append_keys(&mut self, codec: &TableCodec, keys: &mut Vec<Key>) -> Result<bool> {
+        let ReadSource::Index { scan, index, entries } = &mut self.source else {
+            while let Some((key, _)) = self.next_in_block() {
+                keys.push(Key::copy_from_slice(key));
+            }
+            return self.refill(codec).await;
+        };
+        entries.clear();
+        let more = scan.next_block(BLOCK_ROWS, BLOCK_BYTES, entries).await.map_err(txn_error)?;
+        keys.extend(row_keys(codec, &codec.indexes[*index], entries)?);
+        codec.count_rows(self.counted, entries.len());
+        Ok(more || self.next_span())
+    }
+
     /// Fetches the next block; `false` when there are no more rows.
     pub async fn refill(&mut self, codec: &TableCodec) -> Result<bool> {
         if !self.block.is_empty() {
@@ -175,10 +236,11 @@ impl Cursor {
         while self.more {
             self.block.clear();
             self.at = 0;
-            let rows = std::mem::replace(&mut self.ahead, BLOCK_ROWS);
+            let rows = self.ahead;
+            self.ahead = (rows * GROWTH).min(BLOCK_ROWS);
             self.more = match &mut self.source {
                 ReadSource::Nothing => false,
-                ReadSource::Keys(keys) => fill_by_keys(&self.view, keys, &mut self.block).await?,
+                ReadSource::Keys(keys) => fill_by_keys(&self.view, keys, rows, &mut self.block).await?,
                 ReadSource::Rows(scan) => {
                     scan.next_block(rows, BLOCK_BYTES, &mut self.block).await.map_err(txn_error)?
                 }
@@ -206,10 +268,31 @@ impl Cursor {
 pub(crate) fn row_span(read: &TableRead, eval: &EvalContext<'_>) -> Result<Option<Span>> {
     match &read.access {
         Access::Rows(range) => span_of(KeyWriter::after(read.codec.prefix().to_vec()), range, eval),
-        Access::Key(_) | Access::Current(_) | Access::List(_) | Access::Index { .. } | Access::Terms(_) => {
-            Ok(None)
-        }
+        _ => Ok(None),
     }
+}
+
+/// The keys of the rows that any of the access paths finds, ascending; `None`: they are too many.
+fn union_keys<'u>(
+    codec: &'u TableCodec,
+    arms: &'u [Access],
+    view: &'u ReadView,
+    eval: &'u EvalContext<'_>,
+) -> BoxFuture<'u, Result<Option<Vec<Key>>>> {
+    Box::pin(async move {
+        let mut keys = vec![];
+        for arm in arms {
+            let mut cursor = Cursor::by(codec, arm, Direction::Forward, view.clone(), eval).await?;
+            while cursor.append_keys(codec, &mut keys).await? {
+                if keys.len() > MAX_UNION {
+                    return Ok(None);
+                }
+            }
+        }
+        keys.sort_unstable();
+        keys.dedup();
+        Ok(Some(keys))
+    })
 }
 
 /// A row by its key, without waiting when it is in the cache.
@@ -224,9 +307,10 @@ pub(crate) async fn lookup(view: &ReadView, key: &Key) -> Result<Option<bytes::B
 async fn fill_by_keys(
     view: &ReadView,
     keys: &mut std::vec::IntoIter<Key>,
+    rows: usize,
     out: &mut KvBlock,
 ) -> Result<bool> {
-    let batch: Vec<Key> = keys.by_ref().take(BLOCK_ROWS).collect();
+    let batch: Vec<Key> = keys.by_ref().take(rows).collect();
     let rows = view.get_many(&batch).await.map_err(txn_error)?;
     for (key, row) in batch.iter().zip(rows) {
         if let Some(row) = row {
@@ -242,6 +326,13 @@ pub(super) fn missing_row(index: &IndexCodec) -> SqlError {
     SqlError::new(crate::SqlState::INDEX_CORRUPTED, message)
 }
 
+fn row_keys(codec: &TableCodec, index: &IndexCodec, entries: &KvBlock) -> Result<Vec<Key>> {
+    entries
+        .iter()
+        .map(|(key, value)| Ok(Key::from(codec.key_from_suffix(index.row_suffix(key, value)?))))
+        .collect()
+}
+
 /// The rows that index entries point at.
 async fn fetch_rows(
     view: &ReadView,
@@ -250,198 +341,12 @@ async fn fetch_rows(
     entries: &KvBlock,
     out: &mut KvBlock,
 ) -> Result<()> {
-    let keys = entries
-        .iter()
-        .map(|(key, value)| Ok(Key::from(codec.key_from_suffix(index.row_suffix(key, value)?))))
-        .collect::<Result<Vec<_>>>()?;
+    let keys = row_keys(codec, index, entries)?;
     let rows = view.get_many(&keys).await.map_err(txn_error)?;
     for (key, row) in keys.iter().zip(rows) {
         out.push(key, &row.ok_or_else(|| missing_row(index))?);
     }
     Ok(())
-}
-
-/// The key that equality on every key column names; `None`: no row can have it.
-pub(crate) fn whole_key(codec: &TableCodec, bounds: &[Bound], eval: &EvalContext<'_>) -> Result<Option<Key>> {
-    let mut key = codec.search_key();
-    Ok(push_equal(&mut key, bounds, eval)?.then(|| key.finish().into()))
-}
-
-/// Appends equality values; `false`: no key can match (null, or out of the column's range).
-fn push_equal(key: &mut KeyWriter, bounds: &[Bound], eval: &EvalContext<'_>) -> Result<bool> {
-    for bound in bounds {
-        if !push_value(key, bound, bound.order, eval)? {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
-/// The same for one value.
-pub(super) fn push_value(
-    key: &mut KeyWriter,
-    bound: &Bound,
-    order: ColumnOrder,
-    eval: &EvalContext<'_>,
-) -> Result<bool> {
-    match fit(bound.value.eval(eval, &[])?, bound.ty) {
-        Fit::Value(value) => push_key(key, &value, bound.ty, order)?,
-        Fit::Null | Fit::Below | Fit::Above => return Ok(false),
-    }
-    Ok(true)
-}
-
-/// The span of keys that a range bound names; `None`: empty.
-pub(super) fn span_of(
-    mut key: KeyWriter,
-    range: &RangeBound,
-    eval: &EvalContext<'_>,
-) -> Result<Option<Span>> {
-    if !push_equal(&mut key, &range.equal, eval)? {
-        return Ok(None);
-    }
-    let base = key.finish();
-    let mut span = Span { hi: prefix_end(&base), lo: base.clone() };
-    // In a descending column the greater values come first, and nulls must stay outside of a range.
-    for (edge, upper) in [(&range.lower, false), (&range.upper, true)] {
-        let Some(edge) = edge else { continue };
-        let (at, inclusive) = match end_of(&base, edge, upper, eval)? {
-            End::Nothing => return Ok(None),
-            End::Open => continue,
-            End::At(at, inclusive) => (at, inclusive),
-        };
-        let descending = edge.values[0].order.sort == storage::key::SortOrder::Descending;
-        match (upper != descending, inclusive) {
-            (true, Inclusive::Yes) => span.hi = prefix_end(&at),
-            (true, Inclusive::No) => span.hi = at,
-            (false, Inclusive::Yes) => span.lo = at,
-            (false, Inclusive::No) => span.lo = prefix_end(&at),
-        }
-    }
-    let edge = range.lower.as_ref().or(range.upper.as_ref());
-    if let Some(order) = edge.map(|edge| edge.values[0].order).or(range.present) {
-        // No comparison takes a null.
-        let mut null = KeyWriter::after(base);
-        match order.nulls {
-            Nulls::NotNull => {}
-            Nulls::First => {
-                null.push_null(order);
-                span.lo = span.lo.max(prefix_end(&null.finish()));
-            }
-            Nulls::Last => {
-                null.push_null(order);
-                span.hi = span.hi.min(null.finish());
-            }
-        }
-    }
-    Ok(Some(span))
-}
-
-/// Where a range ends.
-enum End {
-    /// No row is in the range.
-    Nothing,
-    /// Every row is, as far as this end goes.
-    Open,
-    At(Vec<u8>, Inclusive),
-}
-
-/// The key at an end of a range behind `base`.
-fn end_of(base: &[u8], edge: &Edge, upper: bool, eval: &EvalContext<'_>) -> Result<End> {
-    let mut at = KeyWriter::after(base.to_vec());
-    for (column, bound) in edge.values.iter().enumerate() {
-        let passes = match (fit(bound.value.eval(eval, &[])?, bound.ty), upper) {
-            (Fit::Value(value), _) => {
-                push_key(&mut at, &value, bound.ty, bound.order)?;
-                continue;
-            }
-            (Fit::Null, _) | (Fit::Below, true) | (Fit::Above, false) => false,
-            (Fit::Below, false) | (Fit::Above, true) => true,
-        };
-        // So do, or do not, all rows that are equal as far as the columns before go.
-        return Ok(match (column, passes) {
-            (0, false) => End::Nothing,
-            (0, true) => End::Open,
-            (_, passes) => End::At(at.finish(), if passes { Inclusive::Yes } else { Inclusive::No }),
-        });
-    }
-    Ok(End::At(at.finish(), edge.inclusive))
-}
-
-/// A comparison value on the scale of a key column's type.
-enum Fit {
-    Value(Datum),
-    Null,
-    /// Below, above everything that the column can hold.
-    Below,
-    Above,
-}
-
-/// A value as the other type's, for integers of different sizes; `None`: it does not fit there.
-pub(crate) fn as_type(value: Datum, ty: Oid) -> Option<Datum> {
-    match fit(value, ty) {
-        Fit::Value(value) => Some(value),
-        Fit::Null => Some(Datum::Null),
-        Fit::Below | Fit::Above => None,
-    }
-}
-
-fn fit(value: Datum, column: Oid) -> Fit {
-    let integer = match (&value, column) {
-        (Datum::Null, _) => return Fit::Null,
-        (Datum::Int2(v), Oid::INT4 | Oid::INT8) => i64::from(*v),
-        (Datum::Int4(v), Oid::INT2 | Oid::INT8) => i64::from(*v),
-        (Datum::Int8(v), Oid::INT2 | Oid::INT4) => *v,
-        _ => return Fit::Value(value),
-    };
-    let (min, max) = match column {
-        Oid::INT2 => (i64::from(i16::MIN), i64::from(i16::MAX)),
-        Oid::INT4 => (i64::from(i32::MIN), i64::from(i32::MAX)),
-        _ => (i64::MIN, i64::MAX),
-    };
-    match integer {
-        v if v < min => Fit::Below,
-        v if v > max => Fit::Above,
-        v => Fit::Value(match column {
-            Oid::INT2 => Datum::Int2(v as i16),
-            Oid::INT4 => Datum::Int4(v as i32),
-            _ => Datum::Int8(v),
-        }),
-    }
-}
-
-/// The keys that a list names, or what they begin with: each once, in their order.
-fn listed(codec: &TableCodec, list: &KeyList, eval: &EvalContext<'_>) -> Result<Vec<Vec<u8>>> {
-    let start = || list.index.map_or_else(|| codec.search_key(), |index| codec.indexes[index].search_key());
-    let mut keys = vec![];
-    match &list.items {
-        KeyItems::Array { before, array } => {
-            let mut base = start();
-            let values = match array.value.eval(eval, &[])? {
-                Datum::Array(values) if push_equal(&mut base, before, eval)? => values,
-                _ => return Ok(keys),
-            };
-            let base = base.finish();
-            for item in &values.items {
-                if let Fit::Value(value) = fit(item.clone(), array.ty) {
-                    let mut key = KeyWriter::after(base.clone());
-                    push_key(&mut key, &value, array.ty, array.order)?;
-                    keys.push(key.finish());
-                }
-            }
-        }
-        KeyItems::Each(items) => {
-            for bounds in items {
-                let mut key = start();
-                if push_equal(&mut key, bounds, eval)? {
-                    keys.push(key.finish());
-                }
-            }
-        }
-    }
-    keys.sort_unstable();
-    keys.dedup();
-    Ok(keys)
 }
 
 /// Rows of a span of the primary index, for code that reads a whole table (backfills, checks).

@@ -2,14 +2,16 @@
 
 use super::ExecContext;
 use crate::Result;
-use crate::plan::{Plan, PlanKind, may_be_short, rows_of};
+use crate::expr::{CallContext, EvalContext};
+use crate::plan::{Plan, PlanKind, Sizes, rows_of};
 use crate::settings::ReadFrom;
+use crate::types::Datum;
 
 /// Rows of its tables from which a query counts as large: the round trip to a follower costs little compared with reading them.
 const LARGE: f64 = 50_000.0;
 
 /// Whether a query that is about to begin is one for a follower.
-pub fn is_for_follower(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
+pub fn is_for_follower(plan: &Plan, params: &[Datum], cx: &mut ExecContext<'_>) -> Result<bool> {
     let Some(follower_safe) =
         plan.follower_safe.as_ref().filter(|follower_safe| follower_safe.binds_alike(cx.info))
     else {
@@ -25,12 +27,14 @@ pub fn is_for_follower(plan: &Plan, cx: &mut ExecContext<'_>) -> Result<bool> {
     }
     match (cx.info.read_from, &plan.kind) {
         (ReadFrom::Follower, _) => Ok(true),
-        (ReadFrom::Any, PlanKind::Nested(nested))
-            if may_be_short(nested, &plan.catalog, &view, statistics)? =>
-        {
-            Ok(false)
-        }
-        (ReadFrom::Any, PlanKind::Nested(_) | PlanKind::Batch(_)) => {
+        (ReadFrom::Any, PlanKind::Query(query)) => {
+            let eval = EvalContext { call: CallContext::new(cx.info, &plan.catalog), params };
+            let run = query.choose(Sizes { store: statistics, view: &view }, &eval, &|table| {
+                statistics.tries.is_small(table)
+            })?;
+            if run.is_some() {
+                return Ok(false);
+            }
             let rows = follower_safe.tables.iter().map(|table| rows_of(statistics, &view, table));
             Ok(rows.sum::<Result<f64>>()? >= LARGE)
         }

@@ -41,7 +41,7 @@ impl GivenRows {
         self.0.push((slot, Arc::new(rows)));
     }
 
-    pub(super) fn get(&self, slot: GivenSlot) -> Result<Arc<Vec<Vec<Datum>>>> {
+    pub(crate) fn get(&self, slot: GivenSlot) -> Result<Arc<Vec<Vec<Datum>>>> {
         let found = self.0.iter().find(|(known, _)| *known == slot).map(|(_, rows)| rows.clone());
         found.ok_or_else(|| SqlError::internal("rows that nobody handed over"))
     }

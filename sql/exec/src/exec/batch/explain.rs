@@ -20,8 +20,9 @@ use super::wrap::{self, WrapExec};
 use crate::Result;
 use crate::exec::access::{ExecContext, child_tables};
 use crate::ir::GivenSlot;
+use crate::ir::Query;
 use crate::plan::explain::{Actual, Detail, Estimate, Node, OPERATOR_COST, Options, ROW_COST};
-use crate::plan::{BatchPlan, Plan, PlanKind, Shown, scan};
+use crate::plan::{Plan, PlanKind, Shown, scan};
 use crate::types::Datum;
 use datafusion::common::JoinType;
 use datafusion::physical_plan::ExecutionPlan;
@@ -51,14 +52,13 @@ pub struct Explained {
 /// Plans a query as a run would, and runs it when it is to be analyzed.
 pub async fn explain(
     plan: &Plan,
-    batch_plan: &BatchPlan,
+    (query, mut given): (&Query, GivenRows),
     params: &[Datum],
     options: &Options,
     cx: &mut ExecContext<'_>,
 ) -> Result<Explained> {
     let begun = Instant::now();
     // Data-modifying CTEs have not run.
-    let mut given = GivenRows::default();
     if let PlanKind::Parts(whole) = &plan.kind {
         whole
             .parts
@@ -69,7 +69,7 @@ pub async fn explain(
     let (env, mut locks, _guard) = super::run::environment(plan, params, given, cx);
     let node = cx.node;
     let engine = &node.engine;
-    let (mut query, mut hides_rows) = (batch_plan.query.clone(), false);
+    let (mut query, mut hides_rows) = (query.clone(), false);
     query.for_each_query(0, &mut |query, _| hides_rows |= query.secured);
     if options.analyze {
         serving(run_init_plans(&mut query, &env, engine), &mut locks, cx).await?;

@@ -12,7 +12,8 @@ use super::requests::{Request, SessionRequests, serving};
 use crate::Result;
 use crate::cancel::QueryGuard;
 use crate::exec::access::{ExecContext, Progress, RowSink, child_tables};
-use crate::plan::{BatchPlan, Plan};
+use crate::ir::Query;
+use crate::plan::Plan;
 use crate::resources::engine::Batches;
 use crate::types::Datum;
 use datafusion::arrow::array::RecordBatch;
@@ -61,14 +62,14 @@ struct Running {
 pub async fn run(
     state: &mut BatchState,
     plan: &Plan,
-    batch_plan: &BatchPlan,
+    query: &Query,
     params: &[Datum],
     cx: &mut ExecContext<'_>,
     max_rows: Option<u64>,
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
     if state.running.is_none() {
-        state.running = Some(open(plan, batch_plan, params, state.given.clone(), cx).await?);
+        state.running = Some(open(plan, query, params, state.given.clone(), cx).await?);
     }
     let Some(running) = &mut state.running else { return Ok(Progress::Done("SELECT 0".into())) };
     let mut now = 0;
@@ -90,7 +91,7 @@ pub async fn run(
 
 async fn open(
     plan: &Plan,
-    batch_plan: &BatchPlan,
+    query: &Query,
     params: &[Datum],
     given: GivenRows,
     cx: &mut ExecContext<'_>,
@@ -98,7 +99,7 @@ async fn open(
     let (env, mut requests, guard) = environment(plan, params, given, cx);
     let node = cx.node;
     let engine = &node.engine;
-    let mut query = batch_plan.query.clone();
+    let mut query = query.clone();
     serving(run_init_plans(&mut query, &env, engine), &mut requests, cx).await?;
     let mut lowerer = Lowerer::new(env.clone());
     let lowered = lowerer.query(&query)?;

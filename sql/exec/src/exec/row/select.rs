@@ -178,7 +178,7 @@ impl Running {
         let left = row_count(select.limit.as_ref(), eval, "LIMIT")?;
         let skip = row_count(select.offset.as_ref(), eval, "OFFSET")?.unwrap_or(0);
         let output = Vec::with_capacity(select.targets.len());
-        Ok(Running { cursor: None, path: None, values: vec![], output, skip, left, sent: 0 })
+        Ok(Running { cursor: None, path: AccessPath::Planned, values: vec![], output, skip, left, sent: 0 })
     }
 
     /// The next rows come from a table.
@@ -190,7 +190,7 @@ impl Running {
         eval: &EvalContext<'_>,
     ) -> Result<()> {
         self.path = read.cheapest(store, &view, eval)?;
-        let cursor = self.cursor.insert(Cursor::open(read.by(self.path), view, eval).await?);
+        let cursor = self.cursor.insert(Cursor::open(read.by(&self.path), view, eval).await?);
         if let Some(left) = self.left {
             cursor.expect_rows(left.saturating_add(self.skip));
         }
@@ -251,11 +251,10 @@ pub(super) async fn scan(
     max_rows: Option<u64>,
     sink: &mut dyn RowSink,
 ) -> Result<Progress> {
-    let read = read.by(running.path);
-    let Running { cursor: Some(cursor), values, output, skip, left, sent, .. } = running else {
+    let Running { cursor: Some(cursor), path, values, output, skip, left, sent } = running else {
         return Err(SqlError::internal("select without cursor"));
     };
-    let mut now = 0;
+    let (read, mut now) = (read.by(path), 0);
     loop {
         while let Some((key, row)) = cursor.next_in_block() {
             if *left == Some(0) {

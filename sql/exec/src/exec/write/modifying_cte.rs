@@ -3,7 +3,7 @@
 
 use super::modify::{self, PartsContext};
 use crate::exec::access::{AllRows, ExecContext, Progress, RowSink};
-use crate::exec::batch::{self as batch_exec, BatchState};
+use crate::exec::query::{self, QueryState};
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::GivenSlot;
 use crate::plan::{Part, PartsPlan, Plan, PlanKind};
@@ -102,12 +102,11 @@ async fn run_part(
 ) -> Result<Vec<(String, Vec<Vec<Datum>>)>> {
     let query = match &part.kind {
         PlanKind::Modify(modify) => return Box::pin(shared.modify(modify, piped, cx)).await,
-        PlanKind::Batch(query) => query,
+        PlanKind::Query(query) => query,
         _ => return Err(SqlError::internal("a part of a statement that is no query")),
     };
-    let (mut state, mut rows) = (BatchState::over(shared.given.clone()), AllRows::default());
-    let run = batch_exec::run(&mut state, shared.plan, query, shared.eval.params, cx, None, &mut rows);
-    match Box::pin(run).await? {
+    let (mut state, mut rows) = (QueryState::Start(shared.given.clone()), AllRows::default());
+    match query::run(&mut state, (shared.plan, query), shared.eval.params, cx, None, &mut rows).await? {
         Progress::Done(tag) => Ok(vec![(tag, rows.0)]),
         _ => Err(SqlError::internal("a part of a statement that did not end")),
     }

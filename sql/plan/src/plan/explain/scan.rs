@@ -6,8 +6,8 @@ use crate::catalog::{CatalogSnapshot, schema_name};
 use crate::info::SessionInfo;
 use crate::ir::{Expr, ExprKind};
 use crate::pgcatalog::predicate_text;
-use crate::plan::TableRead;
 use crate::plan::size::TableSize;
+use crate::plan::{Access, TableRead};
 use crate::table::Through;
 use crate::types::TypeRef;
 use storage::engine::Direction;
@@ -32,6 +32,7 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
     let (kind, index) = match shown.read.access.through() {
         Through::Index(index) => ("Index Scan", Some(shown.read.codec.indexes[index].name.clone())),
         Through::Table => ("Seq Scan", None),
+        Through::PrimaryKey if matches!(shown.read.access, Access::Union(_)) => ("Bitmap Heap Scan", None),
         Through::PrimaryKey => {
             ("Index Scan", catalog.index(table.primary_key).map(|index| index.name.clone()))
         }
@@ -45,7 +46,12 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
         name: table.name.clone(),
         alias: shown.alias.to_owned(),
     });
-    for (name, predicates) in [("Index Cond", shown.bounds), ("Filter", shown.rest)] {
+    let mut condition = "Index Cond";
+    if let Access::Union(_) = shown.read.access {
+        node = node.over(arm(&shown.read.access, shown.read, catalog));
+        condition = "Recheck Cond";
+    }
+    for (name, predicates) in [(condition, shown.bounds), ("Filter", shown.rest)] {
         if let Some(all) = all_of(predicates) {
             node.details
                 .push((name.to_owned(), Detail::Text(predicate_text(catalog, session, table, &all, prefix))));
@@ -57,6 +63,20 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
         + read * (ROW_COST + OPERATOR_COST * shown.rest.len() as f64);
     node.estimate = Estimate { startup: 0.0, total, rows: shown.size.passing, width };
     node
+}
+
+/// An access path under OR, under PostgreSQL's names for such steps.
+fn arm(access: &Access, read: &TableRead, catalog: &CatalogSnapshot) -> Node {
+    if let Access::Union(arms) = access {
+        let member = |own| Node { role: "Member", ..arm(own, read, catalog) };
+        return arms.iter().map(member).fold(Node::new("BitmapOr"), Node::over);
+    }
+    let index = match access.index() {
+        Some(index) => Some(&read.codec.indexes[index].name),
+        None => catalog.index(read.codec.table.primary_key).map(|index| &index.name),
+    };
+    let title = format!("Bitmap Index Scan on {}", index.map_or("", String::as_str));
+    Node { title, ..Node::new("Bitmap Index Scan") }
 }
 
 fn all_of(predicates: &[Expr]) -> Option<Expr> {

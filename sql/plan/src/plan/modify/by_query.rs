@@ -15,7 +15,7 @@ use crate::ir::{
     ColumnRef, Cte, CteBody, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, GivenSlot,
     Modify, ModifyKind, Query, ROW_KEY, TABLE_OID, Target, XMIN, rewrite,
 };
-use crate::plan::BatchPlan;
+use crate::plan::QueryPlan;
 use crate::plan::select::is_scalar;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -26,7 +26,7 @@ pub(super) const TARGET: FromIndex = FromIndex(0);
 #[derive(Debug)]
 pub struct TargetQuery {
     /// Its columns: the row's key, the table's live columns, then columns of elsewhere.
-    pub rows: BatchPlan,
+    pub rows: QueryPlan,
     /// The predicates on the target, over a found row: evaluated again for a row that changed after the snapshot.
     pub recheck: RowExprs,
     /// The target's system columns among those of elsewhere: position and number.
@@ -42,7 +42,7 @@ pub enum RowExprs {
     Steps(Box<RowSteps>),
     /// RETURNING with subqueries, by one query over all changed rows. `columns`: their positions in the row.
     Query {
-        plan: Box<BatchPlan>,
+        plan: Box<QueryPlan>,
         columns: Vec<usize>,
     },
 }
@@ -53,8 +53,8 @@ pub struct Around<'a>(pub(crate) Option<&'a [Cte]>);
 
 impl Around<'_> {
     /// The query as one that the WITH clauses' names reach into.
-    fn plan(self, query: Query) -> BatchPlan {
-        BatchPlan::new(match self.0 {
+    fn plan(self, query: Query) -> QueryPlan {
+        QueryPlan::new(match self.0 {
             Some(ctes) => query.under(ctes.to_vec()),
             None => query,
         })
@@ -73,7 +73,7 @@ impl Around<'_> {
     }
 
     /// The values of `exprs` as one row.
-    pub(super) fn values(self, own: &[Cte], exprs: Vec<Expr>) -> BatchPlan {
+    pub(super) fn values(self, own: &[Cte], exprs: Vec<Expr>) -> QueryPlan {
         let targets = exprs.into_iter().map(Target::of).collect();
         self.plan(Query { ctes: own.to_vec(), targets, ..Query::default() })
     }
@@ -339,7 +339,7 @@ impl RowCompiler<'_> {
     }
 
     /// Plans a query at the level of the modification's own.
-    pub(super) fn plan_inside(&self, query: Query) -> BatchPlan {
+    pub(super) fn plan_inside(&self, query: Query) -> QueryPlan {
         self.around.plan(Query { ctes: self.modify.query.ctes.clone(), ..query })
     }
 }

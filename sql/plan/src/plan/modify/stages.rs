@@ -11,7 +11,7 @@ use crate::ir::{
     Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, InsertSource, Modify, ModifyKind, Query, Target,
     rewrite,
 };
-use crate::plan::BatchPlan;
+use crate::plan::QueryPlan;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 
@@ -82,7 +82,7 @@ pub(in crate::plan) fn over_cte(
     }
     let mut query = (**query).clone();
     expand_ranges(&mut query)?;
-    let compiled = |exprs| RowExprs::new(exprs, catalog, &BatchPlan::new);
+    let compiled = |exprs| RowExprs::new(exprs, catalog, &QueryPlan::new);
     let filter = query.filter.map(|filter| compiled(vec![filter])).transpose()?;
     Ok(Some(RowStage { filter, values: compiled(query.targets.into_iter().map(|it| it.expr).collect())? }))
 }

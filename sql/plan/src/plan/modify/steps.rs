@@ -9,7 +9,7 @@ use super::effects::{Effect, has_side_effects};
 use crate::catalog::{CatalogSnapshot, NEXTVAL};
 use crate::expr::Compiled;
 use crate::ir::{BoolTest, Expr, ExprKind, FromColumn, Query, SubqueryId, SubqueryKind, Target, rewrite};
-use crate::plan::BatchPlan;
+use crate::plan::QueryPlan;
 use crate::plan::nested::parameter;
 use crate::plan::select::is_scalar;
 use crate::types::TypeRef;
@@ -44,14 +44,14 @@ pub enum StepWork {
     },
     /// A query over the slots in `columns`. An `uncorrelated` one runs once in a statement.
     Subquery {
-        plan: Box<BatchPlan>,
+        plan: Box<QueryPlan>,
         columns: Vec<usize>,
         uncorrelated: Option<SubqueryId>,
     },
 }
 
 /// Plans a query at the level of the expressions, inside the same WITH clauses.
-pub(super) type PlanQuery<'a> = &'a dyn Fn(Query) -> BatchPlan;
+pub(super) type PlanQuery<'a> = &'a dyn Fn(Query) -> QueryPlan;
 
 impl RowExprs {
     /// Expressions whose columns are those of range 0.

@@ -1,7 +1,6 @@
 //! `min` and `max` of columns that a key or an index has in order: its first or last row has the result.
 
-use super::has_subquery;
-use super::order::all_of;
+use super::{all_of, has_subquery};
 use crate::bind::conjuncts_of;
 use crate::catalog::{CatalogSnapshot, Descriptor};
 use crate::ir::{

@@ -1,42 +1,55 @@
-//! Subqueries in the predicates of LEFT JOIN, and in what functions in FROM get, are items of FROM themselves: one row with
-//! their result, read before the item that uses it.
+//! A subquery that a column is compared with, or that a function in FROM gets, is an item of FROM itself: one row with its
+//! result. It is read before the item that uses it, so that its value can choose keys and partitions.
 
 use crate::Result;
-use crate::ir::{
-    ColumnRef, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromKind, Query, Target, rewrite,
-};
+use crate::ir::{Expr, ExprKind, FromEntry, FromIndex, Query, Target, rewrite};
 
-/// Replaces a subquery that is an operand of its own in a predicate or call; what is deeper may not be evaluated at all.
-/// `subject`: the item that the predicate is about. A subquery that references its rows stays.
+/// Replaces the subqueries that are operands of a call; what is deeper may not be evaluated at all. A subquery that references
+/// the rows of one of the `subjects` stays. New items are numbered from `first` on.
 pub(super) fn lift(
     e: &mut Expr,
-    subject: Option<FromIndex>,
-    known: &mut u32,
+    subjects: &[FromIndex],
+    first: usize,
     items: &mut Vec<FromEntry>,
 ) -> Result<()> {
-    let (ExprKind::Call { args, .. } | ExprKind::SetCall { args, .. }) = &mut e.kind else { return Ok(()) };
-    for arg in args {
-        if !matches!(arg.kind, ExprKind::Subquery(_)) || reads(arg, subject)? {
+    let operands: Vec<&mut Expr> = match &mut e.kind {
+        ExprKind::Call { args, .. } | ExprKind::SetCall { args, .. } => args.iter_mut().collect(),
+        ExprKind::ArrayOp { array, .. } => vec![array],
+        _ => return Ok(()),
+    };
+    for operand in operands {
+        let mut value = &*operand;
+        while let ExprKind::Cast { arg, .. } = &value.kind {
+            value = arg;
+        }
+        if !matches!(value.kind, ExprKind::Subquery(_)) || reads(operand, subjects)? {
             continue;
         }
-        let column = ColumnRef { levels_up: 0, range: FromIndex(*known), column: 1 };
-        let result = Expr { kind: ExprKind::Column(column), ..arg.clone() };
-        let mut lifted = std::mem::replace(arg, result);
+        let result = Expr::column(FromIndex((first + items.len()) as u32), 1, operand.ty);
+        let mut lifted = std::mem::replace(operand, result);
         rewrite::sink(&mut lifted, 1)?;
-        let columns = vec![FromColumn { name: String::new(), ty: lifted.ty, number: 1 }];
-        let query = Box::new(Query { targets: vec![Target::of(lifted)], ..Query::default() });
-        let kind = FromKind::Subquery { query, lateral: true };
-        items.push(FromEntry { kind, alias: String::new(), columns });
-        *known += 1;
+        items
+            .push(FromEntry::of_query(Query { targets: vec![Target::of(lifted)], ..Query::default() }, true));
     }
     Ok(())
 }
 
-/// Whether an expression or a query in it reads columns of an item.
-fn reads(e: &Expr, item: Option<FromIndex>) -> Result<bool> {
+/// The items whose columns a predicate reads outside its subqueries.
+pub(super) fn subjects(predicate: &Expr) -> Vec<FromIndex> {
+    let mut found = vec![];
+    predicate.walk(&mut |e| {
+        if let ExprKind::Column(column) = &e.kind {
+            found.push(column.range);
+        }
+    });
+    found
+}
+
+/// Whether an expression or a query in it reads columns of some items.
+fn reads(e: &Expr, items: &[FromIndex]) -> Result<bool> {
     let mut found = false;
     rewrite::expr(&mut e.clone(), 0, &mut |e, depth| {
-        found |= matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth && Some(c.range) == item);
+        found |= matches!(&e.kind, ExprKind::Column(c) if c.levels_up == depth && items.contains(&c.range));
         Ok(())
     })?;
     Ok(found)

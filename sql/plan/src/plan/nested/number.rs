@@ -1,7 +1,6 @@
 //! Window functions that number rows: `row_number`, `rank` and `dense_rank`. Others look at frames, in the batch executor.
 
-use super::order::parameter;
-use super::{constant, has_subquery, sort_keys};
+use super::{constant, has_subquery, parameter, sort_keys};
 use crate::Result;
 use crate::expr::Compiled;
 use crate::ir::{Expr, ExprKind, Query, WindowCall, rewrite};

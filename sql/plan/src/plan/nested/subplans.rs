@@ -1,12 +1,14 @@
 //! Subqueries in expressions: their results are parameters behind the columns of the outer row.
 
-use super::order::parameter;
-use super::{NestedQuery, constant, has_subquery, plan};
-use crate::bind::conjuncts_of;
-use crate::catalog::CatalogSnapshot;
+use super::path::inner_query;
+use super::planner::{Cost, Demand, Planner};
+use super::source::InnerQuery;
+use super::{constant, parameter};
 use crate::expr::{Compiled, row_comparison};
 use crate::ir::rewrite::{self, GuardedSubquery};
-use crate::ir::{Expr, ExprKind, Query, SubqueryId, SubqueryKind};
+use crate::ir::{Expr, ExprKind, Query, RowCompareOp, SubqueryId, SubqueryKind};
+use crate::plan::order::is_sortable;
+use crate::plan::table_read::comparable;
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
@@ -17,9 +19,9 @@ pub struct NestedSubPlan {
     pub question: Question,
     /// Only where this is true; NULL elsewhere.
     pub guard: Option<Compiled>,
-    pub query: NestedQuery,
-    /// Places in the row that it reads: the result is the same where they are.
-    pub reads: Vec<usize>,
+    pub inner: InnerQuery,
+    /// For one row around it.
+    pub(super) cost: Cost,
 }
 
 #[derive(Debug)]
@@ -38,21 +40,25 @@ pub enum Question {
         negated: bool,
         left: Vec<Compiled>,
         comparison: Compiled,
+        /// Of `IN` with one column: the types of the sides, if their values can be hashed.
+        hashed: Option<(Oid, Oid)>,
     },
 }
 
 /// Takes subqueries out of expressions, one after the other.
 pub(super) struct SubPlanBuilder<'c> {
-    catalog: &'c CatalogSnapshot,
+    planner: &'c Planner<'c>,
+    /// The rows that the next subqueries are evaluated for.
+    pub(super) loops: f64,
     /// Values of a row so far.
     known: usize,
     /// Copies of one subquery are one value, where it was requested.
     results: Vec<(SubqueryId, Option<String>, ExprKind)>,
 }
 
-impl SubPlanBuilder<'_> {
-    pub(super) fn new(catalog: &CatalogSnapshot, known: usize) -> SubPlanBuilder<'_> {
-        SubPlanBuilder { catalog, known, results: vec![] }
+impl<'c> SubPlanBuilder<'c> {
+    pub(super) fn new(planner: &'c Planner<'c>, known: usize) -> SubPlanBuilder<'c> {
+        SubPlanBuilder { planner, loops: 1.0, known, results: vec![] }
     }
 
     pub(super) fn known(&self) -> usize {
@@ -98,10 +104,18 @@ impl SubPlanBuilder<'_> {
         let Some(question) = self.question(subquery.kind, &subquery.query, ty, taken)? else {
             return Ok(None);
         };
-        let Some(query) = plan(&subquery.query, self.catalog, self.known)? else { return Ok(None) };
-        let reads = reads_of(&subquery.query, self.known)?;
+        let rows = matches!(question, Question::Exists | Question::Scalar).then_some(1.0);
+        let demand = Demand { loops: self.loops, rows };
+        let Some((inner, mut cost)) = inner_query(self.planner, &subquery.query, self.known, demand)? else {
+            return Ok(None);
+        };
+        cost.run = match &question {
+            Question::Exists | Question::Scalar => cost.run / inner.query.rows.max(1.0),
+            Question::Compared { hashed: Some(_), .. } => cost.run,
+            Question::Array { .. } | Question::Compared { .. } => cost.run + inner.query.rows,
+        };
         let guard = guard.as_ref().map(constant).transpose()?;
-        taken.push(NestedSubPlan { question, guard, query, reads });
+        taken.push(NestedSubPlan { question, guard, inner, cost });
         let result_param = parameter(self.known)?;
         self.known += 1;
         self.results.push((subquery.id, print, result_param.clone()));
@@ -135,29 +149,18 @@ impl SubPlanBuilder<'_> {
                 }
                 let comparison = row_comparison(&types, &outputs, op, &functions)?;
                 let left = left.iter().map(constant).collect::<Result<_>>()?;
-                Question::Compared { all, negated, left, comparison }
+                let is_in = !all
+                    && op == RowCompareOp::Eq
+                    && functions.iter().all(|it| Registry::get().equality(*it).is_some());
+                let hashed = match (&types[..], &outputs[..]) {
+                    ([a], [b]) if is_in && comparable(a.oid, b.oid) && a.oid != Oid::RECORD => {
+                        Some((a.oid, b.oid))
+                    }
+                    _ => None,
+                };
+                let hashed = hashed.filter(|(ty, _)| is_sortable(*ty, self.planner.catalog));
+                Question::Compared { all, negated, left, comparison, hashed }
             }
         }))
     }
-}
-
-/// The parameters of the row around it that a query reads.
-pub(super) fn reads_of(query: &Query, known: usize) -> Result<Vec<usize>> {
-    let mut reads = vec![];
-    rewrite::query(&mut query.clone(), 0, &mut |e, _| {
-        if let ExprKind::Param(number) = e.kind {
-            let place = usize::from(number) - 1;
-            if place < known && !reads.contains(&place) {
-                reads.push(place);
-            }
-        }
-        Ok(())
-    })?;
-    Ok(reads)
-}
-
-/// A predicate as one without subqueries, and what is left.
-pub(super) fn split(filter: Expr) -> (Option<Expr>, Option<Expr>) {
-    let (late, plain) = conjuncts_of(&filter).into_iter().cloned().partition(has_subquery);
-    (super::order::all_of(plain), super::order::all_of(late))
 }

@@ -1,4 +1,4 @@
-//! UNION ALL: the rows of one query after those of another, as one item of FROM.
+//! UNION: the rows of one query after those of another, as one item of FROM.
 
 use crate::ir::{
     ColumnRef, Distinct, Expr, ExprKind, FromColumn, FromEntry, FromIndex, FromItem, FromKind, Query, SetOp,
@@ -7,7 +7,9 @@ use crate::ir::{
 
 /// A query over the union's rows, which are its range 0 already; any other query as it is.
 pub(super) fn wrapped(query: &Query) -> Query {
-    let Some(set_op) = query.set_op.as_ref().filter(|set_op| is_all(set_op)) else { return query.clone() };
+    let Some(set_op) = query.set_op.as_ref().filter(|set_op| set_op.kind == SetOpKind::Union) else {
+        return query.clone();
+    };
     let column = |(number, ty)| FromColumn { name: String::new(), ty, number };
     let columns: Vec<FromColumn> = (1..).zip(set_op.types.iter().copied()).map(column).collect();
     let target = |column: &FromColumn| {
@@ -15,12 +17,18 @@ pub(super) fn wrapped(query: &Query) -> Query {
         Target::of(Expr::new(ExprKind::Column(place), column.ty))
     };
     let targets = columns.iter().map(target).collect();
-    let union = Query { set_op: Some(set_op.clone()), targets, ..Query::default() };
+    let distinct = if set_op.all { query.distinct.clone() } else { Distinct::All };
+    let union = Query {
+        set_op: Some(Box::new(SetOp { all: true, ..(**set_op).clone() })),
+        targets,
+        ..Query::default()
+    };
     let kind = FromKind::Subquery { query: Box::new(union), lateral: true };
     Query {
         ranges: vec![FromEntry { kind, alias: String::new(), columns }],
         from: vec![FromItem::Range(FromIndex(0))],
         set_op: None,
+        distinct,
         ..query.clone()
     }
 }

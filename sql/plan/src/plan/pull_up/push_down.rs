@@ -1,15 +1,17 @@
-//! Subqueries in FROM that hide rows, lock rows or meet side effects, and could not be merged, get the predicates on them:
-//! to choose their keys by, and to do nothing for a row that a predicate rejects.
+//! Subqueries in FROM that could not be merged get the predicates on them: to choose their keys by, and to do nothing for a row
+//! that a predicate rejects. Below groups, windows and DISTINCT go only those that reject whole groups or partitions.
 
 use super::{FromPosition, both, place_of};
 use crate::Result;
 use crate::bind::{conjuncts_of, runs_statements, same_expr};
 use crate::catalog::CatalogSnapshot;
 use crate::ir::{
-    Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SubqueryKind, rewrite,
+    Distinct, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, SetOpKind,
+    SubqueryKind, rewrite,
 };
 use crate::plan::carried_to;
 use crate::plan::nested::all_of;
+use crate::plan::table_read::{comparable, depends_on_rows};
 
 pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     for (entry, range) in query.ranges.iter_mut().zip((0..).map(FromIndex)) {
@@ -17,26 +19,27 @@ pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> R
         let is_free =
             query.from.iter().find_map(|item| place_of(item, range, true)) == Some(FromPosition::Free);
         let properties = inner.properties(Some(catalog));
-        if !is_free
-            || !properties.allows(Rewrite::PushLeakproof)
-            || inner.targets.iter().any(|target| target.expr.returns_set())
-        {
+        if !is_free || inner.targets.iter().any(|target| target.expr.returns_set()) {
             continue;
         }
         let mut predicates: Vec<&Expr> = query.filter.iter().flat_map(conjuncts_of).collect();
-        if !properties.allows(Rewrite::Prefetch) {
-            query.from.iter().for_each(|item| join_predicates(item, &mut predicates));
-            let implied = carried_to(range, &predicates);
-            copy(predicates.into_iter().chain(&implied), range, inner, catalog)?;
-        } else if properties.is_barrier {
-            copy(predicates.into_iter(), range, inner, catalog)?;
+        query.from.iter().for_each(|item| join_predicates(item, &mut predicates));
+        let implied = carried_to(range, &predicates);
+        predicates.extend(&implied);
+        // Each copy of a subquery would run on its own.
+        if properties.allows(Rewrite::Prefetch) && !properties.is_barrier {
+            predicates.retain(|e| !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_))));
+        }
+        for predicate in predicates {
+            push_into(predicate, range, inner, catalog)?;
         }
         if matches!(query.from[..], [FromItem::Range(_)]) && properties.allows(Rewrite::PushPredicate) {
             query.filter = move_side_effects(query.filter.take(), range, inner, catalog)?;
         }
         push_predicates(inner, catalog)?;
     }
-    Ok(())
+    let sides = query.set_op.iter_mut().flat_map(|set_op| [&mut set_op.left, &mut set_op.right]);
+    sides.into_iter().try_for_each(|side| push_predicates(side, catalog))
 }
 
 /// Those that every row of an item passes.
@@ -51,29 +54,61 @@ fn join_predicates<'q>(item: &'q FromItem, out: &mut Vec<&'q Expr>) {
     }
 }
 
-fn copy<'e>(
-    predicates: impl Iterator<Item = &'e Expr>,
+/// Copies a predicate on `range` into its query; `false`: it cannot go there, or not to all sides of a set operation.
+pub(in crate::plan) fn push_into(
+    predicate: &Expr,
     range: FromIndex,
     inner: &mut Query,
     catalog: &CatalogSnapshot,
-) -> Result<()> {
-    let properties = inner.properties(Some(catalog));
-    let takes_any = properties.allows(Rewrite::PushPredicate);
-    let leaks = |e: &Expr| !e.is_leakproof() && rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
-    let mut all: Vec<Expr> = inner.filter.iter().flat_map(conjuncts_of).cloned().collect();
-    for predicate in predicates.filter(|e| e.properties(Some(catalog)).allows(Rewrite::Move)) {
-        let Some(copy) = inside(predicate, range, inner, catalog)? else { continue };
-        let is_safe = match takes_any {
-            // The original is evaluated too, after the select list.
-            true => copy.properties(Some(catalog)).within(properties).allows(Rewrite::Move),
-            false => !runs_statements(&copy) && !rewrite::any(&copy, &leaks),
-        };
-        if is_safe && !all.iter().any(|known| same_expr(known, &copy)) {
-            all.push(copy);
-        }
+) -> Result<bool> {
+    let gives_sets = inner.targets.iter().any(|target| target.expr.returns_set());
+    if gives_sets
+        || inner.limit.is_some()
+        || inner.offset.is_some()
+        || !predicate.properties(Some(catalog)).allows(Rewrite::Move)
+    {
+        return Ok(false);
     }
-    inner.filter = all_of(all);
-    Ok(())
+    let Some(copy) = inside(predicate, range, inner, catalog)? else { return Ok(false) };
+    let properties = inner.properties(Some(catalog));
+    let leaks = |e: &Expr| !e.is_leakproof() && rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
+    let is_safe = match properties.is_barrier {
+        // The original is evaluated too, after the select list.
+        false => copy.properties(Some(catalog)).within(properties).allows(Rewrite::Move),
+        true => !runs_statements(&copy) && !rewrite::any(&copy, &leaks),
+    };
+    let keeps_rest = || properties.allows(Rewrite::Move) && keeps_groups(predicate, inner);
+    if !is_safe || !(properties.allows(Rewrite::PushLeakproof) || keeps_rest()) {
+        return Ok(false);
+    }
+    if let Some(set_op) = &mut inner.set_op {
+        let left = push_into(&copy, FromIndex(0), &mut set_op.left, catalog)?;
+        return Ok(push_into(&copy, FromIndex(0), &mut set_op.right, catalog)? && left);
+    }
+    if !inner.filter.iter().flat_map(conjuncts_of).any(|known| same_expr(known, &copy)) {
+        inner.filter = both(inner.filter.take(), Some(copy));
+    }
+    Ok(true)
+}
+
+/// Whether a predicate on a query's outputs is the same for all rows that the query compares with each other.
+fn keeps_groups(predicate: &Expr, inner: &Query) -> bool {
+    let is_among = |output: &Expr, keys: &[Expr]| keys.iter().any(|key| same_expr(key, output));
+    let is_key = |output: &Expr| {
+        (!inner.is_grouped() || is_among(output, &inner.group_by))
+            && inner.windows.iter().all(|window| is_among(output, &window.partition_by))
+            && !matches!(&inner.distinct, Distinct::On(keys) if !is_among(output, keys))
+    };
+    // Equal values may differ as texts, as 1.0 and 1.00 do.
+    let tells_equals_apart = |e: &Expr| match &e.kind {
+        ExprKind::Column(c) => !is_key(&inner.targets[c.column as usize - 1].expr),
+        ExprKind::Cast { arg, .. } if !comparable(arg.ty.oid, e.ty.oid) => depends_on_rows(e),
+        _ => !e.is_leakproof() && depends_on_rows(e),
+    };
+    let is_concatenation = inner.set_op.as_ref().is_some_and(|op| op.kind == SetOpKind::Union && op.all);
+    let is_one_group = inner.is_grouped() && inner.group_by.is_empty();
+    is_concatenation
+        || (!is_one_group && inner.grouping_sets.is_none() && !rewrite::any(predicate, &tells_equals_apart))
 }
 
 /// Over one subquery, a predicate with side effects sees the same rows inside it, where PostgreSQL evaluates it: before the

@@ -1,9 +1,10 @@
 //! Estimates the rows that an access path reads, for the values of one execution. A value costs a binary search: statements
 //! that take microseconds call this.
 
-use super::{Contents, UNEQUAL};
+use super::{Contents, EQUAL, UNEQUAL, UNKNOWN_LIST};
 use crate::bind::conjuncts_of;
-use crate::plan::access::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound};
+use crate::plan::access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound};
+use crate::plan::operand::Bound;
 use crate::statistics::ColumnStatistics;
 use crate::table::IndexSource;
 use crate::types::Datum;
@@ -35,6 +36,13 @@ impl Contents<'_> {
             Access::Key(_) | Access::Current(_) => return Named { rows: 1.0, is_known: true },
             Access::Rows(range) | Access::Index { range, .. } => naming.range(range),
             Access::List(list) => naming.list(list),
+            Access::Union(arms) => {
+                let add = |all: Named, arm: Named| Named {
+                    rows: all.rows + arm.rows,
+                    is_known: all.is_known && arm.is_known,
+                };
+                return arms.iter().map(|arm| self.named(arm)).fold(Named { rows: 0.0, is_known: true }, add);
+            }
             // There are no statistics of terms.
             Access::Terms(_) => return Named { rows: (self.rows * INDEXED).max(1.0), is_known: false },
         };
@@ -72,14 +80,16 @@ impl<'n> Naming<'n> {
         let (of, list) = (self.of, list.map(|list| self.of.value(&list.value)));
         let items = match &list {
             Some(Some(Datum::Array(list))) => list.items.len() as f64,
+            Some(None) => UNKNOWN_LIST,
             _ => 1.0,
         };
-        if self.is_unique(bounds.len() + usize::from(list.is_some())) {
+        if self.is_unique(bounds.len() + usize::from(list.is_some())) && !bounds.iter().any(Bound::is_null) {
             return items / of.rows;
         }
         let (mut known, mut assumed) = (SmallVec::<[(i16, f64); 4]>::new(), 1.0);
         for (place, bound) in bounds.iter().enumerate() {
             match self.column(place) {
+                Some((number, column)) if bound.is_null() => known.push((number, column.null_fraction)),
                 Some((number, column)) => {
                     known.push((number, column.share_equal(of.value(&bound.value).as_ref(), of.rows)));
                 }
@@ -106,13 +116,15 @@ impl<'n> Naming<'n> {
             column.share_between(lower.as_ref(), upper.as_ref(), self.of.rows)
         });
         self.is_known &= between.is_some();
-        equal * between.unwrap_or_else(|| UNEQUAL.powi(ends))
+        equal * between.unwrap_or(if ends == 2 { EQUAL } else { UNEQUAL.powi(ends) })
     }
 
     /// Of an end that compares several columns only the first counts.
     fn end(&self, edge: Option<&Edge>) -> Option<ops::Bound<Datum>> {
         let Some(edge) = edge else { return Some(ops::Bound::Unbounded) };
-        let value = self.of.value(&edge.values.first()?.value)?;
+        let bound = edge.values.first()?;
+        self.of.value(&bound.value)?;
+        let Some(value) = bound.eval(self.of.eval).ok()? else { return Some(ops::Bound::Unbounded) };
         Some(match edge.inclusive == Inclusive::Yes || edge.values.len() > 1 {
             true => ops::Bound::Included(value),
             false => ops::Bound::Excluded(value),

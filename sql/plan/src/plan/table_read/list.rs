@@ -5,7 +5,8 @@ use super::{Choice, Chooser, Part, comparable, depends_on_rows};
 use crate::Result;
 use crate::bind::conjuncts_of;
 use crate::ir::{Expr, ExprKind};
-use crate::plan::access::{Access, Bound, KeyItems, KeyList, RangeBound};
+use crate::plan::access::{Access, KeyItems, KeyList, RangeBound};
+use crate::plan::operand::Bound;
 use crate::registry::Registry;
 
 impl Chooser<'_> {

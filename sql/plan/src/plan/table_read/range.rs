@@ -1,11 +1,13 @@
 //! Comparisons of a filter with the first columns of a key.
 
 use super::{Chooser, Part, comparable, depends_on_rows};
-use crate::Result;
 use crate::expr::compile;
-use crate::ir::{Expr, ExprKind, RowCompareOp};
-use crate::plan::access::{Bound, Edge, Inclusive, RangeBound};
+use crate::ir::{CastKind, Expr, ExprKind, RowCompareOp};
+use crate::plan::access::{Edge, Inclusive, RangeBound};
+use crate::plan::operand::{Bound, Derivation, End, prefix_end};
 use crate::registry::{Registry, TypeKind};
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result, SqlError};
 
 /// A conjunct `operand op value` with a value that needs no row.
 #[derive(Clone)]
@@ -66,28 +68,54 @@ impl Chooser<'_> {
         self.conjuncts.iter().enumerate().filter_map(|(i, e)| self.comparison(i, e)).collect()
     }
 
+    /// Ends of the range that predicates imply without being comparisons of the key's type. They stay in the filter.
+    fn implied_edges(&self, part: &Part<'_>, range: &mut RangeBound, used: &mut Vec<usize>) -> Result<()> {
+        for (conjunct, expr) in self.conjuncts.iter().enumerate() {
+            for (end, edge) in [(End::Lower, &mut range.lower), (End::Upper, &mut range.upper)] {
+                if edge.is_none()
+                    && let Some((value, derivation)) = self.implied(expr, part, end)?
+                {
+                    let values = vec![Bound { derivation, ..bound(value, part)? }];
+                    *edge = Some(Edge { values, inclusive: Inclusive::Yes });
+                    used.push(conjunct);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn implied<'e>(
+        &self,
+        expr: &'e Expr,
+        part: &Part<'_>,
+        end: End,
+    ) -> Result<Option<(&'e Expr, Derivation)>> {
+        if let Some((operand, pattern)) = like(expr) {
+            let is_open = matches!(&pattern.kind, ExprKind::Const(Datum::Text(text)) if prefix_end(text, end).is_none());
+            let fits = comparable(part.ty, Oid::TEXT) && self.is(operand, part) && !is_open;
+            return Ok(fits.then_some((pattern, Derivation::Prefix(end))));
+        }
+        let is_time = |ty| matches!(ty, Oid::DATE | Oid::TIMESTAMP | Oid::TIMESTAMPTZ);
+        let Some((operand, op, value)) = sides(expr).filter(|_| is_time(part.ty)) else { return Ok(None) };
+        let limits = op == Op::Eq || matches!(op, Op::Gt | Op::Ge) == (end == End::Lower);
+        if !(limits && is_time(value.ty.oid) && value.ty.oid != part.ty && self.is(operand, part)) {
+            return Ok(None);
+        }
+        let cast = Registry::get().cast(value.ty.oid, part.ty);
+        let cast = cast.ok_or_else(|| SqlError::internal("no cast between types of time"))?;
+        let arg = Box::new(Expr::column(self.range, 1, value.ty));
+        let cast = ExprKind::Cast { kind: CastKind::Function(cast.function), arg, explicit: true };
+        let cast = Box::new(compile(&Expr::new(cast, TypeRef::of(part.ty)), &|_| Some(0))?);
+        Ok(Some((value, Derivation::Time { cast, has_zone: value.ty.oid == Oid::TIMESTAMPTZ, end })))
+    }
+
     pub(super) fn comparison<'e>(&self, conjunct: usize, expr: &'e Expr) -> Option<Comparison<'e>> {
-        let ExprKind::Call { operator, args, .. } = &expr.kind else { return None };
-        let [left, right] = &args[..] else { return None };
-        let row = Registry::get().operator(*operator)?;
-        let op = match row.name {
-            "=" => Op::Eq,
-            "<" => Op::Lt,
-            "<=" => Op::Le,
-            ">" => Op::Gt,
-            ">=" => Op::Ge,
-            _ => return None,
-        };
-        let (operand, op, value) = match (depends_on_rows(left), depends_on_rows(right)) {
-            (true, false) => (left, op, right),
-            (false, true) => (right, op.flipped(), left),
-            _ => return None,
-        };
+        let (operand, op, value) = sides(expr)?;
         let fits = comparable(self.type_of(operand), value.ty.oid);
         fits.then_some(Comparison { conjunct, operand, op, value })
     }
 
-    /// The longest equality prefix, then a range on the columns behind it; and the conjuncts that this guarantees,
+    /// The longest equality prefix, then a range on the columns behind it; and the conjuncts that this goes by,
     /// those of the prefix first, one per column.
     pub(super) fn range(
         &self,
@@ -102,6 +130,12 @@ impl Chooser<'_> {
                 consumed.push(eq.conjunct);
                 continue;
             }
+            if let Some(conjunct) = self.conjuncts.iter().position(|e| self.tests_null(e, part, false)) {
+                let null = Expr::constant(Datum::Null, TypeRef::of(part.ty));
+                range.equal.push(Bound { derivation: Derivation::Null, ..bound(&null, part)? });
+                consumed.push(conjunct);
+                continue;
+            }
             if !part.is_in_order() {
                 break;
             }
@@ -112,8 +146,9 @@ impl Chooser<'_> {
                     consumed.push(c.conjunct);
                 }
             }
+            self.implied_edges(part, &mut range, &mut consumed)?;
             for (conjunct, _) in
-                self.conjuncts.iter().enumerate().filter(|(_, e)| self.restricts_to_value(e, part))
+                self.conjuncts.iter().enumerate().filter(|(_, e)| self.tests_null(e, part, true))
             {
                 range.present = Some(part.order);
                 consumed.push(conjunct);
@@ -123,11 +158,18 @@ impl Chooser<'_> {
         Ok((range, consumed))
     }
 
-    /// Whether a conjunct is `column IS NOT NULL`; a composite value has a meaning of its own for that.
-    fn restricts_to_value(&self, conjunct: &Expr, part: &Part<'_>) -> bool {
-        let ExprKind::IsNull { arg, negated: true } = &conjunct.kind else { return false };
+    /// Whether a conjunct is `column IS [NOT] NULL`; a composite value has a meaning of its own for that.
+    fn tests_null(&self, conjunct: &Expr, part: &Part<'_>, is_negated: bool) -> bool {
+        let ExprKind::IsNull { arg, negated } = &conjunct.kind else { return false };
         let plain = Registry::get().type_by_oid(part.ty).is_some_and(|row| row.kind == TypeKind::Base);
-        plain && !part.never_null && self.is(arg, part)
+        *negated == is_negated && plain && !part.never_null && self.is(arg, part)
+    }
+
+    /// Whether an access path that goes by a conjunct may still give rows that fail it.
+    pub(super) fn is_lossy(&self, conjunct: &Expr) -> bool {
+        let is_converted =
+            |(operand, _, value): (&Expr, Op, &Expr)| !comparable(self.type_of(operand), value.ty.oid);
+        like(conjunct).is_some() || sides(conjunct).is_some_and(is_converted)
     }
 
     /// Ends of the range that comparisons of rows set: `(a, b) > (1, 2)` over columns that follow each other.
@@ -159,6 +201,33 @@ impl Chooser<'_> {
     }
 }
 
+/// `operand op value`, with a value that needs no row.
+fn sides(expr: &Expr) -> Option<(&Expr, Op, &Expr)> {
+    let ExprKind::Call { operator, args, .. } = &expr.kind else { return None };
+    let [left, right] = &args[..] else { return None };
+    let op = match Registry::get().operator(*operator)?.name {
+        "=" => Op::Eq,
+        "<" => Op::Lt,
+        "<=" => Op::Le,
+        ">" => Op::Gt,
+        ">=" => Op::Ge,
+        _ => return None,
+    };
+    match (depends_on_rows(left), depends_on_rows(right)) {
+        (true, false) => Some((left, op, right)),
+        (false, true) => Some((right, op.flipped(), left)),
+        _ => None,
+    }
+}
+
+/// `operand LIKE pattern`, with a pattern that needs no row.
+fn like(expr: &Expr) -> Option<(&Expr, &Expr)> {
+    let ExprKind::Call { function, args, .. } = &expr.kind else { return None };
+    let [operand, pattern] = &args[..] else { return None };
+    let is_like = Registry::get().proc(*function)?.src == "textlike";
+    (is_like && !depends_on_rows(pattern)).then_some((operand, pattern))
+}
+
 fn row_comparison(expr: &Expr) -> Option<RowComparison<'_>> {
     let ExprKind::RowCompare { op, left, right, .. } = &expr.kind else { return None };
     let op = match op {
@@ -176,5 +245,10 @@ fn row_comparison(expr: &Expr) -> Option<RowComparison<'_>> {
 }
 
 pub(super) fn bound(value: &Expr, part: &Part<'_>) -> Result<Bound> {
-    Ok(Bound { value: compile(value, &|_| None)?, ty: part.ty, order: part.order })
+    Ok(Bound {
+        value: compile(value, &|_| None)?,
+        ty: part.ty,
+        order: part.order,
+        derivation: Derivation::Value,
+    })
 }

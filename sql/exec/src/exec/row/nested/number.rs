@@ -1,9 +1,9 @@
 //! Numbers of rows in their partitions.
 
+use super::clauses::orders;
 use super::{Row, Search};
 use crate::Result;
-use crate::expr::Compiled;
-use crate::plan::{CallOrder, Number, Numbering, compare_keys};
+use crate::plan::{Number, Numbering, compare_keys};
 use crate::types::Datum;
 
 impl Search<'_, '_> {
@@ -42,12 +42,4 @@ impl Search<'_, '_> {
         });
         Ok(numbered.collect())
     }
-
-    fn keys(&self, keys: &[(Compiled, CallOrder)], row: &Row) -> Result<Vec<Datum>> {
-        keys.iter().map(|(key, _)| key.eval(&self.over(row), &[])).collect()
-    }
-}
-
-fn orders(keys: &[(Compiled, CallOrder)]) -> Vec<CallOrder> {
-    keys.iter().map(|(_, order)| *order).collect()
 }

@@ -2,26 +2,19 @@
 
 use super::ModifyExecutor;
 use crate::exec::access::AllRows;
-use crate::exec::batch::{self as batch_exec, BatchState, GivenRows};
+use crate::exec::batch::GivenRows;
+use crate::exec::query::{self, QueryState};
 use crate::ir::GivenSlot;
-use crate::plan::{BatchPlan, RowExprs};
+use crate::plan::{QueryPlan, RowExprs};
 use crate::types::Datum;
 use crate::{Result, SqlError};
-use futures::future::BoxFuture;
 
 impl ModifyExecutor<'_, '_> {
-    /// All rows of a query, over what is handed to it. The future's type is erased: with the batch executor's inside it, those
-    /// of the callers would be nested deeper than the compiler follows.
-    pub(super) fn query_rows<'q>(
-        &'q mut self,
-        plan: &'q BatchPlan,
-        given: GivenRows,
-    ) -> BoxFuture<'q, Result<Vec<Vec<Datum>>>> {
-        Box::pin(async move {
-            let (mut state, mut rows) = (BatchState::over(given), AllRows::default());
-            batch_exec::run(&mut state, self.plan, plan, self.eval.params, self.cx, None, &mut rows).await?;
-            Ok(rows.0)
-        })
+    /// All rows of a query, over what is handed to it.
+    pub(super) async fn query_rows(&mut self, plan: &QueryPlan, given: GivenRows) -> Result<Vec<Vec<Datum>>> {
+        let (mut state, mut rows) = (QueryState::Start(given), AllRows::default());
+        query::run(&mut state, (self.plan, plan), self.eval.params, self.cx, None, &mut rows).await?;
+        Ok(rows.0)
     }
 
     /// The values of expressions over one row.
@@ -41,7 +34,7 @@ impl ModifyExecutor<'_, '_> {
     /// The row that a query makes of some `columns` of a row.
     pub(super) async fn query_row(
         &mut self,
-        plan: &BatchPlan,
+        plan: &QueryPlan,
         columns: &[usize],
         row: &[Datum],
     ) -> Result<Vec<Datum>> {

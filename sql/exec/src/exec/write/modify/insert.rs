@@ -4,7 +4,7 @@ use super::lock_batches::Upcoming;
 use super::{Collected, ModifyExecutor};
 use crate::exec::access::newest::Restart;
 use crate::exec::access::{Progress, RowChange};
-use crate::exec::batch::{self as batch_exec, BatchState};
+use crate::exec::query::{self, QueryState};
 use crate::exec::row::select::{self, SelectState};
 use crate::exec::write::after::AfterEvent;
 use crate::exec::write::source::column_value;
@@ -62,14 +62,13 @@ impl ModifyExecutor<'_, '_> {
                     }
                 }
             }
-            InsertRows::Batch(query) => {
-                let (mut state, fetch) = (BatchState::over(self.given.clone()), self.statement.fetch_size());
+            InsertRows::Query(query) => {
+                let (mut state, fetch) = (QueryState::Start(self.given.clone()), self.statement.fetch_size());
                 loop {
                     let mut batch = self.collector();
                     let params = self.eval.params;
-                    let run =
-                        batch_exec::run(&mut state, self.plan, query, params, self.cx, fetch, &mut batch);
-                    let progress = Box::pin(run).await?;
+                    let run = query::run(&mut state, (self.plan, query), params, self.cx, fetch, &mut batch);
+                    let progress = run.await?;
                     Box::pin(self.insert_batch(batch, stages, columns, on_conflict)).await?;
                     if matches!(progress, Progress::Done(_)) {
                         break;

@@ -3,7 +3,7 @@
 use super::ModifyExecutor;
 use crate::exec::access::Progress;
 use crate::exec::access::read::{Cursor, lookup, whole_key};
-use crate::exec::batch::{self as batch_exec, BatchState};
+use crate::exec::query::{self, QueryState};
 use crate::exec::row::select::passes;
 use crate::plan::{Access, AccessPath, TableRead, TargetQuery, TargetRows};
 use crate::types::Datum;
@@ -16,7 +16,7 @@ pub(super) enum Targets {
     Key(Option<Key>),
     Cursor(Box<Cursor>, AccessPath),
     Query {
-        state: Box<BatchState>,
+        state: Box<QueryState>,
         ended: bool,
     },
     /// In one child table after the other: those that are left, and the current one.
@@ -47,7 +47,7 @@ impl Targets {
                 if change.statement.runs_statements() {
                     change.changed_keys.get_or_insert_default();
                 }
-                let state = Box::new(BatchState::over(change.given.clone()));
+                let state = Box::new(QueryState::Start(change.given.clone()));
                 return Ok(Targets::Query { state, ended: false });
             }
         };
@@ -68,7 +68,8 @@ impl Targets {
             false => change.cx.txn.view(change.cx.node),
         };
         let path = read.cheapest(&change.cx.node.statistics, &view, &change.eval)?;
-        Ok(Targets::Cursor(Box::new(Cursor::open(read.by(path), view, &change.eval).await?), path))
+        let cursor = Cursor::open(read.by(&path), view, &change.eval).await?;
+        Ok(Targets::Cursor(Box::new(cursor), path))
     }
 
     /// The next rows to change; `None` at the end.
@@ -128,7 +129,7 @@ impl Targets {
                 Ok(change.found_by_key(read, key, mode).await?.map(|found| vec![found]))
             }
             Targets::Cursor(cursor, path) => {
-                let read = read.by(*path);
+                let read = read.by(path);
                 let (mut batch, max_rows) = (vec![], change.batch_rows());
                 loop {
                     while let Some((key, row)) = cursor.next_in_block() {
@@ -178,14 +179,14 @@ impl ModifyExecutor<'_, '_> {
     /// The next rows of the query that finds them.
     async fn found(
         &mut self,
-        state: &mut BatchState,
+        state: &mut QueryState,
         query: &TargetQuery,
         ended: &mut bool,
     ) -> Result<Batch> {
         let mut batch = self.collector();
         let (params, fetch) = (self.eval.params, self.statement.fetch_size());
-        let run = batch_exec::run(state, self.plan, &query.rows, params, self.cx, fetch, &mut batch);
-        *ended = matches!(Box::pin(run).await?, Progress::Done(_));
+        let run = query::run(state, (self.plan, &query.rows), params, self.cx, fetch, &mut batch);
+        *ended = matches!(run.await?, Progress::Done(_));
         let mut found = Vec::with_capacity(batch.rows.len());
         for row in batch.rows {
             let Some(Datum::Bytes(key)) = row.first() else {

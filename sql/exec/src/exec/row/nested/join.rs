@@ -1,0 +1,151 @@
+//! The nested loop: each item of FROM is read for the rows of the items before it, a block at a time. Later items use up their
+//! rows first, so the order of the first item is kept, and no item is read much further than the rows that are wanted need.
+
+use super::scan::{Scan, Tuple};
+use super::{Found, Row, Search};
+use crate::expr::Compiled;
+use crate::plan::cost::ROW;
+use crate::plan::{JoinStep, NestedQuery, NestedTable};
+use crate::resources::blocking_task::yield_on_network_thread;
+use crate::types::Datum;
+use std::collections::VecDeque;
+
+/// Rows of a block at most.
+const MAX_BLOCK: u64 = 1024;
+
+pub(super) struct Join<'p> {
+    query: &'p NestedQuery,
+    /// One for each step, and one for the joined rows.
+    levels: Vec<Level<'p>>,
+    /// The rows that are wanted. It doubles whenever they turn out not to be enough.
+    wanted: u64,
+}
+
+#[derive(Default)]
+struct Level<'p> {
+    /// Rows of the steps before it.
+    outer: VecDeque<Row>,
+    probe: Option<Probe<'p>>,
+}
+
+/// One row that is being joined. The item's places in it are those of the last candidate.
+struct Probe<'p> {
+    row: Row,
+    scan: Scan<'p>,
+    filter: Option<&'p Compiled>,
+    has_matched: bool,
+}
+
+impl<'p> Join<'p> {
+    /// `first`: what its rows begin with; `None`: it has none.
+    pub(super) fn new(query: &'p NestedQuery, first: Option<Row>, wanted: u64) -> Join<'p> {
+        let mut levels: Vec<Level<'p>> = (0..=query.steps.len()).map(|_| Level::default()).collect();
+        if let Some(mut row) = first {
+            row.resize(query.width, Datum::Null);
+            levels[0].outer.push_back(row);
+        }
+        Join { query, levels, wanted: wanted.max(1) }
+    }
+}
+
+impl Search<'_, '_> {
+    /// Some more joined rows that pass all predicates; `None` at the end.
+    pub(super) async fn next_block(&mut self, join: &mut Join<'_>) -> Found<Option<Vec<Row>>> {
+        while let Some(at) =
+            join.levels.iter().rposition(|level| level.probe.is_some() || !level.outer.is_empty())
+        {
+            let (before, after) = join.levels.split_at_mut(at + 1);
+            let (level, wanted) = (&mut before[at], join.wanted);
+            let (Some(step), Some(next)) = (join.query.steps.get(at), after.first_mut()) else {
+                join.wanted = wanted.saturating_mul(2);
+                match self.passing(join.query, std::mem::take(&mut level.outer).into()).await? {
+                    rows if rows.is_empty() => continue,
+                    rows => return Ok(Some(rows)),
+                }
+            };
+            self.advance(step, level, wanted, &mut next.outer).await?;
+            if next.outer.is_empty() {
+                join.wanted = wanted.saturating_mul(2);
+            } else if next.outer.len() as u64 == MAX_BLOCK {
+                yield_on_network_thread().await;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Joins the rows of a level with its item until there is a block, or none is left.
+    async fn advance<'p>(
+        &mut self,
+        step: &'p JoinStep,
+        level: &mut Level<'p>,
+        wanted: u64,
+        out: &mut VecDeque<Row>,
+    ) -> Found<()> {
+        while (out.len() as u64) < wanted.min(MAX_BLOCK) {
+            let Some(probe) = &mut level.probe else {
+                let Some(row) = level.outer.pop_front() else { break };
+                let (scan, filter) = match self.probe_hash(step, &row).await? {
+                    Some(hashed) => hashed,
+                    None => {
+                        let wanted = if step.first_match { 1 } else { wanted };
+                        (self.open(&step.table, &row, wanted).await?, step.table.filter.as_ref())
+                    }
+                };
+                level.probe = Some(Probe { row, scan, filter, has_matched: false });
+                continue;
+            };
+            let Some(tuple) = self.next_tuple(&mut probe.scan, &step.table, &mut probe.row).await? else {
+                if let Some(Probe { mut row, has_matched: false, .. }) =
+                    level.probe.take().filter(|_| step.optional)
+                {
+                    clear(&step.table, &mut row);
+                    self.emit(step, row, out)?;
+                }
+                continue;
+            };
+            put(&step.table, tuple, &mut probe.row);
+            if !self.passes(probe.filter, &probe.row)? {
+                continue;
+            }
+            probe.has_matched = true;
+            let row = match step.first_match || probe.scan.is_at_end() {
+                true => level.probe.take().map_or_else(Vec::new, |probe| probe.row),
+                false => probe.row.clone(),
+            };
+            self.emit(step, row, out)?;
+        }
+        Ok(())
+    }
+
+    fn emit(&mut self, step: &JoinStep, row: Row, out: &mut VecDeque<Row>) -> Found<()> {
+        if self.passes(step.after.as_ref(), &row)? {
+            out.push_back(row);
+        }
+        self.spend(ROW)
+    }
+
+    /// The joined rows that pass the predicates with subqueries.
+    pub(super) async fn passing(&mut self, query: &NestedQuery, mut rows: Vec<Row>) -> Found<Vec<Row>> {
+        let Some(late) = &query.late else { return Ok(rows) };
+        self.eval_subplans(&query.subplans, &mut rows).await?;
+        let mut passed = Vec::with_capacity(rows.len());
+        for row in rows {
+            if self.passes(Some(late), &row)? {
+                passed.push(row);
+            }
+        }
+        Ok(passed)
+    }
+}
+
+/// Gives a row the columns of an item.
+pub(super) fn put(table: &NestedTable, tuple: Tuple, row: &mut Row) {
+    for (place, value) in row[table.at..].iter_mut().zip(tuple) {
+        *place = value;
+    }
+}
+
+/// The same for an optional item that has no row.
+pub(super) fn clear(table: &NestedTable, row: &mut Row) {
+    row[table.at..table.at + table.width()].fill(Datum::Null);
+}

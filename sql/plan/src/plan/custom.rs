@@ -1,0 +1,74 @@
+//! Expressions for the parameter values of one execution, as in PostgreSQL's custom plans: `$1 IS NULL OR a = $1` becomes
+//! `a = 7`, and `doc ->> $1` matches an index on `doc ->> 'kind'`.
+
+use crate::bind::conjuncts_of;
+use crate::expr::{EvalContext, compile};
+use crate::ir::{CastKind, Expr, ExprKind, Rewrite, rewrite};
+use crate::types::Datum;
+use crate::{Oid, Result};
+
+/// Replaces a parameter, or a node whose operands are constants. Operands come before what uses them.
+pub(super) fn fold(e: &mut Expr, eval: &EvalContext<'_>) -> Result<()> {
+    let decides = matches!(e.kind, ExprKind::Or(_));
+    let is = |e: &Expr, wanted: bool| matches!(e.kind, ExprKind::Const(Datum::Bool(own)) if own == wanted);
+    match &mut e.kind {
+        ExprKind::Param(number) => {
+            if let Some(value) = eval.params.get(usize::from(*number) - 1) {
+                e.kind = ExprKind::Const(value.clone());
+            }
+        }
+        ExprKind::And(parts) | ExprKind::Or(parts) => {
+            let can_drop = |part: &Expr| part.properties(None).allows(Rewrite::Move);
+            parts.retain(|part| !is(part, !decides));
+            if parts.iter().any(|part| is(part, decides)) && parts.iter().all(can_drop) {
+                e.kind = ExprKind::Const(Datum::Bool(decides));
+            } else if parts.len() <= 1 {
+                e.kind = parts.pop().map_or(ExprKind::Const(Datum::Bool(!decides)), |only| only.kind);
+            }
+        }
+        ExprKind::Call { function, .. } if *function >= Oid::FIRST_USER => {}
+        ExprKind::Call { .. }
+        | ExprKind::Cast { kind: CastKind::Function(_) | CastKind::Relabel | CastKind::Length, .. }
+        | ExprKind::Array { .. }
+        | ExprKind::IsNull { .. }
+        | ExprKind::Not(_) => evaluate(e, eval),
+        _ => {}
+    }
+    Ok(())
+}
+
+/// The conjuncts of a filter for the values of one execution.
+pub fn with_values(filter: Option<&Expr>, eval: &EvalContext<'_>) -> Result<Vec<Expr>> {
+    let mut filter = filter.cloned();
+    filter.iter_mut().try_for_each(|filter| rewrite::expr(filter, 0, &mut |e, _| fold(e, eval)))?;
+    Ok(filter.iter().flat_map(conjuncts_of).cloned().collect())
+}
+
+/// One that ends in an error stays: the error is due only when a row requests it.
+fn evaluate(e: &mut Expr, eval: &EvalContext<'_>) {
+    let mut is_constant = true;
+    e.for_each_child(&mut |child| is_constant &= matches!(child.kind, ExprKind::Const(_)));
+    if !is_constant {
+        return;
+    }
+    let properties = e.own_properties(None);
+    if properties.allows(Rewrite::Move)
+        && !properties.is_stable
+        && let Ok(value) = compile(e, &|_| None).and_then(|compiled| compiled.eval(eval, &[]))
+    {
+        e.kind = ExprKind::Const(value);
+    }
+}
+
+/// Whether an arm of an OR, or a part of one, is true or false for all rows alike.
+pub(super) fn has_optional_predicate(filter: &Expr) -> bool {
+    let reads_no_row = |e: &Expr| !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Column(_)));
+    rewrite::any(filter, &|e| match &e.kind {
+        ExprKind::Or(arms) => arms.iter().flat_map(conjuncts_of).any(reads_no_row),
+        _ => false,
+    })
+}
+
+pub(super) fn has_parameter(e: &Expr) -> bool {
+    rewrite::any(e, &|e| matches!(e.kind, ExprKind::Param(_)))
+}

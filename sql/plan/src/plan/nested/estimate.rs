@@ -1,0 +1,153 @@
+//! The cheapest join for a query's other clauses, and what the whole query costs.
+//!
+//! A query with a limit is searched twice: for all its rows, and for plans that give the first ones in order.
+
+use super::from::Join;
+use super::order::Search;
+use super::path::distinct;
+use super::planner::{Cost, Demand, Planner};
+use super::source::JoinStep;
+use super::step::Steps;
+use super::subplans::NestedSubPlan;
+use crate::Result;
+use crate::bind::{conjuncts_of, same_expr};
+use crate::ir::{Distinct, Expr, Query};
+use crate::plan::cost::{BATCH_ROW, ROW};
+use crate::plan::pull_up::count;
+
+/// A LIMIT that is a parameter.
+const UNKNOWN_LIMIT: f64 = 50.0;
+/// The first rows are taken to lie so many times further apart than on average.
+const UNEVENNESS: f64 = 2.0;
+/// The selectivity of a predicate with a subquery, and of HAVING.
+const LATE: f64 = 0.5;
+/// What the batch executor spends on one run of a correlated subquery, if it cannot make a join of it.
+const BATCH_SUBPLAN: f64 = 2.0;
+
+pub(super) struct Estimate {
+    /// Of the join, with what is evaluated for each of its rows.
+    joined: Cost,
+    joined_rows: f64,
+    /// The rows of the result without its limit, and with it.
+    all_rows: f64,
+    limit: Option<f64>,
+    /// The rows that are read of the result.
+    wanted: Option<f64>,
+    can_stop_early: bool,
+    pub(super) presorted: usize,
+    pub(super) batch_cost: f64,
+}
+
+/// `None`: an item needs the batch executor.
+pub(super) fn cheapest(
+    planner: &Planner<'_>,
+    join: &Join,
+    query: &Query,
+    demand: Demand,
+) -> Result<Option<(Vec<JoinStep>, Estimate)>> {
+    let rows_of = |e: &Expr| count(e).map_or(UNKNOWN_LIMIT, |rows| rows as f64);
+    let skipped = query.offset.as_ref().map_or(0.0, rows_of);
+    let limit = query.limit.as_ref().map(|limit| rows_of(limit) + skipped);
+    let wanted = limit.into_iter().chain(demand.rows.map(|rows| rows + skipped)).reduce(f64::min);
+    let mut steps = Steps::new(planner, join, query);
+    let mut search =
+        Search { planner, join, query, demand: Demand { rows: wanted, ..demand }, first_rows: None };
+    let Some(mut plan) = search.run(&mut steps)? else { return Ok(None) };
+    let joined_rows = plan.rows;
+    let all_rows = result_rows(planner, join, query, joined_rows)?;
+    let usable = usable_keys(query);
+    let gathers = query.is_grouped() || !matches!(query.distinct, Distinct::No) || !query.windows.is_empty();
+    let can_stop = |presorted: usize| presorted.min(usable) > 0 || (query.order_by.is_empty() && !gathers);
+    let fraction = wanted.map(|rows| rows * UNEVENNESS / all_rows).filter(|fraction| *fraction < 1.0);
+    if let Some(fraction) = fraction.filter(|_| can_stop(usize::MAX)) {
+        let whole = search.cost_of(plan.cost) + demand.loops * joined_rows * ROW;
+        search.first_rows = Some((fraction, joined_rows));
+        let is_cheaper =
+            |first: &super::order::Partial| can_stop(first.presorted) && search.cost_of(first.cost) < whole;
+        plan = search.run(&mut steps)?.filter(is_cheaper).unwrap_or(plan);
+    }
+    let (mut finished, mut batch_cost) = (vec![], joined_rows * BATCH_ROW);
+    for (at, joined) in plan.steps.iter().enumerate() {
+        let is_repeated = demand.loops > 1.0 || plan.steps[..at].iter().any(|before| !before.path.is_single);
+        let (step, of_batches) = steps.finish(joined, is_repeated)?;
+        finished.push(step);
+        batch_cost += of_batches;
+    }
+    let presorted = plan.presorted.min(usable);
+    let passes = usize::from(gathers) + usize::from(presorted < query.order_by.len());
+    let joined = Cost { run: plan.cost.run + joined_rows * ROW * passes as f64, ..plan.cost };
+    let can_stop_early = can_stop(presorted);
+    Ok(Some((
+        finished,
+        Estimate { joined, joined_rows, all_rows, limit, wanted, can_stop_early, presorted, batch_cost },
+    )))
+}
+
+/// The leading sort keys that split the rows into parts which the other clauses need not compare with each other.
+fn usable_keys(query: &Query) -> usize {
+    match &query.distinct {
+        _ if !query.windows.is_empty() || (query.is_grouped() && query.group_by.is_empty()) => 0,
+        Distinct::On(keys) => {
+            query.order_by.iter().take_while(|key| keys.iter().any(|own| same_expr(own, key.value()))).count()
+        }
+        Distinct::No | Distinct::All => query.order_by.len(),
+    }
+}
+
+/// What is left of the joined rows after the subqueries of WHERE, groups and DISTINCT.
+fn result_rows(planner: &Planner<'_>, join: &Join, query: &Query, joined: f64) -> Result<f64> {
+    let halved = join.late.iter().chain(&query.having).flat_map(conjuncts_of).count();
+    let keys: Vec<&Expr> = match &query.distinct {
+        _ if query.is_grouped() => query.group_by.iter().collect(),
+        Distinct::All => query.targets.iter().map(|target| &target.expr).collect(),
+        Distinct::On(keys) => keys.iter().collect(),
+        Distinct::No => return Ok((joined * LATE.powi(halved as i32)).max(1.0)),
+    };
+    let groups = keys.into_iter().map(|key| distinct(planner, join, key)).product::<Result<f64>>()?;
+    Ok((groups.min(joined) * LATE.powi(halved as i32)).max(1.0))
+}
+
+impl Estimate {
+    /// The fraction of the joined rows that so many rows of the result need.
+    fn fraction(&self, rows: Option<f64>) -> f64 {
+        rows.filter(|_| self.can_stop_early).map_or(1.0, |rows| (rows * UNEVENNESS / self.all_rows).min(1.0))
+    }
+
+    /// The joined rows that are read.
+    pub(super) fn joined_rows(&self) -> f64 {
+        (self.joined_rows * self.fraction(self.wanted)).max(1.0)
+    }
+
+    /// The rows that are read of the result.
+    pub(super) fn given_rows(&self) -> f64 {
+        self.wanted.map_or(self.all_rows, |rows| rows.min(self.all_rows))
+    }
+
+    pub(super) fn rows(&self) -> f64 {
+        self.limit.map_or(self.all_rows, |rows| rows.clamp(1.0, self.all_rows))
+    }
+
+    pub(super) fn add_subplans(
+        &mut self,
+        late: &[NestedSubPlan],
+        inner: &[NestedSubPlan],
+        defers_inner: bool,
+    ) {
+        let outputs = if defers_inner { self.rows() / self.fraction(self.limit) } else { self.joined_rows };
+        let late = late.iter().map(|subplan| (subplan, self.joined_rows));
+        let all: Vec<_> = late.chain(inner.iter().map(|subplan| (subplan, outputs))).collect();
+        for (subplan, rows) in all {
+            self.joined.once += subplan.cost.once;
+            self.joined.run += rows * (ROW + subplan.cost.startup + subplan.cost.run);
+            self.batch_cost += subplan.inner.query.batch_cost + rows * BATCH_SUBPLAN;
+        }
+    }
+
+    pub(super) fn cost(&self) -> Cost {
+        let Cost { once, startup, run } = self.joined;
+        match self.can_stop_early {
+            true => Cost { once, startup, run: run * self.fraction(self.limit) },
+            false => Cost { once, startup: startup + run, run: 0.0 },
+        }
+    }
+}

@@ -1,0 +1,349 @@
+//! FROM and WHERE as a list of items and a list of predicates, with a place in the row for each column that is read.
+
+use super::catalog_columns::settle_system_columns;
+use super::equality::derived;
+use super::lift::{lift, subjects};
+use super::semi_join::semi_join;
+use super::{all_of, has_subquery, parameter};
+use crate::Result;
+use crate::bind::conjuncts_of;
+use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::ir::{
+    CTID, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY, Rewrite,
+    RowLock, TABLE_OID, rewrite,
+};
+use crate::plan::pull_up::{enclose, expand_joins, reduce_outer_joins};
+use crate::types::TypeRef;
+
+/// A set of items, by their positions.
+pub(super) type Items = u64;
+
+/// Values of a row, which are numbered like parameters; aggregates need some numbers too.
+const MAX_COLUMNS: usize = 60_000;
+
+pub(super) struct Item {
+    pub(super) entry: FromEntry,
+    pub(super) kind: ItemKind,
+    /// The columns that anything reads, system columns last, and the place of the first in the row.
+    pub(super) columns: Vec<(i16, TypeRef)>,
+    pub(super) at: usize,
+    /// The items that it reads, itself or in the predicate of its LEFT JOIN.
+    pub(super) needs: Items,
+    /// The places in the row that it reads itself.
+    pub(super) reads: Vec<usize>,
+    pub(super) lock: Option<RowLock>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ItemKind {
+    Inner,
+    /// The right side of a LEFT JOIN.
+    Optional,
+    /// See `semi_join`.
+    Semi,
+}
+
+pub(super) struct Predicate {
+    pub(super) expr: Expr,
+    pub(super) items: Items,
+    /// The optional item whose ON has it.
+    pub(super) on: Option<usize>,
+    /// It follows from others.
+    pub(super) is_derived: bool,
+    /// It reads no item but one, and nothing of an outer query.
+    pub(super) is_local: bool,
+}
+
+pub(super) struct Join {
+    pub(super) items: Vec<Item>,
+    /// Those without subqueries that read items, and all of ON.
+    pub(super) predicates: Vec<Predicate>,
+    /// The other conjuncts of WHERE: those that read no item, and those with subqueries.
+    pub(super) gate: Option<Expr>,
+    pub(super) late: Option<Expr>,
+    /// Values of a row: those given and the columns.
+    pub(super) width: usize,
+    /// A subquery whose order the rows have to keep.
+    pub(super) leader: Option<usize>,
+}
+
+/// An item while the query is taken apart: its range, and the predicates of its LEFT JOIN.
+pub(super) type Open = (FromIndex, ItemKind, Vec<Expr>);
+
+impl Join {
+    /// Takes FROM and WHERE out of a query whose rows begin with `given` values, of which `params` are the statement's. Columns
+    /// become parameters in all of it. `None`: there is something in FROM that is not read here.
+    pub(super) fn take(
+        query: &mut Query,
+        catalog: &CatalogSnapshot,
+        given: usize,
+        params: usize,
+    ) -> Result<Option<Join>> {
+        let Some(mut open) = flatten(query, catalog)? else { return Ok(None) };
+        settle_system_columns(query, &mut open)?;
+        let Some(mut items) = place_columns(query, &mut open, given)? else { return Ok(None) };
+        let width = items.last().map_or(given, |item| item.at + item.columns.len());
+        for (item, (range, ..)) in items.iter_mut().zip(&open) {
+            item.entry = std::mem::replace(&mut query.ranges[range.0 as usize], FromEntry::vacant());
+            item.reads = reads_of_entry(&item.entry, &query.ctes);
+        }
+        query.ranges.clear();
+        let mut join = Join { items, predicates: vec![], gate: None, late: None, width, leader: None };
+        let filter = query.filter.take();
+        let conjuncts = filter.iter().flat_map(conjuncts_of).cloned();
+        let (late, plain): (Vec<Expr>, Vec<Expr>) = conjuncts.partition(has_subquery);
+        let implied = derived(&plain.iter().collect::<Vec<_>>(), &|place| join.item_of(place), catalog);
+        let (gate, plain): (Vec<Expr>, Vec<Expr>) = plain.into_iter().partition(|e| join.items_of(e) == 0);
+        (join.gate, join.late) = (all_of(gate), all_of(late));
+        let written = plain.into_iter().map(|e| (e, None, false));
+        let ons = open
+            .into_iter()
+            .enumerate()
+            .flat_map(|(at, open)| open.2.into_iter().map(move |e| (e, Some(at), false)));
+        for (expr, on, is_derived) in written.chain(implied.into_iter().map(|e| (e, None, true))).chain(ons) {
+            let items = join.items_of(&expr);
+            let is_outer = |e: &Expr| matches!(e.kind, ExprKind::Param(n) if (params..given).contains(&(usize::from(n) - 1)));
+            let own = on.map_or(items, |at| items | 1 << at);
+            let is_local = own.count_ones() == 1 && !rewrite::any(&expr, &is_outer);
+            join.predicates.push(Predicate { expr, items, on, is_derived, is_local });
+        }
+        for at in 0..join.items.len() {
+            let of_on =
+                join.predicates.iter().filter(|it| it.on == Some(at)).fold(0, |all, it| all | it.items);
+            let lateral = join.items[at].reads.iter().filter_map(|place| join.item_of(*place));
+            join.items[at].needs = lateral.fold(of_on, |all, other| all | 1 << other) & !(1 << at);
+        }
+        join.leader = join.leader_of(query, catalog);
+        Ok(Some(join))
+    }
+
+    /// The item whose column a place in the row is.
+    pub(super) fn item_of(&self, place: usize) -> Option<usize> {
+        self.items.iter().position(|item| (item.at..item.at + item.columns.len()).contains(&place))
+    }
+
+    /// The items that an expression reads outside its subqueries.
+    pub(super) fn items_of(&self, e: &Expr) -> Items {
+        let mut items = 0;
+        e.walk(&mut |e| {
+            if let ExprKind::Param(number) = e.kind
+                && let Some(item) = self.item_of(usize::from(number) - 1)
+            {
+                items |= 1 << item;
+            }
+        });
+        items
+    }
+
+    /// The first item if it is sorted, and for aggregates any.
+    fn leader_of(&self, query: &Query, catalog: &CatalogSnapshot) -> Option<usize> {
+        let is_ordered = |item: &Item| match &item.entry.kind {
+            FromKind::Subquery { query, .. } if item.kind == ItemKind::Inner && item.needs == 0 => {
+                !query.properties(Some(catalog)).allows(Rewrite::Reorder)
+            }
+            _ => false,
+        };
+        let first = self.items.iter().position(is_ordered)?;
+        (query.is_grouped() || (first == 0 && query.order_by.is_empty())).then_some(first)
+    }
+}
+
+/// The items of FROM and of subqueries in WHERE. Predicates of inner joins become a part of the filter.
+fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<Option<Vec<Open>>> {
+    let is_whole_row = |e: &Expr| matches!(e.kind, ExprKind::Column(column) if column.column == 0);
+    let mut needs_expansion = query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Join { .. }));
+    query.for_each_query(0, &mut |inner, _| {
+        inner.for_each_expr(&mut |e| needs_expansion |= rewrite::any(e, &is_whole_row));
+    });
+    if needs_expansion {
+        expand_joins(query)?;
+    }
+    reduce_outer_joins(query);
+    // The range of the new subquery is the next one.
+    loop {
+        let next = FromItem::Range(FromIndex(query.ranges.len() as u32));
+        let Some(side) = query.from.iter_mut().find_map(optional_join) else { break };
+        let from = vec![std::mem::replace(side, next)];
+        enclose(query, Query { from, ..Query::default() })?;
+    }
+    let (mut open, mut conjuncts) = (vec![], vec![]);
+    if !std::mem::take(&mut query.from).into_iter().all(|item| collect(item, &mut open, &mut conjuncts)) {
+        return Ok(None);
+    }
+    conjuncts.extend(query.filter.iter().flat_map(conjuncts_of).cloned());
+    let mut filter = vec![];
+    for conjunct in conjuncts {
+        let range = FromIndex(query.ranges.len() as u32);
+        match semi_join(&conjunct, range, catalog)? {
+            Some((entry, ties)) => {
+                query.ranges.push(entry);
+                open.push((range, ItemKind::Semi, vec![]));
+                filter.extend(ties);
+            }
+            None => filter.push(conjunct),
+        }
+    }
+    lift_subqueries(query, &mut open, &mut filter)?;
+    query.filter = all_of(filter);
+    let fits = |(range, _, on): &Open| is_read_here(query, *range) && !on.iter().any(has_subquery);
+    Ok((open.len() <= Items::BITS as usize && open.iter().all(fits)).then_some(open))
+}
+
+/// A side of an outer join that may have no row and is a join itself.
+fn optional_join(item: &mut FromItem) -> Option<&mut FromItem> {
+    let FromItem::Join { kind, left, right, .. } = item else { return None };
+    if *kind == JoinKind::Right {
+        *kind = JoinKind::Left;
+        std::mem::swap(left, right);
+    }
+    match (*kind, &**right) {
+        (JoinKind::Left, FromItem::Join { .. }) => Some(right),
+        _ => optional_join(left).or_else(|| optional_join(right)),
+    }
+}
+
+fn collect(item: FromItem, open: &mut Vec<Open>, conjuncts: &mut Vec<Expr>) -> bool {
+    let FromItem::Join { kind, left, right, on, .. } = item else {
+        let FromItem::Range(range) = item else { return false };
+        open.push((range, ItemKind::Inner, vec![]));
+        return true;
+    };
+    let on = on.iter().flat_map(conjuncts_of).cloned();
+    match (kind, *right) {
+        (JoinKind::Inner | JoinKind::Cross, right) => {
+            let fit = collect(*left, open, conjuncts) && collect(right, open, conjuncts);
+            conjuncts.extend(on);
+            fit
+        }
+        (JoinKind::Left, FromItem::Range(range)) => {
+            let fits = collect(*left, open, conjuncts);
+            open.push((range, ItemKind::Optional, on.collect()));
+            fits
+        }
+        _ => false,
+    }
+}
+
+fn is_read_here(query: &Query, range: FromIndex) -> bool {
+    let is_locked = query.lock_on(range).is_some();
+    match &query.ranges[range.0 as usize].kind {
+        FromKind::Table(descriptor) => matches!(**descriptor, Descriptor::Table(_)),
+        FromKind::PartitionTree(descriptor) => matches!(**descriptor, Descriptor::Table(_)) && !is_locked,
+        FromKind::Virtual(_) => !is_locked,
+        // The policies would have to be evaluated again for a row that changes before it is locked.
+        FromKind::Subquery { query, .. } => !is_locked || query.secured_table().is_none(),
+        FromKind::Functions { calls, .. } => !calls.iter().any(|function| has_subquery(&function.call)),
+        FromKind::Values(rows) => !rows.iter().flatten().any(has_subquery),
+        FromKind::Cte { .. } | FromKind::WorkTable { .. } | FromKind::Given(_) => true,
+        FromKind::Join { .. } => false,
+    }
+}
+
+/// Subqueries that items are found by become items, see `lift`.
+fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>, filter: &mut [Expr]) -> Result<()> {
+    let (first, mut items) = (query.ranges.len(), vec![]);
+    let all: Vec<FromIndex> = open.iter().map(|(range, ..)| *range).collect();
+    let may_lock = !query.locking.is_empty();
+    for (range, _, on) in open.iter_mut() {
+        for predicate in on {
+            lift(predicate, if may_lock { &all } else { std::slice::from_ref(range) }, first, &mut items)?;
+        }
+    }
+    for predicate in filter.iter_mut().filter(|predicate| has_subquery(predicate)) {
+        let subjects = subjects(predicate);
+        if !subjects.is_empty() {
+            lift(predicate, if may_lock { &all } else { &subjects }, first, &mut items)?;
+        }
+    }
+    for entry in &mut query.ranges {
+        if let FromKind::Functions { calls, .. } = &mut entry.kind {
+            calls.iter_mut().try_for_each(|function| lift(&mut function.call, &[], first, &mut items))?;
+        }
+    }
+    open.extend((first..first + items.len()).map(|range| (FromIndex(range as u32), ItemKind::Inner, vec![])));
+    query.ranges.extend(items);
+    Ok(())
+}
+
+/// Gives each column that is read a place in the row, and puts parameters in place of the columns, in subqueries too.
+fn place_columns(query: &mut Query, open: &mut [Open], given: usize) -> Result<Option<Vec<Item>>> {
+    let mut columns: Vec<Vec<(i16, TypeRef)>> = vec![vec![]; query.ranges.len()];
+    for_all(query, open, &mut |e, depth| {
+        if let ExprKind::Column(column) = e.kind
+            && column.levels_up == depth
+        {
+            let own = &mut columns[column.range.0 as usize];
+            if !own.iter().any(|(number, _)| *number == column.column) {
+                own.push((column.column, e.ty));
+            }
+        }
+        Ok(())
+    })?;
+    let (mut items, mut places, mut at) = (vec![], vec![0; columns.len()], given);
+    for (range, kind, _) in open.iter() {
+        let (entry, columns) = (&query.ranges[range.0 as usize], &mut columns[range.0 as usize]);
+        let is_stored = entry.kind.table().is_some();
+        let lock = query.lock_on(*range).copied().filter(|_| is_stored);
+        if lock.is_some() && !columns.iter().any(|(number, _)| *number == ROW_KEY) {
+            columns.push((ROW_KEY, TypeRef::of(crate::Oid::BYTEA)));
+        }
+        columns.sort_by_key(|(number, _)| *number <= 0);
+        let is_known =
+            |number: i16| number > 0 || (is_stored && matches!(number, ROW_KEY | TABLE_OID | CTID));
+        if !columns.iter().all(|(number, _)| is_known(*number)) {
+            return Ok(None);
+        }
+        let (entry, kind, reads) = (FromEntry::vacant(), *kind, vec![]);
+        items.push(Item { entry, kind, columns: columns.clone(), at, needs: 0, reads, lock });
+        places[range.0 as usize] = at;
+        at += columns.len();
+    }
+    if at > MAX_COLUMNS {
+        return Ok(None);
+    }
+    for_all(query, open, &mut |e, depth| {
+        if let ExprKind::Column(column) = e.kind
+            && column.levels_up == depth
+        {
+            let range = column.range.0 as usize;
+            let own = columns[range].iter().take_while(|(number, _)| *number != column.column).count();
+            e.kind = parameter(places[range] + own)?;
+        }
+        Ok(())
+    })?;
+    Ok(Some(items))
+}
+
+fn for_all(query: &mut Query, open: &mut [Open], change: rewrite::Change<'_>) -> Result<()> {
+    rewrite::query(query, 0, change)?;
+    open.iter_mut().flat_map(|(.., on)| on).try_for_each(|predicate| rewrite::expr(predicate, 0, change))
+}
+
+/// The places in the row that an item reads. `ctes`: those of its query.
+fn reads_of_entry(entry: &FromEntry, ctes: &[crate::ir::Cte]) -> Vec<usize> {
+    let mut reads = vec![];
+    match &entry.kind {
+        FromKind::Subquery { query, .. } => add_reads(query, &mut reads),
+        FromKind::Functions { .. } | FromKind::Values(_) => {
+            add_reads(&Query { ranges: vec![entry.clone()], ..Query::default() }, &mut reads);
+        }
+        FromKind::Cte { .. } => add_reads(&Query { ctes: ctes.to_vec(), ..Query::default() }, &mut reads),
+        _ => {}
+    }
+    reads
+}
+
+/// Adds the places in the row around it that a query reads. It has not been planned, so all its parameters are such.
+pub(super) fn add_reads(query: &Query, reads: &mut Vec<usize>) {
+    query.for_each_query(0, &mut |query, _| {
+        query.for_each_expr(&mut |e| {
+            e.walk(&mut |e| {
+                if let ExprKind::Param(number) = e.kind {
+                    reads.push(usize::from(number) - 1);
+                }
+            });
+        });
+    });
+    reads.sort_unstable();
+    reads.dedup();
+}

@@ -1,0 +1,333 @@
+//! The ways to read one item of FROM, given the items before it, with their costs. Here: tables, catalogs, functions and rows
+//! in memory. `derived`: subqueries.
+
+mod derived;
+
+pub(super) use derived::{inner_query, work_tables};
+
+use super::equality::{sides, slot};
+use super::from::{Item, Join, Predicate};
+use super::planner::{Cost, Planner};
+use super::source::{NestedSource, NestedTable};
+use super::{all_of, constant, sort_keys};
+use crate::Result;
+use crate::bind::conjuncts_of;
+use crate::expr::table_function;
+use crate::ir::{
+    Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, TableFunction, rewrite,
+};
+use crate::plan::PartitionTreeRead;
+use crate::plan::access::Access;
+use crate::plan::catalog_read::{CatalogRead, expected};
+use crate::plan::cost::{BATCH_ROW, ROW, SEEK};
+use crate::plan::pull_up::count;
+use crate::plan::size::DISTINCT;
+use crate::plan::table_read::{Costed, choose, costed};
+use crate::registry::Registry;
+use crate::table::TableCodec;
+use crate::types::Datum;
+use std::rc::Rc;
+use std::sync::Arc;
+
+/// Rows of a function, a work table or a data-modifying CTE.
+const FEW_ROWS: f64 = 10.0;
+/// The selectivity of a predicate on something without statistics.
+const EQUAL: f64 = 0.1;
+const OTHER: f64 = 0.333;
+/// What the batch executor spends on a system catalog, which it builds whole, and on planning a table.
+const BATCH_CATALOG: f64 = 50_000.0;
+const BATCH_TABLE: f64 = 1000.0;
+/// The share of the partitions that values which are not known yet leave.
+const UNPRUNED: f64 = 0.1;
+
+pub(super) struct Path {
+    pub(super) table: Arc<NestedTable>,
+    /// It gives one row at most.
+    pub(super) is_single: bool,
+    /// The leading keys of the request that its rows are in the order of.
+    pub(super) presorted: usize,
+    /// What the batch executor would spend on the item; of a table, only if the predicates are local.
+    pub(super) batch_cost: f64,
+}
+
+/// The cheapest path, and one with more of the requested order.
+pub(super) type Paths = (Rc<Path>, Option<Rc<Path>>);
+
+/// What is wanted of an item.
+#[derive(Clone, Copy)]
+pub(super) struct Request<'r> {
+    pub(super) planner: &'r Planner<'r>,
+    pub(super) join: &'r Join,
+    pub(super) query: &'r Query,
+    pub(super) item: &'r Item,
+    pub(super) predicates: &'r [&'r Predicate],
+    pub(super) order_by: &'r [SortKey],
+    /// The rows that are read of it if they come in that order.
+    pub(super) rows: Option<f64>,
+    /// Equal rows count once.
+    pub(super) distinct: bool,
+}
+
+/// A source with its estimates.
+struct Found {
+    source: NestedSource,
+    cost: Cost,
+    rows: f64,
+    is_single: bool,
+    presorted: usize,
+    batch_cost: f64,
+}
+
+impl Found {
+    /// So many rows in memory.
+    fn in_memory(source: NestedSource, rows: f64) -> Found {
+        let cost = Cost { run: rows, ..Cost::default() };
+        Found { source, cost, rows, is_single: false, presorted: 0, batch_cost: rows * BATCH_ROW }
+    }
+}
+
+impl Request<'_> {
+    /// `None`: something in the item needs the batch executor.
+    pub(super) fn paths(&self) -> Result<Option<Paths>> {
+        if !self.planner.spend(self.predicates.iter().map(|predicate| predicate.expr.size().1).sum()) {
+            return Ok(None);
+        }
+        let found = match &self.item.entry.kind {
+            FromKind::Table(table) => {
+                return self.table(&TableCodec::of(self.planner.catalog, table.oid())?).map(Some);
+            }
+            FromKind::PartitionTree(table) => {
+                let codec = TableCodec::of(self.planner.catalog, table.oid())?;
+                let sorted =
+                    self.rows.filter(|_| !self.order_by.is_empty()).map(|_| self.partition_tree(&codec));
+                return Ok(Some((
+                    Request { order_by: &[], ..*self }.partition_tree(&codec)?,
+                    sorted.transpose()?,
+                )));
+            }
+            FromKind::Subquery { query, .. } => return self.subquery(query),
+            FromKind::Virtual(relation) => return self.catalog(*relation).map(|path| Some((path, None))),
+            FromKind::Functions { calls, ordinality } => {
+                let rows = calls.iter().map(rows_of_function).fold(1.0, f64::max);
+                let calls =
+                    calls.iter().map(|call| table_function(call, &|_| None)).collect::<Result<_>>()?;
+                Found::in_memory(NestedSource::Functions { calls, ordinality: *ordinality }, rows)
+            }
+            FromKind::Values(rows) => {
+                let compiled = rows.iter().map(|row| row.iter().map(constant).collect());
+                let source = NestedSource::Values(compiled.collect::<Result<_>>()?);
+                Found { is_single: rows.len() == 1, ..Found::in_memory(source, rows.len() as f64) }
+            }
+            FromKind::Cte { .. } => match self.recursive()? {
+                Some(found) => found,
+                None => return Ok(None),
+            },
+            FromKind::WorkTable { .. } => Found::in_memory(NestedSource::WorkTable, FEW_ROWS),
+            FromKind::Given(slot) => Found::in_memory(NestedSource::Given(*slot), FEW_ROWS),
+            FromKind::Join { .. } => return Ok(None),
+        };
+        let rows = found.rows * self.share_passing(self.predicates, found.rows)?;
+        Ok(Some((self.path(Found { rows, ..found }, self.predicates)?, None)))
+    }
+
+    /// `rest`: the predicates that the source does not evaluate.
+    fn path(&self, found: Found, rest: &[&Predicate]) -> Result<Rc<Path>> {
+        let Found { source, cost, rows, is_single, presorted, batch_cost } = found;
+        let filter = all_of(rest.iter().map(|predicate| predicate.expr.clone()).collect());
+        let is_merged = presorted > 0 && source.stored().is_none();
+        // The queries in it have plans of their own.
+        let kind = match &self.item.entry.kind {
+            FromKind::Subquery { .. } | FromKind::Values(_) => FromKind::Values(vec![]),
+            kind => kind.clone(),
+        };
+        let (alias, columns) = (self.item.entry.alias.clone(), self.item.entry.columns.clone());
+        let step = Query {
+            ranges: vec![crate::ir::FromEntry { kind, alias, columns }],
+            from: vec![FromItem::Range(FromIndex(0))],
+            filter: all_of(self.own_predicates()?.0),
+            ..Query::default()
+        };
+        let table = NestedTable {
+            source,
+            at: self.item.at,
+            wanted: self.wanted(),
+            system: self
+                .item
+                .columns
+                .iter()
+                .map(|(number, _)| *number)
+                .filter(|number| *number < 0)
+                .collect(),
+            filter: filter.as_ref().map(constant).transpose()?,
+            order: sort_keys(&self.order_by[..if is_merged { presorted } else { 0 }])?,
+            step,
+            rows: if is_single { rows.min(1.0) } else { rows },
+            cost,
+        };
+        Ok(Rc::new(Path { table: Arc::new(table), is_single, presorted, batch_cost }))
+    }
+
+    fn wanted(&self) -> Vec<usize> {
+        let position = |number: i16| match self.item.entry.kind {
+            FromKind::Given(_) => self.item.entry.columns.iter().position(|column| column.number == number),
+            _ => usize::try_from(number - 1).ok(),
+        };
+        self.item.columns.iter().filter_map(|(number, _)| position(*number)).collect()
+    }
+
+    /// An expression with the item's columns as those of range 0; `None`: it reads a system column.
+    fn own(&self, e: &Expr) -> Result<Option<Expr>> {
+        let (mut own, mut is_plain) = (e.clone(), true);
+        rewrite::replace(&mut own, &mut |e| {
+            let ExprKind::Param(number) = e.kind else { return Ok(None) };
+            let column =
+                (usize::from(number) - 1).checked_sub(self.item.at).and_then(|at| self.item.columns.get(at));
+            is_plain &= column.is_none_or(|(number, _)| *number > 0);
+            Ok(column.map(|(number, _)| Expr::column(FromIndex(0), *number, e.ty).with_at(e.at)))
+        })?;
+        Ok(is_plain.then_some(own))
+    }
+
+    /// The predicates over range 0, and those that cannot be written so.
+    fn own_predicates(&self) -> Result<(Vec<Expr>, Vec<&Predicate>)> {
+        let (mut own, mut rest) = (vec![], vec![]);
+        for predicate in self.predicates {
+            match self.own(&predicate.expr)? {
+                Some(expr) => own.push(expr),
+                None => rest.push(*predicate),
+            }
+        }
+        Ok((own, rest))
+    }
+
+    fn own_keys(&self) -> Result<Vec<SortKey>> {
+        let own = |key: &SortKey| Ok(self.own(&key.expr)?.map(|expr| SortKey { expr, ..*key }));
+        self.order_by.iter().map_while(|key| own(key).transpose()).collect()
+    }
+
+    /// The columns that a columnar scan would read; `None`: only rows have what is wanted.
+    fn batch_columns(&self) -> Option<usize> {
+        self.item.columns.iter().all(|(number, _)| *number != ROW_KEY).then_some(self.item.columns.len())
+    }
+
+    fn table(&self, codec: &Arc<TableCodec>) -> Result<Paths> {
+        let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
+        let own: Vec<&Expr> = own.iter().collect();
+        let (cheapest, sorted) = costed(codec, &own, &self.own_keys()?, &self.wanted(), &contents)?;
+        let scan = contents.cost_in_batches(
+            &cheapest.read.access,
+            self.batch_columns(),
+            self.planner.batch_reader(),
+        );
+        let path = |Costed { read, cost, rows, presorted }| {
+            let startup = if matches!(read.access, Access::Union(_)) { cost / 2.0 } else { SEEK.min(cost) };
+            let (cost, is_single) = (Cost { once: 0.0, startup, run: cost - startup }, read.is_single());
+            let batch_cost = BATCH_TABLE + scan + rows * BATCH_ROW;
+            self.path(
+                Found { source: NestedSource::Stored(read), cost, rows, is_single, presorted, batch_cost },
+                &rest,
+            )
+        };
+        Ok((path(cheapest)?, sorted.map(path).transpose()?))
+    }
+
+    /// Two of the child tables stand for all that are read.
+    fn partition_tree(&self, codec: &Arc<TableCodec>) -> Result<Rc<Path>> {
+        let (Planner { catalog, eval, .. }, (own, rest)) = (self.planner, self.own_predicates()?);
+        let (filter, order_by) = (all_of(own), self.own_keys()?);
+        let limited = !order_by.is_empty();
+        let model = choose(codec, FromIndex(0), filter.as_ref(), &order_by, limited, self.wanted())?;
+        let read = PartitionTreeRead::new(model, filter.as_ref(), &order_by, limited, catalog)?;
+        let has_values = !filter.as_ref().is_some_and(crate::plan::custom::has_parameter);
+        let known = read.pruning.child_tables(eval).ok().filter(|_| has_values);
+        let share = if known.is_none() && read.pruning.narrows() { UNPRUNED } else { 1.0 };
+        let all = known.unwrap_or_else(|| read.pruning.planned_child_tables(eval).unwrap_or_default());
+        let samples = [all.get(all.len() / 2), all.last()];
+        let each = (all.len() as f64 * share).ceil() / samples.len() as f64;
+        let (mut cost, mut rows, mut batch_cost) = (Cost::default(), 0.0, 0.0);
+        for oid in samples.into_iter().flatten() {
+            let child = read.child_table(*oid, catalog)?;
+            let contents = self.planner.contents(&child.read.codec)?;
+            let path = child.read.cheapest_rival(&contents).map_or(&child.read, |at| &child.read.rivals[at]);
+            let whole = contents.cost_of_lookup(&path.access);
+            let startup = if path.ordered { SEEK.min(whole) } else { whole };
+            cost = Cost {
+                once: 0.0,
+                startup: cost.startup + each * startup,
+                run: cost.run + each * (whole - startup),
+            };
+            rows += each
+                * contents.rows
+                * contents.share_passing(&child.filter.iter().flat_map(conjuncts_of).collect::<Vec<_>>());
+            let scan =
+                contents.cost_in_batches(&path.access, self.batch_columns(), self.planner.batch_reader());
+            batch_cost += each * (BATCH_TABLE + scan);
+        }
+        let (source, presorted) = (NestedSource::PartitionTree(Box::new(read)), order_by.len());
+        self.path(Found { source, cost, rows, is_single: false, presorted, batch_cost }, &rest)
+    }
+
+    fn catalog(&self, relation: crate::Oid) -> Result<Rc<Path>> {
+        let (own, rest) = self.own_predicates()?;
+        let (looks, rows) = expected(relation, FromIndex(0), &own.iter().collect::<Vec<_>>());
+        let source = NestedSource::Catalog(CatalogRead::choose(relation, FromIndex(0), own)?);
+        let cost = Cost { once: 0.0, startup: ROW, run: looks };
+        self.path(
+            Found { source, cost, rows, is_single: false, presorted: 0, batch_cost: BATCH_CATALOG },
+            &rest,
+        )
+    }
+
+    /// The selectivity of predicates on an item that has so many rows and no statistics.
+    fn share_passing(&self, predicates: &[&Predicate], rows: f64) -> Result<f64> {
+        let is_own = |place: &usize| (self.item.at..self.item.at + self.item.columns.len()).contains(place);
+        let (mut share, mut equal) = (1.0, vec![]);
+        for predicate in predicates {
+            let Some((a, b)) = sides(&predicate.expr, self.planner.catalog) else {
+                share *= OTHER;
+                continue;
+            };
+            let (own, other) = if slot(a).is_some_and(|place| is_own(&place)) { (a, b) } else { (b, a) };
+            if predicate.is_local {
+                share *= EQUAL;
+            } else if !equal.contains(&slot(own)) {
+                // Further columns of a join's key seldom narrow it as much as they would alone.
+                share *= if equal.is_empty() {
+                    1.0 / rows.max(distinct(self.planner, self.join, other)?)
+                } else {
+                    OTHER
+                };
+                equal.push(slot(own));
+            }
+        }
+        Ok(share)
+    }
+}
+
+/// The distinct values of an expression.
+pub(super) fn distinct(planner: &Planner<'_>, join: &Join, e: &Expr) -> Result<f64> {
+    let Some((place, item)) = slot(e).and_then(|place| Some((place, &join.items[join.item_of(place)?])))
+    else {
+        return Ok(DISTINCT);
+    };
+    match (item.entry.kind.table(), item.columns[place - item.at].0) {
+        (Some(table), number @ 1..) => {
+            Ok(planner.contents(&TableCodec::of(planner.catalog, table.oid())?)?.distinct(number))
+        }
+        _ => Ok(FEW_ROWS),
+    }
+}
+
+fn rows_of_function(function: &TableFunction) -> f64 {
+    let ExprKind::SetCall { function, args } = &function.call.kind else { return 1.0 };
+    let known = match (Registry::get().proc(*function).map(|row| row.name), &args[..]) {
+        (Some("unnest"), [Expr { kind: ExprKind::Const(Datum::Array(array)), .. }]) => {
+            Some(array.items.len() as f64)
+        }
+        (Some("generate_series"), [first, last]) => {
+            count(first).zip(count(last)).map(|(first, last)| (last - first) as f64 + 1.0)
+        }
+        _ => None,
+    };
+    known.map_or(FEW_ROWS, |rows| rows.max(1.0))
+}

@@ -1,0 +1,177 @@
+//! Subqueries in FROM. They get the predicates on them, also those with columns of earlier items, and the requested order.
+
+use super::{FEW_ROWS, Found, Path, Paths, Request};
+use crate::Result;
+use crate::ir::{
+    CteBody, Distinct, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, SetOpKind, SortKey,
+};
+use crate::plan::cost::ROW;
+use crate::plan::nested::from::{Predicate, add_reads};
+use crate::plan::nested::planner::{Cost, Demand, Planner};
+use crate::plan::nested::source::{InnerQuery, NestedSource};
+use crate::plan::nested::{plan, union};
+use crate::plan::pull_up::{count, push_into};
+use std::rc::Rc;
+
+/// Rounds of a recursive query, as PostgreSQL assumes them.
+const ROUNDS: f64 = 10.0;
+
+impl Request<'_> {
+    pub(super) fn subquery(&self, query: &Query) -> Result<Option<Paths>> {
+        let (mut query, mut rest) = (query.clone(), vec![]);
+        // A predicate that varies would make it lock its rows again and again.
+        let locks_rows = query.properties(None).locks_rows;
+        for predicate in self.predicates {
+            let own = self.own(&predicate.expr)?.filter(|_| !locks_rows);
+            if !own
+                .map_or(Ok(false), |own| push_into(&own, FromIndex(0), &mut query, self.planner.catalog))?
+            {
+                rest.push(*predicate);
+            }
+        }
+        if self.distinct {
+            if !query.properties(None).allows(Rewrite::Merge) || locks_rows {
+                query = Query::all_of(FromEntry::of_query(query, false));
+            }
+            query.distinct = Distinct::All;
+        }
+        let parts = union::parts(&query);
+        let demand = Demand { loops: 1.0, rows: self.rows };
+        let unsorted = Demand { rows: self.rows.filter(|_| self.order_by.is_empty()), ..demand };
+        let Some(cheapest) = self.queries(parts.iter().copied(), unsorted, 0, &rest)? else {
+            return Ok(None);
+        };
+        let keys = self.own_keys()?;
+        let keys =
+            &keys[..keys.iter().take_while(|key| matches!(key.value().kind, ExprKind::Column(_))).count()];
+        if keys.is_empty() || self.rows.is_none() || locks_rows || cheapest.is_single {
+            return Ok(Some((cheapest, None)));
+        }
+        let sorted = match parts.iter().map(|part| sorted(part, keys)).collect::<Option<Vec<Query>>>() {
+            Some(parts) => self.queries(parts.iter(), demand, keys.len(), &rest)?,
+            None => None,
+        };
+        Ok(Some((cheapest, sorted)))
+    }
+
+    /// `rest`: the predicates that the queries do not have.
+    fn queries<'q>(
+        &self,
+        parts: impl ExactSizeIterator<Item = &'q Query>,
+        demand: Demand,
+        presorted: usize,
+        rest: &[&Predicate],
+    ) -> Result<Option<Rc<Path>>> {
+        let (mut is_single, mut queries) = (parts.len() == 1, vec![]);
+        let (mut cost, mut rows, mut batch_cost) = (Cost::default(), 0.0, 0.0);
+        for part in parts {
+            let Some((inner, own)) = inner_query(self.planner, part, self.join.width, demand)? else {
+                return Ok(None);
+            };
+            cost = Cost {
+                once: cost.once + own.once,
+                startup: cost.startup + own.startup,
+                run: cost.run + own.run,
+            };
+            (rows, batch_cost) = (rows + inner.query.rows, batch_cost + inner.query.batch_cost);
+            is_single &= is_one_row(part);
+            queries.push(inner);
+        }
+        cost.run += rows;
+        rows *= self.share_passing(rest, rows)?;
+        let source = NestedSource::Queries(queries);
+        self.path(Found { source, cost, rows, is_single, presorted, batch_cost }, self.predicates).map(Some)
+    }
+
+    /// The only WITH query that `cte` leaves in a query.
+    pub(super) fn recursive(&self) -> Result<Option<Found>> {
+        let Some(CteBody::Query(body)) = self.query.ctes.first().map(|cte| &cte.body) else {
+            return Ok(None);
+        };
+        let is_plain = body.order_by.is_empty() && body.limit.is_none() && body.offset.is_none();
+        let Some(set_op) = body.set_op.as_ref().filter(|set_op| is_plain && set_op.kind == SetOpKind::Union)
+        else {
+            return Ok(None);
+        };
+        let has_keys = set_op.all
+            || set_op.types.iter().all(|ty| crate::plan::order::is_sortable(ty.oid, self.planner.catalog));
+        // With a second work table, of a recursion inside or around it, the executor could not tell them apart.
+        if !has_keys || work_tables(&set_op.left) > 0 || work_tables(&set_op.right) > 1 {
+            return Ok(None);
+        }
+        let first = plan(self.planner, &set_op.left, self.join.width, Demand::ALL)?;
+        let next = plan(self.planner, &set_op.right, self.join.width, Demand { loops: ROUNDS, rows: None })?;
+        let (Some(first), Some(next)) = (first, next) else { return Ok(None) };
+        // A round has as many rows as the first one, if these are more than a work table is taken to have.
+        let rounds = ROUNDS * (first.rows / FEW_ROWS).max(1.0);
+        let rows = first.rows + rounds * next.rows.min(FEW_ROWS * FEW_ROWS);
+        let startup =
+            first.cost.startup + first.cost.run + rounds * (next.cost.startup + next.cost.run) + rows * ROW;
+        let cost = Cost { once: first.cost.once + next.cost.once, startup, run: rows };
+        let batch_cost = first.batch_cost + ROUNDS * next.batch_cost;
+        let source =
+            NestedSource::Recursive { first: Box::new(first), next: Box::new(next), distinct: !set_op.all };
+        Ok(Some(Found { cost, batch_cost, ..Found::in_memory(source, rows) }))
+    }
+}
+
+/// Plans a query inside another, with what it costs there: one that reads no row runs once.
+pub(in crate::plan::nested) fn inner_query(
+    planner: &Planner<'_>,
+    query: &Query,
+    given: usize,
+    demand: Demand,
+) -> Result<Option<(InnerQuery, Cost)>> {
+    let mut reads = vec![];
+    add_reads(query, &mut reads);
+    let reads = (work_tables(query) == 0).then_some(reads);
+    let runs_once = reads.as_ref().is_some_and(|reads| planner.is_constant(reads));
+    let demand = if runs_once { Demand { loops: 1.0, ..demand } } else { demand };
+    let Some(query) = plan(planner, query, given, demand)? else { return Ok(None) };
+    let cost = match (runs_once, demand.rows) {
+        (true, None) => Cost { once: query.cost.total(), ..Cost::default() },
+        (true, Some(_)) => {
+            Cost { once: query.cost.once + query.cost.startup, startup: 0.0, run: query.cost.run }
+        }
+        (false, _) => query.cost,
+    };
+    Ok(Some((InnerQuery { query, reads }, cost)))
+}
+
+/// The work tables that a query reads.
+pub(in crate::plan::nested) fn work_tables(query: &Query) -> usize {
+    let (mut read, mut own) = (0_usize, 0);
+    query.for_each_query(0, &mut |query, _| {
+        read += query.ranges.iter().filter(|entry| matches!(entry.kind, FromKind::WorkTable { .. })).count();
+        own += query.ctes.len();
+    });
+    read.saturating_sub(own)
+}
+
+fn is_one_row(query: &Query) -> bool {
+    let is_one_group = query.aggregated && query.group_by.is_empty() && query.grouping_sets.is_none();
+    let gives_sets = query.targets.iter().any(|target| target.expr.returns_set());
+    query.limit.as_ref().and_then(count) == Some(1)
+        || (query.set_op.is_none() && !gives_sets && (query.from.is_empty() || is_one_group))
+}
+
+/// The query with its rows in the order of keys over its outputs; `None`: its own order decides which rows it has.
+fn sorted(query: &Query, keys: &[SortKey]) -> Option<Query> {
+    let gives_sets = query.targets.iter().any(|target| target.expr.returns_set());
+    if gives_sets
+        || query.limit.is_some()
+        || query.offset.is_some()
+        || matches!(query.distinct, Distinct::On(_))
+    {
+        return None;
+    }
+    let inside = |key: &SortKey| {
+        let ExprKind::Column(column) = key.value().kind else { return None };
+        let mut key = key.clone();
+        *key.value_mut() = query.targets.get(column.column as usize - 1)?.expr.clone();
+        Some(key)
+    };
+    let order_by =
+        keys.iter().map(inside).chain(query.order_by.iter().cloned().map(Some)).collect::<Option<_>>()?;
+    Some(Query { order_by, ..query.clone() })
+}

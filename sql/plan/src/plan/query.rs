@@ -1,0 +1,190 @@
+//! A query of any shape, and the choice of its executor. Every statement finds its rows through one of these, unless it reads a
+//! single table in the order in which they are wanted.
+//!
+//! The generic plan holds for all parameter values, until the statistics or the sizes of its tables change. Where it costs more
+//! than planning does, each execution gets a custom plan for its values. The batch executor runs the query if it is estimated
+//! to be cheaper, or if the row executor has spent as much as that estimate.
+
+use super::access::Access;
+use super::cost::{BATCH_START, ReaderKind};
+use super::custom::fold;
+use super::nested::{NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
+use super::size::{Contents, rows_of};
+use crate::expr::EvalContext;
+use crate::ir::{Query, rewrite};
+use crate::{Oid, Result};
+use parking_lot::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+/// What planning a query costs, in the unit of `cost`.
+const PLANNING: f64 = 2000.0;
+/// The work that the row executor may do beyond the estimates, and all that it may do against them.
+const ALLOWANCE: f64 = 2.0 * BATCH_START;
+/// A generic plan is renewed when a table has grown or shrunk by this factor.
+const RESIZED: f64 = 2.0;
+
+#[derive(Debug)]
+pub struct QueryPlan {
+    pub query: Query,
+    /// `None`: only the batch executor can run it.
+    rewritten: OnceLock<Option<Rewritten>>,
+    /// A plan for tables of any size, for what has to be known of a statement before it runs.
+    shape: Option<Arc<NestedPlan>>,
+    generic: Mutex<Option<Generic>>,
+    /// The generic plan has once cost far more than estimated.
+    needs_values: AtomicBool,
+}
+
+#[derive(Debug)]
+struct Generic {
+    /// The version of the statistics, and how a scan is costed.
+    made_for: (u64, ReaderKind),
+    plan: Option<Arc<NestedPlan>>,
+}
+
+/// An execution in the row executor.
+pub struct RowRun {
+    pub plan: Arc<NestedPlan>,
+    /// The work after which the batch executor takes over, in the unit of `cost`.
+    pub budget: f64,
+    /// Tables that look too large, and that this run finds the size of: see `statistics::size_probes`.
+    pub probed: Vec<Oid>,
+}
+
+impl QueryPlan {
+    pub fn new(query: Query) -> QueryPlan {
+        let (rewritten, generic, needs_values) = Default::default();
+        QueryPlan { query, rewritten, shape: None, generic, needs_values }
+    }
+
+    /// One that has a `shape` if the row executor can run it.
+    pub(super) fn shaped(query: Query, eval: &EvalContext<'_>) -> Result<QueryPlan> {
+        let plan = QueryPlan::new(query);
+        let shape = plan.rewritten(eval)?.map(|query| plan_nested(query, eval, None)).transpose()?;
+        Ok(QueryPlan { shape: shape.flatten().map(Arc::new), ..plan })
+    }
+
+    pub fn shape(&self) -> Option<&NestedQuery> {
+        self.shape.as_ref().map(|plan| &plan.query)
+    }
+
+    fn rewritten(&self, eval: &EvalContext<'_>) -> Result<Option<&Rewritten>> {
+        if let Some(known) = self.rewritten.get() {
+            return Ok(known.as_ref());
+        }
+        let made = rewritten(&self.query, eval.call.catalog)?;
+        Ok(self.rewritten.get_or_init(|| made).as_ref())
+    }
+
+    /// `None`: the batch executor runs it. `may_probe` says whether a table's size is to be found out now.
+    pub fn choose(
+        &self,
+        sizes: Sizes<'_>,
+        eval: &EvalContext<'_>,
+        may_probe: &dyn Fn(Oid) -> bool,
+    ) -> Result<Option<RowRun>> {
+        if super::choose::executor(eval.call.session) == "batch" {
+            return Ok(None);
+        }
+        let Some(plan) = self.row_plan(sizes, eval)? else { return Ok(None) };
+        let (cost, of_batches) = (plan.query.cost.total(), BATCH_START + plan.query.batch_cost);
+        if cost <= of_batches {
+            return Ok(Some(RowRun { plan, budget: ALLOWANCE + of_batches.max(2.0 * cost), probed: vec![] }));
+        }
+        let probed = doubtful_tables(&plan, sizes);
+        let probes = !plan.locks_rows && !probed.is_empty() && probed.iter().all(|table| may_probe(*table));
+        Ok(probes.then_some(RowRun { plan, budget: ALLOWANCE, probed }))
+    }
+
+    /// The row executor has used up its budget.
+    pub fn report_overrun(&self) {
+        self.needs_values.store(true, Ordering::Relaxed);
+    }
+
+    /// The row executor's cheapest plan for one execution.
+    pub(super) fn row_plan(
+        &self,
+        sizes: Sizes<'_>,
+        eval: &EvalContext<'_>,
+    ) -> Result<Option<Arc<NestedPlan>>> {
+        if let Some(shape) = self.shape.as_ref().filter(|shape| reads_by_keys(&shape.query)) {
+            return Ok(Some(shape.clone()));
+        }
+        let Some(query) = self.rewritten(eval)? else { return Ok(None) };
+        let Some(generic) = self.generic(query, sizes, eval)? else { return Ok(None) };
+        let is_costly = generic.query.cost.total() > PLANNING || self.needs_values.load(Ordering::Relaxed);
+        if query.params == 0 || !(is_costly || starts_wide(&generic.query, sizes, eval)?) {
+            return Ok(Some(generic));
+        }
+        let mut custom = Rewritten { query: query.query.clone(), params: query.params };
+        rewrite::query(&mut custom.query, 0, &mut |e, _| fold(e, eval))?;
+        Ok(plan_nested(&custom, eval, Some(sizes))?.map(Arc::new))
+    }
+
+    fn generic(
+        &self,
+        query: &Rewritten,
+        sizes: Sizes<'_>,
+        eval: &EvalContext<'_>,
+    ) -> Result<Option<Arc<NestedPlan>>> {
+        let made_for = (sizes.store.version(), ReaderKind::of_batches(sizes.view));
+        let known =
+            self.generic.lock().as_ref().filter(|it| it.made_for == made_for).map(|it| it.plan.clone());
+        if let Some(known) = known
+            && known.as_ref().map_or(Ok(true), |plan| has_sizes(plan, sizes))?
+        {
+            return Ok(known);
+        }
+        let mut folded = Rewritten { query: query.query.clone(), params: query.params };
+        rewrite::query(&mut folded.query, 0, &mut |e, _| fold(e, &EvalContext { params: &[], ..*eval }))?;
+        let plan = plan_nested(&folded, eval, Some(sizes))?.map(Arc::new);
+        *self.generic.lock() = Some(Generic { made_for, plan: plan.clone() });
+        Ok(plan)
+    }
+}
+
+/// Whether every item is one row by its primary key: no other plan is cheaper.
+fn reads_by_keys(query: &NestedQuery) -> bool {
+    !query.steps.is_empty()
+        && query.finds_its_rows(&|read| matches!(read.access, Access::Key(_)) && !read.is_of_partitions())
+}
+
+/// Whether its tables still have about the rows that it was planned for.
+fn has_sizes(plan: &NestedPlan, sizes: Sizes<'_>) -> Result<bool> {
+    for (codec, then) in &plan.tables {
+        let now = rows_of(sizes.store, sizes.view, codec)?;
+        if now.max(*then) > RESIZED * now.min(*then) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Whether the values of this execution make the first table of a generic plan cost far more than was estimated.
+fn starts_wide(query: &NestedQuery, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<bool> {
+    let Some(table) = query.steps.first().map(|step| step.planned()) else { return Ok(false) };
+    match &table.source {
+        NestedSource::Stored(read) if !read.is_single() => {
+            let cost = Contents::of(sizes.store, sizes.view, &read.codec, eval)?.cost_of_lookup(&read.access);
+            Ok(cost > PLANNING + RESIZED * table.cost.total())
+        }
+        source => source.queries().first().map_or(Ok(false), |inner| starts_wide(inner, sizes, eval)),
+    }
+}
+
+/// The tables that a plan scans, unless statistics confirm that one of them is large.
+fn doubtful_tables(plan: &NestedPlan, sizes: Sizes<'_>) -> Vec<Oid> {
+    let mut scanned = vec![];
+    plan.query.for_each_query(&mut |query| {
+        let reads = query.steps.iter().filter_map(|step| step.planned().source.model());
+        scanned.extend(reads.filter(|read| read.access.is_whole()).map(|read| &read.codec.table));
+    });
+    let is_large =
+        |table| sizes.store.of(table).is_some_and(|known| known.is_of(table) && known.rows >= BATCH_START);
+    if scanned.iter().any(|table| is_large(table)) {
+        vec![]
+    } else {
+        scanned.iter().map(|table| table.oid).collect()
+    }
+}

@@ -1,0 +1,50 @@
+//! A predicate under OR whose arms each have an access path: the rows are the union of theirs.
+
+use super::{Choice, Chooser};
+use crate::Result;
+use crate::bind::conjuncts_of;
+use crate::ir::{Expr, ExprKind};
+use crate::plan::access::Access;
+
+/// ORs of one filter that are tried.
+const MAX_TRIED: usize = 4;
+/// One value would be better, as for a list.
+const MAX_SCORE: u32 = 3;
+
+impl Chooser<'_> {
+    /// Adds a path for each OR that none of `all` goes by.
+    pub(super) fn add_unions(&self, all: &mut Vec<Choice>) -> Result<()> {
+        let ors = self.conjuncts.iter().enumerate().filter_map(|(at, e)| match &e.kind {
+            ExprKind::Or(arms) => Some((at, arms)),
+            _ => None,
+        });
+        for (at, arms) in ors.take(MAX_TRIED) {
+            if !all.iter().any(|choice| choice.consumed.contains(&at))
+                && let Some(found) = self.union(arms)?
+            {
+                let score = found.iter().map(|arm| arm.score).fold(MAX_SCORE, u32::min);
+                let access = Access::Union(found.into_iter().map(|arm| arm.access).collect());
+                all.push(Choice { score, access, consumed: vec![at] });
+            }
+        }
+        Ok(())
+    }
+
+    /// The narrowest path of each arm that goes by one of its predicates, perhaps with others of the filter.
+    fn union(&self, arms: &[Expr]) -> Result<Option<Vec<Choice>>> {
+        let others = self.conjuncts.iter().copied().filter(|e| !matches!(e.kind, ExprKind::Or(_)));
+        let mut found = vec![];
+        for arm in arms {
+            let mut conjuncts = conjuncts_of(arm);
+            let own = conjuncts.len();
+            conjuncts.extend(others.clone());
+            let choices = Chooser { conjuncts: &conjuncts, order_by: &[], ..*self }.choices()?;
+            let narrow = choices.into_iter().filter(|choice| choice.consumed.iter().any(|at| *at < own));
+            let Some(best) = narrow.min_by_key(|choice| std::cmp::Reverse(choice.score)) else {
+                return Ok(None);
+            };
+            found.push(best);
+        }
+        Ok(Some(found))
+    }
+}
