@@ -81,7 +81,7 @@ pub use modify::{
 pub use modifying_cte::{Part, PartsPlan};
 pub use nested::{
     Cost, GroupCall, GroupPlan, HashJoin, InnerQuery, JoinStep, NestedPlan, NestedQuery, NestedSource,
-    NestedSubPlan, NestedTable, Number, Numbering, Question, Sizes,
+    NestedSubPlan, NestedTable, Question, Sizes, WindowFunction, WindowPlan,
 };
 pub use operand::{Bound, Derivation};
 pub use order::{CallOrder, compare_keys, hash_key, row_key};

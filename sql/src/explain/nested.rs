@@ -26,7 +26,7 @@ pub(super) fn nested(
     let whole = if nested.can_stop_early() && nested.limit.is_some() { node.estimate } else { whole };
     let mut clauses = vec![];
     clauses.extend(nested.groups.as_ref().map(|groups| grouped(query, groups.keys.is_empty(), &text)));
-    clauses.extend(nested.numbers.first().map(|_| Node::new("WindowAgg")));
+    clauses.extend(nested.windows.first().map(|_| Node::new("WindowAgg")));
     clauses.extend(nested.distinct.then(|| unique(query, &text)));
     let names = Names { catalog: &explain.plan.catalog, session: cx.info };
     clauses.extend(nested.order.first().map(|_| sorted(&query.order_by, nested.presorted, &names, &text)));

@@ -117,7 +117,7 @@ impl Mixer<'_> {
         }
         let mut rest = query.clone();
         expand_joins(&mut rest)?;
-        let goes = |e: &Expr| is_computable(e, false) && can_move(e.properties(catalog));
+        let goes = |e: &Expr| is_computable(e, &Query::default()) && can_move(e.properties(catalog));
         let (filter, staying): (Vec<Expr>, Vec<Expr>) =
             rest.filter.take().iter().flat_map(conjuncts_of).cloned().partition(goes);
         let mut part =

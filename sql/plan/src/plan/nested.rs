@@ -10,7 +10,7 @@
 //! 2. `from` lists items and predicates, with `semi_join` and `lift` for subqueries in WHERE and `equality` for what follows.
 //! 3. `order` searches the join orders. `step` joins one item by lookups or a hash table, `path` finds its access paths, and
 //!    `planner` has the sizes. The result is in the types of `source`.
-//! 4. `subplans` plans the other subqueries, `number` window functions, and `estimate` adds up what the clauses cost.
+//! 4. `subplans` plans the other subqueries, `window` window functions, and `estimate` adds up what the clauses cost.
 
 mod catalog_columns;
 mod cte;
@@ -19,7 +19,6 @@ mod estimate;
 mod extremes;
 mod from;
 mod lift;
-mod number;
 mod order;
 mod path;
 mod planner;
@@ -29,11 +28,12 @@ mod source;
 mod step;
 mod subplans;
 mod union;
+mod window;
 
-pub use number::{Number, Numbering};
 pub use planner::{Cost, Sizes};
 pub use source::{HashJoin, InnerQuery, JoinStep, NestedSource, NestedTable};
 pub use subplans::{NestedSubPlan, Question};
+pub use window::{WindowFunction, WindowPlan};
 
 use super::access::TableRead;
 use super::order::{CallOrder, is_sortable};
@@ -59,7 +59,7 @@ pub struct NestedPlan {
 }
 
 /// Expressions see no row: all that they need are parameters. A row grows from left to right: what is given, the columns of
-/// each item of FROM, the results of `subplans` and `inner`, the aggregates, the numbers.
+/// each item of FROM, the results of `subplans` and `inner`, the aggregates, the window functions.
 #[derive(Debug)]
 pub struct NestedQuery {
     /// Parameters that the statement uses; in a subquery the whole row around it.
@@ -78,7 +78,7 @@ pub struct NestedQuery {
     /// Only the select list reads `inner`: it is evaluated for the rows that go out.
     pub defers_inner: bool,
     pub groups: Option<GroupPlan>,
-    pub numbers: Vec<Numbering>,
+    pub windows: Vec<WindowPlan>,
     /// Empty: rows come in the requested order.
     pub order: Vec<(Compiled, CallOrder)>,
     /// The joined rows come in the order of so many of these keys: rows that are equal in them are grouped and sorted by
@@ -102,7 +102,7 @@ impl NestedQuery {
     pub fn is_plain(&self) -> bool {
         self.order.is_empty()
             && self.groups.is_none()
-            && self.numbers.is_empty()
+            && self.windows.is_empty()
             && !self.distinct
             && self.distinct_on.is_empty()
     }
@@ -237,7 +237,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         None
     };
     let numbered = subplan_builder.known() + groups.as_ref().map_or(0, |groups| groups.calls.len());
-    let numbers = number::take_numbers(&mut rest, numbered)?;
+    let windows = window::take_windows(&mut rest, numbered)?;
     let distinct = matches!(rest.distinct, Distinct::All);
     let distinct_on = match &rest.distinct {
         Distinct::On(keys) => {
@@ -259,7 +259,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         inner,
         defers_inner,
         groups,
-        numbers,
+        windows,
         presorted: estimate.presorted.min(order.len()),
         order,
         distinct,
@@ -304,13 +304,12 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
     let groups = query.aggregated || !query.group_by.is_empty();
     let sortable = |expr: &Expr| is_sortable(expr.ty.oid, catalog);
     let mut plain = query.grouping_sets.is_none()
-        && number::are_plain(query)
         && !query.with_ties
         && match &query.distinct {
             Distinct::No => true,
             Distinct::All => query.targets.iter().all(|target| sortable(&target.expr)),
             Distinct::On(keys) => {
-                keys.iter().all(|key| sortable(key) && !has_subquery(key) && !is_numbered(key))
+                keys.iter().all(|key| sortable(key) && !has_subquery(key) && !has_window(key))
             }
         }
         && query.set_op.is_none()
@@ -321,7 +320,7 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
         && query.order_by.iter().all(|key| sortable(&key.expr))
         && [&query.limit, &query.offset].into_iter().flatten().all(|count| !has_subquery(count));
     let mut visit = |expr: &Expr| {
-        plain &= is_computable(expr, groups) && expr.own_properties(None).allows(Rewrite::Repeat)
+        plain &= is_computable(expr, query) && expr.own_properties(None).allows(Rewrite::Repeat)
     };
     let is_function = |e: &Expr| {
         query.ranges.iter().any(|entry| {
@@ -341,7 +340,7 @@ fn has_locking_subquery(query: &Query) -> bool {
     locks
 }
 
-fn is_numbered(expr: &Expr) -> bool {
+fn has_window(expr: &Expr) -> bool {
     rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Window(_)))
 }
 
@@ -357,15 +356,15 @@ fn has_subquery(expr: &Expr) -> bool {
     rewrite::any(expr, &|e| matches!(e.kind, ExprKind::Subquery(_)))
 }
 
-/// As `is_scalar`, with subqueries, numbers of rows, and in a query with groups aggregates.
-pub(super) fn is_computable(expr: &Expr, groups: bool) -> bool {
+/// As `is_scalar`, with subqueries and the aggregates and window functions of its query.
+pub(super) fn is_computable(expr: &Expr, query: &Query) -> bool {
     let mut computable = true;
     expr.walk(&mut |e| {
         computable &= match &e.kind {
             ExprKind::Aggregate(call) => {
-                groups && call.direct.is_empty() && functions::aggregate(call.function).is_some()
+                query.is_grouped() && call.direct.is_empty() && functions::aggregate(call.function).is_some()
             }
-            ExprKind::Window(call) => number::number_of(call).is_some(),
+            ExprKind::Window(call) => window::is_supported(call, query),
             ExprKind::SetCall { .. } | ExprKind::Grouping(_) => false,
             ExprKind::Call { function, .. } => !function.runs_statements(),
             _ => true,

@@ -1,5 +1,5 @@
 //! Runs the plans of `plan::nested`. `clauses` takes a query from its joined rows to its result. `join` is the nested loop, with
-//! `hash` for its hash tables and `scan` to read one item. `subplans` evaluates subqueries, `group` collects aggregates, `number`
+//! `hash` for its hash tables and `scan` to read one item. `subplans` evaluates subqueries, `group` collects aggregates, `window`
 //! computes window functions, `lock` locks rows.
 //!
 //! All rows are found before the first is returned. So a query that exceeds its budget or its memory can start over in the batch
@@ -10,9 +10,9 @@ mod group;
 mod hash;
 mod join;
 mod lock;
-mod number;
 mod scan;
 mod subplans;
+mod window;
 
 use crate::exec::access::{ExecContext, child_tables};
 use crate::exec::batch::GivenRows;

@@ -155,7 +155,7 @@ impl Search<'_> {
         lookups: Cost,
     ) -> Result<Option<Cost>> {
         let lookups = self.cost_of(lookups);
-        if plan.rows * self.demand.loops < 2.0 || lookups - self.cost_of(plan.cost) < WORTH {
+        if plan.rows * self.demand.loops <= 1.0 || lookups - self.cost_of(plan.cost) < WORTH {
             return Ok(None);
         }
         let Some((build, candidates)) = steps.hash_table(joined)? else { return Ok(None) };

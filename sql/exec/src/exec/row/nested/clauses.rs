@@ -141,8 +141,8 @@ impl Search<'_, '_> {
             };
             rows = groups.finish(none, self.call)?;
         }
-        for numbering in &query.numbers {
-            rows = self.number(numbering, rows)?;
+        for window in &query.windows {
+            rows = self.window(window, rows)?;
         }
         if query.distinct {
             rows = self.each_once(&query.targets, rows)?;
