@@ -3,6 +3,7 @@
 use super::walk::same_over;
 use crate::ir::{CastKind, Expr, ExprKind, FromIndex};
 use crate::registry::Registry;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, types};
 
 /// `predicate` is over range 0, `filters` over `range`.
@@ -15,10 +16,17 @@ fn implies(filter: &Expr, part: &Expr, range: FromIndex) -> bool {
     if same_over(filter, part, range) {
         return true;
     }
+    if let ExprKind::Or(arms) = &filter.kind {
+        return arms.iter().all(|arm| is_implied(part, &conjuncts_of(arm), range));
+    }
     match &part.kind {
-        // A comparison that holds has no null on either side.
-        ExprKind::IsNull { arg, negated: true } => {
-            comparison(filter).is_some_and(|c| same_over(c.operand, arg, range))
+        ExprKind::Or(arms) => arms.iter().any(|arm| is_implied(arm, &[filter], range)),
+        ExprKind::IsNull { arg, negated: true } => strict_operands(filter)
+            .into_iter()
+            .any(|operand| same_over(operand, arg, range) || same_over(relabelled(operand), arg, range)),
+        ExprKind::ArrayOp { operator, all: false, left, array, .. } if operator_name(*operator) == "=" => {
+            comparison(filter)
+                .is_some_and(|given| same_over(given.operand, left, range) && given.is_among(array))
         }
         _ => match (comparison(filter), comparison(part)) {
             (Some(given), Some(wanted)) if same_over(given.operand, wanted.operand, range) => {
@@ -27,6 +35,30 @@ fn implies(filter: &Expr, part: &Expr, range: FromIndex) -> bool {
             _ => false,
         },
     }
+}
+
+/// What cannot be null where a comparison holds. A composite value has a meaning of its own for IS NOT NULL.
+fn strict_operands(filter: &Expr) -> Vec<&Expr> {
+    let is_comparison =
+        |operator| matches!(operator_name(operator), "=" | "<>" | "<" | "<=" | ">" | ">=" | "~~");
+    let mut operands = match &filter.kind {
+        ExprKind::Call { operator, args, .. } if is_comparison(*operator) => args.iter().collect(),
+        ExprKind::ArrayOp { operator, all: false, left, .. } if is_comparison(*operator) => vec![&**left],
+        _ => vec![],
+    };
+    operands.retain(|operand| relabelled(operand).ty.oid != Oid::RECORD);
+    operands
+}
+
+fn relabelled(expr: &Expr) -> &Expr {
+    match &expr.kind {
+        ExprKind::Cast { kind: CastKind::Relabel, arg, .. } => relabelled(arg),
+        _ => expr,
+    }
+}
+
+fn operator_name(operator: Oid) -> &'static str {
+    Registry::get().operator(operator).map_or("", |row| row.name)
 }
 
 /// The conjuncts of a predicate, AND flattened.
@@ -52,6 +84,18 @@ fn comparison(expr: &Expr) -> Option<Comparison<'_>> {
 }
 
 impl Comparison<'_> {
+    /// Whether it is an equality with one of the constants of a list.
+    fn is_among(&self, list: &Expr) -> bool {
+        let is_it = |value: &Expr| self.op == "=" && self.guarantees(&Comparison { value, ..*self });
+        match &list.kind {
+            ExprKind::Array { items, .. } => items.iter().any(is_it),
+            ExprKind::Const(Datum::Array(list)) => {
+                list.items.iter().any(|item| is_it(&Expr::constant(item.clone(), TypeRef::of(list.element))))
+            }
+            _ => false,
+        }
+    }
+
     /// Whether every value that satisfies this comparison also satisfies the other.
     fn guarantees(&self, other: &Comparison<'_>) -> bool {
         let (ExprKind::Const(mine), ExprKind::Const(others)) = (literal(self.value), literal(other.value))

@@ -55,6 +55,7 @@ pub struct NestedPlan {
     pub query: NestedQuery,
     /// The rows that its tables were taken to have.
     pub(super) tables: Vec<(Arc<TableCodec>, f64)>,
+    pub(super) assumptions: Vec<planner::Assumption>,
     pub locks_rows: bool,
 }
 
@@ -182,7 +183,12 @@ pub(super) fn plan_nested(
     let planner = Planner::new(&eval, sizes, *params);
     let locks_rows = query.properties(None).locks_rows;
     let planned = plan(&planner, query, *params, Demand::ALL)?;
-    Ok(planned.map(|query| NestedPlan { query, tables: planner.tables.take(), locks_rows }))
+    Ok(planned.map(|query| NestedPlan {
+        query,
+        tables: planner.tables.take(),
+        assumptions: planner.assumptions.take(),
+        locks_rows,
+    }))
 }
 
 /// Rows of DISTINCT ON come sorted by its keys, also by those that ORDER BY does not name.

@@ -6,9 +6,9 @@
 //! to be cheaper, or if the row executor has spent as much as that estimate.
 
 use super::access::Access;
-use super::cost::{BATCH_START, ReaderKind};
+use super::cost::{BATCH_START, FETCH, ReaderKind};
 use super::custom::fold;
-use super::nested::{NestedPlan, NestedQuery, NestedSource, Rewritten, Sizes, plan_nested, rewritten};
+use super::nested::{NestedPlan, NestedQuery, Rewritten, Sizes, plan_nested, rewritten};
 use super::size::{Contents, rows_of};
 use crate::expr::EvalContext;
 use crate::ir::{Query, rewrite};
@@ -23,6 +23,8 @@ const PLANNING: f64 = 2000.0;
 const ALLOWANCE: f64 = 2.0 * BATCH_START;
 /// A generic plan is renewed when a table has grown or shrunk by this factor.
 const RESIZED: f64 = 2.0;
+/// It does not serve values that select more or fewer rows than it assumes by this factor.
+const MISJUDGED: f64 = 4.0;
 
 #[derive(Debug)]
 pub struct QueryPlan {
@@ -114,7 +116,7 @@ impl QueryPlan {
         let Some(query) = self.rewritten(eval)? else { return Ok(None) };
         let Some(generic) = self.generic(query, sizes, eval)? else { return Ok(None) };
         let is_costly = generic.query.cost.total() > PLANNING || self.needs_values.load(Ordering::Relaxed);
-        if query.params == 0 || !(is_costly || starts_wide(&generic.query, sizes, eval)?) {
+        if query.params == 0 || !(is_costly || is_misjudged(&generic, sizes, eval)?) {
             return Ok(Some(generic));
         }
         let mut custom = Rewritten { query: query.query.clone(), params: query.params };
@@ -161,16 +163,18 @@ fn has_sizes(plan: &NestedPlan, sizes: Sizes<'_>) -> Result<bool> {
     Ok(true)
 }
 
-/// Whether the values of this execution make the first table of a generic plan cost far more than was estimated.
-fn starts_wide(query: &NestedQuery, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<bool> {
-    let Some(table) = query.steps.first().map(|step| step.planned()) else { return Ok(false) };
-    match &table.source {
-        NestedSource::Stored(read) if !read.is_single() => {
-            let cost = Contents::of(sizes.store, sizes.view, &read.codec, eval)?.cost_of_lookup(&read.access);
-            Ok(cost > PLANNING + RESIZED * table.cost.total())
+/// Whether the values of this execution select far more or far fewer rows of a table than a generic plan assumes, and enough
+/// to matter: the rare value of a skewed column, a wide range.
+fn is_misjudged(plan: &NestedPlan, sizes: Sizes<'_>, eval: &EvalContext<'_>) -> Result<bool> {
+    for assumed in &plan.assumptions {
+        let contents = Contents::of(sizes.store, sizes.view, &assumed.codec, eval)?;
+        let rows = contents.rows * contents.share_passing(&assumed.predicates.iter().collect::<Vec<_>>());
+        let (fewer, more) = (rows.min(assumed.rows), rows.max(assumed.rows));
+        if more > MISJUDGED * fewer && more * FETCH > PLANNING {
+            return Ok(true);
         }
-        source => source.queries().first().map_or(Ok(false), |inner| starts_wide(inner, sizes, eval)),
     }
+    Ok(false)
 }
 
 /// The tables that a plan scans, unless statistics confirm that one of them is large.

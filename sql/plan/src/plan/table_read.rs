@@ -124,7 +124,11 @@ pub(super) fn costed(
     };
     let rest = (0..conjuncts.len()).filter(|at| !cheapest.consumed.contains(at));
     let rest: Vec<&Expr> = rest.map(|at| conjuncts[at]).collect();
-    let rows = contents.named(&cheapest.access).rows * contents.share_passing(&rest);
+    // The first counts an equality twice that the path's columns have several of, the second misses unique keys.
+    let named = contents.named(&cheapest.access).rows;
+    let rows = (named * contents.share_passing(&rest))
+        .max(contents.rows * contents.share_passing(conjuncts))
+        .min(named);
     let cost = |choice: &Choice| contents.cost_of_lookup(&choice.access);
     let presorted = |choice: &Choice| chooser.order(&choice.access).0;
     let sorted = others.into_iter().chain(unbounded).filter(|other| presorted(other) > presorted(&cheapest));
@@ -134,6 +138,16 @@ pub(super) fn costed(
         Ok(Costed { read: chooser.read(choice, &guards, false, wanted.to_vec())?, cost, rows, presorted })
     };
     Ok((costed(cheapest)?, sorted.map(costed).transpose()?))
+}
+
+/// The leading sort keys that some access path to range 0 has the order of.
+pub(super) fn sortable_keys(
+    codec: &Arc<TableCodec>,
+    conjuncts: &[&Expr],
+    order_by: &[SortKey],
+) -> Result<usize> {
+    let chooser = Chooser { codec, range: FromIndex(0), conjuncts, order_by, indexes: Indexes::All };
+    Ok(chooser.choices()?.iter().map(|choice| chooser.order(&choice.access).0).max().unwrap_or(0))
 }
 
 /// An access, the conjuncts that it guarantees, and those that are left to evaluate.

@@ -14,6 +14,7 @@ use crate::bind::{conjuncts_of, same_expr};
 use crate::ir::{Distinct, Expr, Query};
 use crate::plan::cost::{BATCH_ROW, ROW};
 use crate::plan::pull_up::count;
+use crate::plan::select::is_scalar;
 
 /// A LIMIT that is a parameter.
 const UNKNOWN_LIMIT: f64 = 50.0;
@@ -85,12 +86,11 @@ pub(super) fn cheapest(
 
 /// The leading sort keys that split the rows into parts which the other clauses need not compare with each other.
 fn usable_keys(query: &Query) -> usize {
+    let keys = query.order_by.iter().take_while(|key| is_scalar(&key.expr));
     match &query.distinct {
         _ if !query.windows.is_empty() || (query.is_grouped() && query.group_by.is_empty()) => 0,
-        Distinct::On(keys) => {
-            query.order_by.iter().take_while(|key| keys.iter().any(|own| same_expr(own, key.value()))).count()
-        }
-        Distinct::No | Distinct::All => query.order_by.len(),
+        Distinct::On(own) => keys.take_while(|key| own.iter().any(|own| same_expr(own, key.value()))).count(),
+        Distinct::No | Distinct::All => keys.count(),
     }
 }
 

@@ -7,7 +7,7 @@ pub(super) use derived::{inner_query, work_tables};
 
 use super::equality::{sides, slot};
 use super::from::{Item, Join, Predicate};
-use super::planner::{Cost, Planner};
+use super::planner::{Assumption, Cost, Planner};
 use super::source::{NestedSource, NestedTable};
 use super::{all_of, constant, sort_keys};
 use crate::Result;
@@ -20,9 +20,10 @@ use crate::plan::PartitionTreeRead;
 use crate::plan::access::Access;
 use crate::plan::catalog_read::{CatalogRead, expected};
 use crate::plan::cost::{BATCH_ROW, ROW, SEEK};
+use crate::plan::custom::has_parameter;
 use crate::plan::pull_up::count;
-use crate::plan::size::DISTINCT;
-use crate::plan::table_read::{Costed, choose, costed};
+use crate::plan::size::{Contents, DISTINCT};
+use crate::plan::table_read::{Costed, choose, costed, sortable_keys};
 use crate::registry::Registry;
 use crate::table::TableCodec;
 use crate::types::Datum;
@@ -213,6 +214,7 @@ impl Request<'_> {
     fn table(&self, codec: &Arc<TableCodec>) -> Result<Paths> {
         let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
         let own: Vec<&Expr> = own.iter().collect();
+        self.note_selectivity(codec, &own, &contents);
         let (cheapest, sorted) = costed(codec, &own, &self.own_keys()?, &self.wanted(), &contents)?;
         let scan = contents.cost_in_batches(
             &cheapest.read.access,
@@ -231,14 +233,29 @@ impl Request<'_> {
         Ok((path(cheapest)?, sorted.map(path).transpose()?))
     }
 
+    /// Records what was assumed of a table's own predicates with parameters.
+    fn note_selectivity(&self, codec: &Arc<TableCodec>, conjuncts: &[&Expr], contents: &Contents<'_>) {
+        let is_own = self.order_by.is_empty() && self.predicates.iter().all(|predicate| predicate.is_local);
+        let predicates: Vec<&Expr> =
+            conjuncts.iter().copied().filter(|e| is_own && has_parameter(e)).collect();
+        if !predicates.is_empty() {
+            let (codec, rows) = (codec.clone(), contents.rows * contents.share_passing(&predicates));
+            let predicates = predicates.into_iter().cloned().collect();
+            self.planner.assumptions.borrow_mut().push(Assumption { codec, predicates, rows });
+        }
+    }
+
     /// Two of the child tables stand for all that are read.
     fn partition_tree(&self, codec: &Arc<TableCodec>) -> Result<Rc<Path>> {
         let (Planner { catalog, eval, .. }, (own, rest)) = (self.planner, self.own_predicates()?);
-        let (filter, order_by) = (all_of(own), self.own_keys()?);
+        let mut order_by = self.own_keys()?;
+        // Without an index for the order, the partitions may still come in that of the first key.
+        order_by.truncate(sortable_keys(codec, &own.iter().collect::<Vec<_>>(), &order_by)?.max(1));
+        let filter = all_of(own);
         let limited = !order_by.is_empty();
         let model = choose(codec, FromIndex(0), filter.as_ref(), &order_by, limited, self.wanted())?;
         let read = PartitionTreeRead::new(model, filter.as_ref(), &order_by, limited, catalog)?;
-        let has_values = !filter.as_ref().is_some_and(crate::plan::custom::has_parameter);
+        let has_values = !filter.as_ref().is_some_and(has_parameter);
         let known = read.pruning.child_tables(eval).ok().filter(|_| has_values);
         let share = if known.is_none() && read.pruning.narrows() { UNPRUNED } else { 1.0 };
         let all = known.unwrap_or_else(|| read.pruning.planned_child_tables(eval).unwrap_or_default());
@@ -249,6 +266,8 @@ impl Request<'_> {
             let child = read.child_table(*oid, catalog)?;
             let contents = self.planner.contents(&child.read.codec)?;
             let path = child.read.cheapest_rival(&contents).map_or(&child.read, |at| &child.read.rivals[at]);
+            let conjuncts: Vec<&Expr> = child.filter.iter().flat_map(conjuncts_of).collect();
+            self.note_selectivity(&child.read.codec, &conjuncts, &contents);
             let whole = contents.cost_of_lookup(&path.access);
             let startup = if path.ordered { SEEK.min(whole) } else { whole };
             cost = Cost {
@@ -256,9 +275,7 @@ impl Request<'_> {
                 startup: cost.startup + each * startup,
                 run: cost.run + each * (whole - startup),
             };
-            rows += each
-                * contents.rows
-                * contents.share_passing(&child.filter.iter().flat_map(conjuncts_of).collect::<Vec<_>>());
+            rows += each * contents.rows * contents.share_passing(&conjuncts);
             let scan =
                 contents.cost_in_batches(&path.access, self.batch_columns(), self.planner.batch_reader());
             batch_cost += each * (BATCH_TABLE + scan);
@@ -304,12 +321,13 @@ impl Request<'_> {
     }
 }
 
-/// The distinct values of an expression.
+/// The distinct values of an expression: those of the first column in it.
 pub(super) fn distinct(planner: &Planner<'_>, join: &Join, e: &Expr) -> Result<f64> {
-    let Some((place, item)) = slot(e).and_then(|place| Some((place, &join.items[join.item_of(place)?])))
-    else {
-        return Ok(DISTINCT);
-    };
+    let mut places = vec![];
+    e.walk(&mut |e| {
+        places.extend(slot(e).and_then(|place| Some((place, &join.items[join.item_of(place)?]))))
+    });
+    let Some(&(place, item)) = places.first() else { return Ok(DISTINCT) };
     match (item.entry.kind.table(), item.columns[place - item.at].0) {
         (Some(table), number @ 1..) => {
             Ok(planner.contents(&TableCodec::of(planner.catalog, table.oid())?)?.distinct(number))

@@ -3,6 +3,7 @@
 use crate::Result;
 use crate::catalog::CatalogSnapshot;
 use crate::expr::EvalContext;
+use crate::ir::Expr;
 use crate::plan::cost::ReaderKind;
 use crate::plan::size::Contents;
 use crate::statistics::StatisticsStore;
@@ -47,6 +48,14 @@ impl Cost {
     }
 }
 
+/// The rows of a table that predicates with parameters were taken to pass.
+#[derive(Debug)]
+pub struct Assumption {
+    pub codec: Arc<TableCodec>,
+    pub predicates: Vec<Expr>,
+    pub rows: f64,
+}
+
 /// What a query is planned for.
 #[derive(Clone, Copy)]
 pub(super) struct Demand {
@@ -69,6 +78,7 @@ pub(super) struct Planner<'p> {
     pub(super) params: usize,
     /// The rows that tables were taken to have.
     pub(super) tables: RefCell<Vec<(Arc<TableCodec>, f64)>>,
+    pub(super) assumptions: RefCell<Vec<Assumption>>,
     effort: Cell<usize>,
 }
 
@@ -80,6 +90,7 @@ impl<'p> Planner<'p> {
             sizes,
             params,
             tables: RefCell::default(),
+            assumptions: RefCell::default(),
             effort: Cell::new(0),
         }
     }

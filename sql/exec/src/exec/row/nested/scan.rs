@@ -25,8 +25,6 @@ use std::sync::Arc;
 
 /// What looking at a row in memory counts for.
 const LOOK: f64 = 0.25;
-/// Rows of the first block of a read with a filter.
-const MIN_FILTERED: usize = 8;
 
 /// The columns that an item adds to a row.
 pub(super) type Tuple = Vec<Datum>;
@@ -198,11 +196,7 @@ impl Search<'_, '_> {
         self.spend(SEEK)?;
         let mut cursor = Cursor::open(read.get(), self.view.clone(), &self.over(row)).await?;
         let wanted = usize::try_from(wanted).unwrap_or(usize::MAX);
-        cursor.read_ahead(if read.get().filter.is_some() {
-            wanted.saturating_mul(2).max(MIN_FILTERED)
-        } else {
-            wanted
-        });
+        cursor.read_ahead(if read.get().filter.is_some() { wanted.saturating_mul(2) } else { wanted });
         let values = vec![Datum::Null; read.get().codec.width()];
         Ok(Feed::Cursor(Box::new(Reading { cursor, read, values })))
     }
