@@ -83,7 +83,7 @@ pub use nested::{
     Cost, GroupCall, GroupPlan, HashJoin, InnerQuery, JoinStep, NestedPlan, NestedQuery, NestedSource,
     NestedSubPlan, NestedTable, Question, Sizes, WindowFunction, WindowPlan,
 };
-pub use operand::{Bound, Derivation};
+pub use operand::{Bound, Derivation, End};
 pub use order::{CallOrder, compare_keys, hash_key, row_key};
 pub use partition_tree_read::{ChildTableRead, PartitionTreeRead, in_child_table};
 pub use partition_tree_select::PartitionTreeSelect;
@@ -179,7 +179,7 @@ impl Plan {
                 range.equal.iter().any(|bound| !bound.is_null())
             }
             // Some values have no terms.
-            Access::Terms(_) | Access::Union(_) => false,
+            Access::Terms(_) | Access::Union(_) | Access::Intersection(_) => false,
         };
         match &self.kind {
             PlanKind::Select(_) | PlanKind::PartitionTree(_) => {

@@ -17,6 +17,7 @@
 
 mod codec;
 mod columnar;
+mod covering;
 mod current;
 mod exclusion;
 mod index;

@@ -1,7 +1,7 @@
 //! Access paths to the rows of one table, with the values that name them.
 
 use super::TermSearch;
-use super::operand::Bound;
+use super::operand::{Bound, End};
 use crate::Result;
 use crate::expr::{Compiled, EvalContext};
 use crate::ir::{Expr, FromIndex, SortKey};
@@ -55,11 +55,14 @@ pub enum Access {
     /// A span of the primary index.
     Rows(RangeBound),
     /// A span of a secondary index, by position among the table's indexes.
-    Index { index: usize, range: RangeBound },
+    /// `is_covering`: its entries have all wanted columns, so no row is fetched.
+    Index { index: usize, range: RangeBound, is_covering: bool },
     /// The candidates of an inverted index: the filter is evaluated on each.
     Terms(TermSearch),
     /// The rows of several access paths, each once and in key order: the filter is evaluated on each.
     Union(Vec<Access>),
+    /// The same for the rows that all of them find.
+    Intersection(Vec<Access>),
 }
 
 /// A list of values for the first columns of a key.
@@ -88,8 +91,17 @@ pub struct RangeBound {
     pub equal: Vec<Bound>,
     pub lower: Option<Edge>,
     pub upper: Option<Edge>,
+    /// More ends on the same columns. Which are the narrowest depends on their values.
+    pub further: Vec<(End, Edge)>,
     /// The column behind `equal` has a value: how its key column is sorted.
     pub present: Option<ColumnOrder>,
+}
+
+impl RangeBound {
+    pub fn edges(&self, end: End) -> impl Iterator<Item = &Edge> {
+        let first = if end == End::Lower { &self.lower } else { &self.upper };
+        first.iter().chain(self.further.iter().filter(move |(own, _)| *own == end).map(|(_, edge)| edge))
+    }
 }
 
 /// An end of a range: one value, or those of several columns, compared one after the other.
@@ -128,13 +140,21 @@ impl Access {
         }
     }
 
+    /// The access paths that it combines.
+    pub fn arms(&self) -> Option<&[Access]> {
+        match self {
+            Access::Union(arms) | Access::Intersection(arms) => Some(arms),
+            _ => None,
+        }
+    }
+
     /// The secondary index that the rows are found by.
     pub fn index(&self) -> Option<usize> {
         match self {
             Access::Index { index, .. } => Some(*index),
             Access::List(list) => list.index,
             Access::Terms(search) => Some(search.index),
-            Access::Key(_) | Access::Current(_) | Access::Rows(_) | Access::Union(_) => None,
+            _ => None,
         }
     }
 }
@@ -156,7 +176,7 @@ impl TableRead {
     pub fn is_single(&self) -> bool {
         match &self.access {
             Access::Key(_) | Access::Current(_) => true,
-            Access::Index { index, range } => {
+            Access::Index { index, range, .. } => {
                 let index = &self.codec.indexes[*index];
                 let is_whole =
                     range.equal.len() == index.parts.len() && !range.equal.iter().any(Bound::is_null);

@@ -16,6 +16,8 @@ use txn::ReadView;
 
 /// A row that is looked up by its key, which a list or an index has named.
 pub const FETCH: f64 = 10.0;
+/// An entry of an index whose row is not fetched.
+pub const ENTRY: f64 = 2.0;
 /// Beginning to read a span of rows or of an index.
 pub const SEEK: f64 = 25.0;
 /// A row that the row executor joins, groups or sorts, and the same in the batch executor.
@@ -74,7 +76,12 @@ impl Contents<'_> {
     pub(super) fn cost(&self, access: &Access, reader: ReaderKind) -> (f64, Named) {
         let named = self.named(access);
         let cost = match access {
+            // It reads all entries before it gives the first row.
+            Access::Intersection(arms) => {
+                named.rows * FETCH + arms.iter().map(|arm| SEEK + self.named(arm).rows * ENTRY).sum::<f64>()
+            }
             _ if reader == ReaderKind::FirstRows => named.rows * FETCH,
+            Access::Index { is_covering: true, .. } => named.rows * ENTRY,
             Access::Rows(_) => self.cost_of_scan(named.rows, reader),
             Access::Union(arms) => named.rows * FETCH + arms.len() as f64 * SEEK,
             Access::List(list) if list.index.is_none() && !list.whole => named.rows,

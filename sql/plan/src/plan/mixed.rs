@@ -124,6 +124,7 @@ impl Mixer<'_> {
             Query { from: std::mem::take(&mut rest.from), filter: all_of(filter), ..Query::default() };
         if staying.is_empty() && rest.windows.is_empty() && rest.order_by.iter().all(|key| goes(&key.expr)) {
             part.limit = rows_reached(&rest).filter(goes);
+            part.with_ties = rest.with_ties && part.limit.is_some();
             part.order_by.extend(part.limit.iter().flat_map(|_| rest.order_by.iter().cloned()));
         }
         rest.filter = all_of(staying);

@@ -92,6 +92,8 @@ pub struct NestedQuery {
     pub targets: Vec<(Compiled, Oid)>,
     pub limit: Option<Compiled>,
     pub offset: Option<Compiled>,
+    /// WITH TIES: rows that equal the last one in these keys go out too.
+    pub ties: Vec<(Compiled, CallOrder)>,
     /// Estimates for one run, and what the batch executor would spend on the query.
     pub rows: f64,
     pub cost: Cost,
@@ -210,6 +212,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
     if !planner.spend(0) || !fits(&rest, catalog) {
         return Ok(None);
     }
+    let sorted_by = rest.order_by.len();
     sort_by_distinct_keys(&mut rest);
     let Some(mut join) = Join::take(&mut rest, catalog, given, planner.params)? else { return Ok(None) };
     let Some((steps, mut estimate)) = estimate::cheapest(planner, &join, &rest, demand)? else {
@@ -273,6 +276,7 @@ fn plan(planner: &Planner<'_>, query: &Query, given: usize, demand: Demand) -> R
         targets: visible.map(|t| Ok((constant(&t.expr)?, t.expr.ty.oid))).collect::<Result<_>>()?,
         limit: rest.limit.as_ref().map(constant).transpose()?,
         offset: rest.offset.as_ref().map(constant).transpose()?,
+        ties: if rest.with_ties { sort_keys(&rest.order_by[..sorted_by])? } else { vec![] },
         rows: estimate.rows(),
         cost: estimate.cost(),
         batch_cost: estimate.batch_cost,
@@ -310,7 +314,7 @@ fn fits(query: &Query, catalog: &CatalogSnapshot) -> bool {
     let groups = query.aggregated || !query.group_by.is_empty();
     let sortable = |expr: &Expr| is_sortable(expr.ty.oid, catalog);
     let mut plain = query.grouping_sets.is_none()
-        && !query.with_ties
+        && (!query.with_ties || query.locking.is_empty())
         && match &query.distinct {
             Distinct::No => true,
             Distinct::All => query.targets.iter().all(|target| sortable(&target.expr)),

@@ -2,12 +2,12 @@
 //! of them is planned; `cost` says when another is taken.
 //!
 //! `range`: values for the first columns of a key, and the ends of a range behind them. `list`: several keys at once.
-//! `union`: several access paths under OR. `sorted`: the order that a path gives.
+//! `combined`: several access paths under OR and AND. `sorted`: the order that a path gives.
 
+mod combined;
 mod list;
 mod range;
 mod sorted;
-mod union;
 
 use super::TermSearch;
 use super::access::{Access, RangeBound, Request, TableRead};
@@ -65,11 +65,18 @@ pub fn choose(
     wanted: Vec<usize>,
 ) -> Result<TableRead> {
     let conjuncts = filter.map(conjuncts_of).unwrap_or_default();
-    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by, indexes: Indexes::All };
+    let chooser = Chooser {
+        codec,
+        range,
+        conjuncts: &conjuncts,
+        order_by,
+        indexes: Indexes::All,
+        wanted: Some(&wanted),
+    };
     let (planned, others) = chooser.planned(limited)?;
     let guards = chooser.guards(&planned);
     let consumed = planned.consumed.clone();
-    let mut read = chooser.read(planned, &[], limited, wanted)?;
+    let mut read = chooser.read(planned, &[], limited, wanted.clone())?;
     for other in others.into_iter().filter(|other| chooser.is_narrow(other)) {
         if !read.ordered || chooser.is_ordered(&other.access) {
             let rival = chooser.read(other, &guards, limited, read.wanted.clone())?;
@@ -112,7 +119,14 @@ pub(super) fn costed(
     wanted: &[usize],
     contents: &Contents<'_>,
 ) -> Result<(Costed, Option<Costed>)> {
-    let chooser = Chooser { codec, range: FromIndex(0), conjuncts, order_by, indexes: Indexes::All };
+    let chooser = Chooser {
+        codec,
+        range: FromIndex(0),
+        conjuncts,
+        order_by,
+        indexes: Indexes::All,
+        wanted: Some(wanted),
+    };
     let (planned, others) = chooser.planned(false)?;
     let guards = chooser.guards(&planned);
     let (mut others, unbounded): (Vec<Choice>, Vec<Choice>) =
@@ -146,7 +160,8 @@ pub(super) fn sortable_keys(
     conjuncts: &[&Expr],
     order_by: &[SortKey],
 ) -> Result<usize> {
-    let chooser = Chooser { codec, range: FromIndex(0), conjuncts, order_by, indexes: Indexes::All };
+    let chooser =
+        Chooser { codec, range: FromIndex(0), conjuncts, order_by, indexes: Indexes::All, wanted: None };
     Ok(chooser.choices()?.iter().map(|choice| chooser.order(&choice.access).0).max().unwrap_or(0))
 }
 
@@ -165,7 +180,7 @@ pub fn reach(
     indexes: Indexes,
 ) -> Result<Reached> {
     let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
-    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes };
+    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes, wanted: None };
     Ok(chooser.reach(chooser.planned(false)?.0, &[], false, vec![]))
 }
 
@@ -198,7 +213,8 @@ fn reach_by(
     other: impl FnOnce(&Choice, &[Choice]) -> Option<usize>,
 ) -> Result<Reached> {
     let conjuncts: Vec<&Expr> = conjuncts.iter().collect();
-    let chooser = Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes: Indexes::All };
+    let chooser =
+        Chooser { codec, range, conjuncts: &conjuncts, order_by: &[], indexes: Indexes::All, wanted: None };
     let (planned, mut others) = chooser.planned(false)?;
     Ok(match other(&planned, &others) {
         Some(at) => chooser.reach(others.swap_remove(at), &chooser.guards(&planned), false, vec![]),
@@ -213,6 +229,8 @@ struct Chooser<'a> {
     conjuncts: &'a [&'a Expr],
     order_by: &'a [SortKey],
     indexes: Indexes,
+    /// Positions of all columns that are read; `None`: the reader has its own.
+    wanted: Option<&'a [usize]>,
 }
 
 /// An access with the conjuncts that it goes by, and how narrow it is.
@@ -245,7 +263,7 @@ impl Chooser<'_> {
     fn reach(&self, choice: Choice, first: &[usize], limited: bool, wanted: Vec<usize>) -> Reached {
         let Choice { access, mut consumed, .. } = choice;
         let (presorted, direction) = self.order(&access);
-        let has_candidates = matches!(access, Access::Terms(_) | Access::Union(_));
+        let has_candidates = matches!(access, Access::Terms(_)) || access.arms().is_some();
         let rest = (0..self.conjuncts.len())
             .filter(|at| has_candidates || !consumed.contains(at) || self.is_lossy(self.conjuncts[*at]));
         let mut rest: Vec<usize> = rest.collect();
@@ -320,9 +338,11 @@ impl Chooser<'_> {
             let parts = self.index_parts(i);
             let (range, consumed) = self.range(&parts, &comparisons)?;
             let score = score(&range) + u32::from(index.unique && range.equal.len() == parts.len());
-            all.push(Choice { score, access: Access::Index { index: i, range }, consumed });
+            let is_covering = self.wanted.is_some_and(|wanted| self.codec.is_covered(i, wanted));
+            all.push(Choice { score, access: Access::Index { index: i, range, is_covering }, consumed });
             all.extend(self.list(Some(i), &parts, &comparisons)?);
         }
+        self.add_intersection(&mut all, &comparisons)?;
         self.add_unions(&mut all)?;
         Ok(all)
     }

@@ -26,8 +26,8 @@ const BLOCK_BYTES: usize = 256 << 10;
 const MIN_ROWS: usize = 32;
 /// Each block of such a scan has so many times the rows of the one before.
 const GROWTH: usize = 4;
-/// Keys that a union collects. With more it reads the whole table, which has the same order.
-const MAX_UNION: usize = 100_000;
+/// Keys that a union or an intersection collects. With more it reads the whole table, which has the same order.
+const MAX_COMBINED: usize = 100_000;
 
 /// Walks the rows that a `TableRead` names, over one view.
 pub struct Cursor {
@@ -44,6 +44,8 @@ pub struct Cursor {
     later: std::vec::IntoIter<Span>,
     /// What its rows count for.
     counted: Option<Through>,
+    /// Its rows are made of index entries.
+    is_covering: bool,
 }
 
 enum ReadSource {
@@ -91,9 +93,10 @@ impl Cursor {
             direction,
             later: vec![].into_iter(),
             counted: None,
+            is_covering: false,
         };
-        if let Access::Union(arms) = access {
-            match union_keys(codec, arms, &cursor.view, eval).await? {
+        if access.arms().is_some() {
+            match combined_keys(codec, access, &cursor.view, eval).await? {
                 Some(keys) => cursor.start_keys(keys),
                 None => {
                     cursor.counted = codec.count_scan(eval.call.session, Through::Table);
@@ -112,7 +115,7 @@ impl Cursor {
                     codec.count_rows(cursor.counted, 1);
                 }
             }
-            Access::Current(_) | Access::Union(_) => {
+            Access::Current(_) | Access::Union(_) | Access::Intersection(_) => {
                 return Err(SqlError::internal("a cursor's row is looked up by its change"));
             }
             Access::List(list) => {
@@ -128,7 +131,8 @@ impl Cursor {
                 let span = span_of(codec.search_key(), range, eval)?;
                 cursor.start_spans(None, span.into_iter().collect());
             }
-            Access::Index { index, range } => {
+            Access::Index { index, range, is_covering } => {
+                cursor.is_covering = *is_covering;
                 let span = span_of(codec.indexes[*index].search_key(), range, eval)?;
                 cursor.start_spans(Some(*index), span.into_iter().collect());
             }
@@ -247,7 +251,13 @@ impl Cursor {
                 ReadSource::Index { scan, index, entries } => {
                     entries.clear();
                     let more = scan.next_block(rows, BLOCK_BYTES, entries).await.map_err(txn_error)?;
-                    fetch_rows(&self.view, codec, &codec.indexes[*index], entries, &mut self.block).await?;
+                    match self.is_covering {
+                        true => rows_of_entries(codec, *index, entries, &mut self.block)?,
+                        false => {
+                            fetch_rows(&self.view, codec, &codec.indexes[*index], entries, &mut self.block)
+                                .await?
+                        }
+                    }
                     more
                 }
                 ReadSource::Terms(candidates) => {
@@ -272,26 +282,27 @@ pub(crate) fn row_span(read: &TableRead, eval: &EvalContext<'_>) -> Result<Optio
     }
 }
 
-/// The keys of the rows that any of the access paths finds, ascending; `None`: they are too many.
-fn union_keys<'u>(
+/// The keys of the rows that a union or an intersection finds, ascending; `None`: they are too many.
+fn combined_keys<'u>(
     codec: &'u TableCodec,
-    arms: &'u [Access],
+    access: &'u Access,
     view: &'u ReadView,
     eval: &'u EvalContext<'_>,
 ) -> BoxFuture<'u, Result<Option<Vec<Key>>>> {
     Box::pin(async move {
-        let mut keys = vec![];
+        let (mut keys, arms) = (vec![], access.arms().unwrap_or_default());
         for arm in arms {
             let mut cursor = Cursor::by(codec, arm, Direction::Forward, view.clone(), eval).await?;
             while cursor.append_keys(codec, &mut keys).await? {
-                if keys.len() > MAX_UNION {
+                if keys.len() > MAX_COMBINED {
                     return Ok(None);
                 }
             }
         }
         keys.sort_unstable();
-        keys.dedup();
-        Ok(Some(keys))
+        let needed = if matches!(access, Access::Union(_)) { 1 } else { arms.len() };
+        let found = keys.chunk_by(|a, b| a == b).filter(|same| same.len() >= needed);
+        Ok(Some(found.map(|same| same[0].clone()).collect()))
     })
 }
 
@@ -333,6 +344,15 @@ fn row_keys(codec: &TableCodec, index: &IndexCodec, entries: &KvBlock) -> Result
         .collect()
 }
 
+fn rows_of_entries(codec: &TableCodec, index: usize, entries: &KvBlock, out: &mut KvBlock) -> Result<()> {
+    let (mut values, mut row) = (vec![Datum::Null; codec.width()], vec![]);
+    for (key, value) in entries.iter() {
+        codec.row_of_entry(index, key, &mut values, &mut row)?;
+        out.push(&codec.key_from_suffix(codec.indexes[index].row_suffix(key, value)?), &row);
+    }
+    Ok(())
+}
+
 /// The rows that index entries point at.
 async fn fetch_rows(
     view: &ReadView,
@@ -362,6 +382,7 @@ pub(crate) fn table_cursor(view: ReadView, span: Span) -> Cursor {
         direction: Direction::Forward,
         later: vec![].into_iter(),
         counted: None,
+        is_covering: false,
     }
 }
 

@@ -30,9 +30,15 @@ pub struct Shown<'a> {
 pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo) -> Node {
     let table = &shown.read.codec.table;
     let (kind, index) = match shown.read.access.through() {
-        Through::Index(index) => ("Index Scan", Some(shown.read.codec.indexes[index].name.clone())),
+        Through::Index(index) => {
+            let is_covering = matches!(shown.read.access, Access::Index { is_covering: true, .. });
+            (
+                if is_covering { "Index Only Scan" } else { "Index Scan" },
+                Some(shown.read.codec.indexes[index].name.clone()),
+            )
+        }
         Through::Table => ("Seq Scan", None),
-        Through::PrimaryKey if matches!(shown.read.access, Access::Union(_)) => ("Bitmap Heap Scan", None),
+        Through::PrimaryKey if shown.read.access.arms().is_some() => ("Bitmap Heap Scan", None),
         Through::PrimaryKey => {
             ("Index Scan", catalog.index(table.primary_key).map(|index| index.name.clone()))
         }
@@ -47,7 +53,7 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
         alias: shown.alias.to_owned(),
     });
     let mut condition = "Index Cond";
-    if let Access::Union(_) = shown.read.access {
+    if shown.read.access.arms().is_some() {
         node = node.over(arm(&shown.read.access, shown.read, catalog));
         condition = "Recheck Cond";
     }
@@ -65,11 +71,12 @@ pub fn scan(shown: &Shown<'_>, catalog: &CatalogSnapshot, session: &SessionInfo)
     node
 }
 
-/// An access path under OR, under PostgreSQL's names for such steps.
+/// An access path that is combined with others, under PostgreSQL's names for such steps.
 fn arm(access: &Access, read: &TableRead, catalog: &CatalogSnapshot) -> Node {
-    if let Access::Union(arms) = access {
+    if let Some(arms) = access.arms() {
+        let kind = if matches!(access, Access::Union(_)) { "BitmapOr" } else { "BitmapAnd" };
         let member = |own| Node { role: "Member", ..arm(own, read, catalog) };
-        return arms.iter().map(member).fold(Node::new("BitmapOr"), Node::over);
+        return arms.iter().map(member).fold(Node::new(kind), Node::over);
     }
     let index = match access.index() {
         Some(index) => Some(&read.codec.indexes[index].name),

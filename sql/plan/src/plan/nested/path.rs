@@ -17,7 +17,6 @@ use crate::ir::{
     Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, TableFunction, rewrite,
 };
 use crate::plan::PartitionTreeRead;
-use crate::plan::access::Access;
 use crate::plan::catalog_read::{CatalogRead, expected};
 use crate::plan::cost::{BATCH_ROW, ROW, SEEK};
 use crate::plan::custom::has_parameter;
@@ -222,7 +221,7 @@ impl Request<'_> {
             self.planner.batch_reader(),
         );
         let path = |Costed { read, cost, rows, presorted }| {
-            let startup = if matches!(read.access, Access::Union(_)) { cost / 2.0 } else { SEEK.min(cost) };
+            let startup = if read.access.arms().is_some() { cost / 2.0 } else { SEEK.min(cost) };
             let (cost, is_single) = (Cost { once: 0.0, startup, run: cost - startup }, read.is_single());
             let batch_cost = BATCH_TABLE + scan + rows * BATCH_ROW;
             self.path(

@@ -50,10 +50,10 @@ impl Cost {
 
 /// The rows of a table that predicates with parameters were taken to pass.
 #[derive(Debug)]
-pub struct Assumption {
-    pub codec: Arc<TableCodec>,
-    pub predicates: Vec<Expr>,
-    pub rows: f64,
+pub(in crate::plan) struct Assumption {
+    pub(in crate::plan) codec: Arc<TableCodec>,
+    pub(in crate::plan) predicates: Vec<Expr>,
+    pub(in crate::plan) rows: f64,
 }
 
 /// What a query is planned for.

@@ -1,4 +1,4 @@
-//! LIMIT goes below window functions that look only at earlier rows of the query's own order.
+//! LIMIT goes below window functions that look at no row after the current one and its peers, in the query's own order.
 
 use super::enclose::{enclose, expand_joins};
 use crate::Result;
@@ -19,10 +19,21 @@ pub(super) fn push_limit(query: &mut Query, catalog: &CatalogSnapshot) -> Result
     else {
         return Ok(());
     };
+    let needs_peers = query
+        .windows
+        .iter()
+        .any(|window| window.frame.mode != FrameMode::Rows && !window.order_by.is_empty());
+    let with_ties = query.with_ties || (needs_peers && has_call(query, &|call| call.is_aggregate));
     expand_joins(query)?;
     let (from, filter) = (std::mem::take(&mut query.from), query.filter.take());
-    let inner =
-        Query { from, filter, order_by: query.order_by.clone(), limit: Some(limit), ..Query::default() };
+    let inner = Query {
+        from,
+        filter,
+        order_by: query.order_by.clone(),
+        limit: Some(limit),
+        with_ties,
+        ..Query::default()
+    };
     query.from = vec![FromItem::Range(enclose(query, inner)?)];
     Ok(())
 }
@@ -30,7 +41,6 @@ pub(super) fn push_limit(query: &mut Query, catalog: &CatalogSnapshot) -> Result
 /// LIMIT plus OFFSET, if each row of FROM gives one of the result and the sum is known before any is read.
 pub(in crate::plan) fn rows_reached(query: &Query) -> Option<Expr> {
     let is_row_for_row = !query.is_grouped()
-        && !query.with_ties
         && matches!(query.distinct, Distinct::No)
         && !query.targets.iter().any(|target| target.expr.returns_set());
     let is_known = |e: &&Expr| !rewrite::any(e, &|e| matches!(e.kind, ExprKind::Subquery(_)));
@@ -61,7 +71,7 @@ fn looks_back(query: &Query) -> bool {
     };
     let fits = |call: &WindowCall| {
         let window = &query.windows[call.window as usize];
-        let ends_here = window.frame.mode == FrameMode::Rows
+        let ends_here = (window.frame.mode == FrameMode::Rows || !window.order_by.is_empty())
             && matches!(window.frame.end, FrameBound::CurrentRow | FrameBound::Preceding(_));
         let looks_back = match Registry::get().proc(call.function).map(|row| row.name) {
             _ if call.is_aggregate => ends_here,
@@ -73,9 +83,13 @@ fn looks_back(query: &Query) -> bool {
             && window.order_by.iter().zip(&query.order_by).all(is_same);
         looks_back && has_order && window.partition_by.is_empty()
     };
-    let mut all = true;
+    !has_call(query, &|call| !fits(call))
+}
+
+fn has_call(query: &Query, is_one: &dyn Fn(&WindowCall) -> bool) -> bool {
+    let mut found = false;
     query.for_each_expr(&mut |e| {
-        all &= !rewrite::any(e, &|e| matches!(&e.kind, ExprKind::Window(call) if !fits(call)));
+        found |= rewrite::any(e, &|e| matches!(&e.kind, ExprKind::Window(call) if is_one(call)))
     });
-    all
+    found
 }

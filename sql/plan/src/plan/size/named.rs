@@ -4,7 +4,7 @@
 use super::{Contents, EQUAL, UNEQUAL, UNKNOWN_LIST};
 use crate::bind::conjuncts_of;
 use crate::plan::access::{Access, Edge, Inclusive, KeyItems, KeyList, RangeBound};
-use crate::plan::operand::Bound;
+use crate::plan::operand::{Bound, End};
 use crate::statistics::ColumnStatistics;
 use crate::table::IndexSource;
 use crate::types::Datum;
@@ -42,6 +42,16 @@ impl Contents<'_> {
                     is_known: all.is_known && arm.is_known,
                 };
                 return arms.iter().map(|arm| self.named(arm)).fold(Named { rows: 0.0, is_known: true }, add);
+            }
+            Access::Intersection(arms) => {
+                let narrow = |all: Named, arm: Named| Named {
+                    rows: (all.rows * arm.rows / self.rows).max(1.0),
+                    is_known: all.is_known && arm.is_known,
+                };
+                return arms
+                    .iter()
+                    .map(|arm| self.named(arm))
+                    .fold(Named { rows: self.rows, is_known: true }, narrow);
             }
             // There are no statistics of terms.
             Access::Terms(_) => return Named { rows: (self.rows * INDEXED).max(1.0), is_known: false },
@@ -112,8 +122,19 @@ impl<'n> Naming<'n> {
             return equal;
         }
         let between = self.column(range.equal.len()).and_then(|(_, column)| {
-            let (lower, upper) = (self.end(range.lower.as_ref())?, self.end(range.upper.as_ref())?);
-            column.share_between(lower.as_ref(), upper.as_ref(), self.of.rows)
+            let ends = |end| {
+                range
+                    .edges(end)
+                    .map(Some)
+                    .chain(range.edges(end).next().is_none().then_some(None))
+                    .map(|edge| self.end(edge))
+                    .collect::<Option<Vec<_>>>()
+            };
+            let (lower, upper) = (ends(End::Lower)?, ends(End::Upper)?);
+            let pairs = lower.iter().flat_map(|lower| upper.iter().map(move |upper| (lower, upper)));
+            let shares = pairs
+                .map(|(lower, upper)| column.share_between(lower.as_ref(), upper.as_ref(), self.of.rows));
+            shares.reduce(|a, b| Some(a?.min(b?)))?
         });
         self.is_known &= between.is_some();
         equal * between.unwrap_or(if ends == 2 { EQUAL } else { UNEQUAL.powi(ends) })

@@ -46,20 +46,28 @@ impl Op {
         }
     }
 
+    /// The end of a range that it sets.
+    fn end(self) -> End {
+        if matches!(self, Op::Gt | Op::Ge) { End::Lower } else { End::Upper }
+    }
+
     fn inclusive(self) -> Inclusive {
         if matches!(self, Op::Le | Op::Ge) { Inclusive::Yes } else { Inclusive::No }
     }
 }
 
+/// Ends of one range beyond the first two. Others are left to the filter.
+const MAX_FURTHER: usize = 6;
+
 impl RangeBound {
-    /// The end that a comparison sets, if nothing has set it.
-    fn free_end(&mut self, op: Op) -> Option<&mut Option<Edge>> {
-        let end = match op {
-            Op::Gt | Op::Ge => &mut self.lower,
-            Op::Lt | Op::Le => &mut self.upper,
-            Op::Eq => return None,
-        };
-        end.is_none().then_some(end)
+    /// `false`: it has enough of them.
+    fn add(&mut self, end: End, edge: Edge) -> bool {
+        match if end == End::Lower { &mut self.lower } else { &mut self.upper } {
+            first @ None => *first = Some(edge),
+            Some(_) if self.further.len() < MAX_FURTHER => self.further.push((end, edge)),
+            Some(_) => return false,
+        }
+        true
     }
 }
 
@@ -71,12 +79,10 @@ impl Chooser<'_> {
     /// Ends of the range that predicates imply without being comparisons of the key's type. They stay in the filter.
     fn implied_edges(&self, part: &Part<'_>, range: &mut RangeBound, used: &mut Vec<usize>) -> Result<()> {
         for (conjunct, expr) in self.conjuncts.iter().enumerate() {
-            for (end, edge) in [(End::Lower, &mut range.lower), (End::Upper, &mut range.upper)] {
-                if edge.is_none()
-                    && let Some((value, derivation)) = self.implied(expr, part, end)?
-                {
-                    let values = vec![Bound { derivation, ..bound(value, part)? }];
-                    *edge = Some(Edge { values, inclusive: Inclusive::Yes });
+            for end in [End::Lower, End::Upper] {
+                let Some((value, derivation)) = self.implied(expr, part, end)? else { continue };
+                let values = vec![Bound { derivation, ..bound(value, part)? }];
+                if range.add(end, Edge { values, inclusive: Inclusive::Yes }) {
                     used.push(conjunct);
                 }
             }
@@ -97,7 +103,7 @@ impl Chooser<'_> {
         }
         let is_time = |ty| matches!(ty, Oid::DATE | Oid::TIMESTAMP | Oid::TIMESTAMPTZ);
         let Some((operand, op, value)) = sides(expr).filter(|_| is_time(part.ty)) else { return Ok(None) };
-        let limits = op == Op::Eq || matches!(op, Op::Gt | Op::Ge) == (end == End::Lower);
+        let limits = op == Op::Eq || op.end() == end;
         if !(limits && is_time(value.ty.oid) && value.ty.oid != part.ty && self.is(operand, part)) {
             return Ok(None);
         }
@@ -140,9 +146,11 @@ impl Chooser<'_> {
                 break;
             }
             self.row_edges(&parts[at..], &mut range, &mut consumed)?;
-            for c in comparisons.iter().filter(|c| self.is(c.operand, part)) {
-                if let Some(end) = range.free_end(c.op) {
-                    *end = Some(Edge { values: vec![bound(c.value, part)?], inclusive: c.op.inclusive() });
+            for c in comparisons.iter().filter(|c| c.op != Op::Eq && self.is(c.operand, part)) {
+                if range.add(
+                    c.op.end(),
+                    Edge { values: vec![bound(c.value, part)?], inclusive: c.op.inclusive() },
+                ) {
                     consumed.push(c.conjunct);
                 }
             }
@@ -187,15 +195,14 @@ impl Chooser<'_> {
             if found.is_empty() {
                 continue;
             }
-            let Some(end) = range.free_end(op) else { continue };
             // Rows that are equal as far as the columns go may pass. Nulls behind the first column lie in the range,
             // and do not pass.
             let whole = found.len() == operands.len();
-            if whole && parts[1..found.len()].iter().all(|part| part.never_null) {
+            let is_exact = whole && parts[1..found.len()].iter().all(|part| part.never_null);
+            let inclusive = if whole { op.inclusive() } else { Inclusive::Yes };
+            if range.add(op.end(), Edge { values: found, inclusive }) && is_exact {
                 consumed.push(conjunct);
             }
-            let inclusive = if whole { op.inclusive() } else { Inclusive::Yes };
-            *end = Some(Edge { values: found, inclusive });
         }
         Ok(())
     }

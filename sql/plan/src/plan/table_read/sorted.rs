@@ -18,7 +18,7 @@ impl Chooser<'_> {
             Access::Key(_) | Access::Current(_) => return (self.order_by.len(), Direction::Forward),
             Access::Rows(range) | Access::Index { range, .. } => range.equal.len(),
             Access::List(KeyList { items: KeyItems::Array { before, .. }, .. }) => before.len(),
-            Access::List(_) | Access::Terms(_) | Access::Union(_) => 0,
+            Access::List(_) | Access::Terms(_) | Access::Union(_) | Access::Intersection(_) => 0,
         };
         let (parts, is_unique) = self.entry_parts(access);
         // A cast that changes no bits may change the order all the same: `citext` as `text`.

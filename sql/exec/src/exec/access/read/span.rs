@@ -1,7 +1,7 @@
 //! The keys and spans that an access path names, for the values of one execution.
 
 use crate::expr::EvalContext;
-use crate::plan::{Bound, Derivation, Edge, Inclusive, KeyItems, KeyList, RangeBound};
+use crate::plan::{Bound, Derivation, Edge, End as Side, Inclusive, KeyItems, KeyList, RangeBound};
 use crate::table::{TableCodec, push_key};
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -52,8 +52,8 @@ pub(in crate::exec::access) fn span_of(
     let base = key.finish();
     let mut span = Span { hi: prefix_end(&base), lo: base.clone() };
     // In a descending column the greater values come first, and nulls must stay outside of a range.
-    for (edge, upper) in [(&range.lower, false), (&range.upper, true)] {
-        let Some(edge) = edge else { continue };
+    let edges = |side| range.edges(side).map(move |edge| (edge, side == Side::Upper));
+    for (edge, upper) in edges(Side::Lower).chain(edges(Side::Upper)) {
         let (at, inclusive) = match end_of(&base, edge, upper, eval)? {
             End::Nothing => return Ok(None),
             End::Open => continue,
@@ -61,10 +61,10 @@ pub(in crate::exec::access) fn span_of(
         };
         let descending = edge.values[0].order.sort == storage::key::SortOrder::Descending;
         match (upper != descending, inclusive) {
-            (true, Inclusive::Yes) => span.hi = prefix_end(&at),
-            (true, Inclusive::No) => span.hi = at,
-            (false, Inclusive::Yes) => span.lo = at,
-            (false, Inclusive::No) => span.lo = prefix_end(&at),
+            (true, Inclusive::Yes) => span.hi = span.hi.min(prefix_end(&at)),
+            (true, Inclusive::No) => span.hi = span.hi.min(at),
+            (false, Inclusive::Yes) => span.lo = span.lo.max(at),
+            (false, Inclusive::No) => span.lo = span.lo.max(prefix_end(&at)),
         }
     }
     let edge = range.lower.as_ref().or(range.upper.as_ref());

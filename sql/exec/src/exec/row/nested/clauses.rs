@@ -23,10 +23,16 @@ pub(super) struct Run<'p> {
     join: Option<Join<'p>>,
     /// Joined rows of the next part.
     pending: Vec<Row>,
-    /// Rows in their final order.
-    ready: std::vec::IntoIter<Row>,
     skip: u64,
     left: u64,
+    /// WITH TIES: the sort keys of the last row of the limit, while later ones may equal it.
+    last: Option<Vec<Datum>>,
+}
+
+impl Run<'_> {
+    fn wants_rows(&self) -> bool {
+        self.left > 0 || self.last.is_some()
+    }
 }
 
 impl Search<'_, '_> {
@@ -44,7 +50,7 @@ impl Search<'_, '_> {
         let wanted = if query.can_stop_early() { left.min(expected).saturating_add(skip) } else { u64::MAX };
         let is_open = left > 0 && self.passes(query.gate.as_ref(), &first)?;
         let join = Some(Join::new(query, is_open.then(|| first.clone()), wanted));
-        Ok(Run { query, first, join, pending: vec![], ready: vec![].into_iter(), skip, left })
+        Ok(Run { query, first, join, pending: vec![], skip, left, last: None })
     }
 
     /// The rows of a query's result, `max` at most; `first` is what each of its rows begins with.
@@ -61,14 +67,20 @@ impl Search<'_, '_> {
     pub(super) fn next_rows<'f>(&'f mut self, run: &'f mut Run<'_>) -> Finding<'f, Option<Vec<Row>>> {
         Box::pin(async move {
             let (query, mut given) = (run.query, vec![]);
-            while run.left > 0 && given.is_empty() && run.join.is_some() {
+            while run.wants_rows() && given.is_empty() && run.join.is_some() {
                 let part = self.next_part(run).await?;
-                run.ready = self.arrange(query, part, &run.first).await?.into_iter();
-                while run.left > 0
-                    && let Some(row) = run.ready.next()
+                let mut ready = self.arrange(query, part, &run.first).await?.into_iter();
+                while run.wants_rows()
+                    && let Some(row) = ready.next()
                 {
+                    if let Some(last) = &run.last
+                        && compare_keys(&orders(&query.ties), last, &self.keys(&query.ties, &row)?).is_ne()
+                    {
+                        run.last = None;
+                        break;
+                    }
                     let wanted = run.left.saturating_add(run.skip);
-                    let Some(mut row) = self.locked(query, row, run.ready.as_slice(), wanted).await? else {
+                    let Some(mut row) = self.locked(query, row, ready.as_slice(), wanted).await? else {
                         continue;
                     };
                     if run.skip > 0 {
@@ -86,7 +98,10 @@ impl Search<'_, '_> {
                             .map(|(target, _)| target.eval(&eval, &[]))
                             .collect::<Result<_>>()?,
                     );
-                    run.left -= 1;
+                    if run.left == 1 && !query.ties.is_empty() {
+                        run.last = Some(self.keys(&query.ties, &row)?);
+                    }
+                    run.left = run.left.saturating_sub(1);
                 }
             }
             Ok((!given.is_empty()).then_some(given))

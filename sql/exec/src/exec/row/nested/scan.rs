@@ -10,7 +10,7 @@ use crate::exec::access::read::{Cursor, lookup, whole_key};
 use crate::exec::row::select::passes;
 use crate::expr::side_by_side;
 use crate::ir::ROW_KEY;
-use crate::plan::cost::{FETCH, ROW, SEEK};
+use crate::plan::cost::{ENTRY, FETCH, ROW, SEEK};
 use crate::plan::{
     Access, AccessPath, CatalogRead, ChildTableRead, InnerQuery, NestedQuery, NestedSource, NestedTable,
     PartitionTreeRead, TableRead, row_key,
@@ -250,7 +250,11 @@ impl Search<'_, '_> {
                 if cursor.is_at_end() || !Box::pin(cursor.refill(&read.codec)).await? {
                     return Ok(None);
                 }
-                let each = if matches!(read.access, Access::Rows(_)) { 1.0 } else { FETCH };
+                let each = match read.access {
+                    Access::Rows(_) => 1.0,
+                    Access::Index { is_covering: true, .. } => ENTRY,
+                    _ => FETCH,
+                };
                 self.spend(cursor.block().len() as f64 * each)?;
             },
         }
