@@ -1,7 +1,9 @@
-//! GIN indexes give the results of a scan, whatever has written their table, and are read (`docs/indexes.md`).
+//! GIN and range indexes give the results of a scan, whatever has written their table, and are read
+//! (`docs/indexes.md`).
 
 mod generator;
 
+use crate::indexes::run;
 use crate::support::{connect, one, options, query_rows, start};
 use futures::SinkExt;
 use generator::{COLUMNS, Generator, INDEXES};
@@ -10,7 +12,7 @@ use std::pin::pin;
 use tempfile::TempDir;
 use tokio_postgres::Client;
 
-const NAMES: &str = "kind, body, paths, tags, words, note";
+const NAMES: &str = "kind, body, paths, tags, words, note, during";
 /// Keys of `doc` lie below.
 const KEYS: usize = 200;
 
@@ -20,10 +22,6 @@ async fn started() -> (TempDir, Server, Client) {
     let client = connect(&server).await;
     run(&client, "create extension pg_trgm; create extension btree_gin").await;
     (dir, server, client)
-}
-
-async fn run(client: &Client, sql: &str) -> String {
-    query_rows(client, sql).await.unwrap_or_else(|error| panic!("{sql}: {error}")).join(" ")
 }
 
 /// The rows that an index has returned since the counters were reset.

@@ -11,6 +11,7 @@ mod deferred;
 mod garbage;
 mod http_api;
 mod identity;
+mod indexes;
 mod inverted;
 mod notify;
 mod older;

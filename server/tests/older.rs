@@ -4,6 +4,7 @@
 mod bindings;
 mod gin;
 pub(crate) mod partitions;
+mod ranges;
 mod sagas;
 mod stale_indexes;
 
@@ -43,6 +44,11 @@ fn unpack(name: &str, into: &Path) {
     let archive = fixtures().join(format!("{name}.tar.gz"));
     let status = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(into).status().unwrap();
     assert!(status.success());
+}
+
+/// Whether the data of an unpacked fixture requires a feature.
+fn has_feature(unpacked: &Path, name: &str) -> bool {
+    fs::read_to_string(unpacked.join("data/FEATURES")).is_ok_and(|features| features.contains(name))
 }
 
 /// The names of the fixtures with a suffix; at least one.

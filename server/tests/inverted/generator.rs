@@ -19,16 +19,18 @@ const SCALARS: [&str; 11] =
     ["1", "1.00", "10000", "1e4", "-1", "0", "-0.0", "true", "null", "\"a\"", "\"1\""];
 const KEYS: [&str; 4] = ["a", "b", "c", "1"];
 
-pub(super) const COLUMNS: &str = "kind int, body jsonb, paths jsonb, tags int[], words tsvector, note text";
+pub(super) const COLUMNS: &str =
+    "kind int, body jsonb, paths jsonb, tags int[], words tsvector, note text, during numrange";
 
 /// What follows `create index … on doc`, by name.
-pub(super) const INDEXES: [(&str, &str); 6] = [
+pub(super) const INDEXES: [(&str, &str); 7] = [
     ("by_body", "using gin (body)"),
     ("by_paths", "using gin (paths jsonb_path_ops) where kind > 0"),
     ("by_tags", "using gin (kind, tags)"),
     ("by_words", "using gin (words)"),
     ("by_note", "using gin (note gin_trgm_ops)"),
     ("by_parts", "using gin (string_to_array(note, ' '))"),
+    ("by_during", "using gist (during)"),
 ];
 
 pub(super) struct Generator(StdRng);
@@ -77,6 +79,13 @@ impl Generator {
         self.some(0, 3, between, |it| it.one_of(&WORDS).to_owned())
     }
 
+    fn range(&mut self) -> String {
+        let ends = ["", "-Infinity", "-300", "-0.5", "0", "1", "1.5", "2", "70", "1e400", "NaN", ""];
+        let lower = self.below(ends.len() - 1);
+        let upper = (lower + self.below(4)).min(ends.len() - 1);
+        format!("{}{},{}{}", self.one_of(&["[", "("]), ends[lower], ends[upper], self.one_of(&["]", ")"]))
+    }
+
     /// The texts of a row's values, in the order of `COLUMNS`; `None`: null.
     pub(super) fn texts(&mut self) -> Vec<Option<String>> {
         let lexeme =
@@ -88,6 +97,7 @@ impl Generator {
             self.tags(),
             self.some(0, 4, " ", lexeme),
             self.note(),
+            self.range(),
         ];
         all.into_iter().map(|text| (self.below(12) > 0).then_some(text)).collect()
     }
@@ -134,6 +144,12 @@ impl Generator {
             (3, _) => format!("words @@ '{}'", self.query(2)),
             (4, 0) => format!("note {} '{}'", self.one_of(&["%", "%>", "%>>"]), self.note()),
             (4, _) => format!("note {} '{}'", self.one_of(&["like", "ilike"]), self.pattern()),
+            (6, 0) => format!("during @> {}.0", self.below(3)),
+            (6, _) => format!(
+                "during {} '{}'::numrange",
+                self.one_of(&["&&", "@>", "<@", "=", "-|-"]),
+                self.range()
+            ),
             _ => format!("string_to_array(note, ' ') && '{{{}}}'", self.one_of(&WORDS)),
         }
     }

@@ -9,10 +9,7 @@ async fn an_index_without_entries_is_not_read_until_it_is_built() {
     let server = start(options(&dir.path().join("data"))).await;
     let client = connect(&server).await;
     let rows = async |sql: &str| query_rows(&client, sql).await.unwrap().join(" ");
-    let is_named = || {
-        let features = std::fs::read_to_string(dir.path().join("data/FEATURES"));
-        features.is_ok_and(|features| features.contains("inverted-indexes"))
-    };
+    let is_named = || super::has_feature(dir.path(), "inverted-indexes");
     rows(r#"insert into doc values (400, '{"n": 7}', '{7}'); delete from doc where id = 107"#).await;
     let backup_dir = dir.path().join("backups").display().to_string();
     for statement in [

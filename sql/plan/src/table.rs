@@ -6,7 +6,7 @@
 //!   unless the index is unique and no column is null; then it is the entry's value.
 //! - An entry of a deferrable unique key: the index columns are followed by 0 where the row key is the value, by 1
 //!   and the row key otherwise. So a transaction can have a key twice until it is checked.
-//! - The entries of a GIN index, several for a row: see `inverted`.
+//! - The entries of a GIN index, several for a row, and of a GiST index over ranges: see `inverted`.
 //!
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its
 //! indexes, `system` the system columns; `exclusion`: those of exclusion constraints; `current`: what ALTER TYPE leaves as it
@@ -36,7 +36,7 @@ pub use columnar::{Columnar, ColumnarFormat};
 pub use exclusion::Exclusion;
 pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
 pub(crate) use inverted::{Class, InvertedColumn};
-pub use inverted::{Inverted, Operator, Search, Side};
+pub use inverted::{Inverted, Operator, RangeSearch, Search, Side};
 pub(crate) use nested::push_item;
 pub use nested::push_value;
 pub use partitions::{Bounds, KeyPart, KeyRange, KeyValues, PartitionConstraint, Partitions};

@@ -7,7 +7,7 @@
 
 use super::keys::has_nested_key;
 use super::sagas::{SAGA_SCHEMA, is_upgraded};
-use super::{Bindings, CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
+use super::{AccessMethod, Bindings, CatalogSnapshot, Descriptor, TableDescriptor, Trigger};
 use crate::Oid;
 use crate::registry::RangeRow;
 use crate::types::TypeRef;
@@ -145,6 +145,11 @@ pub const FEATURES: &[Feature] = &[
         // Rows would be written without their entries.
         name: "inverted-indexes",
         is_in: |object, _| matches!(object, Descriptor::Index(index) if index.inverted),
+    },
+    Feature {
+        // The same, by builds that have entries for GIN alone.
+        name: "range-indexes",
+        is_in: |object, _| matches!(object, Descriptor::Index(index) if index.inverted && index.method != AccessMethod::Gin),
     },
     PARTITION_TREES,
     SAGA_OBJECTS,

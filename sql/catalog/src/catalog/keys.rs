@@ -26,6 +26,15 @@ pub fn plain_kind_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<KeyKind> {
     if is_enum { Some(KeyKind::F32) } else { key_kind(ty) }
 }
 
+/// Whether the type is a range or multirange that a GiST index has terms for (`table::inverted`).
+pub fn is_indexable_range(ty: Oid) -> bool {
+    const NUMBERS: [Oid; 6] = [Oid::INT2, Oid::INT4, Oid::INT8, Oid::FLOAT4, Oid::FLOAT8, Oid::NUMERIC];
+    const TIMES: [Oid; 4] = [Oid::DATE, Oid::TIME, Oid::TIMESTAMP, Oid::TIMESTAMPTZ];
+    Registry::get()
+        .range(ty)
+        .is_some_and(|row| NUMBERS.contains(&row.element) || TIMES.contains(&row.element))
+}
+
 /// Whether the type is a container whose parts all have a key format.
 pub fn has_nested_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     if ty == Oid::JSONB || Registry::get().range(ty).is_some() {

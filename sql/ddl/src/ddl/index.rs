@@ -445,7 +445,7 @@ pub(super) fn for_build(
     table: &TableDescriptor,
     index: IndexDescriptor,
 ) -> Result<IndexDescriptor> {
-    let index = index.rebuilt();
+    let index = index.rebuilt(table, cx.txn.catalog().snapshot());
     if depends_on_version(&index, table, cx.txn.catalog().snapshot())? {
         cx.node.options.requirements.require(&INDEX_EXPRESSIONS)?;
     }

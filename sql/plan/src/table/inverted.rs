@@ -1,4 +1,4 @@
-//! Inverted (GIN) indexes: a row has an entry for each term of its values.
+//! Inverted indexes: a row has an entry for each term of its values. They serve GIN, and GiST and SP-GiST over ranges.
 //!
 //! An entry has no value. Its key is `index prefix · column · term · row key`: the column's place in the index in one
 //! byte, and the term as `KeyKind::Bytes`. So the rows of one term lie together, in the order of the table.
@@ -6,28 +6,31 @@
 //! A row with more terms than `MAX_TERMS`, or than fit into `MAX_BYTES` with its key, has a single entry instead, with
 //! the column 255 and the empty term. Such rows are candidates of every search.
 //!
-//! `class`: which terms a value has, and which of them an operator requests; `json`, `words`: the same for documents and texts.
-//! `term`: their bytes. `search`: predicates over terms.
+//! `class`: which terms a value has, and which of them an operator requests; `json`, `words`, `range`: the same for documents,
+//! texts and ranges. `term`: their bytes. `search`: predicates over terms.
 //!
 //! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a new flag in `IndexDescriptor`:
 //! an index that was built without them must not be searched for them.
 
 mod class;
 mod json;
+mod range;
 mod search;
 mod term;
 mod words;
 
 pub(crate) use class::Class;
 pub use class::{Operator, Side};
+pub use range::RangeSearch;
 pub use search::Search;
 
 use super::index::{Entries, Entry, IndexExpr, IndexSource, source_of};
 use crate::Result;
-use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
+use crate::catalog::{AccessMethod, CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::expr::EvalContext;
 use crate::ir::ExprKind;
 use crate::types::{Datum, TypeRef};
+use std::borrow::Cow;
 use std::sync::Arc;
 use storage::key::{ColumnOrder, KeyKind, KeyReader, KeyWriter};
 use term::Terms;
@@ -70,7 +73,11 @@ impl Inverted {
         for (place, column) in (0..ALL_TERMS).zip(&index.columns) {
             let (source, ty) = source_of(column, table, catalog)?;
             let ty = catalog.base_type(ty);
-            let Some(class) = Class::of(column.class, ty.oid, catalog) else { continue };
+            let class = match index.method {
+                AccessMethod::Gin => Class::of(column.class, ty.oid, catalog),
+                _ => Class::of_gist(column.class, ty.oid, catalog),
+            };
+            let Some(class) = class else { continue };
             match &source {
                 IndexSource::Column(at) => reads.push(*at),
                 IndexSource::Expression(expr) => add_reads(expr, &mut reads),
@@ -121,6 +128,7 @@ impl Inverted {
             (Datum::Text(old), Datum::Text(new)) => old == new,
             (Datum::Bytes(old), Datum::Bytes(new)) => old == new,
             (Datum::Array(old), Datum::Array(new)) => Arc::ptr_eq(old, new),
+            (Datum::Range(old), Datum::Range(new)) => Arc::ptr_eq(old, new),
             _ => false,
         })
     }
@@ -146,6 +154,12 @@ impl Inverted {
         key.push(column);
         key.extend_from_slice(start);
         key
+    }
+
+    /// The term in an entry's key.
+    pub fn term<'k>(&self, key: &'k [u8]) -> Result<Cow<'k, [u8]>> {
+        let mut reader = KeyReader::new(key.get(self.prefix.len() + 1..).unwrap_or_default());
+        Ok(reader.read_bytes(ColumnOrder::KEY)?.unwrap_or_default())
     }
 
     /// An entry's key as what `rows_of` gives, and the columns' part of the row key.

@@ -2,6 +2,8 @@
 
 use super::TableDescriptor;
 use crate::Oid;
+use crate::catalog::CatalogSnapshot;
+use crate::catalog::keys::is_indexable_range;
 use crate::types::TypeRef;
 use crate::words::Deferral;
 use serde::{Deserialize, Serialize};
@@ -57,7 +59,8 @@ pub struct IndexDescriptor {
     /// Of a partition: the index of the partitioned table that it is a part of.
     #[serde(default)]
     pub parent: Oid,
-    /// A GIN index has entries (`table::inverted`). An index created by an older build has none until it is rebuilt.
+    /// A GIN index, or a GiST or SP-GiST index over a range, has entries (`table::inverted`). An index created by an older build
+    /// has none until it is rebuilt.
     #[serde(default)]
     pub inverted: bool,
     /// The version of the rules by which its expressions were evaluated (`table::stale_index`).
@@ -82,18 +85,24 @@ impl IndexDescriptor {
     /// Whether it has entries of its own.
     pub fn has_entries(&self) -> bool {
         match self.method {
-            AccessMethod::Gin => self.inverted,
+            _ if self.inverted => true,
+            AccessMethod::Gin => false,
             method => !self.holds_rows() && (method.has_entries() || !self.exclusion.is_empty()),
         }
     }
 
     /// The same index, about to be filled from its table's rows.
-    pub fn rebuilt(self) -> IndexDescriptor {
-        IndexDescriptor {
-            inverted: self.method == AccessMethod::Gin,
-            expression_version: Self::EXPRESSION_VERSION,
-            ..self
-        }
+    pub fn rebuilt(self, table: &TableDescriptor, catalog: &CatalogSnapshot) -> IndexDescriptor {
+        let inverted = self.method == AccessMethod::Gin || self.is_over_ranges(table, catalog);
+        IndexDescriptor { inverted, expression_version: Self::EXPRESSION_VERSION, ..self }
+    }
+
+    /// Whether it is a GiST or SP-GiST index with a range column. That of an exclusion constraint is sorted instead.
+    pub fn is_over_ranges(&self, table: &TableDescriptor, catalog: &CatalogSnapshot) -> bool {
+        let mut types = self.columns.iter().filter_map(|column| column.type_in(table));
+        matches!(self.method, AccessMethod::Gist | AccessMethod::SpGist)
+            && self.exclusion.is_empty()
+            && types.any(|ty| is_indexable_range(catalog.base_type(ty).oid))
     }
 
     /// Whether something is sorted by its columns: entries of its own, or the rows themselves.

@@ -1,7 +1,7 @@
 //! REINDEX: the entries are rebuilt, in new storage.
 
 use super::{current, for_build};
-use crate::catalog::Descriptor;
+use crate::catalog::{Descriptor, TableDescriptor};
 use crate::ddl::names::{self, parts};
 use crate::ddl::{change, online, rewrite, truncate};
 use crate::exec::access::{ExecContext, Steps};
@@ -34,14 +34,18 @@ pub(in crate::ddl) async fn run(
     }
     for oid in indexes {
         let Some(index) = cx.txn.catalog().snapshot().index(oid).cloned() else { continue };
-        let index = index.rebuilt();
         let table = current(cx, index.table)?;
+        let index = index.rebuilt(&table, cx.txn.catalog().snapshot());
         if concurrently && what == Reindexed::Index && !index.exclusion.is_empty() {
             let message = "concurrent index creation for exclusion constraints is not supported";
             return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
         }
         // The rows themselves are the primary index.
-        if !index.has_entries() || table.partitioned.is_some() {
+        if !index.has_entries() {
+            continue;
+        }
+        if table.partitioned.is_some() {
+            upgrade_partitioned(oid, &table, cx).await?;
             continue;
         }
         if concurrently && online::may(cx, &table, &index) {
@@ -69,6 +73,18 @@ pub async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
         truncate::drop_storage(cx, old).await?;
     }
     Ok(())
+}
+
+/// The index of a partitioned table has no entries, but tells the planner which entries its parts have.
+async fn upgrade_partitioned(oid: Oid, table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
+    let Some(old) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
+    let new = for_build(cx, table, old.clone())?;
+    if new.inverted == old.inverted {
+        return Ok(());
+    }
+    cx.txn.catalog().snapshot().reject_unmigrated(table)?;
+    change::replace(cx, Descriptor::Index(new)).await?;
+    change::annotate(cx, Descriptor::Table(table.clone())).await
 }
 
 struct Named {

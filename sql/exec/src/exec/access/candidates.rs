@@ -10,21 +10,24 @@
 use super::AscendingSearch;
 use super::postings::Postings;
 use super::read::{lookup, missing_row};
-use crate::table::{Inverted, Search, TableCodec};
+use crate::table::{Inverted, RangeSearch, Search, TableCodec};
 use crate::{Result, SqlError, txn_error};
 use smallvec::SmallVec;
+use std::collections::VecDeque;
 use storage::engine::{Direction, Span};
 use storage::key::{prefix_end, prefix_span};
 use txn::{Key, KvBlock, ReadView};
 
 /// Terms that a search follows side by side. Those beyond are taken to be in every row.
 const MAX_TERMS: usize = 1024;
-/// Bytes of the blocks of all terms together, and as many for the rows of rare terms that prefixes represent.
+/// Bytes of the blocks of all terms together, and as many for the rows of rare terms that prefixes and ranges represent.
 const MAX_BYTES: usize = 4 << 20;
 /// What a listed row takes beside its bytes.
 const LISTED_BYTES: usize = 24;
-/// Entries that make a term one to be followed by itself, among those with a prefix.
+/// Entries that make a term one to be followed by itself, among those in a span.
 const COMMON: usize = 128;
+/// Entries of the first block of a scan that may run past its span.
+const FIRST_BLOCK: usize = 8;
 /// Candidates that are looked up singly. Further ones may lie so close that a scan beside them is faster.
 const SINGLES: usize = 1024;
 /// The number of term seeks after which the task yields and checks for cancellation.
@@ -149,12 +152,13 @@ impl Opening<'_> {
             Search::Term(column, term) => Ok(self.follow(Postings::of(self.inverted.rows_of(column, &term)))),
             Search::Prefix(column, start) => {
                 let span = prefix_span(&self.inverted.beginning_with(column, &start));
-                let before = self.terms.len();
-                let found = self.all_within(span).await?;
-                if found.is_none() {
-                    self.terms.truncate(before);
-                }
-                Ok(found)
+                self.any_within(VecDeque::from([span]), None).await
+            }
+            Search::Ranges(column, ranges) => {
+                let key = |term: &[u8]| self.inverted.rows_of(column, term);
+                let spans =
+                    ranges.spans().map(|(first, last)| Span { lo: key(&first), hi: prefix_end(&key(&last)) });
+                self.any_within(spans.collect(), Some(&ranges)).await
             }
             Search::AtMin(mut count, parts) => {
                 let (before, mut telling) = (self.terms.len(), vec![]);
@@ -180,27 +184,103 @@ impl Opening<'_> {
         })
     }
 
-    /// Any term in a span of the index. Common ones are followed, the rows of all others become one list.
-    async fn all_within(&mut self, span: Span) -> Result<Option<Formula>> {
-        let (mut any, mut listed, mut block) = (vec![], KvBlock::default(), KvBlock::default());
-        let mut scan = self.view.scan(span.clone(), Direction::Forward);
-        while scan.next_block(COMMON, MAX_BYTES, &mut block).await.map_err(txn_error)? {
-            let term = self.inverted.split(block.key(0))?.0;
-            if block.len() == COMMON && block.key(COMMON - 1).starts_with(term) {
-                let Some(common) = self.follow(Postings::of(term.to_vec())) else { return Ok(None) };
-                any.push(common);
-                scan = self.view.scan(Span { lo: prefix_end(term), hi: span.hi.clone() }, Direction::Forward);
-                continue;
-            }
-            for (key, _) in block.iter() {
-                let row = self.inverted.split(key)?.1;
-                let Some(room) = self.room.checked_sub(row.len() + LISTED_BYTES) else { return Ok(None) };
-                self.room = room;
-                listed.push(row, &[]);
+    /// Any term in some ascending spans of the index, if `ranges` accepts it. Common ones are followed, the rows of all others
+    /// become one list.
+    async fn any_within(
+        &mut self,
+        spans: VecDeque<Span>,
+        ranges: Option<&RangeSearch>,
+    ) -> Result<Option<Formula>> {
+        let before = self.terms.len();
+        let mut within = TermSpans { spans, ranges, listed: KvBlock::default(), entries: 0 };
+        while !within.spans.is_empty() {
+            if !self.scan(&mut within).await? {
+                self.terms.truncate(before);
+                return Ok(None);
             }
         }
-        let Some(rare) = self.follow(Postings::listed(&listed)) else { return Ok(None) };
-        any.push(rare);
-        Ok(Some(Formula::AtMin(1, any)))
+        if self.follow(Postings::listed(&within.listed)).is_none() {
+            self.terms.truncate(before);
+            return Ok(None);
+        }
+        Ok(Some(Formula::AtMin(1, (before..self.terms.len()).map(Formula::Term).collect())))
+    }
+
+    /// Reads from the first span on, until it has to seek; `false`: the terms or rows are too many.
+    ///
+    /// Most spans of a range search are empty, and an entry behind them proves that for all at once. A SERIALIZABLE transaction
+    /// scans each by itself, because it would conflict with the writers between them.
+    async fn scan(&mut self, within: &mut TermSpans<'_>) -> Result<bool> {
+        let last = if self.view.remembers_reads() { 0 } else { within.spans.len() - 1 };
+        let span = Span { lo: within.spans[0].lo.clone(), hi: within.spans[last].hi.clone() };
+        let mut scan = self.view.scan(span.clone(), Direction::Forward);
+        let (mut block, mut size) = (KvBlock::default(), if last == 0 { COMMON } else { FIRST_BLOCK });
+        while scan.next_block(size, MAX_BYTES, &mut block).await.map_err(txn_error)? {
+            within.count(block.len()).await;
+            let (term, end) = (self.inverted.split(block.key(0))?.0, block.key(block.len() - 1));
+            if block.len() == COMMON && end.starts_with(term) {
+                let is_wanted = within.wants(end, self.inverted)?;
+                within.skip_to(&prefix_end(term));
+                return Ok(!is_wanted || self.follow(Postings::of(term.to_vec())).is_some());
+            }
+            for (key, _) in block.iter() {
+                if within.wants(key, self.inverted)? {
+                    let row = self.inverted.split(key)?.1;
+                    let Some(room) = self.room.checked_sub(row.len() + LISTED_BYTES) else {
+                        return Ok(false);
+                    };
+                    self.room = room;
+                    within.listed.push(row, &[]);
+                }
+            }
+            if within.spans.front().is_none_or(|next| *end < next.lo[..]) {
+                return Ok(true);
+            }
+            size = COMMON.min(4 * size);
+        }
+        within.skip_to(&span.hi);
+        Ok(true)
+    }
+}
+
+/// The state of `Opening::any_within`.
+struct TermSpans<'a> {
+    /// Those that are left to read.
+    spans: VecDeque<Span>,
+    ranges: Option<&'a RangeSearch>,
+    listed: KvBlock,
+    /// Read since the task has yielded.
+    entries: usize,
+}
+
+impl TermSpans<'_> {
+    /// Whether an entry has one of the terms. Keys never go back.
+    fn wants(&mut self, key: &[u8], inverted: &Inverted) -> Result<bool> {
+        self.drop_before(key);
+        if self.spans.front().is_none_or(|span| *key < span.lo[..]) {
+            return Ok(false);
+        }
+        self.ranges.map_or(Ok(true), |ranges| Ok(ranges.accepts(&inverted.term(key)?)))
+    }
+
+    fn drop_before(&mut self, key: &[u8]) {
+        while self.spans.front().is_some_and(|span| span.hi[..] <= *key) {
+            self.spans.pop_front();
+        }
+    }
+
+    fn skip_to(&mut self, key: &[u8]) {
+        self.drop_before(key);
+        if let Some(span) = self.spans.front_mut().filter(|span| span.lo[..] < *key) {
+            key.clone_into(&mut span.lo);
+        }
+    }
+
+    async fn count(&mut self, entries: usize) {
+        self.entries += entries;
+        if self.entries >= YIELD_EVERY {
+            self.entries = 0;
+            tokio::task::yield_now().await;
+        }
     }
 }

@@ -1,9 +1,9 @@
 //! Operator classes: the terms of a value, and the terms that an operator requests.
 
 use super::term::{Hashed, Tag, Term, Terms, of_key, of_lexeme};
-use super::{Search, json, words};
+use super::{Search, json, range, words};
 use crate::catalog::CatalogSnapshot;
-use crate::catalog::keys::{element_of, has_key, plain_kind_of};
+use crate::catalog::keys::{element_of, has_key, is_indexable_range, plain_kind_of};
 use crate::functions::args::{array, bytes, text};
 use crate::functions::trigram;
 use crate::table::push_value;
@@ -31,8 +31,10 @@ pub enum Class {
     Trigrams,
     /// `hstore`: its keys, and each with its value.
     Pairs,
-    /// Of `btree_gin`: the value itself, which has this type.
+    /// Of `btree_gin` and `btree_gist`: the value itself, which has this type.
     Whole(Oid),
+    /// Of a range or multirange.
+    Ranges,
 }
 
 /// A test of an indexed value against an operand.
@@ -76,11 +78,20 @@ impl Class {
         }
     }
 
+    /// As `of`, for GiST and SP-GiST.
+    pub(super) fn of_gist(class: Oid, ty: Oid, catalog: &CatalogSnapshot) -> Option<Class> {
+        if is_indexable_range(ty) {
+            return Some(Class::Ranges);
+        }
+        Class::of(class, ty, catalog).filter(|class| matches!(class, Class::Whole(_)))
+    }
+
     /// What a function checks, by its internal name; `None`: the terms of this class cannot serve it.
     pub fn operator(self, function: &str, side: Side) -> Option<Operator> {
         use Class::{Document, Elements, Lexemes, Pairs, Paths, Trigrams};
         use Side::{Left, Right};
         Some(match (self, function, side) {
+            (Class::Ranges, ..) => return range::operator(function, side),
             (Document | Paths, "jsonb_contains", Left)
             | (Document | Paths, "jsonb_contained", Right)
             | (Pairs, "hstore_contains", Left)
@@ -139,6 +150,7 @@ impl Class {
                 }
             }
             Class::Whole(ty) => terms.add(of_value(value, ty)?),
+            Class::Ranges => terms.add(range::term_of(value)?),
         }
         Ok(())
     }
@@ -156,6 +168,7 @@ impl Class {
         }
         let mut terms = Terms::at_most(MAX_SEARCH_TERMS);
         match (operator, self) {
+            (_, Class::Ranges) => return range::search(column, operator, operand),
             (Operator::Matches, _) => {
                 let query = query::of(operand)?;
                 return Ok(query.map_or_else(Search::nothing, |query| words::matching(column, &query)));

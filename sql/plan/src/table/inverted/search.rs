@@ -1,5 +1,6 @@
 //! Predicates over the terms of a row. One holds for every row that its operator is true of, and may hold for others.
 
+use super::RangeSearch;
 use super::term::Term;
 
 /// Parts of a conjunction that are looked up. Further ones would hardly leave fewer candidates.
@@ -13,6 +14,8 @@ pub enum Search {
     Term(u8, Term),
     /// It has one that begins so.
     Prefix(u8, Term),
+    /// It has the term of such a range.
+    Ranges(u8, RangeSearch),
     /// So many of these hold, one at least. None of them is `Everything`.
     AtMin(usize, Vec<Search>),
 }
