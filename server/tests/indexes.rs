@@ -1,5 +1,6 @@
 //! Which indexes queries use, and how many rows they read through them (`docs/indexes.md`). `inverted` tests their upkeep.
 
+mod collated;
 mod ranges;
 
 use crate::support::{one, query_rows};

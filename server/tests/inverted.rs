@@ -1,4 +1,4 @@
-//! GIN and range indexes give the results of a scan, whatever has written their table, and are read
+//! GIN, range and collated indexes give the results of a scan, whatever has written their table, and are read
 //! (`docs/indexes.md`).
 
 mod generator;

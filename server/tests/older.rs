@@ -2,6 +2,7 @@
 //! them whole and returns the same. The same holds for their backups (`make-backup.sh`).
 
 mod bindings;
+mod collated;
 mod gin;
 pub(crate) mod partitions;
 mod ranges;

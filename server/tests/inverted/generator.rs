@@ -23,7 +23,7 @@ pub(super) const COLUMNS: &str =
     "kind int, body jsonb, paths jsonb, tags int[], words tsvector, note text, during numrange";
 
 /// What follows `create index … on doc`, by name.
-pub(super) const INDEXES: [(&str, &str); 7] = [
+pub(super) const INDEXES: [(&str, &str); 8] = [
     ("by_body", "using gin (body)"),
     ("by_paths", "using gin (paths jsonb_path_ops) where kind > 0"),
     ("by_tags", "using gin (kind, tags)"),
@@ -31,6 +31,7 @@ pub(super) const INDEXES: [(&str, &str); 7] = [
     ("by_note", "using gin (note gin_trgm_ops)"),
     ("by_parts", "using gin (string_to_array(note, ' '))"),
     ("by_during", "using gist (during)"),
+    ("by_order", "(note collate \"sv-x-icu\" desc)"),
 ];
 
 pub(super) struct Generator(StdRng);
@@ -150,6 +151,7 @@ impl Generator {
                 self.one_of(&["&&", "@>", "<@", "=", "-|-"]),
                 self.range()
             ),
+            (7, _) => format!("note collate \"sv-x-icu\" {} '{}'", self.one_of(&["<", ">="]), self.note()),
             _ => format!("string_to_array(note, ' ') && '{{{}}}'", self.one_of(&WORDS)),
         }
     }

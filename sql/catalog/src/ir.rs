@@ -783,15 +783,28 @@ impl SortKey {
 
     /// The collation whose key `expr` is.
     pub fn collation(&self) -> Option<Oid> {
-        let ExprKind::Call { function: COLLATION_KEY, args, .. } = &self.expr.kind else { return None };
-        match args[1].kind {
-            ExprKind::Const(Datum::Oid(collation)) => Some(collation),
-            _ => None,
-        }
+        self.expr.as_collation_key().map(|(_, collation)| collation)
     }
 }
 
 impl Expr {
+    /// `collation_key(self, collation)`.
+    pub fn collation_key(self, collation: Oid) -> Expr {
+        let at = self.at;
+        let args = vec![self, Expr::constant(Datum::Oid(collation), TypeRef::of(Oid::REGCOLLATION))];
+        let kind = ExprKind::Call { function: COLLATION_KEY, operator: Oid::NONE, args };
+        Expr::new(kind, TypeRef::of(Oid::BYTEA)).with_at(at)
+    }
+
+    /// The value and the collation whose key it is.
+    pub fn as_collation_key(&self) -> Option<(&Expr, Oid)> {
+        let ExprKind::Call { function: COLLATION_KEY, args, .. } = &self.kind else { return None };
+        match &args[..] {
+            [value, Expr { kind: ExprKind::Const(Datum::Oid(collation)), .. }] => Some((value, *collation)),
+            _ => None,
+        }
+    }
+
     pub fn new(kind: ExprKind, ty: TypeRef) -> Expr {
         Expr { kind, ty, at: None }
     }

@@ -1,8 +1,8 @@
 //! Linguistic collations: binary-comparable sort keys, and case mapping.
 //!
 //! A key is the collator's sort key, a zero byte, and the text itself: texts that the collation considers equal are ordered by
-//! their bytes, and the text can be recovered from its key. Under the other collations it is the text's bytes. Keys live as
-//! long as a statement: another version of the language data may make others.
+//! their bytes, and the text can be recovered from its key. Under the other collations it is the text's bytes. Indexes store
+//! keys (`table::collated`), and another version of the collator or its data may make others.
 
 use super::args::{array, bytes, oid, record, text};
 use super::locale::Language;
@@ -167,6 +167,20 @@ mod tests {
         ] {
             assert!(keys(collation, &sorted).is_sorted(), "{collation}");
         }
+    }
+
+    /// Entries that are on disk have these keys. Read `table::collated` before you change a value here.
+    #[test]
+    fn keys_are_those_that_indexes_have_stored() {
+        let lock = include_str!("../../../Cargo.lock");
+        for (name, version) in
+            [("icu_collator", "2.4.1"), ("icu_collator_data", "2.4.0"), ("icu_normalizer_data", "2.4.0")]
+        {
+            assert!(lock.contains(&format!("name = \"{name}\"\nversion = \"{version}\"")), "{name}");
+        }
+        let hex = |key: &Vec<u8>| key.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
+        assert_eq!(hex(&keys("und-x-icu", &["\u{c5}s 1"])[0]), "2b4f04140145920701dc0800c385732031");
+        assert_eq!(hex(&keys("sv-x-icu", &["\u{c5}s 1"])[0]), "5e7f024f0414010801c60700c385732031");
     }
 
     #[test]

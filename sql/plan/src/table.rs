@@ -7,6 +7,7 @@
 //! - An entry of a deferrable unique key: the index columns are followed by 0 where the row key is the value, by 1
 //!   and the row key otherwise. So a transaction can have a key twice until it is checked.
 //! - The entries of a GIN index, several for a row, and of a GiST index over ranges: see `inverted`.
+//! - The second entries of an index under a linguistic collation: see `collated`.
 //!
 //! `value` maps types to physical kinds, `nested` has the keys of values with others inside, `codec` is the table, `index` its
 //! indexes, `system` the system columns; `exclusion`: those of exclusion constraints; `current`: what ALTER TYPE leaves as it
@@ -16,6 +17,7 @@
 //! `stale_index`: indexes that an older build has filled by other rules.
 
 mod codec;
+mod collated;
 mod columnar;
 mod current;
 mod exclusion;
@@ -32,6 +34,7 @@ mod violation;
 
 pub use codec::TableCodec;
 pub use codec::{RowEncoder, layout_columns};
+pub use collated::is_collated;
 pub use columnar::{Columnar, ColumnarFormat};
 pub use exclusion::Exclusion;
 pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};

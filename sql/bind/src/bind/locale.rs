@@ -15,7 +15,7 @@ use super::coerce::place;
 use super::collation::Derived;
 use super::resolve::Candidate;
 use crate::functions::regexp::takes_pattern;
-use crate::ir::{COLLATION_KEY, COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
+use crate::ir::{COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
 use crate::registry::{CastContext, OperatorRow, ProcRow, Registry};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -141,10 +141,7 @@ impl Binder<'_> {
         if !self.has_collation_key(value.ty) {
             return Err(self.no_order(value.ty, &value));
         }
-        let at = value.at;
-        let args = vec![value, constant(collation)];
-        let kind = ExprKind::Call { function: COLLATION_KEY, operator: Oid::NONE, args };
-        Ok(Expr::new(kind, self.ty(Oid::BYTEA)).with_at(at))
+        Ok(value.collation_key(collation))
     }
 
     /// The keys of values of which one is chosen, and the type under which `chosen` has its text again.
@@ -256,6 +253,7 @@ fn is_order(row: &OperatorRow) -> bool {
     matches!(row.name, "<" | "<=" | ">" | ">=")
 }
 
-pub(super) fn is_text(ty: Oid) -> bool {
+/// Whether values of the type are texts that have collation keys.
+pub fn is_text(ty: Oid) -> bool {
     matches!(ty, Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::NAME)
 }

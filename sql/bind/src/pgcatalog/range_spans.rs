@@ -4,7 +4,7 @@ use super::CatalogCx;
 use super::cluster::{key, number, reads_all};
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{name, named, oid};
-use crate::catalog::keys::entries_prefix;
+use crate::catalog::keys::index_prefixes;
 use crate::catalog::{Descriptor, GroupMember, TableGroup, VirtualTable};
 use crate::types::{self, Datum};
 use crate::{Oid, Result};
@@ -31,7 +31,8 @@ fn pieces(cx: &CatalogCx<'_>) -> Vec<Piece> {
     let mut pieces = vec![];
     for table in tables {
         let indexes = cx.catalog.indexes_of(table.oid).filter(|index| index.has_entries());
-        let indexes = indexes.map(|index| (Some(index.oid), entries_prefix(table, index)));
+        let indexes = indexes
+            .flat_map(|index| index_prefixes(table, index).into_iter().map(|it| (Some(index.oid), it)));
         for (index, prefix) in [(None, table_prefix(table.storage_id, 0))].into_iter().chain(indexes) {
             let mut rest = prefix_span(&prefix);
             while rest.lo < rest.hi

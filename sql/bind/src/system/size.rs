@@ -2,7 +2,7 @@
 
 use super::{SystemContext, SystemFn, Table, wrong};
 use crate::catalog::IndexDescriptor;
-use crate::catalog::keys::entries_prefix;
+use crate::catalog::keys::index_prefixes;
 use crate::catalog::{TableDescriptor, storage_of};
 use crate::functions::args::{self, text};
 use crate::types::{Datum, type_length};
@@ -51,7 +51,10 @@ fn of_table(cx: &SystemContext<'_>, table: &TableDescriptor, part: Part) -> Resu
 }
 
 fn of_index(cx: &SystemContext<'_>, table: &TableDescriptor, index: &IndexDescriptor) -> Result<u64> {
-    if index.has_entries() { bytes(cx, &prefix_span(&entries_prefix(table, index))) } else { Ok(0) }
+    if !index.has_entries() {
+        return Ok(0);
+    }
+    index_prefixes(table, index).iter().map(|prefix| bytes(cx, &prefix_span(prefix))).sum()
 }
 
 fn result(bytes: u64) -> Result<Datum> {

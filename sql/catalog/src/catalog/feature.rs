@@ -151,6 +151,11 @@ pub const FEATURES: &[Feature] = &[
         name: "range-indexes",
         is_in: |object, _| matches!(object, Descriptor::Index(index) if index.inverted && index.method != AccessMethod::Gin),
     },
+    Feature {
+        // Rows would be written without their entries in the order of the collation.
+        name: "collated-indexes",
+        is_in: |object, _| matches!(object, Descriptor::Index(index) if index.collation_keys),
+    },
     PARTITION_TREES,
     SAGA_OBJECTS,
     Feature {

@@ -96,3 +96,15 @@ pub fn storage_of(table: &TableDescriptor) -> Span {
 pub fn entries_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<u8> {
     table_prefix(table.storage_id, index.number)
 }
+
+/// What the keys of an index's entries with collation keys begin with (`table::collated`), if it has those.
+pub fn collated_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Option<Vec<u8>> {
+    /// The numbers of indexes are OIDs at most, which lack this bit.
+    const COLLATED: u32 = 1 << 31;
+    index.collation_keys.then(|| table_prefix(table.storage_id, index.number | COLLATED))
+}
+
+/// The prefixes of all that is stored for an index.
+pub fn index_prefixes(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<Vec<u8>> {
+    std::iter::once(entries_prefix(table, index)).chain(collated_prefix(table, index)).collect()
+}

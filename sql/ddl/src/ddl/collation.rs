@@ -12,7 +12,7 @@ use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
 
-/// `version` lets PostgreSQL detect stored keys that are out of date; none are stored here.
+/// `version` lets PostgreSQL detect stored keys that are out of date; here the build determines them (`table::collated`).
 const KNOWN: [&str; 7] = ["from", "locale", "lc_collate", "lc_ctype", "provider", "deterministic", "version"];
 
 pub(super) async fn create(

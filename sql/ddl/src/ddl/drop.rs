@@ -402,15 +402,14 @@ async fn drop_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     if index.holds_rows() {
         return super::unique_key::drop_primary_key(cx, &found, table).await;
     }
-    let codec = super::rewrite::codec(cx, table.oid)?;
-    let span = codec.indexes.iter().find(|i| i.oid == oid).map(|i| i.span());
+    let spans = super::rewrite::codec(cx, table.oid)?.index_spans(oid);
     change::remove(cx, &found).await?;
     // The table's descriptor is rewritten so that plans over the old set of indexes go stale.
     change::replace(cx, Descriptor::Table(table)).await?;
-    match span {
-        Some(span) => super::truncate::drop_storage(cx, span).await,
-        None => Ok(()),
+    for span in spans {
+        super::truncate::drop_storage(cx, span).await?;
     }
+    Ok(())
 }
 
 /// The column becomes a hole.

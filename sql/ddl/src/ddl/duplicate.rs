@@ -2,7 +2,7 @@
 //! sequence values get new storage.
 
 use super::fill::Filler;
-use crate::catalog::keys::entries_prefix;
+use crate::catalog::keys::index_prefixes;
 use crate::catalog::store::insert;
 use crate::catalog::{
     CatalogSnapshot, Descriptor, SequenceDescriptor, SequencePosition, TableDescriptor, storage_of,
@@ -43,7 +43,7 @@ pub(super) async fn copy_rows(
     to: &TableDescriptor,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    let indexes = catalog.indexes_of(from.oid).map(|index| entries_prefix(from, index));
+    let indexes = catalog.indexes_of(from.oid).flat_map(|index| index_prefixes(from, index));
     let wanted: Vec<_> = std::iter::once(table_prefix(from.storage_id, 0)).chain(indexes).collect();
     copy_span(data_snapshot, &storage_of(from), &wanted, &storage_of(to), cx).await
 }

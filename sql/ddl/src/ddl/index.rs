@@ -17,6 +17,7 @@ use crate::pgcatalog::{class_for, class_name};
 use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
 use crate::syntax::keys::{index_option, unmarked};
+use crate::table::is_collated;
 use crate::table::stale_index::depends_on_version;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -445,11 +446,30 @@ pub(super) fn for_build(
     table: &TableDescriptor,
     index: IndexDescriptor,
 ) -> Result<IndexDescriptor> {
-    let index = index.rebuilt(table, cx.txn.catalog().snapshot());
-    if depends_on_version(&index, table, cx.txn.catalog().snapshot())? {
+    let catalog = cx.txn.catalog().snapshot();
+    let mut index = index.rebuilt(table, catalog);
+    index.collation_keys = is_collated(&index, table, catalog)?;
+    if depends_on_version(&index, table, catalog)? {
         cx.node.options.requirements.require(&INDEX_EXPRESSIONS)?;
     }
     Ok(index)
+}
+
+/// Gives collation keys to the indexes that get their first linguistic collation when a table's rows are rewritten as `new`.
+/// That changes nothing for the rows as they are in `old`, so their writers may go on.
+pub(super) async fn add_collation_keys(
+    cx: &mut ExecContext<'_>,
+    old: &TableDescriptor,
+    new: &TableDescriptor,
+) -> Result<()> {
+    let catalog = cx.txn.catalog().shared().clone();
+    for index in catalog.indexes_of(old.oid).filter(|index| !index.collation_keys) {
+        if !is_collated(index, old, &catalog)? && is_collated(index, new, &catalog)? {
+            let index = IndexDescriptor { collation_keys: true, ..index.clone() };
+            change::replace(cx, Descriptor::Index(index)).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Reports 2BP01 for an index that goes only with the partitioned one that it is a part of.

@@ -148,6 +148,7 @@ async fn alter_one(cx: &mut ExecContext<'_>, oid: Oid, changes: &[ColumnChange<'
     }
     table.layouts.clear();
     set_layout(&mut table);
+    index::add_collation_keys(cx, &old.table, &table).await?;
     if let [Conversion { at, text, value: Ok(expr), is_wider }] = &conversions[..]
         && may_succeed(cx, &old.table, *at, expr, *is_wider)
         && online::is_busy(cx, &old.table).await?

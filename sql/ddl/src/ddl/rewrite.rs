@@ -22,17 +22,21 @@ pub(super) fn codec(cx: &ExecContext<'_>, table: Oid) -> Result<Arc<TableCodec>>
 /// table's owner.
 pub(super) async fn fill_index(cx: &mut ExecContext<'_>, table: &TableDescriptor, index: Oid) -> Result<()> {
     let codec = codec(cx, table.oid)?;
-    let at = codec.indexes.iter().position(|i| i.oid == index);
-    let at = at.ok_or_else(|| SqlError::internal("new index missing from its table"))?;
-    let mut filler = Filler::new(cx, vec![index]);
+    let filled: Vec<_> = codec.indexes.iter().filter(|it| it.oid == index).collect();
+    if filled.is_empty() {
+        return Err(SqlError::internal("new index missing from its table"));
+    }
+    let mut filler = Filler::new(cx, vec![index; filled.len()]);
     let mut rows = TableReader::all(&codec, cx).await?;
     let catalog = cx.txn.catalog().shared().clone();
     let owner = cx.info.of_owner(&catalog, table.owner);
     let eval = EvalContext { call: CallContext::new(&owner, &catalog), params: &[] };
     while rows.refill(&codec).await? {
         while let Some((key, values)) = rows.next_row(&codec)? {
-            for entry in codec.indexes[at].entries(&values, codec.key_suffix(&key), &eval)? {
-                filler.push(0, &entry.key, &entry.value, entry.exclusive);
+            for (at, index) in filled.iter().enumerate() {
+                for entry in index.entries(&values, codec.key_suffix(&key), &eval)? {
+                    filler.push(at, &entry.key, &entry.value, entry.exclusive);
+                }
             }
         }
         filler.write_if_full(cx).await?;

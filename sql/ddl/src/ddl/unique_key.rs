@@ -143,6 +143,7 @@ pub(super) async fn primary_key(
         schema: table.schema,
         table: table.oid,
         number: 0,
+        collation_keys: false,
         ..new
     };
     table.primary_key = oid;

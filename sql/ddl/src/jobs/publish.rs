@@ -3,6 +3,7 @@
 use super::build::{begin, dropped, table_of};
 use super::{shadow_table, unless_conflict};
 use crate::cancel::CancelToken;
+use crate::catalog::keys::index_prefixes;
 use crate::catalog::store::{abandoned_key, decode, descriptor_key, encode, job_key, name_key};
 use crate::catalog::{
     Change, Descriptor, IndexDescriptor, IndexState, SequenceDescriptor, retyped_sequence, storage_of,
@@ -14,7 +15,7 @@ use crate::{Oid, Result, SqlError, SqlState, txn_error};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::engine::Span;
-use storage::key::{prefix_span, table_prefix};
+use storage::key::prefix_span;
 use txn::{Key, LatestSource, LockObject, LockSession, TableMode, Transaction, Uncancellable, WaitPolicy};
 
 /// Lets readers in.
@@ -104,6 +105,7 @@ impl<'a> End<'a> {
             index = IndexDescriptor {
                 number: index.number,
                 inverted: index.inverted,
+                collation_keys: index.collation_keys,
                 expression_version: index.expression_version,
                 ..old
             };
@@ -184,7 +186,7 @@ impl<'a> End<'a> {
         match (built, table) {
             (Descriptor::ShadowTable(shadow_table), _) => self.abandon(&storage_of(&shadow_table.table)),
             (Descriptor::Index(index), Some(table)) => {
-                self.abandon(&prefix_span(&table_prefix(table.storage_id, index.number)));
+                index_prefixes(table, index).iter().for_each(|prefix| self.abandon(&prefix_span(prefix)));
             }
             _ => {}
         }

@@ -2,7 +2,9 @@
 //! of them is planned; `cost` says when another is taken.
 //!
 //! `range`: values for the first columns of a key, and the ends of a range behind them. `list`: several keys at once.
+//! `collated`: the collation keys of an index.
 
+mod collated;
 mod list;
 mod range;
 
@@ -211,6 +213,7 @@ impl Chooser<'_> {
         if limited && all[best].score == 0 && !self.order_by.is_empty() {
             best = all.iter().position(|choice| self.order(&choice.access).0).unwrap_or(best);
         }
+        let best = self.collated_for(&all, best).unwrap_or(best);
         Ok((all.remove(best), all))
     }
 
@@ -266,7 +269,9 @@ impl Chooser<'_> {
     fn is(&self, expr: &Expr, part: &Part<'_>) -> bool {
         match part.source {
             PartSource::Column(column) => self.column(expr) == Some(column),
-            PartSource::Expression(stored) => same_over(expr, stored, self.range),
+            PartSource::Expression(stored) => {
+                same_over(expr, stored, self.range) || self.is_collation_key(expr, part)
+            }
         }
     }
 

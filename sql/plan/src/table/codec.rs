@@ -115,11 +115,13 @@ impl TableCodec {
                 Ok(KeyColumn { column, kind })
             })
             .collect::<Result<Vec<_>>>()?;
-        let mut indexes = catalog
-            .indexes_of(table.oid)
-            .filter(|index| index.has_entries())
-            .map(|index| IndexCodec::new(index, table, catalog))
-            .collect::<Result<Vec<_>>>()?;
+        let mut indexes = vec![];
+        for index in catalog.indexes_of(table.oid).filter(|index| index.has_entries()) {
+            let codec = IndexCodec::new(index, table, catalog)?;
+            let collated = codec.collated(index, table)?;
+            // Whoever looks for an index by its OID finds the first.
+            indexes.extend(std::iter::once(codec).chain(collated));
+        }
         // The shadow table's own codec has none.
         let shadow_table =
             catalog.shadow_table_of(table.oid).filter(|s| s.table.storage_id != table.storage_id);
@@ -216,6 +218,12 @@ impl TableCodec {
             }
         }
         Ok(texts.join(", "))
+    }
+
+    /// Where the entries of an index are.
+    pub fn index_spans(&self, index: Oid) -> Vec<Span> {
+        let own = self.indexes.iter().filter(|it| it.oid == index && it.shadow_table().is_none());
+        own.map(IndexCodec::span).collect()
     }
 
     pub fn prefix(&self) -> &[u8] {

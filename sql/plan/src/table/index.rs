@@ -92,6 +92,10 @@ impl IndexExpr {
     ) -> Result<IndexExpr> {
         let mut bound = bind_stored_expr(catalog, text, Some(table), want)?;
         crate::ir::expand::expand_own_row(&mut bound, table, catalog)?;
+        IndexExpr::of_bound(bound, table)
+    }
+
+    pub(super) fn of_bound(bound: Expr, table: &TableDescriptor) -> Result<IndexExpr> {
         let width = table.columns.len();
         let slot = |column: i16| usize::try_from(column).ok()?.checked_sub(1).filter(|slot| *slot < width);
         let compiled = compile(&bound, &|c| slot(c.column))?;

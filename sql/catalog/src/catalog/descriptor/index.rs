@@ -66,6 +66,10 @@ pub struct IndexDescriptor {
     /// The version of the rules by which its expressions were evaluated (`table::stale_index`).
     #[serde(default)]
     pub expression_version: u8,
+    /// Each row has a second entry, in the order of the columns' linguistic collations (`table::collated`). An index created by
+    /// an older build has none until it is rebuilt.
+    #[serde(default)]
+    pub collation_keys: bool,
 }
 
 impl IndexDescriptor {
@@ -139,8 +143,7 @@ pub struct IndexColumn {
     /// OID of the operator class, `Oid::NONE`: the type's default one.
     #[serde(default)]
     pub class: Oid,
-    /// The collation that was requested, `Oid::NONE`: the column's. The entries lie in the order of bytes all the same: they
-    /// serve equality, not an order by collation.
+    /// The collation that was requested, `Oid::NONE`: the column's.
     #[serde(default)]
     pub collation: Oid,
 }

@@ -63,13 +63,13 @@ pub async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
     let mut table = current(cx, index.table)?;
     let mut index = for_build(cx, &table, index)?;
     change::exclude_users(cx, &table).await?;
-    let old = rewrite::codec(cx, table.oid)?.indexes.iter().find(|i| i.oid == oid).map(|i| i.span());
+    let old = rewrite::codec(cx, table.oid)?.index_spans(oid);
     index.number = table.next_index_number;
     table.next_index_number += 1;
     change::replace(cx, Descriptor::Index(index)).await?;
     change::replace(cx, Descriptor::Table(table.clone())).await?;
     rewrite::fill_index(cx, &table, oid).await?;
-    if let Some(old) = old {
+    for old in old {
         truncate::drop_storage(cx, old).await?;
     }
     Ok(())
@@ -79,7 +79,7 @@ pub async fn rebuild_index(oid: Oid, cx: &mut ExecContext<'_>) -> Result<()> {
 async fn upgrade_partitioned(oid: Oid, table: &TableDescriptor, cx: &mut ExecContext<'_>) -> Result<()> {
     let Some(old) = cx.txn.catalog().snapshot().index(oid).cloned() else { return Ok(()) };
     let new = for_build(cx, table, old.clone())?;
-    if new.inverted == old.inverted {
+    if (new.inverted, new.collation_keys) == (old.inverted, old.collation_keys) {
         return Ok(());
     }
     cx.txn.catalog().snapshot().reject_unmigrated(table)?;

@@ -234,7 +234,10 @@ fn free_name(name: &str, (old, new): (&str, &str), is_taken: impl Fn(&str) -> bo
 
 /// The functions and types that it names may give other results here: the entries are rebuilt.
 fn is_computed(index: &IndexDescriptor) -> bool {
-    index.predicate.is_some() || index.columns.iter().any(|column| column.expr.is_some())
+    // A user-defined collation of the same name may have another locale here.
+    index.collation_keys
+        || index.predicate.is_some()
+        || index.columns.iter().any(|column| column.expr.is_some())
 }
 
 /// Notices of what was not finished, and of what other objects had to do with the table.

@@ -102,6 +102,14 @@ impl Chooser<'_> {
                 consumed.push(eq.conjunct);
                 continue;
             }
+            let mut equalities = comparisons.iter().filter(|c| c.op == Op::Eq);
+            if let Some((eq, collation)) =
+                equalities.find_map(|c| Some((c, self.collation_of(c.operand, part)?)))
+            {
+                range.equal.push(bound(&eq.value.clone().collation_key(collation), part)?);
+                consumed.push(eq.conjunct);
+                continue;
+            }
             if !part.is_in_order() {
                 break;
             }

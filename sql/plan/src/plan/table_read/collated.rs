@@ -1,0 +1,45 @@
+//! Matches a query with the collation keys of an index (`table::collated`).
+
+use super::{Choice, Chooser, Part, PartSource};
+use crate::Oid;
+use crate::bind::{is_text, same_over};
+use crate::ir::{CastKind, Expr, ExprKind};
+
+impl Chooser<'_> {
+    /// Whether an expression of the query is the collation key that a column holds.
+    pub(super) fn is_collation_key(&self, expr: &Expr, part: &Part<'_>) -> bool {
+        expr.as_collation_key()
+            .is_some_and(|(text, collation)| self.collation_of(text, part) == Some(collation))
+    }
+
+    /// The collation under which a column holds the keys of a text. Equal texts have equal keys, and no others do.
+    pub(super) fn collation_of(&self, text: &Expr, part: &Part<'_>) -> Option<Oid> {
+        let PartSource::Expression(stored) = part.source else { return None };
+        let (stored, collation) = stored.as_collation_key()?;
+        // The key of a `char(n)` leaves out trailing blanks.
+        let is_alike = is_text(text.ty.oid) && (text.ty.oid == Oid::BPCHAR) == (stored.ty.oid == Oid::BPCHAR);
+        let (text, stored) = (unlabelled(text), unlabelled(stored));
+        let is_same = match &stored.kind {
+            ExprKind::Column(own) => self.column(text).is_some_and(|at| at as i16 + 1 == own.column),
+            _ => same_over(text, stored, self.range),
+        };
+        (is_alike && is_same).then_some(collation)
+    }
+
+    /// The access path by the collation keys of the same index as `best`, if it is as narrow and only it gives the order.
+    pub(super) fn collated_for(&self, all: &[Choice], best: usize) -> Option<usize> {
+        let oid = |choice: &Choice| choice.access.index().map(|at| self.codec.indexes[at].oid);
+        let best = Some(&all[best]).filter(|best| oid(best).is_some() && !self.order(&best.access).0)?;
+        all.iter().position(|other| {
+            oid(other) == oid(best) && other.score == best.score && self.order(&other.access).0
+        })
+    }
+}
+
+/// A text without the casts and COLLATE clauses that leave its bytes as they are.
+fn unlabelled(text: &Expr) -> &Expr {
+    match &text.kind {
+        ExprKind::Collate { arg } | ExprKind::Cast { kind: CastKind::Relabel, arg, .. } => unlabelled(arg),
+        _ => text,
+    }
+}

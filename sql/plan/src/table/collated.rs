@@ -1,0 +1,93 @@
+//! The order of a B-tree index under linguistic collations.
+//!
+//! Such an index has two entries for a row. The first is that of any other index, with texts in byte order: it serves equality,
+//! uniqueness and foreign keys, which therefore never depend on collation data. The second has `collation_key(text, collation)` in
+//! place of each such text, is never unique, and lies under `collated_prefix`. Writers and the planner see these entries as
+//! another index, on expressions, with the same OID and name.
+//!
+//! The keys depend on the collator and its data, which a test in `functions::collation` pins. A build with other keys needs
+//! a new flag in `IndexDescriptor` and a new feature. It has to clear `collation_keys` before it writes the table, so that an
+//! older node that comes to lead no longer reads these entries.
+
+use super::index::{IndexCodec, IndexExpr, IndexPart, IndexSource, source_of};
+use crate::bind::{is_text, locale_collation, output_type};
+use crate::catalog::keys::collated_prefix;
+use crate::catalog::{AccessMethod, CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex};
+use crate::types::TypeRef;
+use crate::words::Deferral;
+use crate::{Oid, Result};
+use storage::key::KeyKind;
+
+/// Whether the index would get entries with collation keys if it were built now.
+pub fn is_collated(
+    index: &IndexDescriptor,
+    table: &TableDescriptor,
+    catalog: &CatalogSnapshot,
+) -> Result<bool> {
+    if index.method != AccessMethod::Btree || index.holds_rows() || !index.exclusion.is_empty() {
+        return Ok(false);
+    }
+    for column in &index.columns {
+        let (source, ty) = source_of(column, table, catalog)?;
+        if collation_of(column, &source, ty).is_some() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// The linguistic collation that a column is sorted by. The pattern operator classes sort by bytes.
+fn collation_of(column: &IndexColumn, source: &IndexSource, ty: TypeRef) -> Option<Oid> {
+    let collation = match (column.collation, source) {
+        (Oid::NONE, IndexSource::Column(_)) => ty.collation,
+        (Oid::NONE, IndexSource::Expression(expr)) => output_type(&expr.bound).collation,
+        (requested, _) => requested,
+    };
+    locale_collation(collation).filter(|_| is_text(ty.oid) && column.class == Oid::NONE)
+}
+
+impl IndexCodec {
+    /// The second entries of the index that this codec is of; `None`: it has none.
+    pub(super) fn collated(
+        &self,
+        index: &IndexDescriptor,
+        table: &TableDescriptor,
+    ) -> Result<Option<IndexCodec>> {
+        let Some(prefix) = collated_prefix(table, index) else { return Ok(None) };
+        let (mut parts, mut has_keys) = (self.parts.clone(), false);
+        for (part, column) in parts.iter_mut().zip(&index.columns) {
+            if let Some(collation) = collation_of(column, &part.source, part.ty) {
+                (*part, has_keys) = (part.keyed(collation, table)?, true);
+            }
+        }
+        Ok(has_keys.then(|| IndexCodec {
+            unique: false,
+            constraint: Oid::NONE,
+            deferral: Deferral::default(),
+            parts,
+            prefix,
+            ..self.clone()
+        }))
+    }
+}
+
+impl IndexPart {
+    fn keyed(&self, collation: Oid, table: &TableDescriptor) -> Result<IndexPart> {
+        let text = match &self.source {
+            IndexSource::Expression(expr) => expr.bound.clone(),
+            IndexSource::Column(at) => {
+                let column = ColumnRef { levels_up: 0, range: FromIndex(0), column: *at as i16 + 1 };
+                Expr::new(ExprKind::Column(column), self.ty)
+            }
+        };
+        let key = IndexExpr::of_bound(text.collation_key(collation), table)?;
+        let ty = key.bound.ty;
+        Ok(IndexPart {
+            source: IndexSource::Expression(Box::new(key)),
+            ty,
+            kind: KeyKind::Bytes,
+            order: self.order,
+        })
+    }
+}
