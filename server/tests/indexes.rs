@@ -2,6 +2,7 @@
 
 mod collated;
 mod ranges;
+mod unused;
 
 use crate::support::{one, query_rows};
 use tokio_postgres::Client;

@@ -39,7 +39,7 @@ pub use columnar::{Columnar, ColumnarFormat};
 pub use exclusion::Exclusion;
 pub use index::{Entries, Entry, IndexCodec, IndexPart, IndexSource};
 pub(crate) use inverted::{Class, InvertedColumn};
-pub use inverted::{Inverted, Operator, RangeSearch, Search, Side};
+pub use inverted::{Inverted, Operator, RangeSearch, Search, Side, is_searchable};
 pub(crate) use nested::push_item;
 pub use nested::push_value;
 pub use partitions::{Bounds, KeyPart, KeyRange, KeyValues, PartitionConstraint, Partitions};

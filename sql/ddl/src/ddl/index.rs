@@ -17,8 +17,8 @@ use crate::pgcatalog::{class_for, class_name};
 use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
 use crate::syntax::keys::{index_option, unmarked};
-use crate::table::is_collated;
 use crate::table::stale_index::depends_on_version;
+use crate::table::{is_collated, is_searchable};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -63,6 +63,7 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
         options: checked_options(method, create.with.iter().map(option).collect::<Result<_>>()?)?,
         ..index
     };
+    let unused = unused_notice(cx, &table, &index)?;
     match online::suits(cx, &table, &index, create.concurrently).await? {
         true => online::create(cx, &table, NewIndex(index), create.concurrently).await?,
         false => {
@@ -70,7 +71,31 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
             partitioned::spread(cx, made, only).await?;
         }
     }
+    unused.into_iter().for_each(|notice| cx.notice(notice));
     done()
+}
+
+/// The notice for an index that is accepted, but that no query will use.
+fn unused_notice(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+) -> Result<Option<SqlError>> {
+    if is_searchable(index, table, cx.txn.catalog().snapshot())? {
+        return Ok(None);
+    }
+    let method = index.method.name();
+    let detail = match index.method {
+        AccessMethod::Gist | AccessMethod::SpGist => {
+            format!("Access method \"{method}\" is implemented only for ranges of numbers, dates and times.")
+        }
+        AccessMethod::Gin => {
+            format!("Access method \"{method}\" is not implemented for its operator classes.")
+        }
+        _ => format!("Access method \"{method}\" is not implemented."),
+    };
+    let message = format!("index \"{}\" will not be used by queries", index.name);
+    Ok(Some(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message).with_detail(detail)))
 }
 
 pub(super) fn access_method(cx: &ExecContext<'_>, name: &str) -> Result<AccessMethod> {

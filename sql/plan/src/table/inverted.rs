@@ -170,6 +170,18 @@ impl Inverted {
     }
 }
 
+/// Whether a query could search the index if it were built now.
+pub fn is_searchable(
+    index: &IndexDescriptor,
+    table: &TableDescriptor,
+    catalog: &CatalogSnapshot,
+) -> Result<bool> {
+    if !index.clone().rebuilt(table, catalog).inverted {
+        return Ok(index.method.has_entries());
+    }
+    Ok(!Inverted::new(index, table, catalog, None, vec![])?.columns.is_empty())
+}
+
 fn add_reads(expr: &IndexExpr, reads: &mut Vec<usize>) {
     expr.bound.walk(&mut |e| {
         if let ExprKind::Column(column) = &e.kind {
