@@ -49,6 +49,22 @@ async fn a_page_is_read_in_the_order_of_the_index() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_index_is_read_for_extremes_and_narrow_ranges() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = start(options(dir.path())).await;
+    let client = connect(&server).await;
+    run(&client, &format!("{PEOPLE}; create index by_name on person (name); analyze person")).await;
+    assert_page(&client, "by_name", "select min(name), max(name) from person", "a1000|D3999").await;
+    assert_page(&client, "by_name", "select max(name) from person where name < 'c'", "B3997").await;
+    for (predicate, rows, read) in [("name > 'd39'", "25", 25), ("name > 'a2'", "2750", 0)] {
+        let query = format!("select count(*) from person where {predicate}");
+        assert_eq!(read_through(&client, "by_name", &query).await, (rows.to_owned(), read), "{predicate}");
+    }
+    drop(client);
+    server.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_order_survives_rebuilds_and_copies() {
     let dir = tempfile::tempdir().unwrap();
     let server = start(options(&dir.path().join("data"))).await;

@@ -66,12 +66,13 @@ fn table_of(query: &Query, catalog: &CatalogSnapshot) -> Result<Option<Arc<Table
 /// The query for the row at one end of an index, if the predicates name all rows before it.
 fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Option<Query>> {
     let descending = match Registry::get().proc(call.function).map(|row| row.name) {
-        Some("min") => false,
-        Some("max") => true,
+        Some("min" | "collated_min") => false,
+        Some("max" | "collated_max") => true,
         _ => return Ok(None),
     };
     let ([value], None) = (&call.args[..], &call.filter) else { return Ok(None) };
-    let Some(slot) = column_of(value, codec.width()) else { return Ok(None) };
+    let column = value.as_collation_key().map_or(value, |(text, _)| text);
+    let Some(slot) = column_of(column, codec.width()) else { return Ok(None) };
     let mut predicates: Vec<Expr> = query.filter.iter().flat_map(conjuncts_of).cloned().collect();
     // A table that inherits may have given up its parent's NOT NULL.
     let has_children =
@@ -100,11 +101,13 @@ fn end_of(query: &Query, codec: &Arc<TableCodec>, call: &Aggregate) -> Result<Op
     Ok(None)
 }
 
-/// The slot of a plain column, also behind a relabelling cast.
+/// The slot of a plain column, also behind a relabelling cast or COLLATE.
 fn column_of(value: &Expr, width: usize) -> Option<usize> {
     match &value.kind {
         ExprKind::Column(column) => slot_of(*column, FromIndex(0), width),
-        ExprKind::Cast { kind: CastKind::Relabel, arg, .. } => column_of(arg, width),
+        ExprKind::Cast { kind: CastKind::Relabel, arg, .. } | ExprKind::Collate { arg } => {
+            column_of(arg, width)
+        }
         _ => None,
     }
 }

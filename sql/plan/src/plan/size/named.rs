@@ -3,6 +3,9 @@
 
 use super::{Contents, UNEQUAL};
 use crate::bind::conjuncts_of;
+use crate::expr::compile;
+use crate::functions::args::bytes;
+use crate::ir::ExprKind;
 use crate::plan::access::{Access, Bound, Edge, Inclusive, KeyItems, KeyList, RangeBound};
 use crate::statistics::ColumnStatistics;
 use crate::table::IndexSource;
@@ -101,12 +104,30 @@ impl<'n> Naming<'n> {
         if ends == 0 && range.present.is_none() {
             return equal;
         }
+        if let Some(between) = self.between_keys(range) {
+            return equal * between;
+        }
         let between = self.column(range.equal.len()).and_then(|(_, column)| {
             let (lower, upper) = (self.end(range.lower.as_ref())?, self.end(range.upper.as_ref())?);
             column.share_between(lower.as_ref(), upper.as_ref(), self.of.rows)
         });
         self.is_known &= between.is_some();
         equal * between.unwrap_or_else(|| UNEQUAL.powi(ends))
+    }
+
+    /// Of a range over the collation keys of a column. Its statistics are in byte order, so each of their values is tested.
+    fn between_keys(&self, range: &RangeBound) -> Option<f64> {
+        let part = self.of.codec.indexes[self.index?].parts.get(range.equal.len())?;
+        let IndexSource::Expression(key) = &part.source else { return None };
+        let ExprKind::Column(column) = &key.bound.as_collation_key()?.0.kind else { return None };
+        let key = compile(&key.bound, &|_| Some(0)).ok()?;
+        let ends = [self.end(range.lower.as_ref())?, self.end(range.upper.as_ref())?];
+        let [lower, upper] =
+            ends.each_ref().map(|end| end.as_ref().map(|key| bytes(key).unwrap_or_default()));
+        self.of.column(column.column)?.share_passing(self.of.rows, None, |text| {
+            let key = key.eval(self.of.eval, std::slice::from_ref(text))?;
+            Ok(!key.is_null() && ops::RangeBounds::<[u8]>::contains(&(lower, upper), bytes(&key)?))
+        })
     }
 
     /// Of an end that compares several columns only the first counts.
