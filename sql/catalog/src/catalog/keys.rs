@@ -26,6 +26,15 @@ pub fn plain_kind_of(ty: Oid, catalog: &CatalogSnapshot) -> Option<KeyKind> {
     if is_enum { Some(KeyKind::F32) } else { key_kind(ty) }
 }
 
+/// Whether the type is a range or multirange that a GiST index has terms for (`table::inverted`).
+pub fn is_indexable_range(ty: Oid) -> bool {
+    const NUMBERS: [Oid; 6] = [Oid::INT2, Oid::INT4, Oid::INT8, Oid::FLOAT4, Oid::FLOAT8, Oid::NUMERIC];
+    const TIMES: [Oid; 4] = [Oid::DATE, Oid::TIME, Oid::TIMESTAMP, Oid::TIMESTAMPTZ];
+    Registry::get()
+        .range(ty)
+        .is_some_and(|row| NUMBERS.contains(&row.element) || TIMES.contains(&row.element))
+}
+
 /// Whether the type is a container whose parts all have a key format.
 pub fn has_nested_key(ty: Oid, catalog: &CatalogSnapshot) -> bool {
     if ty == Oid::JSONB || Registry::get().range(ty).is_some() {
@@ -86,4 +95,16 @@ pub fn storage_of(table: &TableDescriptor) -> Span {
 /// The key prefix of an index's entries.
 pub fn entries_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<u8> {
     table_prefix(table.storage_id, index.number)
+}
+
+/// What the keys of an index's entries with collation keys begin with (`table::collated`), if it has those.
+pub fn collated_prefix(table: &TableDescriptor, index: &IndexDescriptor) -> Option<Vec<u8>> {
+    /// The numbers of indexes are OIDs at most, which lack this bit.
+    const COLLATED: u32 = 1 << 31;
+    index.collation_keys.then(|| table_prefix(table.storage_id, index.number | COLLATED))
+}
+
+/// The prefixes of all that is stored for an index.
+pub fn index_prefixes(table: &TableDescriptor, index: &IndexDescriptor) -> Vec<Vec<u8>> {
+    std::iter::once(entries_prefix(table, index)).chain(collated_prefix(table, index)).collect()
 }

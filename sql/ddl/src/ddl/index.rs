@@ -18,6 +18,7 @@ use crate::quote::quote_identifier;
 use crate::registry::{Registry, extension};
 use crate::syntax::keys::{index_option, unmarked};
 use crate::table::stale_index::depends_on_version;
+use crate::table::{is_collated, is_searchable};
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
@@ -62,6 +63,7 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
         options: checked_options(method, create.with.iter().map(option).collect::<Result<_>>()?)?,
         ..index
     };
+    let unused = unused_notice(cx, &table, &index)?;
     match online::suits(cx, &table, &index, create.concurrently).await? {
         true => online::create(cx, &table, NewIndex(index), create.concurrently).await?,
         false => {
@@ -69,7 +71,31 @@ pub(super) async fn create(create: &CreateIndex, cx: &mut ExecContext<'_>) -> Re
             partitioned::spread(cx, made, only).await?;
         }
     }
+    unused.into_iter().for_each(|notice| cx.notice(notice));
     done()
+}
+
+/// The notice for an index that is accepted, but that no query will use.
+fn unused_notice(
+    cx: &ExecContext<'_>,
+    table: &TableDescriptor,
+    index: &IndexDescriptor,
+) -> Result<Option<SqlError>> {
+    if is_searchable(index, table, cx.txn.catalog().snapshot())? {
+        return Ok(None);
+    }
+    let method = index.method.name();
+    let detail = match index.method {
+        AccessMethod::Gist | AccessMethod::SpGist => {
+            format!("Access method \"{method}\" is implemented only for ranges of numbers, dates and times.")
+        }
+        AccessMethod::Gin => {
+            format!("Access method \"{method}\" is not implemented for its operator classes.")
+        }
+        _ => format!("Access method \"{method}\" is not implemented."),
+    };
+    let message = format!("index \"{}\" will not be used by queries", index.name);
+    Ok(Some(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message).with_detail(detail)))
 }
 
 pub(super) fn access_method(cx: &ExecContext<'_>, name: &str) -> Result<AccessMethod> {
@@ -445,11 +471,30 @@ pub(super) fn for_build(
     table: &TableDescriptor,
     index: IndexDescriptor,
 ) -> Result<IndexDescriptor> {
-    let index = index.rebuilt();
-    if depends_on_version(&index, table, cx.txn.catalog().snapshot())? {
+    let catalog = cx.txn.catalog().snapshot();
+    let mut index = index.rebuilt(table, catalog);
+    index.collation_keys = is_collated(&index, table, catalog)?;
+    if depends_on_version(&index, table, catalog)? {
         cx.node.options.requirements.require(&INDEX_EXPRESSIONS)?;
     }
     Ok(index)
+}
+
+/// Gives collation keys to the indexes that get their first linguistic collation when a table's rows are rewritten as `new`.
+/// That changes nothing for the rows as they are in `old`, so their writers may go on.
+pub(super) async fn add_collation_keys(
+    cx: &mut ExecContext<'_>,
+    old: &TableDescriptor,
+    new: &TableDescriptor,
+) -> Result<()> {
+    let catalog = cx.txn.catalog().shared().clone();
+    for index in catalog.indexes_of(old.oid).filter(|index| !index.collation_keys) {
+        if !is_collated(index, old, &catalog)? && is_collated(index, new, &catalog)? {
+            let index = IndexDescriptor { collation_keys: true, ..index.clone() };
+            change::replace(cx, Descriptor::Index(index)).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Reports 2BP01 for an index that goes only with the partitioned one that it is a part of.

@@ -3,7 +3,9 @@
 //!
 //! `range`: values for the first columns of a key, and the ends of a range behind them. `list`: several keys at once.
 //! `combined`: several access paths under OR and AND. `sorted`: the order that a path gives.
+//! `collated`: the collation keys of an index.
 
+mod collated;
 mod combined;
 mod list;
 mod range;
@@ -306,6 +308,7 @@ impl Chooser<'_> {
         if limited && all[best].score == 0 && !self.order_by.is_empty() {
             best = all.iter().position(|choice| self.is_ordered(&choice.access)).unwrap_or(best);
         }
+        let best = self.collated_for(&all, best).unwrap_or(best);
         Ok((all.remove(best), all))
     }
 
@@ -366,7 +369,9 @@ impl Chooser<'_> {
     fn is(&self, expr: &Expr, part: &Part<'_>) -> bool {
         match part.source {
             PartSource::Column(column) => self.column(expr) == Some(column),
-            PartSource::Expression(stored) => same_over(expr, stored, self.range),
+            PartSource::Expression(stored) => {
+                same_over(expr, stored, self.range) || self.is_collation_key(expr, part)
+            }
         }
     }
 

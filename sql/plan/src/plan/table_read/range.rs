@@ -136,6 +136,14 @@ impl Chooser<'_> {
                 consumed.push(eq.conjunct);
                 continue;
             }
+            let mut equalities = comparisons.iter().filter(|c| c.op == Op::Eq);
+            if let Some((eq, collation)) =
+                equalities.find_map(|c| Some((c, self.collation_of(c.operand, part)?)))
+            {
+                range.equal.push(bound(&eq.value.clone().collation_key(collation), part)?);
+                consumed.push(eq.conjunct);
+                continue;
+            }
             if let Some(conjunct) = self.conjuncts.iter().position(|e| self.tests_null(e, part, false)) {
                 let null = Expr::constant(Datum::Null, TypeRef::of(part.ty));
                 range.equal.push(Bound { derivation: Derivation::Null, ..bound(&null, part)? });
