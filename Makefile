@@ -62,6 +62,7 @@ MIXED_ARGS ?=
 DOCUMENT_ARGS ?=
 COLUMNAR_ARGS ?=
 NESTED_ARGS ?=
+PLAN_DIFF_ARGS ?= --cases 5000
 SQL_DIFF_ARGS ?= --cases 15000
 HISTORY_ARGS ?= --transactions 100000 --kills 5 --negative-control
 FAILOVER_ARGS ?=
@@ -288,6 +289,9 @@ columnar-diff: build
 
 sql-diff: build
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) $(SQL_DIFF_ARGS)
+
+plan-diff: build
+	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) $(PLAN_DIFF_ARGS)
 
 dump-diff: build
 	$(SCHEMA_DUMP) --expressions 10000 sqllogic/suites

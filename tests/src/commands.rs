@@ -8,6 +8,7 @@ mod failover;
 mod histories;
 mod large_txn;
 mod online_ddl;
+mod plan_diff;
 mod powercut;
 mod protocol_diff;
 mod query_memory;
@@ -31,6 +32,7 @@ pub(crate) enum Command {
     Histories(histories::Options),
     LargeTxn(large_txn::Options),
     OnlineDdl(online_ddl::Options),
+    PlanDiff(plan_diff::Options),
     Powercut(powercut::Options),
     ProtocolDiff(protocol_diff::Options),
     QueryMemory(query_memory::Options),
@@ -49,6 +51,7 @@ impl Command {
             Command::Histories(options) => histories::main(options),
             Command::LargeTxn(options) => report("large-txn", large_txn::run(&options)),
             Command::OnlineDdl(options) => report("online-ddl", online_ddl::run(&options)),
+            Command::PlanDiff(options) => report("plan-diff", plan_diff::run(&options)),
             Command::Powercut(options) => powercut::main(options),
             Command::ProtocolDiff(options) => protocol_diff::main(options),
             Command::QueryMemory(options) => report("query-memory", query_memory::run(&options)),

@@ -5,7 +5,7 @@
 //! - `grammar` expands the rules in `tests/differential`: volatile calls, settings, triggers, sorts, row locks, values, DDL.
 //! - `server` runs one case on one server; [`run`] compares; `src/commands/sql_diff.rs` calls it.
 
-mod grammar;
+pub(crate) mod grammar;
 mod nested;
 pub mod run;
 mod server;

@@ -6,7 +6,7 @@
 //! - [`failover`] injects faults into a cluster; [`backups`] restores backups taken under load and kill -9.
 //! - [`histories`] checks the guarantees of the isolation levels, also under kill -9 and network partitions.
 //! - [`dialog`] compares protocol messages with PostgreSQL's, [`differential`] the results of generated statements.
-//! - [`columnar`] compares the columnar path with the row path.
+//! - [`columnar`] compares the columnar path with the row path, [`plans`] the rows that queries read with PostgreSQL's.
 //! - [`classify`] decides whether an error is retryable, a lost connection or a fault.
 
 pub mod backups;
@@ -18,5 +18,6 @@ pub mod differential;
 pub mod failover;
 pub mod histories;
 pub mod load;
+pub mod plans;
 pub mod powercut;
 pub mod shim;

@@ -9,10 +9,10 @@ use std::collections::HashMap;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 
-pub(super) struct Grammar(HashMap<String, Vec<String>>);
+pub(crate) struct Grammar(HashMap<String, Vec<String>>);
 
 impl Grammar {
-    pub(super) fn parse(text: &str) -> Grammar {
+    pub(crate) fn parse(text: &str) -> Grammar {
         let mut rules: Vec<(String, Vec<String>)> = vec![];
         let text = text.split("\\\n").map(str::trim_start).collect::<String>();
         for line in text.lines().filter(|line| !line.is_empty() && !line.trim_start().starts_with('#')) {
@@ -29,7 +29,17 @@ impl Grammar {
 
     /// Expands the rule `case`.
     pub(super) fn generate(&self, random: &mut StdRng) -> String {
-        self.expand("<case>", random, &mut HashMap::new())
+        self.generate_from("<case>", random)
+    }
+
+    /// Expands the references in `text`.
+    pub(crate) fn generate_from(&self, text: &str, random: &mut StdRng) -> String {
+        self.expand(text, random, &mut HashMap::new())
+    }
+
+    /// Adds a rule.
+    pub(crate) fn define(&mut self, name: &str, alternatives: Vec<String>) {
+        self.0.insert(name.to_owned(), alternatives);
     }
 
     fn expand(&self, text: &str, random: &mut StdRng, repeated: &mut HashMap<String, String>) -> String {

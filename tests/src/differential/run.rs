@@ -155,7 +155,7 @@ impl Servers {
     }
 }
 
-fn first_difference(found: &[String], expected: &[String]) -> String {
+pub(crate) fn first_difference(found: &[String], expected: &[String]) -> String {
     let at = found.iter().zip(expected).take_while(|(a, b)| a == b).count();
     let shown =
         |lines: &[String]| format!("{:?} of {}", &lines[at..lines.len().min(at + SHOWN_LINES)], lines.len());

@@ -1,0 +1,11 @@
+//! Whether the planner reads about as few rows as PostgreSQL's for the statements of an application, with the same results.
+//! Rows are counted instead of time, so the outcome does not depend on the machine.
+//!
+//! - `tests/plans` holds the schema and the grammars; `joins` adds joins along its foreign keys.
+//! - `case` turns generated text into a statement with literals or parameters.
+//! - `server` runs a case and counts the rows read; [`run`] compares; `src/commands/plan_diff.rs` calls it.
+
+mod case;
+mod joins;
+pub mod run;
+mod server;

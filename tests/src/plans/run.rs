@@ -1,0 +1,204 @@
+//! Gives PostgreSQL 15 and PhantomDB the same cases over the same tables, and compares the results and the rows read.
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+
+use bench::analytics::stage::start_postgres;
+use bench::report::say;
+use clap::Args;
+use launcher::phantomdb::Phantomdb;
+use launcher::running::Running;
+use launcher::wire::{Target, WireError};
+use rand::rngs::StdRng;
+use rand::{Rng, SeedableRng};
+
+use super::case::{Case, Values};
+use super::joins;
+use super::server::Server;
+use crate::differential::grammar::Grammar;
+use crate::differential::run::first_difference;
+
+/// A case may read this many times PostgreSQL's rows.
+const MAX_FACTOR: u64 = 10;
+/// PostgreSQL counts as reading at least this many rows, since each of our scans begins with a block of this size.
+const MIN_ROWS: u64 = 32;
+/// How many of 1,000 cases may read more.
+const MAX_EXCESSIVE_PER_1000: usize = 5;
+/// The share of the cases that `joins` generates.
+const JOIN_SHARE: f64 = 0.5;
+/// Cases between two VACUUMs of PostgreSQL, which counts the index entries of rows that were rolled back.
+const VACUUM_INTERVAL: usize = 500;
+
+#[derive(Args)]
+pub struct Setup {
+    /// PhantomDB's binary.
+    #[arg(long, required_unless_present = "url", conflicts_with = "url")]
+    binary: Option<PathBuf>,
+    /// A running PhantomDB. The tables are loaded unless its database has them; nothing else may read them meanwhile.
+    #[arg(long)]
+    url: Option<Target>,
+    /// A running PostgreSQL 15, likewise.
+    #[arg(long)]
+    postgres: Option<Target>,
+    #[arg(long, default_value_t = 5000)]
+    cases: usize,
+    /// Rows of the largest tables.
+    #[arg(long, default_value_t = 50_000, value_parser = clap::value_parser!(u32).range(1000..=100_000_000))]
+    rows: u32,
+    /// Runs only those of the cases that contain this text.
+    #[arg(long, default_value = "")]
+    matching: String,
+    /// Cases to show of each kind of fault: the shortest.
+    #[arg(long, default_value_t = 10)]
+    show: usize,
+    /// Seconds after which a statement is cancelled, and so has a wrong result.
+    #[arg(long, default_value_t = 60)]
+    timeout: u32,
+    /// The directory of the schema and the grammars.
+    #[arg(long, default_value = "tests/plans")]
+    grammars: PathBuf,
+}
+
+impl Setup {
+    fn read(&self, name: &str) -> Result<String, String> {
+        let path = self.grammars.join(name);
+        std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))
+    }
+}
+
+/// Fails if a result differs or too many cases read too much. Servers that it starts keep their data below `dir`.
+pub fn run(setup: &Setup, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
+    let (node, postgres);
+    let mut ours = Server::phantomdb(match (&setup.url, &setup.binary) {
+        (Some(url), _) => url,
+        (None, binary) => {
+            let binary = binary.as_ref().ok_or("give --binary or --url")?;
+            node = Running::start(Phantomdb::new(binary, &dir.join("phantomdb")))?;
+            node.target()
+        }
+    })?;
+    let mut reference = Server::postgres(match &setup.postgres {
+        Some(url) => url,
+        None => {
+            postgres = start_postgres(dir)?;
+            &postgres.target
+        }
+    })?;
+    load(&mut reference, setup)?;
+    load(&mut ours, setup)?;
+    ours.wire.simple(&format!("SET statement_timeout = '{}s'", setup.timeout))?;
+    let grammar = grammar(&mut reference, setup)?;
+    let mut findings = Findings::default();
+    for case in cases(&grammar, seed).take(setup.cases).filter(|case| case.sql.contains(&setup.matching)) {
+        if findings.cases % VACUUM_INTERVAL == 0 {
+            reference.wire.simple("VACUUM")?;
+        }
+        let text = case.to_string();
+        findings.compare(case, &mut reference, &mut ours).map_err(|error| format!("{text}\n  {error}"))?;
+    }
+    findings.show(setup.show, &mut ours);
+    Ok(findings.verdict()?)
+}
+
+fn load(server: &mut Server, setup: &Setup) -> Result<(), Box<dyn Error>> {
+    let events = match server.wire.simple("SELECT count(*) FROM events") {
+        Err(error) if error.sqlstate() == Some("42P01") => {
+            for statement in setup.read("schema.sql")?.replace(":rows", &setup.rows.to_string()).split(";\n")
+            {
+                server.wire.simple(statement).map_err(|error| format!("{statement}\n  {error}"))?;
+            }
+            return Ok(());
+        }
+        other => other?.pop().unwrap_or_default(),
+    };
+    match events.single().unwrap_or_default() {
+        rows if rows == setup.rows.to_string() => Ok(()),
+        rows => Err(format!("the database was loaded with --rows {rows}").into()),
+    }
+}
+
+/// The grammars, and a rule for each query of `values.sql`.
+fn grammar(reference: &mut Server, setup: &Setup) -> Result<Grammar, Box<dyn Error>> {
+    let mut grammar = Grammar::parse(&(setup.read("tables.grammar")? + &setup.read("queries.grammar")?));
+    for result in reference.wire.simple(&setup.read("values.sql")?)? {
+        let column =
+            result.columns.iter().flatten().next().ok_or("values.sql has a query without columns")?;
+        let mut values: Vec<String> = result.rows.into_iter().flatten().flatten().collect();
+        values.sort();
+        grammar.define(&column.name, values);
+    }
+    Ok(grammar)
+}
+
+fn cases(grammar: &Grammar, seed: u64) -> impl Iterator<Item = Case> {
+    let mut random = StdRng::seed_from_u64(seed);
+    [Values::Literals, Values::Parameters].into_iter().cycle().map(move |values| {
+        let text =
+            if random.random_bool(JOIN_SHARE) { joins::query(&mut random) } else { "<case>".to_owned() };
+        Case::new(&grammar.generate_from(&text, &mut random), values)
+    })
+}
+
+#[derive(Default)]
+struct Findings {
+    cases: usize,
+    with_rows: usize,
+    /// The rows that all cases have read.
+    our_rows: u64,
+    reference_rows: u64,
+    /// Cases with a wrong result, and what is wrong.
+    differing: Vec<(Case, String)>,
+    /// Cases that read too many rows, and how many.
+    excessive: Vec<(Case, String)>,
+}
+
+impl Findings {
+    fn compare(&mut self, case: Case, reference: &mut Server, ours: &mut Server) -> Result<(), WireError> {
+        let (expected, found) = (reference.run(&case)?, ours.run(&case)?);
+        // An error in PostgreSQL is a fault of the grammar.
+        let expected_lines = expected.result?;
+        self.cases += 1;
+        self.with_rows += usize::from(expected_lines.len() > 1);
+        self.our_rows += found.rows_read;
+        self.reference_rows += expected.rows_read;
+        match found.result {
+            Err(error) => self.differing.push((case, error.to_string())),
+            Ok(lines) if lines != expected_lines => {
+                self.differing.push((case, format!("results {}", first_difference(&lines, &expected_lines))));
+            }
+            Ok(_) if found.rows_read > MAX_FACTOR * expected.rows_read.max(MIN_ROWS) => {
+                let fault = format!("read {} rows, PostgreSQL {}", found.rows_read, expected.rows_read);
+                self.excessive.push((case, fault));
+            }
+            Ok(_) => {}
+        }
+        Ok(())
+    }
+
+    fn show(&mut self, count: usize, ours: &mut Server) {
+        for faults in [&mut self.excessive, &mut self.differing] {
+            faults.sort_by_key(|(case, _)| case.sql.len());
+            for (case, fault) in faults.iter().take(count) {
+                say(&format!("{case}\n  {fault}\n    {}", ours.explain(case).join("\n    ")));
+            }
+        }
+        let Findings { cases, with_rows, our_rows, reference_rows, .. } = *self;
+        let (differing, excessive) = (self.differing.len(), self.excessive.len());
+        say(&format!(
+            "{cases} cases, {with_rows} with rows; {our_rows} rows read, in PostgreSQL {reference_rows}; \
+             {differing} differ, {excessive} read over {MAX_FACTOR} times PostgreSQL's rows"
+        ));
+    }
+
+    fn verdict(&self) -> Result<(), &'static str> {
+        if !self.differing.is_empty() {
+            Err("results differ")
+        } else if self.excessive.len() * 1000 > self.cases * MAX_EXCESSIVE_PER_1000 {
+            Err("too many cases read too many rows")
+        } else if self.with_rows * 2 < self.cases || self.our_rows == 0 || self.reference_rows == 0 {
+            Err("too few cases give or read rows")
+        } else {
+            Ok(())
+        }
+    }
+}
