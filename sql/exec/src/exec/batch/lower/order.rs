@@ -5,10 +5,11 @@
 
 mod derived;
 
-use super::expr::ranges;
+use super::expr::{is_volatile, ranges};
+use super::from::has_subquery;
 use super::lateral::ranges_of;
 use super::{Lowerer, Rel};
-use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, JoinKind, Query};
+use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, JoinKind, Query, Rewrite};
 use crate::plan::TableSize;
 use crate::registry::Registry;
 use crate::types::TypeRef;
@@ -32,7 +33,12 @@ struct Part {
     rows: f64,
 }
 
-/// An equality between columns of two items.
+/// Distinct values of an expression over an item, as PostgreSQL assumes them.
+const COMPUTED_VALUES: f64 = 200.0;
+/// The column number that stands for such an expression.
+const COMPUTED: i16 = 0;
+
+/// An equality between a value of one item and a value of another.
 struct Edge {
     conjunct: usize,
     left: ColumnRef,
@@ -77,7 +83,9 @@ impl Lowerer {
             let (left, right) = if keeps { (left, right) } else { (right, left) };
             let place = left.place.min(right.place);
             let between = edges.iter().filter(|edge| connects(edge, &left, &right));
-            let between: Vec<usize> = between.map(|edge| edge.conjunct).collect();
+            // One that may fail stays behind the conjuncts that guard it; DataFusion brings it down to this join.
+            let cannot_fail = |at: &usize| self.properties(&conjuncts[*at]).allows(Rewrite::Unguard);
+            let between: Vec<usize> = between.map(|edge| edge.conjunct).filter(cannot_fail).collect();
             let on: Vec<Expr> = between.iter().map(|at| conjuncts[*at].clone()).collect();
             let on = (!on.is_empty()).then(|| Expr::new(ExprKind::And(on), TypeRef::of(Oid::BOOL)));
             used.extend(between);
@@ -144,8 +152,11 @@ fn cheapest(parts: &[Part], edges: &[Edge], sizes: &Sizes) -> (usize, usize, f64
 /// count together, as its rows are unique; so do those over columns whose combinations were counted.
 fn selectivity(edges: &[&Edge], sizes: &Sizes) -> f64 {
     let distinct = |c: ColumnRef| {
-        let size = sizes.get(&c.range);
-        size.map_or(UNKNOWN_ROWS, |size| size.distinct.get(&c.column).copied().unwrap_or(size.all)).max(1.0)
+        let of = |size: &TableSize| match c.column {
+            COMPUTED => size.all.min(COMPUTED_VALUES),
+            column => size.distinct.get(&column).copied().unwrap_or(size.all),
+        };
+        sizes.get(&c.range).map_or(UNKNOWN_ROWS, of).max(1.0)
     };
     let apart: f64 = edges.iter().map(|e| 1.0 / distinct(e.left).max(distinct(e.right))).product();
     let by_key = sizes.iter().flat_map(|(range, size)| {
@@ -153,7 +164,10 @@ fn selectivity(edges: &[&Edge], sizes: &Sizes) -> f64 {
             let is = |c: ColumnRef| c.range == *range && c.column == *column;
             edges.iter().any(|e| is(e.left) || is(e.right))
         };
-        let whole = size.keys.iter().any(|key| !key.is_empty() && key.iter().all(equal));
+        let whole = size
+            .keys
+            .iter()
+            .any(|key| !key.is_empty() && key.iter().all(|column| *column != COMPUTED && equal(column)));
         whole.then(|| 1.0 / size.all.max(1.0))
     });
     let of_side = |(range, size): (&FromIndex, &TableSize)| {
@@ -168,12 +182,22 @@ fn selectivity(edges: &[&Edge], sizes: &Sizes) -> f64 {
 fn edge(conjunct: usize, e: &Expr) -> Option<Edge> {
     let ExprKind::Call { operator, args, .. } = &e.kind else { return None };
     let [left, right] = &args[..] else { return None };
-    if Registry::get().operator(*operator)?.name != "=" || ranges(e).len() != 2 {
+    if Registry::get().operator(*operator)?.name != "="
+        || ranges(e).len() != 2
+        || has_subquery(e)
+        || is_volatile(e)
+    {
         return None;
     }
-    let column = |e: &Expr| match &e.kind {
-        ExprKind::Column(c) if c.levels_up == 0 => Some(*c),
+    Some(Edge { conjunct, left: key_column(left)?, right: key_column(right)? })
+}
+
+/// The column whose statistics hold for a value of one item. Casts and collations are taken to keep values apart.
+fn key_column(e: &Expr) -> Option<ColumnRef> {
+    match (&e.kind, &ranges(e)[..]) {
+        (ExprKind::Column(column), [_]) => Some(*column),
+        (ExprKind::Cast { arg, .. } | ExprKind::Collate { arg }, _) => key_column(arg),
+        (_, [range]) => Some(ColumnRef { levels_up: 0, range: *range, column: COMPUTED }),
         _ => None,
-    };
-    Some(Edge { conjunct, left: column(left)?, right: column(right)? })
+    }
 }
