@@ -61,25 +61,30 @@ impl Lowerer {
         Ok(rel)
     }
 
-    /// A correlated aggregate as a join, which computes it for all rows at once and in any order.
+    /// A correlated aggregate, EXISTS or IN as a join, which computes it for all rows at once and in any order.
     fn decorrelate(
         &mut self,
         rel: &mut Rel,
-        query: &Query,
+        subquery: &Subquery,
         ty: TypeRef,
         guard: Option<&Expr>,
     ) -> Result<Option<Expr>> {
-        let rewrite = if guard.is_some() { Rewrite::Unguard } else { Rewrite::Move };
-        if !self.query_properties(query).allows(rewrite) || is_lazy(&rel.plan) {
+        let is_scalar = matches!(subquery.kind, SubqueryKind::Scalar);
+        let rewrite = if is_scalar && guard.is_some() { Rewrite::Unguard } else { Rewrite::Move };
+        if !self.query_properties(&subquery.query).allows(rewrite) || is_lazy(&rel.plan) {
             return Ok(None);
         }
+        let unnest = |this: &mut Lowerer, rel: &mut Rel| match is_scalar {
+            true => this.unnest_aggregate(rel, &subquery.query, ty),
+            false => this.unnest_marked(rel, subquery, guard),
+        };
         let rows = Properties { is_ordered: rel.scope.is_ordered, ..self.statement };
         if rows.allows(Rewrite::Reorder) {
-            return self.unnest_aggregate(rel, query, ty);
+            return unnest(self, rel);
         }
         let (plan, ordinal) = self.numbered(rel.plan.clone())?;
         let mut joined = Rel { plan, scope: rel.scope.clone() };
-        let value = self.unnest_aggregate(&mut joined, query, ty)?;
+        let value = unnest(self, &mut joined)?;
         if value.is_some() {
             *rel = Rel { plan: self.restore_order(joined.plan, ordinal)?, scope: joined.scope };
         }
@@ -139,9 +144,7 @@ impl Lowerer {
     }
 
     fn apply(&mut self, rel: &mut Rel, subquery: Subquery, ty: TypeRef, guard: Option<Expr>) -> Result<Expr> {
-        if matches!(subquery.kind, SubqueryKind::Scalar)
-            && let Some(value) = self.decorrelate(rel, &subquery.query, ty, guard.as_ref())?
-        {
+        if let Some(value) = self.decorrelate(rel, &subquery, ty, guard.as_ref())? {
             return Ok(value);
         }
         let (sub, mut outer, mut left) = self.subplan(subquery, ty, &rel.scope)?;

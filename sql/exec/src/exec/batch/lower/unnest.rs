@@ -1,8 +1,10 @@
 //! Subqueries that become joins: EXISTS and IN of WHERE as semi- and anti-joins, a correlated aggregate
-//! as a join with its groups. What does not fit here runs as Apply (`subquery`), row by row.
+//! as a join with its groups, other EXISTS and IN as `mark` joins. What does not fit here runs as Apply (`subquery`), row by row.
 //!
 //! A subquery may read the query around it only in conjuncts of its own WHERE: those become the join's
 //! condition, over the columns that the subquery then has to hand out.
+
+mod mark;
 
 use super::expr::is_volatile;
 use super::from::{has_subquery, take_inner_predicates};
@@ -17,7 +19,7 @@ use crate::registry::Registry;
 use crate::resources::error::from_df;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
-use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlanBuilder};
+use datafusion::logical_expr::{Expr as DfExpr, JoinType, LogicalPlan, LogicalPlanBuilder};
 
 /// A decorrelated subquery.
 struct Cut {
@@ -136,6 +138,15 @@ impl Lowerer {
     }
 
     fn semi_join(&mut self, rel: &Rel, cut: Cut, is_semi: bool) -> Result<Option<Rel>> {
+        let Some((inner, predicates)) = self.tied(rel, cut)? else { return Ok(None) };
+        let kind = if is_semi { JoinType::LeftSemi } else { JoinType::LeftAnti };
+        let joined = LogicalPlanBuilder::from(rel.plan.clone()).join_on(inner, kind, predicates);
+        let plan = joined.and_then(LogicalPlanBuilder::build).map_err(from_df)?;
+        Ok(Some(Rel { plan, scope: rel.scope.clone() }))
+    }
+
+    /// The plan of a subquery with the columns that its ties read, and the ties as predicates of its join with `rel`.
+    fn tied(&mut self, rel: &Rel, cut: Cut) -> Result<Option<(LogicalPlan, Vec<DfExpr>)>> {
         let Cut { mut query, ties } = cut;
         let outputs = query.targets.iter().filter(|t| !t.junk).count();
         let inner = inner_columns(&ties);
@@ -167,10 +178,7 @@ impl Lowerer {
             lower_tie(&mut tie, &made)?;
             predicates.push(self.expr(&tie, &scope)?);
         }
-        let kind = if is_semi { JoinType::LeftSemi } else { JoinType::LeftAnti };
-        let joined = LogicalPlanBuilder::from(rel.plan.clone()).join_on(lowered.plan, kind, predicates);
-        let plan = joined.and_then(LogicalPlanBuilder::build).map_err(from_df)?;
-        Ok(Some(Rel { plan, scope: rel.scope.clone() }))
+        Ok(Some((lowered.plan, predicates)))
     }
 
     /// The value of a correlated aggregate, as a column of the rows: its groups are computed once and
