@@ -12,6 +12,7 @@
 //!    `row_program`: volatile expressions; `demand`: side effects happen only for rows that are requested.
 //!    `init_plan`: uncorrelated subqueries, evaluated before planning.
 //!    `up_to_error`: the rows that go out before an error. `spill`, `once`: hash joins and nested loops that lack memory.
+//!    `lookup`: hash joins whose keys choose the rows that a scan reads.
 //!    `barrier`: ordering barriers for DataFusion's optimizer. `wrap`: the operator that these share.
 //! 4. Batches flow (`column`: values in Arrow; `opaque`: those without an Arrow type), and `run`
 //!    sends them to the sink as rows.
@@ -39,6 +40,7 @@ mod key;
 mod leaf;
 mod limit;
 mod lock_rows;
+mod lookup;
 mod lower;
 mod once;
 mod physical;

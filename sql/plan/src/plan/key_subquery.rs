@@ -1,4 +1,6 @@
-//! Uncorrelated subqueries whose results can choose the keys that a table is read by.
+//! Uncorrelated subqueries whose results can choose the keys that a table is read by. `lookup`: the same for the keys of a join.
+
+mod lookup;
 
 use crate::catalog::Descriptor;
 use crate::ir::{Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind};

@@ -12,6 +12,7 @@
 //! DataFusion also moves sorts below joins, below an `OFFSET`, below a `LIMIT` over rows whose order it does not know, and into
 //! a union's branches, whose orders it then cannot add up. An `OrderingBarrier` is inserted above each while sorts are placed.
 
+use super::lookup::LookupSides;
 use super::wrap::{Plan, WrapExec, Wrapping};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -68,6 +69,7 @@ pub(super) fn physical_rules() -> Vec<Arc<dyn PhysicalOptimizerRule + Send + Syn
         rules.iter().position(|rule| rule.name() == "EnsureRequirements").expect("DataFusion has this rule");
     rules.insert(sorts + 1, Arc::new(Rule("remove_ordering_barrier", without_barrier)));
     rules.insert(sorts, Arc::new(Rule("ordering_barrier", with_barriers)));
+    rules.insert(sorts, Arc::new(LookupSides));
     rules
 }
 

@@ -7,7 +7,7 @@ use super::shared::{Shared, SharedPlan, WorkTable};
 use super::virtual_table::VirtualRead;
 use crate::expr::set_function::SideBySide;
 use crate::expr::{Compiled, SetFunction, side_by_side};
-use crate::ir::Expr as IrExpr;
+use crate::ir::{Expr as IrExpr, FromIndex};
 use crate::plan::{TableRead, TableSize};
 use crate::resources::error::{from_df, to_df};
 use crate::types::{Datum, TypeRef};
@@ -69,6 +69,7 @@ pub(super) enum LeafInput {
 /// A table of the store.
 #[derive(Clone, Debug)]
 pub(super) struct TableSource {
+    pub(super) range: FromIndex,
     pub(super) read: Arc<TableRead>,
     /// The tables that are read in its place.
     pub(super) partition_tree: Option<Arc<PartitionTree>>,
@@ -111,6 +112,7 @@ impl TableSource {
             create_physical_expr(f, &schema, state.execution_props(), &PhysicalPlanningContext::default())
         });
         let plan = ScanPlan {
+            range: self.range,
             read: self.read.clone(),
             partition_tree: self.partition_tree.clone(),
             positions: decoded.iter().map(|at| self.positions[*at]).collect(),

@@ -3,10 +3,12 @@
 //! `input` goes through the tables: one scan reads all child tables of a `partition_tree`. A large one is `cut` into `morsels`, each a
 //! `segment` of its columnar copy, which its `zone`s may rule out, or a `morsel` of rows (`decode`). Columns of both stay in
 //! memory (`resources::columns`), and updated rows `overlay` a segment's. All pass the `scan_filter`, and `run` gathers what is left
-//! into full batches. A top-k query reads the segments with the best bounds first (`top_k`).
+//! into full batches. A top-k query reads the segments with the best bounds first (`top_k`). Below a join with few keys, a
+//! `lookup` replaces the planned access.
 
 mod cut;
 mod input;
+mod lookup;
 mod morsel;
 mod morsels;
 mod overlay;
@@ -22,8 +24,10 @@ use super::decode::shows_writers;
 use super::env::QueryEnv;
 use super::key::is_key;
 use super::leaf::{PlanColumn, ShownScan, adapt_df, schema_of};
+use crate::ir::FromIndex;
 use crate::plan::{Access, TableRead, TableSize};
 use crate::resources::error::to_df;
+use datafusion::arrow::array::ArrayRef;
 use datafusion::arrow::datatypes::DataType;
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::stats::Precision;
@@ -36,18 +40,20 @@ use datafusion::physical_plan::execution_plan::{Boundedness, EmissionType};
 use datafusion::physical_plan::filter_pushdown::{
     ChildPushdownResult, FilterPushdownPhase, FilterPushdownPropagation, PushedDown,
 };
-use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricsSet};
+use datafusion::physical_plan::metrics::{ExecutionPlanMetricsSet, MetricBuilder, MetricsSet};
 use datafusion::physical_plan::{DisplayAs, DisplayFormatType, ExecutionPlan, Partitioning, PlanProperties};
 use futures::stream;
 use input::{Input, ScanMode, Shared};
+use lookup::JoinKeys;
+use parking_lot::Mutex;
 use run::Running;
 use scan_filter::ScanFilter;
 use std::fmt;
 use std::sync::{Arc, OnceLock};
 use top_k::Wanted;
 
-pub(super) use partition_tree::{ChildTable, Counts, PartitionTree};
-pub(super) use run::COUNTS;
+pub(super) use partition_tree::{ChildTable, PartitionTree};
+pub(super) use run::{COUNTS, LOOKUP_KEYS};
 pub(super) use top_k::push_top_k;
 
 /// Rows below which one partition reads a table, whatever the rest of the query does.
@@ -56,6 +62,8 @@ const ONE_PARTITION: f64 = 50_000.0;
 /// What a scan reads, and what it hands on.
 #[derive(Clone, Debug)]
 pub(super) struct ScanPlan {
+    /// The table in the predicates of `shown`.
+    pub(super) range: FromIndex,
     pub(super) read: Arc<TableRead>,
     /// The tables that are read in its place.
     pub(super) partition_tree: Option<Arc<PartitionTree>>,
@@ -87,6 +95,10 @@ pub(super) struct ScanExec {
     large: bool,
     /// Set once the whole plan is built.
     wanted: OnceLock<Wanted>,
+    /// What joins above have offered before the run.
+    keys: Mutex<Vec<JoinKeys>>,
+    /// The plan of a run that reads by them.
+    lookup: OnceLock<Arc<ScanPlan>>,
     /// What the partitions of one run share.
     shared: Arc<Shared>,
     properties: Arc<PlanProperties>,
@@ -111,27 +123,48 @@ impl ScanExec {
             partitions,
             large,
             wanted: OnceLock::new(),
+            keys: Mutex::default(),
+            lookup: OnceLock::new(),
             shared: Arc::default(),
             properties: Arc::new(properties),
             metrics: ExecutionPlanMetricsSet::new(),
         }
     }
 
-    pub(super) fn plan(&self) -> &ScanPlan {
-        &self.plan
+    /// As it has run, or else as it was planned.
+    pub(super) fn plan(&self) -> &Arc<ScanPlan> {
+        self.lookup.get().unwrap_or(&self.plan)
     }
 
     pub(super) fn is_parallel(&self) -> bool {
-        self.partitions > 1
+        self.partitions > 1 && self.lookup.get().is_none()
+    }
+
+    /// Tells the scan before it runs that only rows with one of `values` in a column of its output are needed.
+    pub(super) fn offer(&self, output: usize, values: Vec<ArrayRef>) {
+        self.keys.lock().push(JoinKeys { column: self.plan.output[output], values });
+    }
+
+    /// The first partition decides for all, which wait for it, whether the offered keys are looked up.
+    fn choose_access(&self) -> crate::Result<()> {
+        let mut offered = self.keys.lock();
+        let keys = std::mem::take(&mut *offered);
+        if !keys.is_empty()
+            && let Some((plan, searches)) = self.plan.by_keys(&keys, &self.env)?
+        {
+            self.lookup.get_or_init(|| Arc::new(plan));
+            MetricBuilder::new(&self.metrics).global_counter(LOOKUP_KEYS).add(searches);
+        }
+        Ok(())
     }
 
     fn manner(&self) -> ScanMode {
-        ScanMode { large: self.large, parallel: self.is_parallel() }
+        ScanMode { large: self.large, parallel: self.partitions > 1 }
     }
 
     /// Whether it reads the columnar copy of its table, or of a child table.
     pub(super) fn reads_copy(&self, child_table: Option<&ChildTable>) -> bool {
-        self.manner().reads_copy(&self.plan, child_table, &self.env)
+        self.manner().reads_copy(self.plan(), child_table, &self.env)
     }
 
     /// The same scan with nothing run yet.
@@ -198,11 +231,12 @@ impl ExecutionPlan for ScanExec {
     }
 
     fn execute(&self, partition: usize, context: Arc<TaskContext>) -> DfResult<SendableRecordBatchStream> {
+        self.choose_access().map_err(to_df)?;
         let memory = context.memory_pool().clone();
-        let shared = if self.is_parallel() { self.shared.clone() } else { Arc::default() };
+        let shared = if self.partitions > 1 { self.shared.clone() } else { Arc::default() };
         let wanted = self.wanted.get().cloned().unwrap_or_default();
         let scan_filter = ScanFilter::new(&self.plan, self.schema(), wanted, shared.best.clone());
-        let input = Input::new(&self.plan, &self.env, self.manner(), shared, scan_filter, memory);
+        let input = Input::new(self.plan(), &self.env, self.manner(), shared, scan_filter, memory);
         let (rows, batch) = (self.schema(), context.session_config().batch_size());
         let running = Running::new(self.env.clone(), input, rows, batch, &self.metrics, partition);
         let next = |running: Running| async move { running.next().await.map_err(to_df) };

@@ -10,6 +10,7 @@ mod tests;
 
 use super::barrier::has_own_constants;
 use super::leaf::adapt_df;
+use super::lookup::offer_keys;
 use super::wrap::{Plan, WrapExec, Wrapping};
 use datafusion::common::runtime::SpawnedTask;
 use datafusion::common::tree_node::{Transformed, TreeNode};
@@ -23,7 +24,7 @@ use datafusion::physical_plan::{
 use futures::future::{BoxFuture, Shared};
 use futures::{FutureExt, TryStreamExt, stream};
 use std::sync::{Arc, OnceLock};
-use table::Table;
+use table::{Gathered, Table};
 
 /// How often rows are split. Keys that are still too many then are mostly one and the same.
 const MAX_SPLITS: u64 = 3;
@@ -108,8 +109,8 @@ async fn choose(
         return internal_err!("a join has lost its table");
     };
     match table.wrapping.gather(&table.input, &context).await? {
-        None => Ok(plan),
-        Some(rows) => parts::joined(join, rows, splits, &metrics, &context).await,
+        Gathered::Fits(rows) => offer_keys(join, &rows).map(|()| plan.clone()),
+        Gathered::Overflows(rows) => parts::joined(join, rows, splits, &metrics, &context).await,
     }
 }
 

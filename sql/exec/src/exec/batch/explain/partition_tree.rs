@@ -1,7 +1,7 @@
 //! The scan of a partition tree as an Append over its child tables.
 
 use super::{Printer, of_copy};
-use crate::exec::batch::scan::{ChildTable, PartitionTree, ScanExec};
+use crate::exec::batch::scan::{ChildTable, LOOKUP_KEYS, PartitionTree, ScanExec};
 use crate::plan::explain::append::{append, child_table_alias};
 use crate::plan::explain::{Actual, Detail, Node};
 use crate::plan::{Shown, scan};
@@ -26,6 +26,10 @@ impl Printer<'_> {
         let mut node = append(child_tables.collect(), 0);
         if all != 1 {
             (node.actual, node.parallel) = (whole.actual, exec.is_parallel());
+        }
+        let keys = plan.metrics().and_then(|metrics| metrics.sum_by_name(LOOKUP_KEYS));
+        if let Some(keys) = keys.map(|keys| keys.as_usize()).filter(|keys| *keys > 0 && !self.hides_rows) {
+            node.details.push((LOOKUP_KEYS.into(), Detail::Count(keys as u64)));
         }
         node
     }

@@ -464,6 +464,7 @@ impl Lowerer {
             self.cost_class.scans(size.all as u64);
         }
         let source = LeafInput::Table(TableSource {
+            range,
             read: Arc::new(read),
             partition_tree,
             positions,

@@ -5,7 +5,7 @@ use crate::Result;
 use crate::catalog::ColumnMap;
 use crate::exec::access::child_tables::read_of;
 use crate::exec::batch::rounds::PartitionRounds;
-use crate::exec::batch::scan::{ChildTable, Counts, PartitionTree};
+use crate::exec::batch::scan::{ChildTable, PartitionTree};
 use crate::exec::batch::unary::Work;
 use crate::ir::{Expr, ExprKind, FromIndex, Query, Rewrite, rewrite};
 use crate::plan::{
@@ -59,7 +59,7 @@ impl Lowerer {
             }
             env.session.child_tables.lock().push(read_of(catalog, child_table, query.lock_on(range)));
             let read = Arc::new(read);
-            child_tables.push(ChildTable { read, columns, size, bounds, rest, counts: Counts::default() });
+            child_tables.push(ChildTable { read, columns, size, bounds, rest, counts: Arc::default() });
         }
         all.settle_partition_tree(store, catalog, &named.table);
         self.cost_class.scans(scanned as u64);

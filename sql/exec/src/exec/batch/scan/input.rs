@@ -15,12 +15,14 @@ use crate::exec::batch::env::QueryEnv;
 use crate::exec::batch::leaf::BATCH_ROWS;
 use crate::plan::{Access, TableRead};
 use crate::table::Columnar;
+use crate::types::Datum;
 use datafusion::arrow::array::{ArrayRef, RecordBatch};
 use datafusion::execution::memory_pool::MemoryPool;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use storage::segment::{Chunk, Contents};
 use tokio::sync::OnceCell;
+use txn::KvBlock;
 
 /// What is left of some rows behind the filter.
 pub(super) struct Filtered {
@@ -70,7 +72,8 @@ impl ScanMode {
             && !shows_writers(positions, read.codec.width());
         // A part of a table may be a few rows, read repeatedly by one thread.
         let is_long = self.large && ((self.parallel && *rows >= ONE_PARTITION) || read.access.is_whole());
-        matches!(read.access, Access::Rows(_)) && (is_long || is_requested)
+        // Only a lookup has a filter over stored rows.
+        matches!(read.access, Access::Rows(_)) && read.filter.is_none() && (is_long || is_requested)
     }
 
     /// Whether a scan that began now would read segments of the table, or of a child table.
@@ -269,15 +272,32 @@ async fn next_rows(
         if !std::mem::replace(new, false) && !cursor.refill(&part.read.codec).await? {
             break;
         }
+        let passing = passing(&part.read, cursor.block(), env)?;
+        let block = passing.as_ref().unwrap_or(cursor.block());
         if shows_writers(&part.positions, part.read.codec.width()) {
-            let mut writers = Vec::with_capacity(cursor.block().len());
-            for (key, _) in cursor.block().iter() {
+            let mut writers = Vec::with_capacity(block.len());
+            for (key, _) in block.iter() {
                 writers.push(env.writer(&env.view, key).await?);
             }
             decoder.set_writers(writers);
         }
-        decoder.push(&part.read.codec, cursor.block(), 0..cursor.block().len())?;
+        decoder.push(&part.read.codec, block, 0..block.len())?;
     }
     let rows = decoder.rows();
     Ok((rows > 0).then(|| (decoder.finish(), rows)))
+}
+
+/// The rows of a block that pass the filter of a read; `None`: it has none.
+fn passing(read: &TableRead, block: &KvBlock, env: &QueryEnv) -> Result<Option<KvBlock>> {
+    let Some(filter) = &read.filter else { return Ok(None) };
+    let params = env.params();
+    let (eval, mut values) = (env.eval(&params), vec![Datum::Null; read.codec.width()]);
+    let mut passing = KvBlock::default();
+    for (key, row) in block.iter() {
+        read.codec.decode(key, row, &read.wanted, &mut values)?;
+        if filter.passes(&eval, &values)? {
+            passing.push(key, row);
+        }
+    }
+    Ok(Some(passing))
 }

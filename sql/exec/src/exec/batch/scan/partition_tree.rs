@@ -21,7 +21,7 @@ pub(in crate::exec::batch) struct PartitionTree {
     pub(super) scanned: f64,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(in crate::exec::batch) struct ChildTable {
     pub(in crate::exec::batch) read: Arc<TableRead>,
     /// From the named table to the child table.
@@ -30,7 +30,7 @@ pub(in crate::exec::batch) struct ChildTable {
     /// Predicates that the access guarantees, and the others.
     pub(in crate::exec::batch) bounds: Vec<Expr>,
     pub(in crate::exec::batch) rest: Vec<Expr>,
-    pub(in crate::exec::batch) counts: Counts,
+    pub(in crate::exec::batch) counts: Arc<Counts>,
 }
 
 /// Of all runs together.

@@ -13,8 +13,9 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// What a scan counts, as EXPLAIN ANALYZE calls it.
-pub(in crate::exec::batch) const COUNTS: [&str; 4] =
-    ["Rows Removed by Filter", "Rows from Kept Columns", "Segments Read", "Segments Skipped"];
+pub(in crate::exec::batch) const COUNTS: [&str; 5] =
+    [LOOKUP_KEYS, "Rows Removed by Filter", "Rows from Kept Columns", "Segments Read", "Segments Skipped"];
+pub(in crate::exec::batch) const LOOKUP_KEYS: &str = "Lookup Keys";
 
 pub(super) struct Running {
     env: Arc<QueryEnv>,
@@ -26,7 +27,7 @@ pub(super) struct Running {
     batch_rows: usize,
     baseline: BaselineMetrics,
     /// As `COUNTS`.
-    counts: [Count; 4],
+    counts: [Count; 5],
 }
 
 impl Running {
@@ -87,7 +88,7 @@ impl Running {
 
     fn count(&self, Filtered { batches, rows, origin }: &Filtered) {
         let passed: usize = batches.iter().map(RecordBatch::num_rows).sum();
-        let [removed, cached, read, skipped] = &self.counts;
+        let [_, removed, cached, read, skipped] = &self.counts;
         removed.add(rows - passed);
         if matches!(origin, Origin::CachedRows | Origin::CachedSegment) {
             cached.add(*rows);

@@ -38,32 +38,35 @@ impl Wrapping for Table {
     }
 }
 
+pub(super) enum Gathered {
+    /// The join will get these rows.
+    Fits(Vec<RecordBatch>),
+    /// It gets none. By partition, with the rows that are yet to come.
+    Overflows(Vec<SendableRecordBatchStream>),
+}
+
 impl Table {
-    /// Reads the rows for the join. If they do not fit it returns them instead, by partition, with those that are yet to come.
-    pub(super) async fn gather(
-        &self,
-        input: &Plan,
-        context: &Arc<TaskContext>,
-    ) -> DfResult<Option<Vec<SendableRecordBatchStream>>> {
+    /// Reads the rows for the join.
+    pub(super) async fn gather(&self, input: &Plan, context: &Arc<TaskContext>) -> DfResult<Gathered> {
         let overflows = Arc::new(AtomicBool::new(false));
         let partitions = 0..input.properties().output_partitioning().partition_count();
         let work = partitions.map(|at| hold(input.clone(), at, overflows.clone(), context.clone()).boxed());
-        let rows = each(work.collect(), context).await?;
+        let (rows, batches): (Vec<_>, Vec<_>) = each(work.collect(), context).await?.into_iter().unzip();
         if overflows.load(Ordering::Relaxed) {
-            return Ok(Some(rows));
+            return Ok(Gathered::Overflows(rows));
         }
         *self.rows.lock() = rows.into_iter().map(Some).collect();
-        Ok(None)
+        Ok(Gathered::Fits(batches.concat()))
     }
 }
 
-/// All rows of a partition. They have been read, up to where one of the partitions `overflows`.
+/// All rows of a partition, and those of them that have been read: up to where one of the partitions `overflows`.
 async fn hold(
     input: Plan,
     partition: usize,
     overflows: Arc<AtomicBool>,
     context: Arc<TaskContext>,
-) -> DfResult<SendableRecordBatchStream> {
+) -> DfResult<(SendableRecordBatchStream, Vec<RecordBatch>)> {
     let reservation =
         MemoryConsumer::new("the table of a join").with_can_spill(true).register(context.memory_pool());
     let mut rest = input.execute(partition, context)?.fuse();
@@ -79,7 +82,8 @@ async fn hold(
             overflows.store(true, Ordering::Relaxed);
         }
     }
-    Ok(adapt_df(input.schema(), handed_over(held, reservation).chain(rest)))
+    let batches = held.iter().map(|(_, batch)| batch.clone()).collect();
+    Ok((adapt_df(input.schema(), handed_over(held, reservation).chain(rest)), batches))
 }
 
 /// Each batch's memory is free just before its reader requests it, and that of the hashes after the last one.

@@ -1,0 +1,148 @@
+//! Lookup joins. Once the build side of a hash join has been gathered (`spill`), and before its probe side starts, the join
+//! offers its keys to the scans that the probe keys come from. Each scan decides by cost whether it reads by them
+//! (`scan::lookup`). The join itself runs as it was planned.
+
+use super::scan::ScanExec;
+use super::wrap::{self, Plan};
+use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::datatypes::DataType;
+use datafusion::common::config::ConfigOptions;
+use datafusion::common::tree_node::{Transformed, TreeNode};
+use datafusion::common::{JoinType, NullEquality, Result as DfResult};
+use datafusion::physical_expr::PhysicalExpr;
+use datafusion::physical_expr::expressions::{CastExpr, Column};
+use datafusion::physical_expr_common::physical_expr::is_volatile;
+use datafusion::physical_optimizer::PhysicalOptimizerRule;
+use datafusion::physical_plan::aggregates::AggregateExec;
+use datafusion::physical_plan::coalesce_partitions::CoalescePartitionsExec;
+use datafusion::physical_plan::coop::CooperativeExec;
+use datafusion::physical_plan::filter::FilterExec;
+use datafusion::physical_plan::joins::HashJoinExec;
+use datafusion::physical_plan::projection::ProjectionExec;
+use datafusion::physical_plan::repartition::RepartitionExec;
+use datafusion::physical_plan::statistics::{StatisticsArgs, StatisticsContext};
+use datafusion::physical_plan::union::UnionExec;
+use std::sync::Arc;
+
+/// A larger build side offers no keys: they would be held outside the query's memory.
+const MAX_BUILD_ROWS: usize = 65_536;
+/// A short query gives up the written order of a join for a table of so many rows, and so many times those of the other side.
+const MIN_TABLE_ROWS: f64 = 1000.0;
+const MIN_RATIO: f64 = 20.0;
+
+/// Offers the keys of `build`, which are all rows of the join's build side.
+pub(super) fn offer_keys(join: &HashJoinExec, build: &[RecordBatch]) -> DfResult<()> {
+    let rows: usize = build.iter().map(RecordBatch::num_rows).sum();
+    if rows > MAX_BUILD_ROWS || !needs_only_matches(join, *join.join_type()) {
+        return Ok(());
+    }
+    for (build_key, probe_key) in join.on().iter().filter(|(key, _)| !is_volatile(key)) {
+        let scans = scans_of(join.right(), probe_key);
+        if scans.is_empty() {
+            continue;
+        }
+        let keys = build.iter().map(|batch| build_key.evaluate(batch)?.into_array(batch.num_rows()));
+        let keys = keys.collect::<DfResult<Vec<_>>>()?;
+        scans.into_iter().for_each(|(scan, output)| scan.offer(output, keys.clone()));
+    }
+    Ok(())
+}
+
+/// Whether a probe row without an equal key on the build side has no effect on a join of that type.
+fn needs_only_matches(join: &HashJoinExec, kind: JoinType) -> bool {
+    use JoinType::{Inner, Left, LeftAnti, LeftMark, LeftSemi, RightSemi};
+    matches!(kind, Inner | Left | LeftSemi | LeftAnti | LeftMark | RightSemi)
+        && !join.null_aware
+        && join.null_equality() == NullEquality::NullEqualsNothing
+}
+
+/// The scans that a value of a plan's rows comes from, with its place in their output, if an index has that column. A row
+/// that such a scan leaves out changes no row of the plan that has another value.
+fn scans_of<'p>(plan: &'p Plan, value: &Arc<dyn PhysicalExpr>) -> Vec<(&'p ScanExec, usize)> {
+    if let Some(cast) = value.downcast_ref::<CastExpr>().filter(|cast| *cast.cast_type() == DataType::Int64) {
+        return scans_of(plan, cast.expr());
+    }
+    value.downcast_ref::<Column>().map_or(vec![], |column| scans_of_column(plan, column.index()))
+}
+
+fn scans_of_column(plan: &Plan, at: usize) -> Vec<(&ScanExec, usize)> {
+    if plan.fetch().is_some() {
+        vec![]
+    } else if let Some(scan) = plan.downcast_ref::<ScanExec>() {
+        scan.plan().is_indexed(at).then_some((scan, at)).into_iter().collect()
+    } else if let Some(projection) = plan.downcast_ref::<ProjectionExec>() {
+        scans_of(projection.input(), &projection.expr()[at].expr)
+    } else if let Some(filter) = plan.downcast_ref::<FilterExec>() {
+        scans_of_column(filter.input(), filter.projection().as_ref().map_or(at, |columns| columns[at]))
+    } else if let Some(aggregate) = plan.downcast_ref::<AggregateExec>() {
+        let is_plain = !aggregate.group_expr().has_grouping_set() && aggregate.limit_options().is_none();
+        let key = aggregate.group_expr().expr().get(at).filter(|_| is_plain);
+        key.map_or(vec![], |(key, _)| scans_of(aggregate.input(), key))
+    } else if let Some(join) = plan.downcast_ref::<HashJoinExec>() {
+        preserved_side(join, at).map_or(vec![], |(side, at)| scans_of_column(side, at))
+    } else if plan.is::<UnionExec>()
+        || plan.is::<RepartitionExec>()
+        || plan.is::<CoalescePartitionsExec>()
+        || plan.is::<CooperativeExec>()
+        || plan.name() == wrap::NAME
+    {
+        plan.children().into_iter().flat_map(|input| scans_of_column(input, at)).collect()
+    } else {
+        vec![]
+    }
+}
+
+/// The input of a join that one of its columns comes from, and its place there. `None`: the join may put nulls in its place.
+fn preserved_side(join: &HashJoinExec, at: usize) -> Option<(&Plan, usize)> {
+    use JoinType::{Inner, Left, LeftAnti, LeftMark, LeftSemi, Right, RightAnti, RightMark, RightSemi};
+    let at = join.projection.as_ref().map_or(at, |columns| columns[at]);
+    let [left, right] = [join.left(), join.right()].map(|side| side.schema().fields().len());
+    match join.join_type() {
+        Inner | Left | LeftSemi | LeftAnti | LeftMark if at < left => Some((join.left(), at)),
+        Inner | Right if at >= left => Some((join.right(), at - left)),
+        RightSemi | RightAnti | RightMark if at < right => Some((join.right(), at)),
+        _ => None,
+    }
+}
+
+/// DataFusion does not choose the build sides of a short query, whose rows keep their written order. This rule swaps those
+/// where a table would be hashed that a few rows could look up instead.
+#[derive(Debug)]
+pub(super) struct LookupSides;
+
+impl PhysicalOptimizerRule for LookupSides {
+    fn optimize(&self, plan: Plan, config: &ConfigOptions) -> DfResult<Plan> {
+        if config.optimizer.join_reordering {
+            return Ok(plan);
+        }
+        let swapped = plan.transform_up(|node| match node.downcast_ref::<HashJoinExec>() {
+            Some(join) if is_better_swapped(join) => {
+                join.swap_inputs(*join.partition_mode()).map(Transformed::yes)
+            }
+            _ => Ok(Transformed::no(node)),
+        });
+        Ok(swapped?.data)
+    }
+
+    fn name(&self) -> &str {
+        "lookup_sides"
+    }
+
+    fn schema_check(&self) -> bool {
+        true
+    }
+}
+
+fn is_better_swapped(join: &HashJoinExec) -> bool {
+    let scans = join.on().iter().flat_map(|(key, _)| scans_of(join.left(), key));
+    let table = scans.map(|(scan, _)| scan.plan().size.all).fold(0.0, f64::max);
+    if table < MIN_TABLE_ROWS || !needs_only_matches(join, join.join_type().swap()) {
+        return false;
+    }
+    let rows = |side: &Plan| {
+        let statistics = StatisticsContext::new().compute(side.as_ref(), &StatisticsArgs::new()).ok()?;
+        statistics.num_rows.get_value().copied()
+    };
+    let sides = rows(join.left()).zip(rows(join.right()));
+    sides.is_some_and(|(build, probe)| probe < build && probe as f64 * MIN_RATIO <= table)
+}
