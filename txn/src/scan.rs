@@ -5,7 +5,7 @@
 //! snapshot whenever it likes; it does so every few seconds, to let the engine drop files.
 //!
 //! The first block comes from memory, on the calling thread, as far as memory has it: short scans hop nowhere. What would wait
-//! for the disk, and all later blocks, are read on another thread.
+//! for the disk, and all later blocks with rows, are read on another thread.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -50,6 +50,8 @@ struct Core {
     own: Option<OwnWrites>,
     /// The last key that was delivered or skipped.
     last: Option<Vec<u8>>,
+    /// The last block reached the end of the span: the next call reads nothing, and is `done`.
+    at_end: bool,
     done: bool,
     /// Where a SERIALIZABLE transaction remembers how far the scan came.
     reads: Option<(Arc<ReadSet>, SpanRead)>,
@@ -90,6 +92,7 @@ impl Scan {
         let core = Core {
             db: view.db().clone(),
             pin: view.db().pins.pin(view.ts()),
+            at_end: false,
             done: !span.hi.is_empty() && span.lo >= span.hi,
             span,
             direction,
@@ -108,7 +111,7 @@ impl Scan {
     /// `false`: the scan is over and `out` is empty. After an error the scan is over, too.
     pub async fn next_block(&mut self, max_rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<bool> {
         self.close_timestamp().await?;
-        if std::mem::replace(&mut self.first, false) {
+        if std::mem::replace(&mut self.first, false) || self.core.as_ref().is_some_and(|core| core.at_end) {
             match self.fill(ReadMode::CacheOnly, max_rows, max_bytes, out) {
                 Err(Error::Storage(storage::Error::WouldBlock)) => {}
                 result => return result,
@@ -193,8 +196,13 @@ impl Core {
     }
 
     fn read(&mut self, mode: ReadMode, rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<()> {
+        if self.at_end {
+            return Ok(());
+        }
         self.open(mode)?;
-        while out.len() < rows && out.bytes() < max_bytes && self.step(out)? {}
+        while !self.at_end && out.len() < rows && out.bytes() < max_bytes {
+            self.at_end = !self.step(out)?;
+        }
         Ok(())
     }
 
