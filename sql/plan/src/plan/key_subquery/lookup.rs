@@ -4,17 +4,20 @@ use super::in_list;
 use crate::expr::compile;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, rewrite};
 use crate::plan::table_read::slot_of;
-use crate::plan::{Access, Contents, Reached, ReaderKind, TableRead, reach_cheapest};
+use crate::plan::{Access, Contents, KeyList, Reached, ReaderKind, TableRead, reach_cheapest};
 use crate::registry::{OperatorRow, Registry};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 
-/// The search for one key, in the unit of `cost`.
-const SEARCH: f64 = 10.0;
+/// The search for a whole primary key, and for the start of a span, which opens an iterator. In the unit of `cost`.
+const SEARCH_KEY: f64 = 10.0;
+const SEARCH_SPAN: f64 = 100.0;
+/// A lookup that costs less, about a millisecond, is preferred to a scan of columns: those may not be in memory.
+const SHORT: f64 = 10_000.0;
 /// How many times cheaper a lookup has to be: one thread does it, and its rows are an estimate.
 const MARGIN: f64 = 2.0;
-/// A read that costs less is not worth planning again.
-const MIN_COST: f64 = 256.0;
+/// With less to gain, a read is not worth planning again.
+const MIN_BUDGET: f64 = 128.0;
 
 /// A column number and its values, which are distinct and not null.
 type KeyValues = (i16, Vec<Datum>);
@@ -22,8 +25,14 @@ type KeyValues = (i16, Vec<Datum>);
 impl Contents<'_> {
     /// With more keys than this, no lookup is cheaper than `planned`.
     pub fn max_lookup_keys(&self, planned: &Access, reader: ReaderKind) -> Option<usize> {
-        let cost = self.cost(planned, reader).0;
-        (cost >= MIN_COST).then_some((cost / MARGIN / SEARCH) as usize)
+        let budget = self.lookup_budget(planned, reader);
+        (budget >= MIN_BUDGET).then_some((budget / SEARCH_KEY) as usize)
+    }
+
+    /// What a lookup in place of `planned` may cost.
+    fn lookup_budget(&self, planned: &Access, reader: ReaderKind) -> f64 {
+        let [by_reader, by_rows] = [reader, ReaderKind::Row].map(|it| self.cost(planned, it).0 / MARGIN);
+        by_reader.max(by_rows.min(SHORT))
     }
 
     /// The cheapest read by `keys`, if it is cheaper than `planned`, and the number of keys that it searches for. Its filter
@@ -48,7 +57,7 @@ impl Contents<'_> {
         for (number, values) in &single {
             common.push(equals(column(*number), &values[0])?);
         }
-        let (mut min, mut best) = (self.cost(&planned.access, reader).0 / MARGIN, None);
+        let (mut min, mut best) = (self.lookup_budget(&planned.access, reader), None);
         for list in [None].into_iter().chain(lists.into_iter().map(Some)) {
             let mut conjuncts = common.clone();
             if let Some((number, values)) = list {
@@ -57,7 +66,11 @@ impl Contents<'_> {
             }
             let reached = reach_cheapest(&planned.codec, range, &conjuncts, self, reader)?;
             let searches = list.map_or(1, |(_, values)| values.len());
-            let cost = self.cost(&reached.read.access, ReaderKind::Row).0 + searches as f64 * SEARCH;
+            let search = match &reached.read.access {
+                Access::Key(_) | Access::List(KeyList { whole: true, .. }) => SEARCH_KEY,
+                _ => SEARCH_SPAN,
+            };
+            let cost = self.cost(&reached.read.access, ReaderKind::Row).0 + searches as f64 * search;
             let used = single.iter().copied().chain(list).map(|(number, _)| *number);
             let used: Vec<i16> = used.filter(|number| reads(&reached.bounds, *number)).collect();
             if cost < min && !used.is_empty() {
