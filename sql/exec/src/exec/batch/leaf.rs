@@ -15,6 +15,7 @@ use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::Session;
+use datafusion::common::stats::Precision;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DFSchema, Result as DfResult, Statistics};
 use datafusion::datasource::{TableProvider, TableType};
@@ -333,7 +334,11 @@ impl ExecutionPlan for LeafExec {
     }
 
     fn partition_statistics(&self, _: Option<usize>) -> DfResult<Arc<Statistics>> {
-        Ok(Arc::new(Statistics::new_unknown(&self.schema())))
+        let rows = match &self.source {
+            LeafSource::Values { rows, .. } => Precision::Inexact(rows.len()),
+            _ => Precision::Absent,
+        };
+        Ok(Arc::new(Statistics::new_unknown(&self.schema()).with_num_rows(rows)))
     }
 }
 

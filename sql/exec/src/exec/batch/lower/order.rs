@@ -60,12 +60,14 @@ impl Lowerer {
             let mut ranges = vec![];
             ranges_of(item, &mut ranges);
             let is_sized = all.is_some() || ranges.len() == 1;
-            Part {
-                place,
-                rows: if is_sized { derived::rows_of_item(item, sizes) } else { UNKNOWN_ROWS },
-                rel,
-                ranges,
-            }
+            // The predicates of inner joins below an outer join are among the conjuncts.
+            let within =
+                conjuncts.iter().filter(|e| super::expr::ranges(e).iter().all(|it| ranges.contains(it)));
+            let rows = match is_sized {
+                true => (derived::rows_of_item(item, sizes) * derived::share_joined(within, sizes)).max(1.0),
+                false => UNKNOWN_ROWS,
+            };
+            Part { place, rows, rel, ranges }
         };
         let mut parts: Vec<Part> = items.into_iter().enumerate().map(part).collect();
         let edges: Vec<Edge> = conjuncts.iter().enumerate().filter_map(|(i, e)| edge(i, e)).collect();

@@ -143,7 +143,7 @@ fn groups(keys: &[&Expr], sizes: &Sizes) -> f64 {
 }
 
 /// The selectivity of the equalities between items.
-fn share_joined<'e>(conjuncts: impl Iterator<Item = &'e Expr>, sizes: &Sizes) -> f64 {
+pub(super) fn share_joined<'e>(conjuncts: impl Iterator<Item = &'e Expr>, sizes: &Sizes) -> f64 {
     let edges: Vec<Edge> = conjuncts.filter_map(|e| edge(0, e)).collect();
     let mut pairs = BTreeMap::<(FromIndex, FromIndex), Vec<&Edge>>::new();
     for edge in &edges {
