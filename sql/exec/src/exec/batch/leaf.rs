@@ -7,7 +7,7 @@ use super::shared::{Shared, SharedPlan, WorkTable};
 use super::virtual_table::VirtualRead;
 use crate::expr::set_function::SideBySide;
 use crate::expr::{Compiled, SetFunction, side_by_side};
-use crate::ir::Expr as IrExpr;
+use crate::ir::{Expr as IrExpr, FromIndex};
 use crate::plan::{TableRead, TableSize};
 use crate::resources::error::{from_df, to_df};
 use crate::types::{Datum, TypeRef};
@@ -15,6 +15,7 @@ use crate::{Oid, Result, SqlError};
 use datafusion::arrow::array::{RecordBatch, RecordBatchOptions};
 use datafusion::arrow::datatypes::{Field, Schema, SchemaRef};
 use datafusion::catalog::Session;
+use datafusion::common::stats::Precision;
 use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::common::{DFSchema, Result as DfResult, Statistics};
 use datafusion::datasource::{TableProvider, TableType};
@@ -69,6 +70,7 @@ pub(super) enum LeafInput {
 /// A table of the store.
 #[derive(Clone, Debug)]
 pub(super) struct TableSource {
+    pub(super) range: FromIndex,
     pub(super) read: Arc<TableRead>,
     /// The tables that are read in its place.
     pub(super) partition_tree: Option<Arc<PartitionTree>>,
@@ -111,6 +113,7 @@ impl TableSource {
             create_physical_expr(f, &schema, state.execution_props(), &PhysicalPlanningContext::default())
         });
         let plan = ScanPlan {
+            range: self.range,
             read: self.read.clone(),
             partition_tree: self.partition_tree.clone(),
             positions: decoded.iter().map(|at| self.positions[*at]).collect(),
@@ -331,7 +334,11 @@ impl ExecutionPlan for LeafExec {
     }
 
     fn partition_statistics(&self, _: Option<usize>) -> DfResult<Arc<Statistics>> {
-        Ok(Arc::new(Statistics::new_unknown(&self.schema())))
+        let rows = match &self.source {
+            LeafSource::Values { rows, .. } => Precision::Inexact(rows.len()),
+            _ => Precision::Absent,
+        };
+        Ok(Arc::new(Statistics::new_unknown(&self.schema()).with_num_rows(rows)))
     }
 }
 
