@@ -4,7 +4,7 @@
 //! in progress at or below its snapshot. After that no version that it must see can appear, so it may take a new engine
 //! snapshot whenever it likes; it does so every few seconds, to let the engine drop files.
 //!
-//! The first block comes from memory, on the calling thread, as far as memory has it: short scans hop nowhere. What would wait
+//! The first blocks come from memory, on the calling thread, as far as memory has them: short scans hop nowhere. What would wait
 //! for the disk, and all later blocks with rows, are read on another thread.
 
 use std::collections::VecDeque;
@@ -28,13 +28,16 @@ use crate::{Error, Key, KvBlock, ReadView, Result, TxnDb};
 
 /// Own writes taken from the buffer at once.
 const PAGE: usize = 256;
+/// Rows up to which later blocks are read like the first.
+const SHORT_SCAN: usize = 1024;
 
 /// A running scan. Dropping it ends it.
 pub struct Scan {
     /// Away only while a block is being read on another thread.
     core: Option<Box<Core>>,
     is_ts_closed: bool,
-    first: bool,
+    /// Rows that its blocks could have had so far; the maximum once it has left the calling thread.
+    requested: usize,
 }
 
 struct Core {
@@ -104,16 +107,18 @@ impl Scan {
             last: None,
             reads: view.reads().map(|reads| (reads.clone(), reads.begin_span())),
         };
-        Scan { core: Some(Box::new(core)), is_ts_closed: false, first: true }
+        Scan { core: Some(Box::new(core)), is_ts_closed: false, requested: 0 }
     }
 
     /// Replaces `out` by the next pairs, up to `max_rows`, and as soon as they have `max_bytes`.
     /// `false`: the scan is over and `out` is empty. After an error the scan is over, too.
     pub async fn next_block(&mut self, max_rows: usize, max_bytes: usize, out: &mut KvBlock) -> Result<bool> {
         self.close_timestamp().await?;
-        if std::mem::replace(&mut self.first, false) || self.core.as_ref().is_some_and(|core| core.at_end) {
+        let is_short = self.requested == 0 || self.requested.saturating_add(max_rows) <= SHORT_SCAN;
+        self.requested = self.requested.saturating_add(max_rows);
+        if is_short || self.core.as_ref().is_some_and(|core| core.at_end) {
             match self.fill(ReadMode::CacheOnly, max_rows, max_bytes, out) {
-                Err(Error::Storage(storage::Error::WouldBlock)) => {}
+                Err(Error::Storage(storage::Error::WouldBlock)) => self.requested = usize::MAX,
                 result => return result,
             }
         }
@@ -138,7 +143,7 @@ impl Scan {
         if !self.is_ts_closed {
             futures::executor::block_on(self.close_timestamp())?;
         }
-        self.first = false;
+        self.requested = usize::MAX;
         self.fill(ReadMode::Block, rows, max_bytes, out)
     }
 

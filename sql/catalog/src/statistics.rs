@@ -40,6 +40,8 @@ pub struct TableStatistics {
     /// By the OID of the statistics object that defines them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub groups: BTreeMap<u32, GroupStatistics>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub expressions: Vec<ExpressionStatistics>,
     /// What was read; older builds did not say.
     #[serde(default)]
     pub storage: Option<Storage>,
@@ -56,6 +58,15 @@ pub struct Storage {
     pub id: u64,
     /// Of rows and indexes, as the engine estimated them.
     pub bytes: u64,
+}
+
+/// Of an expression of an index.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ExpressionStatistics {
+    /// The index's OID, and the position among its columns.
+    pub index: u32,
+    pub place: usize,
+    pub values: ColumnStatistics,
 }
 
 /// Of the columns of one statistics object. Columns are named by their numbers, ascending.

@@ -1,10 +1,11 @@
-//! ANALYZE: a random `sample` of a table's rows, then from it the statistics of each `column` and of each `group` of columns
+//! ANALYZE: a random `sample` of a table's rows, then from it the statistics of each `column`, of each indexed `expression` and of each `group` of columns
 //! that CREATE STATISTICS names. A table with others below it gets those of all their rows, from the same pass.
 //!
 //! The statement reads every row. Auto-analyze (`automatic`) samples only some key ranges of a large table (`key_ranges`).
 
 pub mod automatic;
 mod column;
+mod expression;
 mod group;
 mod key_ranges;
 mod sample;
@@ -43,7 +44,7 @@ enum Extent {
 /// `wanted`. Returns these tables with their rows.
 pub async fn analyze(
     node: &Arc<SqlNode>,
-    catalog: &CatalogSnapshot,
+    catalog: &Arc<CatalogSnapshot>,
     table: Oid,
     wanted: &(dyn Fn(Oid) -> bool + Sync),
     view: ReadView,
@@ -57,7 +58,7 @@ pub async fn analyze(
 
 struct Pass<'p> {
     node: &'p Arc<SqlNode>,
-    catalog: &'p CatalogSnapshot,
+    catalog: &'p Arc<CatalogSnapshot>,
     wanted: &'p (dyn Fn(Oid) -> bool + Sync),
     extent: Extent,
     view: ReadView,
@@ -81,8 +82,11 @@ impl Pass<'_> {
         let with_children = self.with_children(table, &sample).await?;
         let codec = TableCodec::of(catalog, table.oid)?;
         let bytes = key_ranges::bytes_of(&self.view, storage_of(table)).await?;
+        let catalog = catalog.clone();
         let (sample, mut statistics) = blocking_task(move || {
-            let statistics = statistics_of(&codec, &mut sample, with_children);
+            let (mut statistics, rows) = (statistics_of(&codec, &mut sample, with_children), sample.rows);
+            statistics.expressions =
+                expression::expression_statistics(&codec, &catalog, sample.sampled(), rows);
             Ok((sample, statistics))
         })
         .await?;

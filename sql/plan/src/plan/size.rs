@@ -13,7 +13,7 @@ use crate::expr::{Compiled, EvalContext};
 use crate::ir::Expr;
 use crate::plan::{Access, TableRead};
 use crate::statistics::{ColumnStatistics, StatisticsStore, TARGET, TableStatistics};
-use crate::table::TableCodec;
+use crate::table::{IndexCodec, IndexSource, TableCodec};
 use crate::types::Datum;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
@@ -198,6 +198,16 @@ impl<'a> Contents<'a> {
     fn column(&self, number: i16) -> Option<&ColumnStatistics> {
         let column = self.codec.table.column(number)?;
         self.statistics.as_ref()?.column(number, self.codec.column_type(column.number as usize - 1).oid)
+    }
+
+    /// Those of the expression at a place of an index.
+    fn expression(&self, index: &IndexCodec, place: usize) -> Option<&ColumnStatistics> {
+        let part = index.parts.get(place)?;
+        let IndexSource::Expression(expr) = &part.source else { return None };
+        let mut all = self.statistics.as_ref()?.expressions.iter();
+        let known = &all.find(|known| (known.index, known.place) == (index.oid.0, place))?.values;
+        (known.ty.oid == part.ty.oid && known.distinct != 0.0 && expr.bound.as_collation_key().is_none())
+            .then_some(known)
     }
 
     /// `None`: it is not known before rows are read. EXPLAIN has nulls for such values.

@@ -35,7 +35,7 @@ pub enum IndexSource {
 #[derive(Clone, Debug)]
 pub struct IndexExpr {
     pub bound: Expr,
-    pub(super) compiled: Compiled,
+    pub compiled: Compiled,
 }
 
 #[derive(Clone, Debug)]

@@ -75,7 +75,14 @@ impl<'n> Naming<'n> {
                 _ => None,
             },
         };
-        let found = position.map(|at| at as i16 + 1).and_then(|number| Some((number, of.column(number)?)));
+        let found = match position.map(|at| at as i16 + 1) {
+            Some(number) => of.column(number).map(|known| (number, known)),
+            // No dependency between columns has the number 0.
+            None => self
+                .index
+                .and_then(|index| of.expression(&of.codec.indexes[index], place))
+                .map(|known| (0, known)),
+        };
         self.is_known &= found.is_some();
         found
     }

@@ -2,12 +2,13 @@
 
 use super::{Contents, EQUAL, OTHER, UNEQUAL};
 use crate::Oid;
-use crate::bind::conjuncts_of;
+use crate::bind::{conjuncts_of, same_over};
 use crate::expr::compile;
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::plan::table_read::{comparable, depends_on_rows, has_volatile};
 use crate::registry::Registry;
 use crate::statistics::ColumnStatistics;
+use crate::table::{IndexPart, IndexSource};
 use crate::types::Datum;
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -27,6 +28,10 @@ impl Contents<'_> {
     pub(crate) fn share_passing(&self, predicates: &[&Expr]) -> f64 {
         let (mut by_column, mut share) = (BTreeMap::<i16, Vec<&Expr>>::new(), 1.0);
         for predicate in predicates.iter().copied() {
+            if let Some(own) = self.share_by_index(predicate) {
+                share *= own;
+                continue;
+            }
             match only_column(predicate).filter(|column| self.column(*column).is_some()) {
                 Some(column) if !has_volatile(predicate) => {
                     by_column.entry(column).or_default().push(predicate)
@@ -44,6 +49,34 @@ impl Contents<'_> {
             }
         }
         share * self.share_together(&equal)
+    }
+
+    /// Of a comparison with an expression that an index holds.
+    fn share_by_index(&self, predicate: &Expr) -> Option<f64> {
+        self.statistics.as_ref().filter(|known| !known.expressions.is_empty())?;
+        let ExprKind::Call { operator, args, .. } = &predicate.kind else { return None };
+        let [operand, value] = &args[..] else { return None };
+        let mut range = None;
+        operand.walk(&mut |e| {
+            if let ExprKind::Column(column) = &e.kind {
+                range = Some(column.range);
+            }
+        });
+        let range = range.filter(|_| !depends_on_rows(value) && comparable(operand.ty.oid, value.ty.oid))?;
+        let known = self.codec.indexes.iter().find_map(|index| {
+            let holds = |part: &IndexPart| matches!(&part.source, IndexSource::Expression(own) if same_over(operand, &own.bound, range));
+            self.expression(index, index.parts.iter().position(holds)?)
+        })?;
+        match (operator_name(*operator), self.value_of(value)) {
+            ("=", value) => Some(known.share_equal(value.as_ref(), self.rows)),
+            ("<" | "<=", Some(value)) => {
+                known.share_between(Bound::Unbounded, Bound::Included(&value), self.rows)
+            }
+            (">" | ">=", Some(value)) => {
+                known.share_between(Bound::Included(&value), Bound::Unbounded, self.rows)
+            }
+            _ => None,
+        }
     }
 
     fn restrictions<'e>(
