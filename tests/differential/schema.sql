@@ -81,5 +81,32 @@ CREATE FUNCTION copy_view(source regclass) RETURNS void LANGUAGE plpgsql AS $$BE
     EXECUTE 'CREATE VIEW copied AS ' || pg_get_viewdef(source); END$$;
 CREATE TABLE fresh ();
 
+-- Enough rows for lookups, hash tables and merges to be worth their cost.
+CREATE TABLE indexed (id int PRIMARY KEY, a int, b bigint);
+INSERT INTO indexed SELECT g, nullif(g * 7 % 53, 9), nullif(g * g % 11, 3) FROM generate_series(1, 700) g;
+CREATE INDEX ON indexed (a);
+CREATE INDEX ON indexed (b DESC NULLS LAST, a);
+CREATE TABLE paired (id int, a int, b int, PRIMARY KEY (a, id));
+INSERT INTO paired SELECT g / 3, g % 23, nullif(g, g / 4 * 4) FROM generate_series(1, 200) g;
+CREATE UNIQUE INDEX ON paired (b);
+CREATE TABLE ranged (id int, a smallint, b int) PARTITION BY RANGE (a);
+CREATE TABLE ranged_low PARTITION OF ranged FOR VALUES FROM (0) TO (3);
+CREATE TABLE ranged_high PARTITION OF ranged FOR VALUES FROM (5) TO (20);
+CREATE TABLE ranged_rest PARTITION OF ranged DEFAULT;
+INSERT INTO ranged SELECT g % 90, nullif(g * 5 % 29, 7), g % 13 FROM generate_series(1, 150) g;
+CREATE INDEX ON ranged (a, id);
+CREATE INDEX ON ranged_low (b);
+
+-- Around both changes of New York's clocks in 2025.
+CREATE TABLE stamp (id int PRIMARY KEY, day date, at timestamp, moment timestamptz, word varchar(9));
+INSERT INTO stamp SELECT g, nullif(t::date, '2025-03-10'), t, t AT TIME ZONE 'UTC', (ARRAY['ab', 'a%', 'a_c', 'b', 'é', '', NULL])[g % 7 + 1] || g % 30
+    FROM generate_series(1, 1200) g,
+    LATERAL (SELECT (ARRAY[timestamp '2025-03-03', '2025-10-27'])[g % 2 + 1] + g / 2 * interval '30 min') s (t);
+INSERT INTO stamp VALUES (-1, 'infinity', 'infinity', 'infinity', ''), (-2, '-infinity', '-infinity', '-infinity', 'ac'), (-3, NULL, NULL, NULL, 'a');
+CREATE INDEX ON stamp (day, id);
+CREATE INDEX ON stamp (at DESC);
+CREATE INDEX ON stamp (moment);
+CREATE INDEX ON stamp (word);
+
 GRANT ALL ON ALL TABLES IN SCHEMA public TO tenant;
 ANALYZE;

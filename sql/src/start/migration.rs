@@ -154,7 +154,7 @@ async fn migrate(node: &Arc<SqlNode>, whole: &TableDescriptor) -> Result<u64> {
 /// For the partitions of a table that had some.
 async fn gather_statistics(
     node: &Arc<SqlNode>,
-    catalog: &CatalogSnapshot,
+    catalog: &Arc<CatalogSnapshot>,
     whole: &TableDescriptor,
 ) -> Result<()> {
     if node.statistics.of(whole).is_none() {
