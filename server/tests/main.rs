@@ -13,6 +13,7 @@ mod http_api;
 mod identity;
 mod indexes;
 mod inverted;
+mod joins;
 mod notify;
 mod older;
 mod parallel;

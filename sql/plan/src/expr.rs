@@ -6,7 +6,7 @@
 //! Subqueries, aggregates and window calls never reach it: planning replaces them with columns.
 //!
 //! `call`: what functions know of their statement; `builtin`: how they are found. `set_function`: those that return rows.
-//! `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
+//! `sorted_list`: long IN lists. `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
 
 mod builtin;
 mod call;
@@ -15,6 +15,7 @@ mod domain;
 mod eval;
 pub mod routine;
 pub mod set_function;
+mod sorted_list;
 mod special;
 
 pub use builtin::is_built;

@@ -5,6 +5,7 @@
 //!   `operand`: the values that keys are compared with. `custom`: expressions for the values of one execution.
 //! - `select`: SELECT of one table in the row executor. `query`: any other query, and the choice of its executor; `choose` decides
 //!   between the two. `nested`: join order and methods of the row executor. `mixed`: its parts in a plan of the batch executor.
+//!   `lookup`: the batch executor's reads by the keys of a join.
 //! - `partition_tree_select`, `partition_tree_read`: the same two for a table with those below it, child table by child table.
 //!   `partitionwise`: joins and groups that stay within partitions.
 //! - `size`: how many rows a table gives; `cost`: the cost model, and which access path an execution takes.
@@ -32,6 +33,7 @@ mod follower_safe;
 mod footprint;
 mod inner;
 pub mod key_subquery;
+mod lookup;
 mod mixed;
 mod modify;
 mod modifying_cte;
@@ -225,7 +227,20 @@ impl Plan {
         is_range && read.codec.indexes.iter().all(|index| index.predicate.is_none())
     }
 
-    /// Whether it touches a few rows only and computes little, judging by its shape.
+    /// Whether the estimates of an earlier execution found the query for its rows cheap.
+    fn is_cheap(&self) -> bool {
+        match &self.kind {
+            PlanKind::Query(query) => query.is_cheap(),
+            PlanKind::Modify(modify) => match &modify.action {
+                ModifyAction::Update { rows: TargetRows::Query(found), .. }
+                | ModifyAction::Delete { rows: TargetRows::Query(found) } => found.rows.is_cheap(),
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+
+    /// Whether it touches a few rows only and computes little.
     pub fn is_short(&self) -> bool {
         let has_few_effects = |modify: &ModifyPlan| {
             let inserts_few = match &modify.action {
@@ -239,7 +254,7 @@ impl Plan {
             modify.referenced_by.is_empty() && !modify.takes_rows_singly() && inserts_few && !spreads
         };
         self.cost_class == CostClass::Little
-            && self.finds_its_rows()
+            && (self.finds_its_rows() || self.is_cheap())
             && !matches!(&self.kind, PlanKind::Modify(modify) if !has_few_effects(modify))
     }
 

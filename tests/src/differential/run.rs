@@ -32,7 +32,11 @@ pub struct Sizes {
     #[arg(long, default_value_t = 10_000)]
     cases: usize,
     /// The names of grammars, or `nested`.
-    #[arg(long, value_delimiter = ',', default_value = "volatile,settings,triggers,sorts,locks,values,ddl,joins,paths")]
+    #[arg(
+        long,
+        value_delimiter = ',',
+        default_value = "volatile,settings,triggers,sorts,locks,values,ddl,joins,paths"
+    )]
     kinds: Vec<String>,
     /// The directory of the grammars and their schema.
     #[arg(long, default_value = "tests/differential")]

@@ -2,6 +2,7 @@
 
 use super::builtin::{self, Builtin};
 use super::eval::{Callee, Compiled, Node};
+use super::sorted_list::SortedList;
 use crate::bind::{call_collation, call_types};
 use crate::ir::{
     ARRAY_STORE, ArrayElementCast, CastKind, ColumnRef, Expr, ExprKind, FromIndex, HSTORE_STORE, JSONB_STORE,
@@ -85,6 +86,11 @@ impl Compiler<'_> {
                 left: self.all(left)?,
                 right: self.all(right)?,
             },
+            ExprKind::ArrayOp { operator, all, left, array, .. }
+                if let Some(list) = SortedList::of(*operator, *all, array) =>
+            {
+                Node::Among { left: self.boxed(left)?, list: Box::new(list) }
+            }
             ExprKind::ArrayOp { function, all, left, array, .. } => {
                 // The function gets elements.
                 let element = Registry::get().array_element(array.ty.oid).map_or(array.ty, TypeRef::of);

@@ -2,6 +2,7 @@
 
 use super::builtin::Builtin;
 use super::call::CallContext;
+use super::sorted_list::SortedList;
 use super::{DomainRules, routine, special};
 use crate::functions::KernelContext;
 use crate::ir::{BoolTest, RowCompareOp, SessionValue};
@@ -149,6 +150,10 @@ pub(super) enum Node {
         all: bool,
         left: Box<Node>,
         array: Box<Node>,
+    },
+    Among {
+        left: Box<Node>,
+        list: Box<SortedList>,
     },
     Subscript {
         arg: Box<Node>,
@@ -298,6 +303,7 @@ impl Evaluation<'_, '_> {
                 let left = self.node(left, operand)?;
                 self.array_op(callee, *all, left, self.node(array, operand)?)
             }
+            Node::Among { left, list } => Ok(list.test(&self.node(left, operand)?)),
             Node::Subscript { arg, indexes } => {
                 let array = self.node(arg, operand)?;
                 special::subscript(&array, &self.all(indexes, operand)?)

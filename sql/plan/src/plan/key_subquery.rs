@@ -1,6 +1,4 @@
-//! Uncorrelated subqueries whose results can choose the keys that a table is read by. `lookup`: the same for the keys of a join.
-
-mod lookup;
+//! Uncorrelated subqueries whose results can choose the keys that a table is read by.
 
 use crate::catalog::Descriptor;
 use crate::ir::{Cte, CteBody, Expr, ExprKind, FromKind, Query, RowCompareOp, Subquery, SubqueryKind};

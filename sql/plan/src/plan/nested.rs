@@ -110,14 +110,13 @@ impl NestedQuery {
             && self.distinct_on.is_empty()
     }
 
-    /// Whether `found` holds for every read of a stored table, and everything that is read is stored.
+    /// Whether `found` holds for every read of a stored table, and everything else that is read is a query or VALUES.
     pub fn finds_its_rows(&self, found: &dyn Fn(&TableRead) -> bool) -> bool {
-        self.steps.iter().all(|step| step.planned().source.model().is_some_and(found))
-            && self
-                .subplans
-                .iter()
-                .chain(&self.inner)
-                .all(|subplan| subplan.inner.query.finds_its_rows(found))
+        self.steps.iter().all(|step| match &step.planned().source {
+            NestedSource::Queries(queries) => queries.iter().all(|inner| inner.query.finds_its_rows(found)),
+            NestedSource::Values(_) => true,
+            source => source.model().is_some_and(found),
+        }) && self.subplans.iter().chain(&self.inner).all(|subplan| subplan.inner.query.finds_its_rows(found))
     }
 
     /// Calls `visit` for this query and all queries in it.

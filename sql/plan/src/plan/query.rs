@@ -5,7 +5,7 @@
 //! than planning does, each execution gets a custom plan for its values. The batch executor runs the query if it is estimated
 //! to be cheaper, or if the row executor has spent as much as that estimate.
 
-use super::access::Access;
+use super::access::{Access, TableRead};
 use super::cost::{BATCH_START, FETCH, ReaderKind};
 use super::custom::fold;
 use super::nested::{NestedPlan, NestedQuery, Rewritten, Sizes, plan_nested, rewritten};
@@ -99,6 +99,15 @@ impl QueryPlan {
         Ok(probes.then_some(RowRun { plan, budget: ALLOWANCE, probed }))
     }
 
+    /// Whether its last generic plan costs less than planning, and has never been found wrong.
+    pub(super) fn is_cheap(&self) -> bool {
+        let generic = self.generic.lock();
+        let plan = generic.as_ref().and_then(|generic| generic.plan.as_ref());
+        // A system catalog may have to be built first.
+        plan.is_some_and(|plan| plan.query.cost.total() < PLANNING && plan.query.finds_its_rows(&|_| true))
+            && !self.needs_values.load(Ordering::Relaxed)
+    }
+
     /// The row executor has used up its budget.
     pub fn report_overrun(&self) {
         self.needs_values.store(true, Ordering::Relaxed);
@@ -148,8 +157,10 @@ impl QueryPlan {
 
 /// Whether every item is one row by its primary key: no other plan is cheaper.
 fn reads_by_keys(query: &NestedQuery) -> bool {
-    !query.steps.is_empty()
-        && query.finds_its_rows(&|read| matches!(read.access, Access::Key(_)) && !read.is_of_partitions())
+    let is_key = |read: &TableRead| matches!(read.access, Access::Key(_)) && !read.is_of_partitions();
+    let mut has_few_rows = true;
+    query.for_each_query(&mut |query| has_few_rows &= query.steps.iter().all(|step| step.rows <= 1.0));
+    has_few_rows && query.finds_its_rows(&is_key)
 }
 
 /// Whether its tables still have about the rows that it was planned for.

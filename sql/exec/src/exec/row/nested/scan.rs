@@ -1,6 +1,8 @@
 //! Reads one item of FROM for one row of the items before it. `merge`: child tables and the sides of a union, in an order.
+//! `recursion`: a recursive query, round by round.
 
 mod merge;
+mod recursion;
 
 use super::clauses::Run;
 use super::{Found, Row, Search};
@@ -8,19 +10,20 @@ use crate::exec::access::CatalogSource;
 use crate::exec::access::child_tables::read_of;
 use crate::exec::access::read::{Cursor, lookup, whole_key};
 use crate::exec::row::select::passes;
+use crate::expr::set_function::SideBySide;
 use crate::expr::side_by_side;
 use crate::ir::ROW_KEY;
-use crate::plan::cost::{ENTRY, FETCH, ROW, SEEK};
+use crate::plan::cost::{ENTRY, FETCH, SEEK};
 use crate::plan::{
-    Access, AccessPath, CatalogRead, ChildTableRead, InnerQuery, NestedQuery, NestedSource, NestedTable,
-    PartitionTreeRead, TableRead, row_key,
+    Access, AccessPath, CatalogRead, ChildTableRead, InnerQuery, NestedSource, NestedTable,
+    PartitionTreeRead, TableRead,
 };
 use crate::table::system_value;
 use crate::types::Datum;
 use crate::{Oid, Result};
 use bytes::Bytes;
 use merge::Merge;
-use rustc_hash::FxHashSet;
+use recursion::Recursion;
 use std::sync::Arc;
 
 /// What looking at a row in memory counts for.
@@ -52,6 +55,8 @@ enum Feed<'p> {
     Rows(Arc<Vec<Row>>, usize),
     Cursor(Box<Reading<'p>>),
     Query(Box<Run<'p>>, std::vec::IntoIter<Row>),
+    Functions(Box<SideBySide>),
+    Recursion(Box<Recursion<'p>>),
 }
 
 struct Reading<'p> {
@@ -91,7 +96,7 @@ impl<'p> Scan<'p> {
             Feed::Tuples(tuples) => tuples.len() == 0,
             Feed::Bucket(rows, at) | Feed::Rows(rows, at) => *at == rows.len(),
             Feed::Cursor(reading) => reading.cursor.is_at_end(),
-            Feed::Query(..) => false,
+            Feed::Query(..) | Feed::Functions(_) | Feed::Recursion(_) => false,
         };
         is_drained && self.later.len() == 0 && self.merge.is_none()
     }
@@ -141,21 +146,18 @@ impl Search<'_, '_> {
             NestedSource::WorkTable => return Ok(Scan::of(Feed::Rows(self.work_table.clone(), 0))),
             NestedSource::Given(slot) => return Ok(Scan::of(Feed::Rows(self.given.get(*slot)?, 0))),
             NestedSource::Recursive { first, next, distinct } => {
-                return Ok(Scan::of(Feed::Rows(
-                    Arc::new(self.recurse((first, next), *distinct, row).await?),
-                    0,
-                )));
+                return Ok(Scan::of(Feed::Recursion(Box::new(Recursion::new(first, next, *distinct)))));
             }
             NestedSource::Catalog(read) => {
                 return Ok(Scan::of(Feed::Tuples(self.catalog(table, read, row).await?.into_iter())));
             }
             NestedSource::Functions { calls, ordinality } => {
-                for found in side_by_side(calls, *ordinality, &eval, &[])? {
-                    self.spend(1.0)?;
-                    tuples.push(picked(table, &found?));
-                    self.hold(&tuples[tuples.len() - 1..])?;
-                }
-                return Ok(Scan::of(Feed::Tuples(tuples.into_iter())));
+                return Ok(Scan::of(Feed::Functions(Box::new(side_by_side(
+                    calls,
+                    *ordinality,
+                    &eval,
+                    &[],
+                )?))));
             }
             NestedSource::Values(rows) => {
                 for values in rows {
@@ -233,6 +235,13 @@ impl Search<'_, '_> {
                 *at += 1;
                 self.spend(1.0).map(|()| Some(picked(table, &rows[*at - 1])))
             }
+            Feed::Functions(rows) => {
+                self.spend(1.0)?;
+                Ok(rows.next().transpose()?.map(|found| picked(table, &found)))
+            }
+            Feed::Recursion(recursion) => {
+                Ok(self.next_recursive(recursion, row).await?.map(|found| picked(table, found)))
+            }
             Feed::Query(run, rows) => {
                 if rows.len() == 0 {
                     *rows = self.next_rows(run).await?.unwrap_or_default().into_iter();
@@ -292,39 +301,6 @@ impl Search<'_, '_> {
             Ok(())
         })?;
         self.spend(looks as f64 * LOOK).map(|()| tuples)
-    }
-
-    /// All rounds of a recursive query.
-    async fn recurse(
-        &mut self,
-        (first, next): (&NestedQuery, &NestedQuery),
-        distinct: bool,
-        row: &Row,
-    ) -> Found<Vec<Row>> {
-        let (mut all, mut seen, around) = (vec![], FxHashSet::default(), self.work_table.clone());
-        let mut round = self.all_rows(first, row.clone(), u64::MAX).await?;
-        loop {
-            let begin = all.len();
-            for found in round {
-                let mut key = vec![];
-                if distinct {
-                    row_key(
-                        &first.targets.iter().map(|(_, ty)| *ty).zip(&found).collect::<Vec<_>>(),
-                        &mut key,
-                    )?;
-                }
-                if !distinct || seen.insert(key) {
-                    all.push(found);
-                }
-            }
-            if all.len() == begin {
-                self.work_table = around;
-                return Ok(all);
-            }
-            self.spend(SEEK + (all.len() - begin) as f64 * ROW)?;
-            self.work_table = Arc::new(all[begin..].to_vec());
-            round = self.all_rows(next, row.clone(), u64::MAX).await?;
-        }
     }
 }
 

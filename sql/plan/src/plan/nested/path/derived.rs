@@ -105,9 +105,12 @@ impl Request<'_> {
         // A round has as many rows as the first one, if these are more than a work table is taken to have.
         let rounds = ROUNDS * (first.rows / FEW_ROWS).max(1.0);
         let rows = first.rows + rounds * next.rows.min(FEW_ROWS * FEW_ROWS);
-        let startup =
-            first.cost.startup + first.cost.run + rounds * (next.cost.startup + next.cost.run) + rows * ROW;
-        let cost = Cost { once: first.cost.once + next.cost.once, startup, run: rows };
+        let run = rounds * (next.cost.startup + next.cost.run) + rows * ROW;
+        let cost = Cost {
+            once: first.cost.once + next.cost.once,
+            startup: first.cost.startup + first.cost.run,
+            run,
+        };
         let batch_cost = first.batch_cost + ROUNDS * next.batch_cost;
         let source =
             NestedSource::Recursive { first: Box::new(first), next: Box::new(next), distinct: !set_op.all };

@@ -1,5 +1,6 @@
 //! The access path of a lookup join: a table is read by the keys that the other side of a join turned out to have.
 
+use super::cost::{FETCH, SEEK};
 use super::in_list;
 use crate::expr::compile;
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, rewrite};
@@ -9,9 +10,6 @@ use crate::registry::{OperatorRow, Registry};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 
-/// The search for a whole primary key, and for the start of a span, which opens an iterator. In the unit of `cost`.
-const SEARCH_KEY: f64 = 10.0;
-const SEARCH_SPAN: f64 = 100.0;
 /// A lookup that costs less, about a millisecond, is preferred to a scan of columns: those may not be in memory.
 const SHORT: f64 = 10_000.0;
 /// How many times cheaper a lookup has to be: one thread does it, and its rows are an estimate.
@@ -26,7 +24,7 @@ impl Contents<'_> {
     /// With more keys than this, no lookup is cheaper than `planned`.
     pub fn max_lookup_keys(&self, planned: &Access, reader: ReaderKind) -> Option<usize> {
         let budget = self.lookup_budget(planned, reader);
-        (budget >= MIN_BUDGET).then_some((budget / SEARCH_KEY) as usize)
+        (budget >= MIN_BUDGET).then_some((budget / FETCH) as usize)
     }
 
     /// What a lookup in place of `planned` may cost.
@@ -67,8 +65,8 @@ impl Contents<'_> {
             let reached = reach_cheapest(&planned.codec, range, &conjuncts, self, reader)?;
             let searches = list.map_or(1, |(_, values)| values.len());
             let search = match &reached.read.access {
-                Access::Key(_) | Access::List(KeyList { whole: true, .. }) => SEARCH_KEY,
-                _ => SEARCH_SPAN,
+                Access::Key(_) | Access::List(KeyList { whole: true, .. }) => FETCH,
+                _ => SEEK,
             };
             let cost = self.cost(&reached.read.access, ReaderKind::Row).0 + searches as f64 * search;
             let used = single.iter().copied().chain(list).map(|(number, _)| *number);

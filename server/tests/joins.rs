@@ -1,0 +1,159 @@
+//! The rows that joins and subqueries read, by the counters of the tables: what `plan-diff` cannot provoke.
+
+use crate::support::{self, one, query_rows};
+use server::start::Server;
+use tokio_postgres::Client;
+
+const SCHEMA: &str = "
+    create table team (id int primary key, name text) with (autovacuum_enabled = off);
+    create table task (id int primary key, team int, owner int, state text, doc jsonb) with (autovacuum_enabled = off);
+    insert into team select g, 't' || g from generate_series(1, 200) g;
+    insert into task select g, 1 + g % 200, g % 101, case when g % 5000 = 0 then 'open' else 'done' end,
+        jsonb_build_object('ref', g, 'kind', least(g, 2)) from generate_series(1, 20000) g;
+    create index on task (team); create index on task (owner); create index on task (state);
+    create index on task ((doc ->> 'ref')); create index on task ((doc ->> 'kind'))";
+
+async fn start(dir: &std::path::Path) -> (Server, Client) {
+    let server = support::start(support::options(dir)).await;
+    let client = support::connect(&server).await;
+    client.batch_execute(SCHEMA).await.unwrap();
+    client.batch_execute("analyze").await.unwrap();
+    (server, client)
+}
+
+/// The result, and the rows and index entries that were read for it.
+async fn read(client: &Client, sql: &str) -> (String, u64) {
+    query_rows(client, "select pg_stat_reset()").await.unwrap();
+    let result = query_rows(client, sql).await.unwrap().join(" ");
+    let rows = "select sum(seq_tup_read + idx_tup_fetch) from pg_stat_user_tables";
+    (result, one(client, rows).await.parse().unwrap())
+}
+
+async fn reads_at_most(client: &Client, sql: &str, expected: &str, max: u64) {
+    let (result, rows) = read(client, sql).await;
+    assert!(result == expected && rows <= max, "{sql}: {result} from {rows} rows");
+}
+
+async fn plan(client: &Client, sql: &str) -> String {
+    query_rows(client, &format!("explain (costs off) {sql}")).await.unwrap().join("\n")
+}
+
+async fn values_choose_the_plan_of_a_prepared_statement(client: &Client) {
+    let statements = "
+        prepare page (text) as select t.id from task t join team m on m.id = t.team where state = $1 and name <> '' order by -t.id limit 2;
+        prepare optional (int, int) as select count(*) from task where ($1 is null or team = $1) and ($2 is null or id = $2);
+        prepare member (text, text) as update task set owner = owner where doc ->> $1 = $2 returning id";
+    client.batch_execute(statements).await.unwrap();
+    reads_at_most(client, "execute page ('open')", "20000 15000", 8).await;
+    reads_at_most(client, "execute optional (7, null)", "100", 100).await;
+    reads_at_most(client, "execute optional (null, 7)", "1", 1).await;
+    reads_at_most(client, "execute member ('ref', '77')", "77", 1).await;
+}
+
+async fn lookups_give_way_to_a_hash_table(client: &Client) {
+    // Nothing is known of the function's rows.
+    let sql = "select count(*) from unnest((select array_fill(7, array[1500]))) k join team on id = k";
+    assert!(plan(client, sql).await.contains("Index Scan using team_pkey"));
+    let (result, rows) = read(client, sql).await;
+    assert!(result == "1500" && (201..500).contains(&rows), "{result} from {rows} rows");
+}
+
+async fn the_batch_executor_gets_the_rows_of_a_join(client: &Client) {
+    let sql = "select percentile_disc(0.5) within group (order by t.id) from team m join task t on t.team = m.id where name = 't7'";
+    assert!(plan(client, sql).await.contains("CTE lookups_1"));
+    reads_at_most(client, sql, "9806", 300).await;
+}
+
+async fn indexes_are_combined_and_have_statistics(client: &Client) {
+    let both =
+        plan(client, "select doc from task where team between 1 and 5 and owner between 1 and 3").await;
+    assert!(both.contains("BitmapAnd"), "{both}");
+    let either = plan(client, "select doc from task where team = 1 or owner = 1").await;
+    assert!(either.contains("BitmapOr"), "{either}");
+    let covered = plan(client, "select id from task where team = 1").await;
+    assert!(covered.contains("Index Only Scan"), "{covered}");
+    for (kind, path) in [(1, "Index Scan"), (2, "Seq Scan")] {
+        let shown = plan(client, &format!("select doc from task where doc ->> 'kind' = '{kind}'")).await;
+        assert!(shown.contains(path), "{shown}");
+    }
+}
+
+async fn a_limit_ends_what_has_no_end(client: &Client) {
+    let endless = "with recursive r as (select 1 n union all select n + 1 from r) select name from r join team on id = n limit 2";
+    reads_at_most(client, endless, "t1 t2", 10).await;
+    let series = "select name from generate_series(1, 2000000000) n join team on id = n limit 2";
+    reads_at_most(client, series, "t1 t2", 10).await;
+}
+
+async fn large_statements_are_planned(client: &Client) {
+    for tables in [15, 60, 70] {
+        let joins: String =
+            (1..tables).map(|at| format!(" join team m{at} on m{at}.id = m{}.id + 1", at - 1)).collect();
+        let sql = format!("select m{}.id from team m0 {joins} where m0.id = 1", tables - 1);
+        assert_eq!(one(client, &sql).await, tables.to_string());
+    }
+    let arms: Vec<String> = (1..=1000).map(|at| format!("{} = -{at}", ["team", "owner"][at % 2])).collect();
+    reads_at_most(
+        client,
+        &format!("select count(*) from task where id = 5 or {}", arms.join(" or ")),
+        "1",
+        2,
+    )
+    .await;
+    let list: Vec<String> = (0..100_000).map(|at| (at * 2).to_string()).collect();
+    let among = format!("select count(*) from task where team = 2 and id + 1 in ({})", list.join(", "));
+    reads_at_most(client, &among, "100", 100).await;
+    let doubling: String = (1..30)
+        .map(|at| format!(", c{at} as (select id from c{0} join c{0} b using (id))", at - 1))
+        .collect();
+    assert_eq!(
+        one(client, &format!("with c0 as (select id from team where id = 3){doubling} table c29")).await,
+        "3"
+    );
+}
+
+/// Team 2 is hidden, and each predicate would divide by zero on its rows.
+async fn no_predicate_passes_a_policy_or_a_barrier(client: &Client) {
+    let hide = "
+        create role clerk; alter table task enable row level security;
+        create policy some_teams on task using (team in (select id from team where id <> 2));
+        create view totals with (security_barrier) as select id, count(*) from team where name <> 't2' group by id;
+        grant all on task, team, totals to clerk; set role clerk";
+    client.batch_execute(hide).await.unwrap();
+    for (sql, expected) in [
+        ("select count(*) from task where id < 5 and 1 / (team - 2) >= 0", "3"),
+        (
+            "select count(*) from team m join task t on t.id = m.id and 1 / (t.team - 2) >= 0 where m.id < 5",
+            "3",
+        ),
+        ("select id from task order by 1 / (team - 2) desc, id limit 1", "2"),
+        (
+            "select count(*) from team where id < 5 and id in (select id from task where 1 / (team - 2) >= 0)",
+            "3",
+        ),
+        ("select count(*) from totals where id < 5 and 1 / (id - 2) <> 7", "3"),
+        (
+            "update task set owner = owner from team m where task.id = m.id and m.id < 3 and 1 / (team - 2) > 0 returning task.id",
+            "2",
+        ),
+    ] {
+        assert_eq!(one(client, sql).await, expected, "{sql}");
+    }
+    let lookup = plan(client, "select t.id from team m join task t on t.id = m.id where m.name = 't7'").await;
+    assert!(lookup.contains("using task_pkey"), "{lookup}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn joins_are_planned_by_cost() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, client) = start(dir.path()).await;
+    values_choose_the_plan_of_a_prepared_statement(&client).await;
+    lookups_give_way_to_a_hash_table(&client).await;
+    the_batch_executor_gets_the_rows_of_a_join(&client).await;
+    indexes_are_combined_and_have_statistics(&client).await;
+    a_limit_ends_what_has_no_end(&client).await;
+    large_statements_are_planned(&client).await;
+    no_predicate_passes_a_policy_or_a_barrier(&client).await;
+    drop(client);
+    server.shutdown().await.unwrap();
+}

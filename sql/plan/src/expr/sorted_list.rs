@@ -1,0 +1,71 @@
+//! `IN` and `NOT IN` with a long list of constants: a binary search in place of a comparison with each.
+
+use crate::Oid;
+use crate::ir::{Expr, ExprKind};
+use crate::registry::Registry;
+use crate::types::{Datum, compare};
+
+/// Shorter lists are compared item by item.
+const MIN_ITEMS: usize = 16;
+
+#[derive(Clone, Debug)]
+pub(super) struct SortedList {
+    ty: Oid,
+    /// Ascending, without the nulls.
+    items: Vec<Datum>,
+    has_null: bool,
+    is_negated: bool,
+}
+
+impl SortedList {
+    /// Of `= ANY` or `<> ALL`, for the types of keys.
+    pub(super) fn of(operator: Oid, all: bool, array: &Expr) -> Option<SortedList> {
+        let operator = Registry::get().operator(operator)?;
+        let is_key = matches!(operator.left, Oid::INT2 | Oid::INT4 | Oid::INT8 | Oid::TEXT | Oid::UUID);
+        let is_integer = |ty| matches!(ty, Oid::INT2 | Oid::INT4 | Oid::INT8);
+        let is_alike =
+            operator.left == operator.right || (is_integer(operator.left) && is_integer(operator.right));
+        if !is_key || !is_alike || operator.name != if all { "<>" } else { "=" } {
+            return None;
+        }
+        let constant = |item: &Expr| match &item.kind {
+            ExprKind::Const(value) => Some(widened(value)),
+            _ => None,
+        };
+        let mut items: Vec<Datum> = match &array.kind {
+            ExprKind::Const(Datum::Array(list)) if list.items.len() >= MIN_ITEMS => {
+                list.items.iter().map(widened).collect()
+            }
+            ExprKind::Array { items, nested: false, .. } if items.len() >= MIN_ITEMS => {
+                items.iter().map(constant).collect::<Option<_>>()?
+            }
+            _ => return None,
+        };
+        let (ty, has_null) = (
+            if is_integer(operator.left) { Oid::INT8 } else { operator.left },
+            items.iter().any(Datum::is_null),
+        );
+        items.retain(|item| !item.is_null());
+        items.sort_unstable_by(|a, b| compare(ty, a, b));
+        Some(SortedList { ty, items, has_null, is_negated: all })
+    }
+
+    pub(super) fn test(&self, value: &Datum) -> Datum {
+        let value = widened(value);
+        let is_found =
+            !value.is_null() && self.items.binary_search_by(|item| compare(self.ty, item, &value)).is_ok();
+        if is_found || !(value.is_null() || self.has_null) {
+            Datum::Bool(is_found != self.is_negated)
+        } else {
+            Datum::Null
+        }
+    }
+}
+
+fn widened(value: &Datum) -> Datum {
+    match value {
+        Datum::Int2(value) => Datum::Int8(i64::from(*value)),
+        Datum::Int4(value) => Datum::Int8(i64::from(*value)),
+        value => value.clone(),
+    }
+}
