@@ -23,6 +23,8 @@ pub const SEEK: f64 = 50.0;
 /// A row that the row executor joins, groups or sorts, and the same in the batch executor.
 pub const ROW: f64 = 3.0;
 pub(super) const BATCH_ROW: f64 = 0.3;
+/// A value of a large table in a batch plan, whose joins filter the scan by their keys.
+const BATCH_VALUE: f64 = 0.01;
 /// Planning for the batch executor, and starting it.
 pub(super) const BATCH_START: f64 = 8192.0;
 /// A row of a scan of columns, and what opening them costs.
@@ -100,13 +102,24 @@ impl Contents<'_> {
         start + self.cost(access, ReaderKind::Row).0
     }
 
-    /// Of a read of so many columns in the batch executor, by an access path or in a scan. `None`: it needs whole rows.
-    pub(super) fn cost_in_batches(&self, access: &Access, columns: Option<usize>, reader: ReaderKind) -> f64 {
+    /// Of reading so many columns in the batch executor, by an access path or in a scan, and of joining the `passing` rows.
+    /// `None`: it needs whole rows.
+    pub(super) fn cost_in_batches(
+        &self,
+        access: &Access,
+        columns: Option<usize>,
+        passing: f64,
+        reader: ReaderKind,
+    ) -> f64 {
+        let joined = passing * BATCH_ROW;
         let scan = match columns {
-            Some(columns) => self.rows.min(self.cost_of_scan(self.rows, reader) * (columns + 1) as f64),
-            None => self.rows * ROW,
+            Some(columns) if reader == ReaderKind::Batch && self.rows >= LARGE_TABLE => {
+                (OPEN_COLUMNS + self.rows * BATCH_VALUE) * (columns + 1) as f64
+            }
+            Some(_) => self.rows + joined,
+            None => self.rows * ROW + joined,
         };
-        if access.is_whole() { scan } else { scan.min(self.cost(access, ReaderKind::Row).0) }
+        if access.is_whole() { scan } else { scan.min(self.cost(access, ReaderKind::Row).0 + joined) }
     }
 
     /// The place of the alternative to take instead of the planned access path.

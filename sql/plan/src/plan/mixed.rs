@@ -143,7 +143,7 @@ impl Mixer<'_> {
             is_shared |= query.ranges.iter().any(|entry| matches!(entry.kind, FromKind::Cte { .. }));
         });
         let part = Query { ctes: rest.ctes.clone(), ..Query::all_of(entry) };
-        let is_alone = !(is_shared && !part.ctes.is_empty()) && !part.is_correlated();
+        let is_alone = (!is_shared || part.ctes.is_empty()) && !part.is_correlated();
         Ok((is_alone && can_move(part.properties(catalog))).then_some((rest, part)))
     }
 }

@@ -3,8 +3,10 @@
 //! tables, so that only the rows that come out are locked.
 //!
 //! The other rewrites that both executors get happen in the same pass. `outer_join`: outer joins become inner ones. `push_down`:
-//! predicates for the queries that remain. `limit`: LIMIT below windows. `enclose` makes a subquery of some items.
+//! predicates for the queries that remain. `disjunction`: what the arms of an OR have in common. `limit`: LIMIT below
+//! windows. `enclose` makes a subquery of some items.
 
+mod disjunction;
 mod enclose;
 mod limit;
 mod outer_join;
@@ -88,6 +90,7 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
         reduce_outer_joins(query);
         forget(query, &merged)?;
     }
+    disjunction::factor_disjunctions(query);
     push_predicates(query, catalog)?;
     limit::push_limit(query, catalog)
 }

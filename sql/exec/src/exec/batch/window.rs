@@ -13,9 +13,9 @@ use crate::plan::{CallOrder, compare_keys};
 use crate::resources::error::from_df;
 use crate::types::{self, Datum};
 use crate::{Oid, Result, SqlError, SqlState};
-use datafusion::arrow::array::RecordBatch;
+use datafusion::arrow::array::{Array, ArrayRef, AsArray, RecordBatch};
 use datafusion::arrow::compute::concat_batches;
-use datafusion::arrow::datatypes::SchemaRef;
+use datafusion::arrow::datatypes::{DataType, SchemaRef};
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::{MemoryConsumer, MemoryReservation};
 use std::iter::Chain;
@@ -112,7 +112,7 @@ impl WindowRun {
         env: &QueryEnv,
         batch: RecordBatch,
     ) -> Result<Done> {
-        self.memory.try_grow(2 * batch.get_array_memory_size()).map_err(from_df)?;
+        self.memory.try_grow(2 * bytes_of_rows(&batch)).map_err(from_df)?;
         let readers = reads
             .iter()
             .map(|(at, ty)| ColumnReader::new(batch.column(*at), *ty))
@@ -157,9 +157,22 @@ impl WindowRun {
             start += same;
         }
         self.held = vec![all.slice(count, all.num_rows() - count)];
-        self.memory.try_resize(2 * self.held[0].get_array_memory_size()).map_err(from_df)?;
+        self.memory.try_resize(2 * bytes_of_rows(&self.held[0])).map_err(from_df)?;
         Ok((all.slice(0, count), values))
     }
+}
+
+/// Without the parts of its buffers that belong to other batches: those of a sort all share the same.
+fn bytes_of_rows(batch: &RecordBatch) -> usize {
+    let of_column = |column: &ArrayRef| {
+        let viewed = match column.data_type() {
+            DataType::Utf8View => column.as_string_view().total_buffer_bytes_used(),
+            DataType::BinaryView => column.as_binary_view().total_buffer_bytes_used(),
+            _ => return column.to_data().get_slice_memory_size().unwrap_or(column.get_array_memory_size()),
+        };
+        viewed + column.len() * size_of::<u128>()
+    };
+    batch.columns().iter().map(of_column).sum()
 }
 
 fn same(types: &[Oid], a: &[Datum], b: &[Datum]) -> bool {

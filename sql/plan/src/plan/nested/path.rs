@@ -17,6 +17,7 @@ use crate::ir::{
     Expr, ExprKind, FromIndex, FromItem, FromKind, Query, ROW_KEY, SortKey, TableFunction, rewrite,
 };
 use crate::plan::PartitionTreeRead;
+use crate::plan::access::Access;
 use crate::plan::catalog_read::{CatalogRead, expected};
 use crate::plan::cost::{BATCH_ROW, ROW, SEEK};
 use crate::plan::custom::has_parameter;
@@ -205,31 +206,37 @@ impl Request<'_> {
         self.order_by.iter().map_while(|key| own(key).transpose()).collect()
     }
 
-    /// The columns that a columnar scan would read; `None`: only rows have what is wanted.
-    fn batch_columns(&self) -> Option<usize> {
-        self.item.columns.iter().all(|(number, _)| *number != ROW_KEY).then_some(self.item.columns.len())
-    }
-
     fn table(&self, codec: &Arc<TableCodec>) -> Result<Paths> {
         let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
         let own: Vec<&Expr> = own.iter().collect();
         self.note_selectivity(codec, &own, &contents);
         let (cheapest, sorted) = costed(codec, &own, &self.own_keys()?, &self.wanted(), &contents)?;
-        let scan = contents.cost_in_batches(
-            &cheapest.read.access,
-            self.batch_columns(),
-            self.planner.batch_reader(),
-        );
+        let batch_cost = self.batch_cost(&contents, &cheapest.read.access, cheapest.rows);
+        let min_rows = if cheapest.read.is_single() { self.min_matches(&contents)? } else { 0.0 };
         let path = |Costed { read, cost, rows, presorted }| {
             let startup = if read.access.arms().is_some() { cost / 2.0 } else { SEEK.min(cost) };
             let (cost, is_single) = (Cost { once: 0.0, startup, run: cost - startup }, read.is_single());
-            let batch_cost = BATCH_TABLE + scan + rows * BATCH_ROW;
+            let rows = rows.max(min_rows);
             self.path(
                 Found { source: NestedSource::Stored(read), cost, rows, is_single, presorted, batch_cost },
                 &rest,
             )
         };
         Ok((path(cheapest)?, sorted.map(path).transpose()?))
+    }
+
+    fn batch_cost(&self, contents: &Contents<'_>, access: &Access, rows: f64) -> f64 {
+        let all = &self.item.columns;
+        let columns = all.iter().all(|(number, _)| *number != ROW_KEY).then_some(all.len());
+        BATCH_TABLE + contents.cost_in_batches(access, columns, rows, self.planner.batch_reader())
+    }
+
+    /// A row that a join finds by its key is likely to meet the join's other predicates: they repeat what the key says.
+    fn min_matches(&self, contents: &Contents<'_>) -> Result<f64> {
+        let local = self.predicates.iter().filter(|predicate| predicate.is_local);
+        let local: Vec<Expr> =
+            local.filter_map(|it| self.own(&it.expr).transpose()).collect::<Result<_>>()?;
+        Ok(contents.share_passing(&local.iter().collect::<Vec<_>>()) * OTHER)
     }
 
     /// Records what was assumed of a table's own predicates with parameters.
@@ -275,9 +282,7 @@ impl Request<'_> {
                 run: cost.run + each * (whole - startup),
             };
             rows += each * contents.rows * contents.share_passing(&conjuncts);
-            let scan =
-                contents.cost_in_batches(&path.access, self.batch_columns(), self.planner.batch_reader());
-            batch_cost += each * (BATCH_TABLE + scan);
+            batch_cost += each * self.batch_cost(&contents, &path.access, 0.0);
         }
         let (source, presorted) = (NestedSource::PartitionTree(Box::new(read)), order_by.len());
         self.path(Found { source, cost, rows, is_single: false, presorted, batch_cost }, &rest)

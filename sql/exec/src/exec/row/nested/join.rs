@@ -46,14 +46,16 @@ impl<'p> Join<'p> {
         }
         Join { query, levels, wanted: wanted.max(1) }
     }
+
+    fn last_with_rows(&self) -> Option<usize> {
+        self.levels.iter().rposition(|level| level.probe.is_some() || !level.outer.is_empty())
+    }
 }
 
 impl Search<'_, '_> {
     /// Some more joined rows that pass all predicates; `None` at the end.
     pub(super) async fn next_block(&mut self, join: &mut Join<'_>) -> Found<Option<Vec<Row>>> {
-        while let Some(at) =
-            join.levels.iter().rposition(|level| level.probe.is_some() || !level.outer.is_empty())
-        {
+        while let Some(at) = join.last_with_rows() {
             let (before, after) = join.levels.split_at_mut(at + 1);
             let (level, wanted) = (&mut before[at], join.wanted);
             let (Some(step), Some(next)) = (join.query.steps.get(at), after.first_mut()) else {
