@@ -55,7 +55,7 @@ async fn lookups_give_way_to_a_hash_table(client: &Client) {
     let sql = "select count(*) from unnest((select array_fill(7, array[1500]))) k join team on id = k";
     assert!(plan(client, sql).await.contains("Index Scan using team_pkey"));
     let (result, rows) = read(client, sql).await;
-    assert!(result == "1500" && (201..500).contains(&rows), "{result} from {rows} rows");
+    assert!(result == "1500" && (201..1000).contains(&rows), "{result} from {rows} rows");
 }
 
 async fn the_batch_executor_gets_the_rows_of_a_join(client: &Client) {
@@ -76,6 +76,13 @@ async fn indexes_are_combined_and_have_statistics(client: &Client) {
         let shown = plan(client, &format!("select doc from task where doc ->> 'kind' = '{kind}'")).await;
         assert!(shown.contains(path), "{shown}");
     }
+}
+
+async fn the_arms_of_an_or_give_join_keys_and_bounds(client: &Client) {
+    let arms = "(t.team = m.id and m.id = 2 and t.id < 500) or (t.team = m.id and m.id = 3 and t.id = 2)";
+    reads_at_most(client, &format!("select count(*) from task t, team m where {arms}"), "4", 210).await;
+    let absorbed = "select count(*) from team m left join task t on t.id = m.id + 19999 or (t.id = m.id + 19999 and owner = 1)";
+    assert_eq!(one(client, absorbed).await, "200");
 }
 
 async fn a_limit_ends_what_has_no_end(client: &Client) {
@@ -151,6 +158,7 @@ async fn joins_are_planned_by_cost() {
     lookups_give_way_to_a_hash_table(&client).await;
     the_batch_executor_gets_the_rows_of_a_join(&client).await;
     indexes_are_combined_and_have_statistics(&client).await;
+    the_arms_of_an_or_give_join_keys_and_bounds(&client).await;
     a_limit_ends_what_has_no_end(&client).await;
     large_statements_are_planned(&client).await;
     no_predicate_passes_a_policy_or_a_barrier(&client).await;

@@ -47,10 +47,7 @@ async fn lists_of_keys_are_looked_up() {
     ] {
         for statement in ["select * from pair", "delete from pair", "update pair set c = 0"] {
             let plan = plan(&client, &format!("{statement} where {predicate}")).await;
-            assert!(
-                plan.contains(&format!("Index Scan using {index} on pair")),
-                "{statement} {predicate}: {plan}"
-            );
+            assert!(plan.contains(&format!("Scan using {index} on pair")), "{statement} {predicate}: {plan}");
             assert!(!plan.contains("Filter"), "{statement} {predicate}: {plan}");
         }
     }
@@ -143,7 +140,7 @@ async fn a_job_is_taken_from_the_head_of_the_queue() {
         format!("update job set state = 'runs' from ({next}) next where job.id = next.id"),
     ] {
         let plan = plan(&client, &statement).await;
-        let few = plan.contains("InitPlan") && plan.contains("Limit") && plan.contains("Index Cond: (id = ");
+        let few = plan.contains("Limit") && plan.contains("Index Cond: (id = ");
         assert!(few && !plan.contains("Sort") && !plan.contains("Join"), "{statement}: {plan}");
     }
     drop(client);

@@ -111,6 +111,8 @@ pub(super) struct Costed {
     pub(super) rows: f64,
     /// The leading sort keys that its rows are in the order of.
     pub(super) presorted: usize,
+    /// The positions of the conjuncts that the path goes by.
+    pub(super) bounds: Vec<usize>,
 }
 
 /// The cheapest access path to the rows of range 0, and the cheapest of those that have more of the requested order.
@@ -150,8 +152,14 @@ pub(super) fn costed(
     let sorted = others.into_iter().chain(unbounded).filter(|other| presorted(other) > presorted(&cheapest));
     let sorted = sorted.min_by(|a, b| cost(a).total_cmp(&cost(b)).then(presorted(b).cmp(&presorted(a))));
     let costed = |choice: Choice| -> Result<Costed> {
-        let (cost, presorted) = (cost(&choice), presorted(&choice));
-        Ok(Costed { read: chooser.read(choice, &guards, false, wanted.to_vec())?, cost, rows, presorted })
+        let (cost, presorted, bounds) = (cost(&choice), presorted(&choice), choice.consumed.clone());
+        Ok(Costed {
+            read: chooser.read(choice, &guards, false, wanted.to_vec())?,
+            cost,
+            rows,
+            presorted,
+            bounds,
+        })
     };
     Ok((costed(cheapest)?, sorted.map(costed).transpose()?))
 }

@@ -209,11 +209,15 @@ impl Request<'_> {
     fn table(&self, codec: &Arc<TableCodec>) -> Result<Paths> {
         let ((own, rest), contents) = (self.own_predicates()?, self.planner.contents(codec)?);
         let own: Vec<&Expr> = own.iter().collect();
-        self.note_selectivity(codec, &own, &contents);
         let (cheapest, sorted) = costed(codec, &own, &self.own_keys()?, &self.wanted(), &contents)?;
+        self.note_selectivity(codec, &own, &contents);
+        if cheapest.bounds.len() < own.len() {
+            let bounds: Vec<&Expr> = cheapest.bounds.iter().map(|at| own[*at]).collect();
+            self.note_selectivity(codec, &bounds, &contents);
+        }
         let batch_cost = self.batch_cost(&contents, &cheapest.read.access, cheapest.rows);
         let min_rows = if cheapest.read.is_single() { self.min_matches(&contents)? } else { 0.0 };
-        let path = |Costed { read, cost, rows, presorted }| {
+        let path = |Costed { read, cost, rows, presorted, .. }| {
             let startup = if read.access.arms().is_some() { cost / 2.0 } else { SEEK.min(cost) };
             let (cost, is_single) = (Cost { once: 0.0, startup, run: cost - startup }, read.is_single());
             let rows = rows.max(min_rows);
