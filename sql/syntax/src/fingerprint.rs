@@ -128,6 +128,8 @@ struct Around<'t> {
     depth: usize,
     /// The depths of the lists after BY around the token: there a number alone is no value.
     lists: Vec<usize>,
+    /// An item of such a list has had nothing but opening parentheses and signs so far.
+    starts_item: bool,
 }
 
 impl<'t> Around<'t> {
@@ -135,8 +137,8 @@ impl<'t> Around<'t> {
         let in_list = self.lists.last() == Some(&self.depth);
         let allowed = match (token, self.last) {
             (Token::Word(word), _) => !is_one_of(word, EXCLUDED),
+            (Token::Parameter, _) if self.starts_item => false,
             (Token::Parameter, Some(Token::Word(word))) => is_one_of(word, BEFORE_VALUES),
-            (Token::Parameter, Some(Token::Symbol(b','))) => !in_list,
             (Token::Parameter, Some(Token::Symbol(_))) => true,
             (Token::Parameter, _) => false,
             (Token::Quoted | Token::Symbol(_), _) => true,
@@ -146,13 +148,23 @@ impl<'t> Around<'t> {
             Token::Word(word) if is_one_of(word, &["having", "limit", "offset"]) && in_list => {
                 self.lists.pop();
             }
-            Token::Symbol(b'(') => self.depth += 1,
+            Token::Symbol(b'(') => {
+                self.depth += 1;
+                // `GROUP BY (a, 2)` is `GROUP BY a, 2`.
+                self.lists.extend(self.starts_item.then_some(self.depth));
+            }
             Token::Symbol(b')') => {
                 self.depth = self.depth.saturating_sub(1);
                 self.lists.retain(|list| *list <= self.depth);
             }
             _ => {}
         }
+        self.starts_item = match token {
+            Token::Word(word) => is_one_of(word, &["by"]),
+            Token::Symbol(b',') => in_list,
+            Token::Symbol(b'(' | b'-') => self.starts_item,
+            _ => false,
+        };
         self.last = Some(token);
         allowed
     }
@@ -362,6 +374,9 @@ mod tests {
             "select a from t order by 1",
             "select a, b from t where a = 5 order by a, 2",
             "select a, b from t group by a, 2",
+            "select a, b from t order by ((2))",
+            "select a, b from t group by (a, 2)",
+            "select a, b from t order by -1",
             "select a, b from t order by (select 1 from u order by c limit 1), 2",
             "select a, b from t order by case when a = 5 then 1 else 0 end, 2",
             "select E'x'",

@@ -274,6 +274,12 @@ impl TableCodec {
         &key[self.prefix.len()..]
     }
 
+    /// Whether a column is part of the primary key, and new rows do not repeat it.
+    pub(super) fn is_only_in_key(&self, column: usize) -> bool {
+        let place = self.layouts.last().and_then(|current| current.place.get(column).copied().flatten());
+        place.is_none() && self.key_columns().any(|own| own == column)
+    }
+
     /// Appends the row bytes of the newest layout.
     pub fn encode_row(&self, values: &[Datum], out: &mut Vec<u8>) -> Result<()> {
         let mut row = self.encoder()?;

@@ -13,7 +13,7 @@ impl TableCodec {
             parts.any(|part| matches!(part.source, IndexSource::Column(own) if own == column))
         };
         wanted.iter().all(|&column| {
-            let is_there = is_indexed(column) || self.key_columns().any(|own| own == column);
+            let is_there = is_indexed(column) || self.is_only_in_key(column);
             is_there && key_round_trips(self.column_type(column).oid)
         })
     }
