@@ -85,6 +85,22 @@ async fn the_arms_of_an_or_give_join_keys_and_bounds(client: &Client) {
     assert_eq!(one(client, absorbed).await, "200");
 }
 
+async fn a_lateral_subquery_runs_once_for_each_value(client: &Client) {
+    let first = "select count(*) from task t, lateral (select doc from task where team = t.team order by id limit 2) x
+                 where t.id <= 2000";
+    reads_at_most(client, first, "4000", 3000).await;
+}
+
+async fn guards_keep_errors_away(client: &Client) {
+    for sql in [
+        "select count(*) from task where (select count(*) from team) = 1 and id = (select id from team)",
+        "select count(*) from task where exists (select from team where id < 0) and id = (select id from team)",
+        "select count(*) from (select '1' v except select name from team) x where v::int = 2",
+    ] {
+        assert_eq!(one(client, sql).await, "0", "{sql}");
+    }
+}
+
 async fn a_limit_ends_what_has_no_end(client: &Client) {
     let endless = "with recursive r as (select 1 n union all select n + 1 from r) select name from r join team on id = n limit 2";
     reads_at_most(client, endless, "t1 t2", 10).await;
@@ -159,6 +175,8 @@ async fn joins_are_planned_by_cost() {
     the_batch_executor_gets_the_rows_of_a_join(&client).await;
     indexes_are_combined_and_have_statistics(&client).await;
     the_arms_of_an_or_give_join_keys_and_bounds(&client).await;
+    a_lateral_subquery_runs_once_for_each_value(&client).await;
+    guards_keep_errors_away(&client).await;
     a_limit_ends_what_has_no_end(&client).await;
     large_statements_are_planned(&client).await;
     no_predicate_passes_a_policy_or_a_barrier(&client).await;

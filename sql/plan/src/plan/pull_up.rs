@@ -22,8 +22,8 @@ use crate::bind::same_expr;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
-    ColumnRef, CteBody, Expr, ExprKind, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite, RowLock,
-    rewrite,
+    ColumnRef, CteBody, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite,
+    RowLock, rewrite,
 };
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError};
@@ -76,6 +76,9 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     if query.locking.iter().any(|lock| is_subquery(query, lock.range) && is_read_whole(query, lock.range)) {
         expand_ranges(query)?;
     }
+    if !query.locking.is_empty() {
+        query.ranges.iter_mut().for_each(give_from);
+    }
     reduce_outer_joins(query);
     let mut merged = vec![];
     for range in (0..query.ranges.len() as u32).map(FromIndex) {
@@ -93,6 +96,18 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     disjunction::factor_disjunctions(query);
     push_predicates(query, catalog)?;
     limit::push_limit(query, catalog)
+}
+
+/// A LATERAL subquery without FROM gets one row to read, so that it can be merged: a row that changes before it is locked is then
+/// checked again with what the subquery computes of it.
+fn give_from(entry: &mut FromEntry) {
+    if let FromKind::Subquery { query, lateral: true } = &mut entry.kind
+        && query.ranges.is_empty()
+        && query.set_op.is_none()
+    {
+        query.ranges.push(FromEntry::of_query(Query::default(), false));
+        query.from.push(FromItem::Range(FromIndex(0)));
+    }
 }
 
 fn is_subquery(query: &Query, range: FromIndex) -> bool {
@@ -117,13 +132,15 @@ fn place_of(item: &FromItem, range: FromIndex, free: bool) -> Option<FromPositio
 
 /// Whether a range is a query that can appear in the one around it.
 fn fits(query: &Query, range: FromIndex, place: FromPosition, catalog: &CatalogSnapshot) -> bool {
-    let FromKind::Subquery { query: inner, .. } = &query.ranges[range.0 as usize].kind else { return false };
+    let FromKind::Subquery { query: inner, lateral } = &query.ranges[range.0 as usize].kind else {
+        return false;
+    };
     let properties = inner.properties(None);
     let can_move = match query.lock_on(range) {
         Some(_) => {
             inner.targets.iter().all(|target| target.expr.properties(Some(catalog)).allows(Rewrite::Move))
         }
-        None => query.locking.is_empty() && properties.allows(Rewrite::Move),
+        None => (query.locking.is_empty() || *lateral) && properties.allows(Rewrite::Move),
     };
     let plain = properties.allows(Rewrite::Merge)
         && inner.ctes.is_empty()

@@ -22,8 +22,10 @@ const UNKNOWN_LIMIT: f64 = 50.0;
 const UNEVENNESS: f64 = 2.0;
 /// The selectivity of a predicate with a subquery, and of HAVING.
 const LATE: f64 = 0.5;
-/// What the batch executor spends on one run of a correlated subquery, if it cannot make a join of it.
+/// What the batch executor spends on a correlated subquery for each row: as a join, and where it has to run it again, as under
+/// LATERAL or with a LIMIT.
 const BATCH_SUBPLAN: f64 = 2.0;
+const BATCH_APPLY: f64 = 1000.0;
 
 pub(super) struct Estimate {
     /// Of the join, with what is evaluated for each of its rows.
@@ -71,8 +73,9 @@ pub(super) fn cheapest(
     for (at, joined) in plan.steps.iter().enumerate() {
         let is_repeated = demand.loops > 1.0 || plan.steps[..at].iter().any(|before| !before.path.is_single);
         let (step, of_batches) = steps.finish(joined, is_repeated)?;
+        let outer_rows = finished.last().map_or(1.0, |last: &JoinStep| last.rows);
+        batch_cost += of_batches + if joined.is_lateral(join) { outer_rows * BATCH_APPLY } else { 0.0 };
         finished.push(step);
-        batch_cost += of_batches;
     }
     let presorted = plan.presorted.min(usable);
     let passes = usize::from(gathers) + usize::from(presorted < query.order_by.len());
@@ -139,7 +142,10 @@ impl Estimate {
         for (subplan, rows) in all {
             self.joined.once += subplan.cost.once;
             self.joined.run += rows * (ROW + subplan.cost.startup + subplan.cost.run);
-            self.batch_cost += subplan.inner.query.batch_cost + rows * BATCH_SUBPLAN;
+            let runs_again =
+                subplan.inner.query.limit.is_some() && subplan.cost.startup + subplan.cost.run > 0.0;
+            let each = if runs_again { BATCH_APPLY } else { BATCH_SUBPLAN };
+            self.batch_cost += subplan.inner.query.batch_cost + rows * each;
         }
     }
 

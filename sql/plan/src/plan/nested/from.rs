@@ -2,7 +2,7 @@
 
 use super::catalog_columns::settle_system_columns;
 use super::equality::derived;
-use super::lift::{lift, subjects};
+use super::lift::{guard, lift, subjects};
 use super::semi_join::semi_join;
 use super::{all_of, has_subquery, parameter};
 use crate::Result;
@@ -240,7 +240,7 @@ fn is_read_here(query: &Query, range: FromIndex) -> bool {
 }
 
 /// Subqueries that items are found by become items, see `lift`.
-fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>, filter: &mut [Expr]) -> Result<()> {
+fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>, filter: &mut Vec<Expr>) -> Result<()> {
     let (first, mut items) = (query.ranges.len(), vec![]);
     let all: Vec<FromIndex> = open.iter().map(|(range, ..)| *range).collect();
     let may_lock = !query.locking.is_empty();
@@ -260,6 +260,7 @@ fn lift_subqueries(query: &mut Query, open: &mut Vec<Open>, filter: &mut [Expr])
             calls.iter_mut().try_for_each(|function| lift(&mut function.call, &[], first, &mut items))?;
         }
     }
+    guard(&mut items, filter, &all)?;
     open.extend((first..first + items.len()).map(|range| (FromIndex(range as u32), ItemKind::Inner, vec![])));
     query.ranges.extend(items);
     Ok(())

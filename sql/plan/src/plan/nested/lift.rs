@@ -1,8 +1,9 @@
 //! A subquery that a column is compared with, or that a function in FROM gets, is an item of FROM itself: one row with its
 //! result. It is read before the item that uses it, so that its value can choose keys and partitions.
 
+use super::{all_of, has_subquery};
 use crate::Result;
-use crate::ir::{Expr, ExprKind, FromEntry, FromIndex, Query, Target, rewrite};
+use crate::ir::{Expr, ExprKind, FromEntry, FromIndex, FromKind, Query, Rewrite, Target, rewrite};
 
 /// Replaces the subqueries that are operands of a call; what is deeper may not be evaluated at all. A subquery that references
 /// the rows of one of the `subjects` stays. New items are numbered from `first` on.
@@ -30,6 +31,29 @@ pub(super) fn lift(
         rewrite::sink(&mut lifted, 1)?;
         items
             .push(FromEntry::of_query(Query { targets: vec![Target::of(lifted)], ..Query::default() }, true));
+    }
+    Ok(())
+}
+
+/// Moves the predicates with subqueries that read no item into the `lifted` items: they may keep errors away from them.
+pub(super) fn guard(lifted: &mut [FromEntry], filter: &mut Vec<Expr>, items: &[FromIndex]) -> Result<()> {
+    if lifted.is_empty() {
+        return Ok(());
+    }
+    let mut guards = vec![];
+    for mut predicate in std::mem::take(filter) {
+        let can_move = has_subquery(&predicate) && predicate.properties(None).allows(Rewrite::Move);
+        if can_move && subjects(&predicate).is_empty() && !reads(&predicate, items)? {
+            rewrite::sink(&mut predicate, 1)?;
+            guards.push(predicate);
+        } else {
+            filter.push(predicate);
+        }
+    }
+    for entry in lifted {
+        if let FromKind::Subquery { query, .. } = &mut entry.kind {
+            query.filter = all_of(guards.clone());
+        }
     }
     Ok(())
 }

@@ -46,6 +46,14 @@ impl Joined {
         }
     }
 
+    /// Whether it is a subquery that reads earlier items and has a FROM of its own.
+    pub(super) fn is_lateral(&self, join: &Join) -> bool {
+        let item = &join.items[self.at];
+        matches!(&item.entry.kind, FromKind::Subquery { query, .. } if !query.from.is_empty())
+            && item.kind != ItemKind::Semi
+            && item.reads.iter().any(|place| join.item_of(*place).is_some())
+    }
+
     pub(super) fn cost_of_lookup(&self) -> Cost {
         let (cost, rows) = (self.path.table.cost, self.path.table.rows);
         // A predicate that the subquery does not have makes it read on until one row meets it.
