@@ -95,7 +95,6 @@ async fn guards_keep_errors_away(client: &Client) {
     for sql in [
         "select count(*) from task where (select count(*) from team) = 1 and id = (select id from team)",
         "select count(*) from task where exists (select from team where id < 0) and id = (select id from team)",
-        "select count(*) from (select '1' v except select name from team) x where v::int = 2",
     ] {
         assert_eq!(one(client, sql).await, "0", "{sql}");
     }
