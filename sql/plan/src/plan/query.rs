@@ -21,9 +21,6 @@ use std::sync::{Arc, OnceLock};
 const PLANNING: f64 = 2000.0;
 /// The work that the row executor may do beyond the estimates, and all that it may do against them.
 const ALLOWANCE: f64 = 2.0 * BATCH_START;
-/// Beyond this cost, what the row executor reads is unlikely to be cached, and its work counts so many times.
-const CACHED: f64 = 30_000.0;
-const UNCACHED: f64 = 4.0;
 /// A generic plan is renewed when a table has grown or shrunk by this factor.
 const RESIZED: f64 = 2.0;
 /// It does not serve values that select more or fewer rows than it assumes by this factor.
@@ -94,7 +91,6 @@ impl QueryPlan {
         }
         let Some(plan) = self.row_plan(sizes, eval)? else { return Ok(None) };
         let (cost, of_batches) = (plan.query.cost.total(), BATCH_START + plan.query.batch_cost);
-        let of_batches = of_batches.min(CACHED + of_batches / UNCACHED);
         if cost <= of_batches {
             return Ok(Some(RowRun { plan, budget: ALLOWANCE + of_batches.max(2.0 * cost), probed: vec![] }));
         }

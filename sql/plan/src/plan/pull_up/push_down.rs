@@ -82,10 +82,6 @@ pub(in crate::plan) fn push_into(
         return Ok(false);
     }
     if let Some(set_op) = &mut inner.set_op {
-        // It would be evaluated for the rows that are taken away.
-        if set_op.kind == SetOpKind::Except && !copy.properties(Some(catalog)).allows(Rewrite::Unguard) {
-            return Ok(false);
-        }
         let left = push_into(&copy, FromIndex(0), &mut set_op.left, catalog)?;
         return Ok(push_into(&copy, FromIndex(0), &mut set_op.right, catalog)? && left);
     }
