@@ -248,7 +248,7 @@ test-diff:
 ifneq ($(wildcard $(PG_BIN)/postgres),)
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --cases 300 --seed 1
 	$(BIN)/system-tests sql-diff --binary $(PHANTOMDB) --kinds nested --cases 500 --seed 1
-	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1
+	$(BIN)/system-tests plan-diff --binary $(PHANTOMDB) --cases 1000 --seed 1 --excessive 10
 else
 	@echo "test-diff: skipped, $(PG_BIN)/postgres is not installed"
 endif

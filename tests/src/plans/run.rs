@@ -22,8 +22,6 @@ use crate::differential::run::first_difference;
 const MAX_FACTOR: u64 = 10;
 /// PostgreSQL counts as reading at least this many rows, since each of our scans begins with a block of this size.
 const MIN_ROWS: u64 = 32;
-/// How many of 1,000 cases may read more.
-const MAX_EXCESSIVE_PER_1000: usize = 5;
 /// The share of the cases that `joins` generates.
 const JOIN_SHARE: f64 = 0.5;
 /// Cases between two VACUUMs of PostgreSQL, which counts the index entries of rows that were rolled back.
@@ -42,6 +40,9 @@ pub struct Setup {
     postgres: Option<Target>,
     #[arg(long, default_value_t = 5000)]
     cases: usize,
+    /// How many of 1,000 cases may read over ten times PostgreSQL's rows.
+    #[arg(long, default_value_t = 5)]
+    excessive: usize,
     /// Rows of the largest tables.
     #[arg(long, default_value_t = 50_000, value_parser = clap::value_parser!(u32).range(1000..=100_000_000))]
     rows: u32,
@@ -97,7 +98,7 @@ pub fn run(setup: &Setup, seed: u64, dir: &Path) -> Result<(), Box<dyn Error>> {
         findings.compare(case, &mut reference, &mut ours).map_err(|error| format!("{text}\n  {error}"))?;
     }
     findings.show(setup.show, &mut ours);
-    Ok(findings.verdict()?)
+    Ok(findings.verdict(setup.excessive)?)
 }
 
 fn load(server: &mut Server, setup: &Setup) -> Result<(), Box<dyn Error>> {
@@ -190,10 +191,10 @@ impl Findings {
         ));
     }
 
-    fn verdict(&self) -> Result<(), &'static str> {
+    fn verdict(&self, excessive_per_1000: usize) -> Result<(), &'static str> {
         if !self.differing.is_empty() {
             Err("results differ")
-        } else if self.excessive.len() * 1000 > self.cases * MAX_EXCESSIVE_PER_1000 {
+        } else if self.excessive.len() * 1000 > self.cases * excessive_per_1000 {
             Err("too many cases read too many rows")
         } else if self.with_rows * 2 < self.cases || self.our_rows == 0 || self.reference_rows == 0 {
             Err("too few cases give or read rows")
