@@ -15,7 +15,7 @@ pub struct Spread {
 
 impl Spread {
     /// The aggregate of that name, if it is one of these.
-    pub(super) fn named(name: &str) -> Option<Spread> {
+    pub fn named(name: &str) -> Option<Spread> {
         let (population, root) = match name {
             "variance" | "var_samp" => (false, false),
             "var_pop" => (true, false),
@@ -24,6 +24,25 @@ impl Spread {
             _ => return None,
         };
         Some(Spread { population, root })
+    }
+
+    /// Of so many exact numbers with that sum and that sum of squares; `None`: they are too few.
+    pub fn of_sums(self, rows: i64, sum: &Numeric, squares: &Numeric) -> Result<Option<Numeric>> {
+        if rows < if self.population { 1 } else { 2 } {
+            return Ok(None);
+        }
+        if !sum.is_finite() || !squares.is_finite() {
+            return Ok(Some(Numeric::nan()));
+        }
+        let count = Numeric::from_i64(rows);
+        // (n · Σx² − (Σx)²) / (n · (n − 1)), or / n² over the population.
+        let spread = count.mul(squares)?.sub(&sum.mul(sum)?)?;
+        if spread.signum() <= 0 {
+            return Ok(Some(Numeric::zero(0)));
+        }
+        let by = if self.population { count.clone() } else { Numeric::from_i64(rows - 1) };
+        let variance = spread.div(&count.mul(&by)?)?;
+        Ok(Some(if self.root { variance.sqrt_to(variance.scale.into()) } else { variance }))
     }
 }
 
@@ -49,21 +68,6 @@ impl AggregateState for NumericSpread {
     }
 
     fn finish(&self, _: &KernelContext<'_>) -> Result<Datum> {
-        let min = if self.spread.population { 1 } else { 2 };
-        if self.count < min {
-            return Ok(Datum::Null);
-        }
-        if !self.sum.is_finite() || !self.squares.is_finite() {
-            return Ok(Datum::Numeric(Numeric::nan()));
-        }
-        let count = Numeric::from_i64(self.count);
-        // (n · Σx² − (Σx)²) / (n · (n − 1)), or / n² over the population.
-        let spread = count.mul(&self.squares)?.sub(&self.sum.mul(&self.sum)?)?;
-        if spread.signum() <= 0 {
-            return Ok(Datum::Numeric(Numeric::zero(0)));
-        }
-        let by = if self.spread.population { count.clone() } else { Numeric::from_i64(self.count - 1) };
-        let variance = spread.div(&count.mul(&by)?)?;
-        Ok(Datum::Numeric(if self.spread.root { variance.sqrt_to(variance.scale.into()) } else { variance }))
+        Ok(self.spread.of_sums(self.count, &self.sum, &self.squares)?.map_or(Datum::Null, Datum::Numeric))
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! - here: any kernel, a row at a time, with DISTINCT and ORDER BY inside the call. Its states stay in
 //!   memory and in one partition.
-//! - `numeric`, `float`: sums, least and greatest values, and moments of floats, over columns, in any number of
+//! - `numeric`, `spread`, `float`: sums, least and greatest values, and variances, over columns, in any number of
 //!   partitions.
 //!   `first`: carries a group's value along its key.
 //!   `one`: the same accumulators without GROUP BY.
@@ -14,11 +14,13 @@ pub(crate) mod first;
 mod float;
 mod numeric;
 mod one;
+mod spread;
 mod user;
 
 pub(super) use first::first;
 pub(super) use float::float_aggregate;
 pub(super) use numeric::numeric_aggregate;
+pub(super) use spread::exact_spread;
 pub(super) use user::kernel_of;
 
 use self::one::{Grouped, OneGroup};

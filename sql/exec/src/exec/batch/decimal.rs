@@ -49,11 +49,12 @@ impl<'a> Numerics<'a> {
         self.array.views()[row * self.step]
     }
 
-    /// The scale and the views, if all rows hold short values of one scale. `count` reads them.
+    /// The scale and the views, if all rows hold short values of one scale, or are nulls with an empty view. `count` reads them.
     pub(crate) fn of_one_scale(&self) -> Option<(u8, &'a [u128])> {
         let views = &self.array.views()[..];
-        let first = *views.first()?;
-        let others = views.iter().fold(0, |others, view| others | (*view ^ first) as u64);
+        let first = *views.iter().find(|view| **view as u64 != 0)?;
+        let differs = |head: u64| if head == 0 { 0 } else { head ^ first as u64 };
+        let others = views.iter().fold(0, |others, view| others | differs(*view as u64));
         units(first).filter(|_| others == 0).map(|first| (first.scale, views))
     }
 

@@ -116,6 +116,9 @@ impl Numeric {
             return Ok(special);
         }
         let scale = self.div_scale(other);
+        if let Some(quotient) = self.wide_quotient(other, scale) {
+            return Ok(quotient);
+        }
         let value = self.div_to(other, scale).round(scale);
         Numeric::build(value.is_negative(), value.weight, scale, value.digits)
     }
@@ -298,6 +301,9 @@ impl Numeric {
 
     /// The square root of a finite value that is not negative, with that many digits after the point.
     pub fn sqrt_to(&self, scale: i32) -> Numeric {
+        if let Some(root) = self.wide_root(scale) {
+            return root;
+        }
         // floor(sqrt(x · 10^(2·(scale + 4)))), then rounded: the digits below tell the half apart.
         let extra = scale + DIGIT_WIDTH;
         let root = self.to_scaled(2 * extra).sqrt();

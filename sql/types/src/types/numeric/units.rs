@@ -14,6 +14,9 @@ pub struct Units {
 /// Maximum number of digits after the point of a value stored in units: all powers of ten up to it fit into 64 bits.
 pub const MAX_UNIT_SCALE: u8 = 18;
 
+/// The same for 128 bits.
+pub const MAX_WIDE_SCALE: u8 = 38;
+
 /// 10^n, for n up to 38.
 pub const POWERS: [i128; 39] = {
     let mut powers = [1i128; 39];
@@ -43,17 +46,53 @@ impl Units {
         };
         let digits = digits.as_chunks::<2>().0;
         let weight = i32::from(word(2) as i16);
-        units(negative, weight, word(6), digits.len(), |at| u16::from_be_bytes(digits[at]))
+        let count = count_of(negative, weight, word(6), digits.len(), |at| u16::from_be_bytes(digits[at]))?;
+        Units::new(count, word(6).into())
     }
 }
 
 impl Numeric {
     /// The value in units; `None` for a special, a long or a very fine value.
     pub fn units(&self) -> Option<Units> {
-        if !self.is_finite() {
-            return None;
+        self.wide_units().and_then(|(count, scale)| Units::new(count, scale.into()))
+    }
+
+    /// The count and the scale of a finite value of up to 36 digits, with at most `MAX_WIDE_SCALE` after the point.
+    pub fn wide_units(&self) -> Option<(i128, u8)> {
+        let scale =
+            u8::try_from(self.scale).ok().filter(|scale| self.is_finite() && *scale <= MAX_WIDE_SCALE)?;
+        let digit = |at: usize| self.digits[at];
+        Some((count_of(self.is_negative(), self.weight, self.scale, self.digits.len(), digit)?, scale))
+    }
+
+    /// The quotient, rounded to a scale that is at least the dividend's. `None`: something does not fit into 128 bits.
+    pub(super) fn wide_quotient(&self, divisor: &Numeric, scale: i32) -> Option<Numeric> {
+        let ((a, a_scale), (b, b_scale)) = self.wide_units().zip(divisor.wide_units())?;
+        let scale = u8::try_from(scale).ok().filter(|scale| *scale <= MAX_WIDE_SCALE)?;
+        let (negative, a, b) = ((a < 0) != (b < 0), a.unsigned_abs(), b.unsigned_abs());
+        // A remainder stays below 10^38 when so many digits are appended to it.
+        let room = 37u32.checked_sub(b.checked_ilog10()?).filter(|room| *room > 0)?;
+        let (mut count, mut rest, mut digits) =
+            (a / b, a % b, u32::from((scale + b_scale).checked_sub(a_scale)?));
+        while digits > 0 {
+            let step = digits.min(room);
+            let power = POWERS[step as usize] as u128;
+            let next = rest * power / b;
+            (count, rest) = (count.checked_mul(power)?.checked_add(next)?, rest * power - next * b);
+            digits -= step;
         }
-        units(self.is_negative(), self.weight, self.scale, self.digits.len(), |at| self.digits[at])
+        let count = i128::try_from(count.checked_add(u128::from(rest >= b - rest))?).ok()?;
+        Some(Numeric::from_units(if negative { -count } else { count }, scale))
+    }
+
+    /// The square root, rounded to a scale. `None`: something does not fit into 128 bits.
+    pub(super) fn wide_root(&self, scale: i32) -> Option<Numeric> {
+        let (count, own) = self.wide_units()?;
+        let scale = u8::try_from(scale).ok().filter(|scale| *scale <= MAX_WIDE_SCALE)?;
+        let power = *POWERS.get(usize::from((2 * scale).checked_sub(own)?))?;
+        // Twice the root is odd from the half on.
+        let twice = count.checked_mul(power)?.checked_mul(4)?.checked_isqrt()?;
+        Some(Numeric::from_units((twice + 1) / 2, scale))
     }
 
     /// `count · 10^-scale`, shown with `scale` digits after the point.
@@ -69,9 +108,15 @@ impl Numeric {
             digits.push((rest % step * 10u128.pow(fill)) as u16);
             rest /= step;
         }
-        while rest > 0 || digits.len() < usize::from(fraction) {
+        while rest > u128::from(u64::MAX) {
             digits.push((rest % u128::from(BASE)) as u16);
             rest /= u128::from(BASE);
+        }
+        // Dividing 64 bits is several times faster.
+        let mut rest = rest as u64;
+        while rest > 0 || digits.len() < usize::from(fraction) {
+            digits.push((rest % u64::from(BASE)) as u16);
+            rest /= u64::from(BASE);
         }
         digits.reverse();
         let weight = digits.len() as i32 - 1 - i32::from(fraction);
@@ -79,8 +124,14 @@ impl Numeric {
     }
 }
 
-fn units(negative: bool, weight: i32, scale: u16, len: usize, digit: impl Fn(usize) -> u16) -> Option<Units> {
-    if scale > u16::from(MAX_UNIT_SCALE) || len > 9 {
+fn count_of(
+    negative: bool,
+    weight: i32,
+    scale: u16,
+    len: usize,
+    digit: impl Fn(usize) -> u16,
+) -> Option<i128> {
+    if len > 9 {
         return None;
     }
     let count = (0..len).fold(0i128, |sum, at| sum * i128::from(BASE) + i128::from(digit(at)));
@@ -97,7 +148,7 @@ fn units(negative: bool, weight: i32, scale: u16, len: usize, digit: impl Fn(usi
             count / by
         }
     };
-    Units::new(if negative { -count } else { count }, u32::from(scale))
+    Some(if negative { -count } else { count })
 }
 
 #[cfg(test)]
@@ -118,6 +169,22 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn wide_arithmetic_equals_long_arithmetic(
+            a in "-?[0-9]{1,20}(\\.[0-9]{0,18})?",
+            b in "-?[0-9]{0,19}[1-9](\\.[0-9]{0,18})?|-?0\\.0{0,9}[1-9]|[28]",
+            more in 0..20,
+        ) {
+            let (a, b) = (Numeric::parse(&a).unwrap(), Numeric::parse(&b).unwrap());
+            let scale = i32::from(a.scale) + more;
+            if let Some(wide) = a.wide_quotient(&b, scale) {
+                prop_assert_eq!(wide.to_string(), a.div_to(&b, scale).round(scale).to_string());
+            }
+            if let Some(wide) = a.abs().wide_root(scale) {
+                prop_assert_eq!(wide.to_string(), a.abs().sqrt_to(scale + 40).round(scale).to_string());
+            }
+        }
+
         #[test]
         fn units_give_the_value_back(count in any::<i64>(), scale in 0..=MAX_UNIT_SCALE) {
             let value = Numeric::from_units(i128::from(count), scale);

@@ -91,13 +91,13 @@ struct Sum {
 
 impl Sum {
     /// `false`: the sum would leave 128 bits, and is as it was.
-    fn add(&mut self, value: Units) -> bool {
-        let scale = self.scale.max(value.scale);
+    fn add(&mut self, count: i128, of: u8) -> bool {
+        let scale = self.scale.max(of);
         let to = |units: i128, from: u8| match units == 0 || from == scale {
             true => Some(units),
             false => units.checked_mul(POWERS[usize::from(scale - from)]),
         };
-        let both = to(self.units, self.scale).zip(to(i128::from(value.count), value.scale));
+        let both = to(self.units, self.scale).zip(to(count, of));
         let Some(units) = both.and_then(|(a, b)| a.checked_add(b)) else { return false };
         (self.units, self.scale) = (units, scale);
         true
@@ -105,7 +105,7 @@ impl Sum {
 }
 
 #[derive(Default)]
-struct Sums {
+pub(super) struct Sums {
     groups: Vec<Sum>,
     /// What does not fit into units, by group; added at the end.
     rest: FxHashMap<usize, Numeric>,
@@ -113,43 +113,63 @@ struct Sums {
 
 impl Sums {
     /// Adds a column of numerics or of bigints.
-    fn add(&mut self, array: &ArrayRef, groups: &[usize], filter: Option<&BooleanArray>) -> Result<()> {
-        let nulls = selection_mask(array.nulls(), filter);
-        let counts = |row: &usize| nulls.as_ref().is_none_or(|nulls| nulls.is_valid(*row));
-        let mut rows = (0..groups.len()).filter(counts);
+    pub(super) fn add(
+        &mut self,
+        array: &ArrayRef,
+        groups: &[usize],
+        filter: Option<&BooleanArray>,
+    ) -> Result<()> {
+        match selection_mask(array.nulls(), filter) {
+            Some(mask) => self.add_rows(array, groups, mask.valid_indices()),
+            None => self.add_rows(array, groups, 0..groups.len()),
+        }
+    }
+
+    fn add_rows(
+        &mut self,
+        array: &ArrayRef,
+        groups: &[usize],
+        mut rows: impl Iterator<Item = usize>,
+    ) -> Result<()> {
         if let Some(integers) = array.as_primitive_opt::<Int64Type>() {
-            return rows.try_for_each(|row| self.add_short(groups[row], whole(integers.value(row))));
+            return rows.try_for_each(|row| self.add_units(groups[row], integers.value(row).into(), 0));
         }
         let values = Numerics::new(array, false)?;
-        if let Some((scale, views)) = values.of_one_scale().filter(|_| nulls.is_none()) {
-            let mut all = groups.iter().zip(views);
-            return all
-                .try_for_each(|(group, view)| self.add_short(*group, Units { count: count(*view), scale }));
+        if let Some((scale, views)) = values.of_one_scale() {
+            return rows.try_for_each(|row| self.add_units(groups[row], count(views[row]).into(), scale));
         }
         rows.try_for_each(|row| match units(values.view(row)) {
-            Some(value) => self.add_short(groups[row], value),
-            None => self.add_rest(groups[row], &values.get(row)?),
+            Some(value) => self.add_units(groups[row], value.count.into(), value.scale),
+            None => self.add_long(groups[row], &values.get(row)?),
         })
     }
 
+    /// `scale` is at most `MAX_WIDE_SCALE`.
     #[inline(always)]
-    fn add_short(&mut self, group: usize, value: Units) -> Result<()> {
+    pub(super) fn add_units(&mut self, group: usize, count: i128, scale: u8) -> Result<()> {
         let sum = &mut self.groups[group];
         if !sum.has_values {
-            (sum.scale, sum.has_values) = (value.scale, true);
+            (sum.scale, sum.has_values) = (scale, true);
         }
-        match sum.units.checked_add(value.count.into()) {
-            Some(units) if value.scale == sum.scale => sum.units = units,
-            _ => return self.add_rescaled(group, value),
+        match sum.units.checked_add(count) {
+            Some(units) if scale == sum.scale => sum.units = units,
+            _ => return self.add_rescaled(group, count, scale),
         }
         Ok(())
     }
 
     #[inline(never)]
-    fn add_rescaled(&mut self, group: usize, value: Units) -> Result<()> {
-        match self.groups[group].add(value) {
+    fn add_rescaled(&mut self, group: usize, count: i128, scale: u8) -> Result<()> {
+        match self.groups[group].add(count, scale) {
             true => Ok(()),
-            false => self.add_rest(group, &Numeric::from_units(value.count.into(), value.scale)),
+            false => self.add_rest(group, &Numeric::from_units(count, scale)),
+        }
+    }
+
+    pub(super) fn add_long(&mut self, group: usize, value: &Numeric) -> Result<()> {
+        match value.wide_units() {
+            Some((count, scale)) => self.add_units(group, count, scale),
+            None => self.add_rest(group, value),
         }
     }
 
@@ -161,14 +181,14 @@ impl Sums {
     }
 
     /// Takes groups out: their sums, null without a value.
-    fn take(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
+    pub(super) fn take(&mut self, emit_to: EmitTo) -> Result<ArrayRef> {
         let taken = emit_to.take_needed(&mut self.groups);
         let mut sums = NumericBuilder::with_capacity(taken.len());
         for (group, sum) in taken.iter().enumerate() {
             let rest = if self.rest.is_empty() { None } else { self.rest.remove(&group) };
-            match (i64::try_from(sum.units), rest) {
-                (Ok(count), None) => sums.push_short(Units { count, scale: sum.scale }),
-                (Err(_), None) => sums.push(&Numeric::from_units(sum.units, sum.scale)),
+            match (Units::new(sum.units, sum.scale.into()), rest) {
+                (Some(short), None) => sums.push_short(short),
+                (None, None) => sums.push(&Numeric::from_units(sum.units, sum.scale)),
                 (_, Some(rest)) => sums.push(&Numeric::from_units(sum.units, sum.scale).add(&rest)?),
             }
         }

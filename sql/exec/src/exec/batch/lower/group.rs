@@ -6,10 +6,11 @@ use super::simpler_groups::{has_one_scale, simplify};
 use super::subquery::{innermost_calls, replace_calls};
 use super::{Lowerer, Rel, Scope, column};
 use crate::exec::batch::aggregate::{
-    Call, Compute, aggregate_function, first, float_aggregate, kernel_of, numeric_aggregate,
+    Call, Compute, aggregate_function, exact_spread, first, float_aggregate, kernel_of, numeric_aggregate,
 };
 use crate::exec::batch::key::key_expr;
 use crate::exec::batch::leaf::PlanColumn;
+use crate::functions::aggregate::Spread;
 use crate::ir::rewrite::{self, fingerprint};
 use crate::ir::{Aggregate, ColumnRef, Expr, ExprKind, Query};
 use crate::plan::order::{KeyClass, group_class, key_class};
@@ -269,6 +270,14 @@ impl Lowerer {
             ("bit_or", [Oid::INT2 | Oid::INT4 | Oid::INT8]) => Some((bit_or_udaf(), exprs.to_vec())),
             ("bit_xor", [Oid::INT2 | Oid::INT4 | Oid::INT8]) if !call.distinct => {
                 Some((bit_xor_udaf(), exprs.to_vec()))
+            }
+            (_, [ty @ (Oid::INT2 | Oid::INT4 | Oid::INT8 | Oid::NUMERIC)])
+                if let Some(spread) = Spread::named(name).filter(|_| !call.distinct) =>
+            {
+                let wide = |e: &DfExpr| {
+                    if *ty == Oid::NUMERIC { e.clone() } else { cast(e.clone(), DataType::Int64) }
+                };
+                Some((Arc::new(exact_spread(spread)), exprs.iter().map(wide).collect()))
             }
             ("sum", [Oid::INT8]) | (_, [Oid::NUMERIC]) if !call.distinct => {
                 Some((Arc::new(numeric_aggregate(name)?), exprs.to_vec()))

@@ -27,6 +27,7 @@ pub(super) const FALLIBLE: &[Line] = &[
     ("numeric_add", |input| sums(input, i64::checked_add, Numeric::add)),
     ("numeric_sub", |input| sums(input, i64::checked_sub, Numeric::sub)),
     ("numeric_mul", products),
+    ("numeric_div", |input| arithmetic(input, |_, _| None, Numeric::div)),
     ("numeric_round", round),
     ("numeric_int2", to_integer::<i16>),
     ("numeric_int4", to_integer::<i32>),
@@ -72,7 +73,7 @@ fn two<'a>(input: &Input<'a>) -> Option<(Numerics<'a>, Numerics<'a>)> {
     Numerics::new(&a.array, a.constant).ok().zip(Numerics::new(&b.array, b.constant).ok())
 }
 
-/// Two operands without nulls that have one scale each, as the columns of `numeric(p, s)` do. A constant has one view.
+/// Two operands that have one scale each, as the columns of `numeric(p, s)` do. A constant has one view.
 struct Regular<'a> {
     scales: (u8, u8),
     views: (&'a [u128], &'a [u128]),
@@ -80,7 +81,7 @@ struct Regular<'a> {
 
 impl<'a> Regular<'a> {
     fn of(input: &Input<'a>) -> Option<Regular<'a>> {
-        let (a, b) = two(input).filter(|_| input.nulls.is_none())?;
+        let (a, b) = two(input)?;
         let (a, b) = (a.of_one_scale()?, b.of_one_scale()?);
         Some(Regular { scales: (a.0, b.0), views: (a.1, b.1) })
     }
@@ -109,7 +110,7 @@ impl<'a> Regular<'a> {
             ([a], b) => out.extend_short(b.iter().map(|b| result(a, b))),
             (a, b) => out.extend_short(a.iter().zip(b).map(|(a, b)| result(a, b))),
         }
-        out.finish(None).ok().filter(|out| !failed && out.len() == input.rows)
+        out.finish(input.nulls.clone()).ok().filter(|out| !failed && out.len() == input.rows)
     }
 }
 
