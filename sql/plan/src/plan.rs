@@ -95,7 +95,7 @@ pub(crate) use prepare::prepare_with;
 pub use prepare::{PlanContext, prepare};
 pub use prune::Pruning;
 pub use prune::carried_to;
-pub use pull_up::pull_up;
+pub use pull_up::{narrow_shared_ctes, pull_up};
 pub use query::{QueryPlan, RowRun};
 pub use select::SelectPlan;
 pub use select::plan_select;

@@ -177,6 +177,12 @@ impl SqlError {
         self.0.code
     }
 
+    /// Whether a value is at fault: with other rows, or without this one, the statement might succeed.
+    pub fn is_of_data(&self) -> bool {
+        self.code().class() == SqlState::DATA_EXCEPTION.class()
+            || self.code() == SqlState::CARDINALITY_VIOLATION
+    }
+
     pub fn message(&self) -> &str {
         &self.0.message
     }

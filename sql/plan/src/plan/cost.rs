@@ -23,8 +23,9 @@ pub const SEEK: f64 = 50.0;
 /// A row that the row executor joins, groups or sorts, and the same in the batch executor.
 pub const ROW: f64 = 3.0;
 pub(super) const BATCH_ROW: f64 = 0.3;
-/// A value of a large table in a batch plan, whose joins filter the scan by their keys.
-const BATCH_VALUE: f64 = 0.01;
+/// A row of a large table in a batch plan, and each of its values: most belong to rows that the keys of a join filter out.
+const BATCH_SCAN: f64 = 0.005;
+const BATCH_VALUE: f64 = 0.0015;
 /// Planning for the batch executor, and starting it.
 pub(super) const BATCH_START: f64 = 8192.0;
 /// A row of a scan of columns, and what opening them costs.
@@ -114,7 +115,7 @@ impl Contents<'_> {
         let joined = passing * BATCH_ROW;
         let scan = match columns {
             Some(columns) if reader == ReaderKind::Batch && self.rows >= LARGE_TABLE => {
-                (OPEN_COLUMNS + self.rows * BATCH_VALUE) * (columns + 1) as f64
+                OPEN_COLUMNS * (columns + 1) as f64 + self.rows * (BATCH_SCAN + BATCH_VALUE * columns as f64)
             }
             Some(_) => self.rows + joined,
             None => self.rows * ROW + joined,

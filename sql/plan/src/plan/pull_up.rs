@@ -4,28 +4,30 @@
 //!
 //! The other rewrites that both executors get happen in the same pass. `outer_join`: outer joins become inner ones. `push_down`:
 //! predicates for the queries that remain. `disjunction`: what the arms of an OR have in common. `limit`: LIMIT below
-//! windows. `enclose` makes a subquery of some items.
+//! windows. `enclose` makes a subquery of some items. `shared_cte` is for the batch executor, once it has folded constants.
 
 mod disjunction;
 mod enclose;
 mod limit;
 mod outer_join;
 mod push_down;
+mod shared_cte;
 
 pub(super) use enclose::{enclose, expand_joins};
 pub(super) use limit::{count, rows_reached};
 pub(super) use outer_join::reduce_outer_joins;
 pub(super) use push_down::push_into;
+pub use shared_cte::narrow_shared_ctes;
 
 use crate::bind::conjuncts_of;
 use crate::bind::same_expr;
 use crate::catalog::CatalogSnapshot;
 use crate::ir::expand::expand_ranges;
 use crate::ir::{
-    ColumnRef, CteBody, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, Rewrite,
-    RowLock, rewrite,
+    ColumnRef, CteBody, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, JoinKind, Query, ROW_KEY,
+    Rewrite, RowLock, Target, rewrite,
 };
-use crate::types::TypeRef;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use push_down::push_predicates;
 use rustc_hash::FxHashMap;
@@ -83,7 +85,6 @@ fn flatten(query: &mut Query, catalog: &CatalogSnapshot) -> Result<()> {
     let mut merged = vec![];
     for range in (0..query.ranges.len() as u32).map(FromIndex) {
         let place = query.from.iter().find_map(|item| place_of(item, range, true));
-
         if let Some(place) = place.filter(|place| fits(query, range, *place, catalog)) {
             merge(query, range, place)?;
             merged.push(range);
@@ -151,16 +152,42 @@ fn fits(query: &Query, range: FromIndex, place: FromPosition, catalog: &CatalogS
             .ranges
             .iter()
             .any(|entry| matches!(&entry.kind, FromKind::Values(rows) if reads_rows(rows)));
-    let is_column = |e: &Expr| matches!(&e.kind, ExprKind::Column(c) if c.levels_up == 0 && c.column > 0);
     let only_columns = || inner.targets.iter().all(|target| is_column(&target.expr));
     // What is computed is null where there is no row; and a grouping set leaves out a column, not its value.
-    let computes = place == FromPosition::Free && query.grouping_sets.is_none();
+    let is_rechecked = *lateral && !query.locking.is_empty();
+    let computes = (place == FromPosition::Free || is_rechecked) && query.grouping_sets.is_none();
     // Two names of one column are two grouping keys.
     let repeats = |at: usize| inner.targets[..at].iter().any(|t| same_expr(&t.expr, &inner.targets[at].expr));
     if query.grouping_sets.is_some() && (0..inner.targets.len()).any(repeats) {
         return false;
     }
     plain && (computes || only_columns()) && can_move && !is_read_whole(query, range)
+}
+
+fn is_column(e: &Expr) -> bool {
+    matches!(&e.kind, ExprKind::Column(c) if c.levels_up == 0 && c.column > 0)
+}
+
+/// Makes what a query computes null where an outer join finds no row of it.
+fn guard_outputs(inner: &mut Query) {
+    if inner.targets.iter().all(|target| is_column(&target.expr)) {
+        return;
+    }
+    let witness = match inner.from[..] {
+        [FromItem::Range(range)] if inner.ranges[range.0 as usize].kind.table().is_some() => {
+            Expr::column(range, ROW_KEY, TypeRef::of(Oid::BYTEA))
+        }
+        _ => {
+            let targets = vec![Target::of(Expr::constant(Datum::Bool(true), TypeRef::of(Oid::BOOL)))];
+            let one_row = FromEntry::of_query(Query { targets, ..Query::default() }, false);
+            Expr::column(inner.join(one_row), 1, TypeRef::of(Oid::BOOL))
+        }
+    };
+    let is_found = ExprKind::IsNull { arg: Box::new(witness), negated: true };
+    let is_found = Expr::new(is_found, TypeRef::of(Oid::BOOL));
+    for target in inner.targets.iter_mut().filter(|target| !is_column(&target.expr)) {
+        target.expr = target.expr.clone().only_if(&is_found);
+    }
 }
 
 /// Whether VALUES have something else in them than constants: only a query of its own may read what is beside it.
@@ -191,6 +218,9 @@ fn merge(query: &mut Query, range: FromIndex, place: FromPosition) -> Result<()>
         return Err(SqlError::internal("a query in FROM that is none"));
     };
     let (mut inner, base) = (*inner, query.ranges.len() as u32);
+    if place == FromPosition::Optional {
+        guard_outputs(&mut inner);
+    }
     rewrite::move_ctes(&mut inner, 1, -1)?;
     rewrite::query(&mut inner, 0, &mut |e, at| {
         if let ExprKind::Column(column) = &mut e.kind {

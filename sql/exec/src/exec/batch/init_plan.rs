@@ -1,12 +1,17 @@
 //! Uncorrelated subqueries, evaluated before planning. Where a key or an index column is compared with a subquery that reads
 //! nothing of the query around it, its result becomes a constant, and the table is read by that key instead of from end to end.
+//! A scalar subquery that any other column is compared with becomes a constant too: the scan evaluates the predicate, and the
+//! join order follows from its selectivity.
 
 use super::column::ColumnReader;
 use super::env::QueryEnv;
 use super::lower::{Lowerer, reads_outer_cte};
 use super::physical::Planned;
 use crate::catalog::CatalogSnapshot;
-use crate::ir::{Cte, CteBody, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, SubqueryKind};
+use crate::ir::{
+    Cte, CteBody, Expr, ExprKind, FromItem, FromKind, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
+    rewrite,
+};
 use crate::plan::key_subquery::{comparison, fits, readers};
 use crate::plan::{conjuncts_of, in_list};
 use crate::resources::Engine;
@@ -14,8 +19,79 @@ use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
 
+/// Scalar subqueries of one statement that run first without being a key. Each takes two passes over the statement.
+const MAX_SCALARS: usize = 16;
+
 /// Runs such subqueries of a query and puts their results in their places.
 pub(super) async fn run_init_plans(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
+    run_scalars(query, env, engine).await?;
+    run_keys(query, env, engine).await
+}
+
+/// A subquery that fails or has several rows stays in its place: its error is due only when a row requests it.
+async fn run_scalars(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
+    let mut tried = vec![];
+    while let Some(Subquery { id, query: inner, .. }) = next_scalar(query, &tried, &env.catalog).cloned() {
+        tried.push(id);
+        let value = match first_column(&inner, 2, env, engine).await {
+            Ok(values) if values.len() < 2 => values.into_iter().next().unwrap_or(Datum::Null),
+            Err(error) if !error.is_of_data() => return Err(error),
+            Ok(_) | Err(_) => continue,
+        };
+        rewrite::query(query, 0, &mut |e, _| {
+            if matches!(&e.kind, ExprKind::Subquery(subquery) if subquery.id == id) {
+                e.kind = ExprKind::Const(value.clone());
+            }
+            Ok(())
+        })?;
+    }
+    Ok(())
+}
+
+/// The last, and so an innermost, of the scalar subqueries that a WHERE compares a table's column with.
+fn next_scalar<'q>(
+    query: &'q Query,
+    tried: &[SubqueryId],
+    catalog: &CatalogSnapshot,
+) -> Option<&'q Subquery> {
+    let mut found = vec![];
+    query.for_each_query(0, &mut |inner, _| {
+        found.extend(inner.filter.iter().flat_map(conjuncts_of).filter_map(|e| compared_scalar(e, inner)));
+    });
+    found.retain(|subquery| !tried.contains(&subquery.id));
+    if found.is_empty() || tried.len() == MAX_SCALARS {
+        return None;
+    }
+    let statement = query.properties(Some(catalog));
+    // Without the catalog, no user-defined function counts as free of effects. A recursion may never end.
+    found.into_iter().rfind(|Subquery { query, .. }| {
+        let mut has_ctes = reads_outer_cte(query);
+        query.for_each_query(0, &mut |inner, _| has_ctes |= !inner.ctes.is_empty());
+        !has_ctes && !query.is_correlated() && query.properties(None).before(statement).allows(Rewrite::Move)
+    })
+}
+
+fn compared_scalar<'e>(conjunct: &'e Expr, query: &Query) -> Option<&'e Subquery> {
+    let ExprKind::Call { args, .. } = &conjunct.kind else { return None };
+    let [a, b] = &args[..] else { return None };
+    [(a, b), (b, a)].into_iter().find_map(|(column, value)| {
+        match (&uncast(column).kind, &uncast(value).kind) {
+            (ExprKind::Column(c), ExprKind::Subquery(subquery))
+                if matches!(subquery.kind, SubqueryKind::Scalar) =>
+            {
+                let entry = query.ranges.get(c.range.0 as usize).filter(|_| c.levels_up == 0)?;
+                entry.kind.table().map(|_| &**subquery)
+            }
+            _ => None,
+        }
+    })
+}
+
+fn uncast(e: &Expr) -> &Expr {
+    if let ExprKind::Cast { arg, .. } = &e.kind { uncast(arg) } else { e }
+}
+
+async fn run_keys(query: &mut Query, env: &Arc<QueryEnv>, engine: &Engine) -> Result<()> {
     let mut around = vec![];
     let mut query = query;
     loop {

@@ -47,7 +47,7 @@ use super::unary::{UnaryNode, Work};
 use crate::expr::compile;
 use crate::ir::expand::{FIRST_MADE, expand_ranges};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, Properties, Query, Rewrite, Target, rewrite};
-use crate::plan::pull_up;
+use crate::plan::{narrow_shared_ctes, pull_up};
 use crate::resources::error::from_df;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -212,6 +212,7 @@ impl Lowerer {
             pull_up(&mut query, &self.env.catalog)?;
         }
         self.settle(&mut query)?;
+        narrow_shared_ctes(&mut query, &self.env.catalog)?;
         let marked = self.mark_rows(&mut query)?;
         let is_seen = self.order_is_seen;
         self.order_is_seen = input_order::counts(&query, is_seen) || self.statement.has_side_effects;

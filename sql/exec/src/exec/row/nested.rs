@@ -21,7 +21,7 @@ use crate::pgcatalog::CatalogRows;
 use crate::plan::{RowRun, TableUse};
 use crate::resources::{HeldBytes, bytes_of};
 use crate::types::Datum;
-use crate::{Oid, Result, SqlError, SqlState};
+use crate::{Oid, Result, SqlError};
 use hash::HashTables;
 use rustc_hash::FxHashMap;
 use std::pin::Pin;
@@ -106,14 +106,9 @@ pub async fn run(
             Ok(Outcome::Rows(Rows { rows: rows.into_iter(), _held: held }))
         }
         Err(Stop::TooMany) => Ok(Outcome::TooMany),
-        Err(Stop::Failed(error)) if is_of_data(&error) => Ok(Outcome::Failed),
+        Err(Stop::Failed(error)) if error.is_of_data() => Ok(Outcome::Failed),
         Err(Stop::Failed(error)) => Err(error),
     }
-}
-
-fn is_of_data(error: &SqlError) -> bool {
-    error.code().class() == SqlState::DATA_EXCEPTION.class()
-        || error.code() == SqlState::CARDINALITY_VIOLATION
 }
 
 struct Search<'s, 'c> {

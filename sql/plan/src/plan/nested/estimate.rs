@@ -37,6 +37,8 @@ pub(super) struct Estimate {
     /// The rows that are read of the result.
     wanted: Option<f64>,
     can_stop_early: bool,
+    /// The fraction of the joined rows that is sorted before the first comes out.
+    first_part: f64,
     pub(super) presorted: usize,
     pub(super) batch_cost: f64,
 }
@@ -81,10 +83,30 @@ pub(super) fn cheapest(
     let passes = usize::from(gathers) + usize::from(presorted < query.order_by.len());
     let joined = Cost { run: plan.cost.run + joined_rows * ROW * passes as f64, ..plan.cost };
     let can_stop_early = can_stop(presorted);
+    let first_part = first_part(planner, join, query, presorted)?;
     Ok(Some((
         finished,
-        Estimate { joined, joined_rows, all_rows, limit, wanted, can_stop_early, presorted, batch_cost },
+        Estimate {
+            joined,
+            joined_rows,
+            all_rows,
+            limit,
+            wanted,
+            can_stop_early,
+            first_part,
+            presorted,
+            batch_cost,
+        },
     )))
+}
+
+/// An incremental sort reads all rows that are equal in the `presorted` keys.
+fn first_part(planner: &Planner<'_>, join: &Join, query: &Query, presorted: usize) -> Result<f64> {
+    if presorted == 0 || presorted == query.order_by.len() {
+        return Ok(0.0);
+    }
+    let parts = query.order_by[..presorted].iter().map(|key| distinct(planner, join, &key.expr));
+    Ok(1.0 / parts.product::<Result<f64>>()?)
 }
 
 /// The leading sort keys that split the rows into parts which the other clauses need not compare with each other.
@@ -113,7 +135,8 @@ fn result_rows(planner: &Planner<'_>, join: &Join, query: &Query, joined: f64) -
 impl Estimate {
     /// The fraction of the joined rows that so many rows of the result need.
     fn fraction(&self, rows: Option<f64>) -> f64 {
-        rows.filter(|_| self.can_stop_early).map_or(1.0, |rows| (rows * UNEVENNESS / self.all_rows).min(1.0))
+        rows.filter(|_| self.can_stop_early)
+            .map_or(1.0, |rows| (rows * UNEVENNESS / self.all_rows).clamp(self.first_part, 1.0))
     }
 
     /// The joined rows that are read.
@@ -152,7 +175,11 @@ impl Estimate {
     pub(super) fn cost(&self) -> Cost {
         let Cost { once, startup, run } = self.joined;
         match self.can_stop_early {
-            true => Cost { once, startup, run: run * self.fraction(self.limit) },
+            true => Cost {
+                once,
+                startup: startup + run * self.first_part,
+                run: run * (self.fraction(self.limit) - self.first_part),
+            },
             false => Cost { once, startup: startup + run, run: 0.0 },
         }
     }

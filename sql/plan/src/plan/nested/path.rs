@@ -331,6 +331,9 @@ impl Request<'_> {
 
 /// The distinct values of an expression: those of the first column in it.
 pub(super) fn distinct(planner: &Planner<'_>, join: &Join, e: &Expr) -> Result<f64> {
+    if let ExprKind::Const(_) = e.kind {
+        return Ok(1.0);
+    }
     let mut places = vec![];
     e.walk(&mut |e| {
         places.extend(slot(e).and_then(|place| Some((place, &join.items[join.item_of(place)?]))))

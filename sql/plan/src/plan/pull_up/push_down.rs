@@ -22,8 +22,7 @@ pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> R
         if !is_free || inner.targets.iter().any(|target| target.expr.returns_set()) {
             continue;
         }
-        let mut predicates: Vec<&Expr> = query.filter.iter().flat_map(conjuncts_of).collect();
-        query.from.iter().for_each(|item| join_predicates(item, &mut predicates));
+        let mut predicates = predicates_of(query.filter.as_ref(), &query.from);
         let implied = carried_to(range, &predicates);
         predicates.extend(&implied);
         // Each copy of a subquery would run on its own.
@@ -40,6 +39,13 @@ pub(super) fn push_predicates(query: &mut Query, catalog: &CatalogSnapshot) -> R
     }
     let sides = query.set_op.iter_mut().flat_map(|set_op| [&mut set_op.left, &mut set_op.right]);
     sides.into_iter().try_for_each(|side| push_predicates(side, catalog))
+}
+
+/// The conjuncts that every joined row passes.
+pub(super) fn predicates_of<'q>(filter: Option<&'q Expr>, from: &'q [FromItem]) -> Vec<&'q Expr> {
+    let mut predicates: Vec<&Expr> = filter.into_iter().flat_map(conjuncts_of).collect();
+    from.iter().for_each(|item| join_predicates(item, &mut predicates));
+    predicates
 }
 
 /// Those that every row of an item passes.
@@ -82,6 +88,10 @@ pub(in crate::plan) fn push_into(
         return Ok(false);
     }
     if let Some(set_op) = &mut inner.set_op {
+        // It would be evaluated for the rows that are taken away.
+        if set_op.kind == SetOpKind::Except && !copy.properties(Some(catalog)).allows(Rewrite::Unguard) {
+            return Ok(false);
+        }
         let left = push_into(&copy, FromIndex(0), &mut set_op.left, catalog)?;
         return Ok(push_into(&copy, FromIndex(0), &mut set_op.right, catalog)? && left);
     }

@@ -318,6 +318,9 @@ impl Lowerer {
                 let source = LeafInput::Functions { calls: Arc::new(calls), ordinality: *ordinality };
                 self.leaf(range, source, all, query)
             }
+            FromKind::Subquery { query: inner, .. } if self.is_same_in_each_run(inner) => {
+                self.leaf(range, self.computed_once(inner)?, all, query)
+            }
             FromKind::Subquery { query: inner, .. } => {
                 let lowered = self.query(inner)?;
                 self.derived(range, lowered, query)

@@ -11,6 +11,7 @@ use super::lateral::ranges_of;
 use super::{Lowerer, Rel};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex, FromItem, JoinKind, Query, Rewrite};
 use crate::plan::TableSize;
+use crate::plan::key_subquery::comparison;
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result};
@@ -23,6 +24,9 @@ pub(super) type Sizes = FxHashMap<FromIndex, TableSize>;
 
 /// Below so many rows an inner join keeps the order of the item that is written first.
 const FEW_ROWS: f64 = 10_000.0;
+
+/// An item is small beside one of so many times its rows.
+const MIN_SIZE_RATIO: f64 = 5.0;
 
 /// Items joined so far.
 struct Part {
@@ -70,6 +74,9 @@ impl Lowerer {
             Part { place, rows, rel, ranges }
         };
         let mut parts: Vec<Part> = items.into_iter().enumerate().map(part).collect();
+        if all.is_some() {
+            self.semi_join_early(&mut parts, query, conjuncts, sizes)?;
+        }
         let edges: Vec<Edge> = conjuncts.iter().enumerate().filter_map(|(i, e)| edge(i, e)).collect();
         let mut used = vec![];
         while parts.len() > 1 {
@@ -100,6 +107,36 @@ impl Lowerer {
             !used.contains(&(at - 1))
         });
         Ok(parts.pop().map(|part| part.rel))
+    }
+
+    /// Takes the conjuncts `column IN (uncorrelated query)` that narrow a small item before it is joined with a large one.
+    fn semi_join_early(
+        &mut self,
+        parts: &mut [Part],
+        query: &Query,
+        conjuncts: &mut Vec<Expr>,
+        sizes: &Sizes,
+    ) -> Result<()> {
+        let largest = parts.iter().map(|part| part.rows).fold(0.0, f64::max);
+        for conjunct in std::mem::take(conjuncts) {
+            if let Some((value, list, true)) = comparison(&conjunct)
+                && let Some(column) = key_column(value).filter(|_| !list.query.is_correlated())
+                && self.properties(value).allows(Rewrite::Unguard)
+                && !self.is_pinned(&conjunct)
+                && let Some(part) = parts.iter_mut().find(|part| part.ranges.contains(&column.range))
+                && part.rows * MIN_SIZE_RATIO <= largest
+                && let Some(narrowed) = self.unnest_filter(&part.rel, &conjunct, query)?
+            {
+                let distinct = sizes.get(&column.range).and_then(|size| size.distinct.get(&column.column));
+                let share =
+                    self.size_of_query(&list.query, 0)?.zip(distinct).map(|(list, all)| list.all / all);
+                (part.rel, part.rows) =
+                    (narrowed, (part.rows * share.map_or(1.0, |it| it.min(1.0))).max(1.0));
+            } else {
+                conjuncts.push(conjunct);
+            }
+        }
+        Ok(())
     }
 
     /// The sizes of the tables with those of the other items. `None`: all have few rows, whose order counts for more than their time.

@@ -40,6 +40,8 @@ impl Lowerer {
             scope.add(FromIndex(0), i as i16 + 1, &c.name, c.ty);
         }
         let rel = Rel { plan: builder.build().map_err(from_df)?, scope };
+        // Below EXCEPT a predicate could fail for a row that is taken away. Those that cannot have been pushed down already.
+        let rel = if kind == SetOpKind::Except { self.with_barrier(rel)? } else { rel };
         if is_ordered || is_lazy(&rel.plan) { self.in_one_partition(rel) } else { Ok(rel) }
     }
 

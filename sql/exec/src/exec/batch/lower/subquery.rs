@@ -7,7 +7,8 @@ use super::lateral::columns_of;
 use super::{Lowerer, Rel, Scope};
 use crate::exec::batch::apply::{ApplyNode, OuterColumn, OuterColumns};
 use crate::exec::batch::env::QueryEnv;
-use crate::exec::batch::leaf::PlanColumn;
+use crate::exec::batch::leaf::{LeafInput, PlanColumn};
+use crate::exec::batch::shared::SharedPlan;
 use crate::exec::batch::subplan::{SubPlan, SubPlanKind};
 use crate::exec::batch::unary::{SetCalls, Work};
 use crate::expr::row_comparison;
@@ -238,6 +239,22 @@ impl Lowerer {
             pins: Default::default(),
         };
         Ok((lowerer.query(query)?, env))
+    }
+
+    /// Whether an item of a correlated subquery is one row of aggregates that no outer value changes.
+    pub(super) fn is_same_in_each_run(&self, item: &Query) -> bool {
+        self.params > self.client.len()
+            && item.aggregated
+            && item.group_by.is_empty()
+            && !item.is_correlated()
+            && is_self_contained(item)
+            && self.query_properties(item).within(self.statement).allows(Rewrite::Move)
+    }
+
+    /// The rows of such an item. Its environment keeps its parameters, so they are computed once.
+    pub(super) fn computed_once(&self, item: &Query) -> Result<LeafInput> {
+        let (lowered, env) = self.nested(item, false)?;
+        Ok(LeafInput::Shared(SharedPlan::new(lowered.plan, env, vec![], Properties::default())))
     }
 
     /// The plan of a subquery whose rows are read as they are.

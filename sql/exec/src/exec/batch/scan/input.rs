@@ -1,7 +1,7 @@
 //! Where a scan's columns come from.
 //!
-//! Small reads, and reads by key or index, go through a `Cursor`, block by block. A large table, and one that requests a
-//! columnar copy, is read in `morsels`. The child tables are read so one after the other.
+//! Small reads, and reads by key or index, go through a `Cursor`, block by block. A table of thousands of rows, and one that
+//! requests a columnar copy, is read in `morsels`. The child tables are read so one after the other.
 
 use super::cut::{copy_of, is_allowed, serves};
 use super::morsels::{Morsels, Taker};
@@ -23,6 +23,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use storage::segment::{Chunk, Contents};
 use tokio::sync::OnceCell;
 use txn::KvBlock;
+
+/// Rows from which the columns of a table that is read whole stay in memory.
+const MIN_CACHED_ROWS: f64 = 5000.0;
 
 /// What is left of some rows behind the filter.
 pub(super) struct Filtered {
@@ -68,7 +71,8 @@ pub(super) struct ScanMode {
 
 impl ScanMode {
     fn by_morsels(self, Part { read, positions, rows, .. }: &Part) -> bool {
-        let is_requested = read.codec.columnar_format().mode == Columnar::On
+        let is_worth_caching = read.access.is_whole() && *rows >= MIN_CACHED_ROWS;
+        let is_requested = (is_worth_caching || read.codec.columnar_format().mode == Columnar::On)
             && !shows_writers(positions, read.codec.width());
         // A part of a table may be a few rows, read repeatedly by one thread.
         let is_long = self.large && ((self.parallel && *rows >= ONE_PARTITION) || read.access.is_whole());

@@ -59,7 +59,7 @@ impl Lowerer {
         Ok(size.map(|size| TableSize { passing: (size.passing * share).max(1.0), ..size }))
     }
 
-    fn size_of_query(&self, query: &Query, depth: u32) -> Result<Option<TableSize>> {
+    pub(super) fn size_of_query(&self, query: &Query, depth: u32) -> Result<Option<TableSize>> {
         let size = match &query.set_op {
             Some(_) if depth >= MAX_DEPTH => None,
             Some(op) if op.kind == SetOpKind::Union => {
