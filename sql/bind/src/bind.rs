@@ -69,6 +69,7 @@ mod xml;
 
 pub use coerce::{declared_type, is_polymorphic};
 pub use collation::{collated, no_collation, output_type};
+pub use conflict::no_arbiter;
 pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied};
 pub(crate) use locale::without_collation;
@@ -87,11 +88,15 @@ pub use user_call::{concrete_function, runs_statements};
 pub use volatility::{changes, may_change, text_cast_types};
 pub use walk::{same as same_expr, same_over};
 
-use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor};
+use crate::catalog::{
+    Bindings, CatalogSnapshot, Descriptor, FunctionArg, FunctionDescriptor, StoredQuery, TableDescriptor,
+};
 use crate::info::SessionInfo;
 use crate::ir::{Bound, ColumnRef, Expr, ExprKind, FromIndex, Query, Target};
+use crate::syntax::plpgsql::program::qualified;
 use crate::syntax::{self, Statement};
 use crate::types::TypeRef;
+use crate::words::FunctionLanguage;
 use crate::{Oid, Result, SqlError, SqlState};
 use scope::{Clause, Level};
 use sqlparser::ast;
@@ -119,6 +124,10 @@ pub struct ParamTypes {
     collations: Vec<Oid>,
     /// The types that the first parameters were declared with; only domains count.
     domains: Vec<Oid>,
+    /// The function whose name may qualify those of the parameters.
+    label: Option<String>,
+    /// What the other names of the statement mean, in an unquoted function body.
+    stored: Option<Arc<StoredQuery>>,
 }
 
 /// How to resolve a name that matches both a parameter and a column.
@@ -168,8 +177,28 @@ impl ParamTypes {
         ParamTypes { conflict: NameConflict::Variable, ..self }
     }
 
+    pub fn with_stored(self, stored: Option<Arc<StoredQuery>>) -> ParamTypes {
+        ParamTypes { stored, ..self }
+    }
+
+    /// The arguments of a function, as a body that is bound on its own finds them.
+    pub fn of_function(catalog: &CatalogSnapshot, function: &FunctionDescriptor) -> ParamTypes {
+        let named = |(of, arg): (u16, &FunctionArg)| NamedParam {
+            name: arg.name.clone(),
+            field: None,
+            of,
+            ty: catalog.base_type(arg.ty).oid,
+        };
+        let params = ParamTypes::named((0..).zip(&function.args).map(named).collect());
+        let params = params.with_domains(function.args.iter().map(|arg| arg.ty.oid).collect());
+        let params = ParamTypes { label: Some(function.name.clone()), ..params };
+        if function.language == FunctionLanguage::Sql { params.behind_columns() } else { params }
+    }
+
     /// The newest variable of that name.
     fn find(&self, name: &str) -> Option<u16> {
+        let name =
+            self.label.as_ref().and_then(|label| name.strip_prefix(&qualified(label, ""))).unwrap_or(name);
         if name.is_empty() {
             return None;
         }
@@ -225,7 +254,9 @@ pub fn bind(cx: &mut BindContext<'_>, statement: &Statement) -> Result<Bound> {
     let mut params = std::mem::take(cx.params);
     let (catalog, search_path, session) = (cx.catalog, cx.search_path, cx.session);
     let bound = syntax::with_deep_stack(statement.nesting, || {
+        let stored = params.stored.clone();
         let mut binder = Binder::new(catalog, search_path, session, &mut params, &statement.text);
+        binder.names = stored.as_deref().map_or(Naming::Current, Naming::Stored);
         binder.statement(tree)
     });
     let checked = bound.and_then(|bound| {
@@ -491,7 +522,14 @@ pub fn trigger_condition(
     tree: &ast::Expr,
     role: Oid,
 ) -> Result<Query> {
-    over_change(catalog, table, text, tree, role, Naming::StoredExpr(&[]))
+    // An inlined body may have become a subquery, or name what a restore has yet to create.
+    over_change(catalog, table, text, tree, role, Naming::StoredExpr(&[])).or_else(|error| {
+        if body::prevents_inlining(&error) {
+            over_change(catalog, table, text, tree, role, Naming::Shown)
+        } else {
+            Err(error)
+        }
+    })
 }
 
 fn over_change(

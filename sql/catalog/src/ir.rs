@@ -743,9 +743,30 @@ pub enum InsertSource {
 
 #[derive(Clone, Debug)]
 pub struct OnConflict {
-    /// Arbiter index; `None`: any unique index (DO NOTHING only).
-    pub arbiter: Option<Oid>,
+    /// `None`: any unique index (DO NOTHING only).
+    pub arbiter: Option<Arbiter>,
     pub action: ConflictAction,
+}
+
+/// The index whose conflicts are handled.
+#[derive(Clone, Debug)]
+pub enum Arbiter {
+    Index(Oid),
+    /// The first of the partial indexes whose predicate follows from `condition`, once its parameters have values.
+    ByValues {
+        condition: Expr,
+        partial: Vec<(Oid, Expr)>,
+    },
+}
+
+impl Arbiter {
+    /// One that it may be. All have the same key.
+    pub fn any_index(&self) -> Option<Oid> {
+        match self {
+            Arbiter::Index(index) => Some(*index),
+            Arbiter::ByValues { partial, .. } => partial.first().map(|(index, _)| *index),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]

@@ -158,7 +158,7 @@ impl BulkInsert {
         let (statement, mut eval) = (modify_of(&self.plan)?, *eval);
         let child_table = self.router.route(statement, &mut eval, &self.values, cx).await?;
         let (modify, mut reordered) = (&child_table.plan, None);
-        if !modify.triggers.is_empty() {
+        if !modify.triggers.is_empty() || !modify.calling_checks.is_empty() {
             // It has got them since the first row.
             return Err(SqlError::schema_changed().without_replanning());
         }

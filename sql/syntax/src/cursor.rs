@@ -242,6 +242,18 @@ impl<'a> Cursor<'a> {
         Ok(ObjectName::from(parts))
     }
 
+    /// As `object_name`. Before its arguments, a function's may also be a keyword such as `left`.
+    pub(crate) fn function_name(&mut self) -> Result<ObjectName> {
+        if let [TokenWithSpan { token: Token::Word(word), span }, next, ..] = &self.tokens[self.at..]
+            && keywords::class(&word.value) == Some(KeywordClass::FunctionOrType)
+            && next.token == Token::LParen
+        {
+            self.at += 1;
+            return Ok(ObjectName::from(vec![word.clone().into_ident(*span)]));
+        }
+        self.object_name()
+    }
+
     /// Reads a part that `sqlparser` knows (an expression, a type, a column) and goes on after it.
     pub fn part<T: Send>(
         &mut self,

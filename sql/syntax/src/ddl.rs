@@ -23,6 +23,7 @@ mod schema;
 mod statistics;
 mod table;
 mod trigger;
+pub(crate) mod unquoted;
 
 use super::Statement;
 use super::access::RoleName;
@@ -36,7 +37,7 @@ use sqlparser::tokenizer::Token;
 pub use cast::{CastBy, CreateCast};
 pub(super) use create::select_into;
 pub use function::{
-    Argument, ArgumentMode, CreateFunction, Returned, RoutineAction, RoutineKind, RoutineName,
+    Argument, ArgumentMode, CreateFunction, FunctionBody, Returned, RoutineAction, RoutineKind, RoutineName,
 };
 pub(super) use function::{routine_kind, routine_name};
 pub use options::{RoutineOptions, SettingClause};

@@ -42,8 +42,10 @@ pub fn parse(text: &str) -> Result<Vec<Statement>> {
     let text: Arc<str> = text.into();
     let mut statements = Vec::new();
     let mut current = Vec::new();
+    let mut blocks = ddl::unquoted::OpenBlocks::default();
     for token in tokens(&text)? {
-        if token.token == Token::SemiColon {
+        blocks.step(&current, &token);
+        if token.token == Token::SemiColon && !blocks.is_in_body() {
             let end = offset_of(token.span).unwrap_or(text.len());
             if !current.is_empty() {
                 statements.push(whole(&text, std::mem::take(&mut current), end)?);

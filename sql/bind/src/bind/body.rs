@@ -1,8 +1,9 @@
 //! Compiles the bodies of user-defined functions and finds those that run no statement. Only these may appear in stored
 //! expressions, which are evaluated without a session.
 
-use super::{BindContext, bind_expr_text, bind_with_calls, is_polymorphic};
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
+use super::{BindContext, bind_expr_text, bind_stored_expr, bind_with_calls, is_polymorphic};
+use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor, TableDescriptor};
 use crate::ir::{Expr, ExprKind, Properties, rewrite};
 use crate::registry::{ProcRow, Registry};
 use crate::syntax::lexer::tokens;
@@ -10,7 +11,7 @@ use crate::syntax::parse_function;
 use crate::syntax::plpgsql::program::{Command, Header, Op, Program, QuerySource, Reading, ReturnKind};
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
-use crate::{Oid, Result, SqlState};
+use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::tokenizer::Token;
 
 /// The implicit variables of a trigger function.
@@ -66,7 +67,7 @@ pub fn program_of(function: &FunctionDescriptor, reading: Reading) -> Result<Pro
     }
     parse_function(
         function.language,
-        &function.body,
+        &function.source(),
         &Header { name: &function.name, given, numbered, gives, reading },
     )
 }
@@ -76,19 +77,36 @@ pub fn leaves_trace(row: &ProcRow) -> bool {
     row.oid.runs_statements() || Properties::of_function(row.oid, None).uses_session
 }
 
-/// Binds a column's default. Unlike other stored expressions it may run statements; its functions are then not inlined.
-pub fn bind_default_text(cx: &mut BindContext<'_>, text: &str, ty: TypeRef) -> Result<Expr> {
-    // A restore creates a default before the objects that its function's body names. If they stay missing, the call fails.
-    const NOT_INLINED: [SqlState; 4] = [
+/// Binds a column's default, or a check of `table`. Unlike other stored expressions these may run statements; their functions
+/// are then not inlined.
+pub fn bind_calling_text(
+    cx: &mut BindContext<'_>,
+    text: &str,
+    table: Option<&TableDescriptor>,
+    ty: TypeRef,
+) -> Result<Expr> {
+    match bind_expr_text(cx, text, table, Some(ty)) {
+        Err(error) if prevents_inlining(&error) => bind_with_calls(cx, text, table, Some(ty)),
+        inlined => inlined,
+    }
+}
+
+/// Whether a call may be possible though its body cannot be bound in its place. A restore creates a table before the objects
+/// that the bodies of its functions name; if they stay missing, the call fails.
+pub fn prevents_inlining(error: &SqlError) -> bool {
+    const CODES: [SqlState; 4] = [
         SqlState::FEATURE_NOT_SUPPORTED,
         SqlState::UNDEFINED_TABLE,
         SqlState::UNDEFINED_FUNCTION,
         SqlState::UNDEFINED_OBJECT,
     ];
-    match bind_expr_text(cx, text, None, Some(ty)) {
-        Err(error) if NOT_INLINED.contains(&error.code()) => bind_with_calls(cx, text, None, Some(ty)),
-        inlined => inlined,
-    }
+    CODES.contains(&error.code())
+}
+
+/// Whether only a session can evaluate one of a table's checks.
+pub fn has_calling_check(catalog: &CatalogSnapshot, table: &TableDescriptor) -> bool {
+    let mut with_calls = table.checks.iter().filter(|check| check.expr.contains(FUNCTION_OID_PREFIX));
+    with_calls.any(|check| bind_stored_expr(catalog, &check.expr, Some(table), None).is_err())
 }
 
 /// Whether an expression, including the functions it calls, needs more than expression evaluation.

@@ -5,7 +5,9 @@ use super::scope::Clause;
 use super::{Binder, bind_stored_expr, conjuncts_of, is_implied, same_over};
 use crate::catalog::IndexDescriptor;
 use crate::catalog::{Descriptor, IndexState, TableDescriptor};
-use crate::ir::{ColumnRef, ConflictAction, Expr, ExprKind, FromEntry, FromIndex, FromKind, OnConflict};
+use crate::ir::{
+    Arbiter, ColumnRef, ConflictAction, Expr, ExprKind, FromEntry, FromIndex, FromKind, OnConflict, rewrite,
+};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::{ConflictElement, conflict_element};
 use crate::types::TypeRef;
@@ -55,7 +57,7 @@ impl Binder<'_> {
                     let message = "ON CONFLICT DO UPDATE not supported with exclusion constraints";
                     return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
                 }
-                Some(index.oid)
+                Some(Arbiter::Index(index.oid))
             }
         };
         let action = match &conflict.action {
@@ -118,7 +120,7 @@ impl Binder<'_> {
 
     /// The unique index over exactly these columns and expressions. A partial one fits when the target's own predicate implies
     /// the index's.
-    pub(super) fn arbiter(&self, table: &TableDescriptor, inference: &Inference) -> Result<Oid> {
+    pub(super) fn arbiter(&self, table: &TableDescriptor, inference: &Inference) -> Result<Arbiter> {
         let Inference { keys, condition } = inference;
         let (mut columns, mut expressions) = (vec![], vec![]);
         for key in keys {
@@ -133,13 +135,14 @@ impl Binder<'_> {
         key.sort_unstable();
         let given = condition.as_ref().map(conjuncts_of).unwrap_or_default();
         if table.primary_key != Oid::NONE && expressions.is_empty() && key == columns {
-            return Ok(table.primary_key);
+            return Ok(Arbiter::Index(table.primary_key));
         }
         let bound = |text: &str, want| bind_stored_expr(self.catalog, text, Some(table), want);
         let same = |named: &Expr, own: &Expr| same_over(named, own, FromIndex(0));
         let decides = |index: &&IndexDescriptor| {
             index.unique && index.has_entries() && index.state == IndexState::Public
         };
+        let mut partial = vec![];
         for index in self.catalog.indexes_of(table.oid).filter(decides) {
             let plain = index.columns.iter().filter(|part| part.expr.is_none()).map(|part| part.column);
             if !BTreeSet::from_iter(plain).iter().eq(&columns) {
@@ -150,14 +153,27 @@ impl Binder<'_> {
             let predicate = index.predicate.as_deref().map(|text| bound(text, Some(TypeRef::of(Oid::BOOL))));
             if own.iter().all(|own| expressions.iter().any(|named| same(named, own)))
                 && expressions.iter().all(|named| own.iter().any(|own| same(named, own)))
-                && predicate.transpose()?.is_none_or(|predicate| is_implied(&predicate, &given, FromIndex(0)))
             {
-                return Ok(index.oid);
+                match predicate.transpose()?.filter(|predicate| !is_implied(predicate, &given, FromIndex(0)))
+                {
+                    Some(predicate) => partial.push((index.oid, predicate)),
+                    None => return Ok(Arbiter::Index(index.oid)),
+                }
             }
         }
-        Err(SqlError::new(
-            SqlState::INVALID_COLUMN_REFERENCE,
-            "there is no unique or exclusion constraint matching the ON CONFLICT specification",
-        ))
+        match condition {
+            Some(condition)
+                if !partial.is_empty()
+                    && rewrite::any(condition, &|e| matches!(e.kind, ExprKind::Param(_))) =>
+            {
+                Ok(Arbiter::ByValues { condition: condition.clone(), partial })
+            }
+            _ => Err(no_arbiter()),
+        }
     }
+}
+
+pub fn no_arbiter() -> SqlError {
+    let message = "there is no unique or exclusion constraint matching the ON CONFLICT specification";
+    SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
 }

@@ -7,9 +7,10 @@ use super::coerce::place;
 use super::locale::with_call_collation;
 use super::row::null_value_test;
 use super::scope::Clause;
+use super::stored::Naming;
 use super::volatility::may_change;
-use super::{Binder, NamedParam, ParamTypes};
-use crate::catalog::{CatalogSnapshot, FunctionArg, FunctionDescriptor};
+use super::{Binder, ParamTypes};
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
 use crate::ir::{
     Bound, Distinct, Expr, ExprKind, Offset, Properties, Query, Rewrite, Subquery, SubqueryId, SubqueryKind,
     rewrite,
@@ -54,7 +55,9 @@ impl Binder<'_> {
             return Ok(own.map(|own| Expr::new(call(own.oid), function.returns).with_at(at)));
         }
         let is_value = !function.returns_set && function.columns.is_empty();
-        if !is_value || self.bodies.left == 0 || self.bodies.around.contains(&function.oid) {
+        // The fields of a record are known only when it is there.
+        let takes_record = function.args.iter().any(|arg| arg.ty.oid == Oid::RECORD);
+        if !is_value || takes_record || self.bodies.left == 0 || self.bodies.around.contains(&function.oid) {
             return Ok(None);
         }
         // Other settings act when values are printed.
@@ -66,17 +69,8 @@ impl Binder<'_> {
         let statements = syntax::parse(&text)?;
         let [statement] = &statements[..] else { return Ok(None) };
         let Body::Bindable(tree) = &statement.body else { return Ok(None) };
-        let named = |(of, arg): (u16, &FunctionArg)| {
-            let ty = self.base_type(arg.ty).oid;
-            NamedParam { name: arg.name.clone(), field: None, of, ty }
-        };
-        let params = ParamTypes::named((0..).zip(&function.args).map(named).collect());
-        let params = params.with_collations(args.iter().map(|arg| arg.ty.collation).collect());
-        let params = params.with_domains(function.args.iter().map(|arg| arg.ty.oid).collect());
-        let mut params = match function.language {
-            FunctionLanguage::Sql => params.behind_columns(),
-            FunctionLanguage::PlPgSql | FunctionLanguage::Internal => params,
-        };
+        let collations = args.iter().map(|arg| arg.ty.collation).collect();
+        let mut params = ParamTypes::of_function(self.catalog, function).with_collations(collations);
         let own = match &function.settings[..] {
             [] => None,
             settings => match self.session.under_settings(settings, self.catalog) {
@@ -90,6 +84,7 @@ impl Binder<'_> {
             None => (self.search_path, self.session),
         };
         let mut inner = Binder::new(self.catalog, path, session, &mut params, &text);
+        inner.names = function.stored_queries().first().map_or(Naming::Current, Naming::Stored);
         inner.bodies = self.bodies.clone();
         inner.bodies.around.push(function.oid);
         inner.guarded.clone_from(&self.guarded);
@@ -164,7 +159,7 @@ fn needs_session(value: &Expr) -> bool {
 /// The text of a body that only returns the result of a query.
 fn query_of(function: &FunctionDescriptor) -> Result<Option<String>> {
     Ok(match function.language {
-        FunctionLanguage::Sql => Some(function.body.clone()),
+        FunctionLanguage::Sql => Some(function.source().into_owned()),
         FunctionLanguage::Internal => None,
         FunctionLanguage::PlPgSql => only_value(&function.body)?.map(|value| format!("SELECT {value}")),
     })

@@ -4,7 +4,9 @@ use super::bindings::{ColumnUse, columns_used};
 use super::scope::Clause;
 use super::stored::Naming;
 use super::{Binder, ParamTypes};
-use crate::catalog::{Bindings, CatalogSnapshot, Descriptor, StoredQuery, StoredRelation, TableDescriptor};
+use crate::catalog::{
+    Bindings, CatalogSnapshot, Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor,
+};
 use crate::info::SessionInfo;
 use crate::ir::{Bound, Offset, Query, Target};
 use crate::syntax::lexer::{end_of, offset_of};
@@ -24,7 +26,8 @@ pub enum TextKind<'a> {
     Policy(&'a TableDescriptor, &'a [StoredRelation]),
     /// WHEN, over `old` and `new`.
     Trigger(&'a TableDescriptor),
-    Query(&'a StoredQuery),
+    /// Of a view, or of a function's body.
+    Query(&'a StoredQuery, Option<&'a FunctionDescriptor>),
 }
 
 impl<'a> TextKind<'a> {
@@ -33,7 +36,7 @@ impl<'a> TextKind<'a> {
         match self {
             TextKind::Value(table, _) => table,
             TextKind::Policy(table, _) | TextKind::Trigger(table) => Some(table),
-            TextKind::Query(_) => None,
+            TextKind::Query(..) => None,
         }
     }
 }
@@ -73,10 +76,13 @@ pub fn mentions(
     kind: TextKind<'_>,
 ) -> Mentions {
     let trace = |bind: &dyn Fn(&mut Binder<'_>) -> Result<Bound>| {
-        let mut params = ParamTypes::default();
+        let mut params = match kind {
+            TextKind::Query(_, Some(function)) => ParamTypes::of_function(catalog, function),
+            _ => ParamTypes::default(),
+        };
         let mut binder = Binder::new(catalog, path, session, &mut params, text);
         let bindings = match kind {
-            TextKind::Query(query) => Bindings {
+            TextKind::Query(query, _) => Bindings {
                 objects: query.types.clone(),
                 row_types: query.row_types.clone(),
                 ..Bindings::default()
@@ -96,7 +102,7 @@ pub fn mentions(
         Ok(found)
     };
     let found = match kind {
-        TextKind::Query(_) => syntax::parse(text).and_then(|statements| match statements.first() {
+        TextKind::Query(..) => syntax::parse(text).and_then(|statements| match statements.first() {
             Some(syntax::Statement { body: Body::Bindable(tree), nesting, .. }) => {
                 syntax::with_deep_stack(*nesting, || trace(&|binder| binder.statement(tree)))
             }
@@ -120,7 +126,7 @@ impl Binder<'_> {
                 self.add_table(&shared(table), "old".to_owned(), false)?;
                 self.add_table(&shared(table), "new".to_owned(), false)?;
             }
-            TextKind::Value(None, _) | TextKind::Query(_) => {}
+            TextKind::Value(None, _) | TextKind::Query(..) => {}
         }
         let mut expr = self.expr_in(Clause::Where, tree)?;
         if let TextKind::Value(_, Some(want)) = kind {

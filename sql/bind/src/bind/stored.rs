@@ -9,7 +9,7 @@ use crate::catalog::stored_text::FUNCTION_OID_PREFIX;
 use crate::catalog::{
     Descriptor, FunctionDescriptor, StoredQuery, StoredRelation, TableDescriptor, UserCast, ViewDescriptor,
 };
-use crate::ir::{Bound, CteBody, FromColumn, FromKind, Offset, Query};
+use crate::ir::{Bound, FromColumn, FromKind, Offset, Query};
 use crate::syntax::{self, Body, Statement};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::cell::RefCell;
@@ -58,10 +58,6 @@ fn bind_noted(
         let Bound::Query(query) = binder.statement(tree)? else {
             return Err(SqlError::not_built("a view of this statement"));
         };
-        if query.ctes.iter().any(|cte| matches!(cte.body, CteBody::Modify(_))) {
-            let message = "views must not contain data-modifying statements in WITH";
-            return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
-        }
         let Naming::Noted(noted) = binder.names else { return Err(SqlError::internal("names not noted")) };
         let mut stored = noted.into_inner();
         stored.text = statement.text[statement.range.clone()].to_owned();
@@ -164,7 +160,7 @@ impl<'a> Binder<'a> {
 
     pub(super) fn stored_query(&self) -> Option<&'a StoredQuery> {
         match self.names {
-            Naming::Stored(stored) | Naming::Traced(TextKind::Query(stored), _) => Some(stored),
+            Naming::Stored(stored) | Naming::Traced(TextKind::Query(stored, _), _) => Some(stored),
             _ => None,
         }
     }

@@ -245,6 +245,10 @@ impl<'a> Binder<'a> {
     /// A value for an argument. The modifier of the argument's type does not count, that of a domain does.
     pub(super) fn argument(&mut self, value: Expr, ty: TypeRef) -> Result<Expr> {
         let base = self.base_type(ty);
+        // The body finds the fields by the row's own type.
+        if base.oid == Oid::RECORD && self.catalog.is_row_type(value.ty.oid) {
+            return Ok(value);
+        }
         let value = self.coerce(value, base.oid, CastContext::Implicit)?;
         if base.oid == ty.oid {
             return Ok(value);

@@ -15,8 +15,9 @@ use crate::bind::{TextKind, keys_relied_on, stored_mentions};
 use crate::catalog::builtin::value::{flag, letter, name, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
-    Bindings, Column, Descriptor, ExpressionOwner, ExtensionDescriptor, StoredRowType, TableDescriptor,
-    Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row, stored_functions, virtual_table,
+    Bindings, Column, Descriptor, ExpressionOwner, ExtensionDescriptor, FunctionDescriptor, StoredRowType,
+    TableDescriptor, Trigger, TypeDefinition, UserCastMethod, ViewDescriptor, domain_row, stored_functions,
+    virtual_table,
 };
 use crate::oid::derived;
 use crate::privilege::need::relations_read;
@@ -71,6 +72,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
                 rows.extend(extension.map(|extension| row((PG_PROC, f.oid, 0), extension, 'e')));
                 let leads = f.depends_on.iter().map(|extension| (PG_EXTENSION, *extension, 0));
                 rows.extend(leads.map(|extension| row((PG_PROC, f.oid, 0), extension, 'x')));
+                of_body(cx, f, &mut rows);
             }
             _ => {}
         }
@@ -343,6 +345,20 @@ fn of_view(cx: &CatalogCx<'_>, view: &ViewDescriptor, rows: &mut Vec<Row>) {
         let columns = if columns.is_empty() { &none[..] } else { &columns };
         rows.extend(columns.iter().map(|column| row(rule, (PG_CLASS, relation, *column), 'n')));
     }
+}
+
+/// A function with an unquoted body needs what that names.
+fn of_body(cx: &CatalogCx<'_>, function: &FunctionDescriptor, rows: &mut Vec<Row>) {
+    let mut needed = BTreeSet::new();
+    for query in function.stored_queries() {
+        needed.extend(query.functions.iter().map(|(_, called)| (PG_PROC, *called, 0)));
+        needed.extend(bound_to(cx, &query.types, &query.row_types));
+        for relation in &query.relations {
+            let columns = if relation.used.is_empty() { &[0][..] } else { &relation.used };
+            needed.extend(columns.iter().map(|column| (PG_CLASS, relation.oid, *column)));
+        }
+    }
+    rows.extend(needed.into_iter().map(|needed| row((PG_PROC, function.oid, 0), needed, 'n')));
 }
 
 /// Views and materialized views.

@@ -279,6 +279,8 @@ pub(super) struct Printer<'a> {
 
 /// The columns that an expression can name.
 pub(super) enum Scope<'a> {
+    /// None: it has the names of the parameters.
+    Function(&'a crate::catalog::FunctionDescriptor),
     /// The value that a domain's check looks at.
     Value,
     /// Those of one table, behind a name if there is one.
@@ -356,7 +358,7 @@ impl<'a> Printer<'a> {
                 let name = self.column(c, self.scopes.len().saturating_sub(1));
                 self.out.push_str(&name);
             }
-            ExprKind::Param(n) => self.out.push_str(&format!("${n}")),
+            ExprKind::Param(n) => self.parameter(*n),
             ExprKind::Call { function, operator, args } => self.call(expr, *function, *operator, args),
             ExprKind::SetCall { function, args } => self.call(expr, *function, Oid::NONE, args),
             ExprKind::Cast { kind, arg, explicit } => self.cast(expr, *kind, arg, *explicit, implicit),

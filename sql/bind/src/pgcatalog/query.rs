@@ -4,12 +4,15 @@
 //! where SELECT does. While a query's clauses are written, `indent` is `CLAUSE` further on: that is where lines inside its
 //! expressions begin.
 //!
-//! `columns`: what the columns of FROM are called; `from`: its items; `subquery`: queries in expressions.
+//! `columns`: what the columns of FROM are called; `from`: its items; `subquery`: queries in expressions; `body`:
+//! those of functions.
 
+mod body;
 mod columns;
 mod from;
 mod subquery;
 
+pub(crate) use body::unquoted_body;
 pub(super) use columns::ColumnNames;
 
 use super::expression::{Printer, Scope, Style};
@@ -90,7 +93,7 @@ impl<'a> Printer<'a> {
         let around = self.scopes.iter().flat_map(|scope| match scope {
             Scope::Query(_, names, _) => &names[..],
             Scope::Table(table, _) => std::slice::from_ref(&table.name),
-            Scope::Value => &[],
+            Scope::Value | Scope::Function(_) => &[],
         });
         let around: Vec<&String> = around.collect();
         let mut names: Vec<String> = vec![];
@@ -159,7 +162,7 @@ impl<'a> Printer<'a> {
                     None => format!("{name}.{}", system_column_name(column.column).unwrap_or_default()),
                 }
             }
-            None => String::new(),
+            Some(Scope::Function(_)) | None => String::new(),
         }
     }
 
@@ -306,8 +309,9 @@ impl<'a> Printer<'a> {
 
     fn targets(&mut self, query: &'a Query, columns: Option<&[String]>) {
         for (at, target) in visible(query).enumerate() {
-            self.text(if at > 0 { ", " } else { " " });
+            self.text(if at > 0 { "," } else { "" });
             let start = self.out.len();
+            self.text(" ");
             self.item(&target.expr, true);
             let own = match &target.expr.kind {
                 ExprKind::Column(c) => self.own_name(c),
@@ -318,15 +322,11 @@ impl<'a> Printer<'a> {
                 let wanted = quote_identifier(wanted);
                 self.text(&format!(" AS {wanted}"));
             }
-            if at == 0 && !self.out[start..].starts_with('\n') {
-                continue;
+            if at > 0 && !self.out[start..].starts_with('\n') {
+                let field = self.out.split_off(start);
+                self.clause("", TARGET);
+                self.text(&field[1..]);
             }
-            let field = self.out.split_off(start);
-            match field.starts_with('\n') {
-                true => self.out.truncate(self.out.trim_end_matches(' ').len()),
-                false => self.clause("", TARGET),
-            }
-            self.out.push_str(&field);
         }
     }
 

@@ -1,5 +1,6 @@
 //! User-defined functions: `pg_proc`, and their definitions as SQL text.
 
+pub(crate) use super::query::unquoted_body;
 use super::{CatalogCx, expression, privilege};
 use crate::bind::Names;
 use crate::bind::names::function::qualified;
@@ -98,6 +99,7 @@ fn row(names: &Names<'_>, function: &FunctionDescriptor) -> Row {
             ("proargnames", arg_names),
             ("proargdefaults", if defaults.is_empty() { Datum::Null } else { name(defaults.join(", ")) }),
             ("prosrc", name(&function.body)),
+            ("prosqlbody", function.unquoted.as_ref().map_or(Datum::Null, |_| name(function.source()))),
             ("proconfig", if function.settings.is_empty() { Datum::Null } else { texts(settings) }),
             ("proacl", privilege::acl(names, function.acl.as_ref())),
         ],
@@ -156,16 +158,13 @@ struct Definition<'a> {
     options: String,
     /// Lines.
     settings: String,
-    body: &'a str,
+    /// With its AS, if it is a string.
+    body: String,
 }
 
 impl Definition<'_> {
     fn text(self) -> String {
         let word = if self.result.is_some() { "function" } else { "procedure" };
-        let mut quote = word.to_owned();
-        while self.body.contains(&format!("${quote}$")) {
-            quote.push('x');
-        }
         let Definition { name, arguments, result, language, mut options, settings, body } = self;
         if !options.is_empty() {
             options.push('\n');
@@ -173,9 +172,17 @@ impl Definition<'_> {
         let word = word.to_uppercase();
         let returns = result.map_or_else(String::new, |result| format!(" RETURNS {result}\n"));
         format!(
-            "CREATE OR REPLACE {word} {name}({arguments})\n{returns} LANGUAGE {language}\n{options}{settings}AS ${quote}${body}${quote}$\n"
+            "CREATE OR REPLACE {word} {name}({arguments})\n{returns} LANGUAGE {language}\n{options}{settings}{body}\n"
         )
     }
+}
+
+fn quoted_body(body: &str, is_procedure: bool) -> String {
+    let mut quote = if is_procedure { "procedure" } else { "function" }.to_owned();
+    while body.contains(&format!("${quote}$")) {
+        quote.push('x');
+    }
+    format!("AS ${quote}${body}${quote}$")
 }
 
 fn volatility(letter: char) -> &'static str {
@@ -187,7 +194,7 @@ fn volatility(letter: char) -> &'static str {
 }
 
 /// `pg_get_functiondef`.
-pub fn definition(names: &Names<'_>, function: &FunctionDescriptor) -> String {
+pub fn definition(names: &Names<'_>, function: &FunctionDescriptor) -> crate::Result<String> {
     let word = |is_so: bool, word: &'static str| if is_so { word } else { "" };
     let mut options = [
         volatility(function.volatility),
@@ -203,16 +210,17 @@ pub fn definition(names: &Names<'_>, function: &FunctionDescriptor) -> String {
     if function.returns_set && function.rows() != FunctionDescriptor::USUAL_ROWS {
         options += &format!(" ROWS {}", function.rows());
     }
-    Definition {
+    let definition = Definition {
         name: qualified(names, function),
         arguments: arguments(names, function, true),
         result: (!function.is_procedure).then(|| result(names, function)),
         language: language(function),
         options,
         settings: function.settings.iter().map(setting).collect(),
-        body: &function.body,
-    }
-    .text()
+        body: unquoted_body(names, function)?
+            .unwrap_or_else(|| quoted_body(&function.body, function.is_procedure)),
+    };
+    Ok(definition.text())
 }
 
 /// ` SET name TO value` as a line of its own.
@@ -270,7 +278,7 @@ pub(crate) fn builtin_definition(
         language: if let Some(Datum::Text(name)) = language { name } else { "internal" },
         options: format!("{}{parallel}{strict}{leakproof}", volatility(letter)),
         settings: String::new(),
-        body: proc.src,
+        body: quoted_body(proc.src, proc.kind == ProcKind::Procedure),
     };
     Some(definition.text())
 }

@@ -1,7 +1,7 @@
 //! Definitions of objects as SQL text.
 
 use super::objects::part_of;
-use super::{SystemContext, Table, int4, is_true, null, oid, text};
+use super::{SystemContext, Table, int4, is_true, oid, text};
 use crate::bind::Names;
 use crate::catalog::builtin::value::optional;
 use crate::catalog::{Descriptor, builtin, virtual_table_by_oid};
@@ -26,8 +26,10 @@ pub(super) const TABLE: Table = &[
     ("pg_get_function_arguments", |cx, args| function_arguments(cx, args, true)),
     ("pg_get_function_identity_arguments", |cx, args| function_arguments(cx, args, false)),
     ("pg_get_function_result", function_result),
-    // Every body is stored as a string.
-    ("pg_get_function_sqlbody", null),
+    ("pg_get_function_sqlbody", |cx, args| {
+        let Some(function) = cx.catalog.function(oid(args, 0)?) else { return Ok(Datum::Null) };
+        Ok(optional(routine::unquoted_body(&cx.names(), function)?))
+    }),
     ("pg_get_functiondef", function_definition),
     ("pg_get_indexdef", index),
     ("pg_get_indexdef_ext", index),
@@ -246,7 +248,7 @@ fn function_definition(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> 
             let message = format!("\"{}\" is an aggregate function", function.name);
             return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
         }
-        return Ok(Datum::text(routine::definition(&cx.names(), function)));
+        return routine::definition(&cx.names(), function).map(Datum::text);
     }
     let (Datum::Text(arguments), Datum::Text(result)) =
         (function_arguments(cx, args, true)?, function_result(cx, args)?)

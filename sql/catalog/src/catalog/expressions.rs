@@ -19,12 +19,15 @@ pub enum ExpressionOwner {
 type Visit<'v> = &'v mut dyn FnMut(ExpressionOwner, &str);
 
 impl Descriptor {
-    /// The query of a view or a materialized view.
-    pub fn stored_query(&self) -> Option<&StoredQuery> {
+    /// The query of a view or a materialized view, and those of an unquoted function body.
+    pub fn stored_queries(&self) -> &[StoredQuery] {
         match self {
-            Descriptor::View(view) => Some(&view.query),
-            Descriptor::Table(table) => table.materialized.as_ref().map(|view| &view.query),
-            _ => None,
+            Descriptor::View(view) => std::slice::from_ref(&view.query),
+            Descriptor::Table(TableDescriptor { materialized: Some(view), .. }) => {
+                std::slice::from_ref(&view.query)
+            }
+            Descriptor::Function(function) => function.stored_queries(),
+            _ => &[],
         }
     }
 

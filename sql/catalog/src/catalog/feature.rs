@@ -108,6 +108,11 @@ pub const FEATURES: &[Feature] = &[
         is_in: |object, _| matches!(object, Descriptor::Function(function) if function.has_own_session()),
     },
     Feature {
+        // The body would be taken for an empty one.
+        name: "unquoted-function-bodies",
+        is_in: |object, _| matches!(object, Descriptor::Function(function) if function.unquoted.is_some()),
+    },
+    Feature {
         name: "aggregates",
         is_in: |object, _| matches!(object, Descriptor::Function(function) if function.aggregate.is_some()),
     },
@@ -338,6 +343,7 @@ mod tests {
             fields::<crate::types::EnumValue>(),
             fields::<Domain>(),
             fields::<MaterializedView>(),
+            fields::<crate::catalog::UnquotedBody>(),
             fields::<StoredQuery>(),
             fields::<StoredRowType>(),
             fields::<Bindings>(),

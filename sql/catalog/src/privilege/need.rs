@@ -267,7 +267,8 @@ impl<'q> Needs<'q> {
                     InsertSource::Values(rows) => self.exprs(rows.iter().flatten()),
                     InsertSource::Query(query) => self.query(query),
                 }
-                let arbiter = on_conflict.as_ref().and_then(|c| self.catalog.index(c.arbiter?));
+                let arbiter =
+                    on_conflict.as_ref().and_then(|c| self.catalog.index(c.arbiter.as_ref()?.any_index()?));
                 for key in arbiter.into_iter().flat_map(|index| &index.columns) {
                     self.list[target].privileges = self.list[target].privileges.with(Privileges::SELECT);
                     self.list[target].read.insert(key.column);

@@ -1,6 +1,6 @@
 //! Types and expressions of definitions, bound as the session sees the catalog.
 
-use crate::bind::body::bind_default_text;
+use crate::bind::body::bind_calling_text;
 use crate::bind::{BindContext, ParamTypes, bind_with_calls, system_column_name};
 use crate::catalog::TableDescriptor;
 use crate::exec::access::ExecContext;
@@ -70,12 +70,14 @@ pub(super) fn bind_text(
 
 /// A column's default: 0A000 when it wants to read a column.
 pub(super) fn bind_default(cx: &ExecContext<'_>, text: &str, ty: TypeRef) -> Result<Expr> {
-    with_binder(cx, |bind_cx| bind_default_text(bind_cx, text, ty)).map_err(|error| match error.code() {
-        SqlState::UNDEFINED_COLUMN => SqlError::new(
-            SqlState::FEATURE_NOT_SUPPORTED,
-            "cannot use column reference in DEFAULT expression",
-        ),
-        _ => error,
+    with_binder(cx, |bind_cx| bind_calling_text(bind_cx, text, None, ty)).map_err(|error| {
+        match error.code() {
+            SqlState::UNDEFINED_COLUMN => SqlError::new(
+                SqlState::FEATURE_NOT_SUPPORTED,
+                "cannot use column reference in DEFAULT expression",
+            ),
+            _ => error,
+        }
     })
 }
 

@@ -7,13 +7,16 @@ use super::index::current;
 use super::names::{fold, made_up};
 use super::partition_tree::{self, Inheritable, not_only, rejected};
 use super::stored::{StoredText, for_children, spelling, stored_text};
-use super::{change, drop as dropping, rewrite};
-use crate::bind::{PredicateKind, bind_predicate};
+use super::{change, drop as dropping, rewrite, row_value};
+use crate::bind::body::prevents_inlining;
+use crate::bind::{PredicateKind, bind_predicate, bind_with_calls};
 use crate::catalog::{CheckConstraint, Descriptor, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::expr::compile;
+use crate::ir::ColumnRef;
 use crate::ir::expand::expand_own_row;
 use crate::pgcatalog::expression::columns_read;
+use crate::plan::ColumnSource;
 use crate::table::check_violated;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -97,7 +100,12 @@ fn read(
     }
     let text = stored_text(cx, given.expr.to_string(), Some(table))?;
     let used = columns_read(&check_place(cx, ExprSite::Check, &text, Some(table))?);
-    with_binder(cx, |bind_cx| bind_predicate(bind_cx, &text, table, PredicateKind::Check))?;
+    with_binder(cx, |bind_cx| match bind_predicate(bind_cx, &text, table, PredicateKind::Check) {
+        Err(error) if prevents_inlining(&error) => {
+            bind_with_calls(bind_cx, &text, Some(table), Some(TypeRef::of(Oid::BOOL)))
+        }
+        inlined => inlined,
+    })?;
     let catalog = cx.txn.catalog().snapshot();
     let name = given.name.as_ref().map(fold).unwrap_or_else(|| {
         let column = match used[..] {
@@ -166,14 +174,20 @@ pub(super) async fn check_rows(
     table: &TableDescriptor,
     check: &CheckConstraint,
 ) -> Result<()> {
-    let mut expr = bind_text(cx, &check.expr, Some(table), TypeRef::of(Oid::BOOL))?;
-    expand_own_row(&mut expr, table, cx.txn.catalog().snapshot())?;
-    let width = table.columns.len();
-    let compiled = compile(&expr, &|c| {
-        usize::try_from(c.column).ok().and_then(|n| n.checked_sub(1)).filter(|slot| *slot < width)
-    })?;
+    let boolean = TypeRef::of(Oid::BOOL);
+    let predicate = match bind_text(cx, &check.expr, Some(table), boolean) {
+        Ok(mut expr) => {
+            expand_own_row(&mut expr, table, cx.txn.catalog().snapshot())?;
+            let width = table.columns.len();
+            let slot =
+                |c: ColumnRef| usize::try_from(c.column).ok()?.checked_sub(1).filter(|slot| *slot < width);
+            ColumnSource::Expr(compile(&expr, &slot)?).into()
+        }
+        Err(error) if prevents_inlining(&error) => row_value::stored(cx, &check.expr, table, boolean),
+        Err(error) => return Err(error),
+    };
     let violated = check_violated(cx.txn.catalog().snapshot(), table, check);
-    rewrite::check_rows(cx, table.oid, &compiled, || violated.clone()).await
+    rewrite::check_rows(cx, table.oid, &predicate, || violated.clone()).await
 }
 
 /// The tables that have a check because this one has it, itself first; `alone`: the error if ONLY leaves some out.

@@ -336,9 +336,9 @@ fn tables(catalog: &CatalogSnapshot) -> impl Iterator<Item = &TableDescriptor> {
     })
 }
 
-/// Views and materialized views with their queries.
+/// Views, materialized views and functions with their queries.
 fn stored_queries(catalog: &CatalogSnapshot) -> impl Iterator<Item = (Oid, &StoredQuery)> {
-    catalog.objects().filter_map(|object| Some((object.oid(), object.stored_query()?)))
+    catalog.objects().flat_map(|object| object.stored_queries().iter().map(|query| (object.oid(), query)))
 }
 
 fn of_relation(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, DependencyKind)) {

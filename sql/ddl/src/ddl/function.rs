@@ -1,4 +1,6 @@
-//! CREATE FUNCTION and PROCEDURE, DO.
+//! CREATE FUNCTION and PROCEDURE, DO. `unquoted`: bodies of the SQL standard.
+
+mod unquoted;
 
 use super::binding::{bind_text, resolve_type, usable_type, with_binder};
 use super::names::{self, display, fold, parts};
@@ -11,7 +13,7 @@ use crate::exec::access::ExecContext;
 use crate::expr::routine::extra_check;
 use crate::privilege::need::require_execute;
 use crate::registry::Registry;
-use crate::syntax::ddl::{Argument, ArgumentMode, CreateFunction, Returned};
+use crate::syntax::ddl::{Argument, ArgumentMode, CreateFunction, FunctionBody, Returned};
 use crate::syntax::plpgsql::program::Reading;
 use crate::types::TypeRef;
 use crate::words::FunctionLanguage;
@@ -122,6 +124,7 @@ pub(super) fn described(
             format!("SQL functions cannot return type {}", crate::types::format_type(returns.oid, -1));
         return Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
     }
+    let body = if let FunctionBody::Quoted(text) = &create.body { &text[..] } else { "" };
     let mut function = FunctionDescriptor {
         is_procedure: create.is_procedure,
         variadic,
@@ -130,10 +133,11 @@ pub(super) fn described(
         language: create.language,
         volatility: 'v',
         cost: None,
-        ..internal((schema, name), args, returns, &create.body, cx)
+        ..internal((schema, name), args, returns, body, cx)
     };
     routine::take_over(&create.options, &mut function, cx)?;
     check_polymorphic(&function, cx)?;
+    function.unquoted = unquoted::bound(&create.body, &function, cx)?;
     if cx.info.settings.get("check_function_bodies").is_none_or(|value| value == "on") {
         check_body(&function, cx)?;
     }
@@ -220,6 +224,7 @@ pub(super) fn internal(
         columns: vec![],
         language: FunctionLanguage::Internal,
         body: body.to_owned(),
+        unquoted: None,
         strict: false,
         volatility: 'i',
         for_owner: false,

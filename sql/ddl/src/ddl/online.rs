@@ -46,6 +46,7 @@ pub(super) fn may_succeed(cx: &ExecContext<'_>, table: &TableDescriptor) -> bool
     may_take_steps(cx, table)
         && table.parents().next().is_none()
         && !catalog.heads_partition_tree(table)
+        && !crate::bind::body::has_calling_check(catalog, table)
         && catalog.indexes_of(table.oid).all(|i| i.exclusion.is_empty() && !i.deferral.is_deferrable())
 }
 

@@ -6,8 +6,8 @@ use super::respell::{Edits, attach};
 use crate::bind::{Mentions, TextKind, mentions};
 use crate::catalog::store::encode;
 use crate::catalog::{
-    CatalogSnapshot, Column, Descriptor, Partition, PartitionBound, RangeEdge, SCHEMA_KEY, StoredQuery,
-    TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
+    CatalogSnapshot, Column, Descriptor, FunctionDescriptor, Partition, PartitionBound, RangeEdge,
+    SCHEMA_KEY, StoredQuery, TableDescriptor, TypeDefinition, TypeDescriptor, domain_row,
 };
 use crate::info::SessionInfo;
 use crate::syntax::lexer::tokens;
@@ -96,7 +96,7 @@ impl Renaming<'_> {
     fn may_concern(&self, object: &Descriptor) -> bool {
         matches!(self.what, Renamed::Label { .. })
             || object.any_expression(|text| self.may_name(text))
-            || object.stored_query().is_some_and(|query| self.may_name(&query.text))
+            || object.stored_queries().iter().any(|query| self.may_name(&query.text))
     }
 
     fn object(&self, object: &mut Descriptor) {
@@ -104,7 +104,7 @@ impl Renaming<'_> {
         match object {
             Descriptor::Table(table) => self.table(table),
             Descriptor::View(view) => {
-                self.query(&mut view.query, home);
+                self.query(&mut view.query, home, None);
                 let as_table = view.as_table();
                 let conditions = view.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut());
                 self.texts(conditions, home, TextKind::Trigger(&as_table));
@@ -126,6 +126,9 @@ impl Renaming<'_> {
             Descriptor::Function(function) => {
                 for arg in &mut function.args {
                     self.texts(&mut arg.default, home, TextKind::Value(None, Some(arg.ty)));
+                }
+                for query in function.unquoted.iter_mut().flat_map(|body| &mut body.queries) {
+                    self.query(query, home, self.before.function(function.oid));
                 }
             }
             _ => {}
@@ -154,7 +157,7 @@ impl Renaming<'_> {
         }
         let conditions = table.triggers.iter_mut().filter_map(|trigger| trigger.condition.as_mut());
         self.texts(conditions, home, TextKind::Trigger(old));
-        table.materialized.iter_mut().for_each(|view| self.query(&mut view.query, home));
+        table.materialized.iter_mut().for_each(|view| self.query(&mut view.query, home, None));
         table.partition.iter_mut().for_each(|partition| self.bounds(partition));
     }
 
@@ -178,8 +181,8 @@ impl Renaming<'_> {
         }
     }
 
-    fn query(&self, query: &mut StoredQuery, home: Oid) {
-        let found = self.mentions(&query.text, home, TextKind::Query(query));
+    fn query(&self, query: &mut StoredQuery, home: Oid, function: Option<&FunctionDescriptor>) {
+        let found = self.mentions(&query.text, home, TextKind::Query(query, function));
         match self.what {
             Renamed::Label { .. } => self.new_labels(&query.text, &found).apply_to_query(query),
             Renamed::Object { oid, .. } if self.refers_to(&found, oid) => {

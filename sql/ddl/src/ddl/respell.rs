@@ -3,7 +3,7 @@
 
 use crate::Oid;
 use crate::bind::{Mentions, Names, TextKind, mentions};
-use crate::catalog::{Bindings, CatalogSnapshot, StoredQuery, literal_key, schema_name};
+use crate::catalog::{Bindings, CatalogSnapshot, FunctionDescriptor, StoredQuery, literal_key, schema_name};
 use crate::exec::access::ExecContext;
 use crate::quote::{quote_identifier, quote_literal};
 use crate::registry::Registry;
@@ -86,10 +86,14 @@ pub(super) fn attach(mut bindings: Bindings, text: &mut String) {
     bindings.attach_to(text);
 }
 
-/// The same for the query of a view, which knows its types by OID.
-pub(super) fn fix_times(cx: &ExecContext<'_>, query: &mut StoredQuery) {
+/// The same for the query of a view or a function, which knows its types by OID.
+pub(super) fn fix_times(
+    cx: &ExecContext<'_>,
+    query: &mut StoredQuery,
+    function: Option<&FunctionDescriptor>,
+) {
     if query.text.contains(['\'', '$']) {
-        let (catalog, kind) = (cx.txn.catalog().snapshot(), TextKind::Query(query));
+        let (catalog, kind) = (cx.txn.catalog().snapshot(), TextKind::Query(query, function));
         let found = mentions(catalog, cx.info, &cx.info.search_path, &query.text, kind);
         times_of(cx, &query.text, &found).apply_to_query(query);
     }

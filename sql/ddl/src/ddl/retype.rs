@@ -326,8 +326,11 @@ pub(super) fn reject_readers(cx: &ExecContext<'_>, relation: Oid, number: i16, n
     for reader in dependency::readers_of_column(names.catalog, relation, number) {
         let (user, rule) = match reader {
             dependency::Object::Policy(..) => ("in a policy definition", ""),
+            dependency::Object::Whole(oid) if names.catalog.function(oid).is_some() => {
+                ("by a function or procedure", "")
+            }
             dependency::Object::Whole(oid)
-                if names.catalog.get(oid).is_some_and(|it| it.stored_query().is_some()) =>
+                if names.catalog.get(oid).is_some_and(|it| !it.stored_queries().is_empty()) =>
             {
                 ("by a view or rule", "rule _RETURN on ")
             }

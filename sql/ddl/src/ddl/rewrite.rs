@@ -5,7 +5,7 @@ use super::fill::Filler;
 use super::row_value::RowValue;
 use crate::catalog::{Descriptor, TableDescriptor};
 use crate::exec::access::{ExecContext, TableReader};
-use crate::expr::{CallContext, Compiled, EvalContext};
+use crate::expr::{CallContext, EvalContext};
 use crate::table::{TableCodec, contains_nulls};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
@@ -113,15 +113,17 @@ pub(super) async fn write_row(
 pub(super) async fn check_rows(
     cx: &mut ExecContext<'_>,
     table: Oid,
-    predicate: &Compiled,
+    predicate: &RowValue,
     error: impl Fn() -> SqlError,
 ) -> Result<()> {
     let codec = codec(cx, table)?;
     let mut rows = TableReader::all(&codec, cx).await?;
+    let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
+    let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
     while rows.refill(&codec).await? {
         cx.cancel.check()?;
         while let Some((_, values)) = rows.next_row(&codec)? {
-            let verdict = predicate.eval(&EvalContext { call: cx.call(), params: &[] }, &values)?;
+            let verdict = predicate.of(cx, &eval, &values).await?;
             if matches!(verdict, Datum::Bool(false)) {
                 return Err(error());
             }

@@ -1,5 +1,5 @@
-//! A column's new values when all rows are rewritten, each out of the old row. USING may call functions whose bodies are
-//! statements: then the value is that of a query, with the row's columns as parameters that it finds by name.
+//! A value for each row of a table: a column's new one, or that of a check. USING, defaults and checks may call functions whose
+//! bodies are statements: then the value is that of a query, with the row's columns as parameters that it finds by name.
 
 use super::binding::with_binder;
 use crate::bind::{self, NamedParam, Names, ParamTypes};
@@ -7,6 +7,7 @@ use crate::catalog::TableDescriptor;
 use crate::exec::access::{ExecContext, check_domain, run_inner};
 use crate::exec::write::source::column_value;
 use crate::expr::EvalContext;
+use crate::pgcatalog::expression::{StoredExprKind, Style, shown};
 use crate::plan::{ColumnSource, Plans};
 use crate::syntax::Fragment;
 use crate::types::{self, Coercion, Datum, TypeRef};
@@ -52,6 +53,16 @@ pub(super) fn statement(
         return None;
     }
     with_binder(cx, |bind_cx| bind::bind_with_calls(bind_cx, text, Some(table), Some(to))).ok()?;
+    Some(query(cx, text, table, to))
+}
+
+/// The value of a stored default or check that runs statements.
+pub(super) fn stored(cx: &ExecContext<'_>, text: &str, table: &TableDescriptor, to: TypeRef) -> RowValue {
+    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
+    query(cx, &shown(&names, table, StoredExprKind::Expression, text, Style::Plain), table, to)
+}
+
+fn query(cx: &ExecContext<'_>, text: &str, table: &TableDescriptor, to: TypeRef) -> RowValue {
     let catalog = cx.txn.catalog().snapshot();
     let columns = table.live_columns().map(|column| {
         let ty = catalog.base_type(column.ty).oid;
@@ -72,13 +83,13 @@ pub(super) fn statement(
     let params = ParamTypes::named(own.chain([row]).chain(fields).collect());
     let names = Names { catalog, session: cx.info };
     let ty = names.format_type(catalog.base_type(to).oid, -1);
-    Some(RowValue::Statement(RowStatement {
+    RowValue::Statement(RowStatement {
         text: format!("SELECT CAST(({text}) AS {ty})").into(),
         params,
         columns,
         plans: Plans::default(),
         to,
-    }))
+    })
 }
 
 impl RowValue {

@@ -187,14 +187,7 @@ fn check_condition(
     }
     match fault {
         Some(fault) => Err(fault),
-        None if query
-            .targets
-            .iter()
-            .any(|target| crate::bind::body::needs_session(catalog, &target.expr)) =>
-        {
-            Err(SqlError::not_built("a function that runs statements in the condition of a trigger"))
-        }
-        None => trigger_condition(table, query).map(|_| ()),
+        None => trigger_condition(catalog, table, query).map(|_| ()),
     }
 }
 

@@ -131,8 +131,12 @@ fn for_storage(
     cx: &ExecContext<'_>,
     (query, mut stored): (Query, StoredQuery),
 ) -> Result<(Query, StoredQuery)> {
+    if query.ctes.iter().any(|cte| matches!(cte.body, crate::ir::CteBody::Modify(_))) {
+        let message = "views must not contain data-modifying statements in WITH";
+        return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
+    }
     query.targets.iter().try_for_each(|target| require_usage(cx, target.expr.ty.oid))?;
-    respell::fix_times(cx, &mut stored);
+    respell::fix_times(cx, &mut stored, None);
     Ok((query, stored))
 }
 

@@ -20,15 +20,16 @@ mod trigger;
 
 use super::SelectPlan;
 use super::access::TableRead;
+use super::custom::with_values;
 use super::prepare::PlanContext;
 use super::select::{is_scalar, plan_select, wanted_columns};
 use super::table_read::{choose, slot_of};
 use crate::bind::{self, ParamTypes};
 use crate::catalog::{Column, Identity, TableDescriptor, Trigger};
-use crate::expr::{Compiled, compile};
+use crate::expr::{Compiled, EvalContext, compile};
 use crate::ir::{
-    ColumnRef, ConflictAction, Expr, ExprKind, FromIndex, InsertSource, Modify, ModifyKind, OnConflict,
-    OutputColumn, Overriding, Query, TABLE_OID, XMAX, rewrite,
+    Arbiter, ColumnRef, ConflictAction, Expr, ExprKind, FromIndex, InsertSource, Modify, ModifyKind,
+    OnConflict, OutputColumn, Overriding, Query, TABLE_OID, XMAX, rewrite,
 };
 use crate::plan::QueryPlan;
 use crate::table::{PartitionConstraint, TableCodec};
@@ -67,12 +68,14 @@ pub struct ModifyPlan {
     pub filter: Option<RowExprs>,
     /// Whether an expression has side effects.
     pub has_side_effects: bool,
-    /// Whether an expression calls a volatile function that runs statements, or a default calls any such function.
+    /// Whether an expression calls a volatile function that runs statements, or a default or a check calls any such function.
     pub calls_functions: bool,
     /// Positions of NOT NULL columns.
     pub not_null: Vec<usize>,
     /// Name and expression of every CHECK, over the table's row.
     pub checks: Vec<(String, Compiled)>,
+    /// But for those that call functions with statements.
+    pub calling_checks: Vec<(String, RowExprs)>,
     /// What policies and the check options of views require.
     pub row_checks: Vec<RowCheckPlan>,
     /// Generated columns: position and expression over the table's row.
@@ -119,7 +122,7 @@ pub enum TargetRows {
 pub struct TriggerPlan {
     pub trigger: Trigger,
     /// WHEN over the old row, then the new one (slots from the table's width on).
-    pub condition: Option<Compiled>,
+    pub condition: Option<RowExprs>,
 }
 
 impl ModifyPlan {
@@ -146,7 +149,10 @@ impl ModifyPlan {
     /// Whether triggers or functions may run statements between two of its rows.
     pub fn runs_statements(&self) -> bool {
         self.calls_functions
-            || self.triggers.iter().any(|plan| plan.trigger.timing != TriggerTiming::After)
+            || self.triggers.iter().any(|plan| {
+                plan.trigger.timing != TriggerTiming::After
+                    || matches!(plan.condition, Some(RowExprs::Steps(_)))
+            })
             || self
                 .partition_tree
                 .as_ref()
@@ -284,8 +290,30 @@ pub enum ColumnSource {
 #[derive(Debug)]
 pub struct ConflictPlan {
     /// The index whose conflict is handled; `None`: any unique index.
-    pub arbiter: Option<Oid>,
+    arbiter: Option<Arbiter>,
     pub action: ConflictUpdate,
+}
+
+impl ConflictPlan {
+    /// That index for one execution.
+    pub fn arbiter(&self, eval: &EvalContext<'_>) -> Result<Option<Oid>> {
+        let (condition, partial) = match &self.arbiter {
+            None => return Ok(None),
+            Some(Arbiter::Index(index)) => return Ok(Some(*index)),
+            Some(Arbiter::ByValues { condition, partial }) => (with_values(Some(condition), eval)?, partial),
+        };
+        let given: Vec<&Expr> = condition.iter().collect();
+        for (index, predicate) in partial {
+            // Equal values have equal trees only when both are folded.
+            if with_values(Some(predicate), eval)?
+                .iter()
+                .all(|part| bind::is_implied(part, &given, FromIndex(0)))
+            {
+                return Ok(Some(*index));
+            }
+        }
+        Err(bind::no_arbiter())
+    }
 }
 
 /// The expressions see the existing row, then the proposed row (slots from the table's width on).
@@ -399,7 +427,7 @@ struct RowCompiler<'a> {
     width: usize,
     modify: &'a Modify,
     around: Around<'a>,
-    /// Whether a default that has been bound so far runs statements.
+    /// Whether a default or a check that has been bound so far runs statements.
     default_calls: Cell<bool>,
 }
 
@@ -443,10 +471,20 @@ impl RowCompiler<'_> {
         if triggers.is_empty() && generated.is_empty() {
             referenced_by.retain(|key| action.may_unbind(&key.parent_columns));
         }
+        let (mut checks, mut calling_checks) = (vec![], vec![]);
+        for check in &self.table.checks {
+            let mut expr = self.calling_tree(&check.expr, Some(self.table), TypeRef::of(Oid::BOOL))?;
+            crate::ir::expand::expand_own_row(&mut expr, self.table, catalog)?;
+            match bind::body::needs_session(catalog, &expr) {
+                true => calling_checks.push((check.name.clone(), self.row_exprs(vec![expr])?)),
+                false => checks.push((check.name.clone(), self.row_expr(&expr)?)),
+            }
+        }
         Ok(ModifyPlan {
             action,
             not_null: self.table.live_columns().filter(|c| c.not_null).map(position).collect(),
-            checks: self.checks()?,
+            checks,
+            calling_checks,
             row_checks: self.row_checks()?,
             generated,
             generated_from,
@@ -648,14 +686,17 @@ impl RowCompiler<'_> {
 
     fn conflict(&self, on_conflict: &OnConflict) -> Result<ConflictPlan> {
         let ConflictAction::Update { set, filter } = &on_conflict.action else {
-            return Ok(ConflictPlan { arbiter: on_conflict.arbiter, action: ConflictUpdate::Nothing });
+            return Ok(ConflictPlan {
+                arbiter: on_conflict.arbiter.clone(),
+                action: ConflictUpdate::Nothing,
+            });
         };
         let (columns, values) = self.assignments(set)?;
         let values =
             self.row_exprs(values.iter().map(|e| self.proposed_behind(e)).collect::<Result<_>>()?)?;
         let filter = filter.as_ref().map(|f| self.row_exprs(vec![self.proposed_behind(f)?])).transpose()?;
         let action = ConflictUpdate::Update { columns, values, filter };
-        Ok(ConflictPlan { arbiter: on_conflict.arbiter, action })
+        Ok(ConflictPlan { arbiter: on_conflict.arbiter.clone(), action })
     }
 
     /// The expression with the columns of the proposed row (range 1) behind the existing row's.
@@ -675,11 +716,6 @@ impl RowCompiler<'_> {
             Ok(())
         })?;
         Ok(expr)
-    }
-
-    fn checks(&self) -> Result<Vec<(String, Compiled)>> {
-        let checks = self.table.checks.iter();
-        checks.map(|c| Ok((c.name.clone(), self.stored_expr(&c.expr, TypeRef::of(Oid::BOOL))?))).collect()
     }
 
     fn generated(&self) -> Result<Vec<(usize, Expr)>> {

@@ -2,7 +2,7 @@
 //!
 //! | column | shows |
 //! |---|---|
-//! | `ctid` | the hidden row id, cut into a block of 32 bits and a place of 16; it stays when the row changes |
+//! | `ctid` | the primary key or the hidden row id, cut into a block and a place of 16 bits; it stays when other columns change |
 //! | `xmin` | the transaction that wrote the row's version |
 //! | `xmax`, `cmin`, `cmax` | 0: nobody has deleted a version that is seen, and commands have no numbers |
 //! | `tableoid` | the table |
@@ -10,18 +10,15 @@
 use super::TableCodec;
 use crate::ir::{CTID, TABLE_OID, XMIN};
 use crate::types::Datum;
-use crate::types::transaction::tid;
-use crate::{Oid, Result, SqlError};
+use crate::types::transaction::{tid, tid_of_key};
+use crate::{Oid, Result};
 
 /// The value of a system column, by its number, of the row under `key`. `writer`: see `XMIN`.
 pub fn system_value(codec: &TableCodec, number: i16, key: &[u8], writer: u32) -> Result<Datum> {
     Ok(match number {
         TABLE_OID => Datum::Oid(codec.table.oid),
         XMIN => Datum::Oid(Oid(writer)),
-        CTID if !codec.has_row_id() => {
-            let error = SqlError::not_built("ctid of a table with a primary key");
-            return Err(error.with_hint("Rows are stored under their primary key: use that one."));
-        }
+        CTID if !codec.has_row_id() => tid_of_key(codec.key_suffix(key)),
         CTID => tid(codec.row_id(key)? as u64),
         _ => Datum::Oid(Oid::NONE),
     })

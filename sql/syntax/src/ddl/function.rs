@@ -2,7 +2,8 @@
 
 use super::alter::shared;
 use super::options::{RoutineOptions, conflicting};
-use super::{AlterAction, DdlStatement, trigger};
+use super::{AlterAction, DdlStatement, trigger, unquoted};
+use crate::Statement;
 use crate::cursor::Cursor;
 use crate::words::FunctionLanguage;
 use sql_types::{Result, SqlError, SqlState};
@@ -18,8 +19,17 @@ pub struct CreateFunction {
     /// `None`: what the OUT arguments say.
     pub returns: Option<Returned>,
     pub language: FunctionLanguage,
-    pub body: String,
+    pub body: FunctionBody,
     pub options: RoutineOptions,
+}
+
+#[derive(Clone, Debug)]
+pub enum FunctionBody {
+    Quoted(String),
+    /// `RETURN expression`, as the query that computes it.
+    Return(Box<Statement>),
+    /// `BEGIN ATOMIC … END`.
+    Atomic(Vec<Statement>),
 }
 
 /// What a statement about functions and procedures names.
@@ -97,24 +107,29 @@ pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<DdlS
 }
 
 fn function(c: &mut Cursor<'_>, is_procedure: bool, or_replace: bool) -> Result<CreateFunction> {
-    let name = c.object_name()?;
+    let name = c.function_name()?;
     let args = arguments(c)?;
     let returns = if !is_procedure && c.take(&["returns"]) { Some(returned(c)?) } else { None };
     let (mut language, mut body, mut options) = (None, None, RoutineOptions::default());
     while !c.at_end() {
         let at = c.offset();
         if c.take(&["language"]) {
-            let named = match c.peek() {
-                Some(Token::SingleQuotedString(_)) => c.string()?,
-                _ => c.label()?,
-            };
-            if language.replace(self::language(&named.to_lowercase())?).is_some() {
+            if language.replace(self::language(c)?).is_some() {
                 return Err(conflicting(at));
             }
         } else if c.take(&["as"]) {
-            if body.replace(c.string()?).is_some() {
+            if body.replace(FunctionBody::Quoted(c.string()?)).is_some() {
                 return Err(conflicting(at));
             }
+        } else if let Some(unquoted) = unquoted::body(c)? {
+            let invalid = |message| Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
+            if body.replace(unquoted).is_some() {
+                return invalid("duplicate function body specified");
+            }
+            if *language.get_or_insert(FunctionLanguage::Sql) != FunctionLanguage::Sql {
+                return invalid("inline SQL function body only valid for language SQL");
+            }
+            c.finish()?;
         } else if !options.take(c)? {
             // Of RETURNS NULL ON NULL INPUT: what follows is wrong.
             c.take(&["returns"]);
@@ -142,8 +157,12 @@ fn function(c: &mut Cursor<'_>, is_procedure: bool, or_replace: bool) -> Result<
     })
 }
 
-fn language(name: &str) -> Result<FunctionLanguage> {
-    match name {
+fn language(c: &mut Cursor<'_>) -> Result<FunctionLanguage> {
+    let name = match c.peek() {
+        Some(Token::SingleQuotedString(_)) => c.string()?.to_lowercase(),
+        _ => c.label()?.to_lowercase(),
+    };
+    match &name[..] {
         "plpgsql" => Ok(FunctionLanguage::PlPgSql),
         "sql" => Ok(FunctionLanguage::Sql),
         "c" | "internal" => Err(SqlError::not_built(format!("functions in language {name}"))),
@@ -288,7 +307,7 @@ pub(crate) fn routine_kind(c: &mut Cursor<'_>) -> Option<RoutineKind> {
 }
 
 pub(crate) fn routine_name(c: &mut Cursor<'_>) -> Result<RoutineName> {
-    let name = c.object_name()?;
+    let name = c.function_name()?;
     let args = if c.peek() == Some(&Token::LParen) { Some(aggregate_arguments(c)?) } else { None };
     let given = |arg: &Argument| arg.mode != ArgumentMode::Out;
     Ok(RoutineName {
@@ -302,13 +321,13 @@ pub(super) fn block(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     c.expect(&["do"])?;
     let mut named = None;
     if c.take(&["language"]) {
-        named = Some(c.label()?);
+        named = Some(language(c)?);
     }
     let body = c.string()?;
     if c.take(&["language"]) {
-        named = Some(c.label()?);
+        named = Some(language(c)?);
     }
-    match named.as_deref().map(language).transpose()? {
+    match named {
         None | Some(FunctionLanguage::PlPgSql) => Ok(DdlStatement::Do(body)),
         Some(_) => Err(SqlError::new(
             SqlState::FEATURE_NOT_SUPPORTED,

@@ -165,13 +165,11 @@ impl Compiler<'_> {
         Ok(())
     }
 
-    /// `[CONSTANT] type [NOT NULL] [:= value]`. The value may speak of a variable of the same name further out.
+    /// `[CONSTANT] type [COLLATE name] [NOT NULL] [:= value]`. The value may speak of a variable of the same name further out.
     fn typed_variable(&mut self, name: &str) -> Result<()> {
         let constant = self.c.take(&["constant"]);
         let ty = self.declared()?;
-        if self.c.word() == Some("collate") {
-            return Err(SqlError::not_built("COLLATE for a variable").at(self.c.offset()));
-        }
+        let collation = self.c.take(&["collate"]).then(|| self.c.object_name()).transpose()?;
         let at = self.c.offset();
         let not_null = self.c.take(&["not", "null"]);
         let has_value = self.c.take(&["default"]) || take_assignment(&mut self.c);
@@ -183,7 +181,7 @@ impl Compiler<'_> {
         }
         let slot = self.add(name, ty);
         let variable = &mut self.program.variables[slot];
-        (variable.constant, variable.not_null) = (constant, not_null);
+        (variable.constant, variable.not_null, variable.collation) = (constant, not_null, collation);
         self.emit_with(value, Op::Declare(slot));
         Ok(())
     }

@@ -131,7 +131,13 @@ impl<'a> Compiler<'a> {
     /// A new variable of the innermost scope.
     pub(super) fn add(&mut self, name: &str, ty: Declared) -> Slot {
         let slot = self.program.variables.len();
-        self.program.variables.push(Variable { name: name.to_owned(), ty, constant: false, not_null: false });
+        self.program.variables.push(Variable {
+            name: name.to_owned(),
+            ty,
+            collation: None,
+            constant: false,
+            not_null: false,
+        });
         self.scope().names.push((name.to_owned(), slot));
         slot
     }

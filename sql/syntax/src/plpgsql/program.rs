@@ -81,6 +81,7 @@ pub struct Program {
 pub struct Variable {
     pub name: String,
     pub ty: Declared,
+    pub collation: Option<ObjectName>,
     pub constant: bool,
     pub not_null: bool,
 }

@@ -147,7 +147,7 @@ impl<'a> Printer<'a> {
         let level = (self.scopes.len() - 1).checked_sub(usize::from(*levels_up))?;
         match self.scopes.get(level)? {
             Scope::Query(query, ..) => query.ctes.get(*index as usize),
-            Scope::Table(..) | Scope::Value => None,
+            Scope::Table(..) | Scope::Value | Scope::Function(_) => None,
         }
     }
 

@@ -1,11 +1,12 @@
 //! User-defined functions.
 
-use super::{AclItem, UserAggregate};
+use super::{AclItem, StoredQuery, UserAggregate};
 use crate::Oid;
 use crate::types::{RowField, RowShape, TypeRef};
 use crate::words::FunctionLanguage;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
+use std::borrow::Cow;
 
 /// A user-defined function.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -32,7 +33,10 @@ pub struct FunctionDescriptor {
     #[serde(default)]
     pub columns: Vec<FunctionColumn>,
     pub language: FunctionLanguage,
+    /// Empty beside `unquoted`.
     pub body: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unquoted: Option<UnquotedBody>,
     #[serde(default)]
     pub strict: bool,
     /// PostgreSQL's code: i, s or v.
@@ -69,7 +73,30 @@ pub struct FunctionDescriptor {
     pub comment: Option<String>,
 }
 
+/// A body of the SQL standard. As in a view, its names mean what they meant when it was created.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct UnquotedBody {
+    /// It is `RETURN expression`, and not `BEGIN ATOMIC`.
+    pub is_return: bool,
+    pub queries: Vec<StoredQuery>,
+}
+
 impl FunctionDescriptor {
+    /// Those of an unquoted body.
+    pub fn stored_queries(&self) -> &[StoredQuery] {
+        self.unquoted.as_ref().map_or(&[], |body| &body.queries)
+    }
+
+    /// The text of the body, of either kind.
+    pub fn source(&self) -> Cow<'_, str> {
+        match &self.unquoted {
+            Some(body) => {
+                body.queries.iter().map(|query| &query.text[..]).collect::<Vec<_>>().join(";").into()
+            }
+            None => Cow::Borrowed(&self.body),
+        }
+    }
+
     /// PostgreSQL's code: f, p or a.
     pub fn kind(&self) -> char {
         match (&self.aggregate, self.is_procedure) {

@@ -101,7 +101,7 @@ pub struct MaterializedView {
 
 /// The query of a view: its text, and what the names in it meant when it was written. Later
 /// renaming, and columns added later, do not change it.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoredQuery {
     pub text: String,
     #[serde(default)]

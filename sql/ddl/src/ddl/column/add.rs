@@ -8,11 +8,11 @@ use crate::ddl::binding::bind_default;
 use crate::ddl::names::fold;
 use crate::ddl::partition_tree::{self, rejected, unfit};
 use crate::ddl::table::set_layout;
-use crate::ddl::{change, composite, constraint, inherit, rewrite};
+use crate::ddl::{change, composite, constraint, inherit, rewrite, row_value};
 use crate::exec::access::ExecContext;
 use crate::expr::{EvalContext, compile};
 use crate::ir::Rewrite;
-use crate::plan::{self, PlanContext};
+use crate::plan::{self, ColumnSource, PlanContext};
 use crate::table::contains_nulls;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ColumnDef;
@@ -108,8 +108,13 @@ async fn fill(
     }
     if let Missing::Own = missing {
         let plans = PlanContext { catalog: cx.txn.catalog().shared().clone(), info: cx.info.clone() };
-        let source = plan::source_of_column(&plans, oid, at)?;
-        rewrite::rewrite_rows(cx, &old, table, &[(at, source.into())]).await?;
+        let of_domain = || plans.catalog.domain(added.ty.oid)?.default.as_ref();
+        let value =
+            match (plan::source_of_column(&plans, oid, at)?, added.default.as_ref().or_else(of_domain)) {
+                (ColumnSource::Steps(_), Some(text)) => row_value::stored(cx, text, &table, added.ty),
+                (source, _) => source.into(),
+            };
+        rewrite::rewrite_rows(cx, &old, table, &[(at, value)]).await?;
     }
     Ok(())
 }

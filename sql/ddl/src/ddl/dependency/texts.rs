@@ -108,7 +108,7 @@ fn bound(catalog: &CatalogSnapshot, text: &str, kind: TextKind<'_>) -> Result<Ex
             bind_policy(catalog, &SessionInfo::neutral(), table, PolicyPredicate { text, relations })
         }
         TextKind::Trigger(table) => bind_trigger_condition(catalog, table, text),
-        TextKind::Query(_) => Err(SqlError::internal("a query is no expression")),
+        TextKind::Query(..) => Err(SqlError::internal("a query is no expression")),
     }
 }
 

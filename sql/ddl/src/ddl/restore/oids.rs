@@ -181,6 +181,7 @@ impl Visitor<'_> {
             self.types([&mut arg.ty]);
             self.texts(&mut arg.default);
         }
+        function.unquoted.iter_mut().flat_map(|body| &mut body.queries).for_each(|query| self.query(query));
         let Some(aggregate) = &mut function.aggregate else { return };
         self.all(aggregate.inverse.iter_mut().chain(&mut aggregate.combine));
         for mode in [&mut aggregate.plain].into_iter().chain(&mut aggregate.moving) {

@@ -2,7 +2,7 @@
 
 use super::counterpart::WHOLE_DATABASE;
 use super::oids::Renumbering;
-use crate::bind::{bind_policy, bind_stored_expr, bind_trigger_condition};
+use crate::bind::{bind_policy, bind_stored_expr, bind_stored_shown, bind_trigger_condition};
 use crate::catalog::{CatalogSnapshot, Column, StoredRelation, TableDescriptor};
 use crate::info::SessionInfo;
 use crate::oid::derived;
@@ -41,7 +41,9 @@ fn faults(
         let mut texts = column.default.iter().chain(&column.generated);
         note("column", &column.name, texts.find_map(|text| fault(text, Some(column.ty))));
     }
-    table.checks.iter().for_each(|check| note("constraint", &check.name, fault(&check.expr, None)));
+    for check in &table.checks {
+        note("constraint", &check.name, bind_stored_shown(catalog, &check.expr, Some(table), None).err());
+    }
     let mut keys =
         table.partitioned.iter().flat_map(|key| &key.columns).filter_map(|part| part.expr.as_ref());
     note("the partition key of", &table.name, keys.find_map(|text| fault(text, None)));

@@ -184,7 +184,12 @@ fn not_null_violation(to: Written<'_>, eval: &EvalContext<'_>, column: usize, va
         .with_column(name.clone())
 }
 
-fn check_violation(to: Written<'_>, eval: &EvalContext<'_>, check: &str, values: &[Datum]) -> SqlError {
+pub(super) fn check_violation(
+    to: Written<'_>,
+    eval: &EvalContext<'_>,
+    check: &str,
+    values: &[Datum],
+) -> SqlError {
     let relation = &to.plan().codec.table.name;
     let message = format!("new row for relation \"{relation}\" violates check constraint \"{check}\"");
     violation(SqlError::new(SqlState::CHECK_VIOLATION, message), to, eval, values).with_constraint(check)

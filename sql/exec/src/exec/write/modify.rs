@@ -271,7 +271,7 @@ impl ModifyExecutor<'_, '_> {
         }
         self.leave();
         self.finish_returning().await?;
-        self.end_commands()
+        self.end_commands().await
     }
 
     /// Counts a row and computes its RETURNING row, `elsewhere` being what came with it from other

@@ -113,7 +113,7 @@ impl ModifyExecutor<'_, '_> {
             self.enter_table(table).await?;
             Box::pin(self.change_side(leaf.side(), &changed.old, set)).await?;
         }
-        self.end_commands()
+        self.end_commands().await
     }
 
     /// The same in the current table, which stores rows.

@@ -136,8 +136,8 @@ impl ModifyExecutor<'_, '_> {
     }
 
     /// Whether the WHEN of a trigger is met.
-    pub(super) fn concerns(
-        &self,
+    pub(super) async fn concerns(
+        &mut self,
         plan: &TriggerPlan,
         old: Option<&[Datum]>,
         new: Option<&[Datum]>,
@@ -145,7 +145,7 @@ impl ModifyExecutor<'_, '_> {
         let Some(condition) = &plan.condition else { return Ok(true) };
         let width = self.modify.codec.width();
         let row = |row: Option<&[Datum]>| row.map_or_else(|| vec![Datum::Null; width], <[_]>::to_vec);
-        condition.passes(&self.eval, &[row(old), row(new)].concat())
+        Box::pin(self.holds(condition, &[row(old), row(new)].concat())).await
     }
 
     async fn fire(
@@ -156,7 +156,7 @@ impl ModifyExecutor<'_, '_> {
         new: Option<&[Datum]>,
     ) -> Result<Returned> {
         let codec = &self.modify.codec;
-        if !self.concerns(plan, old, new)? {
+        if !self.concerns(plan, old, new).await? {
             return Ok(Returned::Record(record(codec, new.or(old))));
         }
         let variables = variables(&plan.trigger, codec, self.eval.call.catalog, event, old, new);

@@ -74,12 +74,14 @@ impl Frame {
                 })
         };
         let routine = env.routine;
-        routine.fragments[fragment].get(fits, || self.bind(env, &routine.program.fragments[fragment]))
+        routine.fragments[fragment].get(fits, || self.bind(env, fragment))
     }
 
     #[cold]
-    fn bind(&self, env: &Env<'_>, sql: &Sql) -> Result<BoundSql> {
+    fn bind(&self, env: &Env<'_>, fragment: FragmentId) -> Result<BoundSql> {
+        let sql = &env.routine.program.fragments[fragment];
         let mut bound = self.parameters(env, sql);
+        bound.params = bound.params.with_stored(env.routine.signature.stored.get(fragment).cloned());
         let first = sql.text.split(|c: char| !c.is_alphabetic()).find(|word| !word.is_empty());
         let is_select = first.is_some_and(|word| word.eq_ignore_ascii_case("select"));
         if let Some(n) = sql.numbers.iter().find(|n| **n > env.routine.program.numbered).filter(|_| is_select)
@@ -114,7 +116,8 @@ impl Frame {
             params.push(NamedParam { name: (*name).to_owned(), field: None, of, ty });
             sources.push(slot.map(|slot| (slot, None)));
             let own = slot.map_or(Oid::NONE, |slot| self.types[slot].ty.collation);
-            collations.push(env.routine.signature.collation.unwrap_or(own));
+            let is_declared = slot.and_then(|slot| program.variables.get(slot)?.collation.as_ref()).is_some();
+            collations.push(env.routine.signature.collation.filter(|_| !is_declared).unwrap_or(own));
             domains.push(slot.and_then(|slot| self.types[slot].domain).unwrap_or(ty));
             guards.extend(slot.map(|slot| (slot, ty, self.types[slot].row.clone())));
         }

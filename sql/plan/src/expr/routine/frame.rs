@@ -122,11 +122,15 @@ impl Frame {
             named => match env.routine.declared[slot].get() {
                 Some(typed) => typed.clone(),
                 None => {
-                    let typed = Typed::of(env.call.catalog, type_named(env, named)?);
+                    let typed = Typed::of(env.call.catalog, with_binder(env, |cx| type_named(cx, named))?);
                     env.routine.declared[slot].get_or_init(|| typed).clone()
                 }
             },
         };
+        if let Some(collation) = &variable.collation {
+            let ty = &mut self.types[slot].ty;
+            ty.collation = with_binder(env, |cx| bind::collated(cx, *ty, collation))?.collation;
+        }
         self.values[slot] = match variable.ty {
             Declared::Cursor => Datum::text(&variable.name),
             _ => Datum::Null,
@@ -232,9 +236,12 @@ impl Frame {
 }
 
 /// The type that a declaration names.
-fn type_named(env: &Env<'_>, declared: &Declared) -> Result<TypeRef> {
+fn with_binder<T>(env: &Env<'_>, bind: impl FnOnce(&mut BindContext<'_>) -> T) -> T {
     let (catalog, session, mut params) = (env.call.catalog, env.call.session, ParamTypes::default());
-    let cx = &mut BindContext { catalog, search_path: &session.search_path, session, params: &mut params };
+    bind(&mut BindContext { catalog, search_path: &session.search_path, session, params: &mut params })
+}
+
+fn type_named(cx: &mut BindContext<'_>, declared: &Declared) -> Result<TypeRef> {
     match declared {
         Declared::Builtin(oid) => Ok(TypeRef::of(*oid)),
         Declared::Cursor => Ok(TypeRef::of(Oid::REFCURSOR)),

@@ -3,7 +3,7 @@
 use super::Typed;
 use crate::bind::body::{gives, parameters};
 use crate::bind::{concrete_function, is_polymorphic};
-use crate::catalog::{CatalogSnapshot, FunctionDescriptor};
+use crate::catalog::{CatalogSnapshot, FunctionDescriptor, StoredQuery};
 use crate::syntax::parse_function;
 use crate::syntax::plpgsql::program::{Declared, Header, Program, Reading, ReturnKind, Slot};
 use crate::types::TypeRef;
@@ -29,6 +29,8 @@ pub struct Signature {
     pub result: ResultSpec,
     /// The linguistic collation of the call, which its collatable variables take.
     pub(super) collation: Option<Oid>,
+    /// By fragment, for an unquoted body.
+    pub(super) stored: Vec<Arc<StoredQuery>>,
 }
 
 #[derive(Debug)]
@@ -65,6 +67,11 @@ impl Signature {
             inputs.extend(matches!(mode, 'i' | 'b' | 'v').then_some(slot));
             outputs.extend(matches!(mode, 'o' | 'b' | 't').then_some(slot));
         }
+        for (slot, given) in inputs.iter().zip(types) {
+            if variables[*slot].is_record && catalog.is_row_type(*given) {
+                variables[*slot] = Typed::of(catalog, TypeRef::of(*given));
+            }
+        }
         let mut typed = match &function.columns[..] {
             // It returns a row of one column, which is handed on as its value.
             [only] if function.is_procedure => Typed::of(catalog, only.ty),
@@ -85,6 +92,7 @@ impl Signature {
             variables,
             inputs,
             collation: types.get(function.args.len()).copied(),
+            stored: function.stored_queries().iter().cloned().map(Arc::new).collect(),
             result: ResultSpec { typed, variables: outputs, gives: gives(function) },
         })
     }
@@ -113,6 +121,7 @@ impl Signature {
             variables: undeclared(&program),
             inputs: vec![],
             collation: None,
+            stored: vec![],
             result,
         };
         Ok((program, signature))

@@ -1,11 +1,11 @@
 //! The values of columns that a statement omits: defaults, the next values of sequences, generated columns.
 
 use super::{ColumnSource, RowCompiler, nothing};
-use crate::bind::ParamTypes;
-use crate::bind::body::{bind_default_text, needs_session};
-use crate::catalog::{Column, NEXTVAL};
+use crate::bind::body::{bind_calling_text, needs_session};
+use crate::bind::{ParamTypes, bind_assignment};
+use crate::catalog::{Column, NEXTVAL, TableDescriptor};
 use crate::expr::{Compiled, compile};
-use crate::ir::{CastKind, Expr, ExprKind};
+use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::plan::{PlanContext, sequence_calls};
 use crate::privilege::need::{require_execute, require_sequence};
 use crate::table::TableCodec;
@@ -22,12 +22,7 @@ pub fn source_of_column(cx: &PlanContext, table: Oid, column: usize) -> Result<C
     let column = &codec.table.columns[column];
     match &column.generated {
         Some(text) => compiler.stored_expr(text, column.ty).map(ColumnSource::Expr),
-        None => match compiler.default_source(column)? {
-            ColumnSource::Steps(_) => {
-                Err(SqlError::not_built("filling existing rows with a default that runs statements"))
-            }
-            source => Ok(source),
-        },
+        None => compiler.default_source(column),
     }
 }
 
@@ -64,9 +59,19 @@ impl RowCompiler<'_> {
             (None, Some(domain)) => domain.default.as_deref().unwrap_or("NULL"),
             (None, None) => return Ok(Expr::constant(Datum::Null, column.ty)),
         };
+        self.calling_tree(text, None, column.ty)
+    }
+
+    /// A default, or a check of `table`.
+    pub(super) fn calling_tree(
+        &self,
+        text: &str,
+        table: Option<&TableDescriptor>,
+        ty: TypeRef,
+    ) -> Result<Expr> {
         let mut params = ParamTypes::declared(&[]);
         let mut bind_cx = self.cx.bind_context(&mut params);
-        let expr = bind_default_text(&mut bind_cx, text, column.ty)?;
+        let expr = bind_calling_text(&mut bind_cx, text, table, ty)?;
         if needs_session(&self.cx.catalog, &expr) {
             self.require_calls(&expr)?;
             self.default_calls.set(true);
@@ -74,10 +79,10 @@ impl RowCompiler<'_> {
         Ok(expr)
     }
 
-    /// Fails with 42501 unless the role may call every function of a default.
-    fn require_calls(&self, default: &Expr) -> Result<()> {
+    /// Fails with 42501 unless the role may call every function of an expression.
+    fn require_calls(&self, stored: &Expr) -> Result<()> {
         let mut functions = vec![];
-        default.walk(&mut |e| {
+        stored.walk(&mut |e| {
             if let ExprKind::Call { function, .. } = e.kind {
                 functions.push(function);
             }
@@ -87,10 +92,18 @@ impl RowCompiler<'_> {
 
     /// The default of a column as an expression.
     pub(super) fn default_tree(&self, column: &Column) -> Result<Expr> {
-        if column.identity.is_some() {
-            return Err(SqlError::not_built("UPDATE ... SET column = DEFAULT with a sequence"));
+        if column.identity.is_none() {
+            return self.bound_default(column);
         }
-        self.bound_default(column)
+        self.default_calls.set(true);
+        let next = next_identity(self.owned_sequence(column)?);
+        let cast = bind_assignment(&self.cx.catalog, &self.cx.info, Oid::INT8, column.ty)?;
+        let mut value = cast.ok_or_else(|| SqlError::internal("an identity column that is no integer"))?;
+        rewrite::replace(
+            &mut value,
+            &mut |e| Ok(matches!(e.kind, ExprKind::Param(_)).then(|| next.clone())),
+        )?;
+        Ok(value)
     }
 
     fn default_expr(&self, column: &Column) -> Result<Compiled> {
@@ -99,7 +112,7 @@ impl RowCompiler<'_> {
             ColumnSource::Steps(_) => {
                 Err(SqlError::not_built("the action SET DEFAULT with a default that runs statements"))
             }
-            _ => Err(SqlError::not_built("UPDATE ... SET column = DEFAULT with a sequence")),
+            _ => Err(SqlError::not_built("the action SET DEFAULT with a sequence")),
         }
     }
 
@@ -109,6 +122,19 @@ impl RowCompiler<'_> {
             .map(|sequence| sequence.oid)
             .ok_or_else(|| SqlError::internal("identity column without sequence"))
     }
+}
+
+/// The next value of an identity column, which takes no privilege on the sequence. Its argument is an `oid`, and that of a
+/// written call a `regclass`.
+fn next_identity(sequence: Oid) -> Expr {
+    let args = vec![Expr::constant(Datum::Oid(sequence), TypeRef::of(Oid::OID))];
+    Expr::new(ExprKind::Call { function: NEXTVAL, operator: Oid::NONE, args }, TypeRef::of(Oid::INT8))
+}
+
+/// The inverse of `next_identity`.
+pub(super) fn identity_sequence(expr: &Expr) -> Option<Oid> {
+    let ExprKind::Call { function: NEXTVAL, args, .. } = &expr.kind else { return None };
+    args.first().filter(|arg| arg.ty.oid == Oid::OID).and_then(regclass_of)
 }
 
 /// An expression without a row.

@@ -63,6 +63,7 @@ impl TreeSummary {
                 roster.places.insert(child_table.oid, place);
                 roster.by_storage.insert(child_table.storage_id, child_table.oid);
                 roster.takes_rows_singly |= !child_table.triggers.is_empty()
+                    || crate::bind::body::has_calling_check(catalog, child_table)
                     || catalog.indexes_of(child_table.oid).any(|index| index.deferral.is_deferrable());
                 roster.is_referenced |= catalog.referencing(child_table.oid).next().is_some();
             }

@@ -5,6 +5,7 @@
 
 use super::RowExprs;
 use super::by_query::{columns_of, over_given, over_row, target_column};
+use super::default::identity_sequence;
 use super::effects::{Effect, has_side_effects};
 use crate::catalog::{CatalogSnapshot, NEXTVAL};
 use crate::expr::Compiled;
@@ -42,6 +43,8 @@ pub enum StepWork {
         sequence: Compiled,
         call: Compiled,
     },
+    /// The next value of an identity column's sequence.
+    Identity(Oid),
     /// A query over the slots in `columns`. An `uncorrelated` one runs once in a statement.
     Subquery {
         plan: Box<QueryPlan>,
@@ -100,10 +103,12 @@ impl StepBuilder<'_> {
         if let ExprKind::Column(column) = expr.kind {
             return Ok(column.column as usize - 1);
         }
-        if !never_waits(expr, self.catalog) {
+        let identity = identity_sequence(expr);
+        if identity.is_none() && !never_waits(expr, self.catalog) {
             self.evaluate_operands(expr, guard)?;
         }
         let slot = match &expr.kind {
+            _ if let Some(sequence) = identity => self.push(StepWork::Identity(sequence), guard),
             ExprKind::Subquery(it) if matches!(it.kind, SubqueryKind::Quantified { .. }) => {
                 self.subquery(expr, None, guard)
             }

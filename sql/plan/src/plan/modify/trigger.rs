@@ -1,12 +1,11 @@
 //! The triggers of a table, each with its WHEN: compiled over the row as it was, then the row as
 //! it is to be.
 
-use super::{ModifyPlan, TriggerPlan};
+use super::{ModifyPlan, RowExprs, TriggerPlan};
 use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
-use crate::expr::{Compiled, compile};
 use crate::ir::expand::expand_ranges;
-use crate::ir::{ExprKind, FromIndex, Query, TABLE_OID, rewrite};
-use crate::plan::table_read::slot_of;
+use crate::ir::{Expr, ExprKind, FromIndex, Query, TABLE_OID, rewrite};
+use crate::plan::QueryPlan;
 use crate::types::Datum;
 use crate::words::TriggerTiming;
 use crate::{Oid, Result, SqlError, bind, syntax};
@@ -40,7 +39,7 @@ pub fn plans(
 }
 
 /// `query` comes from `bind::trigger_condition`.
-pub fn condition(table: &TableDescriptor, mut query: Query) -> Result<Compiled> {
+pub fn condition(catalog: &CatalogSnapshot, table: &TableDescriptor, mut query: Query) -> Result<RowExprs> {
     expand_ranges(&mut query)?;
     rewrite::query(&mut query, 0, &mut |e, _| {
         match e.kind {
@@ -48,20 +47,19 @@ pub fn condition(table: &TableDescriptor, mut query: Query) -> Result<Compiled> 
             ExprKind::Column(c) if c.column < 0 => {
                 return Err(SqlError::not_built("this system column in the condition of a trigger"));
             }
+            ExprKind::Column(c) if c.range == FromIndex(1) => {
+                *e = Expr::column(FromIndex(0), c.column + table.columns.len() as i16, e.ty);
+            }
             _ => {}
         }
         Ok(())
     })?;
-    let width = table.columns.len();
-    let only = query.targets.first().ok_or_else(|| SqlError::internal("a predicate is missing"))?;
-    let slot = |range, column| slot_of(column, FromIndex(range), width);
-    compile(&only.expr, &|column| slot(0, column).or_else(|| slot(1, column).map(|slot| slot + width)))
+    RowExprs::new(query.targets.into_iter().map(|target| target.expr).collect(), catalog, &QueryPlan::new)
 }
 
 /// The condition whose text the catalog keeps.
-fn stored_condition(catalog: &CatalogSnapshot, table: &TableDescriptor, text: &str) -> Result<Compiled> {
-    condition(
-        table,
-        syntax::with_expression(text, |tree| bind::trigger_condition(catalog, table, text, tree, Oid::NONE))?,
-    )
+fn stored_condition(catalog: &CatalogSnapshot, table: &TableDescriptor, text: &str) -> Result<RowExprs> {
+    let query =
+        syntax::with_expression(text, |tree| bind::trigger_condition(catalog, table, text, tree, Oid::NONE))?;
+    condition(catalog, table, query)
 }

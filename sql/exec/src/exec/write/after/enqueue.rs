@@ -35,13 +35,13 @@ impl ModifyExecutor<'_, '_> {
     }
 
     /// Queues the AFTER statement triggers.
-    pub(in crate::exec::write) fn end_commands(&mut self) -> Result<()> {
+    pub(in crate::exec::write) async fn end_commands(&mut self) -> Result<()> {
         self.leave();
         if self.statement.triggers.iter().all(|plan| plan.trigger.each_row) {
             return Ok(());
         }
         for event in self.statement_events().into_iter().rev() {
-            let triggers = self.after_triggers(event, [None, None])?;
+            let triggers = self.after_triggers(event, [None, None]).await?;
             let command = self.after.commands.open(&self.statement.codec, event);
             self.after.commands.queue_triggers(command, triggers);
             self.after.push(&self.cx.node.engine, AfterEvent::StatementTriggers(command))?;
@@ -73,7 +73,7 @@ impl ModifyExecutor<'_, '_> {
         rows @ [old, new]: OldAndNew<'_>,
         referenced_by: &[Arc<ForeignKeyPlan>],
     ) -> Result<()> {
-        let mut early = self.after_triggers(event, rows)?;
+        let mut early = self.after_triggers(event, rows).await?;
         let late = early.split_off(early.partition_point(|plan| plan.trigger.name.as_str() < KEY_TRIGGERS));
         self.queue_row_triggers(early, event, rows)?;
         if let Some(old) = old {
@@ -126,14 +126,14 @@ impl ModifyExecutor<'_, '_> {
     }
 
     /// The AFTER triggers whose WHEN holds now: those of a row, or without one those of the statement.
-    fn after_triggers(
-        &self,
+    async fn after_triggers(
+        &mut self,
         event: TriggerEvent,
         [old, new]: OldAndNew<'_>,
     ) -> Result<Vec<Arc<TriggerPlan>>> {
         let mut triggers = vec![];
         for plan in self.firing(TriggerTiming::After, old.or(new).is_some(), event) {
-            if self.concerns(&plan, old, new)? {
+            if self.concerns(&plan, old, new).await? {
                 triggers.push(plan);
             }
         }

@@ -40,7 +40,8 @@ impl ModifyExecutor<'_, '_> {
         values: &[Datum],
         on_conflict: &ConflictPlan,
     ) -> Result<Option<(Key, Vec<Datum>)>> {
-        let arbiter = on_conflict.arbiter.map(|arbiter| self.arbiter_here(arbiter)).transpose()?;
+        let arbiter =
+            on_conflict.arbiter(&self.eval)?.map(|arbiter| self.arbiter_here(arbiter)).transpose()?;
         let handles = |index: Oid| arbiter.is_none_or(|arbiter| arbiter == index);
         let codec = &self.modify.codec;
         let examined = codec.indexes.iter().filter(|index| handles(index.oid));

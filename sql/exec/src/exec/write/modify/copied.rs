@@ -65,7 +65,7 @@ impl CopiedRows {
         cx: &mut ExecContext<'_>,
     ) -> Result<()> {
         let mut change = self.change(plan, modify, *eval, cx).await?;
-        change.end_commands()?;
+        change.end_commands().await?;
         change.after.fire(plan, *eval, change.cx).await
     }
 

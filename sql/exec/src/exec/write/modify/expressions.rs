@@ -27,7 +27,11 @@ impl ModifyExecutor<'_, '_> {
     }
 
     /// Whether a single expression is true for a row.
-    pub(super) async fn holds(&mut self, predicate: &RowExprs, row: &[Datum]) -> Result<bool> {
+    pub(in crate::exec::write) async fn holds(
+        &mut self,
+        predicate: &RowExprs,
+        row: &[Datum],
+    ) -> Result<bool> {
         Ok(matches!(self.row_values(predicate, row).await?[..], [Datum::Bool(true)]))
     }
 

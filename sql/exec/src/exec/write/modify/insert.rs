@@ -217,6 +217,7 @@ impl ModifyExecutor<'_, '_> {
         }
         self.check_new_row(kind, &mut values).await?;
         constraint::complete_new_row(self.written(), &self.eval, &mut values)?;
+        self.run_calling_checks(&values).await?;
         Ok(Some(values))
     }
 

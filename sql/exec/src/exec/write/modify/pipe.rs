@@ -62,7 +62,7 @@ impl<'e> ModifyExecutor<'e, '_> {
         let Some(mut reader) = self.reader.take() else { return Ok(false) };
         self.switch(&mut reader);
         self.finish_returning().await?;
-        self.end_commands().map(|()| true)
+        self.end_commands().await.map(|()| true)
     }
 
     fn switch(&mut self, other: &mut PipedInsert<'e>) {

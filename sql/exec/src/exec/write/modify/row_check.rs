@@ -1,7 +1,7 @@
-//! What policies and the check options of views require of a row.
+//! What policies, the check options of views and checks that run statements require of a row.
 
 use super::ModifyExecutor;
-use crate::exec::write::constraint::{generate, with_row};
+use crate::exec::write::constraint::{check_violation, generate, with_row};
 use crate::ir::CheckedRow;
 use crate::plan::RowCheckPlan;
 use crate::types::Datum;
@@ -20,6 +20,16 @@ impl ModifyExecutor<'_, '_> {
         }
         generate(self.modify, &self.eval, values)?;
         self.check_row(row, values).await
+    }
+
+    /// The CHECK constraints that `complete_row` cannot evaluate.
+    pub(super) async fn run_calling_checks(&mut self, values: &[Datum]) -> Result<()> {
+        for (name, check) in &self.modify.calling_checks {
+            if let [Datum::Bool(false)] = Box::pin(self.row_values(check, values)).await?[..] {
+                return Err(check_violation(self.written(), &self.eval, name, values));
+            }
+        }
+        Ok(())
     }
 
     /// Fails unless the row meets all checks of its kind; null does not count as met.

@@ -4,12 +4,13 @@
 use super::ModifyExecutor;
 use crate::cancel::CancelToken;
 use crate::exec::access::sequence::{fetch_for_row, store_set};
+use crate::exec::write::source::column_value;
 use crate::expr::routine::{BoundSql, Rows};
 use crate::expr::{CallContext, Compiled, EvalContext, UserFunctions};
 use crate::functions::set::Rows as Values;
-use crate::plan::{RowSteps, StepWork};
+use crate::plan::{ColumnSource, RowSteps, StepWork};
 use crate::syntax::Fragment;
-use crate::types::Datum;
+use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
 use parking_lot::Mutex;
 
@@ -33,6 +34,10 @@ impl ModifyExecutor<'_, '_> {
                 let over_slots = EvalContext { params: slots, ..self.eval };
                 fetch_for_row(self.cx, &over_slots, std::slice::from_ref(sequence)).await?;
                 call.eval(&self.eval, slots)
+            }
+            StepWork::Identity(sequence) => {
+                let source = ColumnSource::Sequence { sequence: *sequence, ty: TypeRef::of(Oid::INT8) };
+                column_value(self.cx, &self.eval, &source, &[], &[]).await
             }
             StepWork::Subquery { plan, columns, uncorrelated } => {
                 if let Some(known) = uncorrelated.and_then(|id| self.subqueries.get(&id)) {

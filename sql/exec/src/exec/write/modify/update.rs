@@ -115,6 +115,7 @@ impl ModifyExecutor<'_, '_> {
         }
         self.check_new_row(CheckedRow::Updated, &mut values).await?;
         constraint::complete_row(self.written(), &self.eval, &mut values)?;
+        self.run_calling_checks(&values).await?;
         let codec = self.codec();
         let new_key = match codec.has_row_id() {
             true => key.clone(),
