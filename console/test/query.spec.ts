@@ -87,11 +87,12 @@ test('a plan shows rows per step only where the server has measured them', async
   await db.sql('CREATE TABLE items (id int); INSERT INTO items SELECT generate_series(1, 30); ANALYZE');
   await ui.logIn();
   await ui.open('Plan');
-  await ui.write('SELECT sum(id) FROM items');
-  for (const [executor, rows] of [
-    ['row', '–'],
-    ['batch', '30'],
+  for (const [sql, executor, rows] of [
+    ['UPDATE items SET id = id', 'row', '–'],
+    ['SELECT sum(id) FROM items', 'row', '30'],
+    ['SELECT sum(id) FROM items', 'batch', '30'],
   ]) {
+    await ui.write(sql);
     await page.getByLabel('Executor').selectOption(executor);
     await ui.click('Analyze');
     await expect(ui.row('Plan', 'Scan').getByRole('cell').nth(2)).toHaveText(rows);

@@ -100,6 +100,23 @@ async fn guards_keep_errors_away(client: &Client) {
     }
 }
 
+/// PostgreSQL shows the same for this plan.
+async fn each_step_is_measured(client: &Client) {
+    let sql = "explain (analyze, costs off, timing off, summary off) select m.name, count(*) from team m
+               join task t on t.team = m.id where m.id <= 4 and t.owner % 101 < 50 group by 1 order by 2, 1 limit 3";
+    let lines = query_rows(client, sql).await.unwrap();
+    let counts = lines.iter().filter_map(|line| line.split_once("actual ").or(line.split_once("Removed ")));
+    let expected = "rows=3 loops=1) rows=3 loops=1) rows=4 loops=1) rows=196 loops=1) rows=4 loops=1) rows=49 loops=4) by Filter: 51";
+    assert_eq!(counts.map(|(_, count)| count).collect::<Vec<_>>().join(" "), expected, "{lines:#?}");
+}
+
+async fn an_aggregate_in_a_correlated_subquery_runs_once(client: &Client) {
+    client.batch_execute("set phantom.executor = batch").await.unwrap();
+    let sql = "select count(*) from team m where id < all (select low from (select min(owner + 9) low, count(*) n from task) x where n > m.id)";
+    reads_at_most(client, sql, "8", 20_200).await;
+    client.batch_execute("reset phantom.executor").await.unwrap();
+}
+
 async fn a_limit_ends_what_has_no_end(client: &Client) {
     let endless = "with recursive r as (select 1 n union all select n + 1 from r) select name from r join team on id = n limit 2";
     reads_at_most(client, endless, "t1 t2", 10).await;
@@ -176,6 +193,8 @@ async fn joins_are_planned_by_cost() {
     the_arms_of_an_or_give_join_keys_and_bounds(&client).await;
     a_lateral_subquery_runs_once_for_each_value(&client).await;
     guards_keep_errors_away(&client).await;
+    each_step_is_measured(&client).await;
+    an_aggregate_in_a_correlated_subquery_runs_once(&client).await;
     a_limit_ends_what_has_no_end(&client).await;
     large_statements_are_planned(&client).await;
     no_predicate_passes_a_policy_or_a_barrier(&client).await;

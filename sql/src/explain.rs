@@ -4,6 +4,7 @@
 //! `partition_tree`, `exec::batch::explain` for the rest; `query` picks one. `text` and `document` print it, `run` executes the statement, and with
 //! ANALYZE runs the plan first. `creation`: statements that make a table of a query.
 
+mod actual;
 mod creation;
 mod document;
 mod nested;

@@ -1,44 +1,69 @@
 //! Plans of a nested loop (`plan::nested`) as steps: the reads inside each other, then groups, order and LIMIT.
 
+use super::actual::{above, actual, fill, per_loop};
 use super::row::{limited, table};
 use crate::bind::Names;
 use crate::catalog::virtual_table_by_oid;
 use crate::exec::access::ExecContext;
+use crate::exec::row::nested::{Measurements, Stage};
 use crate::ir::{Expr, ExprKind, FromIndex, Query, SortKey, rewrite};
 use crate::pgcatalog::query_expression;
-use crate::plan::explain::{Detail, Estimate, ExplainPlan, Node, ROW_COST, Relation};
+use crate::plan::explain::{Actual, Detail, Estimate, ExplainPlan, Node, ROW_COST, Relation};
 use crate::plan::{CatalogRead, Cost, JoinStep, NestedQuery, NestedSource, NestedTable};
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result};
 
-/// `query`: what it was planned from, for the keys of its clauses. `given`: what a row begins with. Columns of items that were
+/// What a row begins with, and what the steps have done.
+pub(super) type Run<'r> = (&'r [Datum], &'r Measurements);
+
+/// `query`: what it was planned from, for the keys of its clauses. Columns of items that were
 /// read before appear in the predicates of a scan as parameters behind the statement's own.
 pub(super) fn nested(
     explain: &ExplainPlan,
     (query, nested): (&Query, &NestedQuery),
-    given: &[Datum],
+    run @ (given, measurements): Run<'_>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    let mut node = steps(explain, nested, given, cx)?;
+    let mut node = steps(explain, nested, run, cx)?;
+    let result = measurements.of(nested, Stage::Result);
     let text = |expr: &Expr| query_expression(&explain.plan.catalog, cx.info, query, expr);
     // What needs all rows has the cost of the query, and its rows unless a limit cuts them.
     let whole = estimate(nested.cost, if nested.limit.is_some() { node.estimate.rows } else { nested.rows });
     let whole = if nested.can_stop_early() && nested.limit.is_some() { node.estimate } else { whole };
     let mut clauses = vec![];
-    clauses.extend(nested.groups.as_ref().map(|groups| grouped(query, groups.keys.is_empty(), &text)));
-    clauses.extend(nested.windows.first().map(|_| Node::new("WindowAgg")));
-    clauses.extend(nested.distinct.then(|| unique(query, &text)));
+    clauses.extend(
+        nested.groups.as_ref().map(|groups| (Stage::Groups, grouped(query, groups.keys.is_empty(), &text))),
+    );
+    clauses.extend(nested.windows.first().map(|_| (Stage::Windows, Node::new("WindowAgg"))));
+    clauses.extend(nested.distinct.then(|| (Stage::Distinct, unique(query, &text))));
     let names = Names { catalog: &explain.plan.catalog, session: cx.info };
-    clauses.extend(nested.order.first().map(|_| sorted(&query.order_by, nested.presorted, &names, &text)));
-    clauses.extend(nested.distinct_on.first().map(|_| Node::new("Unique")));
-    clauses.extend(nested.steps.iter().find_map(|step| step.lock).map(|_| Node::new("LockRows")));
-    for mut clause in clauses {
+    clauses.extend(
+        nested.order.first().map(|_| (Stage::Sort, sorted(&query.order_by, nested.presorted, &names, &text))),
+    );
+    clauses.extend(nested.distinct_on.first().map(|_| (Stage::Unique, Node::new("Unique"))));
+    clauses.extend(
+        nested.steps.iter().find_map(|step| step.lock).map(|_| (Stage::Locks, Node::new("LockRows"))),
+    );
+    for (stage, mut clause) in clauses {
         clause.details.retain(|(_, keys)| !matches!(keys, Detail::List(keys) if keys.is_empty()));
-        node = Node { estimate: whole, ..clause }.over(node);
+        let actual = above(&node, measurements.of(nested, stage), result);
+        node = Node { estimate: whole, actual, ..clause }.over(node);
     }
     // The planner's fence around a WITH query is an OFFSET of 0.
     let offset = if query.offset.is_some() || nested.limit.is_some() { &nested.offset } else { &None };
-    limited(explain, (&nested.limit, offset), node, given, cx)
+    let mut node = limited(explain, (&nested.limit, offset), node, given, cx)?;
+    // A sort gives no more rows than are taken of it.
+    let taken = measurements.of(nested, Stage::Locks).map(|it| it.rows);
+    if let (Some(sort), "Limit") =
+        (node.children.first_mut().filter(|it| it.kind.ends_with("Sort")), &*node.kind)
+    {
+        sort.actual =
+            sort.actual.zip(taken).map(|(all, taken)| Actual { rows: per_loop(taken, all.loops), ..all });
+    }
+    if node.kind == "Limit" {
+        node.actual = result.map(|result| actual(result, result.loops));
+    }
+    Ok(node)
 }
 
 /// A scanned row is the unit of the planner's costs.
@@ -51,27 +76,43 @@ fn estimate(cost: Cost, rows: f64) -> Estimate {
 fn steps(
     explain: &ExplainPlan,
     query: &NestedQuery,
-    given: &[Datum],
+    run @ (_, measurements): Run<'_>,
     cx: &mut ExecContext<'_>,
 ) -> Result<Node> {
-    let mut node: Option<Node> = None;
+    let (mut node, result): (Option<Node>, _) = (None, measurements.of(query, Stage::Result));
     for step in &query.steps {
-        let scan = item(explain, step.planned(), given, cx)?;
-        node = Some(match node {
-            None => scan,
-            Some(outer) => joined(explain, (query, step), (outer, scan), cx)?,
-        });
+        let scan = item(explain, step.planned(), run, cx)?;
+        let Some(outer) = node else {
+            node = Some(scan);
+            continue;
+        };
+        let actual = above(&outer, measurements.of(step, Stage::Join), result);
+        let mut join = Node { actual, ..joined(explain, (query, step), (outer, scan), cx)? };
+        if let Some(hash) = step.hash.as_ref().filter(|hash| hash.after_lookups > 0)
+            && measurements.of(&*hash.table, Stage::Read).is_some_and(|build| build.loops > 0)
+        {
+            join.details.push(("Lookups Before Hashing".into(), Detail::Count(hash.after_lookups)));
+        }
+        node = Some(join);
     }
     let mut node =
         node.unwrap_or_else(|| Node { estimate: estimate(query.cost, 1.0), ..Node::new("Result") });
+    if query.late.is_some() || query.steps.is_empty() {
+        node.actual = above(&node, measurements.of(query, Stage::Late), result);
+    }
     for subplan in query.subplans.iter().chain(&query.inner) {
-        let subplan = nested(explain, (&Query::default(), &subplan.inner.query), given, cx)?;
+        let subplan = nested(explain, (&Query::default(), &subplan.inner.query), run, cx)?;
         node = node.over(Node { role: "SubPlan", name: Some("SubPlan".into()), ..subplan });
     }
     Ok(node)
 }
 
-fn item(explain: &ExplainPlan, of: &NestedTable, given: &[Datum], cx: &mut ExecContext<'_>) -> Result<Node> {
+fn item(
+    explain: &ExplainPlan,
+    of: &NestedTable,
+    run @ (given, measurements): Run<'_>,
+    cx: &mut ExecContext<'_>,
+) -> Result<Node> {
     let mut node = match &of.source {
         NestedSource::Stored(read) => table(explain, read, Some(&of.step), given, cx)?,
         NestedSource::PartitionTree(read) => super::partition_tree::item(explain, read, &of.step, given, cx)?,
@@ -81,9 +122,20 @@ fn item(explain: &ExplainPlan, of: &NestedTable, given: &[Datum], cx: &mut ExecC
         _ => in_memory(explain, of, cx),
     };
     for query in of.source.queries() {
-        node = node.over(nested(explain, (&Query::default(), query), given, cx)?);
+        node = node.over(nested(explain, (&Query::default(), query), run, cx)?);
     }
     node.estimate = Estimate { width: node.estimate.width, ..estimate(of.cost, of.rows) };
+    if let Some(read) = measurements.of(of, Stage::Read) {
+        node.actual = Some(actual(read, read.loops));
+        if read.removed > 0 {
+            node.details
+                .push(("Rows Removed by Filter".into(), Detail::Count(per_loop(read.removed, read.loops))));
+        }
+        if let NestedSource::PartitionTree(_) = of.source {
+            // Partitions are not measured one by one.
+            node.children.iter_mut().for_each(|child| fill(child, actual(read, read.loops)));
+        }
+    }
     Ok(node)
 }
 
@@ -154,7 +206,11 @@ fn joined(
             with_names(explain, query, condition, cx)?,
         );
     }
-    let table = Node { estimate: inner.estimate, ..Node::new(if has_keys { "Hash" } else { "Materialize" }) };
+    let table = Node {
+        estimate: inner.estimate,
+        actual: inner.actual,
+        ..Node::new(if has_keys { "Hash" } else { "Materialize" })
+    };
     Ok(node.over(outer).over(table.over(inner)))
 }
 

@@ -1,5 +1,6 @@
 //! Executes EXPLAIN: makes the tree, runs the plan when it is to be analyzed, prints.
 
+use super::actual::fill;
 use super::{creation, document, output, partition_tree, query, row as point, text};
 use crate::exec::access::{ExecContext, Progress, RowSink, is_for_follower};
 use crate::expr::{CallContext, EvalContext};
@@ -163,7 +164,7 @@ async fn parts(
     Ok(root)
 }
 
-/// Runs a plan of the row executor; its steps hand every row straight on, so they share their statistics.
+/// Runs a read of one table or a modification, whose steps share their statistics.
 async fn measure(
     explain: &ExplainPlan,
     root: &mut Node,
@@ -189,11 +190,6 @@ async fn measure(
     };
     fill(root, actual);
     Ok(taken)
-}
-
-fn fill(node: &mut Node, actual: Actual) {
-    node.actual = Some(actual);
-    node.children.iter_mut().for_each(|child| fill(child, actual));
 }
 
 /// Counts rows instead of sending them.

@@ -23,8 +23,7 @@
 
 <Panel {title} {about}>
   {#if plan.hasTotalsOnly}<p class="note">
-      The row executor measures the statement as a whole, so its steps have only estimates. The batch executor measures
-      each step.
+      This statement is measured as a whole, so its steps have only estimates.
     </p>{/if}
   {#if hasTimes && span > 0}
     <div

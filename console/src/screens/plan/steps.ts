@@ -71,7 +71,7 @@ export function parse(json: string): Plan {
   return { steps, planning, execution, hasTotalsOnly };
 }
 
-/** The row executor reports the whole statement's rows and time for every step. */
+/** A modification reports the whole statement's rows and time for every step. */
 function repeatsRoot(node: PlanNode, root: PlanNode): boolean {
   const isSame = node['Actual Total Time'] === root['Actual Total Time'] && node['Actual Rows'] === root['Actual Rows'];
   return isSame && (node.Plans ?? []).every((child) => repeatsRoot(child, root));

@@ -3,7 +3,7 @@
 
 use super::access::{ExecContext, Progress, RowSink};
 use super::batch::{self, BatchState, GivenRows};
-use super::row::nested::{self, Outcome, Rows};
+use super::row::nested::{self, Measurements, Outcome, Rows};
 use crate::Result;
 use crate::expr::{CallContext, EvalContext};
 use crate::ir::Query;
@@ -80,7 +80,7 @@ async fn start(
     // Only the batch executor locks no more rows than have been fetched.
     let run = query.choose(sizes, &eval, &|table| store.tries.is_due(table))?;
     if let Some(run) = run.filter(|run| !run.plan.locks_rows || max_rows.is_none()) {
-        match nested::run(&run, eval, &given, cx).await? {
+        match nested::run(&run, eval, &given, &mut Measurements::default(), cx).await? {
             Outcome::Rows(rows) => {
                 store.tries.report(&run.probed, Size::Small);
                 return Ok(QueryState::Found(rows, 0));
@@ -93,7 +93,7 @@ async fn start(
     }
     let Some(mixed) = mixed_plan(&query.query, sizes, &eval)? else { return in_batches(given, None) };
     for part in &mixed.parts {
-        match Box::pin(nested::run(&part.run, eval, &given, cx)).await? {
+        match Box::pin(nested::run(&part.run, eval, &given, &mut Measurements::default(), cx)).await? {
             Outcome::Rows(rows) => given.set(part.slot, rows.collect()),
             Outcome::TooMany | Outcome::Failed => return in_batches(given, None),
         }

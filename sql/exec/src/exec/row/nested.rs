@@ -1,6 +1,6 @@
 //! Runs the plans of `plan::nested`. `clauses` takes a query from its joined rows to its result. `join` is the nested loop, with
 //! `hash` for its hash tables and `scan` to read one item. `subplans` evaluates subqueries, `group` collects aggregates, `window`
-//! computes window functions, `lock` locks rows.
+//! computes window functions, `lock` locks rows, `measure` counts for EXPLAIN.
 //!
 //! All rows are found before the first is returned. So a query that exceeds its budget or its memory can start over in the batch
 //! executor: it has had no effect but row locks, which it would take there too.
@@ -10,9 +10,12 @@ mod group;
 mod hash;
 mod join;
 mod lock;
+mod measure;
 mod scan;
 mod subplans;
 mod window;
+
+pub use measure::{Measured, Measurements, Stage};
 
 use crate::exec::access::{ExecContext, child_tables};
 use crate::exec::batch::GivenRows;
@@ -77,6 +80,7 @@ pub async fn run(
     run: &RowRun,
     eval: EvalContext<'_>,
     given: &GivenRows,
+    measurements: &mut Measurements,
     cx: &mut ExecContext<'_>,
 ) -> Result<Outcome> {
     let query = &run.plan.query;
@@ -87,6 +91,7 @@ pub async fn run(
         call: eval.call,
         cx,
         given,
+        measurements,
         params: query.given,
         budget: run.budget,
         bytes: 0,
@@ -116,6 +121,7 @@ struct Search<'s, 'c> {
     call: CallContext<'s>,
     cx: &'s mut ExecContext<'c>,
     given: &'s GivenRows,
+    measurements: &'s mut Measurements,
     /// The statement's parameters, which every row begins with.
     params: usize,
     /// The work that is left, in the unit of `plan::cost`.

@@ -5,7 +5,7 @@
 
 use super::group::Groups;
 use super::join::Join;
-use super::{Finding, Found, Row, Search};
+use super::{Finding, Found, Row, Search, Stage};
 use crate::exec::row::select::row_count;
 use crate::expr::Compiled;
 use crate::plan::cost::ROW;
@@ -38,7 +38,7 @@ impl Run<'_> {
 impl Search<'_, '_> {
     /// Begins a query of which `max` rows are read at most, and probably `expected`.
     pub(super) fn begin<'p>(
-        &self,
+        &mut self,
         query: &'p NestedQuery,
         first: Row,
         max: u64,
@@ -49,6 +49,7 @@ impl Search<'_, '_> {
             row_count(query.limit.as_ref(), &self.over(&first), "LIMIT")?.map_or(max, |limit| limit.min(max));
         let wanted = if query.can_stop_early() { left.min(expected).saturating_add(skip) } else { u64::MAX };
         let is_open = left > 0 && self.passes(query.gate.as_ref(), &first)?;
+        self.measurements.note(query, Stage::Result, |result| result.loops += 1);
         let join = Some(Join::new(query, is_open.then(|| first.clone()), wanted));
         Ok(Run { query, first, join, pending: vec![], skip, left, last: None })
     }
@@ -66,7 +67,7 @@ impl Search<'_, '_> {
     /// Some more rows of a result; `None` at its end.
     pub(super) fn next_rows<'f>(&'f mut self, run: &'f mut Run<'_>) -> Finding<'f, Option<Vec<Row>>> {
         Box::pin(async move {
-            let (query, mut given) = (run.query, vec![]);
+            let (query, mut given, since) = (run.query, vec![], self.measurements.now());
             while run.wants_rows() && given.is_empty() && run.join.is_some() {
                 let part = self.next_part(run).await?;
                 let mut ready = self.arrange(query, part, &run.first).await?.into_iter();
@@ -80,9 +81,10 @@ impl Search<'_, '_> {
                         break;
                     }
                     let wanted = run.left.saturating_add(run.skip);
-                    let Some(mut row) = self.locked(query, row, ready.as_slice(), wanted).await? else {
-                        continue;
-                    };
+                    let since = self.measurements.now();
+                    let row = self.locked(query, row, ready.as_slice(), wanted).await?;
+                    self.measurements.add(query, Stage::Locks, since, usize::from(row.is_some()));
+                    let Some(mut row) = row else { continue };
                     if run.skip > 0 {
                         run.skip -= 1;
                         continue;
@@ -104,6 +106,7 @@ impl Search<'_, '_> {
                     run.left = run.left.saturating_sub(1);
                 }
             }
+            self.measurements.add(query, Stage::Result, since, given.len());
             Ok((!given.is_empty()).then_some(given))
         })
     }
@@ -144,6 +147,11 @@ impl Search<'_, '_> {
             return Ok(rows);
         }
         self.spend(rows.len() as f64 * ROW)?;
+        let mut since = self.measurements.now();
+        let mut ended = |search: &mut Self, stage, rows: &[Row]| {
+            search.measurements.add(query, stage, since, rows.len());
+            since = search.measurements.now();
+        };
         if let Some(plan) = &query.groups {
             let mut groups = Groups::new(plan);
             for row in &rows {
@@ -156,18 +164,23 @@ impl Search<'_, '_> {
             };
             rows = groups.finish(none, self.call)?;
         }
+        ended(self, Stage::Groups, &rows);
         for window in &query.windows {
             rows = self.window(window, rows)?;
         }
+        ended(self, Stage::Windows, &rows);
         if query.distinct {
             rows = self.each_once(&query.targets, rows)?;
         }
+        ended(self, Stage::Distinct, &rows);
         if !query.order.is_empty() {
             rows = self.sorted(&query.order, rows)?;
         }
+        ended(self, Stage::Sort, &rows);
         if !query.distinct_on.is_empty() {
             rows = self.each_once(&query.distinct_on, rows)?;
         }
+        ended(self, Stage::Unique, &rows);
         Ok(rows)
     }
 

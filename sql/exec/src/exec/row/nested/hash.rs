@@ -45,17 +45,20 @@ impl Search<'_, '_> {
 
     async fn build(&mut self, hash: &HashJoin, mut row: Row) -> Found<Buckets> {
         let (table, mut buckets) = (&*hash.table, Buckets::default());
-        let mut scan = self.open(table, &row, u64::MAX).await?;
+        let mut scan = self.open_measured(table, &row, u64::MAX).await?;
+        let mut since = self.measurements.now();
         while let Some(tuple) = self.next_tuple(&mut scan, table, &mut row).await? {
             put(table, tuple.clone(), &mut row);
-            if self.passes(table.filter.as_ref(), &row)?
-                && let Some(key) = self.key(&hash.inner, &row)?
-            {
+            let passes = self.passes(table.filter.as_ref(), &row)?;
+            self.count_read(table, since, Some(passes));
+            since = self.measurements.now();
+            if passes && let Some(key) = self.key(&hash.inner, &row)? {
                 self.hold(std::slice::from_ref(&tuple))?;
                 self.spend(ROW)?;
                 Arc::make_mut(buckets.entry(key).or_default()).push(tuple);
             }
         }
+        self.count_read(table, since, None);
         Ok(buckets)
     }
 

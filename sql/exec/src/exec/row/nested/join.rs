@@ -2,13 +2,14 @@
 //! rows first, so the order of the first item is kept, and no item is read much further than the rows that are wanted need.
 
 use super::scan::{Scan, Tuple};
-use super::{Found, Row, Search};
+use super::{Found, Row, Search, Stage};
 use crate::expr::Compiled;
 use crate::plan::cost::ROW;
 use crate::plan::{JoinStep, NestedQuery, NestedTable};
 use crate::resources::blocking_task::yield_on_network_thread;
 use crate::types::Datum;
 use std::collections::VecDeque;
+use std::time::Instant;
 
 /// Rows of a block at most.
 const MAX_BLOCK: u64 = 1024;
@@ -34,6 +35,8 @@ struct Probe<'p> {
     scan: Scan<'p>,
     filter: Option<&'p Compiled>,
     has_matched: bool,
+    /// It reads the item, and not a hash table.
+    is_lookup: bool,
 }
 
 impl<'p> Join<'p> {
@@ -57,15 +60,18 @@ impl Search<'_, '_> {
     pub(super) async fn next_block(&mut self, join: &mut Join<'_>) -> Found<Option<Vec<Row>>> {
         while let Some(at) = join.last_with_rows() {
             let (before, after) = join.levels.split_at_mut(at + 1);
-            let (level, wanted) = (&mut before[at], join.wanted);
+            let (level, wanted, since) = (&mut before[at], join.wanted, self.measurements.now());
             let (Some(step), Some(next)) = (join.query.steps.get(at), after.first_mut()) else {
                 join.wanted = wanted.saturating_mul(2);
-                match self.passing(join.query, std::mem::take(&mut level.outer).into()).await? {
-                    rows if rows.is_empty() => continue,
-                    rows => return Ok(Some(rows)),
+                let rows = self.passing(join.query, std::mem::take(&mut level.outer).into()).await?;
+                self.measurements.add(join.query, Stage::Late, since, rows.len());
+                if rows.is_empty() {
+                    continue;
                 }
+                return Ok(Some(rows));
             };
             self.advance(step, level, wanted, &mut next.outer).await?;
+            self.measurements.add(step, Stage::Join, since, next.outer.len());
             if next.outer.is_empty() {
                 join.wanted = wanted.saturating_mul(2);
             } else if next.outer.len() as u64 == MAX_BLOCK {
@@ -86,17 +92,29 @@ impl Search<'_, '_> {
         while (out.len() as u64) < wanted.min(MAX_BLOCK) {
             let Some(probe) = &mut level.probe else {
                 let Some(row) = level.outer.pop_front() else { break };
-                let (scan, filter) = match self.probe_hash(step, &row).await? {
+                let hashed = self.probe_hash(step, &row).await?;
+                let is_lookup = hashed.is_none();
+                let (scan, filter) = match hashed {
                     Some(hashed) => hashed,
                     None => {
                         let wanted = if step.first_match { 1 } else { wanted };
-                        (self.open(&step.table, &row, wanted).await?, step.table.filter.as_ref())
+                        (self.open_measured(&step.table, &row, wanted).await?, step.table.filter.as_ref())
                     }
                 };
-                level.probe = Some(Probe { row, scan, filter, has_matched: false });
+                level.probe = Some(Probe { row, scan, filter, has_matched: false, is_lookup });
                 continue;
             };
-            let Some(tuple) = self.next_tuple(&mut probe.scan, &step.table, &mut probe.row).await? else {
+            let since = self.measurements.now();
+            let tuple = self.next_tuple(&mut probe.scan, &step.table, &mut probe.row).await?;
+            let matches = tuple.map(|tuple| {
+                put(&step.table, tuple, &mut probe.row);
+                self.passes(probe.filter, &probe.row)
+            });
+            let matches = matches.transpose()?;
+            if probe.is_lookup {
+                self.count_read(&step.table, since, matches);
+            }
+            let Some(matches) = matches else {
                 if let Some(Probe { mut row, has_matched: false, .. }) =
                     level.probe.take().filter(|_| step.optional)
                 {
@@ -105,8 +123,7 @@ impl Search<'_, '_> {
                 }
                 continue;
             };
-            put(&step.table, tuple, &mut probe.row);
-            if !self.passes(probe.filter, &probe.row)? {
+            if !matches {
                 continue;
             }
             probe.has_matched = true;
@@ -117,6 +134,26 @@ impl Search<'_, '_> {
             self.emit(step, row, out)?;
         }
         Ok(())
+    }
+
+    pub(super) async fn open_measured<'p>(
+        &mut self,
+        table: &'p NestedTable,
+        row: &Row,
+        wanted: u64,
+    ) -> Found<Scan<'p>> {
+        let since = self.measurements.now();
+        let scan = self.open(table, row, wanted).await?;
+        self.measurements.add(table, Stage::Read, since, 0);
+        self.measurements.note(table, Stage::Read, |read| read.loops += 1);
+        Ok(scan)
+    }
+
+    /// `passes`: whether the row that was read passes the item's filter; `None` at the end.
+    #[inline]
+    pub(super) fn count_read(&mut self, table: &NestedTable, since: Option<Instant>, passes: Option<bool>) {
+        self.measurements.add(table, Stage::Read, since, usize::from(passes == Some(true)));
+        self.measurements.note(table, Stage::Read, |read| read.removed += u64::from(passes == Some(false)));
     }
 
     fn emit(&mut self, step: &JoinStep, row: Row, out: &mut VecDeque<Row>) -> Found<()> {

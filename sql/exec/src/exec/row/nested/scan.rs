@@ -5,7 +5,7 @@ mod merge;
 mod recursion;
 
 use super::clauses::Run;
-use super::{Found, Row, Search};
+use super::{Found, Row, Search, Stage};
 use crate::exec::access::CatalogSource;
 use crate::exec::access::child_tables::read_of;
 use crate::exec::access::read::{Cursor, lookup, whole_key};
@@ -124,7 +124,10 @@ impl Search<'_, '_> {
         read.codec.count_lookup(self.cx.info, found.is_some());
         let mut values = vec![Datum::Null; read.codec.width()];
         let tuple = found.map(|bytes| self.passing_tuple((table, read), (&key, &bytes), row, &mut values));
-        Ok(Scan::of(Feed::One(tuple.transpose()?.flatten())))
+        let tuple = tuple.transpose()?;
+        self.measurements
+            .note(table, Stage::Read, |read| read.removed += u64::from(matches!(tuple, Some(None))));
+        Ok(Scan::of(Feed::One(tuple.flatten())))
     }
 
     async fn open_other<'p>(&mut self, table: &'p NestedTable, row: &Row, wanted: u64) -> Found<Scan<'p>> {
@@ -255,6 +258,7 @@ impl Search<'_, '_> {
                     if let Some(tuple) = self.passing_tuple((table, read), found, row, values)? {
                         return Ok(Some(tuple));
                     }
+                    self.measurements.note(table, Stage::Read, |read| read.removed += 1);
                 }
                 if cursor.is_at_end() || !Box::pin(cursor.refill(&read.codec)).await? {
                     return Ok(None);
