@@ -6,7 +6,7 @@
 //!
 //! - `source`: where each relation of `catalog::builtin` gets its rows; `cache`: cached rows, with indexes.
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
-//!   `aggregate`, `cast`, `collation`,
+//!   `aggregate`, `cast`, `collation`, `rewrite`, `changed_builtins`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
 //! - `information_schema`: the views of the SQL standard.
@@ -18,6 +18,7 @@ mod attribute;
 mod backups;
 mod cache;
 pub mod cast;
+mod changed_builtins;
 mod cluster;
 pub mod collation;
 mod column_statistics;
@@ -40,6 +41,7 @@ pub mod privilege;
 pub mod query;
 pub mod range_spans;
 pub mod relation;
+mod rewrite;
 mod role;
 pub mod routine;
 mod saga;

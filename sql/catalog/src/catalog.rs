@@ -8,7 +8,7 @@
 //! - `keys`: types that keys can have. `table_group`: tables that split together. `sequences`, `sagas`.
 //! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
 //! - `references`: foreign keys and indexes across partitions. `naming`: generated names.
-//! - `builtin`: the relations and rows that every database has.
+//! - `builtin`: the relations and rows that every database has; `changed_builtins`: what it has changed about them.
 //! - `feature`: feature gates of the data directory.
 //! - `store`: the rows of the system tables, and the newest committed snapshot of each database; `history`: older ones,
 //!   which are read with current privileges (`as_of`).
@@ -16,6 +16,7 @@
 mod as_of;
 mod bindings;
 pub mod builtin;
+mod changed_builtins;
 mod collations;
 pub mod descriptor;
 mod expressions;
@@ -39,6 +40,7 @@ pub use bindings::{Bindings, CALL_KEY, SCHEMA_KEY, literal_key};
 pub use builtin::definition::{
     VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,
 };
+pub use changed_builtins::{PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE};
 pub use descriptor::*;
 pub use expressions::ExpressionOwner;
 pub use feature::{FEATURES, Feature, Requirements};
@@ -91,6 +93,8 @@ pub struct CatalogSnapshot {
     roles: Arc<BTreeMap<String, Oid>>,
     databases: Arc<BTreeMap<String, Oid>>,
     extensions: Arc<BTreeMap<String, Oid>>,
+    /// Built-in object -> the record of its changes.
+    builtins: Arc<HashMap<(BuiltinClass, Oid), Oid>>,
     /// Table -> its indexes, in creation (OID) order.
     indexes: Arc<HashMap<Oid, Vec<Oid>>>,
     /// Referenced table -> tables with a foreign key to it.
@@ -428,6 +432,9 @@ impl CatalogSnapshot {
                 }
                 Arc::make_mut(&mut self.extensions).insert(name, oid);
             }
+            Descriptor::Builtin(b) => {
+                drop(Arc::make_mut(&mut self.builtins).insert((b.class, b.object), oid))
+            }
             Descriptor::ShadowTable(s) => {
                 Arc::make_mut(&mut self.shadow_tables).insert(s.table.oid, oid);
             }
@@ -478,6 +485,7 @@ impl CatalogSnapshot {
                 }
                 Arc::make_mut(&mut self.extensions).remove(&name);
             }
+            Descriptor::Builtin(b) => drop(Arc::make_mut(&mut self.builtins).remove(&(b.class, b.object))),
             Descriptor::ShadowTable(s) => drop(Arc::make_mut(&mut self.shadow_tables).remove(&s.table.oid)),
         }
     }

@@ -346,9 +346,9 @@ impl Settings {
 
     /// Names and values for SHOW ALL, in order, without the settings PostgreSQL hides there.
     pub fn all(&self) -> Vec<(String, String)> {
-        const HIDDEN: [&str; 4] = ["role", "session_authorization", "is_superuser", "seed"];
+        let hidden = definition::HIDDEN.map(|hidden| hidden.name);
         let mut rows: Vec<(String, String)> = definitions()
-            .filter(|(_, d)| !HIDDEN.contains(&d.name))
+            .filter(|(_, d)| !hidden.contains(&d.name))
             .map(|(id, d)| (d.name.to_owned(), d.display(self.value(id))))
             .collect();
         let mut custom: BTreeMap<&String, &String> = BTreeMap::new();

@@ -7,6 +7,7 @@
 //! - `partition`, `inherit`: child tables; `partition_tree`: what the two share. `check`: CHECK constraints.
 //! - `function`, `trigger`; `extension` makes those of an extension.
 //! - `role`, `grant`, `owner`, `policy`: privileges and ownership; `setting`: session defaults.
+//! - `builtin`, `language`: what can be changed about built-in objects; `absent`: DROP of kinds that users cannot create.
 //! - `hint`: storage and replication options that change no result; `logged` is of that kind.
 //! - `storage_parameter`: the values in `WITH (…)`.
 //! - `method`: the store that a table lies in.
@@ -20,9 +21,11 @@
 //! - `migrate`: partitioned tables of older builds get the current storage layout.
 //! - `temporary`: the session's own schema. `saga`: names, owners and privileges of sagas.
 
+mod absent;
 mod aggregate;
 mod alter;
 mod binding;
+mod builtin;
 mod cast;
 mod change;
 mod check;
@@ -46,6 +49,7 @@ mod grant;
 mod hint;
 mod index;
 mod inherit;
+mod language;
 mod large_object;
 mod like;
 mod logged;
@@ -88,6 +92,7 @@ mod volatility;
 
 pub use database::is_template;
 pub use index::reindex::rebuild_index;
+pub use language::require_usage as require_language;
 pub use migrate::migrate;
 pub use restore::database_scope;
 pub use schema::create_own as create_own_schema;

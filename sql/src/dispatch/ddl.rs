@@ -12,6 +12,7 @@ pub(super) async fn run(statement: &Statement, cx: &mut ExecContext<'_>) -> Resu
     if let Body::OwnDdl(definition) = &statement.body
         && let DdlStatement::Do(text) = &**definition
     {
+        ddl::require_language(words::FunctionLanguage::PlPgSql, cx)?;
         let body = plpgsql::Body::of_block(text, cx)?;
         return plpgsql::call(body, cx).await.map(|_| "DO".into());
     }

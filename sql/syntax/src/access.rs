@@ -68,7 +68,7 @@ pub enum RoleName {
 #[derive(Clone, Debug)]
 pub struct Grant {
     pub revoke: bool,
-    /// Empty: ALL PRIVILEGES. A privilege with columns is one on them alone.
+    /// Empty: ALL PRIVILEGES. A privilege with columns is one on them alone. `NONE` stands for PostgreSQL 17's MAINTAIN.
     pub privileges: Vec<(Privileges, Vec<String>)>,
     /// ALL PRIVILEGES (columns).
     pub all_on_columns: Vec<String>,
@@ -106,6 +106,8 @@ pub struct MembershipChange {
     pub members: Vec<RoleName>,
     /// WITH ADMIN OPTION, or ADMIN OPTION FOR.
     pub admin: bool,
+    /// WITH INHERIT, which dumps of PostgreSQL 16 and later have.
+    pub inherit: Option<bool>,
     pub granted_by: Option<RoleName>,
     /// The command tag of the statement.
     pub tag: &'static str,
@@ -233,7 +235,7 @@ fn grant(c: &mut Cursor<'_>) -> Result<AccessStatement> {
     }
     c.expect(&[if revoke { "from" } else { "to" }])?;
     let members = role_names(c)?;
-    let admin = admin || (!revoke && c.take(&["with", "admin", "option"]));
+    let (admin, inherit) = if !revoke && c.take(&["with"]) { membership_options(c)? } else { (admin, None) };
     let granted_by = granted_by(c)?;
     c.cascade();
     Ok(AccessStatement::Membership(MembershipChange {
@@ -241,12 +243,38 @@ fn grant(c: &mut Cursor<'_>) -> Result<AccessStatement> {
         roles: items.into_iter().map(|item| item.word).collect(),
         members,
         admin,
+        inherit,
         granted_by,
         tag: if revoke { "REVOKE ROLE" } else { "GRANT ROLE" },
     }))
 }
 
+/// The values of ADMIN and INHERIT.
+fn membership_options(c: &mut Cursor<'_>) -> Result<(bool, Option<bool>)> {
+    let (mut admin, mut inherit) = (false, None);
+    c.list(|c| {
+        let name =
+            c.word().filter(|word| matches!(*word, "admin" | "inherit" | "set")).ok_or_else(|| c.error())?;
+        c.at += 1;
+        let is_on = c.take(&["option"]) || c.take(&["true"]);
+        if !is_on {
+            c.expect(&["false"])?;
+        }
+        match name {
+            "admin" => admin = is_on,
+            "inherit" => inherit = Some(is_on),
+            _ if is_on => {}
+            _ => return Err(SqlError::not_built("GRANT ... WITH SET FALSE")),
+        }
+        Ok(())
+    })?;
+    Ok((admin, inherit))
+}
+
 fn privilege(item: Item) -> Result<(Privileges, Vec<String>)> {
+    if item.word == "maintain" && item.columns.is_empty() {
+        return Ok((Privileges::NONE, vec![]));
+    }
     Privileges::named(&item.word).map(|one| (one, item.columns)).ok_or_else(|| {
         let message = format!("unrecognized privilege type \"{}\"", item.word);
         SqlError::new(SqlState::SYNTAX_ERROR, message)
@@ -305,6 +333,9 @@ fn targets(c: &mut Cursor<'_>) -> Result<Targets> {
         }
         (Some("foreign"), Some("data" | "server")) => {
             return Err(SqlError::not_built("GRANT on this kind of object"));
+        }
+        (Some("parameter"), behind) if !is_table(c, behind) => {
+            return Err(SqlError::not_built("GRANT on a parameter"));
         }
         (Some("table"), _) => ObjectKind::Table,
         (Some("sequence"), _) => ObjectKind::Sequence,

@@ -8,8 +8,10 @@
 //! - `parameters`: aggregates, collations, range types. `cast`.
 //! - `policy`: policies of tables, `statistics`: extended statistics. `saga`: sagas.
 //! - `schema`: a schema with its first objects.
+//! - `absent`: kinds of objects that users cannot create.
 //! - here: DROP, COMMENT, REINDEX, REFRESH, and what all parsers share.
 
+mod absent;
 mod alter;
 mod cast;
 mod create;
@@ -34,6 +36,7 @@ use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{ColumnDef, ColumnOption, DataType, Expr, Ident, ObjectName, TableConstraint};
 use sqlparser::tokenizer::Token;
 
+pub use absent::{AbsentKind, DropAbsent};
 pub use cast::{CastBy, CreateCast};
 pub(super) use create::select_into;
 pub use function::{
@@ -123,6 +126,7 @@ pub enum DdlStatement {
         if_exists: bool,
         cascade: bool,
     },
+    DropAbsent(DropAbsent),
     CreateExtension(CreateExtension),
     CreateFunction(CreateFunction),
     AlterRoutine {
@@ -503,6 +507,7 @@ pub enum CommentOn {
     Constraint { name: Ident, on: ObjectName, domain: bool },
     Routine { kind: RoutineKind, name: RoutineName },
     Trigger { name: Ident, on: ObjectName },
+    Policy { name: Ident, on: ObjectName },
     Cast { source: DataType, target: DataType },
     Statistics(ObjectName),
 }
@@ -565,6 +570,9 @@ fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     if let Some(dropped) = cast::drop(c)? {
         return Ok(Some(dropped));
     }
+    if let Some(dropped) = absent::drop(c)? {
+        return Ok(Some(dropped));
+    }
     let Some(kind) = kind(c) else { return function::drop(c) };
     let concurrently = kind == ObjectKind::Index && c.take(&["concurrently"]);
     let if_exists = c.take(&["if", "exists"]);
@@ -614,6 +622,10 @@ fn comment(c: &mut Cursor<'_>) -> Result<DdlStatement> {
         let name = c.ident()?;
         c.expect(&["on"])?;
         CommentOn::Trigger { name, on: c.object_name()? }
+    } else if c.take(&["policy"]) {
+        let name = c.ident()?;
+        c.expect(&["on"])?;
+        CommentOn::Policy { name, on: c.object_name()? }
     } else if c.take(&["statistics"]) {
         CommentOn::Statistics(c.object_name()?)
     } else if c.take(&["cast"]) {
@@ -622,6 +634,7 @@ fn comment(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     } else if let Some(kind) = routine_kind(c) {
         CommentOn::Routine { kind, name: routine_name(c)? }
     } else {
+        absent::reject(c, "COMMENT ON")?;
         match kind(c) {
             Some(kind) => CommentOn::Object { kind, name: c.object_name()? },
             None => {

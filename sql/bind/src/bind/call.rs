@@ -6,12 +6,15 @@ use super::coerce::place;
 use super::resolve::{Candidate, Found, Routine};
 use super::row::row_fields;
 use super::scope::Clause;
-use crate::catalog::FunctionDescriptor;
+use super::stored::Naming;
+use crate::catalog::{BuiltinClass, FunctionDescriptor};
 use crate::ir::{CastKind, Expr, ExprKind, Offset, SPREAD};
+use crate::privilege::builtin::require_builtin;
 use crate::registry::{CastContext, ProcKind, ProcRow, Registry, extension};
 use crate::syntax::lexer::offset_of;
 use crate::syntax::rewrite::mark_of;
 use crate::types::{Datum, TypeRef};
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
     self, DuplicateTreatment, Function, FunctionArg, FunctionArgExpr, FunctionArgumentClause,
@@ -445,6 +448,7 @@ impl Binder<'_> {
         at: Offset,
     ) -> Result<Expr> {
         let row = found.row;
+        self.require_builtin(row.oid)?;
         let mut declared = found.args.clone();
         if found.defaulted > 0 {
             let mut slots: Vec<Option<Expr>> = values.into_iter().map(Some).collect();
@@ -491,6 +495,17 @@ impl Binder<'_> {
             ExprKind::Call { function, operator: Oid::NONE, args }
         };
         Ok(Expr::new(kind, ty).with_at(at))
+    }
+
+    /// 42501 for a built-in function that the database has revoked from the role. `privilege::need` does not see the calls
+    /// in a table's stored expressions, nor those that a collation replaces. A view's calls are checked when it is read.
+    fn require_builtin(&self, function: Oid) -> Result<()> {
+        let is_run =
+            matches!(self.names, Naming::Current | Naming::StoredExpr(_)) && self.session.role != Oid::NONE;
+        match self.catalog.changed_builtin(BuiltinClass::Function, function).filter(|_| is_run) {
+            Some(changed) => require_builtin(self.catalog, self.session.role, changed, Privileges::EXECUTE),
+            None => Ok(()),
+        }
     }
 
     /// The trailing arguments of a variadic call as one array.

@@ -71,10 +71,13 @@ impl Binder<'_> {
         }
     }
 
-    /// The type's catalog name, of an array its element's.
+    /// The type's catalog name, of an array in brackets its element's.
     fn catalog_type_name(&self, data_type: &ast::DataType) -> Option<String> {
         let ty = self.type_name(data_type).ok()?;
         let element = self.element_of(ty.oid).filter(|_| vector_element(ty.oid).is_none());
+        if let (Some(_), ast::DataType::Custom(array, _)) = (element, data_type) {
+            return last_part(array);
+        }
         let oid = element.unwrap_or(ty.oid);
         match crate::registry::Registry::get().type_by_oid(oid) {
             Some(row) => Some(row.name.to_owned()),

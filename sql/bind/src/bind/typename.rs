@@ -79,7 +79,16 @@ impl Binder<'_> {
 
     /// `int[][]` is `int[]`.
     fn array_type(&self, element: &DataType) -> Result<TypeRef> {
-        let element = self.type_name(element)?;
+        let element = self.type_name(element).map_err(|error| {
+            let Some(start) =
+                error.message().strip_suffix("\" does not exist").filter(|it| it.starts_with("type "))
+            else {
+                return error;
+            };
+            let missing =
+                SqlError::new(error.code(), format!("{}[]\" does not exist", start.trim_end_matches("[]")));
+            super::coerce::place(missing, error.fields().at)
+        })?;
         if self.element_of(element.oid).is_some() {
             return Ok(element);
         }
@@ -134,7 +143,10 @@ impl Binder<'_> {
         let found = match alias {
             Some(oid) => Ok(self.ty(oid)),
             None => match schema {
-                None | Some("pg_catalog" | "information_schema") => self.named(last, at),
+                None => self.named(last, at),
+                Some(schema @ ("pg_catalog" | "information_schema")) => {
+                    self.named(last, at).or_else(|_| self.user_type_in(schema, last, at))
+                }
                 Some(schema) => self.user_type_in(schema, last, at),
             },
         };

@@ -3,11 +3,12 @@
 use super::CatalogCx;
 use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
+use super::depend::PG_POLICY;
 use super::extension::PG_EXTENSION;
 use super::relation::PG_CLASS;
 use crate::catalog::builtin::value::{name, oid};
 use crate::catalog::builtin::{self, Row};
-use crate::catalog::{Column, Descriptor, TableDescriptor, TypeDefinition};
+use crate::catalog::{BuiltinClass, Column, Descriptor, PLPGSQL_EXTENSION, TableDescriptor, TypeDefinition};
 use crate::oid::derived;
 use crate::types::Datum;
 use crate::{Oid, Result};
@@ -27,6 +28,15 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
         Oid::NONE => builtin::rows("pg_description").to_vec(),
         only => builtin::rows_of("pg_description", 0, only),
     };
+    // The database's own comments on these two take the place of those that ship.
+    let plpgsql = cx.catalog.changed_builtin(BuiltinClass::Extension, PLPGSQL_EXTENSION);
+    let is_replaced = |object: Oid| match cx.catalog.get(object).map(|found| &**found) {
+        Some(Descriptor::Schema(public)) => public.comment.is_some(),
+        _ => object == PLPGSQL_EXTENSION && plpgsql.is_some(),
+    };
+    rows.retain(
+        |row| !matches!(row[0], Datum::Oid(it @ (Oid::PUBLIC | PLPGSQL_EXTENSION)) if is_replaced(it)),
+    );
     for cast in cx.catalog.casts().iter().filter(|cast| only == Oid::NONE || only == cast.oid) {
         rows.extend(
             cast.comment.iter().map(|text| vec![oid(cast.oid), oid(PG_CAST), Datum::Int4(0), name(text)]),
@@ -35,7 +45,9 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     let found = cx.catalog.get(only).or_else(|| cx.catalog.type_descriptor(only));
     let mut objects: Vec<_> = match found {
         Some(found) => vec![found],
-        None if only != Oid::NONE && only < Oid::FIRST_USER => vec![],
+        None if only != Oid::NONE && only < Oid::FIRST_USER => {
+            plpgsql.and_then(|record| cx.catalog.get(record.oid)).into_iter().collect()
+        }
         // A constraint or trigger is part of its table's descriptor.
         None => cx.catalog.objects().collect(),
     };
@@ -43,6 +55,7 @@ pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     for descriptor in objects {
         of(descriptor, &mut |class, object, column, comment| {
             if let Some(text) = comment
+                && !text.is_empty()
                 && (only == Oid::NONE || only == object)
             {
                 rows.push(vec![oid(object), oid(class), Datum::Int4(i32::from(column)), name(text)]);
@@ -90,7 +103,8 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
             add(PG_CONSTRAINT, i.constraint, 0, &i.constraint_comment);
         }
         Descriptor::Sequence(s) => add(PG_CLASS, s.oid, 0, &s.comment),
-        Descriptor::Schema(s) if s.oid != Oid::PUBLIC => add(PG_NAMESPACE, s.oid, 0, &s.comment),
+        Descriptor::Builtin(b) => add(PG_EXTENSION, b.object, 0, &b.comment),
+        Descriptor::Schema(s) => add(PG_NAMESPACE, s.oid, 0, &s.comment),
         Descriptor::Extension(e) => add(PG_EXTENSION, e.oid, 0, &e.comment),
         Descriptor::Collation(c) => add(PG_COLLATION, c.oid, 0, &c.comment),
         Descriptor::Function(f) => add(PG_PROC, f.oid, 0, &f.comment),
@@ -100,11 +114,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
                 domain.checks.iter().for_each(|c| add(PG_CONSTRAINT, c.oid, 0, &c.comment));
             }
         }
-        Descriptor::Schema(_)
-        | Descriptor::Database(_)
-        | Descriptor::Role(_)
-        | Descriptor::ShadowTable(_)
-        | Descriptor::Saga(_) => {}
+        Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) | Descriptor::Saga(_) => {}
     }
 }
 
@@ -115,6 +125,7 @@ fn of_table(table: &TableDescriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<
     let checks = table.checks.iter().map(|c| (c.oid, &c.comment));
     keys.chain(checks).for_each(|(oid, comment)| add(PG_CONSTRAINT, oid, 0, comment));
     table.triggers.iter().for_each(|t| add(PG_TRIGGER, t.oid, 0, &t.comment));
+    table.row_security.policies.iter().for_each(|p| add(PG_POLICY, p.oid, 0, &p.comment));
     table.statistics.iter().for_each(|s| add(PG_STATISTIC_EXT, s.oid, 0, &s.comment));
 }
 

@@ -12,7 +12,7 @@ use super::key_triggers;
 use super::relation::PG_CLASS;
 use super::views::{bound_view, own_views};
 use crate::bind::{TextKind, keys_relied_on, stored_mentions};
-use crate::catalog::builtin::value::{flag, letter, name, oid};
+use crate::catalog::builtin::value::{letter, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{
     Bindings, Column, Descriptor, ExpressionOwner, ExtensionDescriptor, FunctionDescriptor, StoredRowType,
@@ -362,31 +362,14 @@ fn of_body(cx: &CatalogCx<'_>, function: &FunctionDescriptor, rows: &mut Vec<Row
 }
 
 /// Views and materialized views.
-fn with_rules(cx: &CatalogCx<'_>) -> Vec<ViewDescriptor> {
+pub(super) fn with_rules(cx: &CatalogCx<'_>) -> Vec<ViewDescriptor> {
     let materialized = tables(cx).into_iter().filter_map(|table| table.as_view());
     own_views(cx).into_iter().cloned().chain(materialized).collect()
 }
 
 /// The rule behind a view has no descriptor of its own.
-fn rule_of(view: Oid) -> Oid {
+pub(super) fn rule_of(view: Oid) -> Oid {
     derived::member(view, 0)
-}
-
-/// `pg_rewrite`: the rule of each view.
-pub(super) fn rules(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
-    let rule = |view: &ViewDescriptor| {
-        vec![
-            oid(rule_of(view.oid)),
-            name("_RETURN"),
-            oid(view.oid),
-            letter('1'),
-            letter('O'),
-            flag(true),
-            name("<>"),
-            name(&view.query.text),
-        ]
-    };
-    Ok(with_rules(cx).iter().map(rule).collect())
 }
 
 /// Catalog and OID of an object that has an owner.
@@ -394,6 +377,7 @@ fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
     let class = match descriptor {
         Descriptor::Table(_) | Descriptor::View(_) | Descriptor::Sequence(_) => PG_CLASS,
         Descriptor::Composite(ty) => return Some((PG_TYPE, derived::row_type(ty.oid))),
+        Descriptor::Builtin(it) => return Some((super::changed_builtins::catalog_of(it.class), it.object)),
         Descriptor::Type(_) => PG_TYPE,
         Descriptor::Function(_) => PG_PROC,
         Descriptor::Collation(_) => PG_COLLATION,

@@ -3,7 +3,7 @@
 use super::CatalogCx;
 use crate::catalog::builtin::Row;
 use crate::catalog::builtin::value::{flag, name, named, oid, optional};
-use crate::catalog::{Descriptor, ExtensionDescriptor, VirtualTable};
+use crate::catalog::{Descriptor, ExtensionDescriptor, PLPGSQL_EXTENSION, VirtualTable};
 use crate::registry::extension::{ALL, Known, PLPGSQL};
 use crate::{Oid, Result};
 
@@ -31,16 +31,17 @@ pub(super) fn rows(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> 
         named(view, &known)
     };
     // PL/pgSQL has no descriptor, but PostgreSQL's OID.
-    let own = row(Oid(13559), PLPGSQL.name, Oid::BOOTSTRAP_ROLE, Oid::PG_CATALOG, PLPGSQL.version, false);
+    let own =
+        row(PLPGSQL_EXTENSION, PLPGSQL.name, Oid::BOOTSTRAP_ROLE, Oid::PG_CATALOG, PLPGSQL.version, false);
     let created = created(cx).map(|e| row(e.oid, &e.name, e.owner, e.schema, &e.version, true));
-    Ok([own].into_iter().chain(created).collect())
+    Ok(cx.catalog.has_plpgsql().then_some(own).into_iter().chain(created).collect())
 }
 
 /// `pg_available_extensions` and `pg_available_extension_versions`.
 pub(super) fn available(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let row = |known: &Known| {
         let is_own = known.name == PLPGSQL.name;
-        let installed = is_own || created(cx).any(|e| e.name == known.name);
+        let installed = is_own && cx.catalog.has_plpgsql() || created(cx).any(|e| e.name == known.name);
         let known = [
             ("name", name(known.name)),
             ("default_version", name(known.version)),

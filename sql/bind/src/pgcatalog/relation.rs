@@ -11,6 +11,7 @@ use crate::catalog::{
     virtual_tables,
 };
 use crate::oid::derived;
+use crate::privilege::builtin::initial_acl;
 use crate::privilege::{builtin_acl, extension_acl};
 use crate::types::Datum;
 use crate::words::ReplicaIdentity;
@@ -105,17 +106,17 @@ impl Class<'_> {
 
 /// The positions of `reltuples` and `relacl`.
 const TUPLES: usize = 10;
-const ACL: usize = 30;
 
-/// `pg_init_privs`. Nobody can change the privileges of built-in relations: the first ones are those that they have.
+/// `pg_init_privs`.
 pub(super) fn first_privileges(cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
     let mut all = vec![];
     for known in builtin::rows("pg_init_privs") {
         let mut row = known.clone();
         if let (Datum::Oid(relation), Datum::Oid(PG_CLASS)) = (&known[0], &known[1]) {
-            let class = rows(cx, *relation)?;
-            let (Some(class), Datum::Int4(0)) = (class.first(), &known[2]) else { continue };
-            row[4] = class[ACL].clone();
+            let (Some(table), Datum::Int4(0)) = (virtual_table_by_oid(*relation), &known[2]) else {
+                continue;
+            };
+            row[4] = privilege::acl(&cx.names(), Some(&initial_acl(table).to_vec()));
         }
         all.push(row);
     }
@@ -200,7 +201,7 @@ fn builtin<'a>(table: &'a VirtualTable, names: &Names<'_>) -> Class<'a> {
         kind: table.kind,
         columns: table.columns.len(),
         rules: table.kind == 'v',
-        acl: privilege::acl(names, Some(&builtin_acl(table).to_vec())),
+        acl: privilege::acl(names, Some(&builtin_acl(names.catalog, table).to_vec())),
         ..plain(table.oid, table.name, table.schema)
     }
 }

@@ -23,6 +23,14 @@ const PARALLEL: usize = 15;
 
 /// Every function, or the one of that OID.
 pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
+    Ok(super::changed_builtins::with_privileges(
+        cx,
+        crate::catalog::BuiltinClass::Function,
+        as_created(cx, only)?,
+    ))
+}
+
+fn as_created(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     if only != Oid::NONE {
         return Ok(match cx.catalog.function(only) {
             Some(function) => vec![row(&cx.names(), function)],

@@ -2,9 +2,10 @@
 
 use super::information_schema::{self, privileges, routines, types as standard};
 use super::{
-    CatalogCx, activity, aggregate, attribute, backups, cast, cluster, collation, column_statistics, comment,
-    constraint, database, depend, extension, group_statistics, index, jobs, locks, partition, policy,
-    range_spans, relation, role, routine, saga, sequence, settings, statistics, trigger, types, views,
+    CatalogCx, activity, aggregate, attribute, backups, cast, changed_builtins, cluster, collation,
+    column_statistics, comment, constraint, database, depend, extension, group_statistics, index, jobs,
+    locks, partition, policy, range_spans, relation, rewrite, role, routine, saga, sequence, settings,
+    statistics, trigger, types, views,
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
@@ -68,7 +69,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_inherits", VirtualSource::Shared(partition::parents)),
     ("pg_init_privs", VirtualSource::Computed(relation::first_privileges)),
     ("pg_jobs", VirtualSource::Shared(jobs::rows)),
-    ("pg_language", VirtualSource::Builtin),
+    ("pg_language", VirtualSource::Computed(changed_builtins::languages)),
     // Their rows are read from the store (`large_object::rows`).
     ("pg_largeobject", VirtualSource::Empty),
     ("pg_largeobject_metadata", VirtualSource::Empty),
@@ -96,7 +97,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_replication_origin", VirtualSource::Empty),
     ("pg_replication_origin_status", VirtualSource::Empty),
     ("pg_replication_slots", VirtualSource::Empty),
-    ("pg_rewrite", VirtualSource::Computed(depend::rules)),
+    ("pg_rewrite", VirtualSource::Computed(rewrite::rows)),
     ("pg_roles", VirtualSource::Computed(role::roles)),
     ("pg_rules", VirtualSource::Empty),
     ("pg_saga_definitions", VirtualSource::Computed(saga::definitions)),

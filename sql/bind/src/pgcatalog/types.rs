@@ -108,6 +108,14 @@ impl Type {
 
 /// Every type, or the one of that OID.
 pub(super) fn rows(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
+    Ok(super::changed_builtins::with_privileges(
+        cx,
+        crate::catalog::BuiltinClass::Type,
+        as_created(cx, only)?,
+    ))
+}
+
+fn as_created(cx: &CatalogCx<'_>, only: Oid) -> Result<Vec<Row>> {
     let names = cx.names();
     if only != Oid::NONE {
         return Ok(one(&names, only).into_iter().collect());

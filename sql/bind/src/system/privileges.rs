@@ -2,10 +2,10 @@
 //! there or not, role and object are a name or an OID.
 
 use super::definitions::find_relation;
-use super::{SystemContext, Table, wrong};
-use crate::catalog::{Column, Descriptor, virtual_table_by_oid};
+use super::{SystemContext, Table, text, wrong};
+use crate::catalog::{BuiltinClass, BuiltinDescriptor, Column, Descriptor, virtual_table_by_oid};
 use crate::pgcatalog::privilege::{Wanted, allowed, parse};
-use crate::privilege::member::{has_privileges_of, is_admin, is_member};
+use crate::privilege::member::{has_privileges_of, is_admin, is_member, is_superuser};
 use crate::privilege::{Object, builtin_acl};
 use crate::registry::Registry;
 use crate::types::{Datum, TypeLookup};
@@ -43,6 +43,9 @@ pub(super) const TABLE: Table = &[
     ("has_function_privilege_name", function),
     ("has_function_privilege_name_id", function),
     ("has_function_privilege_name_name", function),
+    ("has_parameter_privilege_id_name", parameter),
+    ("has_parameter_privilege_name", parameter),
+    ("has_parameter_privilege_name_name", parameter),
     ("has_saga_privilege_name", saga),
     ("has_saga_privilege_name_name", saga),
     ("has_schema_privilege_id", schema),
@@ -69,18 +72,18 @@ pub(super) const TABLE: Table = &[
     ("has_type_privilege_name", ty),
     ("has_type_privilege_name_id", ty),
     ("has_type_privilege_name_name", ty),
-    ("has_language_privilege_id", |cx, args| builtin(cx, args, ObjectKind::Language)),
-    ("has_language_privilege_id_id", |cx, args| builtin(cx, args, ObjectKind::Language)),
-    ("has_language_privilege_id_name", |cx, args| builtin(cx, args, ObjectKind::Language)),
-    ("has_language_privilege_name", |cx, args| builtin(cx, args, ObjectKind::Language)),
-    ("has_language_privilege_name_id", |cx, args| builtin(cx, args, ObjectKind::Language)),
-    ("has_language_privilege_name_name", |cx, args| builtin(cx, args, ObjectKind::Language)),
-    ("has_tablespace_privilege_id", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
-    ("has_tablespace_privilege_id_id", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
-    ("has_tablespace_privilege_id_name", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
-    ("has_tablespace_privilege_name", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
-    ("has_tablespace_privilege_name_id", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
-    ("has_tablespace_privilege_name_name", |cx, args| builtin(cx, args, ObjectKind::Tablespace)),
+    ("has_language_privilege_id", language),
+    ("has_language_privilege_id_id", language),
+    ("has_language_privilege_id_name", language),
+    ("has_language_privilege_name", language),
+    ("has_language_privilege_name_id", language),
+    ("has_language_privilege_name_name", language),
+    ("has_tablespace_privilege_id", tablespace),
+    ("has_tablespace_privilege_id_id", tablespace),
+    ("has_tablespace_privilege_id_name", tablespace),
+    ("has_tablespace_privilege_name", tablespace),
+    ("has_tablespace_privilege_name_id", tablespace),
+    ("has_tablespace_privilege_name_name", tablespace),
     ("pg_has_role_id", has_role),
     ("pg_has_role_id_id", has_role),
     ("pg_has_role_id_name", has_role),
@@ -134,7 +137,7 @@ fn object_of<'a>(cx: &SystemContext<'a>, relation: Oid) -> Option<Object<'a>> {
         };
     }
     let table = virtual_table_by_oid(relation)?;
-    Some(Object { acl: Some(builtin_acl(table)), ..Object::builtin(ObjectKind::Table) })
+    Some(Object { acl: Some(builtin_acl(cx.catalog, table)), ..Object::builtin(ObjectKind::Table) })
 }
 
 fn columns_of<'a>(cx: &SystemContext<'a>, relation: Oid) -> &'a [Column] {
@@ -255,9 +258,7 @@ fn function(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     if let Some(object) = cx.catalog.get(oid).and_then(|d| Object::of(d)) {
         return Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted)));
     }
-    let Some(row) = Registry::get().proc(oid) else { return Ok(Datum::Null) };
-    let object = Object { acl: row.acl.map(|_| &[][..]), ..Object::builtin(ObjectKind::Function) };
-    Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted)))
+    Ok(of_builtin(cx, role, cx.catalog.builtin(BuiltinClass::Function, oid), &wanted))
 }
 
 fn ty(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -269,15 +270,51 @@ fn ty(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     };
     let wanted = wanted(ObjectKind::Type, rest.get(1))?;
     let own = cx.catalog.type_descriptor(oid).and_then(|d| Object::of(d));
-    let object = own.unwrap_or_else(|| Object::builtin(ObjectKind::Type));
+    let element = Registry::get().array_element(oid).unwrap_or(oid);
+    let changed = cx.catalog.changed_builtin(BuiltinClass::Type, element).and_then(Object::of_builtin);
+    let object = own.or(changed).unwrap_or_else(|| Object::builtin(ObjectKind::Type));
     Ok(Datum::Bool(allowed(cx.catalog, role, &object, &wanted)))
 }
 
-/// Languages and tablespaces: all are PostgreSQL's own.
-fn builtin(cx: &SystemContext<'_>, args: &[Datum], kind: ObjectKind) -> Result<Datum> {
+/// Null for an object that does not exist.
+fn of_builtin(
+    cx: &SystemContext<'_>,
+    role: Oid,
+    found: Option<BuiltinDescriptor>,
+    wanted: &[Wanted],
+) -> Datum {
+    let object = found.as_ref().and_then(Object::of_builtin);
+    object.map_or(Datum::Null, |object| Datum::Bool(allowed(cx.catalog, role, &object, wanted)))
+}
+
+fn language(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (role, rest) = split(cx, args, 2)?;
-    let wanted = wanted(kind, rest.get(1))?;
-    Ok(Datum::Bool(allowed(cx.catalog, role, &Object::builtin(kind), &wanted)))
+    let found = match &rest[0] {
+        Datum::Oid(oid) => cx.catalog.builtin(BuiltinClass::Language, *oid),
+        Datum::Text(name) => Some(cx.catalog.language(name).ok_or_else(|| {
+            SqlError::new(SqlState::UNDEFINED_OBJECT, format!("language \"{name}\" does not exist"))
+        })?),
+        _ => return Err(wrong("language")),
+    };
+    Ok(of_builtin(cx, role, found, &wanted(ObjectKind::Language, rest.get(1))?))
+}
+
+fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    let wanted = wanted(ObjectKind::Tablespace, rest.get(1))?;
+    Ok(Datum::Bool(allowed(cx.catalog, role, &Object::builtin(ObjectKind::Tablespace), &wanted)))
+}
+
+/// Nothing can be granted on a parameter, so only superusers have privileges on one.
+fn parameter(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (role, rest) = split(cx, args, 2)?;
+    for word in text(rest, 1)?.split(',').map(str::trim) {
+        if !matches!(word.to_uppercase().trim_end_matches(" WITH GRANT OPTION"), "SET" | "ALTER SYSTEM") {
+            let message = format!("unrecognized privilege type: \"{word}\"");
+            return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message));
+        }
+    }
+    Ok(Datum::Bool(is_superuser(cx.catalog, role)))
 }
 
 fn has_role(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {

@@ -3,9 +3,13 @@
 use super::{SystemContext, SystemFn, Table, wrong};
 use crate::catalog::IndexDescriptor;
 use crate::catalog::keys::index_prefixes;
+use crate::catalog::store::encode;
 use crate::catalog::{TableDescriptor, storage_of};
 use crate::functions::args::{self, text};
+use crate::privilege::Object;
+use crate::privilege::member::{READ_ALL_STATS, has_privileges_of};
 use crate::types::{Datum, type_length};
+use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use storage::engine::Span;
 use storage::key::prefix_span;
@@ -76,15 +80,19 @@ fn of_relation(cx: &SystemContext<'_>, args: &[Datum], part: Part) -> Result<Dat
     Ok(if known { Datum::Int8(0) } else { Datum::Null })
 }
 
-fn all_tables(cx: &SystemContext<'_>) -> Result<u64> {
-    let tables = cx.catalog.objects().filter_map(|d| match &**d {
-        crate::catalog::Descriptor::Table(table) => Some(table),
-        _ => None,
-    });
-    tables.map(|table| of_table(cx, table, Part::All)).sum()
+/// The tables of a database and the records of its catalog.
+fn of_database(cx: &SystemContext<'_>) -> Result<u64> {
+    let own = cx
+        .catalog
+        .objects()
+        .filter(|it| it.database() == cx.catalog.database || it.oid() == cx.catalog.database);
+    own.map(|object| {
+        let rows = cx.catalog.table(object.oid()).map_or(Ok(0), |table| of_table(cx, table, Part::All))?;
+        Ok(rows + encode(object)?.len() as u64)
+    })
+    .sum()
 }
 
-/// Only the current database's tables can be found from here.
 fn database(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
     let found = match &args[0] {
         Datum::Oid(oid) => *oid,
@@ -94,12 +102,15 @@ fn database(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         _ => return Err(wrong("database")),
     };
     if found == cx.session.database {
-        return result(all_tables(cx)?);
+        return result(of_database(cx)?);
     }
-    match cx.catalog.get(found) {
-        Some(_) => result(0),
-        None => Ok(Datum::Null),
+    let other = cx.session.node.as_ref().and_then(|node| node.catalog.snapshot(found));
+    let (Some(database), Some(catalog)) = (cx.catalog.get(found), other) else { return Ok(Datum::Null) };
+    let is_monitor = has_privileges_of(cx.catalog, cx.session.role, READ_ALL_STATS);
+    if let Some(object) = Object::of(database).filter(|_| !is_monitor) {
+        object.require(cx.catalog, cx.session.role, Privileges::CONNECT, database.name())?;
     }
+    result(of_database(&SystemContext { catalog: &catalog, ..*cx })?)
 }
 
 fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -108,7 +119,7 @@ fn tablespace(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         Datum::Oid(oid) => *oid == DEFAULT,
         other => text(other)? == "pg_default",
     };
-    if is_default { result(all_tables(cx)?) } else { result(0) }
+    if is_default { result(of_database(cx)?) } else { result(0) }
 }
 
 /// The bytes of a value in its binary format, with PostgreSQL's header of variable lengths.

@@ -35,13 +35,15 @@ impl CatalogSnapshot {
         let mut mixed = CatalogSnapshot::clone(&self);
         for then in self.objects() {
             match (&**then, now.get(then.oid())) {
-                (Descriptor::Role(role), _) => mixed.remove(role.oid),
+                (Descriptor::Role(_) | Descriptor::Builtin(_), _) => mixed.remove(then.oid()),
                 (_, Some(current)) if Arc::ptr_eq(then, current) => {}
                 (_, current) => mixed.put(with_privileges(then, current.map(|current| &**current))),
             }
         }
-        for role in now.objects().filter(|object| matches!(***object, Descriptor::Role(_))) {
-            mixed.put(Descriptor::clone(role));
+        for current in
+            now.objects().filter(|it| matches!(***it, Descriptor::Role(_) | Descriptor::Builtin(_)))
+        {
+            mixed.put(Descriptor::clone(current));
         }
         mixed.local_version = super::overlay::next_version();
         // A historical transaction can export its snapshot.

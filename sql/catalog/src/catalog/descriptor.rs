@@ -6,6 +6,7 @@
 
 mod access;
 mod aggregate;
+mod builtin;
 mod cast;
 mod collation;
 mod column;
@@ -26,6 +27,7 @@ mod view;
 
 pub use access::*;
 pub use aggregate::*;
+pub use builtin::*;
 pub use cast::*;
 pub use collation::*;
 pub use column::*;
@@ -65,6 +67,7 @@ pub enum Descriptor {
     Collation(CollationDescriptor),
     Saga(SagaDescriptor),
     Extension(ExtensionDescriptor),
+    Builtin(BuiltinDescriptor),
     #[serde(rename = "successor")]
     ShadowTable(ShadowTableDescriptor),
 }
@@ -85,6 +88,7 @@ impl Descriptor {
             Descriptor::Collation(d) => d.oid,
             Descriptor::Saga(d) => d.oid,
             Descriptor::Extension(d) => d.oid,
+            Descriptor::Builtin(d) => d.oid,
             Descriptor::ShadowTable(d) => d.oid,
         }
     }
@@ -104,6 +108,7 @@ impl Descriptor {
             Descriptor::Collation(d) => d.database,
             Descriptor::Saga(d) => d.database,
             Descriptor::Extension(d) => d.database,
+            Descriptor::Builtin(d) => d.database,
             Descriptor::ShadowTable(d) => d.table.database,
         }
     }
@@ -123,6 +128,7 @@ impl Descriptor {
             Descriptor::Collation(d) => d.database = database,
             Descriptor::Saga(d) => d.database = database,
             Descriptor::Extension(d) => d.database = database,
+            Descriptor::Builtin(d) => d.database = database,
             Descriptor::ShadowTable(d) => d.table.database = database,
         }
         self
@@ -133,7 +139,7 @@ impl Descriptor {
         match self {
             Descriptor::Database(_) | Descriptor::Role(_) | Descriptor::Schema(_) => None,
             // It goes with its table. An extension is in no schema, though its functions are.
-            Descriptor::ShadowTable(_) | Descriptor::Extension(_) => None,
+            Descriptor::ShadowTable(_) | Descriptor::Extension(_) | Descriptor::Builtin(_) => None,
             Descriptor::Table(d) => Some(d.schema),
             Descriptor::Index(d) => Some(d.schema),
             Descriptor::Sequence(d) => Some(d.schema),
@@ -159,6 +165,7 @@ impl Descriptor {
             Descriptor::Collation(d) => Some(&mut d.owner),
             Descriptor::Saga(d) => Some(&mut d.owner),
             Descriptor::Extension(d) => Some(&mut d.owner),
+            Descriptor::Builtin(d) => Some(&mut d.owner),
             Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) => None,
         }
     }
@@ -175,6 +182,7 @@ impl Descriptor {
             Descriptor::Composite(d) => Some(&mut d.acl),
             Descriptor::Function(d) => Some(&mut d.acl),
             Descriptor::Saga(d) => Some(&mut d.acl),
+            Descriptor::Builtin(d) => Some(&mut d.acl),
             Descriptor::Index(_)
             | Descriptor::Role(_)
             | Descriptor::ShadowTable(_)
@@ -215,6 +223,7 @@ impl Descriptor {
             Descriptor::Collation(d) => &d.name,
             Descriptor::Saga(d) => &d.name,
             Descriptor::Extension(d) => &d.name,
+            Descriptor::Builtin(d) => &d.name,
             Descriptor::ShadowTable(d) => &d.table.name,
         }
     }

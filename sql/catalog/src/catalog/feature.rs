@@ -117,6 +117,7 @@ pub const FEATURES: &[Feature] = &[
         is_in: |object, _| matches!(object, Descriptor::Function(function) if function.aggregate.is_some()),
     },
     Feature { name: "collations", is_in: |object, _| matches!(object, Descriptor::Collation(_)) },
+    Feature { name: "changed-builtins", is_in: |object, _| matches!(object, Descriptor::Builtin(_)) },
     Feature { name: "range-types", is_in: |object, _| RangeRow::of_user(object.oid()).is_some() },
     Feature {
         name: "casts",
@@ -322,6 +323,7 @@ mod tests {
             fields::<UserCast>(),
             fields::<CollationDescriptor>(),
             fields::<SagaDescriptor>(),
+            fields::<BuiltinDescriptor>(),
             fields::<UserAggregate>(),
             fields::<AggregateMode>(),
             fields::<Membership>(),

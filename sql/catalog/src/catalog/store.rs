@@ -360,6 +360,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Collation(d) => ("collation", d.schema),
         Descriptor::Saga(d) => ("saga", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
+        Descriptor::Builtin(d) => ("builtin", d.object),
         // One per table.
         Descriptor::ShadowTable(d) => ("successor", d.table.schema),
     };

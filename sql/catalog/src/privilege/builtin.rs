@@ -1,9 +1,10 @@
 //! Privileges on the system catalogs and on the objects of extensions.
 
-use crate::Oid;
+use super::Object;
 use crate::catalog::builtin::definition::INFORMATION_SCHEMA;
-use crate::catalog::{AclItem, Descriptor, VirtualTable};
+use crate::catalog::{AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Descriptor, VirtualTable};
 use crate::words::{ObjectKind, Privileges};
+use crate::{Oid, Result};
 use std::sync::OnceLock;
 
 /// Catalogs that only superusers may read.
@@ -28,8 +29,28 @@ pub fn is_secret(table: &VirtualTable) -> bool {
         )
 }
 
-/// The privilege list of a catalog: everybody may read most of them.
-pub fn builtin_acl(table: &VirtualTable) -> &'static [AclItem] {
+pub fn class_of(table: &VirtualTable) -> BuiltinClass {
+    if table.kind == 'v' { BuiltinClass::View } else { BuiltinClass::Table }
+}
+
+/// The privilege list of a system catalog.
+pub fn builtin_acl<'c>(catalog: &'c CatalogSnapshot, table: &VirtualTable) -> &'c [AclItem] {
+    let changed = catalog.changed_builtin(class_of(table), table.oid);
+    changed.and_then(|it| it.acl.as_deref()).unwrap_or_else(|| initial_acl(table))
+}
+
+/// 42501 unless a role has a privilege on a built-in object.
+pub fn require_builtin(
+    catalog: &CatalogSnapshot,
+    role: Oid,
+    builtin: &BuiltinDescriptor,
+    wanted: Privileges,
+) -> Result<()> {
+    Object::of_builtin(builtin).map_or(Ok(()), |object| object.require(catalog, role, wanted, &builtin.name))
+}
+
+/// The list that a system catalog begins with: everybody may read most of them.
+pub fn initial_acl(table: &VirtualTable) -> &'static [AclItem] {
     static ITEMS: OnceLock<[AclItem; 2]> = OnceLock::new();
     let items = ITEMS.get_or_init(|| {
         let grantor = Oid::BOOTSTRAP_ROLE;

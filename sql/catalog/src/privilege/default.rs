@@ -19,12 +19,21 @@ fn list_of(lists: &[DefaultAcl], role: Oid, kind: ObjectKind) -> Option<&[AclIte
 /// The list of a new object; `None`: nothing but its kind's own default.
 pub fn for_new(catalog: &CatalogSnapshot, descriptor: &Descriptor) -> Option<Vec<AclItem>> {
     let object = Object::of(descriptor).filter(|object| !object.is_system(catalog))?;
-    let (kind, owner) = (stored_as(object.kind), object.owner);
+    for_kind(catalog, stored_as(object.kind), object.owner, descriptor.schema())
+}
+
+/// The same for an object that has no descriptor yet.
+pub fn for_kind(
+    catalog: &CatalogSnapshot,
+    kind: ObjectKind,
+    owner: Oid,
+    schema: Option<Oid>,
+) -> Option<Vec<AclItem>> {
     let everywhere = match catalog.get(catalog.database).map(|d| &**d) {
         Some(Descriptor::Database(database)) => list_of(&database.default_acls, owner, kind),
         _ => None,
     };
-    let in_schema = match descriptor.schema().and_then(|schema| catalog.get(schema)).map(|d| &**d) {
+    let in_schema = match schema.and_then(|schema| catalog.get(schema)).map(|d| &**d) {
         Some(Descriptor::Schema(schema)) => list_of(&schema.default_acls, owner, kind),
         _ => None,
     };

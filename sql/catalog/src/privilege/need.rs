@@ -5,17 +5,17 @@
 //! against its reader.
 
 use super::Object;
-use super::builtin::builtin_acl;
-use super::member::is_superuser;
-use super::object::{denied, denied_relation};
+use super::builtin::{builtin_acl, require_builtin};
+use super::object::denied_relation;
 use crate::catalog::{
-    CatalogSnapshot, Column, Descriptor, VirtualTable, stored_functions, virtual_table_by_oid,
+    BuiltinClass, CatalogSnapshot, Column, Descriptor, VirtualTable, stored_functions, virtual_table_by_oid,
 };
 use crate::ir::{
-    Bound, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromEntry, FromIndex,
-    FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query, TargetUse,
+    Bound, CastKind, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromEntry,
+    FromIndex, FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query,
+    TargetUse,
 };
-use crate::registry::{ProcRow, Registry};
+use crate::registry::Registry;
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 use std::collections::BTreeSet;
@@ -345,6 +345,12 @@ impl<'q> Needs<'q> {
                 of.into_iter().for_each(|level| self.column(level, c.range, c.column));
             }
             ExprKind::Call { function, .. } | ExprKind::SetCall { function, .. } => self.function(*function),
+            ExprKind::ArrayOp { function, .. }
+            | ExprKind::Distinct { function, .. }
+            | ExprKind::NullIf { function, .. } => self.function(*function),
+            ExprKind::Cast { kind: CastKind::Function(function), .. } if *function < Oid::FIRST_USER => {
+                self.function(*function)
+            }
             ExprKind::Aggregate(call) => self.function(call.function),
             ExprKind::Window(call) => self.function(call.function),
             ExprKind::Subquery(subquery) => self.query(&subquery.query),
@@ -368,8 +374,7 @@ impl<'q> Needs<'q> {
     }
 
     fn function(&mut self, function: Oid) {
-        let is_open = || Registry::get().proc(function).is_some_and(|row| row.acl.is_none());
-        if function >= Oid::FIRST_USER || !is_open() {
+        if function >= Oid::FIRST_USER || is_restricted(self.catalog, function) {
             self.functions.insert(function);
         }
     }
@@ -389,6 +394,12 @@ fn secured_column(range: &FromEntry, column: i16) -> Option<i16> {
     }
 }
 
+/// Whether a built-in function has a privilege list.
+fn is_restricted(catalog: &CatalogSnapshot, function: Oid) -> bool {
+    catalog.changed_builtin(BuiltinClass::Function, function).is_some()
+        || Registry::get().proc(function).is_some_and(|row| row.acl.is_some())
+}
+
 /// 42501 unless a role may call a function. A built-in function with an ACL is restricted to its grantees.
 pub fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oid) -> Result<()> {
     if let Some(function) = catalog.function(function) {
@@ -398,17 +409,8 @@ pub fn require_execute(catalog: &CatalogSnapshot, role: Oid, function: Oid) -> R
         granted.map_err(|denied| SqlError::new(denied.code(), message()))?;
         return aggregate.functions().try_for_each(|part| require_execute(catalog, function.owner, part));
     }
-    let Some(ProcRow { name, acl: Some(acl), .. }) = Registry::get().proc(function) else { return Ok(()) };
-    let named = acl.trim_matches(['{', '}']).split(',');
-    let mut grantees = named.filter_map(|item| item.split_once('=')).map(|(grantee, _)| grantee);
-    let may = |name: &str| {
-        catalog.role(name).is_some_and(|r| super::member::has_privileges_of(catalog, role, r.oid))
-    };
-    if is_superuser(catalog, role) || grantees.any(may) {
-        Ok(())
-    } else {
-        Err(denied(ObjectKind::Function, name))
-    }
+    let builtin = is_restricted(catalog, function).then(|| catalog.builtin(BuiltinClass::Function, function));
+    builtin.flatten().map_or(Ok(()), |it| require_builtin(catalog, role, &it, Privileges::EXECUTE))
 }
 
 impl Need {
@@ -455,7 +457,7 @@ impl Need {
     /// Most system catalogs are readable; none is writable.
     fn check_builtin(&self, catalog: &CatalogSnapshot, table: &VirtualTable) -> Result<()> {
         let kind = if table.kind == 'v' { ObjectKind::View } else { ObjectKind::Table };
-        let object = Object { acl: Some(builtin_acl(table)), ..Object::builtin(kind) };
+        let object = Object { acl: Some(builtin_acl(catalog, table)), ..Object::builtin(kind) };
         object.require(catalog, self.role, self.privileges, table.name)
     }
 }

@@ -3,8 +3,8 @@
 use super::member::{self, MembershipKind, READ_ALL_DATA, WRITE_ALL_DATA, roles_of};
 use crate::catalog::sagas::SAGA_SCHEMA;
 use crate::catalog::{
-    AclItem, CatalogSnapshot, Column, Descriptor, FunctionDescriptor, SagaDescriptor, SequenceDescriptor,
-    TableDescriptor,
+    AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Column, Descriptor, FunctionDescriptor,
+    SagaDescriptor, SequenceDescriptor, TableDescriptor,
 };
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -43,6 +43,7 @@ impl<'a> Object<'a> {
             Descriptor::Composite(d) => (ObjectKind::Type, d.owner, &d.acl),
             Descriptor::Function(d) => return Some(Object::function(d)),
             Descriptor::Saga(d) => return Some(Object::saga(d)),
+            Descriptor::Builtin(d) => return Object::of_builtin(d),
             Descriptor::Index(_)
             | Descriptor::Role(_)
             | Descriptor::ShadowTable(_)
@@ -76,6 +77,19 @@ impl<'a> Object<'a> {
     /// A column's own list: what it adds to the table's.
     pub fn column(owner: Oid, column: &'a Column) -> Object<'a> {
         Object::new(ObjectKind::Column, owner, column.acl.as_deref())
+    }
+
+    /// `None` for an extension.
+    pub fn of_builtin(builtin: &'a BuiltinDescriptor) -> Option<Object<'a>> {
+        let kind = match builtin.class {
+            BuiltinClass::Function => ObjectKind::Function,
+            BuiltinClass::Type => ObjectKind::Type,
+            BuiltinClass::Table => ObjectKind::Table,
+            BuiltinClass::View => ObjectKind::View,
+            BuiltinClass::Language => ObjectKind::Language,
+            BuiltinClass::Extension => return None,
+        };
+        Some(Object::new(kind, builtin.owner, builtin.acl.as_deref()))
     }
 
     /// An object of PostgreSQL's own, with its kind's default.

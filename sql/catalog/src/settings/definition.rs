@@ -169,7 +169,23 @@ static TABLE: LazyLock<Table> = LazyLock::new(|| {
 });
 
 /// Settings that `pg_settings` does not show.
-const HIDDEN: [Definition; 4] = [
+pub(super) const HIDDEN: [Definition; 6] = [
+    Definition {
+        name: "default_with_oids",
+        kind: SettingKind::Bool,
+        unit: "",
+        context: Context::User,
+        default: "off",
+        description: "WITH OIDS is no longer supported; this can only be false.",
+    },
+    Definition {
+        name: "ssl_renegotiation_limit",
+        kind: SettingKind::Integer { min: 0, max: 0 },
+        unit: "",
+        context: Context::User,
+        default: "0",
+        description: "SSL renegotiation is no longer supported; this can only be 0.",
+    },
     Definition {
         name: "is_superuser",
         kind: SettingKind::Bool,

@@ -2,10 +2,12 @@
 
 use crate::bind::body::bind_calling_text;
 use crate::bind::{BindContext, ParamTypes, bind_with_calls, system_column_name};
-use crate::catalog::TableDescriptor;
+use crate::catalog::{BuiltinClass, TableDescriptor};
 use crate::exec::access::ExecContext;
 use crate::ir::{Expr, ExprKind, TABLE_OID};
 use crate::privilege::Object;
+use crate::privilege::builtin::require_builtin;
+use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -35,9 +37,13 @@ pub(super) fn usable_type(cx: &ExecContext<'_>, ty: &sqlparser::ast::DataType) -
     require_usage(cx, ty.oid).map(|()| ty)
 }
 
-/// Fails with 42501 without USAGE on a user-defined type, or on the type of an array's elements.
+/// Fails with 42501 without USAGE on a type, or on the type of an array's elements.
 pub(super) fn require_usage(cx: &ExecContext<'_>, ty: Oid) -> Result<()> {
     let catalog = cx.txn.catalog().snapshot();
+    let element = Registry::get().array_element(ty).unwrap_or(ty);
+    if let Some(builtin) = catalog.changed_builtin(BuiltinClass::Type, element) {
+        return require_builtin(catalog, cx.info.role, builtin, Privileges::USAGE);
+    }
     let found = catalog.type_descriptor(catalog.user_array_element(ty).unwrap_or(ty));
     match found.and_then(|found| Some((Object::of(found)?, found.name()))) {
         Some((object, name)) if object.kind == ObjectKind::Type => {

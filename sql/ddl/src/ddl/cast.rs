@@ -53,10 +53,8 @@ pub(super) async fn drop(
     cascade: bool,
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
-    match own(source, target, cx) {
-        Err(error) if error.code() == SqlState::UNDEFINED_OBJECT => names::missing(error, if_exists, cx),
-        found => drop::with_dependents(&[dependency::Object::Cast(found?)], cascade, cx).await,
-    }
+    let Some(cast) = names::unless_missing(own(source, target, cx), if_exists, cx)? else { return Ok(()) };
+    drop::with_dependents(&[dependency::Object::Cast(cast)], cascade, cx).await
 }
 
 pub(super) async fn comment(

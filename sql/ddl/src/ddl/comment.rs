@@ -1,7 +1,10 @@
 //! COMMENT ON.
 
-use super::names::{display, find, fold, no_relation, parts};
-use super::{cast, change, collation, composite, dependency, drop, role, routine, statistics, types};
+use super::names::{display, fold, parts};
+use super::{
+    cast, change, collation, composite, dependency, drop, language, names, policy, role, routine, statistics,
+    types,
+};
 use crate::catalog::{Column, Descriptor, Trigger, TypeDefinition};
 use crate::exec::access::ExecContext;
 use crate::syntax::ddl::{CommentOn, ObjectKind};
@@ -18,9 +21,16 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
         return Ok(());
     }
     let descriptor = match on {
+        CommentOn::Object { kind: ObjectKind::Extension, name }
+            if language::is_plpgsql(&display(name), cx) =>
+        {
+            return language::comment_plpgsql(text, cx).await;
+        }
+        CommentOn::Policy { name, on } => return policy::comment(name, on, text, cx).await,
         CommentOn::Object { kind, name } => {
             let mut descriptor = object(*kind, name, cx)?;
-            *place(&mut descriptor) = text;
+            // Without a comment of its own, `public` has the one that it ships with.
+            *place(&mut descriptor) = text.or((descriptor.oid() == Oid::PUBLIC).then(String::new));
             descriptor
         }
         CommentOn::Column { table, column } => {
@@ -83,7 +93,7 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
 }
 
 fn relation(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Descriptor> {
-    find(name, cx)?.map(|found| Descriptor::clone(&found)).ok_or_else(|| no_relation(name, cx))
+    names::relation(name, cx).map(|found| Descriptor::clone(&found))
 }
 
 fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<Descriptor> {
@@ -102,7 +112,7 @@ fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<D
             found
         }
         _ => {
-            let found = find(name, cx)?.ok_or_else(|| no_relation(name, cx))?;
+            let found = names::relation(name, cx)?;
             Some(drop::of_kind(kind, found).map_err(|error| {
                 // The hint is DROP's.
                 SqlError::new(error.code(), error.message())
@@ -134,6 +144,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::Collation(d) => &mut d.comment,
         Descriptor::Saga(d) => &mut d.comment,
         Descriptor::Extension(d) => &mut d.comment,
+        Descriptor::Builtin(d) => &mut d.comment,
         Descriptor::ShadowTable(d) => &mut d.table.comment,
     }
 }

@@ -47,10 +47,28 @@ pub(super) fn of_column(
 pub(super) async fn add_all(cx: &mut ExecContext<'_>, oid: Oid, all: &[TableConstraint]) -> Result<()> {
     let mut ordered: Vec<&TableConstraint> = all.iter().collect();
     ordered.sort_by_key(|c| rank(c));
-    for constraint in ordered {
-        add(cx, oid, constraint, false, false).await?;
+    for constraint in without_repeated_keys(&ordered) {
+        add(cx, oid, &constraint, false, false).await?;
     }
     Ok(())
+}
+
+/// A UNIQUE that repeats an earlier key makes no index. It gives its name to that key, if that has none.
+fn without_repeated_keys(all: &[&TableConstraint]) -> Vec<TableConstraint> {
+    let mut kept: Vec<TableConstraint> = vec![];
+    for constraint in all {
+        if let TableConstraint::Unique(unique) = constraint
+            && let Some(
+                TableConstraint::Unique(UniqueConstraint { name, .. })
+                | TableConstraint::PrimaryKey(PrimaryKeyConstraint { name, .. }),
+            ) = kept.iter_mut().find(|earlier| unique_key::is_same(earlier, constraint))
+        {
+            *name = name.take().or_else(|| unique.name.clone());
+        } else {
+            kept.push(TableConstraint::clone(constraint));
+        }
+    }
+    kept
 }
 
 fn rank(constraint: &TableConstraint) -> u8 {

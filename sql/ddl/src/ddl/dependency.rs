@@ -19,12 +19,14 @@ use super::partition::is_in_key;
 use super::stored::StoredText;
 use crate::Oid;
 use crate::catalog::{
-    CatalogSnapshot, Descriptor, StoredQuery, TableDescriptor, TypeDefinition, UserCast, UserCastMethod,
+    CatalogSnapshot, Descriptor, PLPGSQL_EXTENSION, PLPGSQL_LANGUAGE, StoredQuery, TableDescriptor,
+    TypeDefinition, UserCast, UserCastMethod,
 };
 use crate::oid::derived;
 use crate::pgcatalog::class_of;
 use crate::registry::RangeRow;
 use crate::registry::extension::{self, Known};
+use crate::words::FunctionLanguage;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 /// Something that can be dropped.
@@ -287,6 +289,10 @@ fn dependents(
                 let classes = classes.flat_map(|known| known.objects_in("pg_opclass"));
                 classes.for_each(|class| add(Object::Whole(class), DependencyKind::Part));
                 of_extension(catalog, oid, &mut add);
+                let is_own =
+                    |object| extension::bringing(object).is_some_and(|known| known.name == extension.name);
+                let changed = catalog.changed_builtins().filter(|it| is_own(it.object));
+                changed.for_each(|record| add(Object::Whole(record.oid), DependencyKind::Part));
                 for object in catalog.objects() {
                     if matches!(&**object, Descriptor::Function(f) if f.extension == Some(oid) || f.depends_on.contains(&oid))
                         || matches!(&**object, Descriptor::View(view) if view.extension == Some(oid))
@@ -295,6 +301,7 @@ fn dependents(
                     }
                 }
             }
+            None if oid == PLPGSQL_EXTENSION => of_plpgsql(catalog, &mut add),
             // A type or an operator class of an extension.
             None if catalog.schema_by_extension(oid).is_some() => {
                 of_type(catalog, oid, &mut add);
@@ -409,6 +416,22 @@ fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, Depen
                         DependencyKind::Use
                     },
                 );
+            }
+            _ => {}
+        }
+    }
+}
+
+fn of_plpgsql(catalog: &CatalogSnapshot, add: &mut dyn FnMut(Object, DependencyKind)) {
+    for object in catalog.objects() {
+        match &**object {
+            Descriptor::Function(it)
+                if it.language == FunctionLanguage::PlPgSql && it.extension.is_none() =>
+            {
+                add(Object::Whole(it.oid), DependencyKind::Use)
+            }
+            Descriptor::Builtin(it) if it.object == PLPGSQL_LANGUAGE => {
+                add(Object::Whole(it.oid), DependencyKind::Part)
             }
             _ => {}
         }

@@ -2,13 +2,14 @@
 
 use super::dependency::{self, Dependent, Object};
 use super::names::{self, display, find, parts};
-use super::{change, collation, composite, database, index, saga, types};
+use super::{change, collation, composite, database, index, language, saga, types};
 use crate::bind::no_collation;
-use crate::catalog::{CatalogSnapshot, Descriptor, SequenceDescriptor, TableDescriptor, storage_of};
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, PLPGSQL_EXTENSION, SequenceDescriptor, TableDescriptor, storage_of,
+};
 use crate::exec::access::ExecContext;
 use crate::privilege::member::has_privileges_of;
 use crate::registry::RangeRow;
-use crate::registry::extension::PLPGSQL;
 use crate::syntax::ddl::ObjectKind;
 use crate::{Oid, Result, SqlError, SqlState};
 use rustc_hash::FxHashSet;
@@ -23,8 +24,13 @@ pub(super) async fn objects(
     cascade: bool,
     cx: &mut ExecContext<'_>,
 ) -> Result<String> {
-    let mut found = vec![];
+    let (mut found, mut objects) = (vec![], vec![]);
     for name in names {
+        if kind == ObjectKind::Extension && language::is_plpgsql(&display(name), cx) {
+            language::require_owner(cx)?;
+            objects.push(Object::Whole(PLPGSQL_EXTENSION));
+            continue;
+        }
         match lookup(kind, name, cx) {
             Ok(Some(object)) => found.push(object),
             Ok(None) => names::missing(missing(kind, name, cx), if_exists, cx)?,
@@ -45,7 +51,7 @@ pub(super) async fn objects(
                 check(object, cx)?;
                 reject_row_type(kind, object)?;
             }
-            let objects: Vec<Object> = found.iter().map(|d| Object::Whole(d.oid())).collect();
+            objects.extend(found.iter().map(|d| Object::Whole(d.oid())));
             with_dependents(&objects, cascade, cx).await?;
         }
     }
@@ -115,7 +121,7 @@ fn lookup(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<O
     let last = || parts(name).map(|mut p| p.pop().unwrap_or_default());
     match kind {
         ObjectKind::Schema => Ok(catalog.schema(&last()?).and_then(|oid| catalog.get(oid)).cloned()),
-        ObjectKind::Extension => extension(&last()?, catalog),
+        ObjectKind::Extension => Ok(catalog.extension(&last()?).and_then(|it| catalog.get(it.oid)).cloned()),
         ObjectKind::Saga => saga::find(parts(name)?, cx),
         ObjectKind::Collation => collation::find(name, cx),
         ObjectKind::Role => Err(SqlError::internal("roles are dropped elsewhere")),
@@ -126,14 +132,6 @@ fn lookup(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<O
         }
         _ => find(name, cx)?.map(|found| of_kind(kind, found)).transpose(),
     }
-}
-
-fn extension(name: &str, catalog: &CatalogSnapshot) -> Result<Option<Arc<Descriptor>>> {
-    if name == PLPGSQL.name {
-        let message = "cannot drop extension plpgsql because it is required by the database system";
-        return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message));
-    }
-    Ok(catalog.extension(name).and_then(|extension| catalog.get(extension.oid)).cloned())
 }
 
 /// 42809 with a hint when a relation is of another kind.
@@ -163,7 +161,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::Function(_) => ObjectKind::Function,
         Descriptor::Saga(_) => ObjectKind::Saga,
         Descriptor::Collation(_) => ObjectKind::Collation,
-        Descriptor::Extension(_) => ObjectKind::Extension,
+        Descriptor::Extension(_) | Descriptor::Builtin(_) => ObjectKind::Extension,
     }
 }
 
@@ -232,6 +230,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::Collation(d) => d.owner,
         Descriptor::Saga(d) => d.owner,
         Descriptor::Extension(d) => d.owner,
+        Descriptor::Builtin(d) => d.owner,
         Descriptor::Index(d) => catalog.table(d.table).map_or(Oid::NONE, |t| t.owner),
         Descriptor::Role(_) => Oid::NONE,
     }
@@ -313,6 +312,7 @@ async fn take_leave(cx: &mut ExecContext<'_>, oid: Oid, going: &FxHashSet<Oid>) 
 /// Removes one object whose dependents are gone. It may have gone along with another one.
 async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
     match object {
+        Object::Whole(PLPGSQL_EXTENSION) => language::drop_plpgsql(cx).await,
         Object::Whole(oid) => {
             let Some(found) = cx.txn.catalog().snapshot().get(oid).cloned() else { return Ok(()) };
             match &*found {

@@ -1,7 +1,7 @@
 //! CREATE and ALTER EXTENSION. `drop` drops them with their functions and views.
 
 use super::names::{fold, new_schema, parts, schema_named, target};
-use super::{change, function, view};
+use super::{builtin, change, function, language, view};
 use crate::catalog::{CatalogSnapshot, Descriptor, ExtensionDescriptor, FunctionDescriptor, ViewDescriptor};
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -> Result<()> {
     let name = fold(&create.name);
     let catalog = cx.txn.catalog().snapshot();
-    if name == PLPGSQL.name || catalog.extension(&name).is_some() {
+    if language::is_plpgsql(&name, cx) || catalog.extension(&name).is_some() {
         let message = format!("extension \"{name}\" already exists");
         if !create.if_not_exists {
             return Err(SqlError::new(SqlState::DUPLICATE_OBJECT, message));
@@ -25,7 +25,8 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
         cx.notice(SqlError::new(SqlState::DUPLICATE_OBJECT, format!("{message}, skipping")));
         return Ok(());
     }
-    let known = extension::named(&name).ok_or_else(|| not_available(&name))?;
+    let known = if name == PLPGSQL.name { Some(&PLPGSQL) } else { extension::named(&name) };
+    let known = known.ok_or_else(|| not_available(&name))?;
     if let Some(version) = create.version.as_ref().filter(|version| *version != known.version) {
         let message = format!(
             "extension \"{name}\" has no installation script nor update path for version \"{version}\""
@@ -50,6 +51,9 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
             denied().with_hint("Must have CREATE privilege on current database to create this extension.")
         );
     }
+    if name == PLPGSQL.name {
+        return language::create_plpgsql(cx).await;
+    }
     let schema = match &create.schema {
         Some(schema) => new_schema(schema, cx)?,
         None => target(&ObjectName::from(vec![create.name.clone()]), cx)?.0,
@@ -64,7 +68,8 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
         comment: Some(known.comment.to_owned()),
     };
     let oid = extension.oid;
-    change::create(cx, Descriptor::Extension(extension)).await?;
+    change::create(cx, Descriptor::Extension(extension.clone())).await?;
+    builtin::apply_default_privileges(&extension, known, cx).await?;
     run_script(known, oid, schema, cx).await
 }
 

@@ -2,15 +2,15 @@
 //!
 //! The object's own descriptor changes, so every plan over it is rebuilt and its privileges are rechecked.
 
-use super::{change, names, role, routine, saga};
-use crate::bind::Names;
-use crate::catalog::sagas::no_saga;
+mod targets;
+
+use super::{builtin, change, names, role};
 use crate::catalog::{AclItem, CatalogSnapshot, Column, DefaultAcl, Descriptor};
 use crate::exec::access::ExecContext;
 use crate::exec::access::large_object::store;
 use crate::privilege::acl::{AclChange, Action, best_grantor, changed, default_list};
 use crate::privilege::{Object, default, object};
-use crate::syntax::access::{Grant, RoleName, Targets};
+use crate::syntax::access::{Grant, MembershipChange, RoleName, Targets};
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result, SqlError, SqlState};
 
@@ -22,88 +22,38 @@ pub(super) async fn objects(grant: &Grant, cx: &mut ExecContext<'_>) -> Result<&
         }
         return Ok(order.tag());
     }
-    for found in targets(&grant.targets, cx)? {
-        let mut object = Descriptor::clone(&found);
-        if order.apply(&mut object, cx)? {
-            change::replace(cx, object).await?;
+    order.warn_of_maintain(cx);
+    for mut object in targets::all(&grant.targets, cx)? {
+        let Descriptor::Builtin(named) = &object else {
+            if order.apply(&mut object, cx)? {
+                change::replace(cx, object).await?;
+            }
+            continue;
+        };
+        // The statement may name it twice.
+        let old =
+            cx.txn.catalog().snapshot().changed_builtin(named.class, named.object).unwrap_or(named).clone();
+        let mut object = Descriptor::Builtin(old.clone());
+        order.apply(&mut object, cx)?;
+        match object {
+            Descriptor::Builtin(new) if new.acl != old.acl => builtin::store(new, cx).await?,
+            _ => {}
         }
     }
     Ok(order.tag())
 }
 
-/// The objects meant, each with its kind as the statement says it.
-fn targets(targets: &Targets, cx: &ExecContext<'_>) -> Result<Vec<std::sync::Arc<Descriptor>>> {
-    let catalog = cx.txn.catalog().snapshot();
-    match targets {
-        Targets::Named { kind, names } => names.iter().map(|name| named(*kind, name, cx)).collect(),
-        Targets::Routines { kind, routines } => {
-            let one =
-                |name| routine::existing(*kind, name, cx).map(|found| Descriptor::Function(found).into());
-            routines.iter().map(one).collect()
+/// GRANT of roles. Whether a member inherits is an attribute of the member, so WITH INHERIT has to agree with it.
+pub(super) async fn membership(change: &MembershipChange, cx: &mut ExecContext<'_>) -> Result<&'static str> {
+    for member in change.members.iter().filter(|_| change.inherit.is_some()) {
+        let member = cx.txn.catalog().snapshot().role_by_oid(role::resolve(member, cx)?);
+        if member.is_some_and(|member| Some(member.inherit) != change.inherit) {
+            return Err(SqlError::not_built(
+                "GRANT ... WITH INHERIT that differs from the member's attribute",
+            ));
         }
-        Targets::AllInSchemas { kind, schemas } => {
-            let mut found = vec![];
-            for schema in schemas {
-                let oid = catalog.schema(schema).ok_or_else(|| names::no_schema(schema))?;
-                let wanted = |d: &&std::sync::Arc<Descriptor>| match &***d {
-                    Descriptor::Table(_) | Descriptor::View(_) => *kind == ObjectKind::Table,
-                    Descriptor::Sequence(_) => *kind == ObjectKind::Sequence,
-                    Descriptor::Saga(_) => *kind == ObjectKind::Saga,
-                    Descriptor::Function(_) => *kind == ObjectKind::Function,
-                    _ => false,
-                };
-                let inside = catalog.objects().filter(|d| d.schema() == Some(oid));
-                found.extend(inside.filter(wanted).cloned());
-            }
-            Ok(found)
-        }
-        Targets::Future(_) => Err(SqlError::internal("objects to come have no descriptor")),
     }
-}
-
-fn named(kind: ObjectKind, name: &[String], cx: &ExecContext<'_>) -> Result<std::sync::Arc<Descriptor>> {
-    let catalog = cx.txn.catalog().snapshot();
-    let last = name.last().map_or("", String::as_str);
-    let found = match kind {
-        ObjectKind::Table | ObjectKind::Sequence => return relation(kind, name, cx),
-        ObjectKind::Schema => catalog.schema(last).ok_or_else(|| names::no_schema(last))?,
-        ObjectKind::Database => catalog.database(last).ok_or_else(|| names::no_database(last))?.oid,
-        ObjectKind::Saga => return saga::find(name.to_vec(), cx)?.ok_or_else(|| no_saga(&name.join("."))),
-        ObjectKind::Type => {
-            let names = Names { catalog, session: cx.info };
-            let quoted: Vec<String> = name.iter().map(|n| crate::quote::quote_identifier(n)).collect();
-            let shown = quoted.join(".");
-            if let Some(found) = names.find_type(&shown) {
-                found
-            } else if crate::types::builtin_type_named(&shown).is_some() {
-                return Err(SqlError::not_built("GRANT on a built-in type"));
-            } else {
-                let message = format!("type \"{}\" does not exist", name.join("."));
-                return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message));
-            }
-        }
-        other => return Err(SqlError::not_built(format!("GRANT on a {}", other.word()))),
-    };
-    let found = catalog.get(found).or_else(|| catalog.type_descriptor(found));
-    found.cloned().ok_or_else(|| SqlError::not_built("GRANT on this object"))
-}
-
-fn relation(kind: ObjectKind, name: &[String], cx: &ExecContext<'_>) -> Result<std::sync::Arc<Descriptor>> {
-    let shown = name.join(".");
-    let wrong = |what: &str| SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{shown}\" is {what}"));
-    let Some(found) = names::find_parts(name.to_vec(), cx)? else {
-        let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
-        if names.find_relation(&shown).is_ok_and(|found| found.is_some()) {
-            return Err(SqlError::not_built("GRANT on a system catalog"));
-        }
-        return Err(SqlError::new(SqlState::UNDEFINED_TABLE, format!("relation \"{shown}\" does not exist")));
-    };
-    match &*found {
-        Descriptor::Index(_) => Err(wrong("an index")),
-        Descriptor::Sequence(_) => Ok(found),
-        _ if kind == ObjectKind::Sequence => Err(wrong("not a sequence")),
-        _ => Ok(found),
-    }
+    role::membership(change, cx).await
 }
 
 /// A GRANT or REVOKE with its roles found.
@@ -138,6 +88,14 @@ impl<'a> GrantRequest<'a> {
 
     fn tag(&self) -> &'static str {
         if self.grant.revoke { "REVOKE" } else { "GRANT" }
+    }
+
+    fn warn_of_maintain(&self, cx: &mut ExecContext<'_>) {
+        if !self.grant.revoke && self.grant.privileges.iter().any(|(one, _)| one.is_empty()) {
+            let message = "privilege MAINTAIN was not granted";
+            let warning = SqlError::new(SqlState::WARNING_PRIVILEGE_NOT_GRANTED, message);
+            cx.warning(warning.with_detail("Only the owner of a table maintains it."));
+        }
     }
 
     async fn on_large_object(&self, number: &str, cx: &mut ExecContext<'_>) -> Result<()> {
@@ -265,6 +223,9 @@ impl<'a> GrantRequest<'a> {
         cx: &mut ExecContext<'_>,
     ) -> Result<bool> {
         let relation = descriptor.name().to_owned();
+        if matches!(descriptor, Descriptor::Builtin(_)) {
+            return Err(SqlError::not_built("GRANT on a column of a system catalog"));
+        }
         let Some((owner, table_acl, columns)) = columns_of(descriptor) else {
             let message = "column privileges are only valid for relations";
             return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
@@ -355,7 +316,8 @@ pub(super) async fn defaults(
         let message = "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS";
         return Err(SqlError::new(SqlState::INVALID_GRANT_OPERATION, message));
     }
-    let wanted = order.whole(kind)?.unwrap_or_default();
+    order.warn_of_maintain(cx);
+    let Some(wanted) = order.whole(kind)? else { return Ok("ALTER DEFAULT PRIVILEGES") };
     let own = [RoleName::Current];
     for name in if roles.is_empty() { &own } else { roles } {
         let role = role::resolve(name, cx)?;

@@ -84,6 +84,11 @@ pub(super) fn find(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Option<Arc
     find_parts(parts(name)?, cx)
 }
 
+/// As `find`, or 42P01.
+pub(super) fn relation(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Arc<Descriptor>> {
+    find(name, cx)?.ok_or_else(|| no_relation(name, cx))
+}
+
 /// As `find`, for the folded parts of a name.
 pub(super) fn find_parts(parts: Vec<String>, cx: &ExecContext<'_>) -> Result<Option<Arc<Descriptor>>> {
     let (schema, last) = qualified(parts, cx)?;
@@ -181,6 +186,29 @@ pub(super) fn missing(error: SqlError, if_exists: bool, cx: &mut ExecContext<'_>
     let message = format!("{}, skipping", error.message());
     cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
     Ok(())
+}
+
+/// The result of a lookup for DROP. Under IF EXISTS, `None` after a notice if the object or a part of its name is missing.
+pub(super) fn unless_missing<T>(
+    found: Result<T>,
+    if_exists: bool,
+    cx: &mut ExecContext<'_>,
+) -> Result<Option<T>> {
+    match found {
+        Err(error) if is_missing_part(&error) => missing(error, if_exists, cx).map(|()| None),
+        found => found.map(Some),
+    }
+}
+
+fn is_missing_part(error: &SqlError) -> bool {
+    matches!(
+        error.code(),
+        SqlState::INVALID_SCHEMA_NAME
+            | SqlState::UNDEFINED_OBJECT
+            | SqlState::UNDEFINED_TABLE
+            | SqlState::UNDEFINED_COLUMN
+            | SqlState::UNDEFINED_FUNCTION
+    )
 }
 
 /// A name as error messages show it: unquoted, dotted.

@@ -3,7 +3,8 @@
 use super::{change, dependency, drop, large_object, role};
 use crate::bind::Names;
 use crate::catalog::{
-    AclItem, CatalogSnapshot, DefaultAcl, Descriptor, ExtendedStatistics, Policy, RoleDescriptor,
+    AclItem, BuiltinClass, CatalogSnapshot, DefaultAcl, Descriptor, ExtendedStatistics, Policy,
+    RoleDescriptor,
 };
 use crate::exec::access::ExecContext;
 use crate::info::SessionInfo;
@@ -11,6 +12,7 @@ use crate::privilege::acl::default_list;
 use crate::privilege::object::require_schema;
 use crate::privilege::{Object, default, member};
 use crate::syntax::access::RoleName;
+use crate::types::TypeLookup;
 use crate::words::Privileges;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -271,7 +273,13 @@ fn ties(object: &Descriptor, role: Oid, catalog: &CatalogSnapshot, session: &Ses
     }
     let Some(found) = Object::of(object) else { return lines };
     let names = Names { catalog, session };
-    let name = names.relation_shown(object.oid()).unwrap_or_else(|| object.name().to_owned());
+    let name = match object {
+        Descriptor::Builtin(it) if it.class == BuiltinClass::Function => {
+            names.reg_output(Oid::REGPROCEDURE, it.object)
+        }
+        _ => names.relation_shown(object.oid()),
+    };
+    let name = name.unwrap_or_else(|| object.name().to_owned());
     let shown = format!("{} {name}", found.kind.word());
     let is_named = |items: &[AclItem]| items.iter().any(|i| i.grantee == role || i.grantor == role);
     if found.owner == role {

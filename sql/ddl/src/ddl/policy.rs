@@ -1,7 +1,7 @@
 //! Row security: policies of a table (see `bind::security` for what they do).
 
 use super::binding::with_binder;
-use super::names::{self, find, fold, no_relation, table};
+use super::names::{self, fold, table};
 use super::respell::with_fixed_meaning;
 use super::stored::named_by_oid;
 use super::{change, index, role};
@@ -125,6 +125,19 @@ pub(super) async fn alter(
     change::replace(cx, Descriptor::Table(table)).await
 }
 
+pub(super) async fn comment(
+    name: &Ident,
+    on: &ObjectName,
+    text: Option<String>,
+    cx: &mut ExecContext<'_>,
+) -> Result<()> {
+    let (mut table, name) = (table(on, cx)?, fold(name));
+    let policy = table.row_security.policies.iter_mut().find(|policy| policy.name == name);
+    policy.ok_or_else(|| missing(&name, &table.name))?.comment = text;
+    change::require_owner(cx, "relation", &table.name, table.owner)?;
+    change::annotate(cx, Descriptor::Table(table)).await
+}
+
 pub(super) async fn drop(
     name: &Ident,
     table: &ObjectName,
@@ -132,8 +145,8 @@ pub(super) async fn drop(
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let name = fold(name);
-    if find(table, cx)?.is_none() {
-        return names::missing(no_relation(table, cx), if_exists, cx);
+    if names::unless_missing(names::relation(table, cx), if_exists, cx)?.is_none() {
+        return Ok(());
     }
     let mut table = own_table(table, cx).await?;
     let before = table.row_security.policies.len();

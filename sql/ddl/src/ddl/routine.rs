@@ -2,8 +2,8 @@
 
 use super::binding::resolve_type;
 use super::dependency::{Object, required_by};
-use super::names::{display, fold, new_schema, parts};
-use super::{change, drop, extension, function, owner, setting};
+use super::names::{display, fold, new_schema, parts, unless_missing};
+use super::{builtin, change, drop, extension, function, owner, setting};
 use crate::bind::Names;
 use crate::catalog::{Descriptor, FunctionDescriptor};
 use crate::exec::access::ExecContext;
@@ -86,7 +86,7 @@ pub(super) async fn drop(
 ) -> Result<()> {
     let mut found = vec![];
     for name in routines {
-        match find(kind, name, cx)? {
+        match unless_missing(to_drop(kind, name, if_exists, cx), if_exists, cx)? {
             Some(routine) if routine.aggregate.is_some() && kind == RoutineKind::Function => {
                 return Err(is_aggregate(name).with_hint("Use DROP AGGREGATE to drop aggregate functions."));
             }
@@ -95,14 +95,7 @@ pub(super) async fn drop(
                 found.push(Object::Whole(routine.oid));
                 drop::require_privileges(&Descriptor::Function(routine), &display(&name.name), cx)?;
             }
-            None if if_exists => {
-                let message = format!("{} does not exist, skipping", named(kind, name, cx)?);
-                cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
-            }
-            None => {
-                reject_brought(name, cx)?;
-                return Err(missing(kind, name, cx));
-            }
+            None => {}
         }
     }
     drop::with_dependents(&found, cascade, cx).await
@@ -121,29 +114,44 @@ fn reject_member(routine: &FunctionDescriptor, cx: &ExecContext<'_>) -> Result<(
     whole.map_or(Ok(()), |whole| Err(required_by(routine.oid, whole, cx)))
 }
 
-/// The same for one that is among an extension's rows.
-fn reject_brought(name: &RoutineName, cx: &ExecContext<'_>) -> Result<()> {
-    let Some(args) = &name.args else { return Ok(()) };
-    let types = args.iter().map(|ty| Ok(resolve_type(cx, ty)?.oid)).collect::<Result<Vec<_>>>()?;
-    let last = parts(&name.name)?.pop().unwrap_or_default();
-    let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
-    let all = Registry::get().extension_procs_named(&last).iter();
-    let found = all.filter(|row| *row.args == types[..]).find(|row| names.is_in_path(row.oid));
-    match found.and_then(|row| crate::registry::extension::bringing(row.oid)) {
-        Some(extension) => Err(required(&format!("{last}({})", shown(&types, cx)), extension.name)),
-        None => Ok(()),
-    }
+/// The same for one of PostgreSQL's own, or among an extension's rows.
+fn reject_builtin(name: &RoutineName, cx: &ExecContext<'_>) -> Result<()> {
+    let Some(row) = builtin::function(name, cx)? else { return Ok(()) };
+    let cannot = format!("cannot drop function {}({}) because", row.name, shown(&row.args, cx));
+    let code = SqlState::DEPENDENT_OBJECTS_STILL_EXIST;
+    Err(match crate::registry::extension::bringing(row.oid).map(|known| known.name) {
+        Some(extension) => SqlError::new(code, format!("{cannot} extension {extension} requires it"))
+            .with_hint(format!("You can drop extension {extension} instead.")),
+        None => SqlError::new(code, format!("{cannot} it is required by the database system")),
+    })
 }
 
-fn required(signature: &str, extension: &str) -> SqlError {
-    let message = format!("cannot drop function {signature} because extension {extension} requires it");
-    SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
-        .with_hint(format!("You can drop extension {extension} instead."))
+/// The routine that DROP names, or why there is none.
+fn to_drop(
+    kind: RoutineKind,
+    name: &RoutineName,
+    if_exists: bool,
+    cx: &ExecContext<'_>,
+) -> Result<FunctionDescriptor> {
+    if let Some(routine) = find(kind, name, cx)? {
+        return Ok(routine);
+    }
+    reject_builtin(name, cx)?;
+    Err(match if_exists {
+        true => {
+            SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("{} does not exist", named(kind, name, cx)?))
+        }
+        false => missing(kind, name, cx),
+    })
 }
 
 /// The routine that a statement names. One of another kind is an error when its arguments were given, and else as good
 /// as none.
-fn find(kind: RoutineKind, name: &RoutineName, cx: &ExecContext<'_>) -> Result<Option<FunctionDescriptor>> {
+pub(super) fn find(
+    kind: RoutineKind,
+    name: &RoutineName,
+    cx: &ExecContext<'_>,
+) -> Result<Option<FunctionDescriptor>> {
     let Some(found) = function::find(&name.name, name.args.as_deref(), cx)? else { return Ok(None) };
     let fits = match kind {
         RoutineKind::Function => !found.is_procedure,
@@ -177,7 +185,7 @@ pub(super) fn existing(
     Err(SqlError::not_built("changing a built-in function"))
 }
 
-fn missing(kind: RoutineKind, name: &RoutineName, cx: &ExecContext<'_>) -> SqlError {
+pub(super) fn missing(kind: RoutineKind, name: &RoutineName, cx: &ExecContext<'_>) -> SqlError {
     let message = match &name.args {
         None => format!("could not find a {} named \"{}\"", kind.word(), display(&name.name)),
         Some(_) => match named(kind, name, cx) {

@@ -5,9 +5,9 @@ use super::owner::{self, drop_owned};
 use super::role::{self, drop_roles};
 use super::types::{self, create_domain, create_enum};
 use super::{
-    aggregate, alter, cast, cluster, collation, comment, composite, create_as, database, extension, function,
-    grant, index, large_object, policy, range, restore, routine, saga, schema, sequence, setting, statistics,
-    table, trigger, truncate, view,
+    absent, aggregate, alter, cast, cluster, collation, comment, composite, create_as, database, extension,
+    function, grant, index, language, large_object, policy, range, restore, routine, saga, schema, sequence,
+    setting, statistics, table, trigger, truncate, view,
 };
 use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::access::AccessStatement;
@@ -52,7 +52,7 @@ async fn access_change(statement: &AccessStatement, cx: &mut ExecContext<'_>) ->
     use AccessStatement as S;
     match statement {
         S::Grant(change) => return grant::objects(change, cx).await,
-        S::Membership(change) => return role::membership(change, cx).await,
+        S::Membership(change) => return grant::membership(change, cx).await,
         S::DefaultPrivileges { roles, schemas, change } => {
             return grant::defaults(roles, schemas, change, cx).await;
         }
@@ -131,10 +131,12 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::DropCast { source, target, if_exists, cascade } => {
             cast::drop(source, target, *if_exists, *cascade, cx).await.map(|()| "DROP CAST")?
         }
+        DdlStatement::DropAbsent(drop) => return absent::drop(drop, cx),
         DdlStatement::CreateExtension(create) => {
             extension::create(create, cx).await.map(|()| "CREATE EXTENSION")?
         }
         DdlStatement::CreateFunction(create) => {
+            language::require_usage(create.language, cx)?;
             function::create(create, cx).await?;
             if create.is_procedure { "CREATE PROCEDURE" } else { "CREATE FUNCTION" }
         }

@@ -198,8 +198,8 @@ pub(super) async fn drop(
     cx: &mut ExecContext<'_>,
 ) -> Result<()> {
     let name = fold(name);
-    if names::find(table, cx)?.is_none() {
-        return names::missing(names::no_relation(table, cx), if_exists, cx);
+    if names::unless_missing(names::relation(table, cx), if_exists, cx)?.is_none() {
+        return Ok(());
     }
     let mut table = relation::named(table, cx)?;
     change::require_owner(cx, "relation", &table.name, table.owner)?;

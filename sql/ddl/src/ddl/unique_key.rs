@@ -8,8 +8,8 @@ use crate::catalog::{AccessMethod, Descriptor, IndexColumn, IndexDescriptor, Tab
 use crate::exec::access::ExecContext;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::{
-    ConstraintUsingIndex, Ident, IndexColumn as AstColumn, NullsDistinctOption, PrimaryKeyConstraint,
-    UniqueConstraint,
+    ConstraintUsingIndex, Expr, Ident, IndexColumn as AstColumn, NullsDistinctOption, PrimaryKeyConstraint,
+    TableConstraint, UniqueConstraint,
 };
 
 pub(super) async fn add_primary(
@@ -46,6 +46,28 @@ pub(super) async fn add_unique(
         ..Default::default()
     };
     add(cx, table, key.name.as_ref(), index, only).await
+}
+
+/// Whether two constraints are keys that ask for the same index.
+pub(super) fn is_same(one: &TableConstraint, other: &TableConstraint) -> bool {
+    let shape = |constraint: &TableConstraint| {
+        let (columns, include, characteristics, nulls_not_distinct) = match constraint {
+            TableConstraint::PrimaryKey(key) => (&key.columns, &key.include, &key.characteristics, false),
+            TableConstraint::Unique(key) => {
+                let nulls_not_distinct = key.nulls_distinct == NullsDistinctOption::NotDistinct;
+                (&key.columns, &key.include, &key.characteristics, nulls_not_distinct)
+            }
+            _ => return None,
+        };
+        let name = |column: &AstColumn| match &column.column.expr {
+            Expr::Identifier(name) => Some(fold(name)),
+            _ => None,
+        };
+        let columns: Vec<String> = columns.iter().map(name).collect::<Option<_>>()?;
+        let include: Vec<String> = include.iter().map(fold).collect();
+        Some((columns, include, foreign_key::deferral(characteristics.as_ref()).ok()?, nulls_not_distinct))
+    };
+    shape(one).is_some_and(|one| Some(one) == shape(other))
 }
 
 async fn add(

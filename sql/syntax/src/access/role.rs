@@ -61,8 +61,15 @@ fn alter(c: &mut Cursor<'_>) -> Result<AccessStatement> {
         let members = role_names(c)?;
         let RoleName::Named(group) = role else { return Err(c.error()) };
         let roles = vec![group];
-        let change =
-            MembershipChange { revoke, roles, members, admin: false, granted_by: None, tag: "ALTER ROLE" };
+        let change = MembershipChange {
+            revoke,
+            roles,
+            members,
+            admin: false,
+            inherit: None,
+            granted_by: None,
+            tag: "ALTER ROLE",
+        };
         return Ok(AccessStatement::Membership(change));
     }
     if let Some(database) = in_database(c)? {

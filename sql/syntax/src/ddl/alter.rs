@@ -30,6 +30,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         let change = super::LargeObjectChange::Owner(role_name(c)?);
         return Ok(Some(DdlStatement::LargeObject { number, change }));
     }
+    super::absent::reject(c, "ALTER")?;
     let Some(kind) = kind(c) else { return function::alter(c) };
     let if_exists = c.take(&["if", "exists"]);
     let mut only = c.take(&["only"]);

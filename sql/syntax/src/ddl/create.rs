@@ -81,9 +81,13 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         Some(parameters::aggregate(c, or_replace)?)
     } else if c.take(&["collation"]) {
         Some(parameters::collation(c)?)
-    } else if c.word() == Some("operator") {
-        return Err(SqlError::not_built("CREATE OPERATOR"));
+    } else if let Some(definition) = super::absent::create_language(c, or_replace)? {
+        Some(definition)
     } else {
+        super::absent::reject(c, "CREATE")?;
+        if c.word() == Some("operator") {
+            return Err(SqlError::not_built("CREATE OPERATOR"));
+        }
         function::create(c, or_replace)?
     })
 }

@@ -55,7 +55,7 @@ fn relations<'a>(cx: &CatalogCx<'a>) -> Vec<Granted<'a>> {
     let mut all = vec![];
     for t in virtual_tables() {
         let columns = t.columns.iter().map(|c| (c.name, None)).collect();
-        let (owner, acl) = (Oid::BOOTSTRAP_ROLE, builtin_acl(t).to_vec());
+        let (owner, acl) = (Oid::BOOTSTRAP_ROLE, builtin_acl(cx.catalog, t).to_vec());
         all.push(Granted { schema: name(t.schema_name()), name: t.name, owner, acl, columns });
     }
     for t in all_tables(cx) {

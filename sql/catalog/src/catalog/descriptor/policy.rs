@@ -32,6 +32,8 @@ pub struct Policy {
     pub using_relations: Vec<StoredRelation>,
     #[serde(default)]
     pub check_relations: Vec<StoredRelation>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub comment: Option<String>,
 }
 
 /// A predicate of a policy, with what its names mean.

@@ -2,7 +2,7 @@
 
 use super::{DependencyKind, Dependent, Object, column_type, through_array};
 use crate::bind::{Names, function_shown};
-use crate::catalog::Descriptor;
+use crate::catalog::{Descriptor, PLPGSQL_EXTENSION};
 use crate::exec::access::ExecContext;
 use crate::oid::derived;
 use crate::pgcatalog::class_shown;
@@ -24,6 +24,7 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
         format!("column {column} of {of} {}", relation(table))
     };
     match object {
+        Object::Whole(PLPGSQL_EXTENSION) => "extension plpgsql".to_owned(),
         Object::Whole(oid) => match names.catalog.get(oid).map(|d| &**d) {
             Some(Descriptor::Schema(schema)) => format!("schema {}", quote_identifier(&schema.name)),
             Some(Descriptor::Type(_)) => format!("type {}", names.format_type(oid, -1)),
@@ -114,6 +115,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::Saga(_) => "saga",
         Descriptor::Collation(_) => "collation",
         Descriptor::Extension(_) => "extension",
+        Descriptor::Builtin(_) => "built-in object",
         Descriptor::Role(_) => "role",
         Descriptor::Database(_) => "database",
     }
@@ -155,6 +157,7 @@ pub(in crate::ddl) fn confirm(
     }
     let line = |d: &&Dependent| {
         let on = match d.on {
+            Some(Object::Whole(PLPGSQL_EXTENSION)) => "language plpgsql".to_owned(),
             // A view relies on a constraint, a foreign key on its index.
             Some(on) => type_used(&names, d.object, on)
                 .or_else(|| d.object.whole().and(constraint_of(&names, on)))

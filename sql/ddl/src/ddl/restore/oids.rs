@@ -72,6 +72,7 @@ impl Visitor<'_> {
             Descriptor::Type(ty) => self.user_type(ty),
             Descriptor::Function(function) => self.function(function),
             Descriptor::Schema(it) => self.all([&mut it.oid]),
+            Descriptor::Builtin(it) => self.all([&mut it.oid]),
             Descriptor::Saga(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Collation(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Extension(it) => self.all([&mut it.oid, &mut it.schema]),

@@ -1,0 +1,62 @@
+//! DROP of the kinds of objects that users cannot create: what it names is built in, or missing.
+
+use super::names::{self, display, fold, parts};
+use crate::catalog::builtin::{self, Row};
+use crate::catalog::virtual_table;
+use crate::exec::access::ExecContext;
+use crate::syntax::ddl::DropAbsent;
+use crate::types::Datum;
+use crate::{Result, SqlError, SqlState};
+use sqlparser::ast::ObjectName;
+
+pub(super) fn drop(drop: &DropAbsent, cx: &mut ExecContext<'_>) -> Result<String> {
+    if let Some(method) = drop.method.as_ref().map(fold).filter(|method| !has("pg_am", method, cx)) {
+        return Err(undefined(format!("access method \"{method}\" does not exist")));
+    }
+    for name in &drop.names {
+        if let Some(missing) = names::unless_missing(why_missing(drop, name, cx), drop.if_exists, cx)? {
+            names::missing(missing, drop.if_exists, cx)?;
+        }
+    }
+    Ok(format!("DROP {}", drop.kind.tag()))
+}
+
+fn undefined(message: String) -> SqlError {
+    SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+}
+
+/// Fails if the name means something.
+fn why_missing(drop: &DropAbsent, name: &ObjectName, cx: &ExecContext<'_>) -> Result<SqlError> {
+    let (schema, last) = names::qualified(parts(name)?, cx)?;
+    schema.map(|schema| names::schema_named(&schema, cx)).transpose()?;
+    let (word, shown) = (drop.kind.word, display(name));
+    if let Some(relation) = &drop.relation {
+        let found = names::relation(relation, cx)?;
+        if last == "_RETURN" && !found.stored_queries().is_empty() {
+            let view = format!("{} {}", super::dependency::kind_word(&found), found.name());
+            let message = format!("cannot drop rule _RETURN on {view} because {view} requires it");
+            return Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+                .with_hint(format!("You can drop {view} instead.")));
+        }
+        return Ok(undefined(format!("rule \"{last}\" for relation \"{}\" does not exist", found.name())));
+    }
+    if word == "foreign table" && names::find(name, cx)?.is_some() {
+        return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("\"{last}\" is not a foreign table")));
+    }
+    if drop.kind.catalog.is_some_and(|catalog| has(catalog, &last, cx)) {
+        return Err(SqlError::not_built(format!("dropping a built-in {word}")));
+    }
+    let method = drop.method.as_ref().map(|method| format!(" for access method \"{}\"", fold(method)));
+    Ok(undefined(format!("{word} \"{shown}\" does not exist{}", method.unwrap_or_default())))
+}
+
+fn has(catalog: &'static str, name: &str, cx: &ExecContext<'_>) -> bool {
+    if catalog == "pg_tablespace" {
+        return matches!(name, "pg_default" | "pg_global");
+    }
+    let columns = virtual_table("pg_catalog", catalog).into_iter().flat_map(|table| &table.columns);
+    let Some(at) = columns.into_iter().position(|column| column.name.ends_with("name")) else { return false };
+    let is_named = |row: &Row| matches!(&row[at], Datum::Text(own) if own == name);
+    builtin::rows(catalog).iter().any(is_named)
+        || builtin::brought(catalog, cx.txn.catalog().snapshot()).any(|row| is_named(&row))
+}
