@@ -6,7 +6,7 @@
 //!
 //! - `source`: where each relation of `catalog::builtin` gets its rows; `cache`: cached rows, with indexes.
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
-//!   `aggregate`, `cast`, `collation`, `rewrite`, `changed_builtins`,
+//!   `aggregate`, `cast`, `collation`, `operator`, `rewrite`, `changed_builtins`,
 //!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
 //! - `information_schema`: the views of the SQL standard.
@@ -35,6 +35,7 @@ pub(crate) mod information_schema;
 mod jobs;
 pub(crate) mod key_triggers;
 mod locks;
+pub(crate) mod operator;
 pub mod partition;
 pub mod policy;
 pub mod privilege;

@@ -36,7 +36,7 @@ pub mod stored_text;
 mod table_group;
 mod unmigrated;
 
-pub use bindings::{Bindings, CALL_KEY, SCHEMA_KEY, literal_key};
+pub use bindings::{Bindings, CALL_KEY, OPERATOR_KEY, SCHEMA_KEY, literal_key};
 pub use builtin::definition::{
     VirtualColumn, VirtualTable, virtual_named, virtual_table, virtual_table_by_oid, virtual_tables,
 };
@@ -63,7 +63,7 @@ use crate::memo::Memo;
 use crate::registry::extension::{self, Known};
 use crate::registry::{RangeRow, Registry};
 use crate::types::TypeRef;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use storage::Ts;
 
@@ -89,6 +89,8 @@ pub struct CatalogSnapshot {
     /// Functions of a name, whatever their arguments.
     functions: Arc<BTreeMap<(Oid, String), Vec<Oid>>>,
     collations: Arc<BTreeMap<(Oid, String), Oid>>,
+    /// Operators by name and OID, whatever their schemas and operands.
+    operators: Arc<BTreeSet<(String, Oid)>>,
     sagas: Arc<BTreeMap<(Oid, String), Oid>>,
     roles: Arc<BTreeMap<String, Oid>>,
     databases: Arc<BTreeMap<String, Oid>>,
@@ -312,6 +314,28 @@ impl CatalogSnapshot {
         }
     }
 
+    pub fn operator(&self, oid: Oid) -> Option<&OperatorDescriptor> {
+        match &**self.get(oid)? {
+            Descriptor::Operator(operator) => Some(operator),
+            _ => None,
+        }
+    }
+
+    pub fn has_operators(&self) -> bool {
+        !self.operators.is_empty()
+    }
+
+    /// The user-defined operators.
+    pub fn operators(&self) -> impl Iterator<Item = &OperatorDescriptor> {
+        self.operators.iter().filter_map(|(_, oid)| self.operator(*oid))
+    }
+
+    /// Those of a name, in all schemas.
+    pub fn operators_named(&self, name: &str) -> impl Iterator<Item = &OperatorDescriptor> + use<'_> {
+        let named = self.operators.range((name.to_owned(), Oid::NONE)..(name.to_owned(), Oid(u32::MAX)));
+        named.filter_map(|(_, oid)| self.operator(*oid))
+    }
+
     pub fn extension(&self, name: &str) -> Option<&ExtensionDescriptor> {
         match self.extensions.get(name).and_then(|oid| self.get(*oid)).map(|d| &**d) {
             Some(Descriptor::Extension(extension)) => Some(extension),
@@ -391,6 +415,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).insert((t.schema, name), oid);
                 Arc::make_mut(&mut self.arrays).insert(t.array_oid, oid);
             }
+            Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).insert((name, oid))),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).insert((s.schema, name), oid)),
             Descriptor::Collation(c) => {
                 Arc::make_mut(&mut self.collations).insert((c.schema, name), oid);
@@ -433,7 +458,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.extensions).insert(name, oid);
             }
             Descriptor::Builtin(b) => {
-                drop(Arc::make_mut(&mut self.builtins).insert((b.class, b.object), oid))
+                Arc::make_mut(&mut self.builtins).insert((b.class, b.object), oid);
             }
             Descriptor::ShadowTable(s) => {
                 Arc::make_mut(&mut self.shadow_tables).insert(s.table.oid, oid);
@@ -455,6 +480,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).remove(&(t.schema, name));
                 Arc::make_mut(&mut self.arrays).remove(&t.array_oid);
             }
+            Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).remove(&(name, oid))),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).remove(&(s.schema, name))),
             Descriptor::Collation(c) => drop(Arc::make_mut(&mut self.collations).remove(&(c.schema, name))),
             Descriptor::Function(f) => {

@@ -57,6 +57,7 @@ mod method;
 mod migrate;
 mod names;
 mod online;
+mod operator;
 mod owner;
 mod partition;
 mod partition_tree;

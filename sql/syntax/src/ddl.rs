@@ -5,7 +5,7 @@
 //! - `table`: CREATE TABLE; `partition`: keys and bounds of partitions.
 //! - `alter`: ALTER of relations, types, domains, schemas and databases.
 //! - `function`: functions, DO; `trigger`; `options`: function attributes.
-//! - `parameters`: aggregates, collations, range types. `cast`.
+//! - `parameters`: aggregates, collations, range types. `cast`, `operator`.
 //! - `policy`: policies of tables, `statistics`: extended statistics. `saga`: sagas.
 //! - `schema`: a schema with its first objects.
 //! - `absent`: kinds of objects that users cannot create.
@@ -16,6 +16,7 @@ mod alter;
 mod cast;
 mod create;
 mod function;
+mod operator;
 mod options;
 mod parameters;
 mod partition;
@@ -43,6 +44,7 @@ pub use function::{
     Argument, ArgumentMode, CreateFunction, FunctionBody, Returned, RoutineAction, RoutineKind, RoutineName,
 };
 pub(super) use function::{routine_kind, routine_name};
+pub use operator::{OperatorName, OperatorSignature, OperatorStatement};
 pub use options::{RoutineOptions, SettingClause};
 pub use parameters::{CreateAggregate, Parameters};
 pub use partition::{BoundValues, Detaching, ForValues, KeyElement, PartitionBy, Placed};
@@ -127,6 +129,7 @@ pub enum DdlStatement {
         cascade: bool,
     },
     DropAbsent(DropAbsent),
+    Operator(Box<OperatorStatement>),
     CreateExtension(CreateExtension),
     CreateFunction(CreateFunction),
     AlterRoutine {
@@ -225,6 +228,7 @@ pub enum ObjectKind {
     Function,
     Extension,
     Collation,
+    Operator,
     Saga,
 }
 
@@ -245,6 +249,7 @@ impl ObjectKind {
             ObjectKind::Function => "FUNCTION",
             ObjectKind::Extension => "EXTENSION",
             ObjectKind::Collation => "COLLATION",
+            ObjectKind::Operator => "OPERATOR",
             ObjectKind::Saga => "SAGA",
         }
     }
@@ -264,6 +269,7 @@ impl ObjectKind {
             ObjectKind::Function => "function",
             ObjectKind::Extension => "extension",
             ObjectKind::Collation => "collation",
+            ObjectKind::Operator => "operator",
             ObjectKind::Saga => "saga",
         }
     }
@@ -510,6 +516,7 @@ pub enum CommentOn {
     Policy { name: Ident, on: ObjectName },
     Cast { source: DataType, target: DataType },
     Statistics(ObjectName),
+    Operator(OperatorSignature),
 }
 
 /// Parses a DDL statement; `None` leaves it to the `sqlparser` crate.
@@ -572,6 +579,9 @@ fn drop(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     }
     if let Some(dropped) = absent::drop(c)? {
         return Ok(Some(dropped));
+    }
+    if c.take(&["operator"]) {
+        return operator::drop(c).map(Some);
     }
     let Some(kind) = kind(c) else { return function::drop(c) };
     let concurrently = kind == ObjectKind::Index && c.take(&["concurrently"]);
@@ -637,6 +647,7 @@ fn comment(c: &mut Cursor<'_>) -> Result<DdlStatement> {
         absent::reject(c, "COMMENT ON")?;
         match kind(c) {
             Some(kind) => CommentOn::Object { kind, name: c.object_name()? },
+            None if c.take(&["operator"]) => CommentOn::Operator(operator::signature(c)?),
             None => {
                 let what = c.word().unwrap_or_default().to_uppercase();
                 return Err(sql_types::SqlError::not_built(format!("COMMENT ON {what}")));

@@ -334,7 +334,7 @@ fn qualified_operator(parser: &mut Parser, span: Span) -> Parsed {
     let mut name = parser.next_token().token.to_string();
     while parser.consume_token(&Token::Period) {
         let part = parser.next_token().token.to_string();
-        name = if name == "pg_catalog" { part } else { format!("{name}.{part}") };
+        name = format!("{name}.{part}");
     }
     parser.expect_token(&Token::RParen)?;
     named_operator(parser, &name, span)

@@ -69,7 +69,7 @@ struct Lexer<'a> {
     escapes: bool,
 }
 
-const OPERATOR_CHARS: &[u8] = b"~!@#^&|`?+-*/%<>=";
+pub(crate) const OPERATOR_CHARS: &[u8] = b"~!@#^&|`?+-*/%<>=";
 
 impl<'a> Lexer<'a> {
     fn peek(&self, ahead: usize) -> u8 {

@@ -56,7 +56,7 @@ pub const NO_COLUMNS: &str = "no columns";
 /// GROUP BY DISTINCT, as its first key.
 pub const DISTINCT_SETS: &str = "distinct sets";
 /// The start of the marker for a prefix operator that `sqlparser` has no keyword for.
-const OPERATOR: &str = "operator ";
+const OPERATOR: &str = "OPERATOR(";
 /// The prefix of the marker for `CURRENT OF cursor`.
 const CURRENT_OF: &str = "current of ";
 /// DEFAULT VALUES as the only value of an INSERT in MERGE.
@@ -83,14 +83,14 @@ pub fn cursor_of(condition: &Ident) -> Option<&str> {
     mark_of(condition)?.strip_prefix(CURRENT_OF)
 }
 
-/// A prefix operator as what its operand is prefixed with.
+/// A prefix operator as what its operand is prefixed with. It prints as SQL, for stored expressions; no word has a parenthesis.
 pub(super) fn operator_mark(name: &str, span: Span) -> Ident {
-    Ident { value: format!("{OPERATOR}{name}"), quote_style: Some(MARK), span }
+    Ident { value: format!("{OPERATOR}{name})"), quote_style: None, span }
 }
 
 /// The prefix operator that a prefix stands for.
 pub fn prefix_operator(prefix: &Ident) -> Option<&str> {
-    mark_of(prefix)?.strip_prefix(OPERATOR)
+    prefix.value.strip_prefix(OPERATOR).filter(|_| prefix.quote_style.is_none())?.strip_suffix(')')
 }
 
 /// The window's EXCLUDE clause that an item of PARTITION BY is.

@@ -25,11 +25,14 @@ impl Binder<'_> {
 
     /// The type, collation or object that a key is bound to.
     pub(super) fn stored_type(&self, key: &str) -> Option<Oid> {
-        let objects = match self.stored_query() {
+        self.stored_objects().iter().find(|(known, _)| known == key).map(|(_, oid)| *oid)
+    }
+
+    pub(super) fn stored_objects(&self) -> &[(String, Oid)] {
+        match self.stored_query() {
             Some(query) => &query.types,
-            None => &self.bindings()?.objects,
-        };
-        objects.iter().find(|(known, _)| known == key).map(|(_, oid)| *oid)
+            None => self.bindings().map_or(&[], |bindings| &bindings.objects),
+        }
     }
 
     pub(super) fn note_type(&self, key: &str, oid: Oid) {

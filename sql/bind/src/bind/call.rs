@@ -441,7 +441,7 @@ impl Binder<'_> {
         Ok(values)
     }
 
-    fn plain_call(
+    pub(super) fn plain_call(
         &mut self,
         found: Candidate<&'static ProcRow>,
         mut values: Vec<Expr>,

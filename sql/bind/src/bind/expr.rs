@@ -180,12 +180,19 @@ impl Binder<'_> {
         self.row_or_scalar_operator(&name, [left, right], values, at)
     }
 
-    /// An operator's name; with its schema only where that has no operators: no other schema than `pg_catalog` has any.
+    /// An operator's name; `pg_catalog` stays before it only where it excludes a user-defined operator.
     pub(super) fn operator_named(&self, op: &BinaryOperator) -> Result<String> {
         let name = operator_name(op);
         let BinaryOperator::PGCustomBinaryOperator(parts) = op else { return Ok(name) };
         match parts.as_slice() {
-            [.., schema, _] if schema == "pg_catalog" => Ok(name),
+            [.., schema, _]
+                if schema == "pg_catalog" && self.catalog.operators_named(&name).next().is_none() =>
+            {
+                Ok(name)
+            }
+            [.., schema, _] if !self.recorded_operators(&format!("{schema}.{name}")).is_empty() => {
+                Ok(format!("{schema}.{name}"))
+            }
             [.., schema, _] if self.schema_named(schema).is_none() => {
                 let message = format!("schema \"{schema}\" does not exist");
                 Err(SqlError::new(SqlState::INVALID_SCHEMA_NAME, message))
@@ -211,6 +218,9 @@ impl Binder<'_> {
 
     /// An infix operator over bound operands.
     pub(super) fn operator(&mut self, name: &str, left: Expr, right: Expr, at: Offset) -> Result<Expr> {
+        if let Some(operator) = self.user_operator(name, &[&left, &right], at)? {
+            return self.user_operator_call(name, operator, vec![left, right], at);
+        }
         let row = self.find_operator(name, Some(left.ty.oid), right.ty.oid, at)?;
         let start = left.at.or(at);
         let (args, result) = self.coerce_args(vec![left, right], &[row.left, row.right], row.result, at)?;
@@ -243,6 +253,9 @@ impl Binder<'_> {
     }
 
     pub(super) fn prefix_operator(&mut self, name: &str, operand: Expr, at: Offset) -> Result<Expr> {
+        if let Some(operator) = self.user_operator(name, &[&operand], at)? {
+            return self.user_operator_call(name, operator, vec![operand], at);
+        }
         let row = self.find_operator(name, None, operand.ty.oid, at)?;
         let (args, result) = self.coerce_args(vec![operand], &[row.right], row.result, at)?;
         let kind = ExprKind::Call { function: row.function, operator: row.oid, args };
@@ -307,6 +320,12 @@ impl Binder<'_> {
         right: Expr,
         at: Offset,
     ) -> Result<(Oid, Expr, Expr)> {
+        if self.user_operator(name, &[&left, &right], at)?.is_some() {
+            return Err(place(
+                SqlError::not_built(format!("the user-defined operator {name} in this construct")),
+                at,
+            ));
+        }
         let row = self.find_operator(name, Some(left.ty.oid), right.ty.oid, at)?;
         let (args, _) = self.coerce_args(vec![left, right], &[row.left, row.right], row.result, at)?;
         let Compared { function, args, .. } = self.compared(row, args)?;

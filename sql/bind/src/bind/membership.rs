@@ -111,6 +111,9 @@ impl Binder<'_> {
                 },
             )?
         };
+        if let Some(tests) = self.user_operator_over_array(name, (&left, &array), element, all, at)? {
+            return Ok(tests);
+        }
         let row = self.find_operator(name, Some(left.ty.oid), element, at)?;
         if row.result != Oid::BOOL {
             let message = "op ANY/ALL (array) requires operator to yield boolean";

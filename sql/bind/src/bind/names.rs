@@ -3,6 +3,7 @@
 mod collation;
 pub mod function;
 mod lookup;
+mod operator;
 mod reg;
 mod saga;
 

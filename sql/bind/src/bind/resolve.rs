@@ -1,5 +1,7 @@
 //! Overload resolution: which function or operator a call means (PostgreSQL 15, sections 10.2 and
-//! 10.3), and what its polymorphic types stand for.
+//! 10.3), and what its polymorphic types stand for. `operator` adds the user-defined operators.
+
+mod operator;
 
 use super::Binder;
 use super::coerce::{is_any_family, is_compatible_family, is_polymorphic, place};
@@ -98,6 +100,7 @@ impl<'a> Binder<'a> {
     /// The operators of a name, which may be schema-qualified.
     fn operators(&self, name: &str) -> impl Iterator<Item = &'static OperatorRow> {
         let (schema, name) = match name.rsplit_once('.') {
+            Some(("pg_catalog", name)) => (None, name),
             Some((schema, name)) => (Some(self.schema_named(schema)), name),
             None => (None, name),
         };
@@ -246,25 +249,38 @@ impl<'a> Binder<'a> {
         right: Oid,
         at: Offset,
     ) -> Result<&'static OperatorRow> {
-        let kind = if left.is_some() { OperatorKind::Infix } else { OperatorKind::Prefix };
-        let rows = self.operators(name).filter(|r| r.kind == kind);
         let types: Vec<Oid> = left.into_iter().chain([right]).collect();
-        // An unknown operand is first tried as the other's type.
-        let tried: Vec<Oid> = match types.as_slice() {
-            [Oid::UNKNOWN, known] | [known, Oid::UNKNOWN] if *known != Oid::UNKNOWN => vec![*known, *known],
-            _ => types.clone(),
+        self.choose_operator(name, &types, self.builtin_operators(name, types.len()), at)
+    }
+
+    fn builtin_operators(&self, name: &str, operands: usize) -> Vec<Candidate<&'static OperatorRow>> {
+        let kind = if operands == 2 { OperatorKind::Infix } else { OperatorKind::Prefix };
+        let rows = self.operators(name).filter(|r| r.kind == kind);
+        rows.map(|row| Candidate {
+            args: if kind == OperatorKind::Infix { vec![row.left, row.right] } else { vec![row.right] },
+            row,
+            variadic: 0,
+            defaulted: 0,
+        })
+        .collect()
+    }
+
+    fn choose_operator<T: Clone>(
+        &self,
+        name: &str,
+        types: &[Oid],
+        candidates: Vec<Candidate<T>>,
+        at: Offset,
+    ) -> Result<T> {
+        let (left, right) = match *types {
+            [left, right] => (Some(left), right),
+            [right] => (None, right),
+            _ => return Err(SqlError::internal("an operator takes one or two operands")),
         };
-        let candidates: Vec<Candidate<&'static OperatorRow>> = rows
-            .map(|row| Candidate {
-                args: if kind == OperatorKind::Infix { vec![row.left, row.right] } else { vec![row.right] },
-                row,
-                variadic: 0,
-                defaulted: 0,
-            })
-            .collect();
-        for wanted in [&types, &tried] {
-            if let Some(exact) = candidates.iter().find(|c| c.args == **wanted) {
-                return Ok(exact.row);
+        let tried = with_unknown_as_other(types.to_vec());
+        for wanted in [types, &tried] {
+            if let Some(exact) = candidates.iter().find(|c| c.args == wanted) {
+                return Ok(exact.row.clone());
             }
         }
         let fitting: Vec<_> = candidates
@@ -274,10 +290,10 @@ impl<'a> Binder<'a> {
                     .iter()
                     .zip(&c.args)
                     .all(|(have, want)| self.can_coerce(*have, *want, CastContext::Implicit))
-                    && self.is_consistent(&types, &c.args)
+                    && self.is_consistent(types, &c.args)
             })
             .collect();
-        self.choose(&types, fitting).map(|c| c.row).map_err(|none| {
+        self.choose(types, fitting).map(|c| c.row).map_err(|none| {
             let shown = match left {
                 Some(left) => format!("{} {name} {}", self.type_label(left), self.type_label(right)),
                 None => format!("{name} {}", self.type_label(right)),
@@ -454,6 +470,14 @@ fn fit_arguments(
         return Some(Candidate { row, args, variadic: 0, defaulted: declared - count });
     }
     None
+}
+
+/// An unknown operand is first tried as the other's type.
+fn with_unknown_as_other(types: Vec<Oid>) -> Vec<Oid> {
+    match types[..] {
+        [Oid::UNKNOWN, known] | [known, Oid::UNKNOWN] => vec![known, known],
+        _ => types,
+    }
 }
 
 fn keep_best<T: Clone>(candidates: &mut Vec<Candidate<T>>, score: impl Fn(&Candidate<T>) -> usize) {

@@ -37,6 +37,7 @@ const SCHEMA_CATALOGS: &[&str] = &[
     "pg_index",
     "pg_inherits",
     "pg_namespace",
+    "pg_operator",
     "pg_proc",
     "pg_rewrite",
     "pg_roles",

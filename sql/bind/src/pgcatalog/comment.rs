@@ -5,6 +5,7 @@ use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
 use super::depend::PG_POLICY;
 use super::extension::PG_EXTENSION;
+use super::operator::PG_OPERATOR;
 use super::relation::PG_CLASS;
 use crate::catalog::builtin::value::{name, oid};
 use crate::catalog::builtin::{self, Row};
@@ -107,6 +108,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::Schema(s) => add(PG_NAMESPACE, s.oid, 0, &s.comment),
         Descriptor::Extension(e) => add(PG_EXTENSION, e.oid, 0, &e.comment),
         Descriptor::Collation(c) => add(PG_COLLATION, c.oid, 0, &c.comment),
+        Descriptor::Operator(o) => add(PG_OPERATOR, o.oid, 0, &o.comment),
         Descriptor::Function(f) => add(PG_PROC, f.oid, 0, &f.comment),
         Descriptor::Type(t) => {
             add(PG_TYPE, t.oid, 0, &t.comment);

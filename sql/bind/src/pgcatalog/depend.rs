@@ -9,6 +9,7 @@ use super::constraint::tables;
 use super::expression::{self, StoredExprKind};
 use super::extension::PG_EXTENSION;
 use super::key_triggers;
+use super::operator::PG_OPERATOR;
 use super::relation::PG_CLASS;
 use super::views::{bound_view, own_views};
 use crate::bind::{TextKind, keys_relied_on, stored_mentions};
@@ -241,6 +242,11 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
             let parts = function.aggregate.iter().flat_map(|aggregate| aggregate.functions());
             parts.for_each(|part| needs(own, PG_PROC, part, 'n'));
         }
+        Descriptor::Operator(operator) => {
+            let types = BTreeSet::from([operator.left, operator.right, operator.result]);
+            types.into_iter().for_each(|ty| needs((PG_OPERATOR, own, 0), PG_TYPE, ty, 'n'));
+            needs((PG_OPERATOR, own, 0), PG_PROC, operator.function, 'n');
+        }
         Descriptor::Type(ty) => {
             needs((PG_TYPE, ty.array_oid, 0), PG_TYPE, own, 'i');
             let own = (PG_TYPE, own, 0);
@@ -381,6 +387,7 @@ fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::Type(_) => PG_TYPE,
         Descriptor::Function(_) => PG_PROC,
         Descriptor::Collation(_) => PG_COLLATION,
+        Descriptor::Operator(_) => PG_OPERATOR,
         Descriptor::Schema(_) => PG_NAMESPACE,
         Descriptor::Extension(_) => PG_EXTENSION,
         Descriptor::Database(_) => PG_DATABASE,

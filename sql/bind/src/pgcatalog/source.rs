@@ -4,8 +4,8 @@ use super::information_schema::{self, privileges, routines, types as standard};
 use super::{
     CatalogCx, activity, aggregate, attribute, backups, cast, changed_builtins, cluster, collation,
     column_statistics, comment, constraint, database, depend, extension, group_statistics, index, jobs,
-    locks, partition, policy, range_spans, relation, rewrite, role, routine, saga, sequence, settings,
-    statistics, trigger, types, views,
+    locks, operator, partition, policy, range_spans, relation, rewrite, role, routine, saga, sequence,
+    settings, statistics, trigger, types, views,
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
@@ -78,7 +78,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_namespace", VirtualSource::Computed(database::namespaces)),
     ("pg_nodes", VirtualSource::Shared(cluster::nodes)),
     ("pg_opclass", VirtualSource::Builtin),
-    ("pg_operator", VirtualSource::Builtin),
+    ("pg_operator", VirtualSource::Computed(operator::rows)),
     ("pg_opfamily", VirtualSource::Builtin),
     ("pg_parameter_acl", VirtualSource::Empty),
     ("pg_partitioned_table", VirtualSource::Shared(partition::rows)),

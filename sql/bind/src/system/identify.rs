@@ -10,6 +10,7 @@ use crate::pgcatalog::collation::PG_COLLATION;
 use crate::pgcatalog::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TYPE};
 use crate::pgcatalog::depend::PG_ATTRDEF;
 use crate::pgcatalog::extension::PG_EXTENSION;
+use crate::pgcatalog::operator::PG_OPERATOR;
 use crate::pgcatalog::relation::PG_CLASS;
 use crate::pgcatalog::types;
 use crate::quote::quote_identifier;
@@ -88,6 +89,17 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
         PG_COLLATION => {
             let (schema, name) = names.catalog.collation_name(object)?;
             new(word, names.schema(schema), Some(name), &qualified(names.schema(schema)?, name))
+        }
+        PG_OPERATOR => {
+            let (schema, name, left, right) =
+                match (names.catalog.operator(object), Registry::get().operator(object)) {
+                    (Some(own), _) => (own.schema, &own.name[..], own.left, own.right),
+                    (_, row) => row.map(|row| (row.namespace, row.name, row.left, row.right))?,
+                };
+            let schema = names.schema(names.catalog.schema_by_extension(object).unwrap_or(schema))?;
+            let [left, right] = [left, right]
+                .map(|ty| if ty == Oid::NONE { "NONE".into() } else { qualified_type(names, ty) });
+            new(word, Some(schema), None, &format!("{}.{name}({left},{right})", quote_identifier(schema)))
         }
         PG_CAST => {
             let cast = names.catalog.casts().iter().find(|cast| cast.oid == object)?;

@@ -15,7 +15,10 @@ pub(super) const TABLE: Table = &[
     ("pg_conversion_is_visible", |cx, args| builtin_visible(cx, args, "pg_conversion")),
     ("pg_function_is_visible", function),
     ("pg_opclass_is_visible", |cx, args| builtin_visible(cx, args, "pg_opclass")),
-    ("pg_operator_is_visible", |cx, args| builtin_visible(cx, args, "pg_operator")),
+    ("pg_operator_is_visible", |cx, args| match cx.catalog.operator(oid(args, 0)?) {
+        Some(own) => Ok(Datum::Bool(cx.names().operator_is_visible(own))),
+        None => builtin_visible(cx, args, "pg_operator"),
+    }),
     ("pg_opfamily_is_visible", |cx, args| builtin_visible(cx, args, "pg_opfamily")),
     ("pg_statistics_obj_is_visible", |cx, args| {
         let visible = policy::statistics_visible(&cx.names(), oid(args, 0)?);

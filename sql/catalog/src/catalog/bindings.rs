@@ -11,6 +11,7 @@
 //! | `name`, `schema.name` | a type |
 //! | `COLLATE name` | a collation |
 //! | `CALL name` | a function whose call gives its name to a column or to an item of FROM |
+//! | `OPERATOR name`, `OPERATOR schema.name` | a user-defined operator; there may be several |
 //! | `SCHEMA name` | a renamed schema, which qualifies the functions and operators of an extension |
 //! | `REG type literal` | the object in a literal of the `reg…` type with that OID |
 //!
@@ -23,6 +24,7 @@ use crate::oid::derived;
 use serde::{Deserialize, Serialize};
 
 pub const CALL_KEY: &str = "CALL ";
+pub const OPERATOR_KEY: &str = "OPERATOR ";
 pub const SCHEMA_KEY: &str = "SCHEMA ";
 
 const COMMENT_START: &str = " /*bindings ";

@@ -14,6 +14,7 @@ mod constraint;
 mod extension;
 mod function;
 mod index;
+mod operator;
 mod partition;
 mod policy;
 mod saga;
@@ -35,6 +36,7 @@ pub use constraint::*;
 pub use extension::*;
 pub use function::*;
 pub use index::*;
+pub use operator::*;
 pub use partition::*;
 pub use policy::*;
 pub use saga::*;
@@ -68,6 +70,7 @@ pub enum Descriptor {
     Saga(SagaDescriptor),
     Extension(ExtensionDescriptor),
     Builtin(BuiltinDescriptor),
+    Operator(OperatorDescriptor),
     #[serde(rename = "successor")]
     ShadowTable(ShadowTableDescriptor),
 }
@@ -89,6 +92,7 @@ impl Descriptor {
             Descriptor::Saga(d) => d.oid,
             Descriptor::Extension(d) => d.oid,
             Descriptor::Builtin(d) => d.oid,
+            Descriptor::Operator(d) => d.oid,
             Descriptor::ShadowTable(d) => d.oid,
         }
     }
@@ -109,6 +113,7 @@ impl Descriptor {
             Descriptor::Saga(d) => d.database,
             Descriptor::Extension(d) => d.database,
             Descriptor::Builtin(d) => d.database,
+            Descriptor::Operator(d) => d.database,
             Descriptor::ShadowTable(d) => d.table.database,
         }
     }
@@ -129,6 +134,7 @@ impl Descriptor {
             Descriptor::Saga(d) => d.database = database,
             Descriptor::Extension(d) => d.database = database,
             Descriptor::Builtin(d) => d.database = database,
+            Descriptor::Operator(d) => d.database = database,
             Descriptor::ShadowTable(d) => d.table.database = database,
         }
         self
@@ -149,6 +155,7 @@ impl Descriptor {
             Descriptor::Function(d) => Some(d.schema),
             Descriptor::Collation(d) => Some(d.schema),
             Descriptor::Saga(d) => Some(d.schema),
+            Descriptor::Operator(d) => Some(d.schema),
         }
     }
 
@@ -166,6 +173,7 @@ impl Descriptor {
             Descriptor::Saga(d) => Some(&mut d.owner),
             Descriptor::Extension(d) => Some(&mut d.owner),
             Descriptor::Builtin(d) => Some(&mut d.owner),
+            Descriptor::Operator(d) => Some(&mut d.owner),
             Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) => None,
         }
     }
@@ -187,6 +195,7 @@ impl Descriptor {
             | Descriptor::Role(_)
             | Descriptor::ShadowTable(_)
             | Descriptor::Collation(_)
+            | Descriptor::Operator(_)
             | Descriptor::Extension(_) => None,
         }
     }
@@ -224,6 +233,7 @@ impl Descriptor {
             Descriptor::Saga(d) => &d.name,
             Descriptor::Extension(d) => &d.name,
             Descriptor::Builtin(d) => &d.name,
+            Descriptor::Operator(d) => &d.name,
             Descriptor::ShadowTable(d) => &d.table.name,
         }
     }

@@ -361,6 +361,10 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Saga(d) => ("saga", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
         Descriptor::Builtin(d) => ("builtin", d.object),
+        Descriptor::Operator(d) => {
+            let name = format!("{} {} {}", d.left, d.name, d.right);
+            return Ok(name_of(d.database, "operator", d.schema, &name)?.finish());
+        }
         // One per table.
         Descriptor::ShadowTable(d) => ("successor", d.table.schema),
     };

@@ -5,7 +5,7 @@ use super::{
     cast, change, collation, composite, dependency, drop, language, names, policy, role, routine, statistics,
     types,
 };
-use crate::catalog::{Column, Descriptor, Trigger, TypeDefinition};
+use crate::catalog::{Column, Descriptor, OperatorDescriptor, Trigger, TypeDefinition};
 use crate::exec::access::ExecContext;
 use crate::syntax::ddl::{CommentOn, ObjectKind};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -55,6 +55,10 @@ pub(super) async fn set(on: &CommentOn, text: Option<&String>, cx: &mut ExecCont
         CommentOn::Constraint { name, on, domain } => constraint(name, on, *domain, text, cx)?,
         CommentOn::Cast { source, target } => return cast::comment(source, target, text, cx).await,
         CommentOn::Statistics(name) => return statistics::comment(name, text, cx).await,
+        CommentOn::Operator(signature) => Descriptor::Operator(OperatorDescriptor {
+            comment: text,
+            ..super::operator::existing(signature, cx)?
+        }),
         CommentOn::Routine { kind, name } => {
             let mut function = routine::existing(*kind, name, cx)?;
             function.comment = text;
@@ -145,6 +149,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::Saga(d) => &mut d.comment,
         Descriptor::Extension(d) => &mut d.comment,
         Descriptor::Builtin(d) => &mut d.comment,
+        Descriptor::Operator(d) => &mut d.comment,
         Descriptor::ShadowTable(d) => &mut d.table.comment,
     }
 }

@@ -291,6 +291,8 @@ fn dependents(
                 of_extension(catalog, oid, &mut add);
                 let is_own =
                     |object| extension::bringing(object).is_some_and(|known| known.name == extension.name);
+                let over_own = catalog.operators().filter(|operator| is_own(operator.function));
+                over_own.for_each(|operator| add(Object::Whole(operator.oid), DependencyKind::Use));
                 let changed = catalog.changed_builtins().filter(|it| is_own(it.object));
                 changed.for_each(|record| add(Object::Whole(record.oid), DependencyKind::Part));
                 for object in catalog.objects() {
@@ -407,6 +409,9 @@ fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, Depen
                 let users = other.columns.iter().filter(|c| !c.dropped && uses(c.ty.oid));
                 users.for_each(|c| add(Object::Column(other.oid, c.number), DependencyKind::Use));
             }
+            Descriptor::Operator(it) if [it.left, it.right, it.result].into_iter().any(uses) => {
+                add(Object::Whole(it.oid), DependencyKind::Use)
+            }
             Descriptor::Function(function) if function.types().any(uses) => {
                 add(
                     Object::Whole(function.oid),
@@ -459,6 +464,7 @@ fn of_function(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
         Descriptor::Function(function) => {
             function.aggregate.iter().any(|it| it.functions().any(|part| part == oid))
         }
+        Descriptor::Operator(operator) => operator.function == oid,
         Descriptor::Type(ty) => {
             matches!(ty.definition, TypeDefinition::Range { difference, .. } if difference == Some(oid))
         }

@@ -160,6 +160,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::Database(_) => ObjectKind::Database,
         Descriptor::Function(_) => ObjectKind::Function,
         Descriptor::Saga(_) => ObjectKind::Saga,
+        Descriptor::Operator(_) => ObjectKind::Operator,
         Descriptor::Collation(_) => ObjectKind::Collation,
         Descriptor::Extension(_) | Descriptor::Builtin(_) => ObjectKind::Extension,
     }
@@ -231,6 +232,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::Saga(d) => d.owner,
         Descriptor::Extension(d) => d.owner,
         Descriptor::Builtin(d) => d.owner,
+        Descriptor::Operator(d) => d.owner,
         Descriptor::Index(d) => catalog.table(d.table).map_or(Oid::NONE, |t| t.owner),
         Descriptor::Role(_) => Oid::NONE,
     }
@@ -323,6 +325,10 @@ async fn one(object: Object, cx: &mut ExecContext<'_>) -> Result<()> {
                     let key = crate::catalog::store::sequence_key(sequence).into();
                     cx.txn.write(cx.node, "DROP SEQUENCE")?.delete(key);
                     change::remove(cx, &found).await
+                }
+                Descriptor::Operator(_) => {
+                    change::remove(cx, &found).await?;
+                    super::operator::unlink(oid, cx).await
                 }
                 Descriptor::Saga(dropped) => {
                     change::remove(cx, &found).await?;

@@ -85,9 +85,16 @@ pub(super) fn rename_in(items: &mut Vec<AclItem>, old: Oid, new: Oid) {
 }
 
 fn is_owned_by(object: &Descriptor, roles: &[Oid]) -> bool {
+    let owner = Object::of(object).map(|found| found.owner).or_else(|| owner_without_acl(object));
+    owner.is_some_and(|owner| roles.contains(&owner))
+}
+
+/// The owner of an object whose kind has no privileges.
+fn owner_without_acl(object: &Descriptor) -> Option<Oid> {
     match object {
-        Descriptor::Collation(collation) => roles.contains(&collation.owner),
-        other => Object::of(other).is_some_and(|found| roles.contains(&found.owner)),
+        Descriptor::Collation(it) => Some(it.owner),
+        Descriptor::Operator(it) => Some(it.owner),
+        _ => None,
     }
 }
 
@@ -268,11 +275,14 @@ pub(super) async fn reject_dependents(role: &RoleDescriptor, cx: &mut ExecContex
 /// What ties a role to an object: ownership, privileges, policies, default privileges.
 fn ties(object: &Descriptor, role: Oid, catalog: &CatalogSnapshot, session: &SessionInfo) -> Vec<String> {
     let mut lines = vec![];
-    if matches!(object, Descriptor::Collation(collation) if collation.owner == role) {
-        lines.push(format!("owner of collation {}", object.name()));
+    let names = Names { catalog, session };
+    if owner_without_acl(object) == Some(role) {
+        lines.push(format!(
+            "owner of {}",
+            dependency::describe(&names, dependency::Object::Whole(object.oid()))
+        ));
     }
     let Some(found) = Object::of(object) else { return lines };
-    let names = Names { catalog, session };
     let name = match object {
         Descriptor::Builtin(it) if it.class == BuiltinClass::Function => {
             names.reg_output(Oid::REGPROCEDURE, it.object)

@@ -6,8 +6,8 @@ use super::role::{self, drop_roles};
 use super::types::{self, create_domain, create_enum};
 use super::{
     absent, aggregate, alter, cast, cluster, collation, comment, composite, create_as, database, extension,
-    function, grant, index, language, large_object, policy, range, restore, routine, saga, schema, sequence,
-    setting, statistics, table, trigger, truncate, view,
+    function, grant, index, language, large_object, operator, policy, range, restore, routine, saga, schema,
+    sequence, setting, statistics, table, trigger, truncate, view,
 };
 use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::access::AccessStatement;
@@ -131,6 +131,7 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::DropCast { source, target, if_exists, cascade } => {
             cast::drop(source, target, *if_exists, *cascade, cx).await.map(|()| "DROP CAST")?
         }
+        DdlStatement::Operator(statement) => Box::pin(operator::run(statement, cx)).await?,
         DdlStatement::DropAbsent(drop) => return absent::drop(drop, cx),
         DdlStatement::CreateExtension(create) => {
             extension::create(create, cx).await.map(|()| "CREATE EXTENSION")?

@@ -31,6 +31,9 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         return Ok(Some(DdlStatement::LargeObject { number, change }));
     }
     super::absent::reject(c, "ALTER")?;
+    if c.take(&["operator"]) {
+        return super::operator::alter(c).map(Some);
+    }
     let Some(kind) = kind(c) else { return function::alter(c) };
     let if_exists = c.take(&["if", "exists"]);
     let mut only = c.take(&["only"]);
@@ -85,6 +88,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
             | ObjectKind::Role
             | ObjectKind::Function
             | ObjectKind::Extension
+            | ObjectKind::Operator
             | ObjectKind::Saga => {
                 return Err(c.error());
             }

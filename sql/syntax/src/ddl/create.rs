@@ -9,8 +9,8 @@ use crate::cursor::Cursor;
 use crate::tablespace::check_tablespace;
 use crate::words::OnCommit;
 use crate::{Body, Statement, statement};
+use sql_types::Result;
 use sql_types::quote::quote_identifier;
-use sql_types::{Result, SqlError};
 use sqlparser::ast::ColumnOption;
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 
@@ -34,7 +34,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         }
         Some("table" | "sequence") => or_replace,
         Some("function" | "procedure" | "trigger" | "saga" | "aggregate") => temporary,
-        Some("extension" | "cast" | "collation") => or_replace || temporary,
+        Some("extension" | "cast" | "collation" | "operator") => or_replace || temporary,
         _ => false,
     };
     if misplaced {
@@ -85,8 +85,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         Some(definition)
     } else {
         super::absent::reject(c, "CREATE")?;
-        if c.word() == Some("operator") {
-            return Err(SqlError::not_built("CREATE OPERATOR"));
+        if c.take(&["operator"]) {
+            return super::operator::create(c).map(Some);
         }
         function::create(c, or_replace)?
     })

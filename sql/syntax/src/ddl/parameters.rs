@@ -1,7 +1,7 @@
-//! Objects that are defined by a list of `name = value`: aggregates, collations and range types.
+//! Objects that are defined by a list of `name = value`: aggregates, collations, operators and range types.
 
 use super::function::{Argument, ArgumentMode, aggregate_arguments};
-use super::{DdlStatement, option_value};
+use super::{DdlStatement, OperatorName, operator, option_value};
 use crate::cursor::Cursor;
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{DataType, Ident, ObjectName};
@@ -31,6 +31,7 @@ pub struct Parameter {
 enum Value {
     Type(DataType),
     Object(ObjectName),
+    Operator(OperatorName),
     Text(String),
 }
 
@@ -49,6 +50,10 @@ impl Parameters {
 
     pub fn object(&self, name: &str) -> Option<&ObjectName> {
         if let Value::Object(object) = self.get(name)? { Some(object) } else { None }
+    }
+
+    pub fn operator(&self, name: &str) -> Option<&OperatorName> {
+        if let Value::Operator(operator) = self.get(name)? { Some(operator) } else { None }
     }
 
     pub fn text(&self, name: &str) -> Option<&str> {
@@ -101,10 +106,21 @@ pub(super) fn list(c: &mut Cursor<'_>) -> Result<Parameters> {
 }
 
 fn value(c: &mut Cursor<'_>, name: &str) -> Result<Value> {
-    const OBJECTS: [&str; 6] =
-        ["from", "collation", "canonical", "subtype_diff", "subtype_opclass", "multirange_type_name"];
+    const OPERATORS: [&str; 6] = ["commutator", "negator", "sort1", "sort2", "ltcmp", "gtcmp"];
+    const OBJECTS: [&str; 10] = [
+        "function",
+        "procedure",
+        "restrict",
+        "join",
+        "from",
+        "collation",
+        "canonical",
+        "subtype_diff",
+        "subtype_opclass",
+        "multirange_type_name",
+    ];
     let (is_type, is_object) = (name.ends_with("type"), name.ends_with("func") || OBJECTS.contains(&name));
-    let is_type = is_type && name != "lc_ctype";
+    let is_type = is_type && name != "lc_ctype" || matches!(name, "leftarg" | "rightarg");
     if !c.take_token(&Token::Eq) {
         return match is_type || is_object {
             true => Err(SqlError::new(SqlState::SYNTAX_ERROR, format!("{name} requires a parameter"))),
@@ -115,30 +131,25 @@ fn value(c: &mut Cursor<'_>, name: &str) -> Result<Value> {
     let quoted =
         |c: &mut Cursor<'_>| c.string().map(|text| ObjectName::from(vec![Ident::with_quote('"', text)]));
     Ok(match is_string {
+        _ if OPERATORS.contains(&name) => Value::Operator(operator::as_value(c)?),
         true if is_type => Value::Type(DataType::Custom(quoted(c)?, vec![])),
         true if is_object => Value::Object(quoted(c)?),
+        false if is_type && name.ends_with("arg") && c.word() == Some("setof") => {
+            let message = "SETOF type not allowed for operator argument";
+            return Err(SqlError::new(SqlState::INVALID_FUNCTION_DEFINITION, message));
+        }
         false if is_type => Value::Type(c.part(|p| p.parse_data_type())?),
         false if is_object => Value::Object(c.object_name()?),
-        false if name == "sortop" => Value::Text(operator(c)?),
+        false if name == "sortop" => Value::Text(sort_operator(c)?),
         _ => Value::Text(option_value(c)?),
     })
 }
 
 /// `<` or `OPERATOR(pg_catalog.<)`.
-fn operator(c: &mut Cursor<'_>) -> Result<String> {
-    let is_wrapped = c.take(&["operator"]);
-    let mut name = String::new();
-    if is_wrapped {
-        c.expect_token(&Token::LParen)?;
-    }
-    while let Some(token) = c.peek().filter(|token| !matches!(token, Token::Comma | Token::RParen)) {
-        name += &token.to_string();
-        c.at += 1;
-    }
-    if is_wrapped {
-        c.expect_token(&Token::RParen)?;
-    }
-    Ok(name.trim_start_matches("pg_catalog.").to_owned())
+fn sort_operator(c: &mut Cursor<'_>) -> Result<String> {
+    let OperatorName { schema, symbol } = operator::as_value(c)?;
+    let schema = schema.filter(|schema| schema.value != "pg_catalog");
+    Ok(schema.map_or_else(|| symbol.clone(), |schema| format!("{}.{symbol}", schema.value)))
 }
 
 /// Parses what follows CREATE AGGREGATE. The older form has its one argument among the parameters.

@@ -41,17 +41,12 @@ pub(super) fn input(names: &Names<'_>, ty: Oid, text: &str) -> Result<Option<Oid
 }
 
 /// The operators that a name finds, which may be schema-qualified.
-fn operators(names: &Names<'_>, name: &str) -> Vec<&'static OperatorRow> {
-    let (schemas, name) = match name.trim().rsplit_once('.') {
-        Some((schema, name)) => (names.catalog.schema(schema).into_iter().collect(), name),
-        None => (names.path(), name.trim()),
+fn operators(names: &Names<'_>, name: &str) -> Vec<(Oid, [Oid; 2])> {
+    let Some((schema, name)) = name.trim().rsplit_once('.') else {
+        return names.operators_in(&names.path(), name.trim());
     };
-    let own = Registry::get().operators_named(name).iter().filter(|row| schemas.contains(&row.namespace));
-    let brought = Registry::get().extension_operators_named(name).iter();
-    let is_there = |row: &&&OperatorRow| {
-        names.catalog.schema_by_extension(row.oid).is_some_and(|schema| schemas.contains(&schema))
-    };
-    own.chain(brought.filter(is_there)).copied().collect()
+    let schema = names.single(schema).ok().and_then(|schema| names.catalog.schema(&schema));
+    names.operators_in(schema.as_slice(), name)
 }
 
 fn no_operator(text: &str) -> SqlError {
@@ -61,7 +56,7 @@ fn no_operator(text: &str) -> SqlError {
 fn operator(names: &Names<'_>, text: &str) -> Result<Oid> {
     match operators(names, text)[..] {
         [] => Err(no_operator(text)),
-        [one] => Ok(one.oid),
+        [(one, _)] => Ok(one),
         _ => Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, format!("more than one operator named {text}"))),
     }
 }
@@ -77,8 +72,8 @@ fn operator_with_types(names: &Names<'_>, text: &str) -> Result<Oid> {
         word => names.type_meant(word),
     };
     let operands = types.split(',').map(operand).collect::<Result<Vec<_>>>()?;
-    let same = |row: &&&OperatorRow| operands == [row.left, row.right];
-    operators(names, name).iter().find(same).map(|row| row.oid).ok_or_else(|| no_operator(text))
+    let found = operators(names, name).into_iter().find(|(_, own)| operands == own);
+    found.map(|(oid, _)| oid).ok_or_else(|| no_operator(text))
 }
 
 /// `None`: no object, or none of these types.
@@ -97,6 +92,19 @@ pub(super) fn output(names: &Names<'_>, ty: Oid, value: Oid) -> Option<String> {
         let args: Vec<_> = function.arg_types().into_iter().map(shown).collect();
         return Some(if ty == Oid::REGPROC { name } else { format!("{name}({})", args.join(",")) });
     }
+    let with_operands = |name: String, left: Oid, right: Oid| {
+        format!(
+            "{name}({},{})",
+            if left == Oid::NONE { "NONE".to_owned() } else { shown(left) },
+            shown(right)
+        )
+    };
+    if let (Oid::REGOPER | Oid::REGOPERATOR, Some(own)) = (ty, names.catalog.operator(value)) {
+        let is_found = names.operator_is_visible(own)
+            && (ty == Oid::REGOPERATOR || operators(names, &own.name).len() == 1);
+        let name = if is_found { own.name.clone() } else { names.operator_qualified(own) };
+        return Some(if ty == Oid::REGOPER { name } else { with_operands(name, own.left, own.right) });
+    }
     let operator = |row: &OperatorRow| match names.catalog.schema_by_extension(row.oid) {
         Some(schema) if !names.is_in_path(row.oid) => {
             format!("{}.{}", names.schema(schema).map(quote_identifier).unwrap_or_default(), row.name)
@@ -105,10 +113,9 @@ pub(super) fn output(names: &Names<'_>, ty: Oid, value: Oid) -> Option<String> {
     };
     match ty {
         Oid::REGCOLLATION => names.collation_shown(value),
-        Oid::REGOPERATOR => registry.operator(value).map(|row| {
-            let left = if row.left == Oid::NONE { "NONE".to_owned() } else { shown(row.left) };
-            format!("{}({left},{})", operator(row), shown(row.right))
-        }),
+        Oid::REGOPERATOR => {
+            registry.operator(value).map(|row| with_operands(operator(row), row.left, row.right))
+        }
         // `types::scalar` has those of PostgreSQL's own.
         Oid::REGOPER => registry.operator(value).filter(|row| row.namespace == Oid::NONE).map(operator),
         Oid::REGPROC => {

@@ -5,13 +5,18 @@ use crate::Oid;
 use crate::bind::without_collation;
 use crate::ir::{CastKind, CteBody, Expr, ExprKind, FromKind, SPREAD};
 use crate::quote::quote_identifier;
-use crate::registry::{OperatorKind, OperatorRow, Registry};
+use crate::registry::{OperatorKind, Registry};
 use crate::types::{Datum, record};
 
 impl<'a> Printer<'a> {
     pub(super) fn call(&mut self, expr: &'a Expr, function: Oid, operator: Oid, args: &'a [Expr]) {
         if let Some(row) = Registry::get().operator(operator) {
-            return self.operator(expr, row, args);
+            return self.operator(expr, &self.names.operator_shown(row), row.kind, args);
+        }
+        if let Some(own) = self.names.catalog.operator(operator) {
+            let kind = if own.left == Oid::NONE { OperatorKind::Prefix } else { OperatorKind::Infix };
+            let operands = args.get(..own.operands().len()).unwrap_or(args);
+            return self.operator(expr, &self.names.user_operator_shown(own), kind, operands);
         }
         if let Some(value) = args.first().filter(|_| operator >= Oid::FIRST_USER) {
             return self.cast(expr, CastKind::Function(function), value, true, true);
@@ -31,9 +36,8 @@ impl<'a> Printer<'a> {
         self.text(")");
     }
 
-    fn operator(&mut self, expr: &'a Expr, row: &OperatorRow, args: &'a [Expr]) {
-        let name = self.names.operator_shown(row);
-        match (row.kind, args) {
+    fn operator(&mut self, expr: &'a Expr, name: &str, kind: OperatorKind, args: &'a [Expr]) {
+        match (kind, args) {
             // PostgreSQL's grammar folds the sign into a number.
             (OperatorKind::Prefix, [Expr { kind: ExprKind::Const(Datum::Int4(number @ 1..)), .. }])
                 if name == "-" =>

@@ -7,6 +7,7 @@ use crate::exec::access::ExecContext;
 use crate::oid::derived;
 use crate::pgcatalog::class_shown;
 use crate::quote::quote_identifier;
+use crate::types::TypeLookup;
 use crate::{Oid, SqlError, SqlState};
 use std::collections::HashSet;
 
@@ -37,6 +38,9 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
                 format!("function {}({types})", function_shown(names, function))
             }
             Some(Descriptor::Extension(extension)) => format!("extension {}", extension.name),
+            Some(Descriptor::Operator(_)) => {
+                format!("operator {}", names.reg_output(Oid::REGOPERATOR, oid).unwrap_or_default())
+            }
             Some(Descriptor::Saga(saga)) => format!("saga {}", names.saga_qualified(saga)),
             Some(Descriptor::Collation(_)) => {
                 format!("collation {}", names.collation_shown(oid).unwrap_or_default())
@@ -113,6 +117,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::Schema(_) => "schema",
         Descriptor::Function(_) => "function",
         Descriptor::Saga(_) => "saga",
+        Descriptor::Operator(_) => "operator",
         Descriptor::Collation(_) => "collation",
         Descriptor::Extension(_) => "extension",
         Descriptor::Builtin(_) => "built-in object",

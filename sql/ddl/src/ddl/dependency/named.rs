@@ -32,6 +32,7 @@ pub(super) fn all(catalog: &CatalogSnapshot) -> FxHashSet<Oid> {
                 named.extend(RangeRow::of_user(ty.oid).map(|row| row.element));
             }
             Descriptor::Function(function) => named.extend(function.types()),
+            Descriptor::Operator(operator) => named.extend([operator.left, operator.right, operator.result]),
             Descriptor::Sequence(sequence) => named.extend(sequence.owned_by.map(|(table, _)| table)),
             _ => {}
         }

@@ -1,7 +1,9 @@
 //! What a table of the backup needs and does not bring along: the object of the same name here, if it can represent it.
 
 use super::oids::Renumbering;
-use crate::catalog::{CatalogSnapshot, Descriptor, FunctionDescriptor, TypeDefinition, schema_name};
+use crate::catalog::{
+    CatalogSnapshot, Descriptor, FunctionDescriptor, OperatorDescriptor, TypeDefinition, schema_name,
+};
 use crate::oid::derived;
 use crate::privilege::Object;
 use crate::privilege::member::is_superuser;
@@ -55,6 +57,12 @@ impl Counterparts<'_> {
             Descriptor::Type(_) => schema.and_then(|schema| here.type_named(schema, name)),
             Descriptor::Collation(_) => schema.and_then(|schema| here.collation_in(schema, name)),
             Descriptor::Function(function) => self.overload(function, schema)?,
+            Descriptor::Operator(old) => {
+                let wanted = (schema, self.find(old.left)?, self.find(old.right)?, self.find(old.function)?);
+                let is_same =
+                    |it: &&OperatorDescriptor| (Some(it.schema), it.left, it.right, it.function) == wanted;
+                here.operators_named(name).find(is_same).map(|found| found.oid)
+            }
             _ => schema.and_then(|schema| here.relation(schema, name)).map(|relation| relation.oid()),
         };
         let found = found.ok_or_else(|| self.missing(object))?;
@@ -164,6 +172,7 @@ impl Counterparts<'_> {
             Descriptor::Type(_) | Descriptor::Composite(_) => "type",
             Descriptor::Function(_) => "function",
             Descriptor::Collation(_) => "collation",
+            Descriptor::Operator(_) => "operator",
             Descriptor::Sequence(_) => "sequence",
             _ => "relation",
         };

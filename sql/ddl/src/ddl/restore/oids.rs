@@ -73,6 +73,10 @@ impl Visitor<'_> {
             Descriptor::Function(function) => self.function(function),
             Descriptor::Schema(it) => self.all([&mut it.oid]),
             Descriptor::Builtin(it) => self.all([&mut it.oid]),
+            Descriptor::Operator(it) => {
+                self.all([&mut it.oid, &mut it.schema, &mut it.left, &mut it.right, &mut it.result]);
+                self.all([&mut it.function, &mut it.commutator, &mut it.negator]);
+            }
             Descriptor::Saga(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Collation(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Extension(it) => self.all([&mut it.oid, &mut it.schema]),
