@@ -1,11 +1,12 @@
 //! Dispatches a plan to its executor. `start` makes an `Execution`; `Execution::run` continues until the sink is full,
 //! `max_rows` are out, or the statement is done.
 //!
-//! - `function`, `procedure`: calls of user-defined functions, and CALL. `ddl`: statements without a plan.
+//! - `function`, `procedure`: calls of user-defined functions, and CALL. `ddl`: statements without a plan, and `event_trigger` around them.
 //! - `utility`: those of the session that functions can run too.
 //! - `runner`: the same for statements inside statements.
 
 mod ddl;
+mod event_trigger;
 mod function;
 mod procedure;
 mod runner;

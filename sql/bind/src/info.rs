@@ -4,9 +4,10 @@
 //! - `role`: the roles that it may assume; `security_context`: running as an object's owner.
 //! - `identity`: its transaction. `locks`: its advisory locks. `sequences`: its values of sequences.
 //! - `effects`: changes that functions request. `objects`: its prepared statements and cursors; `opened`: its cursors;
-//!   `stats`: its counters. `plan_cache_key`: the state that its plans depend on.
+//!   `stats`: its counters. `event`: its running event triggers. `plan_cache_key`: the state that its plans depend on.
 
 pub mod effects;
+pub mod event;
 pub mod identity;
 pub mod locks;
 pub mod objects;
@@ -266,19 +267,22 @@ impl PendingSleep {
     }
 }
 
-/// The nesting depth of triggers.
+/// The nesting of triggers. Event triggers do not count for the depth.
 #[derive(Debug, Default)]
-pub struct TriggerDepth(std::sync::atomic::AtomicI32);
+pub struct TriggerDepth {
+    depth: std::sync::atomic::AtomicI32,
+    pub events: event::FiredEvents,
+}
 
 impl TriggerDepth {
     /// Increments the depth until the guard is dropped.
     pub fn enter(&self) -> InTrigger<'_> {
-        self.0.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+        self.depth.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
         InTrigger(self)
     }
 
     pub fn now(&self) -> i32 {
-        self.0.load(std::sync::atomic::Ordering::Relaxed)
+        self.depth.load(std::sync::atomic::Ordering::Relaxed)
     }
 }
 
@@ -287,7 +291,7 @@ pub struct InTrigger<'a>(&'a TriggerDepth);
 
 impl Drop for InTrigger<'_> {
     fn drop(&mut self) {
-        self.0.0.fetch_sub(1, std::sync::atomic::Ordering::Relaxed);
+        self.0.depth.fetch_sub(1, std::sync::atomic::Ordering::Relaxed);
     }
 }
 

@@ -7,12 +7,14 @@
 //! - `source`: where each relation of `catalog::builtin` gets its rows; `cache`: cached rows, with indexes.
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`, `operator`, `rewrite`, `changed_builtins`,
-//!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
+//!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
+//! - `address`: the objects that a descriptor holds.
 //! - `information_schema`: the views of the SQL standard.
 //! - `privilege`: who may do what; `updatable`: which changes a view takes; `deparse`, `expression` and `query`: definitions as SQL text.
 
 mod activity;
+pub mod address;
 mod aggregate;
 mod attribute;
 mod backups;
@@ -27,6 +29,7 @@ mod constraint;
 mod database;
 pub mod deparse;
 pub mod depend;
+pub(crate) mod event_trigger;
 pub mod expression;
 pub mod extension;
 pub mod group_statistics;

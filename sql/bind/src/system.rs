@@ -9,12 +9,13 @@
 //!   `information_schema`.
 //! - `server`: versions, encodings, comments. `size`: bytes on disk. `backend`: other sessions. `saga`: steps.
 //! - `partition`: what bounds say about values.
-//! - `sets`: those that return rows. `stats`: counters of statements and tables.
+//! - `sets`: those that return rows. `stats`: counters of statements and tables. `event_trigger`: what a command has done.
 
 mod acl;
 mod backend;
 mod context;
 mod definitions;
+mod event_trigger;
 mod identify;
 mod lock;
 mod lookup;

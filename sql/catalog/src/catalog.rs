@@ -95,6 +95,7 @@ pub struct CatalogSnapshot {
     roles: Arc<BTreeMap<String, Oid>>,
     databases: Arc<BTreeMap<String, Oid>>,
     extensions: Arc<BTreeMap<String, Oid>>,
+    event_triggers: Arc<BTreeMap<String, Oid>>,
     /// Built-in object -> the record of its changes.
     builtins: Arc<HashMap<(BuiltinClass, Oid), Oid>>,
     /// Table -> its indexes, in creation (OID) order.
@@ -336,6 +337,14 @@ impl CatalogSnapshot {
         named.filter_map(|(_, oid)| self.operator(*oid))
     }
 
+    /// In the order of their names, in which they fire.
+    pub fn event_triggers(&self) -> impl Iterator<Item = &EventTriggerDescriptor> {
+        self.event_triggers.values().filter_map(|oid| match &**self.get(*oid)? {
+            Descriptor::EventTrigger(trigger) => Some(trigger),
+            _ => None,
+        })
+    }
+
     pub fn extension(&self, name: &str) -> Option<&ExtensionDescriptor> {
         match self.extensions.get(name).and_then(|oid| self.get(*oid)).map(|d| &**d) {
             Some(Descriptor::Extension(extension)) => Some(extension),
@@ -415,6 +424,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).insert((t.schema, name), oid);
                 Arc::make_mut(&mut self.arrays).insert(t.array_oid, oid);
             }
+            Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).insert(name, oid)),
             Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).insert((name, oid))),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).insert((s.schema, name), oid)),
             Descriptor::Collation(c) => {
@@ -480,6 +490,7 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.types).remove(&(t.schema, name));
                 Arc::make_mut(&mut self.arrays).remove(&t.array_oid);
             }
+            Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).remove(&name)),
             Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).remove(&(name, oid))),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).remove(&(s.schema, name))),
             Descriptor::Collation(c) => drop(Arc::make_mut(&mut self.collations).remove(&(c.schema, name))),

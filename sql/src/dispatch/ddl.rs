@@ -36,6 +36,9 @@ async fn define(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<Strin
     {
         return saga::create(create, cx).await.map(|()| "CREATE SAGA".into());
     }
+    if cx.txn.catalog().snapshot().event_triggers().next().is_some() {
+        return Box::pin(super::event_trigger::around(statement, cx)).await;
+    }
     ddl::run(statement, cx).await
 }
 

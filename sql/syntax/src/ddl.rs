@@ -4,7 +4,7 @@
 //! - `create`: databases, views, tables from a query, sequences, types, domains.
 //! - `table`: CREATE TABLE; `partition`: keys and bounds of partitions.
 //! - `alter`: ALTER of relations, types, domains, schemas and databases.
-//! - `function`: functions, DO; `trigger`; `options`: function attributes.
+//! - `function`: functions, DO; `trigger`, `event_trigger`; `options`: function attributes.
 //! - `parameters`: aggregates, collations, range types. `cast`, `operator`.
 //! - `policy`: policies of tables, `statistics`: extended statistics. `saga`: sagas.
 //! - `schema`: a schema with its first objects.
@@ -15,6 +15,7 @@ mod absent;
 mod alter;
 mod cast;
 mod create;
+mod event_trigger;
 mod function;
 mod operator;
 mod options;
@@ -40,6 +41,7 @@ use sqlparser::tokenizer::Token;
 pub use absent::{AbsentKind, DropAbsent};
 pub use cast::{CastBy, CreateCast};
 pub(super) use create::select_into;
+pub use event_trigger::CreateEventTrigger;
 pub use function::{
     Argument, ArgumentMode, CreateFunction, FunctionBody, Returned, RoutineAction, RoutineKind, RoutineName,
 };
@@ -128,6 +130,7 @@ pub enum DdlStatement {
         if_exists: bool,
         cascade: bool,
     },
+    CreateEventTrigger(CreateEventTrigger),
     DropAbsent(DropAbsent),
     Operator(Box<OperatorStatement>),
     CreateExtension(CreateExtension),
@@ -229,6 +232,7 @@ pub enum ObjectKind {
     Extension,
     Collation,
     Operator,
+    EventTrigger,
     Saga,
 }
 
@@ -250,6 +254,7 @@ impl ObjectKind {
             ObjectKind::Extension => "EXTENSION",
             ObjectKind::Collation => "COLLATION",
             ObjectKind::Operator => "OPERATOR",
+            ObjectKind::EventTrigger => "EVENT TRIGGER",
             ObjectKind::Saga => "SAGA",
         }
     }
@@ -270,6 +275,7 @@ impl ObjectKind {
             ObjectKind::Extension => "extension",
             ObjectKind::Collation => "collation",
             ObjectKind::Operator => "operator",
+            ObjectKind::EventTrigger => "event trigger",
             ObjectKind::Saga => "saga",
         }
     }
@@ -542,7 +548,8 @@ pub(super) fn statement(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
 
 /// The kind of object that is named next.
 fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
-    const WORDS: [(&[&str], ObjectKind); 15] = [
+    const WORDS: [(&[&str], ObjectKind); 16] = [
+        (&["event", "trigger"], ObjectKind::EventTrigger),
         (&["saga"], ObjectKind::Saga),
         (&["collation"], ObjectKind::Collation),
         (&["table"], ObjectKind::Table),

@@ -90,11 +90,6 @@ pub(super) fn guarded(c: &mut Cursor<'_>) -> Result<Option<SessionStatement>> {
             c.at += 1;
         }
         ("CREATE RULE", Some(RequiredPrivilege::Table(c.qualified()?)))
-    } else if c.take(&["create", "event", "trigger"]) {
-        (
-            "CREATE EVENT TRIGGER",
-            Some(RequiredPrivilege::Superuser(format!("create event trigger \"{}\"", c.name()?))),
-        )
     } else if c.take(&["alter", "system"]) {
         return Ok(Some(SessionStatement::AlterSystem(alter_system(c)?)));
     } else {

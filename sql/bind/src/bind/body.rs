@@ -50,7 +50,7 @@ pub fn gives(function: &FunctionDescriptor) -> ReturnKind {
         (true, false) => ReturnKind::SetOfOuts,
         (false, false) => ReturnKind::Outs,
         _ if function.is_procedure => ReturnKind::Procedure,
-        _ if function.returns.oid == Oid::VOID => ReturnKind::Void,
+        _ if matches!(function.returns.oid, Oid::VOID | Oid::EVENT_TRIGGER) => ReturnKind::Void,
         _ if function.returns.oid == Oid::TRIGGER => ReturnKind::Trigger,
         _ => ReturnKind::Value,
     }
@@ -62,6 +62,8 @@ pub fn program_of(function: &FunctionDescriptor, reading: Reading) -> Result<Pro
     let (numbered, gives) = (given.len(), gives(function));
     if gives == ReturnKind::Trigger {
         given.extend(OF_TRIGGERS);
+    } else if function.returns.oid == Oid::EVENT_TRIGGER {
+        given.extend(["tg_event", "tg_tag"]);
     } else if is_polymorphic(function.returns.oid) {
         given.push("$0");
     }

@@ -153,7 +153,7 @@ impl<'a> Binder<'a> {
         given: impl IntoIterator<Item = Option<Expr>>,
         at: Offset,
     ) -> Result<Expr> {
-        if function.returns.oid == Oid::TRIGGER {
+        if matches!(function.returns.oid, Oid::TRIGGER | Oid::EVENT_TRIGGER) {
             let message = "trigger functions can only be called as triggers";
             return Err(place(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message), at));
         }

@@ -3,7 +3,8 @@
 use super::CatalogCx;
 use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
-use super::depend::PG_POLICY;
+use super::depend::{PG_POLICY, PG_STATISTIC_EXT};
+use super::event_trigger::PG_EVENT_TRIGGER;
 use super::extension::PG_EXTENSION;
 use super::operator::PG_OPERATOR;
 use super::relation::PG_CLASS;
@@ -20,7 +21,6 @@ pub(crate) const PG_TYPE: Oid = Oid(1247);
 pub(crate) const PG_PROC: Oid = Oid(1255);
 pub(crate) const PG_CONSTRAINT: Oid = Oid(2606);
 pub(crate) const PG_NAMESPACE: Oid = Oid(2615);
-const PG_STATISTIC_EXT: Oid = Oid(3381);
 pub(crate) const PG_TRIGGER: Oid = Oid(2620);
 
 /// All comments, or those of the object of that OID.
@@ -109,6 +109,7 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::Extension(e) => add(PG_EXTENSION, e.oid, 0, &e.comment),
         Descriptor::Collation(c) => add(PG_COLLATION, c.oid, 0, &c.comment),
         Descriptor::Operator(o) => add(PG_OPERATOR, o.oid, 0, &o.comment),
+        Descriptor::EventTrigger(t) => add(PG_EVENT_TRIGGER, t.oid, 0, &t.comment),
         Descriptor::Function(f) => add(PG_PROC, f.oid, 0, &f.comment),
         Descriptor::Type(t) => {
             add(PG_TYPE, t.oid, 0, &t.comment);

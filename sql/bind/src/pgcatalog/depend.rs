@@ -6,6 +6,7 @@ use super::cast::PG_CAST;
 use super::collation::PG_COLLATION;
 use super::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE};
 use super::constraint::tables;
+use super::event_trigger::PG_EVENT_TRIGGER;
 use super::expression::{self, StoredExprKind};
 use super::extension::PG_EXTENSION;
 use super::key_triggers;
@@ -29,7 +30,7 @@ use std::collections::BTreeSet;
 
 pub(crate) const PG_ATTRDEF: Oid = Oid(2604);
 pub(crate) const PG_POLICY: Oid = Oid(3256);
-const PG_STATISTIC_EXT: Oid = Oid(3381);
+pub(crate) const PG_STATISTIC_EXT: Oid = Oid(3381);
 pub(crate) const PG_REWRITE: Oid = Oid(2618);
 
 /// An object: catalog, OID, column or 0.
@@ -242,6 +243,9 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
             let parts = function.aggregate.iter().flat_map(|aggregate| aggregate.functions());
             parts.for_each(|part| needs(own, PG_PROC, part, 'n'));
         }
+        Descriptor::EventTrigger(trigger) => {
+            needs((PG_EVENT_TRIGGER, own, 0), PG_PROC, trigger.function, 'n')
+        }
         Descriptor::Operator(operator) => {
             let types = BTreeSet::from([operator.left, operator.right, operator.result]);
             types.into_iter().for_each(|ty| needs((PG_OPERATOR, own, 0), PG_TYPE, ty, 'n'));
@@ -379,7 +383,7 @@ pub(super) fn rule_of(view: Oid) -> Oid {
 }
 
 /// Catalog and OID of an object that has an owner.
-fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
+pub(super) fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
     let class = match descriptor {
         Descriptor::Table(_) | Descriptor::View(_) | Descriptor::Sequence(_) => PG_CLASS,
         Descriptor::Composite(ty) => return Some((PG_TYPE, derived::row_type(ty.oid))),
@@ -387,6 +391,7 @@ fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::Type(_) => PG_TYPE,
         Descriptor::Function(_) => PG_PROC,
         Descriptor::Collation(_) => PG_COLLATION,
+        Descriptor::EventTrigger(_) => PG_EVENT_TRIGGER,
         Descriptor::Operator(_) => PG_OPERATOR,
         Descriptor::Schema(_) => PG_NAMESPACE,
         Descriptor::Extension(_) => PG_EXTENSION,

@@ -3,9 +3,9 @@
 use super::information_schema::{self, privileges, routines, types as standard};
 use super::{
     CatalogCx, activity, aggregate, attribute, backups, cast, changed_builtins, cluster, collation,
-    column_statistics, comment, constraint, database, depend, extension, group_statistics, index, jobs,
-    locks, operator, partition, policy, range_spans, relation, rewrite, role, routine, saga, sequence,
-    settings, statistics, trigger, types, views,
+    column_statistics, comment, constraint, database, depend, event_trigger, extension, group_statistics,
+    index, jobs, locks, operator, partition, policy, range_spans, relation, rewrite, role, routine, saga,
+    sequence, settings, statistics, trigger, types, views,
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
@@ -55,7 +55,7 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_depend", VirtualSource::Computed(depend::rows)),
     ("pg_description", VirtualSource::Keyed(comment::rows, 0)),
     ("pg_enum", VirtualSource::Computed(types::labels)),
-    ("pg_event_trigger", VirtualSource::Empty),
+    ("pg_event_trigger", VirtualSource::Computed(event_trigger::rows)),
     ("pg_extension", VirtualSource::Shared(extension::rows)),
     ("pg_file_settings", VirtualSource::Shared(settings::stored)),
     ("pg_foreign_data_wrapper", VirtualSource::Empty),

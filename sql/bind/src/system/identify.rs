@@ -1,6 +1,6 @@
 //! `pg_identify_object`: an object's kind, schema, name and identity, whatever the search path is.
 
-use super::objects::{describe, part_of};
+use super::objects::{describe, part_of, statistics_name};
 use super::{SystemContext, int4, oid};
 use crate::bind::Names;
 use crate::catalog::builtin::value::optional;
@@ -8,7 +8,8 @@ use crate::oid::derived;
 use crate::pgcatalog::cast::PG_CAST;
 use crate::pgcatalog::collation::PG_COLLATION;
 use crate::pgcatalog::comment::{PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TYPE};
-use crate::pgcatalog::depend::PG_ATTRDEF;
+use crate::pgcatalog::depend::{PG_ATTRDEF, PG_STATISTIC_EXT};
+use crate::pgcatalog::event_trigger::PG_EVENT_TRIGGER;
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::operator::PG_OPERATOR;
 use crate::pgcatalog::relation::PG_CLASS;
@@ -18,12 +19,12 @@ use crate::registry::{ProcKind, Registry};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
 
-struct Identified {
-    kind: String,
-    schema: Option<String>,
+pub(super) struct Identified {
+    pub(super) kind: String,
+    pub(super) schema: Option<String>,
     /// Only where it is enough to find the object in its schema.
-    name: Option<String>,
-    identity: String,
+    pub(super) name: Option<String>,
+    pub(super) identity: String,
 }
 
 pub(super) fn identify_object(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
@@ -34,11 +35,16 @@ pub(super) fn identify_object(cx: &SystemContext<'_>, args: &[Datum]) -> Result<
     let Some(described) = describe(&names, class, object, column) else {
         return Ok(Datum::record(vec![(Oid::TEXT, Datum::Null); 4]));
     };
-    let found = whole(&names, class, object, column).or_else(|| part(&names, class, object));
+    let found = identify(&names, class, object, column);
     let found = found.ok_or_else(|| SqlError::not_built(format!("pg_identify_object of {described}")))?;
     let [schema, name] = [found.schema, found.name].map(|name| name.as_deref().map(quote_identifier));
     let fields = [Some(found.kind), schema, name, Some(found.identity)];
     Ok(Datum::record(fields.map(|field| (Oid::TEXT, optional(field))).to_vec()))
+}
+
+/// `names` has no search path.
+pub(super) fn identify(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Identified> {
+    whole(names, class, object, column).or_else(|| part(names, class, object))
 }
 
 fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Identified> {
@@ -101,6 +107,19 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
                 .map(|ty| if ty == Oid::NONE { "NONE".into() } else { qualified_type(names, ty) });
             new(word, Some(schema), None, &format!("{}.{name}({left},{right})", quote_identifier(schema)))
         }
+        PG_STATISTIC_EXT => {
+            let (schema, name) = statistics_name(names.catalog, object)?;
+            new(
+                "statistics object",
+                names.schema(schema),
+                Some(name),
+                &qualified(names.schema(schema)?, name),
+            )
+        }
+        PG_EVENT_TRIGGER => {
+            let name = names.catalog.get(object)?.name();
+            new("event trigger", None, Some(name), &quote_identifier(name))
+        }
         PG_CAST => {
             let cast = names.catalog.casts().iter().find(|cast| cast.oid == object)?;
             let [source, target] = [cast.source, cast.target].map(|ty| qualified_type(names, ty));
@@ -135,7 +154,12 @@ fn part(names: &Names<'_>, class: Oid, object: Oid) -> Option<Identified> {
 }
 
 /// With its schema, unless the grammar has words for it.
-fn qualified_type(names: &Names<'_>, ty: Oid) -> String {
+pub(super) fn qualified_type(names: &Names<'_>, ty: Oid) -> String {
+    let (element, brackets) =
+        names.catalog.user_array_element(ty).map_or((ty, ""), |element| (element, "[]"));
+    if let Some((schema, name)) = names.user_type(element).filter(|_| element >= Oid::FIRST_USER) {
+        return qualified(names.schema(schema).unwrap_or_default(), &name) + brackets;
+    }
     let shown = names.type_shown(ty);
     let element = shown.trim_end_matches("[]");
     let is_plain =

@@ -1,8 +1,9 @@
 //! From a function's OID to the system function that computes it.
 
 use super::{
-    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, lock, objects, partition, privileges,
-    properties, saga, server, session, sets, size, standard, stats, transaction, visibility,
+    SetTable, SystemFn, SystemSetFn, Table, acl, backend, definitions, event_trigger, lock, objects,
+    partition, privileges, properties, saga, server, session, sets, size, standard, stats, transaction,
+    visibility,
 };
 use crate::Oid;
 use crate::functions::by_oid;
@@ -27,7 +28,7 @@ const FUNCTION_GROUPS: &[Table] = &[
     visibility::TABLE,
 ];
 
-const SET_FUNCTION_GROUPS: &[SetTable] = &[sets::SETS, transaction::SETS, stats::SETS];
+const SET_FUNCTION_GROUPS: &[SetTable] = &[event_trigger::SETS, sets::SETS, transaction::SETS, stats::SETS];
 
 /// Functions that PostgreSQL defines in SQL.
 const BY_OID: &[&[(u32, SystemFn)]] = &[server::BY_OID, session::BY_OID, size::BY_OID, standard::BY_OID];

@@ -11,7 +11,8 @@ use crate::pgcatalog::collation::PG_COLLATION;
 use crate::pgcatalog::comment::{
     PG_AUTHID, PG_CONSTRAINT, PG_DATABASE, PG_NAMESPACE, PG_PROC, PG_TRIGGER, PG_TYPE,
 };
-use crate::pgcatalog::depend::{PG_ATTRDEF, PG_POLICY, PG_REWRITE};
+use crate::pgcatalog::depend::{PG_ATTRDEF, PG_POLICY, PG_REWRITE, PG_STATISTIC_EXT};
+use crate::pgcatalog::event_trigger::PG_EVENT_TRIGGER;
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::index::of_access_method;
 use crate::pgcatalog::key_triggers;
@@ -116,6 +117,13 @@ fn stored_part_of(catalog: &CatalogSnapshot, class: Oid, object: Oid) -> Option<
     })
 }
 
+/// Schema and name.
+pub(super) fn statistics_name(catalog: &CatalogSnapshot, object: Oid) -> Option<(Oid, &str)> {
+    let mut all =
+        catalog.objects().filter_map(|it| catalog.table(it.oid())).flat_map(|table| &table.statistics);
+    all.find(|it| it.oid == object).map(|it| (it.schema, &it.name[..]))
+}
+
 /// An object as messages name it; `None`: there is none.
 pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) -> Option<String> {
     let catalog = names.catalog;
@@ -135,6 +143,11 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
             let cast = catalog.casts().iter().find(|cast| cast.oid == object)?;
             Some(format!("cast from {} to {}", names.type_shown(cast.source), names.type_shown(cast.target)))
         }
+        PG_EVENT_TRIGGER => named("event trigger", catalog.get(object)?.name()),
+        PG_STATISTIC_EXT => match statistics_name(catalog, object)? {
+            (schema, name) if names.path().contains(&schema) => named("statistics object", name),
+            (schema, name) => named("statistics object", &format!("{}.{name}", names.schema(schema)?)),
+        },
         PG_AUTHID => named("role", names.role(object)?),
         PG_DATABASE | PG_EXTENSION => {
             let what = if class == PG_DATABASE { "database" } else { "extension" };

@@ -11,6 +11,7 @@ mod cast;
 mod collation;
 mod column;
 mod constraint;
+mod event_trigger;
 mod extension;
 mod function;
 mod index;
@@ -33,6 +34,7 @@ pub use cast::*;
 pub use collation::*;
 pub use column::*;
 pub use constraint::*;
+pub use event_trigger::*;
 pub use extension::*;
 pub use function::*;
 pub use index::*;
@@ -70,6 +72,7 @@ pub enum Descriptor {
     Saga(SagaDescriptor),
     Extension(ExtensionDescriptor),
     Builtin(BuiltinDescriptor),
+    EventTrigger(EventTriggerDescriptor),
     Operator(OperatorDescriptor),
     #[serde(rename = "successor")]
     ShadowTable(ShadowTableDescriptor),
@@ -92,6 +95,7 @@ impl Descriptor {
             Descriptor::Saga(d) => d.oid,
             Descriptor::Extension(d) => d.oid,
             Descriptor::Builtin(d) => d.oid,
+            Descriptor::EventTrigger(d) => d.oid,
             Descriptor::Operator(d) => d.oid,
             Descriptor::ShadowTable(d) => d.oid,
         }
@@ -113,6 +117,7 @@ impl Descriptor {
             Descriptor::Saga(d) => d.database,
             Descriptor::Extension(d) => d.database,
             Descriptor::Builtin(d) => d.database,
+            Descriptor::EventTrigger(d) => d.database,
             Descriptor::Operator(d) => d.database,
             Descriptor::ShadowTable(d) => d.table.database,
         }
@@ -134,6 +139,7 @@ impl Descriptor {
             Descriptor::Saga(d) => d.database = database,
             Descriptor::Extension(d) => d.database = database,
             Descriptor::Builtin(d) => d.database = database,
+            Descriptor::EventTrigger(d) => d.database = database,
             Descriptor::Operator(d) => d.database = database,
             Descriptor::ShadowTable(d) => d.table.database = database,
         }
@@ -155,6 +161,7 @@ impl Descriptor {
             Descriptor::Function(d) => Some(d.schema),
             Descriptor::Collation(d) => Some(d.schema),
             Descriptor::Saga(d) => Some(d.schema),
+            Descriptor::EventTrigger(_) => None,
             Descriptor::Operator(d) => Some(d.schema),
         }
     }
@@ -173,6 +180,7 @@ impl Descriptor {
             Descriptor::Saga(d) => Some(&mut d.owner),
             Descriptor::Extension(d) => Some(&mut d.owner),
             Descriptor::Builtin(d) => Some(&mut d.owner),
+            Descriptor::EventTrigger(d) => Some(&mut d.owner),
             Descriptor::Operator(d) => Some(&mut d.owner),
             Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) => None,
         }
@@ -195,6 +203,7 @@ impl Descriptor {
             | Descriptor::Role(_)
             | Descriptor::ShadowTable(_)
             | Descriptor::Collation(_)
+            | Descriptor::EventTrigger(_)
             | Descriptor::Operator(_)
             | Descriptor::Extension(_) => None,
         }
@@ -233,6 +242,7 @@ impl Descriptor {
             Descriptor::Saga(d) => &d.name,
             Descriptor::Extension(d) => &d.name,
             Descriptor::Builtin(d) => &d.name,
+            Descriptor::EventTrigger(d) => &d.name,
             Descriptor::Operator(d) => &d.name,
             Descriptor::ShadowTable(d) => &d.table.name,
         }

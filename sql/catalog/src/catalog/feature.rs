@@ -119,6 +119,7 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: "collations", is_in: |object, _| matches!(object, Descriptor::Collation(_)) },
     Feature { name: "changed-builtins", is_in: |object, _| matches!(object, Descriptor::Builtin(_)) },
     Feature { name: "operators", is_in: |object, _| matches!(object, Descriptor::Operator(_)) },
+    Feature { name: "event-triggers", is_in: |object, _| matches!(object, Descriptor::EventTrigger(_)) },
     Feature { name: "range-types", is_in: |object, _| RangeRow::of_user(object.oid()).is_some() },
     Feature {
         name: "casts",
@@ -325,6 +326,7 @@ mod tests {
             fields::<CollationDescriptor>(),
             fields::<SagaDescriptor>(),
             fields::<OperatorDescriptor>(),
+            fields::<EventTriggerDescriptor>(),
             fields::<BuiltinDescriptor>(),
             fields::<UserAggregate>(),
             fields::<AggregateMode>(),

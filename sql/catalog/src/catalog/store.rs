@@ -361,6 +361,7 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Saga(d) => ("saga", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
         Descriptor::Builtin(d) => ("builtin", d.object),
+        Descriptor::EventTrigger(_) => ("event trigger", Oid::NONE),
         Descriptor::Operator(d) => {
             let name = format!("{} {} {}", d.left, d.name, d.right);
             return Ok(name_of(d.database, "operator", d.schema, &name)?.finish());

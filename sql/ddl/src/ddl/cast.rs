@@ -71,7 +71,7 @@ pub(super) async fn comment(
 }
 
 /// The cast between two types, which the role may change.
-fn own(source: &DataType, target: &DataType, cx: &ExecContext<'_>) -> Result<Oid> {
+pub(super) fn own(source: &DataType, target: &DataType, cx: &ExecContext<'_>) -> Result<Oid> {
     let source = resolve_type(cx, source)?.oid;
     let target = resolve_type(cx, target)?.oid;
     let cast = cx.txn.catalog().snapshot().cast(source, target).ok_or_else(|| {

@@ -2,8 +2,7 @@
 
 use super::names::{display, fold, parts};
 use super::{
-    cast, change, collation, composite, dependency, drop, language, names, policy, role, routine, statistics,
-    types,
+    cast, change, composite, dependency, drop, language, names, policy, role, routine, statistics, types,
 };
 use crate::catalog::{Column, Descriptor, OperatorDescriptor, Trigger, TypeDefinition};
 use crate::exec::access::ExecContext;
@@ -108,7 +107,7 @@ fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<D
         ObjectKind::Database => catalog.database(&last()?).and_then(|d| catalog.get(d.oid)).cloned(),
         ObjectKind::Extension => catalog.extension(&last()?).and_then(|e| catalog.get(e.oid)).cloned(),
         ObjectKind::Saga => super::saga::find(parts(name)?, cx)?,
-        ObjectKind::Collation => collation::find(name, cx)?,
+        ObjectKind::Collation | ObjectKind::EventTrigger => drop::lookup(kind, name, cx)?,
         ObjectKind::Role => catalog.role(&last()?).and_then(|r| catalog.get(r.oid)).cloned(),
         ObjectKind::Type | ObjectKind::Domain => {
             let found = types::find(name, cx)?;
@@ -149,6 +148,7 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::Saga(d) => &mut d.comment,
         Descriptor::Extension(d) => &mut d.comment,
         Descriptor::Builtin(d) => &mut d.comment,
+        Descriptor::EventTrigger(d) => &mut d.comment,
         Descriptor::Operator(d) => &mut d.comment,
         Descriptor::ShadowTable(d) => &mut d.table.comment,
     }

@@ -86,6 +86,12 @@ pub(super) struct Dependent {
     dependency_kind: DependencyKind,
 }
 
+impl Dependent {
+    pub(super) fn needs_cascade(&self) -> bool {
+        self.dependency_kind == DependencyKind::Use && self.on.is_some()
+    }
+}
+
 /// Everything that is dropped with `objects`: dependents before what they depend on.
 pub(super) fn all_of(catalog: &CatalogSnapshot, objects: &[Object]) -> Vec<Dependent> {
     if objects.is_empty() {
@@ -465,6 +471,7 @@ fn of_function(catalog: &CatalogSnapshot, oid: Oid, add: &mut dyn FnMut(Object, 
             function.aggregate.iter().any(|it| it.functions().any(|part| part == oid))
         }
         Descriptor::Operator(operator) => operator.function == oid,
+        Descriptor::EventTrigger(trigger) => trigger.function == oid,
         Descriptor::Type(ty) => {
             matches!(ty.definition, TypeDefinition::Range { difference, .. } if difference == Some(oid))
         }

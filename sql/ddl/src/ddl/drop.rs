@@ -110,18 +110,26 @@ fn missing(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> SqlErro
         | ObjectKind::Domain
         | ObjectKind::Index
         | ObjectKind::Extension
+        | ObjectKind::EventTrigger
         | ObjectKind::Saga => SqlState::UNDEFINED_OBJECT,
         _ => SqlState::UNDEFINED_TABLE,
     };
     SqlError::new(code, format!("{} \"{}\" does not exist", kind.word(), display(name)))
 }
 
-fn lookup(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<Option<Arc<Descriptor>>> {
+pub(super) fn lookup(
+    kind: ObjectKind,
+    name: &ObjectName,
+    cx: &ExecContext<'_>,
+) -> Result<Option<Arc<Descriptor>>> {
     let catalog = cx.txn.catalog().snapshot();
     let last = || parts(name).map(|mut p| p.pop().unwrap_or_default());
     match kind {
         ObjectKind::Schema => Ok(catalog.schema(&last()?).and_then(|oid| catalog.get(oid)).cloned()),
         ObjectKind::Extension => Ok(catalog.extension(&last()?).and_then(|it| catalog.get(it.oid)).cloned()),
+        ObjectKind::EventTrigger => {
+            Ok(super::event_trigger::named(name, cx).and_then(|it| catalog.get(it.oid)).cloned())
+        }
         ObjectKind::Saga => saga::find(parts(name)?, cx),
         ObjectKind::Collation => collation::find(name, cx),
         ObjectKind::Role => Err(SqlError::internal("roles are dropped elsewhere")),
@@ -160,6 +168,7 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::Database(_) => ObjectKind::Database,
         Descriptor::Function(_) => ObjectKind::Function,
         Descriptor::Saga(_) => ObjectKind::Saga,
+        Descriptor::EventTrigger(_) => ObjectKind::EventTrigger,
         Descriptor::Operator(_) => ObjectKind::Operator,
         Descriptor::Collation(_) => ObjectKind::Collation,
         Descriptor::Extension(_) | Descriptor::Builtin(_) => ObjectKind::Extension,
@@ -232,6 +241,7 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::Saga(d) => d.owner,
         Descriptor::Extension(d) => d.owner,
         Descriptor::Builtin(d) => d.owner,
+        Descriptor::EventTrigger(d) => d.owner,
         Descriptor::Operator(d) => d.owner,
         Descriptor::Index(d) => catalog.table(d.table).map_or(Oid::NONE, |t| t.owner),
         Descriptor::Role(_) => Oid::NONE,

@@ -94,6 +94,7 @@ fn owner_without_acl(object: &Descriptor) -> Option<Oid> {
     match object {
         Descriptor::Collation(it) => Some(it.owner),
         Descriptor::Operator(it) => Some(it.owner),
+        Descriptor::EventTrigger(it) => Some(it.owner),
         _ => None,
     }
 }
@@ -144,6 +145,9 @@ pub(super) async fn reassign(names: &[RoleName], to: &RoleName, cx: &mut ExecCon
         let mut object = Descriptor::clone(&object);
         if is_owned {
             replace_owner(&mut object, new);
+        }
+        if let Descriptor::EventTrigger(trigger) = &object {
+            super::event_trigger::require_superuser(trigger, cx)?;
         }
         if let Descriptor::Table(table) = &mut object {
             table.statistics.iter_mut().filter(|it| owners.contains(&it.owner)).for_each(|it| it.owner = new);

@@ -5,9 +5,9 @@ use super::owner::{self, drop_owned};
 use super::role::{self, drop_roles};
 use super::types::{self, create_domain, create_enum};
 use super::{
-    absent, aggregate, alter, cast, cluster, collation, comment, composite, create_as, database, extension,
-    function, grant, index, language, large_object, operator, policy, range, restore, routine, saga, schema,
-    sequence, setting, statistics, table, trigger, truncate, view,
+    absent, aggregate, alter, cast, cluster, collation, comment, composite, create_as, database,
+    event_trigger, extension, function, grant, index, language, large_object, operator, policy, range,
+    restore, routine, saga, schema, sequence, setting, statistics, table, trigger, truncate, view,
 };
 use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::access::AccessStatement;
@@ -132,6 +132,9 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
             cast::drop(source, target, *if_exists, *cascade, cx).await.map(|()| "DROP CAST")?
         }
         DdlStatement::Operator(statement) => Box::pin(operator::run(statement, cx)).await?,
+        DdlStatement::CreateEventTrigger(create) => {
+            event_trigger::create(create, cx).await.map(|()| "CREATE EVENT TRIGGER")?
+        }
         DdlStatement::DropAbsent(drop) => return absent::drop(drop, cx),
         DdlStatement::CreateExtension(create) => {
             extension::create(create, cx).await.map(|()| "CREATE EXTENSION")?
@@ -227,6 +230,7 @@ async fn alter_object(
         ObjectKind::Database => database::alter(name, first?, cx).await,
         ObjectKind::Saga => saga::alter(name, if_exists, first?, cx).await,
         ObjectKind::Collation => collation::alter(name, first?, cx).await,
+        ObjectKind::EventTrigger => event_trigger::alter(name, first?, cx).await,
         ObjectKind::Extension => extension::alter(name, first?, cx).await,
         ObjectKind::Type | ObjectKind::Domain => types::alter(kind, name, actions, only, cx).await,
         _ => Box::pin(alter::relation(kind, name, if_exists, only, actions, cx)).await,

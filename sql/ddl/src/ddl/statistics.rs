@@ -95,7 +95,7 @@ pub(super) fn named(cx: &ExecContext<'_>, schema: Oid, name: &str) -> Option<(Oi
 }
 
 /// The table of a statistics object that the role owns, and its place there; 42704 if there is none.
-fn find(name: &ObjectName, cx: &ExecContext<'_>) -> Result<(TableDescriptor, usize)> {
+pub(super) fn find(name: &ObjectName, cx: &ExecContext<'_>) -> Result<(TableDescriptor, usize)> {
     let mut all = parts(name)?;
     let last = all.pop().unwrap_or_default();
     let schemas = match all.pop() {

@@ -80,6 +80,7 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
             ObjectKind::Extension if matches!(c.word(), Some("add" | "drop")) => {
                 return Err(SqlError::not_built("ALTER EXTENSION ADD and DROP"));
             }
+            ObjectKind::EventTrigger => vec![super::event_trigger::action(c)?],
             ObjectKind::Collation => {
                 c.expect(&["refresh", "version"])?;
                 vec![AlterAction::Update(None)]

@@ -34,7 +34,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         }
         Some("table" | "sequence") => or_replace,
         Some("function" | "procedure" | "trigger" | "saga" | "aggregate") => temporary,
-        Some("extension" | "cast" | "collation" | "operator") => or_replace || temporary,
+        Some("extension" | "cast" | "collation" | "operator" | "event") => or_replace || temporary,
         _ => false,
     };
     if misplaced {
@@ -69,6 +69,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         Some(domain(c)?)
     } else if c.take(&["extension"]) {
         Some(extension(c)?)
+    } else if c.take(&["event", "trigger"]) {
+        Some(super::event_trigger::create(c)?)
     } else if c.take(&["saga"]) {
         Some(saga::create(c, or_replace)?)
     } else if c.take(&["statistics"]) {

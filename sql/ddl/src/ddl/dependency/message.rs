@@ -1,6 +1,6 @@
 //! The messages of DROP about objects and their dependents.
 
-use super::{DependencyKind, Dependent, Object, column_type, through_array};
+use super::{Dependent, Object, column_type, through_array};
 use crate::bind::{Names, function_shown};
 use crate::catalog::{Descriptor, PLPGSQL_EXTENSION};
 use crate::exec::access::ExecContext;
@@ -41,6 +41,7 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
             Some(Descriptor::Operator(_)) => {
                 format!("operator {}", names.reg_output(Oid::REGOPERATOR, oid).unwrap_or_default())
             }
+            Some(Descriptor::EventTrigger(trigger)) => format!("event trigger {}", trigger.name),
             Some(Descriptor::Saga(saga)) => format!("saga {}", names.saga_qualified(saga)),
             Some(Descriptor::Collation(_)) => {
                 format!("collation {}", names.collation_shown(oid).unwrap_or_default())
@@ -117,6 +118,7 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::Schema(_) => "schema",
         Descriptor::Function(_) => "function",
         Descriptor::Saga(_) => "saga",
+        Descriptor::EventTrigger(_) => "event trigger",
         Descriptor::Operator(_) => "operator",
         Descriptor::Collation(_) => "collation",
         Descriptor::Extension(_) => "extension",
@@ -135,7 +137,7 @@ pub(in crate::ddl) fn confirm(
 ) -> crate::Result<()> {
     let names = Names { catalog: cx.txn.catalog().snapshot(), session: cx.info };
     // PostgreSQL reports what was found last first.
-    let users = all.iter().rev().filter(|d| d.dependency_kind == DependencyKind::Use && d.on.is_some());
+    let users = all.iter().rev().filter(|d| d.needs_cascade());
     let whole: HashSet<Oid> = all.iter().filter_map(|d| d.object.whole()).collect();
     // Parts of a dropped object are not reported.
     let is_reported = |object: Object| match object {

@@ -77,6 +77,7 @@ impl Visitor<'_> {
                 self.all([&mut it.oid, &mut it.schema, &mut it.left, &mut it.right, &mut it.result]);
                 self.all([&mut it.function, &mut it.commutator, &mut it.negator]);
             }
+            Descriptor::EventTrigger(it) => self.all([&mut it.oid, &mut it.function]),
             Descriptor::Saga(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Collation(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Extension(it) => self.all([&mut it.oid, &mut it.schema]),

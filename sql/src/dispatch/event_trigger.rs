@@ -1,0 +1,57 @@
+//! Runs the event triggers of a DDL statement around it, in its transaction.
+
+use crate::catalog::DdlEvent;
+use crate::ddl::event_trigger::{Report, tag_of};
+use crate::exec::access::{ExecContext, MayEnd, Steps, Variables};
+use crate::info::event::FiredEvent;
+use crate::syntax::{Body, Statement};
+use crate::types::{Datum, TypeRef};
+use crate::{Oid, Result, SqlError, ddl, plpgsql};
+use sqlparser::ast::Statement as Ast;
+
+/// Runs a statement in a database that has event triggers; its command tag.
+pub(super) async fn around(statement: &Statement, cx: &mut ExecContext<'_>) -> Result<String> {
+    let Some(tag) = tag_of(statement) else { return ddl::run(statement, cx).await };
+    let is_replica = cx.info.plan_settings().is_replica;
+    if !cx.txn.catalog().snapshot().event_triggers().any(|it| it.runs(it.event, &tag, is_replica)) {
+        return ddl::run(statement, cx).await;
+    }
+    // A job could fail after the triggers' work has been committed.
+    if !matches!(&statement.body, Body::Ddl(ast) if matches!(&**ast, Ast::CreateIndex(index) if index.concurrently))
+    {
+        cx.txn.steps = Steps::One;
+    }
+    fire(DdlEvent::DdlCommandStart, &tag, FiredEvent { commands: vec![], dropped: None }, cx).await?;
+    let report = Report::begin(&statement.body, &tag, cx);
+    let done = ddl::run(statement, cx).await?;
+    // Both are taken before a trigger changes the catalog.
+    let (commands, dropped) = (report.commands(cx), report.dropped(cx));
+    if !dropped.is_empty() {
+        let event = FiredEvent { commands: commands.clone(), dropped: Some((dropped, report.before)) };
+        fire(DdlEvent::SqlDrop, &tag, event, cx).await?;
+    }
+    fire(DdlEvent::DdlCommandEnd, &tag, FiredEvent { commands, dropped: None }, cx).await.map(|()| done)
+}
+
+async fn fire(event: DdlEvent, tag: &str, fired: FiredEvent, cx: &mut ExecContext<'_>) -> Result<()> {
+    let (catalog, info) = (cx.txn.catalog().shared().clone(), cx.info.clone());
+    let is_replica = info.plan_settings().is_replica;
+    let functions: Vec<Oid> =
+        catalog.event_triggers().filter(|it| it.runs(event, tag, is_replica)).map(|it| it.function).collect();
+    let mut variables = Variables::default();
+    variables.add("tg_event", TypeRef::of(Oid::TEXT), Datum::text(event.name()));
+    variables.add("tg_tag", TypeRef::of(Oid::TEXT), Datum::text(tag));
+    let _inside = info.trigger_depth.events.enter(fired);
+    for function in functions {
+        let function =
+            catalog.function(function).ok_or_else(|| SqlError::internal("trigger without its function"))?;
+        // A trigger can neither end the transaction nor leave work for after it.
+        let may_end = std::mem::replace(&mut cx.txn.may_end, MayEnd::No);
+        let steps = std::mem::replace(&mut cx.txn.steps, Steps::One);
+        let run = async |cx: &mut ExecContext<'_>| plpgsql::fire(function.oid, variables.clone(), cx).await;
+        let ran = cx.for_function(function, run).await;
+        (cx.txn.may_end, cx.txn.steps) = (may_end, steps);
+        ran?;
+    }
+    Ok(())
+}
