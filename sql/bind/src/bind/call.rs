@@ -114,11 +114,11 @@ impl Binder<'_> {
         if matches!(name, "current_time" | "current_timestamp" | "localtime" | "localtimestamp") {
             let value = super::special::session_word(name);
             let args = self.arguments(call)?.values;
-            let precision = match args.first().map(|a| &a.kind) {
-                Some(ExprKind::Const(crate::types::Datum::Int4(p))) => Some(*p),
-                _ => None,
+            let [Expr { kind: ExprKind::Const(Datum::Int4(precision)), .. }] = args[..] else {
+                let message = format!("the precision of {} must be an integer constant", name.to_uppercase());
+                return Err(place(SqlError::new(SqlState::SYNTAX_ERROR, message), at));
             };
-            return value.map(|v| self.session_value(v, precision, at)).transpose();
+            return value.map(|v| self.session_value(v, Some(precision), at)).transpose();
         }
         let kind = match name {
             "coalesce" => {

@@ -58,7 +58,9 @@ pub fn bounds(sequence: &mut SequenceDescriptor, given: &Given, purpose: Purpose
             return Err(invalid("sequence type must be smallint, integer, or bigint".into()));
         }
         let (low, high) = type_bounds(sequence.ty);
-        (reset_min, reset_max) = (sequence.min == low, sequence.max == high);
+        if purpose == Purpose::Change {
+            (reset_min, reset_max) = (sequence.min == low, sequence.max == high);
+        }
         sequence.ty = ty;
     }
     let (low, high) = type_bounds(sequence.ty);

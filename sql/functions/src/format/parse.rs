@@ -5,14 +5,14 @@ use super::pattern::{Node, date_template};
 use crate::{KernelContext, args};
 use sql_types::types::Datum;
 use sql_types::types::datetime::calendar::{self, JULIAN_EPOCH};
-use sql_types::types::datetime::{Civil, MICROS_PER_SECOND, days_of_civil, zone};
+use sql_types::types::datetime::{Civil, MICROS_PER_SECOND, days_of_civil, round_micros, zone};
 use sql_types::{Result, SqlError, SqlState};
 
 const FM_HINT: &str = "If your source string is not fixed-width, try using the \"FM\" modifier.";
 
 pub(super) fn to_date(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let text = args::text(&args[0])?;
-    let (civil, _) = read(text, args::text(&args[1])?)?;
+    let (civil, ..) = read(text, args::text(&args[1])?)?;
     let days = civil.days();
     if !calendar::date_is_valid(days) {
         return Err(SqlError::new(
@@ -24,7 +24,7 @@ pub(super) fn to_date(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 pub(super) fn to_timestamp(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let (civil, offset) = read(args::text(&args[0])?, args::text(&args[1])?)?;
+    let (civil, offset, precision) = read(args::text(&args[0])?, args::text(&args[1])?)?;
     let micros = civil.timestamp().and_then(|local| match offset {
         Some(seconds) => {
             Some(local - seconds * MICROS_PER_SECOND).filter(|m| calendar::timestamp_is_valid(*m))
@@ -32,7 +32,7 @@ pub(super) fn to_timestamp(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Dat
         None => zone::to_utc(&cx.fmt.time_zone, local),
     });
     let range = || SqlError::new(SqlState::DATETIME_FIELD_OVERFLOW, "timestamp out of range");
-    micros.map(Datum::Timestamp).ok_or_else(range)
+    micros.map(|micros| Datum::Timestamp(round_micros(micros, precision.unwrap_or(-1)))).ok_or_else(range)
 }
 
 /// What the template found. A field that was not read is 0, as in PostgreSQL.
@@ -48,6 +48,8 @@ struct Found {
     seconds: i64,
     millis: i64,
     micros: i64,
+    /// The digit of FF1 to FF6.
+    precision: Option<i32>,
     weekday: i64,
     day: i64,
     yearday: i64,
@@ -77,7 +79,7 @@ fn overflow(text: &str) -> SqlError {
 }
 
 /// The local date and time, and the offset in seconds when the text has one.
-fn read(text: &str, template: &str) -> Result<(Civil, Option<i64>)> {
+fn read(text: &str, template: &str) -> Result<(Civil, Option<i64>, Option<i32>)> {
     let nodes = date_template(template);
     let mut scanner = Scanner { whole: text, rest: text, fixed: false, skipped: 0, found: Found::default() };
     for (at, node) in nodes.iter().enumerate() {
@@ -87,7 +89,7 @@ fn read(text: &str, template: &str) -> Result<(Civil, Option<i64>)> {
         scanner.node(at == 0, node, nodes.get(at + 1))?;
     }
     let offset = scanner.found.offset(text)?;
-    Ok((scanner.found.civil(text)?, offset))
+    Ok((scanner.found.civil(text)?, offset, scanner.found.precision))
 }
 
 /// As `read`, where the text and the template have to match character for character.
@@ -252,6 +254,7 @@ impl Scanner<'_> {
             "US" | "FF1" | "FF2" | "FF3" | "FF4" | "FF5" | "FF6" => {
                 let max = f.upper.strip_prefix("FF").map_or(6, |n| n.parse().unwrap_or(6));
                 let digits = self.integer(f, max, |found| &mut found.micros)?;
+                self.found.precision = Some(max as i32);
                 self.found.micros *= 10i64.pow(6usize.saturating_sub(digits) as u32);
             }
             "SSSS" | "SSSSS" => drop(self.integer(f, f.word.len(), |found| &mut found.seconds)?),

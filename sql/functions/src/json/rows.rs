@@ -128,8 +128,14 @@ fn object_keys(args: &[Datum], name: &str) -> Result<Rows> {
     }
 }
 
-/// A JSON value as one of a SQL type: json types keep it, arrays take its elements, others read its text.
-fn value_of(cx: &KernelContext<'_>, ty: TypeRef, value: JsonSource<'_>) -> Result<Datum> {
+/// A JSON value as one of a SQL type: json types keep it, arrays take its elements, others read its text. A row has the
+/// fields of `old` that the value lacks.
+fn value_of(
+    cx: &KernelContext<'_>,
+    ty: TypeRef,
+    value: JsonSource<'_>,
+    old: Option<&Record>,
+) -> Result<Datum> {
     let read = match (ty.oid, &value) {
         (_, value) if value.is_null() => return cx.io().null(ty),
         (Oid::JSON, JsonSource::Text(text)) => Datum::text(text),
@@ -144,7 +150,7 @@ fn value_of(cx: &KernelContext<'_>, ty: TypeRef, value: JsonSource<'_>) -> Resul
             if let Some(base) = cx.caller.domain_base(ty.oid)
                 && (cx.io().array_element(base.oid).is_some() || cx.caller.row_shape(base.oid).is_some())
             {
-                let read = value_of(cx, base, value)?;
+                let read = value_of(cx, base, value, old)?;
                 return cx.caller.check_domain(ty.oid, &read).map(|()| read);
             }
             match (cx.caller.row_shape(ty.oid), value.text()?) {
@@ -152,7 +158,7 @@ fn value_of(cx: &KernelContext<'_>, ty: TypeRef, value: JsonSource<'_>) -> Resul
                 (Some(shape), _) if !value.is_string()? => {
                     let columns = fields(&shape);
                     return match value.shape()? {
-                        Shape::Object(members) => record(cx, &columns, members, None),
+                        Shape::Object(members) => record(cx, &columns, members, old),
                         other => Err(no_object(&other, "populate_composite")),
                     };
                 }
@@ -212,7 +218,7 @@ fn flatten(
             _ if dims.len() > depth + 1 => {
                 return Err(SqlError::new(SqlState::INVALID_TEXT_REPRESENTATION, "expected JSON array"));
             }
-            _ => values.push(value_of(cx, element, item)?),
+            _ => values.push(value_of(cx, element, item, None)?),
         }
     }
     Ok(())
@@ -230,7 +236,8 @@ fn record(
     filled(cx, columns, base, |name, ty| {
         // The last of equal keys counts.
         let found = members.iter_mut().rev().find(|(key, _)| key == name);
-        found.and_then(|(_, value)| value.take()).map(|value| value_of(cx, ty, value))
+        let old = || base_of(&base?.get(columns.iter().position(|(own, _)| own == name)?)?.1);
+        found.and_then(|(_, value)| value.take()).map(|value| value_of(cx, ty, value, old()))
     })
 }
 

@@ -2,6 +2,7 @@
 
 use super::call::CallContext;
 use crate::ir::{BoolTest, SessionValue};
+use crate::types::datetime::round_micros;
 use crate::types::geometric::Shape;
 use crate::types::{self, ArrayDim, ArrayValue, Datum};
 use crate::{Oid, Result, SqlError, SqlState};
@@ -229,17 +230,6 @@ fn local(cx: &CallContext<'_>, utc: i64) -> (i64, i32) {
     let offset = jiff::Timestamp::from_second(utc.div_euclid(1_000_000) + PG_EPOCH)
         .map_or(0, |at| cx.fmt.time_zone.to_offset(at).seconds());
     (utc + i64::from(offset) * 1_000_000, offset)
-}
-
-/// Rounds to a precision of 0..=6 decimal places; -1 keeps all.
-fn round_micros(micros: i64, typmod: i32) -> i64 {
-    match u32::try_from(typmod) {
-        Ok(places) if places < 6 => {
-            let unit = 10i64.pow(6 - places);
-            (micros + unit / 2).div_euclid(unit) * unit
-        }
-        _ => micros,
-    }
 }
 
 #[cfg(test)]

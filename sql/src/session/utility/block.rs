@@ -140,8 +140,14 @@ impl Session {
     pub(super) fn release(&mut self, name: &str) -> Result<Outcome> {
         self.txn.require_block("RELEASE SAVEPOINT")?;
         let at = self.txn.find_savepoint(name)?;
+        // READ ONLY ends with the savepoint in which it was set.
+        let modes = self.txn.savepoints[at].modes;
         self.txn.savepoints.truncate(at);
         self.portals.lift_to(at);
+        if self.txn.modes.read_only && !modes.read_only {
+            self.txn.modes.read_only = false;
+            self.apply_modes(&TransactionModes::default())?;
+        }
         done("RELEASE")
     }
 
