@@ -7,7 +7,7 @@
 //! - `source`: where each relation of `catalog::builtin` gets its rows; `cache`: cached rows, with indexes.
 //! - a file for each group of catalogs: `relation`, `attribute`, `types`, `index`, `constraint`,
 //!   `aggregate`, `cast`, `collation`, `operator`, `rewrite`, `changed_builtins`,
-//!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `comment`; the
+//!   `depend`, `role`, `routine`, `trigger` with `key_triggers`, `event_trigger`, `policy`, `extension`, `partition`, `database`, `sequence`, `text_search` with `token_type`, `comment`; the
 //!   views over them in `views`, `settings`, `activity`, `statistics`, `jobs`, `saga`, `backups`, `cluster`.
 //! - `address`: the objects that a descriptor holds.
 //! - `information_schema`: the views of the SQL standard.
@@ -53,6 +53,8 @@ mod sequence;
 mod settings;
 pub mod source;
 mod statistics;
+pub(crate) mod text_search;
+pub mod token_type;
 pub mod trigger;
 pub mod types;
 pub(crate) mod updatable;

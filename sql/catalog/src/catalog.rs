@@ -3,7 +3,7 @@
 //! - `descriptor`: what an object is, as stored.
 //! - `CatalogSnapshot`: an immutable, versioned view of all descriptors of one database; a
 //!   transaction with DDL of its own works on a private copy, a `TxnCatalog`.
-//! - `rows`: types whose values are rows; `partition_tree`: partition trees; `inherited`: what children inherit; `collations`.
+//! - `rows`: types whose values are rows; `partition_tree`: partition trees; `inherited`: what children inherit; `collations`, `text_search`.
 //! - `unmigrated`: partitioned tables as older builds have left them.
 //! - `keys`: types that keys can have. `table_group`: tables that split together. `sequences`, `sagas`.
 //! - `expressions`: where expressions are stored; `bindings` and `stored_text`: how they refer to objects.
@@ -34,6 +34,7 @@ pub mod sequences;
 pub mod store;
 pub mod stored_text;
 mod table_group;
+mod text_search;
 mod unmigrated;
 
 pub use bindings::{Bindings, CALL_KEY, OPERATOR_KEY, SCHEMA_KEY, literal_key};
@@ -57,6 +58,7 @@ pub use sequences::{NEXTVAL, sequence_of};
 pub use store::CatalogStore;
 pub use stored_text::{function_oid_name, stored_functions};
 pub use table_group::{GroupMember, GroupValue, ROW_COUNTER_BITS, TableGroup};
+pub use text_search::TextSearchKind;
 
 use crate::Oid;
 use crate::memo::Memo;
@@ -95,6 +97,7 @@ pub struct CatalogSnapshot {
     roles: Arc<BTreeMap<String, Oid>>,
     databases: Arc<BTreeMap<String, Oid>>,
     extensions: Arc<BTreeMap<String, Oid>>,
+    text_search: Arc<BTreeMap<(TextSearchKind, Oid, String), Oid>>,
     event_triggers: Arc<BTreeMap<String, Oid>>,
     /// Built-in object -> the record of its changes.
     builtins: Arc<HashMap<(BuiltinClass, Oid), Oid>>,
@@ -425,6 +428,14 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.arrays).insert(t.array_oid, oid);
             }
             Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).insert(name, oid)),
+            Descriptor::TextSearchConfiguration(it) => {
+                Arc::make_mut(&mut self.text_search)
+                    .insert((TextSearchKind::Configuration, it.schema, name), oid);
+            }
+            Descriptor::TextSearchDictionary(it) => {
+                Arc::make_mut(&mut self.text_search)
+                    .insert((TextSearchKind::Dictionary, it.schema, name), oid);
+            }
             Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).insert((name, oid))),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).insert((s.schema, name), oid)),
             Descriptor::Collation(c) => {
@@ -491,6 +502,9 @@ impl CatalogSnapshot {
                 Arc::make_mut(&mut self.arrays).remove(&t.array_oid);
             }
             Descriptor::EventTrigger(_) => drop(Arc::make_mut(&mut self.event_triggers).remove(&name)),
+            Descriptor::TextSearchConfiguration(_) | Descriptor::TextSearchDictionary(_) => {
+                Arc::make_mut(&mut self.text_search).retain(|_, known| *known != oid);
+            }
             Descriptor::Operator(_) => drop(Arc::make_mut(&mut self.operators).remove(&(name, oid))),
             Descriptor::Saga(s) => drop(Arc::make_mut(&mut self.sagas).remove(&(s.schema, name))),
             Descriptor::Collation(c) => drop(Arc::make_mut(&mut self.collations).remove(&(c.schema, name))),

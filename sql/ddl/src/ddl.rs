@@ -84,6 +84,7 @@ mod stored;
 mod table;
 mod template;
 mod temporary;
+mod text_search;
 mod trigger;
 mod truncate;
 mod typed;

@@ -5,7 +5,7 @@
 //! - `table`: CREATE TABLE; `partition`: keys and bounds of partitions.
 //! - `alter`: ALTER of relations, types, domains, schemas and databases.
 //! - `function`: functions, DO; `trigger`, `event_trigger`; `options`: function attributes.
-//! - `parameters`: aggregates, collations, range types. `cast`, `operator`.
+//! - `parameters`: aggregates, collations, range types. `cast`, `operator`, `text_search`.
 //! - `policy`: policies of tables, `statistics`: extended statistics. `saga`: sagas.
 //! - `schema`: a schema with its first objects.
 //! - `absent`: kinds of objects that users cannot create.
@@ -26,6 +26,7 @@ pub(super) mod saga;
 mod schema;
 mod statistics;
 mod table;
+mod text_search;
 mod trigger;
 pub(crate) mod unquoted;
 
@@ -54,6 +55,7 @@ pub use policy::{CreatePolicy, PolicyTerms};
 pub use saga::{CreateSaga, Retry, SagaStep, Work};
 pub use statistics::{CreateStatistics, StatisticsChange};
 pub use table::{CreateTable, LikePart, TableElement, TableOrigin};
+pub use text_search::{CreateTextSearch, DictionaryOptions, MappingChange};
 pub use trigger::CreateTrigger;
 
 #[derive(Clone, Debug)]
@@ -131,6 +133,7 @@ pub enum DdlStatement {
         cascade: bool,
     },
     CreateEventTrigger(CreateEventTrigger),
+    CreateTextSearch(CreateTextSearch),
     DropAbsent(DropAbsent),
     Operator(Box<OperatorStatement>),
     CreateExtension(CreateExtension),
@@ -233,6 +236,8 @@ pub enum ObjectKind {
     Collation,
     Operator,
     EventTrigger,
+    TextSearchConfiguration,
+    TextSearchDictionary,
     Saga,
 }
 
@@ -255,6 +260,8 @@ impl ObjectKind {
             ObjectKind::Collation => "COLLATION",
             ObjectKind::Operator => "OPERATOR",
             ObjectKind::EventTrigger => "EVENT TRIGGER",
+            ObjectKind::TextSearchConfiguration => "TEXT SEARCH CONFIGURATION",
+            ObjectKind::TextSearchDictionary => "TEXT SEARCH DICTIONARY",
             ObjectKind::Saga => "SAGA",
         }
     }
@@ -276,6 +283,8 @@ impl ObjectKind {
             ObjectKind::Collation => "collation",
             ObjectKind::Operator => "operator",
             ObjectKind::EventTrigger => "event trigger",
+            ObjectKind::TextSearchConfiguration => "text search configuration",
+            ObjectKind::TextSearchDictionary => "text search dictionary",
             ObjectKind::Saga => "saga",
         }
     }
@@ -488,6 +497,11 @@ pub enum AlterAction {
         if_not_exists: bool,
         place: Option<(ValuePlace, String)>,
     },
+    Mapping {
+        token_types: Vec<String>,
+        change: MappingChange,
+    },
+    DictionaryOptions(DictionaryOptions),
     RenameValue {
         label: String,
         to: String,
@@ -548,7 +562,9 @@ pub(super) fn statement(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
 
 /// The kind of object that is named next.
 fn kind(c: &mut Cursor<'_>) -> Option<ObjectKind> {
-    const WORDS: [(&[&str], ObjectKind); 16] = [
+    const WORDS: [(&[&str], ObjectKind); 18] = [
+        (&["text", "search", "configuration"], ObjectKind::TextSearchConfiguration),
+        (&["text", "search", "dictionary"], ObjectKind::TextSearchDictionary),
         (&["event", "trigger"], ObjectKind::EventTrigger),
         (&["saga"], ObjectKind::Saga),
         (&["collation"], ObjectKind::Collation),

@@ -6,6 +6,7 @@ mod lookup;
 mod operator;
 mod reg;
 mod saga;
+mod text_search;
 
 use crate::catalog::builtin::definition::File;
 use crate::catalog::{CatalogSnapshot, Descriptor, virtual_table, virtual_table_by_oid};

@@ -8,6 +8,7 @@ use super::event_trigger::PG_EVENT_TRIGGER;
 use super::extension::PG_EXTENSION;
 use super::operator::PG_OPERATOR;
 use super::relation::PG_CLASS;
+use super::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::catalog::builtin::value::{name, oid};
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{BuiltinClass, Column, Descriptor, PLPGSQL_EXTENSION, TableDescriptor, TypeDefinition};
@@ -110,6 +111,8 @@ fn of(descriptor: &Descriptor, add: &mut dyn FnMut(Oid, Oid, i16, &Option<String
         Descriptor::Collation(c) => add(PG_COLLATION, c.oid, 0, &c.comment),
         Descriptor::Operator(o) => add(PG_OPERATOR, o.oid, 0, &o.comment),
         Descriptor::EventTrigger(t) => add(PG_EVENT_TRIGGER, t.oid, 0, &t.comment),
+        Descriptor::TextSearchConfiguration(it) => add(PG_TS_CONFIG, it.oid, 0, &it.comment),
+        Descriptor::TextSearchDictionary(it) => add(PG_TS_DICT, it.oid, 0, &it.comment),
         Descriptor::Function(f) => add(PG_PROC, f.oid, 0, &f.comment),
         Descriptor::Type(t) => {
             add(PG_TYPE, t.oid, 0, &t.comment);

@@ -12,6 +12,7 @@ use super::extension::PG_EXTENSION;
 use super::key_triggers;
 use super::operator::PG_OPERATOR;
 use super::relation::PG_CLASS;
+use super::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use super::views::{bound_view, own_views};
 use crate::bind::{TextKind, keys_relied_on, stored_mentions};
 use crate::catalog::builtin::value::{letter, oid};
@@ -171,7 +172,7 @@ fn of_trigger(relation: Oid, trigger: &Trigger, rows: &mut Vec<Row>) {
     let own = (PG_TRIGGER, trigger.oid, 0);
     let other = trigger.constraint.as_ref().and_then(|constraint| constraint.referenced);
     rows.extend([relation].into_iter().chain(other).map(|it| row(own, (PG_CLASS, it, 0), 'a')));
-    rows.push(row(own, (PG_PROC, trigger.function, 0), 'n'));
+    rows.extend((trigger.function >= Oid::FIRST_USER).then(|| row(own, (PG_PROC, trigger.function, 0), 'n')));
 }
 
 /// A stored expression needs the functions that it calls and the objects that it is bound to.
@@ -245,6 +246,12 @@ fn made_of(cx: &CatalogCx<'_>, descriptor: &Descriptor) -> Vec<Row> {
         }
         Descriptor::EventTrigger(trigger) => {
             needs((PG_EVENT_TRIGGER, own, 0), PG_PROC, trigger.function, 'n')
+        }
+        Descriptor::TextSearchConfiguration(configuration) => {
+            let dictionaries = BTreeSet::from_iter(configuration.dictionaries());
+            dictionaries
+                .into_iter()
+                .for_each(|dictionary| needs((PG_TS_CONFIG, own, 0), PG_TS_DICT, dictionary, 'n'));
         }
         Descriptor::Operator(operator) => {
             let types = BTreeSet::from([operator.left, operator.right, operator.result]);
@@ -391,6 +398,8 @@ pub(super) fn address(descriptor: &Descriptor) -> Option<(Oid, Oid)> {
         Descriptor::Type(_) => PG_TYPE,
         Descriptor::Function(_) => PG_PROC,
         Descriptor::Collation(_) => PG_COLLATION,
+        Descriptor::TextSearchConfiguration(_) => PG_TS_CONFIG,
+        Descriptor::TextSearchDictionary(_) => PG_TS_DICT,
         Descriptor::EventTrigger(_) => PG_EVENT_TRIGGER,
         Descriptor::Operator(_) => PG_OPERATOR,
         Descriptor::Schema(_) => PG_NAMESPACE,

@@ -5,7 +5,7 @@ use super::{
     CatalogCx, activity, aggregate, attribute, backups, cast, changed_builtins, cluster, collation,
     column_statistics, comment, constraint, database, depend, event_trigger, extension, group_statistics,
     index, jobs, locks, operator, partition, policy, range_spans, relation, rewrite, role, routine, saga,
-    sequence, settings, statistics, trigger, types, views,
+    sequence, settings, statistics, text_search, trigger, types, views,
 };
 use crate::catalog::builtin::{self, Row};
 use crate::catalog::{CatalogSnapshot, VirtualTable};
@@ -170,9 +170,9 @@ const PG_CATALOG: &[(&str, VirtualSource)] = &[
     ("pg_timezone_names", VirtualSource::Computed(settings::time_zones)),
     ("pg_transform", VirtualSource::Empty),
     ("pg_trigger", VirtualSource::Computed(trigger::rows)),
-    ("pg_ts_config", VirtualSource::Builtin),
-    ("pg_ts_config_map", VirtualSource::Builtin),
-    ("pg_ts_dict", VirtualSource::Builtin),
+    ("pg_ts_config", VirtualSource::Computed(text_search::configurations)),
+    ("pg_ts_config_map", VirtualSource::Computed(text_search::mappings)),
+    ("pg_ts_dict", VirtualSource::Computed(text_search::dictionaries)),
     ("pg_ts_parser", VirtualSource::Builtin),
     ("pg_ts_template", VirtualSource::Builtin),
     ("pg_type", VirtualSource::Keyed(types::rows, 0)),

@@ -3,6 +3,7 @@
 use super::objects::{describe, part_of, statistics_name};
 use super::{SystemContext, int4, oid};
 use crate::bind::Names;
+use crate::catalog::TextSearchKind;
 use crate::catalog::builtin::value::optional;
 use crate::oid::derived;
 use crate::pgcatalog::cast::PG_CAST;
@@ -13,6 +14,7 @@ use crate::pgcatalog::event_trigger::PG_EVENT_TRIGGER;
 use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::operator::PG_OPERATOR;
 use crate::pgcatalog::relation::PG_CLASS;
+use crate::pgcatalog::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::pgcatalog::types;
 use crate::quote::quote_identifier;
 use crate::registry::{ProcKind, Registry};
@@ -119,6 +121,15 @@ fn whole(names: &Names<'_>, class: Oid, object: Oid, column: i32) -> Option<Iden
         PG_EVENT_TRIGGER => {
             let name = names.catalog.get(object)?.name();
             new("event trigger", None, Some(name), &quote_identifier(name))
+        }
+        PG_TS_CONFIG | PG_TS_DICT => {
+            let kind = if class == PG_TS_CONFIG {
+                TextSearchKind::Configuration
+            } else {
+                TextSearchKind::Dictionary
+            };
+            let (schema, name) = names.catalog.text_search_name(kind, object)?;
+            new(kind.word(), names.schema(schema), Some(name), &qualified(names.schema(schema)?, name))
         }
         PG_CAST => {
             let cast = names.catalog.casts().iter().find(|cast| cast.oid == object)?;

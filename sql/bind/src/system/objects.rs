@@ -4,7 +4,7 @@ use super::{Table, int4, oid, wrong};
 use crate::Oid;
 use crate::bind::Names;
 use crate::catalog::builtin::{self, Row};
-use crate::catalog::{CatalogSnapshot, Descriptor, sequence_of, virtual_table_by_oid};
+use crate::catalog::{CatalogSnapshot, Descriptor, TextSearchKind, sequence_of, virtual_table_by_oid};
 use crate::oid::derived;
 use crate::pgcatalog::cast::PG_CAST;
 use crate::pgcatalog::collation::PG_COLLATION;
@@ -17,6 +17,7 @@ use crate::pgcatalog::extension::PG_EXTENSION;
 use crate::pgcatalog::index::of_access_method;
 use crate::pgcatalog::key_triggers;
 use crate::pgcatalog::relation::PG_CLASS;
+use crate::pgcatalog::text_search::{PG_TS_CONFIG, PG_TS_DICT};
 use crate::pgcatalog::updatable::{self, Triggers};
 use crate::types::{Datum, TypeLookup};
 
@@ -148,6 +149,14 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
             (schema, name) if names.path().contains(&schema) => named("statistics object", name),
             (schema, name) => named("statistics object", &format!("{}.{name}", names.schema(schema)?)),
         },
+        PG_TS_CONFIG | PG_TS_DICT => {
+            let kind = if class == PG_TS_CONFIG {
+                TextSearchKind::Configuration
+            } else {
+                TextSearchKind::Dictionary
+            };
+            named(kind.word(), &names.text_search_shown(kind, object)?)
+        }
         PG_AUTHID => named("role", names.role(object)?),
         PG_DATABASE | PG_EXTENSION => {
             let what = if class == PG_DATABASE { "database" } else { "extension" };
@@ -167,8 +176,6 @@ pub(super) fn describe(names: &Names<'_>, class: Oid, object: Oid, part: i32) ->
             let what = match catalog.name {
                 "pg_language" => "language",
                 "pg_am" => "access method",
-                "pg_ts_config" => "text search configuration",
-                "pg_ts_dict" => "text search dictionary",
                 "pg_ts_parser" => "text search parser",
                 "pg_ts_template" => "text search template",
                 "pg_tablespace" => "tablespace",

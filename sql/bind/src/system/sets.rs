@@ -1,14 +1,15 @@
 //! System functions that give rows.
 
 use super::{SetTable, SystemContext, acl, oid};
+use crate::bind::names::split;
 use crate::catalog::builtin::Row;
-use crate::catalog::virtual_table;
+use crate::catalog::{TextSearchKind, virtual_table};
 use crate::functions::set::Rows;
 use crate::pgcatalog::partition;
-use crate::pgcatalog::source;
+use crate::pgcatalog::{source, token_type};
 use crate::syntax::keywords::{self, KeywordClass};
 use crate::types::Datum;
-use crate::{Oid, Result};
+use crate::{Oid, Result, SqlError};
 
 pub(crate) const SETS: SetTable = &[
     ("aclexplode", acl::explode),
@@ -19,6 +20,8 @@ pub(crate) const SETS: SetTable = &[
     ("pg_partition_tree", |cx, args| {
         Ok(Box::new(partition::tree(&cx.names(), oid(args, 0)?).into_iter().map(Ok)))
     }),
+    ("ts_token_type_byid", token_types),
+    ("ts_token_type_byname", token_types),
     // What views show.
     ("pg_available_extension_versions", |cx, _| of_view(cx, "pg_available_extension_versions", 8)),
     ("pg_available_extensions", |cx, _| {
@@ -50,6 +53,20 @@ fn of_view(cx: &SystemContext<'_>, name: &str, columns: usize) -> Result<Rows> {
     let types: Vec<Oid> = view.columns.iter().take(columns).map(|column| column.ty.oid).collect();
     let record = move |row: Row| Ok(Datum::record(types.iter().copied().zip(row).collect()));
     Ok(Box::new(source::rows(view, &cx.catalog_cx())?.into_iter().map(record)))
+}
+
+fn token_types(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Rows> {
+    let parser = match args.first() {
+        Some(Datum::Text(name)) => cx.names().text_search_meant(TextSearchKind::Parser, &split(name)?)?,
+        _ => oid(args, 0)?,
+    };
+    if parser != token_type::DEFAULT_PARSER {
+        return Err(SqlError::internal(format!("cache lookup failed for text search parser {parser}")));
+    }
+    let text = |word: &str| (Oid::TEXT, Datum::text(word));
+    Ok(Box::new(token_type::all().map(move |(number, alias, description)| {
+        Ok(Datum::record(vec![(Oid::INT4, Datum::Int4(number)), text(alias), text(description)]))
+    })))
 }
 
 /// A row of `pg_get_keywords`.

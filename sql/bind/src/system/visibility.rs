@@ -2,7 +2,7 @@
 
 use super::{SystemContext, Table, oid, text};
 use crate::bind::{Names, function_shown};
-use crate::catalog::builtin;
+use crate::catalog::{TextSearchKind, builtin};
 use crate::pgcatalog::policy;
 use crate::registry::{Registry, extension};
 use crate::types::{Datum, TypeLookup, TypeRef};
@@ -25,8 +25,8 @@ pub(super) const TABLE: Table = &[
         Ok(visible.map_or(Datum::Null, Datum::Bool))
     }),
     ("pg_table_is_visible", table),
-    ("pg_ts_config_is_visible", |cx, args| builtin_visible(cx, args, "pg_ts_config")),
-    ("pg_ts_dict_is_visible", |cx, args| builtin_visible(cx, args, "pg_ts_dict")),
+    ("pg_ts_config_is_visible", |cx, args| text_search(cx, args, TextSearchKind::Configuration)),
+    ("pg_ts_dict_is_visible", |cx, args| text_search(cx, args, TextSearchKind::Dictionary)),
     ("pg_ts_parser_is_visible", |cx, args| builtin_visible(cx, args, "pg_ts_parser")),
     ("pg_ts_template_is_visible", |cx, args| builtin_visible(cx, args, "pg_ts_template")),
     ("to_regcollation", |cx, args| by_name(cx, args, Oid::REGCOLLATION)),
@@ -55,6 +55,10 @@ fn function(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
         return Ok(visible_by_extension(&names, wanted));
     }
     Ok(Datum::Bool(names.path().contains(&row.namespace)))
+}
+
+fn text_search(cx: &SystemContext<'_>, args: &[Datum], kind: TextSearchKind) -> Result<Datum> {
+    Ok(cx.names().text_search_is_visible(kind, oid(args, 0)?).map_or(Datum::Null, Datum::Bool))
 }
 
 /// Null: no extension of the database brings the object.

@@ -23,6 +23,7 @@ mod schema;
 mod sequence;
 mod shadow_table;
 mod table;
+mod text_search;
 mod trigger;
 mod types;
 mod view;
@@ -46,6 +47,7 @@ pub use schema::*;
 pub use sequence::*;
 pub use shadow_table::*;
 pub use table::*;
+pub use text_search::*;
 pub use trigger::*;
 pub use types::*;
 pub use view::*;
@@ -72,6 +74,8 @@ pub enum Descriptor {
     Saga(SagaDescriptor),
     Extension(ExtensionDescriptor),
     Builtin(BuiltinDescriptor),
+    TextSearchDictionary(TextSearchDictionary),
+    TextSearchConfiguration(TextSearchConfiguration),
     EventTrigger(EventTriggerDescriptor),
     Operator(OperatorDescriptor),
     #[serde(rename = "successor")]
@@ -95,6 +99,8 @@ impl Descriptor {
             Descriptor::Saga(d) => d.oid,
             Descriptor::Extension(d) => d.oid,
             Descriptor::Builtin(d) => d.oid,
+            Descriptor::TextSearchDictionary(d) => d.oid,
+            Descriptor::TextSearchConfiguration(d) => d.oid,
             Descriptor::EventTrigger(d) => d.oid,
             Descriptor::Operator(d) => d.oid,
             Descriptor::ShadowTable(d) => d.oid,
@@ -117,6 +123,8 @@ impl Descriptor {
             Descriptor::Saga(d) => d.database,
             Descriptor::Extension(d) => d.database,
             Descriptor::Builtin(d) => d.database,
+            Descriptor::TextSearchDictionary(d) => d.database,
+            Descriptor::TextSearchConfiguration(d) => d.database,
             Descriptor::EventTrigger(d) => d.database,
             Descriptor::Operator(d) => d.database,
             Descriptor::ShadowTable(d) => d.table.database,
@@ -139,6 +147,8 @@ impl Descriptor {
             Descriptor::Saga(d) => d.database = database,
             Descriptor::Extension(d) => d.database = database,
             Descriptor::Builtin(d) => d.database = database,
+            Descriptor::TextSearchDictionary(d) => d.database = database,
+            Descriptor::TextSearchConfiguration(d) => d.database = database,
             Descriptor::EventTrigger(d) => d.database = database,
             Descriptor::Operator(d) => d.database = database,
             Descriptor::ShadowTable(d) => d.table.database = database,
@@ -161,6 +171,8 @@ impl Descriptor {
             Descriptor::Function(d) => Some(d.schema),
             Descriptor::Collation(d) => Some(d.schema),
             Descriptor::Saga(d) => Some(d.schema),
+            Descriptor::TextSearchDictionary(d) => Some(d.schema),
+            Descriptor::TextSearchConfiguration(d) => Some(d.schema),
             Descriptor::EventTrigger(_) => None,
             Descriptor::Operator(d) => Some(d.schema),
         }
@@ -180,6 +192,8 @@ impl Descriptor {
             Descriptor::Saga(d) => Some(&mut d.owner),
             Descriptor::Extension(d) => Some(&mut d.owner),
             Descriptor::Builtin(d) => Some(&mut d.owner),
+            Descriptor::TextSearchDictionary(d) => Some(&mut d.owner),
+            Descriptor::TextSearchConfiguration(d) => Some(&mut d.owner),
             Descriptor::EventTrigger(d) => Some(&mut d.owner),
             Descriptor::Operator(d) => Some(&mut d.owner),
             Descriptor::Index(_) | Descriptor::Role(_) | Descriptor::ShadowTable(_) => None,
@@ -203,6 +217,8 @@ impl Descriptor {
             | Descriptor::Role(_)
             | Descriptor::ShadowTable(_)
             | Descriptor::Collation(_)
+            | Descriptor::TextSearchDictionary(_)
+            | Descriptor::TextSearchConfiguration(_)
             | Descriptor::EventTrigger(_)
             | Descriptor::Operator(_)
             | Descriptor::Extension(_) => None,
@@ -242,6 +258,8 @@ impl Descriptor {
             Descriptor::Saga(d) => &d.name,
             Descriptor::Extension(d) => &d.name,
             Descriptor::Builtin(d) => &d.name,
+            Descriptor::TextSearchDictionary(d) => &d.name,
+            Descriptor::TextSearchConfiguration(d) => &d.name,
             Descriptor::EventTrigger(d) => &d.name,
             Descriptor::Operator(d) => &d.name,
             Descriptor::ShadowTable(d) => &d.table.name,

@@ -120,6 +120,17 @@ pub const FEATURES: &[Feature] = &[
     Feature { name: "changed-builtins", is_in: |object, _| matches!(object, Descriptor::Builtin(_)) },
     Feature { name: "operators", is_in: |object, _| matches!(object, Descriptor::Operator(_)) },
     Feature { name: "event-triggers", is_in: |object, _| matches!(object, Descriptor::EventTrigger(_)) },
+    Feature {
+        name: "text-search-objects",
+        is_in: |object, _| {
+            matches!(object, Descriptor::TextSearchConfiguration(_) | Descriptor::TextSearchDictionary(_))
+        },
+    },
+    Feature {
+        // Every write to the table would fail.
+        name: "builtin-triggers",
+        is_in: |object, _| object.triggers().iter().any(|trigger| trigger.function < Oid::FIRST_USER),
+    },
     Feature { name: "range-types", is_in: |object, _| RangeRow::of_user(object.oid()).is_some() },
     Feature {
         name: "casts",
@@ -327,6 +338,8 @@ mod tests {
             fields::<SagaDescriptor>(),
             fields::<OperatorDescriptor>(),
             fields::<EventTriggerDescriptor>(),
+            fields::<TextSearchConfiguration>(),
+            fields::<TextSearchDictionary>(),
             fields::<BuiltinDescriptor>(),
             fields::<UserAggregate>(),
             fields::<AggregateMode>(),

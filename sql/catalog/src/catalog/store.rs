@@ -361,6 +361,8 @@ pub fn name_key(descriptor: &Descriptor) -> Result<Vec<u8>> {
         Descriptor::Saga(d) => ("saga", d.schema),
         Descriptor::Extension(_) => ("extension", Oid::NONE),
         Descriptor::Builtin(d) => ("builtin", d.object),
+        Descriptor::TextSearchConfiguration(d) => ("text search configuration", d.schema),
+        Descriptor::TextSearchDictionary(d) => ("text search dictionary", d.schema),
         Descriptor::EventTrigger(_) => ("event trigger", Oid::NONE),
         Descriptor::Operator(d) => {
             let name = format!("{} {} {}", d.left, d.name, d.right);

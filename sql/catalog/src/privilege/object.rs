@@ -48,6 +48,8 @@ impl<'a> Object<'a> {
             | Descriptor::Role(_)
             | Descriptor::ShadowTable(_)
             | Descriptor::Collation(_)
+            | Descriptor::TextSearchDictionary(_)
+            | Descriptor::TextSearchConfiguration(_)
             | Descriptor::EventTrigger(_)
             | Descriptor::Operator(_)
             | Descriptor::Extension(_) => return None,

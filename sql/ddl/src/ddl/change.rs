@@ -350,6 +350,8 @@ pub(super) fn taken(descriptor: &Descriptor) -> SqlError {
         Descriptor::Saga(_) => (SqlState::DUPLICATE_OBJECT, "saga"),
         Descriptor::Collation(_) => (SqlState::DUPLICATE_OBJECT, "collation"),
         Descriptor::Function(_) => (SqlState::DUPLICATE_FUNCTION, "function"),
+        Descriptor::TextSearchConfiguration(_) => (SqlState::DUPLICATE_OBJECT, "text search configuration"),
+        Descriptor::TextSearchDictionary(_) => (SqlState::DUPLICATE_OBJECT, "text search dictionary"),
         Descriptor::EventTrigger(_) => (SqlState::DUPLICATE_OBJECT, "event trigger"),
         Descriptor::Operator(_) => {
             return SqlError::new(SqlState::DUPLICATE_FUNCTION, format!("operator {name} already exists"));

@@ -107,7 +107,10 @@ fn object(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> Result<D
         ObjectKind::Database => catalog.database(&last()?).and_then(|d| catalog.get(d.oid)).cloned(),
         ObjectKind::Extension => catalog.extension(&last()?).and_then(|e| catalog.get(e.oid)).cloned(),
         ObjectKind::Saga => super::saga::find(parts(name)?, cx)?,
-        ObjectKind::Collation | ObjectKind::EventTrigger => drop::lookup(kind, name, cx)?,
+        ObjectKind::Collation
+        | ObjectKind::EventTrigger
+        | ObjectKind::TextSearchConfiguration
+        | ObjectKind::TextSearchDictionary => drop::lookup(kind, name, cx)?,
         ObjectKind::Role => catalog.role(&last()?).and_then(|r| catalog.get(r.oid)).cloned(),
         ObjectKind::Type | ObjectKind::Domain => {
             let found = types::find(name, cx)?;
@@ -148,6 +151,8 @@ fn place(descriptor: &mut Descriptor) -> &mut Option<String> {
         Descriptor::Saga(d) => &mut d.comment,
         Descriptor::Extension(d) => &mut d.comment,
         Descriptor::Builtin(d) => &mut d.comment,
+        Descriptor::TextSearchDictionary(d) => &mut d.comment,
+        Descriptor::TextSearchConfiguration(d) => &mut d.comment,
         Descriptor::EventTrigger(d) => &mut d.comment,
         Descriptor::Operator(d) => &mut d.comment,
         Descriptor::ShadowTable(d) => &mut d.table.comment,

@@ -249,6 +249,9 @@ fn dependents(
                     );
                 }
             }
+            Some(Descriptor::TextSearchDictionary(_)) => {
+                of_text_search(catalog, |used| used == oid, &mut add)
+            }
             Some(Descriptor::Collation(_)) => of_collation(catalog, oid, &mut add),
             Some(Descriptor::Function(_)) => {
                 for relation in catalog.objects() {
@@ -299,6 +302,7 @@ fn dependents(
                     |object| extension::bringing(object).is_some_and(|known| known.name == extension.name);
                 let over_own = catalog.operators().filter(|operator| is_own(operator.function));
                 over_own.for_each(|operator| add(Object::Whole(operator.oid), DependencyKind::Use));
+                of_text_search(catalog, is_own, &mut add);
                 let changed = catalog.changed_builtins().filter(|it| is_own(it.object));
                 changed.for_each(|record| add(Object::Whole(record.oid), DependencyKind::Part));
                 for object in catalog.objects() {
@@ -431,6 +435,20 @@ fn of_type(catalog: &CatalogSnapshot, ty: Oid, add: &mut dyn FnMut(Object, Depen
             _ => {}
         }
     }
+}
+
+/// The configurations that map to some dictionaries, and the dictionaries of some templates.
+fn of_text_search(
+    catalog: &CatalogSnapshot,
+    is_used: impl Fn(Oid) -> bool,
+    add: &mut dyn FnMut(Object, DependencyKind),
+) {
+    let users = catalog.objects().filter(|object| match &***object {
+        Descriptor::TextSearchConfiguration(it) => it.dictionaries().any(&is_used),
+        Descriptor::TextSearchDictionary(it) => is_used(it.template),
+        _ => false,
+    });
+    users.for_each(|user| add(Object::Whole(user.oid()), DependencyKind::Use));
 }
 
 fn of_plpgsql(catalog: &CatalogSnapshot, add: &mut dyn FnMut(Object, DependencyKind)) {

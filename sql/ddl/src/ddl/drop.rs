@@ -111,6 +111,8 @@ fn missing(kind: ObjectKind, name: &ObjectName, cx: &ExecContext<'_>) -> SqlErro
         | ObjectKind::Index
         | ObjectKind::Extension
         | ObjectKind::EventTrigger
+        | ObjectKind::TextSearchConfiguration
+        | ObjectKind::TextSearchDictionary
         | ObjectKind::Saga => SqlState::UNDEFINED_OBJECT,
         _ => SqlState::UNDEFINED_TABLE,
     };
@@ -129,6 +131,9 @@ pub(super) fn lookup(
         ObjectKind::Extension => Ok(catalog.extension(&last()?).and_then(|it| catalog.get(it.oid)).cloned()),
         ObjectKind::EventTrigger => {
             Ok(super::event_trigger::named(name, cx).and_then(|it| catalog.get(it.oid)).cloned())
+        }
+        ObjectKind::TextSearchConfiguration | ObjectKind::TextSearchDictionary => {
+            super::text_search::find(kind, name, cx)
         }
         ObjectKind::Saga => saga::find(parts(name)?, cx),
         ObjectKind::Collation => collation::find(name, cx),
@@ -168,6 +173,8 @@ fn kind_of(descriptor: &Descriptor) -> ObjectKind {
         Descriptor::Database(_) => ObjectKind::Database,
         Descriptor::Function(_) => ObjectKind::Function,
         Descriptor::Saga(_) => ObjectKind::Saga,
+        Descriptor::TextSearchConfiguration(_) => ObjectKind::TextSearchConfiguration,
+        Descriptor::TextSearchDictionary(_) => ObjectKind::TextSearchDictionary,
         Descriptor::EventTrigger(_) => ObjectKind::EventTrigger,
         Descriptor::Operator(_) => ObjectKind::Operator,
         Descriptor::Collation(_) => ObjectKind::Collation,
@@ -241,6 +248,8 @@ pub(super) fn owner_of(object: &Descriptor, catalog: &CatalogSnapshot) -> Oid {
         Descriptor::Saga(d) => d.owner,
         Descriptor::Extension(d) => d.owner,
         Descriptor::Builtin(d) => d.owner,
+        Descriptor::TextSearchDictionary(d) => d.owner,
+        Descriptor::TextSearchConfiguration(d) => d.owner,
         Descriptor::EventTrigger(d) => d.owner,
         Descriptor::Operator(d) => d.owner,
         Descriptor::Index(d) => catalog.table(d.table).map_or(Oid::NONE, |t| t.owner),

@@ -94,6 +94,8 @@ fn owner_without_acl(object: &Descriptor) -> Option<Oid> {
     match object {
         Descriptor::Collation(it) => Some(it.owner),
         Descriptor::Operator(it) => Some(it.owner),
+        Descriptor::TextSearchConfiguration(it) => Some(it.owner),
+        Descriptor::TextSearchDictionary(it) => Some(it.owner),
         Descriptor::EventTrigger(it) => Some(it.owner),
         _ => None,
     }

@@ -7,7 +7,8 @@ use super::types::{self, create_domain, create_enum};
 use super::{
     absent, aggregate, alter, cast, cluster, collation, comment, composite, create_as, database,
     event_trigger, extension, function, grant, index, language, large_object, operator, policy, range,
-    restore, routine, saga, schema, sequence, setting, statistics, table, trigger, truncate, view,
+    restore, routine, saga, schema, sequence, setting, statistics, table, text_search, trigger, truncate,
+    view,
 };
 use crate::exec::access::{ExecContext, Steps};
 use crate::syntax::access::AccessStatement;
@@ -135,6 +136,7 @@ async fn read_by_us(definition: &DdlStatement, cx: &mut ExecContext<'_>) -> Resu
         DdlStatement::CreateEventTrigger(create) => {
             event_trigger::create(create, cx).await.map(|()| "CREATE EVENT TRIGGER")?
         }
+        DdlStatement::CreateTextSearch(create) => text_search::create(create, cx).await?,
         DdlStatement::DropAbsent(drop) => return absent::drop(drop, cx),
         DdlStatement::CreateExtension(create) => {
             extension::create(create, cx).await.map(|()| "CREATE EXTENSION")?
@@ -231,6 +233,9 @@ async fn alter_object(
         ObjectKind::Saga => saga::alter(name, if_exists, first?, cx).await,
         ObjectKind::Collation => collation::alter(name, first?, cx).await,
         ObjectKind::EventTrigger => event_trigger::alter(name, first?, cx).await,
+        ObjectKind::TextSearchConfiguration | ObjectKind::TextSearchDictionary => {
+            text_search::alter(kind, name, first?, cx).await
+        }
         ObjectKind::Extension => extension::alter(name, first?, cx).await,
         ObjectKind::Type | ObjectKind::Domain => types::alter(kind, name, actions, only, cx).await,
         _ => Box::pin(alter::relation(kind, name, if_exists, only, actions, cx)).await,

@@ -5,12 +5,14 @@ mod relation;
 
 use super::names::{self, display, fold};
 use super::stored::stored_trigger_when;
-use super::{change, function};
+use super::{builtin, change, function};
 use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger, TriggerConstraint};
 use crate::exec::access::ExecContext;
+use crate::exec::write::builtin_trigger;
 use crate::ir::{ExprKind, FromIndex};
 use crate::plan::trigger_condition;
-use crate::syntax::ddl::CreateTrigger;
+use crate::privilege::need::require_execute;
+use crate::syntax::ddl::{CreateTrigger, RoutineName};
 use crate::words::{Fires, Privileges, TriggerEvent, TriggerTiming};
 use crate::{Oid, Result, SqlError, SqlState, bind, privilege, syntax};
 use sqlparser::ast::{Expr, Ident, ObjectName};
@@ -22,16 +24,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     relation::require_trigger(catalog, role, &table)?;
     relation::reject_misplaced(create, catalog, &table)?;
     change::lock_table(cx, &table, TableMode::ShareRowExclusive).await?;
-    let function = function::find(&create.function, Some(&[]), cx)?.ok_or_else(|| {
-        let message = format!("function {}() does not exist", display(&create.function));
-        SqlError::new(SqlState::UNDEFINED_FUNCTION, message)
-    })?;
-    let catalog = cx.txn.catalog().snapshot();
-    privilege::Object::function(&function).require(catalog, role, Privileges::EXECUTE, &function.name)?;
-    if function.returns.oid != Oid::TRIGGER {
-        let message = format!("function {} must return type trigger", function.name);
-        return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
-    }
+    let function = function_of(&create.function, cx)?;
     let column = |name: &Ident| super::index::column_number(&table, &fold(name));
     let columns = create.columns.iter().map(column).collect::<Result<_>>()?;
     reject_tables(create)?;
@@ -50,7 +43,7 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     let mut trigger = Trigger {
         oid: cx.node.next_oid().await?,
         name: fold(&create.name),
-        function: function.oid,
+        function,
         timing: create.timing,
         each_row: create.each_row,
         events: create.events.clone(),
@@ -97,6 +90,23 @@ pub(super) async fn create(create: &CreateTrigger, cx: &mut ExecContext<'_>) -> 
     }
     change::replace_relation(cx, table).await?;
     cloned::spread(cx, oid, &fold(&create.name), create.or_replace).await
+}
+
+fn function_of(name: &ObjectName, cx: &ExecContext<'_>) -> Result<Oid> {
+    let own = function::find(name, Some(&[]), cx)?.map(|function| (function.oid, function.returns.oid));
+    let builtin = builtin::function(&RoutineName { name: name.clone(), args: Some(vec![]) }, cx)?;
+    let (function, returns) = own.or(builtin.map(|row| (row.oid, row.ret))).ok_or_else(|| {
+        SqlError::new(SqlState::UNDEFINED_FUNCTION, format!("function {}() does not exist", display(name)))
+    })?;
+    require_execute(cx.txn.catalog().snapshot(), cx.info.role, function)?;
+    if returns != Oid::TRIGGER {
+        let message = format!("function {} must return type trigger", display(name));
+        return Err(SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message));
+    }
+    if function < Oid::FIRST_USER && !builtin_trigger::exists(function) {
+        return Err(SqlError::not_built(format!("a trigger with the function {}", display(name))));
+    }
+    Ok(function)
 }
 
 /// Rejects REFERENCING where PostgreSQL does.

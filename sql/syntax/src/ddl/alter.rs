@@ -81,6 +81,8 @@ pub(super) fn alter(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
                 return Err(SqlError::not_built("ALTER EXTENSION ADD and DROP"));
             }
             ObjectKind::EventTrigger => vec![super::event_trigger::action(c)?],
+            ObjectKind::TextSearchConfiguration => vec![super::text_search::configuration_action(c)?],
+            ObjectKind::TextSearchDictionary => vec![super::text_search::dictionary_action(c)?],
             ObjectKind::Collation => {
                 c.expect(&["refresh", "version"])?;
                 vec![AlterAction::Update(None)]

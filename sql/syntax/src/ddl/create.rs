@@ -34,7 +34,7 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
         }
         Some("table" | "sequence") => or_replace,
         Some("function" | "procedure" | "trigger" | "saga" | "aggregate") => temporary,
-        Some("extension" | "cast" | "collation" | "operator" | "event") => or_replace || temporary,
+        Some("extension" | "cast" | "collation" | "operator" | "event" | "text") => or_replace || temporary,
         _ => false,
     };
     if misplaced {
@@ -78,6 +78,8 @@ pub(super) fn create(c: &mut Cursor<'_>) -> Result<Option<DdlStatement>> {
     } else if let Some(definition) = policy::create(c)? {
         Some(definition)
     } else if let Some(definition) = cast::create(c)? {
+        Some(definition)
+    } else if let Some(definition) = super::text_search::create(c)? {
         Some(definition)
     } else if c.take(&["aggregate"]) {
         Some(parameters::aggregate(c, or_replace)?)

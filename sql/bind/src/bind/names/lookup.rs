@@ -29,7 +29,7 @@ impl Names<'_> {
     }
 
     /// The schemas where a possibly qualified name is looked for, and its last part. 3F000 for one that does not exist.
-    fn searched<'p>(&self, parts: &'p [String]) -> Result<(Vec<Oid>, &'p str)> {
+    pub(super) fn searched<'p>(&self, parts: &'p [String]) -> Result<(Vec<Oid>, &'p str)> {
         match parts {
             [name] => Ok((self.path(), name)),
             [.., schema, name] if parts.len() < 4 => {

@@ -1,36 +1,23 @@
 //! The `reg…` types of operators, collations and text search.
 
 use super::{Names, function, split};
-use crate::catalog::builtin::{self, Row};
+use crate::catalog::TextSearchKind;
 use crate::quote::quote_identifier;
 use crate::registry::{OperatorRow, Registry};
-use crate::types::Datum;
 use crate::{Oid, Result, SqlError, SqlState};
 
-/// The catalog of a type's objects, and what errors call them.
-fn named_in(ty: Oid) -> Option<(&'static str, &'static str)> {
+fn text_search_kind(ty: Oid) -> Option<TextSearchKind> {
     match ty {
-        Oid::REGCONFIG => Some(("pg_ts_config", "text search configuration")),
-        Oid::REGDICTIONARY => Some(("pg_ts_dict", "text search dictionary")),
+        Oid::REGCONFIG => Some(TextSearchKind::Configuration),
+        Oid::REGDICTIONARY => Some(TextSearchKind::Dictionary),
         _ => None,
     }
 }
 
-fn undefined(what: &str, name: &str) -> SqlError {
-    SqlError::new(SqlState::UNDEFINED_OBJECT, format!("{what} \"{name}\" does not exist"))
-}
-
 /// `None` for a type that is none of these.
 pub(super) fn input(names: &Names<'_>, ty: Oid, text: &str) -> Result<Option<Oid>> {
-    if let Some((catalog, what)) = named_in(ty) {
-        let parts = split(text)?;
-        let name = parts.last().map_or("", String::as_str);
-        let same = |row: &Row| matches!(&row[1], Datum::Text(found) if found == name);
-        let all = builtin::rows(catalog).iter().cloned().chain(builtin::brought(catalog, names.catalog));
-        return match all.into_iter().find(same).map(|row| row[0].clone()) {
-            Some(Datum::Oid(oid)) => Ok(Some(oid)),
-            _ => Err(undefined(what, &parts.join("."))),
-        };
+    if let Some(kind) = text_search_kind(ty) {
+        return names.text_search_meant(kind, &split(text)?).map(Some);
     }
     match ty {
         Oid::REGCOLLATION => names.collation_meant(text).map(Some),
@@ -78,12 +65,8 @@ fn operator_with_types(names: &Names<'_>, text: &str) -> Result<Oid> {
 
 /// `None`: no object, or none of these types.
 pub(super) fn output(names: &Names<'_>, ty: Oid, value: Oid) -> Option<String> {
-    if let Some((catalog, _)) = named_in(ty) {
-        let rows = builtin::rows_of(catalog, 0, value);
-        return match rows.first().map(|row| &row[1]) {
-            Some(Datum::Text(name)) => Some(quote_identifier(name)),
-            _ => None,
-        };
+    if let Some(kind) = text_search_kind(ty) {
+        return names.text_search_shown(kind, value);
     }
     let registry = Registry::get();
     let shown = |ty: Oid| names.type_shown(ty);

@@ -42,6 +42,18 @@ pub(in crate::ddl) fn describe(names: &Names<'_>, object: Object) -> String {
                 format!("operator {}", names.reg_output(Oid::REGOPERATOR, oid).unwrap_or_default())
             }
             Some(Descriptor::EventTrigger(trigger)) => format!("event trigger {}", trigger.name),
+            Some(Descriptor::TextSearchConfiguration(_)) => {
+                format!(
+                    "text search configuration {}",
+                    names.reg_output(Oid::REGCONFIG, oid).unwrap_or_default()
+                )
+            }
+            Some(Descriptor::TextSearchDictionary(_)) => {
+                format!(
+                    "text search dictionary {}",
+                    names.reg_output(Oid::REGDICTIONARY, oid).unwrap_or_default()
+                )
+            }
             Some(Descriptor::Saga(saga)) => format!("saga {}", names.saga_qualified(saga)),
             Some(Descriptor::Collation(_)) => {
                 format!("collation {}", names.collation_shown(oid).unwrap_or_default())
@@ -118,6 +130,8 @@ pub(in crate::ddl) fn kind_word(descriptor: &Descriptor) -> &'static str {
         Descriptor::Schema(_) => "schema",
         Descriptor::Function(_) => "function",
         Descriptor::Saga(_) => "saga",
+        Descriptor::TextSearchConfiguration(_) => "text search configuration",
+        Descriptor::TextSearchDictionary(_) => "text search dictionary",
         Descriptor::EventTrigger(_) => "event trigger",
         Descriptor::Operator(_) => "operator",
         Descriptor::Collation(_) => "collation",

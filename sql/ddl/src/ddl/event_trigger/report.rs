@@ -2,7 +2,7 @@
 
 use super::subject::Subjects;
 use crate::Oid;
-use crate::catalog::{CatalogSnapshot, Descriptor};
+use crate::catalog::{CatalogSnapshot, Descriptor, TypeDefinition};
 use crate::ddl::dependency::{self, Object};
 use crate::exec::access::ExecContext;
 use crate::info::event::{DdlCommand, DroppedObject, ObjectAddress};
@@ -67,10 +67,16 @@ impl<'s> Report<'s> {
             gone.iter().filter(|part| is_original(part)).map(|it| self.object(it)).collect();
         let users = dependency::all_of(&self.before, &requested).into_iter().filter(|it| it.needs_cascade());
         let users: FxHashSet<Object> = users.map(|user| user.object).collect();
+        // The default of a serial column is a part of its table, and a user of its sequence.
+        let loses_sequence = |part: &Part<'_>| {
+            let PartKind::Default(column) = part.kind else { return false };
+            self.before.sequence_of_column(part.holder, column).is_some_and(|it| after.get(it.oid).is_none())
+        };
         let row = |part: &Part<'_>| DroppedObject {
             address: part.address,
             original: is_original(part),
-            normal: part.kind != PartKind::Internal && users.contains(&self.object(part)),
+            normal: part.kind != PartKind::Internal && users.contains(&self.object(part))
+                || loses_sequence(part),
         };
         let mut dropped: Vec<DroppedObject> = gone.iter().map(row).collect();
         dropped.sort_by_key(|object| !object.original);
@@ -129,9 +135,13 @@ impl<'s> Report<'s> {
     fn subject(&self, new: &[Part<'_>], cx: &ExecContext<'_>) -> Option<ObjectAddress> {
         let after = cx.txn.catalog().snapshot();
         let named = self.subjects.first().copied().or_else(|| Subjects(cx).of(self.body).pop());
-        // A shell that CREATE OPERATOR has made for its commutator is not its subject.
-        let is_made =
-            |part: &&Part<'_>| after.operator(part.holder).is_none_or(|it| it.function != Oid::NONE);
+        // The shell of a commutator, and what a range type brings along, are no subjects.
+        let is_made = |part: &&Part<'_>| match after.get(part.holder).map(|it| &**it) {
+            Some(Descriptor::Operator(operator)) => operator.function != Oid::NONE,
+            Some(Descriptor::Function(function)) => function.constructor_of.is_none(),
+            Some(Descriptor::Type(ty)) => !matches!(ty.definition, TypeDefinition::Multirange),
+            _ => true,
+        };
         let made = || new.iter().find(is_made).copied().or_else(|| self.touched(after, cx).first().copied());
         named.or_else(|| {
             made().filter(|_| !self.tag.starts_with("ALTER ") && self.tag != "COMMENT").map(|it| it.address)

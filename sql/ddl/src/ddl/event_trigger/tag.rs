@@ -1,7 +1,7 @@
 //! The command tags that event triggers fire for.
 
 use crate::syntax::access::{AccessStatement, Targets};
-use crate::syntax::ddl::{CommentOn, LargeObjectChange, ObjectKind, OperatorStatement};
+use crate::syntax::ddl::{CommentOn, CreateTextSearch, LargeObjectChange, ObjectKind, OperatorStatement};
 use crate::syntax::{Body, DdlStatement, Statement};
 use crate::{Result, SqlError, SqlState, words};
 use sqlparser::ast::Statement as Ast;
@@ -94,6 +94,8 @@ fn of_definition(definition: &DdlStatement, text: &str) -> Option<String> {
         } => return None,
         S::Comment { .. } | S::LargeObject { change: LargeObjectChange::Comment(_), .. } => "COMMENT",
         S::LargeObject { .. } => "ALTER LARGE OBJECT",
+        S::CreateTextSearch(CreateTextSearch::Configuration { .. }) => "CREATE TEXT SEARCH CONFIGURATION",
+        S::CreateTextSearch(CreateTextSearch::Dictionary { .. }) => "CREATE TEXT SEARCH DICTIONARY",
         S::CreateCast(_) => "CREATE CAST",
         S::DropCast { .. } => "DROP CAST",
         S::Operator(statement) => match **statement {

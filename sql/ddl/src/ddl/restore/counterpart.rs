@@ -2,7 +2,8 @@
 
 use super::oids::Renumbering;
 use crate::catalog::{
-    CatalogSnapshot, Descriptor, FunctionDescriptor, OperatorDescriptor, TypeDefinition, schema_name,
+    CatalogSnapshot, Descriptor, FunctionDescriptor, OperatorDescriptor, TextSearchKind, TypeDefinition,
+    schema_name,
 };
 use crate::oid::derived;
 use crate::privilege::Object;
@@ -57,6 +58,12 @@ impl Counterparts<'_> {
             Descriptor::Type(_) => schema.and_then(|schema| here.type_named(schema, name)),
             Descriptor::Collation(_) => schema.and_then(|schema| here.collation_in(schema, name)),
             Descriptor::Function(function) => self.overload(function, schema)?,
+            Descriptor::TextSearchConfiguration(_) => {
+                schema.and_then(|schema| here.text_search_in(TextSearchKind::Configuration, schema, name))
+            }
+            Descriptor::TextSearchDictionary(_) => {
+                schema.and_then(|schema| here.text_search_in(TextSearchKind::Dictionary, schema, name))
+            }
             Descriptor::Operator(old) => {
                 let wanted = (schema, self.find(old.left)?, self.find(old.right)?, self.find(old.function)?);
                 let is_same =
@@ -173,6 +180,8 @@ impl Counterparts<'_> {
             Descriptor::Function(_) => "function",
             Descriptor::Collation(_) => "collation",
             Descriptor::Operator(_) => "operator",
+            Descriptor::TextSearchConfiguration(_) => "text search configuration",
+            Descriptor::TextSearchDictionary(_) => "text search dictionary",
             Descriptor::Sequence(_) => "sequence",
             _ => "relation",
         };

@@ -78,6 +78,11 @@ impl Visitor<'_> {
                 self.all([&mut it.function, &mut it.commutator, &mut it.negator]);
             }
             Descriptor::EventTrigger(it) => self.all([&mut it.oid, &mut it.function]),
+            Descriptor::TextSearchConfiguration(it) => {
+                self.all([&mut it.oid, &mut it.schema]);
+                self.all(it.mappings.iter_mut().flat_map(|(_, dictionaries)| dictionaries));
+            }
+            Descriptor::TextSearchDictionary(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Saga(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Collation(it) => self.all([&mut it.oid, &mut it.schema]),
             Descriptor::Extension(it) => self.all([&mut it.oid, &mut it.schema]),

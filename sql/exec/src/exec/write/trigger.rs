@@ -299,6 +299,9 @@ pub(super) async fn run(
     variables: Variables,
     cx: &mut ExecContext<'_>,
 ) -> Result<Returned> {
+    if plan.trigger.function < Oid::FIRST_USER {
+        return super::builtin_trigger::run(&plan.trigger, variables, &cx.call());
+    }
     let may_end = std::mem::replace(&mut cx.txn.may_end, MayEnd::No);
     let depth = cx.info.clone();
     let _inside = depth.trigger_depth.enter();

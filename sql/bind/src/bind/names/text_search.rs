@@ -1,0 +1,52 @@
+//! The names of text search configurations, dictionaries, parsers and templates.
+
+use super::Names;
+use crate::catalog::TextSearchKind;
+use crate::quote::quote_identifier;
+use crate::{Oid, Result, SqlError, SqlState};
+
+impl Names<'_> {
+    fn visible_text_search(&self, kind: TextSearchKind, name: &str) -> Option<Oid> {
+        let mut lasting = self.path().into_iter().filter(|schema| !self.catalog.is_temporary(*schema));
+        lasting.find_map(|schema| self.catalog.text_search_in(kind, schema, name))
+    }
+
+    /// The object that the parts of a name mean. 3F000 and 42704 for what is missing.
+    pub fn text_search_meant(&self, kind: TextSearchKind, parts: &[String]) -> Result<Oid> {
+        let found = match parts {
+            // Older builds stored the name of an extension's dictionary without its schema.
+            [name] => self.visible_text_search(kind, name).or_else(|| {
+                let mut brought = self
+                    .catalog
+                    .extensions()
+                    .filter_map(|it| self.catalog.text_search_in(kind, it.schema, name));
+                brought.find(|oid| *oid < Oid::FIRST_USER)
+            }),
+            _ => {
+                let (schemas, name) = self.searched(parts)?;
+                schemas.into_iter().find_map(|schema| self.catalog.text_search_in(kind, schema, name))
+            }
+        };
+        found.ok_or_else(|| {
+            SqlError::new(
+                SqlState::UNDEFINED_OBJECT,
+                format!("{} \"{}\" does not exist", kind.word(), parts.join(".")),
+            )
+        })
+    }
+
+    /// `None`: there is no such object.
+    pub(crate) fn text_search_is_visible(&self, kind: TextSearchKind, object: Oid) -> Option<bool> {
+        let (_, name) = self.catalog.text_search_name(kind, object)?;
+        Some(self.visible_text_search(kind, name) == Some(object))
+    }
+
+    /// The name, qualified unless the search path finds it.
+    pub fn text_search_shown(&self, kind: TextSearchKind, object: Oid) -> Option<String> {
+        let (schema, name) = self.catalog.text_search_name(kind, object)?;
+        Some(match self.text_search_is_visible(kind, object)? {
+            true => quote_identifier(name),
+            false => format!("{}.{}", quote_identifier(self.schema(schema)?), quote_identifier(name)),
+        })
+    }
+}
