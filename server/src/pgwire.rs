@@ -5,8 +5,8 @@
 //! startup packet, `login` has `admit` find the rule and `auth` ask for the password (`scram`, `mock`),
 //! `connection` runs the session loop with the messages of the
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal for
-//! `sql::session::retry`, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits) and `decode` (checked reading
-//! of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
+//! `sql::session::retry`, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits), `charset`
+//! (the client's encoding) and `decode` (checked reading of a message), and go out through `encode` into one buffer that is sent before anything is waited for, or above
 //! 64 KiB; `row` is the sink of result rows, `socket` and `keepalive` the connection itself, `local` the Unix socket,
 //! `pipe` a connection from the HTTP API.
 //! `connection_log` and `statements` write to the log.
@@ -24,6 +24,7 @@ mod admit;
 pub(crate) mod auth;
 mod call;
 pub(crate) mod cancel;
+mod charset;
 pub(crate) mod connection;
 pub(crate) mod connection_log;
 mod copy;

@@ -6,8 +6,8 @@
 //!    and their one format code.
 //! 2. In: `CopyIn::new(plan)`, `begin` before CopyInResponse goes out, `push` for every CopyData,
 //!    `finish` at CopyDone. CopyFail: fail the statement with `CopyIn::failed` and drop it.
-//!    - `lines` cuts the stream into lines, `fields` a line into fields, `value` reads a field, or `stored`
-//!      writes it straight into the stored row;
+//!    - `charset` converts the stream to UTF-8, `lines` cuts it into lines, `fields` a line into fields, `value` reads a
+//!      field, or `stored` writes it straight into the stored row;
 //!      `binary` does all three for the binary format;
 //!    - `insert` passes rows through the table's checks and puts them into the transaction in bulk.
 //! 3. Out: `CopyOut::new(plan)`, then `next` until `CopyStep::Done`. Every call appends whole
@@ -19,6 +19,7 @@
 //! Source: PostgreSQL 15 documentation, COPY.
 
 mod binary;
+mod charset;
 mod context;
 mod encode;
 mod fields;

@@ -13,6 +13,7 @@ use crate::role::Services;
 use pgwire::messages::startup::Authentication as Request;
 use sql::session::run::Login;
 use sql::settings::ErrorLevel;
+use sql::types::Encoding;
 use sql::{Oid, SqlError, SqlState};
 use std::io;
 use tokio::io::AsyncWriteExt;
@@ -164,7 +165,7 @@ pub(crate) async fn reject(
     error: &SqlError,
     trace: Trace,
 ) -> io::Result<()> {
-    encode::error(out, ErrorLevel::Fatal, error, None, trace);
+    encode::error(out, Encoding::UTF8, ErrorLevel::Fatal, error, None, trace);
     flush(socket, out).await
 }
 

@@ -25,6 +25,7 @@ use sql::session::retry::{self, PendingCommit};
 use sql::session::{Portal, Session, Step};
 use sql::settings::{ErrorLevel, NoticeLevel, Statements};
 use sql::shared::Phase;
+use sql::types::Encoding;
 use sql::{SqlError, SqlState};
 use std::future::poll_fn;
 use std::io;
@@ -86,6 +87,10 @@ pub(super) type Sql<T> = Result<T, SqlError>;
 
 /// An error and the text that its position refers to.
 pub(super) type Failed = (SqlError, Option<Arc<str>>);
+
+pub(super) fn client_encoding(session: &Session) -> Encoding {
+    session.settings().live().format.client_encoding
+}
 
 pub(super) fn bare(error: SqlError) -> Failed {
     (error, None)
@@ -189,10 +194,10 @@ impl Connection {
                     Ok(Some(frame)) if frame.kind == b'X' => {
                         return self.flush_due().await.map(|()| Next::Ends);
                     }
-                    Ok(Some(frame)) => {
+                    Ok(Some(mut frame)) => {
                         self.session.handle().cancel.begin();
                         self.idle_state.wake(frame.kind, self.input.body(&frame), self.session.handle());
-                        if let Some(left) = self.message_now(&frame) {
+                        if let Some(left) = self.message_now(&mut frame) {
                             self.flush_due().await?;
                             if !self.is_short(&frame, &left) {
                                 return Ok(Next::Apart(frame, left));
@@ -244,7 +249,7 @@ impl Connection {
     /// ParameterStatus and BackendKeyData.
     fn introduce(&mut self) {
         for (name, value) in self.session.settings_mut().all_reports() {
-            encode::parameter_status(&mut self.out, name, &value);
+            encode::parameter_status(&mut self.out, client_encoding(&self.session), name, &value);
         }
         let handle = self.session.handle();
         encode::backend_key(&mut self.out, handle.pid, handle.secret);
@@ -329,7 +334,7 @@ impl Connection {
             SqlError::new(SqlState::TRANSACTION_TIMEOUT, "terminating connection due to transaction timeout");
         let error = if self.session.handle().has_timed_out() { &timed_out } else { error };
         let trace = connection_log::failed(&self.session, ErrorLevel::Fatal, error, statement);
-        encode::error(&mut self.out, ErrorLevel::Fatal, error, None, trace);
+        encode::error(&mut self.out, client_encoding(&self.session), ErrorLevel::Fatal, error, None, trace);
         self.ending = true;
     }
 
@@ -352,17 +357,29 @@ impl Connection {
             self.fatal_in(error, statement);
         } else {
             let trace = connection_log::failed(&self.session, ErrorLevel::Error, error, statement);
-            encode::error(&mut self.out, ErrorLevel::Error, error, text, trace);
+            encode::error(
+                &mut self.out,
+                client_encoding(&self.session),
+                ErrorLevel::Error,
+                error,
+                text,
+                trace,
+            );
         }
         // Not earlier, because the transaction's settings determine what is logged.
         self.session.fail();
     }
 
     /// Handles a message that needs nothing but memory; what is left to wait for otherwise.
-    fn message_now(&mut self, frame: &Frame) -> Option<Left> {
+    fn message_now(&mut self, frame: &mut Frame) -> Option<Left> {
         if self.skipping && frame.kind != b'S' {
             return None;
         }
+        if let Err(error) = self.input.convert(frame, self.encoding()) {
+            self.reject_text(frame, &error);
+            return None;
+        }
+        let frame = &*frame;
         let begins = matches!(frame.kind, b'Q' | b'P' | b'B' | b'D' | b'E' | b'F');
         if begins {
             self.begin_time();
@@ -401,6 +418,21 @@ impl Connection {
             }
             None => Some(Left::Message),
         }
+    }
+
+    /// A message's strings are not valid in the client's encoding.
+    #[cold]
+    fn reject_text(&mut self, frame: &Frame, error: &SqlError) {
+        if frame.kind == b'f' {
+            // What is left of a COPY that failed.
+            return;
+        }
+        self.error(error, None);
+        if frame.kind == b'Q' { self.ready() } else { self.skip_to_sync() }
+    }
+
+    pub(super) fn encoding(&self) -> Encoding {
+        client_encoding(&self.session)
     }
 
     /// Starts the statement timeout, unless it is already running.
@@ -526,7 +558,7 @@ impl Connection {
         }
         if self.session.settings().has_reports() {
             for (name, value) in self.session.settings_mut().take_reports() {
-                encode::parameter_status(&mut self.out, name, &value);
+                encode::parameter_status(&mut self.out, client_encoding(&self.session), name, &value);
             }
         }
         if self.session.txn().phase() == Phase::Idle {
@@ -561,7 +593,7 @@ impl Connection {
             return;
         }
         for notification in self.session.handle().take_notifications() {
-            encode::notification(&mut self.out, &notification);
+            encode::notification(&mut self.out, client_encoding(&self.session), &notification);
         }
     }
 
@@ -572,7 +604,7 @@ impl Connection {
         let min = self.session.settings().live().notice_level;
         for notice in self.session.take_notices() {
             if NoticeLevel::of(notice.severity) >= min {
-                encode::notice(&mut self.out, notice.severity, &notice.error);
+                encode::notice(&mut self.out, client_encoding(&self.session), notice.severity, &notice.error);
             }
         }
     }

@@ -1,5 +1,6 @@
 //! The COPY sub-protocols: CopyData both ways around a session's COPY.
 
+use super::connection::client_encoding;
 use super::decode;
 use super::encode::message;
 use super::input::Input;
@@ -53,7 +54,7 @@ async fn copy_in(
     response(out, b'G', &plan);
     send(socket, out, session.handle()).await?;
     loop {
-        let frame = match input.frame() {
+        let mut frame = match input.frame() {
             Ok(Some(frame)) => frame,
             Ok(None) => {
                 let handle = session.handle().clone();
@@ -74,7 +75,8 @@ async fn copy_in(
             }
             b'c' => return Ok(session.copy_finish(copy).await),
             b'f' => {
-                let words = decode::text(input.body(&frame));
+                let converted = input.convert(&mut frame, client_encoding(session));
+                let words = converted.and_then(|()| decode::text(input.body(&frame)));
                 return Ok(Err(words.map_or_else(|error| error, |words| copy.failed(words))));
             }
             // A client may have sent these before it knew that a COPY begins.
@@ -100,14 +102,15 @@ async fn copy_out(
     let mut copy = CopyOut::new(plan);
     let mut rows = CopyRows::default();
     loop {
-        let step = match session.copy_next(&mut copy, &mut rows).await {
-            Ok(step) => step,
-            Err(error) => return Ok(Err(error)),
-        };
+        let step = session.copy_next(&mut copy, &mut rows).await;
         for row in rows.messages() {
             message(out, b'd', |out| out.extend_from_slice(row));
         }
         rows.clear();
+        let step = match step {
+            Ok(step) => step,
+            Err(error) => return Ok(Err(error)),
+        };
         if out.len() >= FLUSH_BYTES {
             send(socket, out, session.handle()).await?;
         }

@@ -16,6 +16,7 @@ use sql::oid::derived::relation_of_row_type;
 use sql::session::Formats;
 use sql::settings::ErrorLevel;
 use sql::shared::Notification;
+use sql::types::Encoding;
 use sql::{Oid, SqlError};
 
 /// Appends a message of the crate.
@@ -26,6 +27,27 @@ fn seldom(out: &mut Vec<u8>, message: &impl Message) {
         // Longer than clients read a message of its type.
         Err(error) => tracing::warn!(%error, "a message to a client was left out"),
     }
+}
+
+/// Appends a message of the crate whose body is all text behind `skipped` bytes, and has `convert` encode that text.
+fn textual<T>(
+    out: &mut Vec<u8>,
+    message: &impl Message,
+    skipped: usize,
+    convert: impl FnOnce(&mut Vec<u8>, usize) -> T,
+) -> Option<T> {
+    let start = out.len();
+    seldom(out, message);
+    let from = Some(start + 5 + skipped).filter(|from| *from <= out.len())?;
+    let outcome = convert(out, from);
+    let length = u32::try_from(out.len() - start - 1).unwrap_or(u32::MAX);
+    out[start + 1..start + 5].copy_from_slice(&length.to_be_bytes());
+    Some(outcome)
+}
+
+/// The same for a message that no statement can fail for any more.
+fn lossy(out: &mut Vec<u8>, encoding: Encoding, message: &impl Message, skipped: usize) {
+    textual(out, message, skipped, |out, from| encoding.encode_tail_lossy(out, from));
 }
 
 /// Appends a message: type, length (filled in afterwards), body.
@@ -75,16 +97,17 @@ pub(super) fn command_complete(out: &mut Vec<u8>, tag: &str) {
     message(out, b'C', |out| string(out, tag));
 }
 
-pub(super) fn parameter_status(out: &mut Vec<u8>, name: &str, value: &str) {
-    seldom(out, &ParameterStatus::new(name.to_owned(), value.to_owned()));
+pub(super) fn parameter_status(out: &mut Vec<u8>, encoding: Encoding, name: &str, value: &str) {
+    lossy(out, encoding, &ParameterStatus::new(name.to_owned(), value.to_owned()), 0);
 }
 
 pub(super) fn backend_key(out: &mut Vec<u8>, pid: i32, secret: [u8; 4]) {
     seldom(out, &BackendKeyData::new(pid, SecretKey::I32(i32::from_be_bytes(secret))));
 }
 
-pub(super) fn notification(out: &mut Vec<u8>, n: &Notification) {
-    seldom(out, &NotificationResponse::new(n.pid, n.channel.to_string(), n.payload.to_string()));
+pub(super) fn notification(out: &mut Vec<u8>, encoding: Encoding, n: &Notification) {
+    let message = NotificationResponse::new(n.pid, n.channel.to_string(), n.payload.to_string());
+    lossy(out, encoding, &message, size_of_val(&n.pid));
 }
 
 pub(super) fn authentication(out: &mut Vec<u8>, request: &Authentication) {
@@ -105,11 +128,23 @@ pub(super) fn parameter_description(out: &mut Vec<u8>, params: &[Oid]) {
     });
 }
 
-pub(super) fn row_description(out: &mut Vec<u8>, columns: &[OutputColumn], formats: &Formats) {
+/// Fails with 22P05, and appends nothing, if the encoding lacks a character of a name.
+pub(super) fn row_description(
+    out: &mut Vec<u8>,
+    encoding: Encoding,
+    columns: &[OutputColumn],
+    formats: &Formats,
+) -> Result<(), SqlError> {
+    if encoding.converts() {
+        let check = |column: &OutputColumn| encoding.encode_tail(&mut column.name.as_bytes().to_vec(), 0);
+        columns.iter().try_for_each(check)?;
+    }
     message(out, b'T', |out| {
         out.extend_from_slice(&(columns.len() as u16).to_be_bytes());
         for (at, column) in columns.iter().enumerate() {
+            let from = out.len();
             string(out, &column.name);
+            encoding.encode_tail_lossy(out, from);
             let (table, number) = column.origin.unwrap_or((Oid::NONE, 0));
             out.extend_from_slice(&table.0.to_be_bytes());
             out.extend_from_slice(&number.to_be_bytes());
@@ -122,6 +157,7 @@ pub(super) fn row_description(out: &mut Vec<u8>, columns: &[OutputColumn], forma
             out.extend_from_slice(&(formats.of(at) as u16).to_be_bytes());
         }
     });
+    Ok(())
 }
 
 /// Whether output is a RowDescription and nothing else.
@@ -132,24 +168,33 @@ pub(super) fn is_only_row_description(out: &[u8]) -> bool {
     }
 }
 
-/// An ErrorResponse; FATAL ends the connection.
+/// An ErrorResponse; FATAL ends the connection. As in PostgreSQL, 22P05 replaces an error that the encoding cannot express.
 ///
 /// The trace goes where PostgreSQL names its source file. Drivers pass that field on and decide nothing by it, while they drop
 /// fields of unknown types, and some do decide by the routine's name. libpq shows a file only together with a line.
 pub(super) fn error(
     out: &mut Vec<u8>,
+    encoding: Encoding,
     level: ErrorLevel,
     error: &SqlError,
     text: Option<&str>,
     trace: Trace,
 ) {
-    let mut fields = fields(if level == ErrorLevel::Error { "ERROR" } else { "FATAL" }, error, text);
-    fields.extend([(b'F', trace.to_string()), (b'L', "0".to_owned())]);
-    seldom(out, &ErrorResponse::new(fields));
+    let response = |error: &SqlError| {
+        let mut fields = fields(if level == ErrorLevel::Error { "ERROR" } else { "FATAL" }, error, text);
+        fields.extend([(b'F', trace.to_string()), (b'L', "0".to_owned())]);
+        ErrorResponse::new(fields)
+    };
+    let start = out.len();
+    if let Some(Err(lacking)) = textual(out, &response(error), 0, |out, from| encoding.encode_tail(out, from))
+    {
+        out.truncate(start);
+        seldom(out, &response(&lacking));
+    }
 }
 
-pub(super) fn notice(out: &mut Vec<u8>, severity: &str, error: &SqlError) {
-    seldom(out, &NoticeResponse::new(fields(severity, error, None)));
+pub(super) fn notice(out: &mut Vec<u8>, encoding: Encoding, severity: &str, error: &SqlError) {
+    lossy(out, encoding, &NoticeResponse::new(fields(severity, error, None)), 0);
 }
 
 fn fields(severity: &str, error: &SqlError, text: Option<&str>) -> Vec<(u8, String)> {

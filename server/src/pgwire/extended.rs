@@ -1,6 +1,6 @@
 //! The messages of the extended query protocol.
 
-use super::connection::{Connection, Failed, Sql, bare};
+use super::connection::{Connection, Failed, Sql, bare, client_encoding};
 use super::decode::{self, Bind, Target};
 use super::encode;
 use super::input::Frame;
@@ -64,21 +64,19 @@ impl Connection {
     pub(super) fn describe_now(&mut self, frame: &Frame) -> Now {
         match decode::target(self.input.body(frame), "DESCRIBE") {
             Ok(Target::Statement(name)) => match self.session.statement_known(name) {
-                Ok(prepared) => describe_statement(&mut self.out, &*prepared?),
-                Err(error) => return Some(Err(bare(error))),
+                Ok(prepared) => Some(describe_statement(&self.session, &mut self.out, &*prepared?)),
+                Err(error) => Some(Err(bare(error))),
             },
-            Ok(Target::Portal(name)) => return Some(describe_portal(&mut self.session, &mut self.out, name)),
-            Err(error) => return Some(Err(bare(error))),
+            Ok(Target::Portal(name)) => Some(describe_portal(&mut self.session, &mut self.out, name)),
+            Err(error) => Some(Err(bare(error))),
         }
-        Some(Ok(()))
     }
 
     pub(super) fn describe(&mut self, frame: &Frame) -> Result<(), Failed> {
         match decode::target(self.input.body(frame), "DESCRIBE").map_err(bare)? {
             Target::Statement(name) => {
                 let prepared = self.session.statement(name).map_err(bare)?;
-                describe_statement(&mut self.out, &prepared);
-                Ok(())
+                describe_statement(&self.session, &mut self.out, &prepared)
             }
             Target::Portal(name) => describe_portal(&mut self.session, &mut self.out, name),
         }
@@ -179,19 +177,22 @@ fn bind_values(
     Ok(())
 }
 
-fn describe_statement(out: &mut Vec<u8>, prepared: &Prepared) {
+fn describe_statement(session: &Session, out: &mut Vec<u8>, prepared: &Prepared) -> Result<(), Failed> {
     encode::parameter_description(out, &prepared.params);
     match &prepared.columns {
-        Some(columns) => encode::row_description(out, columns, &Default::default()),
+        Some(columns) => encode::row_description(out, client_encoding(session), columns, &Default::default())
+            .map_err(bare)?,
         None => encode::no_data(out),
     }
+    Ok(())
 }
 
 fn describe_portal(session: &mut Session, out: &mut Vec<u8>, name: &str) -> Result<(), Failed> {
     session.check_portal(name).map_err(bare)?;
+    let encoding = client_encoding(session);
     let portal = session.portals().get(name).map_err(bare)?;
     match &portal.columns {
-        Some(columns) => encode::row_description(out, columns, &portal.formats),
+        Some(columns) => encode::row_description(out, encoding, columns, &portal.formats).map_err(bare)?,
         None => encode::no_data(out),
     }
     Ok(())
@@ -202,6 +203,9 @@ pub(super) fn parameter(ty: Oid, bytes: Option<&[u8]>, format: Format, info: &Se
     match (bytes, format) {
         (None, _) => Ok(Datum::Null),
         (Some(bytes), Format::Binary) => run::receive(ty, bytes, info),
+        (Some(bytes), Format::Text) if info.format.client_encoding.converts() => {
+            run::input(ty, &info.format.client_encoding.decode(bytes)?, info)
+        }
         (Some(bytes), Format::Text) => run::input(ty, decode::utf8(bytes)?, info),
     }
 }
@@ -213,7 +217,11 @@ fn at_parameter(error: SqlError, portal: &str, at: usize, format: Format) -> Sql
         "" => "unnamed portal".to_owned(),
         name => format!("portal \"{name}\""),
     };
-    let unread = [SqlState::PROTOCOL_VIOLATION, SqlState::CHARACTER_NOT_IN_REPERTOIRE];
+    let unread = [
+        SqlState::PROTOCOL_VIOLATION,
+        SqlState::CHARACTER_NOT_IN_REPERTOIRE,
+        SqlState::UNTRANSLATABLE_CHARACTER,
+    ];
     let read = !unread.contains(&error.code());
     let value = if read && format == Format::Text { " = '...'" } else { "" };
     error.with_context(format!("{portal} parameter ${}{value}", at + 1))

@@ -2,6 +2,8 @@
 //!
 //! A message is a type byte (not in startup packets), a length that counts itself, and a body.
 
+use super::charset;
+use sql::types::Encoding;
 use sql::{SqlError, SqlState};
 use std::io;
 use std::ops::Range;
@@ -23,6 +25,8 @@ const MAX_IDLE_CAPACITY: usize = 1024 * 1024;
 pub(super) struct Frame {
     pub kind: u8,
     pub body: Range<usize>,
+    /// Replaces the body if its strings were not in UTF-8.
+    converted: Option<Vec<u8>>,
 }
 
 /// What has been read and not yet handled.
@@ -39,8 +43,16 @@ fn violation(message: impl Into<String>) -> SqlError {
 }
 
 impl Input {
-    pub(super) fn body(&self, frame: &Frame) -> &[u8] {
-        &self.bytes[frame.body.clone()]
+    pub(super) fn body<'a>(&'a self, frame: &'a Frame) -> &'a [u8] {
+        frame.converted.as_deref().unwrap_or_else(|| &self.bytes[frame.body.clone()])
+    }
+
+    /// Makes `body` return the strings of the message in UTF-8.
+    pub(super) fn convert(&self, frame: &mut Frame, encoding: Encoding) -> Result<(), SqlError> {
+        if encoding.converts() {
+            frame.converted = charset::converted(frame.kind, self.body(frame), encoding)?;
+        }
+        Ok(())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -84,7 +96,7 @@ impl Input {
         }
         let body = self.start + 5..self.start + 1 + length;
         self.start = body.end;
-        Ok(Some(Frame { kind, body }))
+        Ok(Some(Frame { kind, body, converted: None }))
     }
 
     /// The next packet without a type byte: startup, SSLRequest, CancelRequest.

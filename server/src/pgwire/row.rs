@@ -32,8 +32,9 @@ pub(super) struct FunctionResult<'a> {
 impl RowSink for FunctionResult<'_> {
     fn row(&mut self, row: &[Datum]) -> sql::Result<()> {
         let value = row.first().unwrap_or(&Datum::Null);
-        message(self.out, b'V', |out| put_value(out, value, self.column, self.format, self.info));
-        Ok(())
+        let mut put = Ok(());
+        message(self.out, b'V', |out| put = put_value(out, value, self.column, self.format, self.info));
+        put
     }
 
     /// There is only one.
@@ -43,19 +44,29 @@ impl RowSink for FunctionResult<'_> {
 }
 
 /// A length and the bytes of a value; NULL has the length -1.
-fn put_value(out: &mut Vec<u8>, value: &Datum, column: &OutputColumn, format: Format, info: &SessionInfo) {
+fn put_value(
+    out: &mut Vec<u8>,
+    value: &Datum,
+    column: &OutputColumn,
+    format: Format,
+    info: &SessionInfo,
+) -> sql::Result<()> {
     if value.is_null() {
         out.extend_from_slice(&(-1i32).to_be_bytes());
-        return;
+        return Ok(());
     }
     let from = out.len();
     out.extend_from_slice(&[0; 4]);
     match format {
-        Format::Text => run::output(column.ty.oid, value, info, out),
-        Format::Binary => run::send(column.ty.oid, value, info, out),
+        Format::Text => {
+            run::output(column.ty.oid, value, info, out);
+            info.format.client_encoding.encode_tail(out, from + 4)?;
+        }
+        Format::Binary => run::send(column.ty.oid, value, info, out)?,
     }
     let length = (out.len() - from - 4) as u32;
     out[from..from + 4].copy_from_slice(&length.to_be_bytes());
+    Ok(())
 }
 
 impl RowSink for Rows<'_> {
@@ -67,7 +78,8 @@ impl RowSink for Rows<'_> {
         out.extend_from_slice(&[0; 4]);
         out.extend_from_slice(&(row.len() as u16).to_be_bytes());
         for (at, (value, column)) in row.iter().zip(self.columns).enumerate() {
-            put_value(out, value, column, self.formats.of(at), self.info);
+            put_value(out, value, column, self.formats.of(at), self.info)
+                .inspect_err(|_| out.truncate(start - 1))?;
         }
         let length = (out.len() - start) as u32;
         out[start..start + 4].copy_from_slice(&length.to_be_bytes());

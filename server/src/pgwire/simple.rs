@@ -23,7 +23,9 @@ impl Connection {
             return Some(Left::Statement(portal));
         }
         let before = self.position();
-        self.describe_rows(&portal);
+        if self.describe_rows(&portal).is_err() {
+            return Some(Left::Statement(portal));
+        }
         match run_now(&mut self.session, &mut self.out, &mut portal, None) {
             None => {
                 self.out.truncate(before.at);
@@ -123,14 +125,15 @@ impl Connection {
 
     /// One statement to its CommandComplete; `last` ends the transaction of the query string.
     async fn run_portal(&mut self, portal: Portal, last: bool) -> io::Result<Sql<()>> {
-        self.describe_rows(&portal);
+        if let Err(error) = self.describe_rows(&portal) {
+            return Ok(Err(error));
+        }
         let finished = retry::run_to_commit(self, portal, last).await?;
         Ok(finished.map(|step| self.complete(step)))
     }
 
-    fn describe_rows(&mut self, portal: &Portal) {
-        if let Some(columns) = &portal.columns {
-            encode::row_description(&mut self.out, columns, &portal.formats);
-        }
+    fn describe_rows(&mut self, portal: &Portal) -> Sql<()> {
+        let (Some(columns), encoding) = (&portal.columns, self.encoding()) else { return Ok(()) };
+        encode::row_description(&mut self.out, encoding, columns, &portal.formats)
     }
 }

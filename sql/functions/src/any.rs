@@ -12,7 +12,7 @@ fn count_nulls(args: &[Datum], null: bool) -> Datum {
 /// A value's binary format, as the send functions of all types return it.
 pub(super) fn send(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let mut out = Vec::new();
-    cx.io().send(cx.arg_type(0), &args[0], &mut out);
+    cx.io().send_checked(cx.arg_type(0), &args[0], &mut out)?;
     Ok(Datum::Bytes(out.into()))
 }
 

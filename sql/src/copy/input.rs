@@ -1,6 +1,7 @@
 //! COPY FROM: chunks of input become rows of the table.
 
 use super::binary::Tuples;
+use super::charset::Converter;
 use super::context::{at_column, at_line, at_text, at_value};
 use super::fields::{Fields, text_of};
 use super::insert::{BulkInsert, Read, modify_of};
@@ -40,6 +41,7 @@ impl CopyIn {
         let reader = match &plan.format {
             Format::Binary => FormatReader::Binary(Tuples::default()),
             Format::Text(format) => FormatReader::Text(TextReader {
+                converter: Converter::of(plan.encoding),
                 lines: Lines::new(format.csv),
                 fields: Fields::default(),
                 header: format.header != CopyHeader::No,
@@ -66,16 +68,32 @@ impl CopyIn {
     /// Takes a chunk of input, cut anywhere. After an error the COPY is over.
     pub async fn push(&mut self, cx: &mut ExecContext<'_>, data: &[u8]) -> Result<()> {
         self.begin(cx).await?;
+        let mut converted = Ok(());
         match &mut self.reader {
-            FormatReader::Text(text) => text.lines.feed(data),
+            FormatReader::Text(text) => converted = text.feed(data),
             FormatReader::Binary(tuples) => tuples.feed(data),
         }
-        self.run(cx, Input::Open).await
+        // The lines before an invalid character come first.
+        self.run(cx, Input::Open).await?;
+        self.check_conversion(converted)
+    }
+
+    /// Bytes behind the end-of-data marker may be anything.
+    fn check_conversion(&self, converted: Result<()>) -> Result<()> {
+        match (&self.reader, converted) {
+            (FormatReader::Text(text), Err(error)) if !text.lines.has_ended() => {
+                Err(at_line(error, &self.plan.table, text.lines.line_in_work()))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// The client has sent everything: the number of rows that are in the table now.
     pub async fn finish(mut self, cx: &mut ExecContext<'_>) -> Result<u64> {
         self.begin(cx).await?;
+        if let FormatReader::Text(TextReader { converter: Some(converter), .. }) = &self.reader {
+            self.check_conversion(converter.finish())?;
+        }
         match &mut self.reader {
             FormatReader::Text(text) => text.lines.complete(),
             FormatReader::Binary(tuples) => tuples.complete(),
@@ -165,6 +183,7 @@ enum FormatReader {
 }
 
 struct TextReader {
+    converter: Option<Converter>,
     lines: Lines,
     fields: Fields,
     /// The header line is still to come.
@@ -226,6 +245,17 @@ impl FormatReader {
 }
 
 impl TextReader {
+    /// Takes a chunk up to the first character that cannot be converted.
+    fn feed(&mut self, data: &[u8]) -> Result<()> {
+        let Some(converter) = &mut self.converter else {
+            self.lines.feed(data);
+            return Ok(());
+        };
+        let (text, outcome) = converter.convert(data);
+        self.lines.feed(text.as_bytes());
+        outcome
+    }
+
     fn next_row(
         &mut self,
         plan: &CopyPlan,

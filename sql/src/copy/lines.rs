@@ -84,6 +84,11 @@ impl Lines {
         self.complete = true;
     }
 
+    /// Whether the end-of-data marker has been read.
+    pub(super) fn has_ended(&self) -> bool {
+        self.ended
+    }
+
     pub(super) fn line(&self) -> u64 {
         self.line
     }

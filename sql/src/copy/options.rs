@@ -1,6 +1,7 @@
 //! COPY's options: defaults filled in, combinations checked as PostgreSQL checks them.
 
 use crate::syntax::{Copy, CopyFormat, CopyHeader, CopyOptions};
+use crate::types::Encoding;
 use crate::{Result, SqlError, SqlState};
 
 /// The format with everything that reading and writing it needs.
@@ -30,7 +31,7 @@ pub(super) struct Quoting {
 /// errors is reported.
 pub(super) fn format_of(copy: &Copy) -> Result<Format> {
     let options = &copy.options;
-    check_encoding(options)?;
+    encoding_of(options)?;
     if options.header == CopyHeader::Match && !copy.from {
         return Err(unsupported("cannot use \"match\" with HEADER in COPY TO"));
     }
@@ -111,100 +112,11 @@ fn check_force(copy: &Copy, csv: bool) -> Result<()> {
     Ok(())
 }
 
-/// Only UTF8 is built; SQL_ASCII is "no conversion": what arrives must still be valid in it.
-fn check_encoding(options: &CopyOptions) -> Result<()> {
-    let Some(name) = &options.encoding else { return Ok(()) };
-    let plain: String = name.chars().filter(char::is_ascii_alphanumeric).collect();
-    match plain.to_ascii_lowercase().as_str() {
-        "utf8" | "unicode" | "sqlascii" => Ok(()),
-        plain if ENCODINGS.contains(&plain) => {
-            Err(SqlError::not_built(format!("COPY in encoding \"{name}\"")))
-        }
-        _ => Err(invalid("argument to option \"encoding\" must be a valid encoding name")),
-    }
+/// The encoding that the option names, if it is given.
+pub(super) fn encoding_of(options: &CopyOptions) -> Result<Option<Encoding>> {
+    let unknown = || invalid("argument to option \"encoding\" must be a valid encoding name");
+    options.encoding.as_ref().map(|name| Encoding::named(name).ok_or_else(unknown)?.supported()).transpose()
 }
-
-/// PostgreSQL's other encodings and their aliases, letters and digits only.
-const ENCODINGS: &[&str] = &[
-    "abc",
-    "alt",
-    "big5",
-    "euccn",
-    "eucjis2004",
-    "eucjp",
-    "euckr",
-    "euctw",
-    "gb18030",
-    "gbk",
-    "iso88591",
-    "iso885910",
-    "iso885913",
-    "iso885914",
-    "iso885915",
-    "iso885916",
-    "iso88592",
-    "iso88593",
-    "iso88594",
-    "iso88595",
-    "iso88596",
-    "iso88597",
-    "iso88598",
-    "iso88599",
-    "johab",
-    "koi8",
-    "koi8r",
-    "koi8u",
-    "latin1",
-    "latin10",
-    "latin2",
-    "latin3",
-    "latin4",
-    "latin5",
-    "latin6",
-    "latin7",
-    "latin8",
-    "latin9",
-    "mskanji",
-    "muleinternal",
-    "shiftjis",
-    "shiftjis2004",
-    "sjis",
-    "tcvn",
-    "tcvn5712",
-    "uhc",
-    "vscii",
-    "win",
-    "win1250",
-    "win1251",
-    "win1252",
-    "win1253",
-    "win1254",
-    "win1255",
-    "win1256",
-    "win1257",
-    "win1258",
-    "win866",
-    "win874",
-    "win932",
-    "win936",
-    "win949",
-    "win950",
-    "windows1250",
-    "windows1251",
-    "windows1252",
-    "windows1253",
-    "windows1254",
-    "windows1255",
-    "windows1256",
-    "windows1257",
-    "windows1258",
-    "windows866",
-    "windows874",
-    "windows932",
-    "windows936",
-    "windows949",
-    "windows950",
-];
 
 /// The byte of a one-byte string.
 fn single(text: &str) -> Option<u8> {

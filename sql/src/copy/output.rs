@@ -90,7 +90,7 @@ impl CopyOut {
     pub async fn next(&mut self, cx: &mut ExecContext<'_>, out: &mut CopyRows) -> Result<CopyStep> {
         let plan = self.plan.clone();
         if !self.begun {
-            begin(&plan, out);
+            begin(&plan, out)?;
             self.begun = true;
         }
         let info = cx.info;
@@ -116,15 +116,18 @@ impl CopyOut {
 }
 
 /// The header: a line of its own, or, in the binary format, a part of the first message.
-fn begin(plan: &CopyPlan, out: &mut CopyRows) {
+fn begin(plan: &CopyPlan, out: &mut CopyRows) -> Result<()> {
     match &plan.format {
         Format::Binary => binary::header(&mut out.bytes),
         Format::Text(format) if format.header != CopyHeader::No => {
+            let from = out.bytes.len();
             header_line(&mut out.bytes, plan.columns.iter().map(|c| c.name.as_str()), format);
+            plan.encoding.encode_tail(&mut out.bytes, from)?;
             out.end_message();
         }
         Format::Text(_) => {}
     }
+    Ok(())
 }
 
 struct Encoder<'a> {
@@ -142,8 +145,8 @@ impl RowSink for Encoder<'_> {
             return Err(SqlError::internal("COPY row of another width"));
         }
         match &self.plan.format {
-            Format::Binary => self.binary_row(row),
-            Format::Text(format) => self.text_row(row, format),
+            Format::Binary => self.binary_row(row)?,
+            Format::Text(format) => self.text_row(row, format)?,
         }
         self.out.end_message();
         self.rows += 1;
@@ -156,16 +159,20 @@ impl RowSink for Encoder<'_> {
 }
 
 impl Encoder<'_> {
-    fn binary_row(&mut self, row: &[Datum]) {
+    fn binary_row(&mut self, row: &[Datum]) -> Result<()> {
         let out = &mut self.out.bytes;
         binary::begin_tuple(out, row.len());
         for (value, column) in row.iter().zip(&self.plan.columns) {
-            let write = |out: &mut Vec<u8>| self.io.send(column.ty.oid, value, out);
+            let mut sent = Ok(());
+            let write = |out: &mut Vec<u8>| sent = self.io.send_checked(column.ty.oid, value, out);
             binary::field(out, (!value.is_null()).then_some(write));
+            sent?;
         }
+        Ok(())
     }
 
-    fn text_row(&mut self, row: &[Datum], format: &TextFormat) {
+    fn text_row(&mut self, row: &[Datum], format: &TextFormat) -> Result<()> {
+        let from = self.out.bytes.len();
         for (i, (value, column)) in row.iter().zip(&self.plan.columns).enumerate() {
             if i > 0 {
                 self.out.bytes.push(format.delimiter);
@@ -176,6 +183,7 @@ impl Encoder<'_> {
             }
         }
         self.out.bytes.push(b'\n');
+        self.plan.encoding.encode_tail(&mut self.out.bytes, from)
     }
 
     fn text_value(&mut self, value: &Datum, column: &CopyColumn, format: &TextFormat, alone: bool) {

@@ -1,6 +1,6 @@
 //! COPY planned: the table or query, its columns, the checks of new rows.
 
-use super::options::{Format, format_of};
+use super::options::{Format, encoding_of, format_of};
 use crate::bind::{self, BindContext, ParamTypes};
 use crate::catalog::{Column, Descriptor, TableDescriptor, schema_name};
 use crate::expr::{Compiled, compile};
@@ -16,7 +16,7 @@ use crate::privilege::{is_subject, need};
 use crate::quote::quote_identifier;
 use crate::settings::ReadFrom;
 use crate::syntax::{self, Copy, CopyEndpoint, CopyTarget, Statement};
-use crate::types::TypeRef;
+use crate::types::{Encoding, TypeRef};
 use crate::words::TriggerEvent;
 use crate::{Oid, Result, SqlError, SqlState};
 use std::borrow::Cow;
@@ -35,6 +35,8 @@ pub enum CopyDirection {
 #[derive(Debug)]
 pub struct CopyPlan {
     pub(super) format: Format,
+    /// Of the text and csv formats. The texts of the binary format are in the client's encoding.
+    pub(super) encoding: Encoding,
     pub(super) direction: CopyDirection,
     /// The table's name in error contexts; the target of a query has none.
     pub(super) table: String,
@@ -90,6 +92,7 @@ impl CopyPlan {
 pub fn plan_copy(cx: &PlanContext, copy: &Copy, statement: &Statement) -> Result<Arc<CopyPlan>> {
     check_endpoint(cx, copy)?;
     let format = format_of(copy)?;
+    let encoding = encoding_of(&copy.options)?.unwrap_or(cx.info.format.client_encoding);
     let planned = match &copy.target {
         CopyTarget::Query(query) => plan_query(cx, query)?,
         CopyTarget::Table { name, columns, .. } => {
@@ -106,7 +109,7 @@ pub fn plan_copy(cx: &PlanContext, copy: &Copy, statement: &Statement) -> Result
     let columns = forced(cx, copy, table.as_deref(), &known, columns)?;
     let direction = if copy.from { CopyDirection::In } else { CopyDirection::Out };
     let table = table.unwrap_or_default();
-    Ok(Arc::new(CopyPlan { format, direction, table, columns, plan, query, filter }))
+    Ok(Arc::new(CopyPlan { format, encoding, direction, table, columns, plan, query, filter }))
 }
 
 struct Planned {

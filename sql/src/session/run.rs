@@ -99,8 +99,8 @@ pub fn output(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) {
 }
 
 /// Appends a value's binary format.
-pub fn send(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) {
-    CallContext::new(info, &info.catalog).io().send(ty, value, out);
+pub fn send(ty: Oid, value: &Datum, info: &SessionInfo, out: &mut Vec<u8>) -> Result<()> {
+    CallContext::new(info, &info.catalog).io().send_checked(ty, value, out)
 }
 
 /// A type's name as SQL writes it.

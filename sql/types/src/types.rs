@@ -3,6 +3,7 @@
 //!
 //! - `types::input` / `types::output`: text format; `types::recv` / `types::send`: binary format. They
 //!   know built-in types; `Io` carries the run-time types (`TypeLookup`) and the current time too, `format` the settings.
+//! - `encoding`: the character sets of clients and files.
 //! - `family`: the types that each have their own file, one registry line per family.
 //! - `compare`, `equal`, `hash`: the default btree and hash order (`order`).
 //! - `apply_typmod`, `typmod_in`, `format_type`: modifiers (`typmod`).
@@ -14,6 +15,7 @@ pub mod bit;
 pub mod bytea;
 pub mod datetime;
 pub mod datum;
+mod encoding;
 pub mod enums;
 pub mod family;
 pub mod float;
@@ -45,6 +47,7 @@ pub use datetime::calendar::now;
 pub use datum::{
     ArrayDim, ArrayValue, Bound, Datum, Interval, Numeric, NumericSign, RangeValue, Record, TimeTz,
 };
+pub use encoding::Encoding;
 pub use enums::{EnumLabel, EnumLabels, EnumValue};
 pub use io::{BuiltinTypes, Io, TypeLookup, relabel};
 pub use order::{compare, equal, hash};

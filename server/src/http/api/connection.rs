@@ -12,6 +12,7 @@ use postgres_protocol::message::backend::Message;
 use postgres_protocol::message::frontend;
 use serde::Deserialize;
 use sql::SqlState;
+use sql::types::Encoding;
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
@@ -165,6 +166,13 @@ impl Connection {
                     if protocol == Protocol::Extended {
                         frontend::sync(&mut self.output);
                     }
+                }
+                Message::ParameterStatus(body)
+                    if body.name()? == "client_encoding"
+                        && Encoding::named(body.value()?).is_some_and(Encoding::converts) =>
+                {
+                    let message = "the HTTP API supports only the client encoding UTF8";
+                    return Err(io::Error::new(io::ErrorKind::Unsupported, message));
                 }
                 message => {
                     if let Some(event) = Event::of(message)? {

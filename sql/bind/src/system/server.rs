@@ -4,8 +4,8 @@ use super::{SystemContext, SystemFn, Table, int4, null, oid, text};
 use crate::catalog::{virtual_table, virtual_table_by_oid};
 use crate::functions::args::array;
 use crate::pgcatalog::comment;
-use crate::types::Datum;
 use crate::types::money::lsn;
+use crate::types::{Datum, Encoding};
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const TABLE: Table = &[
@@ -13,7 +13,7 @@ pub(super) const TABLE: Table = &[
     ("PG_encoding_to_char", encoding_to_char),
     ("getdatabaseencoding", |_, _| Ok(Datum::text("UTF8"))),
     ("oidvectortypes", oidvector_types),
-    ("pg_client_encoding", |_, _| Ok(Datum::text("UTF8"))),
+    ("pg_client_encoding", |cx, _| Ok(Datum::text(cx.fmt.client_encoding.name()))),
     ("pg_current_wal_flush_lsn", log_position),
     ("pg_current_wal_insert_lsn", log_position),
     ("pg_current_wal_lsn", log_position),
@@ -32,13 +32,7 @@ pub(super) const TABLE: Table = &[
         Ok(Datum::Oid(cx.session.temporary_schema(cx.catalog).unwrap_or(Oid::NONE)))
     }),
     ("pg_encoding_max_length_sql", |_, args| {
-        // Bytes of the longest character, by the encoding's number.
-        const MAX_CHAR_BYTES: [i32; 42] = [
-            1, 3, 3, 3, 4, 3, 4, 4, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1,
-            1, 1, 1, 2, 2, 2, 2, 4, 3, 2,
-        ];
-        let max_bytes = usize::try_from(int4(args, 0)?).ok().and_then(|at| MAX_CHAR_BYTES.get(at));
-        Ok(max_bytes.map_or(Datum::Null, |bytes| Datum::Int4(*bytes)))
+        Ok(Encoding::numbered(int4(args, 0)?).map_or(Datum::Null, |it| Datum::Int4(it.max_length())))
     }),
     ("pg_jit_available", |_, _| Ok(Datum::Bool(false))),
     // This server is the primary: it receives and replays no WAL.
@@ -64,68 +58,16 @@ pub(super) const BY_OID: &[(u32, SystemFn)] = &[
 /// What clients read the dialect's version from.
 const VERSION: &str = concat!("PostgreSQL 15.0 (PhantomDB ", env!("CARGO_PKG_VERSION"), ")");
 
-/// PostgreSQL 15's encodings, by number.
-const ENCODINGS: [&str; 42] = [
-    "SQL_ASCII",
-    "EUC_JP",
-    "EUC_CN",
-    "EUC_KR",
-    "EUC_TW",
-    "EUC_JIS_2004",
-    "UTF8",
-    "MULE_INTERNAL",
-    "LATIN1",
-    "LATIN2",
-    "LATIN3",
-    "LATIN4",
-    "LATIN5",
-    "LATIN6",
-    "LATIN7",
-    "LATIN8",
-    "LATIN9",
-    "LATIN10",
-    "WIN1256",
-    "WIN1258",
-    "WIN866",
-    "WIN874",
-    "KOI8R",
-    "WIN1251",
-    "WIN1252",
-    "ISO_8859_5",
-    "ISO_8859_6",
-    "ISO_8859_7",
-    "ISO_8859_8",
-    "WIN1250",
-    "WIN1253",
-    "WIN1254",
-    "WIN1255",
-    "WIN1257",
-    "KOI8U",
-    "SJIS",
-    "BIG5",
-    "GBK",
-    "UHC",
-    "GB18030",
-    "JOHAB",
-    "SHIFT_JIS_2004",
-];
-
 fn log_position(cx: &SystemContext<'_>, _: &[Datum]) -> Result<Datum> {
     Ok(cx.session.node.as_ref().map_or(Datum::Null, |node| lsn(node.cluster.log_position())))
 }
 
 fn encoding_to_char(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let found = usize::try_from(int4(args, 0)?).ok().and_then(|at| ENCODINGS.get(at));
-    Ok(Datum::text(found.copied().unwrap_or("")))
+    Ok(Datum::text(Encoding::numbered(int4(args, 0)?).map_or("", Encoding::name)))
 }
 
 fn char_to_encoding(_: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let plain =
-        |name: &str| name.chars().filter(char::is_ascii_alphanumeric).collect::<String>().to_lowercase();
-    let wanted = plain(text(args, 0)?);
-    let wanted = if wanted == "unicode" { "utf8".to_owned() } else { wanted };
-    let found = ENCODINGS.iter().position(|name| plain(name) == wanted);
-    Ok(Datum::Int4(found.and_then(|at| i32::try_from(at).ok()).unwrap_or(-1)))
+    Ok(Datum::Int4(Encoding::named(text(args, 0)?).map_or(-1, Encoding::number)))
 }
 
 fn user_by_id(cx: &SystemContext<'_>, args: &[Datum]) -> Result<Datum> {

@@ -4,7 +4,7 @@
 use super::definition::Definition;
 use super::value::canonical;
 use crate::types::format::OutputFormat;
-use crate::types::{Datum, Io, TypeRef};
+use crate::types::{Datum, Encoding, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// The values a setting may take here; anything else is rejected with 0A000.
@@ -146,18 +146,7 @@ fn offset_zone(seconds: i64) -> Option<String> {
     Some(format!("<{shown}{hours:02}{minutes}>{posix}{hours:02}{minutes}"))
 }
 
-/// Encodings a client may speak: everything is UTF-8 on the wire and in the database.
 fn encoding(text: &str) -> Result<String> {
-    let plain: String =
-        text.chars().filter(char::is_ascii_alphanumeric).map(|c| c.to_ascii_lowercase()).collect();
-    match plain.as_str() {
-        "utf8" | "unicode" => Ok("UTF8".to_owned()),
-        // Bytes pass unchanged; what arrives must still be valid in the database's encoding.
-        "sqlascii" => Ok("SQL_ASCII".to_owned()),
-        "latin1" | "iso88591" | "latin9" | "latin2" | "win1252" | "win1251" | "win1250" | "win" | "koi8r"
-        | "koi8" | "eucjp" | "sjis" | "big5" | "gbk" | "euckr" | "euccn" | "gb18030" => {
-            Err(SqlError::not_built(format!("client encoding {text}")))
-        }
-        _ => Err(invalid("client_encoding", text)),
-    }
+    let encoding = Encoding::named(text).ok_or_else(|| invalid("client_encoding", text))?;
+    Ok(encoding.supported()?.name().to_owned())
 }

@@ -4,6 +4,7 @@ use super::definition::Definition;
 use super::log::Logging;
 use super::tracking::Tracking;
 use crate::syntax::Isolation;
+use crate::types::Encoding;
 use crate::types::format::{ByteaOutput, DateOrder, DateStyle, IntervalStyle, OutputFormat, XmlBinary};
 use crate::types::xml::XmlOption;
 use jiff::tz::{Offset, TimeZone};
@@ -136,6 +137,9 @@ impl Live {
             }
             "xmlbinary" => {
                 self.format.xml_binary = if value == "hex" { XmlBinary::Hex } else { XmlBinary::Base64 }
+            }
+            "client_encoding" => {
+                self.format.client_encoding = Encoding::named(value).unwrap_or(Encoding::UTF8)
             }
             "extra_float_digits" => self.format.extra_float_digits = value.parse().unwrap_or(1),
             "statement_timeout" => self.statement_timeout = millis(value),

@@ -1,5 +1,6 @@
 //! The settings by which values are read and printed.
 
+use super::Encoding;
 use super::xml::XmlOption;
 
 /// Settings that decide how values read and print.
@@ -12,6 +13,8 @@ pub struct OutputFormat {
     pub xml_option: XmlOption,
     pub xml_binary: XmlBinary,
     pub extra_float_digits: i32,
+    /// Of the texts in binary formats. Text formats are UTF-8; the wire protocol converts them whole.
+    pub client_encoding: Encoding,
     pub time_zone: jiff::tz::TimeZone,
 }
 
@@ -25,6 +28,7 @@ impl Default for OutputFormat {
             xml_option: XmlOption::Content,
             xml_binary: XmlBinary::Base64,
             extra_float_digits: 1,
+            client_encoding: Encoding::UTF8,
             time_zone: jiff::tz::TimeZone::UTC,
         }
     }

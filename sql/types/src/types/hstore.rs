@@ -10,11 +10,10 @@
 //!
 //! Shorter keys come first, keys of one length by their bytes; each is there once.
 
-use super::Datum;
 use super::family::TypeFamily;
 use super::io::{is_space, item, word};
 use super::jsonb::key_order;
-use super::text::check_utf8;
+use super::{Datum, Encoding};
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
 
@@ -22,8 +21,8 @@ pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::HSTORE],
     input: |_, _, text| Parser { text, at: 0 }.pairs().map(of),
     output: |_, _, value, out| output(&pairs(value), out),
-    recv: |_, _, bytes| recv(bytes),
-    send: |_, _, value, out| send(&pairs(value), out),
+    recv: |io, _, bytes| recv(bytes, io.fmt.client_encoding),
+    send: |io, _, value, out| send(&pairs(value), io.fmt.client_encoding, out),
 };
 
 /// A key with its value.
@@ -92,11 +91,16 @@ fn quote(text: &str, out: &mut Vec<u8>) {
 }
 
 /// The number of pairs, then each key and value behind its length; -1 for NULL.
-fn send(pairs: &[Pair<&str>], out: &mut Vec<u8>) {
+fn send(pairs: &[Pair<&str>], encoding: Encoding, out: &mut Vec<u8>) {
     out.extend((pairs.len() as i32).to_be_bytes());
     let mut put = |text: Option<&str>| {
-        out.extend(text.map_or(-1, |text| text.len() as i32).to_be_bytes());
-        out.extend_from_slice(text.unwrap_or_default().as_bytes());
+        let at = out.len();
+        out.extend((-1i32).to_be_bytes());
+        if let Some(text) = text {
+            encoding.put(text, out);
+            let length = (out.len() - at - 4) as i32;
+            out[at..at + 4].copy_from_slice(&length.to_be_bytes());
+        }
     };
     for (key, value) in pairs {
         put(Some(key));
@@ -104,7 +108,7 @@ fn send(pairs: &[Pair<&str>], out: &mut Vec<u8>) {
     }
 }
 
-fn recv(mut bytes: &[u8]) -> Result<Datum> {
+fn recv(mut bytes: &[u8], encoding: Encoding) -> Result<Datum> {
     let count = word(&mut bytes)?;
     // Every pair takes at least eight bytes.
     if count < 0 || count as usize > bytes.len() / 8 {
@@ -114,8 +118,8 @@ fn recv(mut bytes: &[u8]) -> Result<Datum> {
     let mut pairs = Vec::with_capacity(count as usize);
     for _ in 0..count {
         let key = item(&mut bytes)?.ok_or_else(null_key)?;
-        let value = item(&mut bytes)?.map(check_utf8).transpose()?;
-        pairs.push((check_utf8(key)?, value));
+        let value = item(&mut bytes)?.map(|value| encoding.decode(value)).transpose()?;
+        pairs.push((encoding.decode(key)?, value));
     }
     Ok(of(pairs))
 }

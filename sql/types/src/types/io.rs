@@ -8,6 +8,7 @@ use crate::registry::Registry;
 use crate::types::format::OutputFormat;
 use crate::{Oid, Result, SqlError, SqlState};
 use bytes::Bytes;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// What values need to know of types and objects that are defined at run time.
@@ -265,11 +266,11 @@ impl<'a> Io<'a> {
             Oid::OID | Oid::XID | Oid::CID => Datum::Oid(Oid(u32::from_be_bytes(fixed(bytes)?))),
             ty if scalar::is_reg(ty) => Datum::Oid(Oid(u32::from_be_bytes(fixed(bytes)?))),
             Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::UNKNOWN | Oid::CSTRING | Oid::REFCURSOR => {
-                Datum::text(text::check_utf8(bytes)?)
+                Datum::text(self.received(bytes)?)
             }
             // Rows store it in this form.
-            Oid::ACLITEM => self.input(ty, text::check_utf8(bytes)?)?,
-            Oid::NAME => text::name_recv(text::check_utf8(bytes)?)?,
+            Oid::ACLITEM => self.input(ty, &self.received(bytes)?)?,
+            Oid::NAME => text::name_recv(&self.received(bytes)?)?,
             Oid::CHAR => text::char_recv(fixed::<1>(bytes)?[0]),
             Oid::BYTEA => Datum::Bytes(Bytes::copy_from_slice(bytes)),
             Oid::UUID => Datum::Uuid(fixed(bytes)?),
@@ -280,9 +281,9 @@ impl<'a> Io<'a> {
                 Datum::Timestamp(datetime::timestamp_recv(i64::from_be_bytes(fixed(bytes)?))?)
             }
             Oid::INTERVAL => Datum::Interval(datetime::interval_recv(fixed(bytes)?)),
-            Oid::JSON => json::input(text::check_utf8(bytes)?)?,
-            Oid::XML => xml::input(text::check_utf8(bytes)?, self.fmt.xml_option)?,
-            Oid::JSONB => Datum::Bytes(jsonb::recv(bytes)?),
+            Oid::JSON => json::input(&self.received(bytes)?)?,
+            Oid::XML => xml::input(&self.received(bytes)?, self.fmt.xml_option)?,
+            Oid::JSONB => Datum::Bytes(jsonb::recv(self, bytes)?),
             Oid::VOID => Datum::text(""),
             Oid::OIDVECTOR => array::recv(self, Oid::OID, bytes)?,
             Oid::INT2VECTOR => array::recv(self, Oid::INT2, bytes)?,
@@ -295,9 +296,15 @@ impl<'a> Io<'a> {
         super::typmod::apply_typmod(ty, value, super::Coercion::Input)
     }
 
+    /// A text in a binary format.
+    #[inline]
+    pub(super) fn received<'b>(&self, bytes: &'b [u8]) -> Result<Cow<'b, str>> {
+        self.fmt.client_encoding.decode(bytes)
+    }
+
     fn recv_user_defined(&self, ty: TypeRef, bytes: &[u8]) -> Result<Datum> {
         if self.lookup.enum_labels(ty.oid).is_some() {
-            return self.input(ty, text::check_utf8(bytes)?);
+            return self.input(ty, &self.received(bytes)?);
         }
         if let Some(shape) = self.lookup.row_shape(ty.oid) {
             return record::recv(self, &shape, bytes);
@@ -314,8 +321,21 @@ impl<'a> Io<'a> {
         Err(SqlError::not_built(format!("binary input of type {name}")))
     }
 
+    /// `send`, which fails with 22P05 if the value has a character that the client's encoding lacks.
+    #[inline]
+    pub fn send_checked(&self, ty: Oid, value: &Datum, out: &mut Vec<u8>) -> Result<()> {
+        if self.fmt.client_encoding.converts() && ty != Oid::BYTEA {
+            let mut text = vec![];
+            self.output(ty, value, &mut text);
+            self.fmt.client_encoding.encode_tail(&mut text, 0)?;
+        }
+        self.send(ty, value, out);
+        Ok(())
+    }
+
     /// Appends a value's binary format; nothing for null.
     pub fn send(&self, ty: Oid, value: &Datum, out: &mut Vec<u8>) {
+        let encoding = self.fmt.client_encoding;
         match value {
             Datum::Null => {}
             Datum::Bool(value) => out.push(u8::from(*value)),
@@ -328,12 +348,14 @@ impl<'a> Io<'a> {
             Datum::Numeric(value) => value.send(out),
             Datum::Text(value) if ty == Oid::CHAR => out.push(text::char_byte(value)),
             Datum::Text(_) if family::is_textual(ty) => self.family_send(ty, value, out),
-            Datum::Text(_) if ty == Oid::XML => self.output(ty, value, out),
-            Datum::Text(value) => out.extend_from_slice(value.as_bytes()),
-            Datum::Enum(value) => out.extend_from_slice(value.text.as_bytes()),
+            Datum::Text(text) if ty == Oid::XML => encoding.put(&xml::printed(text), out),
+            Datum::Text(value) => encoding.put(value, out),
+            Datum::Enum(value) => encoding.put(&value.text, out),
             Datum::Bytes(value) if ty == Oid::JSONB => {
                 out.push(1);
+                let from = out.len();
                 jsonb::to_text(value, out);
+                encoding.encode_tail_lossy(out, from);
             }
             Datum::Bytes(value) if ty == Oid::BYTEA => out.extend_from_slice(value),
             Datum::Bytes(_) | Datum::Range(_) => self.family_send(ty, value, out),

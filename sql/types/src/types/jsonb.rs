@@ -23,9 +23,9 @@ pub(super) fn from_text(text: &str) -> Result<Bytes> {
 }
 
 /// Version byte 1, then JSON text.
-pub(super) fn recv(bytes: &[u8]) -> Result<Bytes> {
+pub(super) fn recv(io: &super::Io<'_>, bytes: &[u8]) -> Result<Bytes> {
     match bytes {
-        [1, text @ ..] => from_text(super::text::check_utf8(text)?),
+        [1, text @ ..] => from_text(&io.received(text)?),
         [version, ..] => Err(SqlError::new(
             SqlState::INTERNAL_ERROR,
             format!("unsupported jsonb version number {version}"),

@@ -5,7 +5,7 @@
 mod parse;
 
 use super::family::TypeFamily;
-use super::{Datum, json, text};
+use super::{Datum, json};
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const FAMILY: TypeFamily = TypeFamily {
@@ -13,16 +13,16 @@ pub(super) const FAMILY: TypeFamily = TypeFamily {
     input: |_, _, text| Ok(Datum::text(Path::parse(text)?.to_string())),
     output: |_, _, value, out| out.extend_from_slice(shown(value).as_bytes()),
     recv: |io, ty, bytes| match bytes {
-        [1, path @ ..] => io.input(super::TypeRef::of(ty), text::check_utf8(path)?),
+        [1, path @ ..] => io.input(super::TypeRef::of(ty), &io.received(path)?),
         [version, ..] => {
             let message = format!("unsupported jsonpath version number: {version}");
             Err(SqlError::new(SqlState::INTERNAL_ERROR, message))
         }
         [] => Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, "no data left in message")),
     },
-    send: |_, _, value, out| {
+    send: |io, _, value, out| {
         out.push(1);
-        out.extend_from_slice(shown(value).as_bytes());
+        io.fmt.client_encoding.put(shown(value), out);
     },
 };
 

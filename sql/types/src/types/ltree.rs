@@ -10,24 +10,23 @@ pub mod words;
 
 use super::Datum;
 use super::family::TypeFamily;
-use super::text::check_utf8;
 use crate::{Oid, Result, SqlError, SqlState};
 
 pub(super) const FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::LTREE, Oid::LQUERY, Oid::LTXTQUERY],
     input: |_, ty, text| input(ty, text),
     output: |_, _, value, out| out.extend_from_slice(text_of(value).as_bytes()),
-    recv: |_, ty, bytes| match bytes {
-        [1, text @ ..] => input(ty, check_utf8(text)?),
+    recv: |io, ty, bytes| match bytes {
+        [1, text @ ..] => input(ty, &io.received(text)?),
         [version, ..] => {
             let message = format!("unsupported {} version number {version}", name(ty));
             Err(SqlError::internal(message))
         }
         [] => Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, "no data left in message")),
     },
-    send: |_, _, value, out| {
+    send: |io, _, value, out| {
         out.push(1);
-        out.extend_from_slice(text_of(value).as_bytes());
+        io.fmt.client_encoding.put(text_of(value), out);
     },
 };
 

@@ -8,8 +8,8 @@ pub(super) const CITEXT_FAMILY: TypeFamily = TypeFamily {
     types: &[Oid::CITEXT],
     input: |_, _, text| Ok(Datum::text(text)),
     output: |_, _, value, out| text_out(value, out),
-    recv: |_, _, bytes| Ok(Datum::text(check_utf8(bytes)?)),
-    send: |_, _, value, out| text_out(value, out),
+    recv: |io, _, bytes| Ok(Datum::text(io.received(bytes)?)),
+    send: |io, _, value, out| io.send(Oid::TEXT, value, out),
 };
 
 fn text_out(value: &Datum, out: &mut Vec<u8>) {

@@ -24,15 +24,21 @@ pub(super) const FAMILY: TypeFamily = TypeFamily {
         _ => Ok(query::datum(&query::parse(text, &mut query::as_written)?)),
     },
     output: |_, _, value, out| out.extend_from_slice(text_of(value).as_bytes()),
-    recv: |_, ty, bytes| match ty {
-        Oid::TSVECTOR => Ok(vector::recv(&mut ByteReader { rest: bytes })?.datum()),
-        _ => Ok(query::datum(&query::recv(&mut ByteReader { rest: bytes })?)),
+    recv: |io, ty, bytes| match ty {
+        Oid::TSVECTOR => {
+            Ok(vector::recv(&mut ByteReader { rest: bytes, encoding: io.fmt.client_encoding })?.datum())
+        }
+        _ => {
+            Ok(query::datum(&query::recv(&mut ByteReader { rest: bytes, encoding: io.fmt.client_encoding })?))
+        }
     },
-    send: |_, ty, value, out| {
+    send: |io, ty, value, out| {
         // The text is our own: it parses.
         match ty {
-            Oid::TSVECTOR => vector::send(&Vector::of(value).unwrap_or_default(), out),
-            _ => query::send(query::of(value).ok().flatten().as_ref(), out),
+            Oid::TSVECTOR => {
+                vector::send(&Vector::of(value).unwrap_or_default(), io.fmt.client_encoding, out)
+            }
+            _ => query::send(query::of(value).ok().flatten().as_ref(), io.fmt.client_encoding, out),
         }
     },
 };
@@ -59,6 +65,7 @@ fn quote(word: &str, out: &mut String) {
 /// Reads binary formats.
 struct ByteReader<'b> {
     rest: &'b [u8],
+    encoding: super::Encoding,
 }
 
 impl<'b> ByteReader<'b> {
@@ -83,9 +90,9 @@ impl<'b> ByteReader<'b> {
         Ok(u32::from_be_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]))
     }
 
-    fn string(&mut self) -> Result<&'b str> {
+    fn string(&mut self) -> Result<std::borrow::Cow<'b, str>> {
         let length = self.rest.iter().position(|byte| *byte == 0).unwrap_or(self.rest.len());
-        let text = super::text::check_utf8(self.take(length)?)?;
+        let text = self.encoding.decode(self.take(length)?)?;
         self.take(1)?;
         Ok(text)
     }

@@ -2,9 +2,9 @@
 
 use super::vector::Words;
 use super::{ByteReader, quote, text_of};
-use crate::types::Datum;
 use crate::types::io::is_space;
 use crate::types::textsearch::vector::weight_of;
+use crate::types::{Datum, Encoding};
 use crate::{Result, SqlError, SqlState};
 
 /// The greatest distance of a phrase.
@@ -262,23 +262,23 @@ impl Parser<'_, '_> {
     }
 }
 
-pub(super) fn send(query: Option<&Query>, out: &mut Vec<u8>) {
+pub(super) fn send(query: Option<&Query>, encoding: Encoding, out: &mut Vec<u8>) {
     out.extend_from_slice(&(query.map_or(0, Query::nodes) as u32).to_be_bytes());
     if let Some(query) = query {
-        send_node(query, out);
+        send_node(query, encoding, out);
     }
 }
 
-fn send_node(query: &Query, out: &mut Vec<u8>) {
+fn send_node(query: &Query, encoding: Encoding, out: &mut Vec<u8>) {
     match query {
         Query::Word { word, prefix, weights } => {
             out.extend([1, *weights, u8::from(*prefix)]);
-            out.extend_from_slice(word.as_bytes());
+            encoding.put(word, out);
             out.push(0);
         }
         Query::Not(inner) => {
             out.extend([2, 1]);
-            send_node(inner, out);
+            send_node(inner, encoding, out);
         }
         Query::And(a, b) | Query::Or(a, b) | Query::Phrase(a, b, _) => {
             out.extend([2, if matches!(query, Query::And(..)) { 2 } else { 3 }]);
@@ -287,8 +287,8 @@ fn send_node(query: &Query, out: &mut Vec<u8>) {
                 out.push(4);
                 out.extend_from_slice(&distance.to_be_bytes());
             }
-            send_node(b, out);
-            send_node(a, out);
+            send_node(b, encoding, out);
+            send_node(a, encoding, out);
         }
     }
 }
@@ -309,7 +309,7 @@ fn recv_node(reader: &mut ByteReader<'_>, depth: usize) -> Result<Query> {
     match reader.u8()? {
         1 => {
             let (weights, prefix) = (reader.u8()?, reader.u8()? != 0);
-            Ok(Query::Word { word: reader.string()?.to_owned(), prefix, weights })
+            Ok(Query::Word { word: reader.string()?.into_owned(), prefix, weights })
         }
         2 => {
             let operator = reader.u8()?;
@@ -347,8 +347,8 @@ mod tests {
             let query = parse(text, &mut as_written).unwrap();
             assert_eq!(query.as_ref().unwrap().to_string(), shown);
             let mut sent = Vec::new();
-            send(query.as_ref(), &mut sent);
-            assert_eq!(recv(&mut ByteReader { rest: &sent }).unwrap(), query);
+            send(query.as_ref(), Encoding::UTF8, &mut sent);
+            assert_eq!(recv(&mut ByteReader { rest: &sent, encoding: Encoding::UTF8 }).unwrap(), query);
         }
         for bad in ["a &", "a b", "(a", "a:x", "& a"] {
             assert!(parse(bad, &mut as_written).is_err(), "{bad}");

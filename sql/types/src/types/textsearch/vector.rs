@@ -1,8 +1,8 @@
 //! tsvector: distinct words in byte order, each with its positions in a document.
 
 use super::{ByteReader, quote, text_of};
-use crate::types::Datum;
 use crate::types::io::is_space;
+use crate::types::{Datum, Encoding};
 use crate::{Result, SqlError, SqlState};
 
 /// The last position that is distinguished.
@@ -237,10 +237,10 @@ pub fn weight_of(letter: char) -> Option<u8> {
     }
 }
 
-pub(super) fn send(vector: &Vector, out: &mut Vec<u8>) {
+pub(super) fn send(vector: &Vector, encoding: Encoding, out: &mut Vec<u8>) {
     out.extend_from_slice(&(vector.0.len() as u32).to_be_bytes());
     for lexeme in &vector.0 {
-        out.extend_from_slice(lexeme.word.as_bytes());
+        encoding.put(&lexeme.word, out);
         out.push(0);
         out.extend_from_slice(&(lexeme.positions.len() as u16).to_be_bytes());
         for position in &lexeme.positions {
@@ -252,7 +252,7 @@ pub(super) fn send(vector: &Vector, out: &mut Vec<u8>) {
 pub(super) fn recv(reader: &mut ByteReader<'_>) -> Result<Vector> {
     let mut lexemes = Vec::new();
     for _ in 0..reader.u32()? {
-        let word = reader.string()?.to_owned();
+        let word = reader.string()?.into_owned();
         let place = |packed: u16| Position { at: packed & LAST_POSITION, weight: (packed >> 14) as u8 };
         let positions = (0..reader.u16()?).map(|_| reader.u16().map(place)).collect::<Result<_>>()?;
         lexemes.push(Lexeme { word, positions });
