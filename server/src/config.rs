@@ -6,6 +6,7 @@ mod cluster;
 mod console;
 mod defaults;
 mod file;
+mod locale;
 mod password;
 pub(crate) mod saga_headers;
 
@@ -115,6 +116,12 @@ pub struct Options {
     /// How many of these connections are reserved for superusers [default: 3]
     #[arg(long, env = "PHANTOMDB_SUPERUSER_RESERVED_CONNECTIONS", value_name = "N")]
     pub superuser_reserved_connections: Option<usize>,
+    /// Locale of the databases of a new cluster, and so the default of CREATE DATABASE: C, C.UTF-8 or a name like en_US.UTF-8 [default: C]
+    #[arg(long, env = "PHANTOMDB_LOCALE", value_name = "NAME")]
+    pub locale: Option<String>,
+    /// Makes ICU the locale provider of those databases, with this locale, such as en-US
+    #[arg(long, env = "PHANTOMDB_ICU_LOCALE", value_name = "NAME")]
+    pub icu_locale: Option<String>,
     /// Time limit for logging in: a time with unit (s, min) [default: 1min]
     #[arg(long, env = "PHANTOMDB_AUTHENTICATION_TIMEOUT", value_name = "TIME")]
     pub authentication_timeout: Option<String>,
@@ -187,6 +194,8 @@ pub struct Config {
     pub max_connections: usize,
     /// How many of the connections are reserved for superusers.
     pub reserved_connections: usize,
+    /// Of the databases of a new cluster.
+    pub locale: sql::catalog::DatabaseLocale,
     /// Time that a client has to log in.
     pub authentication_timeout: Duration,
     pub authentication: Authentication,
@@ -255,6 +264,8 @@ impl Options {
             superuser_reserved_connections: self
                 .superuser_reserved_connections
                 .or(file.superuser_reserved_connections),
+            locale: self.locale.or(file.locale),
+            icu_locale: self.icu_locale.or(file.icu_locale),
             authentication_timeout: self.authentication_timeout.or(file.authentication_timeout),
             password_file: self.password_file.or(file.password_file),
             password: self.password.or(file.password),
@@ -325,6 +336,7 @@ impl Options {
             saga_headers_file: self.saga_headers_file,
             max_connections,
             reserved_connections,
+            locale: locale::checked(self.locale, self.icu_locale)?,
             authentication_timeout: authentication_timeout(
                 self.authentication_timeout.as_deref().unwrap_or("1min"),
             )?,

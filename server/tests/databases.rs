@@ -112,3 +112,49 @@ async fn a_table_that_is_copied_in_bulk_keeps_all_rows_and_index_entries() {
     }
     server.shutdown().await.unwrap();
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_database_keeps_the_locale_that_it_was_created_with() {
+    let dir = tempfile::tempdir().unwrap();
+    let with_locale = |name: &str| server::config::Options { locale: Some(name.to_owned()), ..options(dir.path()) };
+    let server = start(with_locale("sv_SE.UTF-8")).await;
+    let client = connect(&server).await;
+    for created in [
+        "plain locale 'C'",
+        "unicode locale 'C.UTF-8'",
+        "english lc_collate 'en_US.utf8' lc_ctype 'C'",
+        "turkish locale 'tr_TR.UTF-8'",
+        "icu locale_provider icu icu_locale 'en-US'",
+    ] {
+        query_rows(&client, &format!("create database {created}")).await.unwrap();
+    }
+    query_rows(&client, "create table kept (t text)").await.unwrap();
+    for (options, code) in [
+        ("locale 'xx_YY.UTF-8'", "42809"),
+        ("locale 'en_US.ISO-8859-1'", "42809"),
+        ("locale_provider icu", "22023"),
+        ("icu_locale 'en'", "42P17"),
+        ("template postgres locale 'C'", "22023"),
+    ] {
+        let failed = query_rows(&client, &format!("create database wrong {options}")).await.unwrap_err();
+        assert!(failed.starts_with(code), "{options}: {failed}");
+    }
+    server.shutdown().await.unwrap();
+
+    let server = start(with_locale("C")).await;
+    query_rows(&connect(&server).await, "create database later").await.unwrap();
+    let shown = "select concat_ws(' ', current_setting('lc_collate'), string_agg(t, ',' order by t), upper('éiß'))
+                 from unnest(array['Z', 'ä', 'a c', 'ab']) t";
+    for (database, expected) in [
+        ("postgres", "sv_SE.UTF-8 ab,a c,Z,ä ÉIß"),
+        ("later", "sv_SE.UTF-8 ab,a c,Z,ä ÉIß"),
+        ("plain", "C Z,a c,ab,ä éIß"),
+        ("unicode", "C.UTF-8 Z,a c,ab,ä ÉIß"),
+        ("english", "en_US.utf8 ä,ab,a c,Z éIß"),
+        ("turkish", "tr_TR.UTF-8 ä,ab,a c,Z Éİß"),
+        ("icu", "sv_SE.UTF-8 ä,a c,ab,Z ÉISS"),
+    ] {
+        assert_eq!(one(&connect_to(&server, database).await, shown).await, expected, "{database}");
+    }
+    server.shutdown().await.unwrap();
+}

@@ -7,7 +7,7 @@ use toml::de::DeTable;
 type IsSet = fn(&Options) -> bool;
 
 /// The keys that the file may use.
-const KEYS: [(&str, IsSet); 32] = [
+const KEYS: [(&str, IsSet); 34] = [
     ("data-dir", |o| o.data_dir.is_some()),
     ("sql-addr", |o| o.sql_addr.is_some()),
     ("socket-dir", |o| o.socket_dir.is_some()),
@@ -28,6 +28,8 @@ const KEYS: [(&str, IsSet); 32] = [
     ("saga-headers-file", |o| o.saga_headers_file.is_some()),
     ("max-connections", |o| o.max_connections.is_some()),
     ("superuser-reserved-connections", |o| o.superuser_reserved_connections.is_some()),
+    ("locale", |o| o.locale.is_some()),
+    ("icu-locale", |o| o.icu_locale.is_some()),
     ("authentication-timeout", |o| o.authentication_timeout.is_some()),
     ("password-file", |o| o.password_file.is_some()),
     ("password", |o| o.password.is_some()),

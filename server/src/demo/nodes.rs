@@ -261,6 +261,8 @@ fn passed_on(config: &Config, nodes: usize) -> Vec<std::ffi::OsString> {
         ("--max-connections", Some(config.max_connections.to_string())),
         ("--superuser-reserved-connections", Some(config.reserved_connections.to_string())),
         ("--authentication-timeout", Some(format!("{}s", config.authentication_timeout.as_secs()))),
+        ("--locale", Some(config.locale.collate.clone())),
+        ("--icu-locale", config.locale.icu.clone()),
         ("--console", value_name(&config.console.mode)),
         ("--http-hosts", Some(config.console.hosts.join(","))),
         ("--log-format", value_name(&config.log_format)),

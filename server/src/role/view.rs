@@ -42,6 +42,7 @@ pub(super) fn sql_options(node: &Node, source: Source) -> SqlOptions {
         requirements: view.clone(),
         cluster: view,
         backups: None,
+        locale: Default::default(),
     }
 }
 

@@ -73,7 +73,7 @@ pub use conflict::no_arbiter;
 pub use group::keys_relied_on;
 pub use implied::{conjuncts_of, is_implied};
 pub(crate) use locale::without_collation;
-pub use locale::{call_collation, call_types, is_text, locale_collation};
+pub use locale::{call_collation, call_types, has_own_locale, is_text};
 pub use mention::{Mentions, TextKind, mentions, stored_mentions};
 pub use names::Names;
 pub use names::function::shown as function_shown;

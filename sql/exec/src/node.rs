@@ -52,6 +52,8 @@ pub struct SqlOptions {
     pub requirements: Arc<dyn Requirements>,
     pub cluster: Arc<dyn Cluster>,
     pub backups: MaybeBackups,
+    /// Of the databases that a new data directory begins with.
+    pub locale: crate::catalog::DatabaseLocale,
 }
 
 pub struct SqlNode {
@@ -95,7 +97,7 @@ impl SqlNode {
             async || CatalogStore::load(&db.view(db.snapshot_ts()), options.requirements.clone()).await;
         let mut catalog = load().await?;
         if catalog.is_empty() {
-            bootstrap::create(&db).await?;
+            bootstrap::create(&db, &options).await?;
             catalog = load().await?;
         }
         let node = Arc::new(SqlNode {

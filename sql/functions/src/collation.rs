@@ -2,35 +2,32 @@
 //!
 //! A key is the collator's sort key, a zero byte, and the text itself: texts that the collation considers equal are ordered by
 //! their bytes, and the text can be recovered from its key. Under the other collations it is the text's bytes. Indexes store
-//! keys (`table::collated`), and another version of the collator or its data may make others.
+//! keys (`table::collated`), and another version of the collator or its data may make others. `nested` has the keys of values with texts inside.
 
-use super::args::{array, bytes, oid, record, text};
+mod nested;
+
+use super::args::{bytes, oid, text};
 use super::locale::Language;
 use super::pattern::like;
-use super::text::initcap;
 use super::{KernelContext, Table};
 use icu_casemap::options::TitlecaseOptions;
 use icu_casemap::{CaseMapper, TitlecaseMapper};
 use memchr::memchr;
-use sql_types::registry::Registry;
+use sql_types::types::locale::{Collation, Ctype, Locale};
 use sql_types::types::{ArrayValue, Datum, order};
 use sql_types::{Oid, Result, SqlError, SqlState};
-use std::sync::Arc;
 use unicode_segmentation::UnicodeSegmentation;
 
-/// The language of a collation; `None`: it goes by bytes. 42704 when there is no such collation.
-fn language(cx: &KernelContext<'_>, collation: Oid) -> Result<Option<Arc<Language>>> {
-    locale(cx, collation)?.map(Language::of).transpose()
+/// 42704 when there is no such collation.
+fn definition<'c>(cx: &KernelContext<'c>, collation: Oid) -> Result<Collation<'c>> {
+    cx.caller.collation(collation).ok_or_else(|| {
+        SqlError::new(SqlState::UNDEFINED_OBJECT, format!("collation with OID {collation} does not exist"))
+    })
 }
 
-pub(super) fn locale<'c>(cx: &KernelContext<'c>, collation: Oid) -> Result<Option<&'c str>> {
-    let missing = || {
-        SqlError::new(SqlState::UNDEFINED_OBJECT, format!("collation with OID {collation} does not exist"))
-    };
-    Ok(match Registry::get().collation(collation) {
-        Some(row) => row.locale,
-        None => cx.caller.collation_locale(collation).ok_or_else(missing)?,
-    })
+/// The locale for the letters of a call's arguments.
+pub(super) fn call_ctype<'c>(cx: &KernelContext<'c>) -> Result<Locale<'c>> {
+    Ok(definition(cx, cx.collation.unwrap_or(Oid::DEFAULT_COLLATION))?.ctype)
 }
 
 /// `collation_key(text, collation)`.
@@ -66,23 +63,12 @@ fn key_of(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Res
     let value = text(value)?;
     let value = if ty == Oid::BPCHAR { order::trim_blanks(value) } else { value };
     let mut key = Vec::with_capacity(value.len() * 3 + 8);
-    if let Some(language) = language(cx, collation)? {
+    if let Some(language) = Language::of(definition(cx, collation)?.collate)? {
         let Ok(()) = language.collator.write_sort_key_to(value, &mut key);
         key.push(0);
     }
     key.extend_from_slice(value.as_bytes());
     Ok(Datum::Bytes(key.into()))
-}
-
-/// `row_collation_key(row, collations)`: the row with the keys of its texts, where `collations` has one for the field.
-fn row_key(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let (row, collations) = (record(&args[0])?, array(&args[1])?);
-    let field = |((ty, value), collation): (&(Oid, Datum), &Datum)| match (value, oid(collation)?) {
-        (value, Oid::NONE) => Ok((*ty, value.clone())),
-        (Datum::Null, _) => Ok((Oid::BYTEA, Datum::Null)),
-        (value, collation) => Ok((Oid::BYTEA, key_of(cx, *ty, value, collation)?)),
-    };
-    Ok(Datum::record(row.iter().zip(&collations.items).map(field).collect::<Result<_>>()?))
 }
 
 /// `collation_key_text(key)`: the text that a key was made of.
@@ -109,46 +95,51 @@ fn titlecase(value: &str, language: &Language) -> String {
     value.split_word_bounds().map(title).collect()
 }
 
-/// A text's other case by the language; `plain` under a collation without one.
+/// ICU maps whole texts (`by`), the C library single characters (`each`).
 fn cased(
-    cx: &KernelContext<'_>,
-    args: &[Datum],
+    value: &Datum,
+    locale: Locale<'_>,
     by: fn(&str, &Language) -> String,
-    plain: fn(&str) -> Datum,
-) -> Result<Datum> {
-    let value = text(&args[0])?;
-    Ok(match language(cx, oid(&args[1])?)? {
-        Some(language) => Datum::text(by(value, &language)),
-        None => plain(value),
-    })
+    each: fn(Ctype, &str) -> String,
+) -> Result<String> {
+    let value = text(value)?;
+    let language = if matches!(locale, Locale::Icu(_)) { Language::of(locale)? } else { None };
+    Ok(language.map_or_else(|| each(locale.ctype(), value), |language| by(value, &language)))
 }
 
-fn lower(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    cased(cx, args, lowercase, |value| Datum::text(value.to_ascii_lowercase()))
+pub(super) fn lower(value: &Datum, locale: Locale<'_>) -> Result<String> {
+    cased(value, locale, lowercase, Ctype::lowercase)
+}
+
+pub(super) fn upper(value: &Datum, locale: Locale<'_>) -> Result<String> {
+    cased(value, locale, uppercase, Ctype::uppercase)
+}
+
+/// The locale for letters of the collation that an argument names.
+fn ctype<'c>(cx: &KernelContext<'c>, collation: &Datum) -> Result<Locale<'c>> {
+    Ok(definition(cx, oid(collation)?)?.ctype)
 }
 
 /// `value ILIKE pattern`.
-pub(super) fn matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
-    let [value, pattern] = [0, 1].map(|at: usize| lower(cx, &[args[at].clone(), args[2].clone()]));
-    like(text(&value?)?, text(&pattern?)?)
+pub(super) fn matches(args: &[Datum], locale: Locale<'_>) -> Result<bool> {
+    like(&lower(&args[0], locale)?, &lower(&args[1], locale)?)
 }
 
 pub(crate) const TABLE: Table = &[
     ("collation_key", key),
-    ("row_collation_key", row_key),
+    ("row_collation_key", nested::row_key),
     ("collation_key_text", text_of_key),
-    ("collated_lower", lower),
-    ("collated_upper", |cx, args| {
-        cased(cx, args, uppercase, |value| Datum::text(value.to_ascii_uppercase()))
-    }),
-    ("collated_initcap", |cx, args| cased(cx, args, titlecase, initcap)),
-    ("collated_iclike", |cx, args| Ok(Datum::Bool(matches(cx, args)?))),
-    ("collated_icnlike", |cx, args| Ok(Datum::Bool(!matches(cx, args)?))),
+    ("collated_lower", |cx, args| lower(&args[0], ctype(cx, &args[1])?).map(Datum::text)),
+    ("collated_upper", |cx, args| upper(&args[0], ctype(cx, &args[1])?).map(Datum::text)),
+    ("collated_initcap", |cx, args| cased(&args[0], ctype(cx, &args[1])?, titlecase, Ctype::initcap).map(Datum::text)),
+    ("collated_iclike", |cx, args| Ok(Datum::Bool(matches(args, ctype(cx, &args[2])?)?))),
+    ("collated_icnlike", |cx, args| Ok(Datum::Bool(!matches(args, ctype(cx, &args[2])?)?))),
 ];
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use sql_types::registry::Registry;
 
     fn keys(collation: &str, values: &[&str]) -> Vec<Vec<u8>> {
         let collation = Registry::get().collation_named(collation).unwrap().oid;
@@ -162,6 +153,8 @@ mod tests {
         for (collation, sorted) in [
             ("C", ["B", "a", "b", "\u{e4}"]),
             ("und-x-icu", ["a", "\u{e4}", "b", "B"]),
+            ("en_US", ["a b", "ab", "Ab", "a c"]),
+            ("sv_SE.utf8", ["a", "z", "\u{e5}", "\u{e4}"]),
             ("sv-x-icu", ["a", "z", "\u{e5}", "\u{e4}"]),
             ("de-AT-x-icu", ["\u{e4}", "\u{c4}", "z", "Z"]),
         ] {
@@ -186,7 +179,7 @@ mod tests {
     #[test]
     fn every_collation_has_its_data() {
         for row in Registry::get().collations() {
-            assert!(row.locale.is_none_or(|locale| Language::of(locale).is_ok()), "{}", row.name);
+            assert!(Language::of(row.collation.collate).is_ok(), "{}", row.name);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use super::random::Random;
 use sql_types::types::format::OutputFormat;
+use sql_types::types::locale::{Collation, Ctype};
 use sql_types::types::{Datum, Io, TypeLookup, TypeRef};
 use sql_types::{Oid, Result};
 
@@ -28,8 +29,11 @@ pub trait Caller: TypeLookup {
     /// The session's generator.
     fn random(&self) -> &Random;
 
-    /// The locale of a user-defined collation. The inner `None` means byte order.
-    fn collation_locale(&self, collation: Oid) -> Option<Option<&str>>;
+    /// Any collation, the database's default one included.
+    fn collation(&self, collation: Oid) -> Option<Collation<'_>>;
+
+    /// The database's `LC_CTYPE`. Text search and trigrams follow it, whatever the collation is.
+    fn ctype(&self) -> Ctype;
 
     /// The rows of a query, each a record.
     fn query(&self, text: &str) -> Result<Vec<Datum>>;
@@ -46,7 +50,7 @@ pub struct KernelContext<'a> {
     pub result: Oid,
     /// The columns that FROM makes of the row that a function returns; empty elsewhere.
     pub columns: &'a [(String, TypeRef)],
-    /// The collation of the arguments, if it may be a linguistic one.
+    /// The collation of the arguments, if it is not the default one.
     pub collation: Option<Oid>,
 }
 
@@ -54,6 +58,10 @@ impl KernelContext<'_> {
     /// Reads and prints values under the caller's settings and catalog.
     pub fn io(&self) -> Io<'_> {
         Io { fmt: self.fmt, lookup: self.caller, now: Some(self.caller.transaction_start()) }
+    }
+
+    pub(crate) fn default_collation(&self) -> Collation<'_> {
+        self.caller.collation(Oid::DEFAULT_COLLATION).unwrap_or(Collation::C)
     }
 
     /// The actual type of an argument; `unknown` when the caller gave none.

@@ -2,14 +2,20 @@
 
 use icu_collator::options::{AlternateHandling, CaseLevel, CollatorOptions, MaxVariable, Strength};
 use icu_collator::{Collator, CollatorBorrowed};
-use icu_locale_core::{LanguageIdentifier, Locale};
+use icu_locale_core::LanguageIdentifier;
 use parking_lot::RwLock;
 use rustc_hash::FxHashMap;
+use sql_types::types::locale::Locale;
 use sql_types::{Result, SqlError};
 use std::sync::{Arc, LazyLock};
 
 /// Maximum number of cached locales. One more clears the cache.
 const MAX_CACHED: usize = 2000;
+
+/// The GNU C library looks at blanks, punctuation and symbols only where texts are otherwise equal. Indexes store these keys.
+const LIKE_LIBC: &str = "@ka=shifted;kv=symbol;ks=level4";
+
+type Cache = LazyLock<RwLock<FxHashMap<String, Arc<Language>>>>;
 
 pub(super) struct Language {
     pub(super) id: LanguageIdentifier,
@@ -17,13 +23,24 @@ pub(super) struct Language {
 }
 
 impl Language {
-    pub(super) fn of(locale: &str) -> Result<Arc<Language>> {
-        static CACHE: LazyLock<RwLock<FxHashMap<String, Arc<Language>>>> = LazyLock::new(RwLock::default);
-        if let Some(known) = CACHE.read().get(locale) {
+    /// `None` for a locale in byte order.
+    pub(super) fn of(locale: Locale<'_>) -> Result<Option<Arc<Language>>> {
+        static ICU: Cache = LazyLock::new(RwLock::default);
+        static LIBC: Cache = LazyLock::new(RwLock::default);
+        match locale {
+            Locale::C | Locale::CUtf8 => Ok(None),
+            Locale::Libc(name) => Language::cached(&LIBC, name, LIKE_LIBC).map(Some),
+            Locale::Icu(name) => Language::cached(&ICU, name, "").map(Some),
+        }
+    }
+
+    fn cached(cache: &Cache, locale: &str, keywords: &str) -> Result<Arc<Language>> {
+        if let Some(known) = cache.read().get(locale) {
             return Ok(known.clone());
         }
-        let made = load(locale).ok_or_else(|| SqlError::not_built(format!("ICU locale \"{locale}\"")))?;
-        let mut cache = CACHE.write();
+        let made = load(&format!("{locale}{keywords}"));
+        let made = made.ok_or_else(|| SqlError::not_built(format!("ICU locale \"{locale}\"")))?;
+        let mut cache = cache.write();
         if cache.len() >= MAX_CACHED {
             cache.clear();
         }
@@ -33,11 +50,11 @@ impl Language {
 
 /// 0A000 for a locale that is not understood in all its parts.
 pub fn check_locale(locale: &str) -> Result<()> {
-    Language::of(locale).map(drop)
+    Language::of(Locale::Icu(locale)).map(drop)
 }
 
 fn load(name: &str) -> Option<Language> {
-    let locale = Locale::try_from_str(&language_tag(name)).ok()?;
+    let locale = icu_locale_core::Locale::try_from_str(&language_tag(name)).ok()?;
     let mut options = CollatorOptions::default();
     for (key, value) in locale.extensions.unicode.keywords.iter() {
         match (key.as_str(), &*value.to_string()) {

@@ -81,10 +81,7 @@ fn like_args(_: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
 }
 
 fn ilike_args(cx: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {
-    if let Some(collation) = cx.collation {
-        return super::collation::matches(cx, &[args[0].clone(), args[1].clone(), Datum::Oid(collation)]);
-    }
-    like(&text(&args[0])?.to_ascii_lowercase(), &text(&args[1])?.to_ascii_lowercase())
+    super::collation::matches(args, super::collation::call_ctype(cx)?)
 }
 
 fn bytea_like(_: &KernelContext<'_>, args: &[Datum]) -> Result<bool> {

@@ -1,7 +1,7 @@
 //! Functions over regular expressions: the operators, `regexp_…`, `substring`, SIMILAR TO.
 
 use super::args::{int4, invalid, text};
-use super::collation::locale;
+use super::collation::call_ctype;
 use super::set::{Rows, SetTable};
 use super::{KernelContext, Table};
 use sql_types::regex::{Alphabet, Flags, Regex, Span};
@@ -20,10 +20,7 @@ pub fn takes_pattern(function: &ProcRow) -> bool {
 }
 
 fn alphabet(cx: &KernelContext<'_>) -> Result<Alphabet> {
-    Ok(match cx.collation {
-        Some(collation) if locale(cx, collation)?.is_some() => Alphabet::Unicode,
-        _ => Alphabet::Ascii,
-    })
+    call_ctype(cx).map(Alphabet::of)
 }
 
 fn compile(cx: &KernelContext<'_>, pattern: &Datum, flags: Flags) -> Result<Arc<Regex>> {

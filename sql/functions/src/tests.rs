@@ -3,6 +3,7 @@
 use super::lookup::{BY_OID, SET_FUNCTION_GROUPS, is_kernel, lines};
 use super::random::Random;
 use super::{Caller, KernelContext, scalar};
+use sql_types::types::locale::{Collation, Ctype};
 use sql_types::registry::Registry;
 use sql_types::types::format::OutputFormat;
 use sql_types::types::{Datum, TypeLookup, TypeRef};
@@ -39,8 +40,12 @@ impl Caller for NoSession {
         &self.random
     }
 
-    fn collation_locale(&self, _: Oid) -> Option<Option<&str>> {
-        None
+    fn collation(&self, collation: Oid) -> Option<Collation<'_>> {
+        sql_types::registry::Registry::get().collation(collation).map(|row| row.collation)
+    }
+
+    fn ctype(&self) -> Ctype {
+        Ctype::Ascii
     }
 
     fn query(&self, text: &str) -> Result<Vec<Datum>> {

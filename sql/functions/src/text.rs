@@ -123,14 +123,8 @@ pub(super) fn position(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::Int4(at))
 }
 
-pub(super) fn initcap(value: &str) -> Datum {
-    let mut inside = false;
-    let capital = |c: char| {
-        let shown = if inside { c.to_ascii_lowercase() } else { c.to_ascii_uppercase() };
-        inside = c.is_ascii_alphanumeric();
-        shown
-    };
-    Datum::text(value.chars().map(capital).collect::<String>())
+fn initcap(value: &str) -> Datum {
+    Datum::text(sql_types::types::locale::Ctype::Ascii.initcap(value))
 }
 
 fn pad(value: &str, length: i32, fill: &str, left: bool) -> Result<Datum> {

@@ -17,6 +17,7 @@ mod stem;
 use super::args::{array, text};
 use super::set::{Rows, SetTable, rows};
 use super::{KernelContext, Table};
+use sql_types::types::locale::Ctype;
 use sql_types::types::textsearch::query::{MAX_JOINED, datum, of, parse, too_deep};
 use sql_types::types::textsearch::vector::{LAST_POSITION, weight_of};
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
@@ -25,9 +26,10 @@ use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// How words become what is searched for.
 #[derive(Clone, Copy)]
-pub(super) enum Config {
-    Simple,
-    Snowball(&'static stem::Language),
+pub(super) struct Config {
+    /// `None` for `simple`.
+    language: Option<&'static stem::Language>,
+    ctype: Ctype,
 }
 
 impl Config {
@@ -38,23 +40,20 @@ impl Config {
             _ => cx.caller.setting("default_text_search_config").map(|v| v.to_string()).unwrap_or_default(),
         };
         let name = name.strip_prefix("pg_catalog.").unwrap_or(&name);
-        Config::named(name)
+        Config::named(name, cx.caller.ctype())
             .ok_or_else(|| SqlError::not_built(format!("text search configuration \"{name}\"")))
     }
 
-    fn named(name: &str) -> Option<Config> {
-        if name == "simple" {
-            Some(Config::Simple)
-        } else {
-            stem::Language::named(name).map(Config::Snowball)
-        }
+    fn named(name: &str, ctype: Ctype) -> Option<Config> {
+        let language = if name == "simple" { None } else { Some(stem::Language::named(name)?) };
+        Some(Config { language, ctype })
     }
 
     /// A word as it is searched for; `None` for a stop word.
     fn lexeme(self, token: &document::Token<'_>) -> Option<String> {
-        let lower = token.text.to_ascii_lowercase();
-        match (self, token.class.is_word()) {
-            (Config::Snowball(language), true) => language.for_word(&lower).stem(&lower),
+        let lower = self.ctype.lowercase(token.text);
+        match (self.language, token.class.is_word()) {
+            (Some(language), true) => language.for_word(&lower).stem(&lower),
             _ => Some(lower),
         }
     }
@@ -71,7 +70,7 @@ fn configured<'a>(cx: &KernelContext<'_>, args: &'a [Datum]) -> Result<(Config, 
 
 /// A text's words with their positions after `before`, and the last position; stop words count as positions.
 fn words_of(config: Config, value: &str, before: usize) -> (Vec<Lexeme>, usize) {
-    let tokens = document::tokens(value);
+    let tokens = document::tokens(value, config.ctype);
     let last = before + tokens.len();
     let words = tokens.into_iter().enumerate().filter_map(|(at, token)| {
         let at = (before + at + 1).min(LAST_POSITION.into()) as u16;
@@ -93,7 +92,7 @@ fn to_vector(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 fn joined(config: Config, value: &str, prefix: bool, weights: u8, phrase: bool) -> Result<Option<Query>> {
     let mut all: Option<(Query, usize)> = None;
     let mut count = 0;
-    for (at, token) in document::tokens(value).iter().enumerate() {
+    for (at, token) in document::tokens(value, config.ctype).iter().enumerate() {
         let Some(word) = config.lexeme(token) else { continue };
         count += 1;
         if count > MAX_JOINED {
@@ -405,7 +404,7 @@ pub(crate) const TABLE: Table = &[
         let name = cx.caller.setting("default_text_search_config").map(|v| v.to_string());
         cx.io().input(TypeRef::of(Oid::REGCONFIG), &name.unwrap_or_default())
     }),
-    ("ts_lexize", |_, args| lexize::lexize(&args[0], &args[1])),
+    ("ts_lexize", |cx, args| lexize::lexize(cx.caller.ctype(), &args[0], &args[1])),
     ("ts_match_vq", |_, args| matches(&args[0], &args[1])),
     ("ts_match_qv", |_, args| matches(&args[1], &args[0])),
     ("ts_match_tq", text_matches),
@@ -475,16 +474,16 @@ mod tests {
     fn reads_documents_as_postgres() {
         for (config, text, expected) in [
             (
-                Config::named("english").unwrap(),
+                Config::named("english", Ctype::Ascii).unwrap(),
                 "The quick brown foxes jumped over the lazy dogs; e-mail me at joe.doe@example.com",
                 "'brown':3 'dog':9 'e':11 'e-mail':10 'fox':4 'joe.doe@example.com':15 'jump':5 'lazi':8 'mail':12 'quick':2",
             ),
-            (Config::Simple, "a a b the", "'a':1,2 'b':3 'the':4"),
+            (Config::named("simple", Ctype::Ascii).unwrap(), "a a b the", "'a':1,2 'b':3 'the':4"),
         ] {
             assert_eq!(vector_of(config, text).to_string(), expected);
         }
         let phrase =
-            joined(Config::named("english").unwrap(), "the fat a cats", false, 0, true).unwrap().unwrap();
+            joined(Config::named("english", Ctype::Ascii).unwrap(), "the fat a cats", false, 0, true).unwrap().unwrap();
         assert_eq!(phrase.to_string(), "'fat' <2> 'cat'");
         assert!(parse("fat &", &mut as_written).is_err());
     }

@@ -1,10 +1,11 @@
 //! `pg_trgm`: text similarity by shared trigrams.
 //!
 //! A word is a run of letters and digits, in lower case, with two blanks before it and one after it. Letters are those of
-//! ASCII, as in collation C.
+//! the database's `LC_CTYPE`.
 
 use super::args::{float4, invalid, text};
 use super::{Caller, KernelContext, Table};
+use sql_types::types::locale::Ctype;
 use sql_types::types::{ArrayValue, Datum};
 use sql_types::{Oid, Result, SqlError, SqlState};
 use std::sync::Arc;
@@ -23,22 +24,35 @@ enum Extent {
 /// Comparisons after which a text is too long to look for the best extent in it: about a second.
 const MAX_STEPS: usize = 500_000_000;
 
+/// Three characters of more than three bytes are hashed, by the variant of CRC-32 that PostgreSQL uses here.
+fn trigram(characters: &[char]) -> Trigram {
+    if let [a, b, c] = *characters
+        && characters.iter().all(char::is_ascii)
+    {
+        return [a as u8, b as u8, c as u8];
+    }
+    let entry = |index: u32| (0..8).fold(index, |sum, _| sum >> 1 ^ if sum & 1 == 0 { 0 } else { 0xedb8_8320 });
+    let text: String = characters.iter().collect();
+    let sum = text.bytes().fold(u32::MAX, |sum, byte| entry(sum >> 24 ^ u32::from(byte)) ^ sum << 8);
+    let [a, b, c, _] = (!sum).to_le_bytes();
+    [a, b, c]
+}
+
 /// The trigrams of a text in their order; whether a word begins and ends with each.
-fn in_order(value: &str) -> Vec<(Trigram, bool, bool)> {
-    let mut found = vec![];
-    let words = value.as_bytes().split(|byte| !byte.is_ascii_alphanumeric());
-    for word in words.filter(|word| !word.is_empty()) {
-        let lower = word.iter().map(u8::to_ascii_lowercase);
-        let padded: Vec<u8> = b"  ".iter().copied().chain(lower).chain([b' ']).collect();
+fn in_order(value: &str, ctype: Ctype) -> Vec<(Trigram, bool, bool)> {
+    let (mut found, mut padded) = (vec![], vec![' '; 2]);
+    for word in value.split(|c| !ctype.is_alphanumeric(c)).filter(|word| !word.is_empty()) {
+        padded.truncate(2);
+        padded.extend(word.chars().map(|c| ctype.lower(c)).chain([' ']));
         let last = padded.len() - 3;
-        found.extend(padded.windows(3).enumerate().map(|(at, w)| ([w[0], w[1], w[2]], at == 0, at == last)));
+        found.extend(padded.windows(3).enumerate().map(|(at, w)| (trigram(w), at == 0, at == last)));
     }
     found
 }
 
 /// The different trigrams of a text, sorted.
-pub fn different(value: &str) -> Vec<Trigram> {
-    let mut all: Vec<Trigram> = in_order(value).into_iter().map(|(trigram, ..)| trigram).collect();
+pub fn different(value: &str, ctype: Ctype) -> Vec<Trigram> {
+    let mut all: Vec<Trigram> = in_order(value, ctype).into_iter().map(|(trigram, ..)| trigram).collect();
     all.sort_unstable();
     all.dedup();
     all
@@ -46,25 +60,27 @@ pub fn different(value: &str) -> Vec<Trigram> {
 
 /// Trigrams that every text has which is LIKE or ILIKE a pattern, sorted. Beside a wildcard a word may go on, so it gets
 /// no blanks there.
-pub fn of_pattern(pattern: &str) -> Vec<Trigram> {
-    let (mut found, mut word, mut bytes) = (vec![], b"  ".to_vec(), pattern.bytes());
-    let mut end = |word: &mut Vec<u8>, behind: &[u8], before_next: &[u8]| {
-        if word.last().is_some_and(u8::is_ascii_alphanumeric) {
-            word.extend_from_slice(behind);
-            found.extend(word.windows(3).map(|w| [w[0], w[1], w[2]]));
+pub fn of_pattern(pattern: &str, ctype: Ctype) -> Vec<Trigram> {
+    let (mut found, mut word, mut characters) = (vec![], vec![' '; 2], pattern.chars());
+    let mut end = |word: &mut Vec<char>, behind: &str, before_next: &str| {
+        if word.last().is_some_and(|c| *c != ' ') {
+            word.extend(behind.chars());
+            found.extend(word.windows(3).map(trigram));
         }
-        before_next.clone_into(word);
+        *word = before_next.chars().collect();
     };
-    while let Some(byte) = bytes.next() {
-        match if byte == b'\\' { bytes.next() } else { Some(byte) } {
+    while let Some(c) = characters.next() {
+        match if c == '\\' { characters.next() } else { Some(c) } {
             // Whether such a pattern is an error depends on the text.
             None => return vec![],
-            Some(_) if matches!(byte, b'%' | b'_') => end(&mut word, b"", b""),
-            Some(letter) if letter.is_ascii_alphanumeric() => word.push(letter.to_ascii_lowercase()),
-            Some(_) => end(&mut word, b" ", b"  "),
+            Some(_) if matches!(c, '%' | '_') => end(&mut word, "", ""),
+            // ICU's lower case of a sigma depends on its place in the word.
+            Some('σ' | 'ς' | 'Σ') if ctype != Ctype::Ascii => end(&mut word, "", ""),
+            Some(letter) if ctype.is_alphanumeric(letter) => word.push(ctype.lower(letter)),
+            Some(_) => end(&mut word, " ", "  "),
         }
     }
-    end(&mut word, b" ", b"");
+    end(&mut word, " ", "");
     found.sort_unstable();
     found.dedup();
     found
@@ -84,13 +100,14 @@ fn share(shared: usize, one: usize, other: usize) -> f32 {
     }
 }
 
-fn similarity(one: &str, other: &str) -> f32 {
-    let (one, other) = (different(one), different(other));
+fn similarity(cx: &KernelContext<'_>, args: &[Datum]) -> Result<f32> {
+    let ctype = cx.caller.ctype();
+    let (one, other) = (different(text(&args[0])?, ctype), different(text(&args[1])?, ctype));
     if one.is_empty() || other.is_empty() {
-        return 0.0;
+        return Ok(0.0);
     }
     let shared = one.iter().filter(|trigram| other.binary_search(trigram).is_ok()).count();
-    share(shared, one.len(), other.len())
+    Ok(share(shared, one.len(), other.len()))
 }
 
 /// An extent of trigrams that grows at its end and shrinks at its beginning.
@@ -106,8 +123,8 @@ struct Window {
 /// The greatest similarity between a word and any extent of a text.
 ///
 /// From each place where an extent may end, its beginning moves to where the extent is best; later extents begin no earlier.
-fn word_similarity(word: &str, text: &str, extent: Extent) -> Result<f32> {
-    let (word, text) = (different(word), in_order(text));
+fn word_similarity(word: &str, text: &str, extent: Extent, ctype: Ctype) -> Result<f32> {
+    let (word, text) = (different(word, ctype), in_order(text, ctype));
     let mut kinds: Vec<Trigram> = text.iter().map(|(trigram, ..)| *trigram).collect();
     kinds.sort_unstable();
     kinds.dedup();
@@ -194,28 +211,35 @@ fn show_limit(cx: &KernelContext<'_>, _: &[Datum]) -> Result<Datum> {
     Ok(Datum::Float4(threshold(cx.caller, SIMILARITY) as f32))
 }
 
-fn show_trigrams(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let shown = |trigram: Trigram| Datum::text(String::from_utf8_lossy(&trigram));
-    let items = different(text(&args[0])?).into_iter().map(shown).collect();
+fn show_trigrams(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let shown = |trigram @ [a, b, c]: Trigram| match trigram.iter().all(|it| it.is_ascii_alphanumeric() || *it == b' ') {
+        true => Datum::text(String::from_utf8_lossy(&trigram)),
+        false => Datum::text(format!("0x{a:02x}{b:02x}{c:02x}")),
+    };
+    let mut trigrams = different(text(&args[0])?, cx.caller.ctype());
+    // PostgreSQL compares signed bytes.
+    trigrams.sort_by_key(|trigram| trigram.map(u8::cast_signed));
+    let items = trigrams.into_iter().map(shown).collect();
     Ok(Datum::Array(Arc::new(ArrayValue::of(Oid::TEXT, items))))
 }
 
 /// The similarity of the arguments: the first is the word unless `swapped`.
-fn of_word(args: &[Datum], extent: Extent, swapped: bool) -> Result<f32> {
+fn of_word(cx: &KernelContext<'_>, args: &[Datum], extent: Extent, swapped: bool) -> Result<f32> {
     let (one, other) = (text(&args[0])?, text(&args[1])?);
-    if swapped { word_similarity(other, one, extent) } else { word_similarity(one, other, extent) }
+    let (word, text) = if swapped { (other, one) } else { (one, other) };
+    word_similarity(word, text, extent, cx.caller.ctype())
 }
 
 /// An operator that compares with a threshold.
 macro_rules! reaches {
     ($name:literal, $extent:expr, $swapped:expr, $setting:expr) => {
-        ($name, |cx, args| reaches(cx, of_word(args, $extent, $swapped)?, $setting))
+        ($name, |cx, args| reaches(cx, of_word(cx, args, $extent, $swapped)?, $setting))
     };
 }
 
 macro_rules! distance {
     ($name:literal, $extent:expr, $swapped:expr) => {
-        ($name, |_, args| Ok(Datum::Float4(1.0 - of_word(args, $extent, $swapped)?)))
+        ($name, |cx, args| Ok(Datum::Float4(1.0 - of_word(cx, args, $extent, $swapped)?)))
     };
 }
 
@@ -223,11 +247,11 @@ pub(crate) const TABLE: Table = &[
     ("set_limit", set_limit),
     ("show_limit", show_limit),
     ("show_trgm", show_trigrams),
-    ("similarity", |_, args| Ok(Datum::Float4(similarity(text(&args[0])?, text(&args[1])?)))),
-    ("similarity_dist", |_, args| Ok(Datum::Float4(1.0 - similarity(text(&args[0])?, text(&args[1])?)))),
-    ("similarity_op", |cx, args| reaches(cx, similarity(text(&args[0])?, text(&args[1])?), SIMILARITY)),
-    ("word_similarity", |_, args| Ok(Datum::Float4(of_word(args, Extent::Any, false)?))),
-    ("strict_word_similarity", |_, args| Ok(Datum::Float4(of_word(args, Extent::Words, false)?))),
+    ("similarity", |cx, args| Ok(Datum::Float4(similarity(cx, args)?))),
+    ("similarity_dist", |cx, args| Ok(Datum::Float4(1.0 - similarity(cx, args)?))),
+    ("similarity_op", |cx, args| reaches(cx, similarity(cx, args)?, SIMILARITY)),
+    ("word_similarity", |cx, args| Ok(Datum::Float4(of_word(cx, args, Extent::Any, false)?))),
+    ("strict_word_similarity", |cx, args| Ok(Datum::Float4(of_word(cx, args, Extent::Words, false)?))),
     reaches!("word_similarity_op", Extent::Any, false, WORD),
     reaches!("word_similarity_commutator_op", Extent::Any, true, WORD),
     reaches!("strict_word_similarity_op", Extent::Words, false, STRICT),

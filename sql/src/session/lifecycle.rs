@@ -84,7 +84,10 @@ impl Session {
             settings.begin_with_defaults(defaults);
             version
         });
+        let catalog = start.node.catalog.snapshot(start.database).unwrap_or_default();
         let server = [
+            ("lc_collate", &*catalog.locale().collate),
+            ("lc_ctype", &*catalog.locale().ctype),
             ("session_authorization", &*start.role_name),
             ("is_superuser", if start.superuser { "on" } else { "off" }),
         ];

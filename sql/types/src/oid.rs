@@ -96,6 +96,7 @@ impl Oid {
     pub const XID8: Oid = Oid(5069);
     pub const BOOL_ARRAY: Oid = Oid(1000);
     pub const BYTEA_ARRAY: Oid = Oid(1001);
+    pub const NAME_ARRAY: Oid = Oid(1003);
     pub const INT2_ARRAY: Oid = Oid(1005);
     pub const INT4_ARRAY: Oid = Oid(1007);
     pub const TEXT_ARRAY: Oid = Oid(1009);
@@ -165,6 +166,7 @@ impl Oid {
     pub const REGCONFIG: Oid = Oid(3734);
     pub const REGDICTIONARY: Oid = Oid(3769);
     pub const REGCOLLATION: Oid = Oid(4191);
+    pub const JSONB_ARRAY: Oid = Oid(3807);
     pub const REGCOLLATION_ARRAY: Oid = Oid(4192);
     pub const INT4RANGE: Oid = Oid(3904);
     pub const NUMRANGE: Oid = Oid(3906);

@@ -186,7 +186,7 @@ fn invalid(detail: &str) -> SqlError {
 }
 
 /// `like_regex` with XQuery's flags: without `s` the dot stops at a newline.
-pub fn like_regex(pattern: &str, flags: &str, value: &str) -> Result<bool> {
+pub fn like_regex(alphabet: Alphabet, pattern: &str, flags: &str, value: &str) -> Result<bool> {
     let has = |flag| flags.contains(flag);
     if has('x') && !has('q') {
         let message = "XQuery \"x\" flag (expanded regular expressions) is not implemented";
@@ -197,6 +197,7 @@ pub fn like_regex(pattern: &str, flags: &str, value: &str) -> Result<bool> {
         dot_excludes_newline: !has('s'),
         line_anchors: has('m'),
         literal: has('q'),
+        alphabet,
         ..Flags::default()
     };
     Regex::compile(pattern, flags)?.is_match(value)

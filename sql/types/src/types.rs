@@ -3,7 +3,7 @@
 //!
 //! - `types::input` / `types::output`: text format; `types::recv` / `types::send`: binary format. They
 //!   know built-in types; `Io` carries the run-time types (`TypeLookup`) and the current time too, `format` the settings.
-//! - `encoding`: the character sets of clients and files.
+//! - `encoding`: the character sets of clients and files. `locale`: locales and collations.
 //! - `family`: the types that each have their own file, one registry line per family.
 //! - `compare`, `equal`, `hash`: the default btree and hash order (`order`).
 //! - `apply_typmod`, `typmod_in`, `format_type`: modifiers (`typmod`).
@@ -27,6 +27,7 @@ pub mod io;
 pub mod json;
 pub mod jsonb;
 pub mod jsonpath;
+pub mod locale;
 pub mod ltree;
 pub mod money;
 pub mod network;

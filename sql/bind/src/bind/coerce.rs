@@ -7,7 +7,6 @@ pub use domain::declared_type;
 pub(super) use domain::without_base_cast;
 
 use super::Binder;
-use super::locale::under_collation;
 use super::row_key::record_of;
 use crate::catalog::{FunctionDescriptor, UserCastMethod};
 use crate::ir::{ArrayElementCast, CastKind, Expr, ExprKind, Offset};
@@ -241,7 +240,7 @@ impl Binder<'_> {
     pub(super) fn cast(&mut self, expr: Expr, target: TypeRef) -> Result<Expr> {
         if self.catalog.domain(target.oid).is_some() {
             let value = self.cast(expr, self.base_type(target))?;
-            let ty = under_collation(value.ty, self.base_type(target).collation);
+            let ty = self.under_collation(value.ty, self.base_type(target).collation);
             return Ok(Expr { ty, ..checked(value, target.oid, true) });
         }
         if let Some(interval) = self.interval_literal(&expr, target)? {
@@ -355,7 +354,7 @@ impl Binder<'_> {
         let first = exprs.first().map_or(-1, |e| e.ty.typmod);
         let typmod = if exprs.iter().all(|e| e.ty.typmod == first) { first } else { -1 };
         let ty = match common {
-            Oid::RECORD => record_of(exprs.iter().map(|e| e.ty)),
+            Oid::RECORD => record_of(self.catalog, exprs.iter().map(|e| e.ty)),
             _ => self.ty(common),
         };
         Ok((exprs, ty.with_typmod(typmod)))

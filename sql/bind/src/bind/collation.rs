@@ -1,7 +1,6 @@
 //! Collation derivation, as in PostgreSQL 15 (chapter 24.2). `locale` applies the derived collation to comparisons.
 
 use super::coerce::place;
-use super::locale::locale_collation;
 use super::names::Names;
 use super::{BindContext, Binder};
 use crate::catalog::CatalogSnapshot;
@@ -42,7 +41,7 @@ impl Derived {
                 Derived::common(arms.iter().map(|(_, result)| result).chain(otherwise.as_deref()))
             }
             // The collation of a domain, or of a call.
-            ExprKind::Cast { arg, .. } if locale_collation(own).is_some() => match Derived::of(arg) {
+            ExprKind::Cast { arg, .. } if own != Oid::DEFAULT_COLLATION && !matches!(expr.ty.oid, Oid::NAME | Oid::NAME_ARRAY) => match Derived::of(arg) {
                 explicit @ (Derived::Explicit(_) | Derived::Clash(..)) => explicit,
                 _ => Derived::Implicit(own),
             },
@@ -145,9 +144,6 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
         }
         let collation = self.collation_named(name)?;
-        if self.catalog.collation_name(collation) == Some((Oid::PG_CATALOG, "C.utf8")) {
-            return Err(SqlError::not_built("collation C.utf8"));
-        }
         if self.catalog.user_collation(collation).is_some_and(|own| !own.deterministic) {
             return Err(SqlError::not_built("comparing under a nondeterministic collation"));
         }

@@ -4,7 +4,6 @@
 //! parameters. Any other body runs statements, so its call is not inlined (`user_call`).
 
 use super::coerce::place;
-use super::locale::with_call_collation;
 use super::row::null_value_test;
 use super::scope::Clause;
 use super::stored::Naming;
@@ -109,7 +108,7 @@ impl Binder<'_> {
             return Ok(None);
         }
         let value = self.coerce(body, returns.oid, CastContext::Assignment)?.with_at(at);
-        let value = self.in_domain(with_call_collation(value, args), function.returns);
+        let value = self.in_domain(self.with_call_collation(value, args), function.returns);
         let (levels, nodes) = value.size();
         if levels > MAX_LEVELS || nodes > MAX_NODES {
             return Ok(None);

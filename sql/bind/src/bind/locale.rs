@@ -7,7 +7,6 @@
 mod passing;
 
 pub use passing::{call_collation, call_types};
-pub(super) use passing::{under_collation, with_call_collation};
 
 use super::Binder;
 use super::aggregate::{AggregateShape, Callee};
@@ -17,6 +16,7 @@ use super::resolve::Candidate;
 use crate::functions::regexp::takes_pattern;
 use crate::ir::{COLLATION_KEY_TEXT, Expr, ExprKind, Offset};
 use crate::registry::{CastContext, OperatorRow, ProcRow, Registry};
+use crate::types::locale::Collation;
 use crate::types::{Datum, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::Function;
@@ -48,15 +48,12 @@ pub(crate) fn without_collation(function: Oid) -> Oid {
         .map_or(function, |(plain, _)| *plain)
 }
 
-/// The collation, if its order may differ from byte order. A user-defined collation is looked up when its keys are computed.
-pub fn locale_collation(collation: Oid) -> Option<Oid> {
+/// Whether a collation has a locale that is neither C nor the database's. A user-defined one is taken to.
+pub fn has_own_locale(collation: Oid) -> bool {
     if matches!(collation, Oid::NONE | Oid::DEFAULT_COLLATION | Oid::C_COLLATION) {
-        return None;
+        return false;
     }
-    if collation >= Oid::FIRST_USER {
-        return Some(collation);
-    }
-    Registry::get().collation(collation).filter(|row| row.locale.is_some()).map(|row| row.oid)
+    collation >= Oid::FIRST_USER || Registry::get().collation(collation).is_some_and(|row| row.collation != Collation::C)
 }
 
 /// An operator with its operands, ready to be called.
@@ -75,26 +72,25 @@ impl Binder<'_> {
             }
             Ok(Compared { function: row.function, operator: row.oid, args })
         };
-        if is_order(row) && args.iter().all(|arg| self.is_row(arg)) {
-            return plain(self.row_keys(args)?);
-        }
-        let by_collation = BY_COLLATION.iter().find(|(function, _)| *function == row.function);
-        if !is_order(row) && by_collation.is_none() && !matches!(row.name, "=" | "<>") {
-            return plain(args);
-        }
-        let what = if by_collation.is_some() { "ILIKE" } else { "string comparison" };
-        let Some(collation) = self.common_locale_collation(&args, what)? else { return plain(args) };
-        if let Some((_, function)) = by_collation {
+        if let Some((_, function)) = BY_COLLATION.iter().find(|(function, _)| *function == row.function) {
+            // Under the default collation the plain operator stays, which a trigram index serves.
+            let collation = self.common_ctype(&args, "ILIKE")?.filter(|it| *it != Oid::DEFAULT_COLLATION);
+            let Some(collation) = collation else { return plain(args) };
             let args = args.into_iter().chain([constant(collation)]).collect();
             return Ok(Compared { function: *function, operator: row.oid, args });
         }
-        if !is_order(row) {
+        if is_order(row) && args.iter().all(|arg| self.is_row(arg)) {
+            return plain(self.row_keys(args)?);
+        }
+        if !is_order(row) && !matches!(row.name, "=" | "<>") {
             return plain(args);
         }
-        let args = args.into_iter().map(|arg| self.key(arg, collation)).collect::<Result<_>>()?;
-        let is_bytes = |row: &&&OperatorRow| (row.left, row.right) == (Oid::BYTEA, Oid::BYTEA);
-        let row = Registry::get().operators_named(row.name).iter().find(is_bytes);
-        let row = row.ok_or_else(|| SqlError::internal("bytes have no order"))?;
+        let collation = self.common_locale_collation(&args, "string comparison")?;
+        let Some(collation) = collation.filter(|_| is_order(row)) else { return plain(args) };
+        let args: Vec<Expr> = args.into_iter().map(|arg| self.key(arg, collation)).collect::<Result<_>>()?;
+        let of_keys = |row: &&&OperatorRow| args.iter().map(|key| key.ty.oid).eq([row.left, row.right]);
+        let row = Registry::get().operators_named(row.name).iter().find(of_keys);
+        let row = row.ok_or_else(|| SqlError::internal("collation keys have no order"))?;
         Ok(Compared { function: row.function, operator: row.oid, args })
     }
 
@@ -114,9 +110,18 @@ impl Binder<'_> {
         if values.iter().all(|value| value.ty.collation == Oid::NONE && !is_text(value.ty.oid)) {
             return Ok(values.iter().find_map(|value| self.locale_collation_in(value.ty)));
         }
+        Ok(self.catalog.sort_collation(self.determinate(values, what)?))
+    }
+
+    /// The common collation of texts, if it has letters beyond ASCII.
+    fn common_ctype(&self, texts: &[Expr], what: &str) -> Result<Option<Oid>> {
+        Ok(self.catalog.ctype_collation(self.determinate(texts, what)?))
+    }
+
+    fn determinate(&self, values: &[Expr], what: &str) -> Result<Oid> {
         match Derived::common(values).reject_clash(self.catalog)? {
             Derived::Nowhere | Derived::Torn(..) => Err(indeterminate(what)),
-            derived => Ok(locale_collation(derived.settled())),
+            derived => Ok(derived.settled()),
         }
     }
 
@@ -138,10 +143,10 @@ impl Binder<'_> {
     }
 
     fn key(&self, value: Expr, collation: Oid) -> Result<Expr> {
-        if !self.has_collation_key(value.ty) {
-            return Err(self.no_order(value.ty, &value));
+        if self.has_collation_key(value.ty) {
+            return Ok(value.collation_key(collation));
         }
-        Ok(value.collation_key(collation))
+        self.nested_key(value)
     }
 
     /// The keys of values of which one is chosen, and the type under which `chosen` has its text again.
@@ -215,7 +220,7 @@ impl Binder<'_> {
             }
             return Ok(row.oid);
         };
-        let Some(collation) = self.common_locale_collation(args, &format!("{}() function", row.name))? else {
+        let Some(collation) = self.common_ctype(args, &format!("{}() function", row.name))? else {
             return Ok(row.oid);
         };
         args.push(constant(collation));

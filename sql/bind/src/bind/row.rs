@@ -83,7 +83,7 @@ impl Binder<'_> {
         }
         let first = bound.first().and_then(|b| b.at);
         let at = at.or_else(|| first.map(|first| self.opening(first)));
-        let ty = record_of(bound.iter().map(output_type));
+        let ty = record_of(self.catalog, bound.iter().map(output_type));
         Ok(Expr::new(ExprKind::Row(bound), ty).with_at(at))
     }
 

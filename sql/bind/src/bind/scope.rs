@@ -362,7 +362,7 @@ impl Binder<'_> {
             return shift(&only.expr, up as u16).with_at(at);
         }
         let column = ColumnRef { levels_up: up as u16, range: item.range, column: 0 };
-        let record = || record_of(item.columns.iter().map(|c| c.expr.ty));
+        let record = || record_of(self.catalog, item.columns.iter().map(|c| c.expr.ty));
         let ty = item.table.as_ref().map_or_else(record, |table| TypeRef::of(row_type(table.oid())));
         let shape = record::shape(item.columns.iter().map(|c| c.name.as_str()));
         Expr::new(ExprKind::Column(column), ty.with_typmod(shape)).with_at(at)

@@ -3,7 +3,6 @@
 use super::Binder;
 use super::coerce::{place, vector_element};
 use super::collation::output_type;
-use super::locale::under_collation;
 use super::row::{row_compare_op, row_fields};
 use super::select::output_columns;
 use crate::ir::{
@@ -119,7 +118,7 @@ impl Binder<'_> {
             return Err(place(SqlError::new(SqlState::UNDEFINED_OBJECT, message), at));
         };
         let subquery = Box::new(Subquery { id: SubqueryId::next(), kind: SubqueryKind::Array, query });
-        Ok(Expr::new(ExprKind::Subquery(subquery), under_collation(self.ty(array), collation)).with_at(at))
+        Ok(Expr::new(ExprKind::Subquery(subquery), self.under_collation(self.ty(array), collation)).with_at(at))
     }
 
     /// The right side of `(a, b) op (SELECT …)`.

@@ -2,7 +2,6 @@
 //! argument types of each call.
 
 use super::coerce::is_polymorphic;
-use super::locale::under_collation;
 use super::resolve::{Candidate, Found, Routine};
 use super::user_call::runs_statements;
 use super::{BindContext, Binder};
@@ -79,7 +78,7 @@ pub fn aggregate_steps(
     let bindings = binder.polymorphic(&have, &function.arg_types()).unwrap_or_default();
     let unknown = || SqlError::new(SqlState::DATATYPE_MISMATCH, "cannot determine transition data type");
     let state = binder.base_type(binder.ty(binder.concrete(mode.state, &bindings).ok_or_else(unknown)?));
-    let state = args.iter().fold(state, |state, arg| under_collation(state, arg.collation));
+    let state = args.iter().fold(state, |state, arg| binder.under_collation(state, arg.collation));
     let param = |(number, ty): (u16, &TypeRef)| Expr::new(ExprKind::Param(number), *ty);
     let values: Vec<Expr> = (1..).zip([&state].into_iter().chain(args)).map(param).collect();
     let mut finish = values[0].clone();

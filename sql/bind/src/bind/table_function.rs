@@ -4,7 +4,6 @@ use super::Binder;
 use super::coerce::place;
 use super::collation::output_type;
 use super::from::numbered;
-use super::locale::under_collation;
 use super::scope::Clause;
 use crate::ir::{Expr, ExprKind, FromEntry, FromItem, FromKind, TableFunction};
 use crate::registry::Registry;
@@ -92,7 +91,7 @@ impl Binder<'_> {
             Some((name, _)) if !name.is_empty() => name.clone(),
             _ => shown.to_owned(),
         };
-        let columns = vec![(name, under_collation(call.ty, output_type(&call).collation))];
+        let columns = vec![(name, self.under_collation(call.ty, output_type(&call).collation))];
         Ok(TableFunction { call, columns, spread: false })
     }
 

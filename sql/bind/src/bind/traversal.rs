@@ -12,6 +12,7 @@ use super::coerce::place;
 use super::row_key::record_of;
 use super::scope::Clause;
 use super::select::output_columns;
+use crate::catalog::CatalogSnapshot;
 use crate::ir::{
     ColumnRef, CycleClause, Distinct, Expr, ExprKind, FromEntry, FromIndex, FromItem, FromKind, Offset,
     Query, SearchClause, Target, Traversal,
@@ -94,7 +95,7 @@ impl Binder<'_> {
         let range = FromIndex(working as u32);
         let before = second.ranges[working].columns.iter().skip(width);
         second.targets.extend(before.map(|c| Target::of(column(range, c.number, c.ty))));
-        Ok((first_rows(clauses, over(first)), self.later_rows(clauses, over(second), width)?))
+        Ok((first_rows(self.catalog, clauses, over(first)), self.later_rows(clauses, over(second), width)?))
     }
 
     /// `query` gives `width` columns of its own, then the added ones of the row that it came from.
@@ -104,17 +105,17 @@ impl Binder<'_> {
         let (own, mut added) = (&query.targets, vec![]);
         if let Some(search) = &clauses.search {
             added.push(match search.order {
-                SearchOrder::DepthFirst => self.operator("||", next()?, key(own, &search.by), None)?,
+                SearchOrder::DepthFirst => self.operator("||", next()?, key(self.catalog, own, &search.by), None)?,
                 SearchOrder::BreadthFirst => {
                     let depth = ExprKind::Field { arg: Box::new(next()?), field: 1 };
                     let depth =
                         self.operator("+", Expr::new(depth, TypeRef::of(Oid::INT8)), int8(1), None)?;
-                    key_at_depth(depth, own, &search.by)
+                    key_at_depth(self.catalog, depth, own, &search.by)
                 }
             });
         }
         if let Some(cycle) = &clauses.cycle {
-            let (mark, path, key) = (next()?, next()?, key(own, &cycle.by));
+            let (mark, path, key) = (next()?, next()?, key(self.catalog, own, &cycle.by));
             let was_there = self.scalar_array("=", key.clone(), path.clone(), false, None)?;
             let (arms, otherwise) =
                 (vec![(was_there, cycle.closed.clone())], Some(Box::new(cycle.open.clone())));
@@ -140,8 +141,8 @@ impl Binder<'_> {
 }
 
 /// Names and types of the columns after a query's own.
-pub(super) fn added_columns(clauses: &Traversal, own: &Columns) -> Vec<(String, TypeRef)> {
-    let row = |by: &[usize]| record_of(by.iter().map(|at| own[*at].1));
+pub(super) fn added_columns(catalog: &CatalogSnapshot, clauses: &Traversal, own: &Columns) -> Vec<(String, TypeRef)> {
+    let row = |by: &[usize]| record_of(catalog, by.iter().map(|at| own[*at].1));
     let path = |by: &[usize]| TypeRef { oid: Oid::RECORD_ARRAY, ..row(by) };
     let mut columns = vec![];
     if let Some(SearchClause { order, by, sequence }) = &clauses.search {
@@ -218,16 +219,16 @@ fn over(side: Query) -> Query {
     Query { ranges, from: vec![FromItem::Range(range)], targets, ..Query::default() }
 }
 
-fn first_rows(clauses: &Traversal, mut query: Query) -> Query {
+fn first_rows(catalog: &CatalogSnapshot, clauses: &Traversal, mut query: Query) -> Query {
     let (own, mut added) = (&query.targets, vec![]);
     let path = |by: &[usize]| {
-        let kind = ExprKind::Array { element: Oid::RECORD, items: vec![key(own, by)], nested: false };
+        let kind = ExprKind::Array { element: Oid::RECORD, items: vec![key(catalog, own, by)], nested: false };
         Expr::new(kind, TypeRef::of(Oid::RECORD_ARRAY))
     };
     if let Some(search) = &clauses.search {
         added.push(match search.order {
             SearchOrder::DepthFirst => path(&search.by),
-            SearchOrder::BreadthFirst => key_at_depth(int8(0), own, &search.by),
+            SearchOrder::BreadthFirst => key_at_depth(catalog, int8(0), own, &search.by),
         });
     }
     if let Some(cycle) = &clauses.cycle {
@@ -237,18 +238,18 @@ fn first_rows(clauses: &Traversal, mut query: Query) -> Query {
     query
 }
 
-fn key(own: &[Target], by: &[usize]) -> Expr {
-    row(by.iter().map(|at| (&own[*at].name[..], own[*at].expr.clone())).collect())
+fn key(catalog: &CatalogSnapshot, own: &[Target], by: &[usize]) -> Expr {
+    row(catalog, by.iter().map(|at| (&own[*at].name[..], own[*at].expr.clone())).collect())
 }
 
-fn key_at_depth(depth: Expr, own: &[Target], by: &[usize]) -> Expr {
+fn key_at_depth(catalog: &CatalogSnapshot, depth: Expr, own: &[Target], by: &[usize]) -> Expr {
     let fields = by.iter().map(|at| (&own[*at].name[..], own[*at].expr.clone()));
-    row([("*DEPTH*", depth)].into_iter().chain(fields).collect())
+    row(catalog, [("*DEPTH*", depth)].into_iter().chain(fields).collect())
 }
 
-fn row(fields: Vec<(&str, Expr)>) -> Expr {
+fn row(catalog: &CatalogSnapshot, fields: Vec<(&str, Expr)>) -> Expr {
     let shape = record::shape(fields.iter().map(|(name, _)| *name));
-    let ty = record_of(fields.iter().map(|(_, field)| field.ty)).with_typmod(shape);
+    let ty = record_of(catalog, fields.iter().map(|(_, field)| field.ty)).with_typmod(shape);
     Expr::new(ExprKind::Row(fields.into_iter().map(|(_, field)| field).collect()), ty)
 }
 

@@ -180,7 +180,7 @@ impl Binder<'_> {
         let traversal = self.traversal(with_item, &own)?;
         let outer = self.levels.len() - 2;
         if let Some(name) = self.levels[outer].ctes.last_mut() {
-            name.columns = own.iter().cloned().chain(added_columns(&traversal, &own)).collect();
+            name.columns = own.iter().cloned().chain(added_columns(self.catalog, &traversal, &own)).collect();
             name.added = traversal.width();
             name.meaning = CteMeaning::Working;
         }
@@ -202,7 +202,7 @@ impl Binder<'_> {
         self.join_sides(SetOpKind::Union, union.all, first, second)?;
         let mut columns = renamed(with_item, output_columns(&self.level().query))?;
         columns.truncate(own.len());
-        columns.extend(added_columns(&traversal, &own));
+        columns.extend(added_columns(self.catalog, &traversal, &own));
         Ok(Some((columns, traversal)))
     }
 

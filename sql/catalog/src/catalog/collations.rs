@@ -1,10 +1,65 @@
 //! Lookup of built-in and user-defined collations.
 
-use super::{CatalogSnapshot, CollationDescriptor, Descriptor};
+use super::{CatalogSnapshot, CollationDescriptor, DatabaseLocale, Descriptor, TypeDefinition};
 use crate::Oid;
 use crate::registry::Registry;
+use crate::types::locale::{Collation, Ctype, Locale};
+use std::sync::LazyLock;
 
 impl CatalogSnapshot {
+    pub fn locale(&self) -> &DatabaseLocale {
+        static C: LazyLock<DatabaseLocale> = LazyLock::new(DatabaseLocale::default);
+        match self.get(self.database).map(|found| &**found) {
+            Some(Descriptor::Database(database)) => &database.locale,
+            _ => &C,
+        }
+    }
+
+    /// What a collation is in this database.
+    pub fn collation(&self, oid: Oid) -> Option<Collation<'_>> {
+        match oid {
+            Oid::NONE => None,
+            Oid::DEFAULT_COLLATION => Some(self.locale().collation()),
+            oid if oid >= Oid::FIRST_USER => self.user_collation(oid).map(CollationDescriptor::collation),
+            oid => Registry::get().collation(oid).map(|row| row.collation),
+        }
+    }
+
+    /// The collation, if texts are sorted by its keys and not by their bytes. So it is under every user-defined one.
+    pub fn sort_collation(&self, oid: Oid) -> Option<Oid> {
+        let has_keys = || self.collation(oid).is_some_and(|it| !it.collate.is_byte_order());
+        (oid >= Oid::FIRST_USER || has_keys()).then_some(oid)
+    }
+
+    /// The collation, if it has letters beyond ASCII.
+    pub fn ctype_collation(&self, oid: Oid) -> Option<Oid> {
+        self.collation(oid).is_some_and(|it| it.ctype != Locale::C).then_some(oid)
+    }
+
+    /// The collation, if it may give other results than the default one.
+    pub fn other_collation(&self, oid: Oid) -> Option<Oid> {
+        let differs = || self.collation(oid).is_some_and(|it| it != self.locale().collation());
+        (oid >= Oid::FIRST_USER || differs()).then_some(oid)
+    }
+
+    /// Whether an object has a locale or a collation that builds without them would take for C.
+    pub fn uses_locales(&self, object: &Descriptor) -> bool {
+        let is_new = |it: Collation<'_>| it != Collation::C && !matches!(it.collate, Locale::Icu(_));
+        let uses = |oid: Oid| oid != Oid::DEFAULT_COLLATION && self.collation(oid).is_some_and(is_new);
+        match object {
+            Descriptor::Database(database) => {
+                database.locale.collation() != Collation::C || database.locale.ctype() != Ctype::Ascii
+            }
+            Descriptor::Collation(collation) => is_new(collation.collation()),
+            Descriptor::Table(table) => table.columns.iter().any(|column| uses(column.ty.collation)),
+            Descriptor::ShadowTable(shadow) => shadow.table.columns.iter().any(|column| uses(column.ty.collation)),
+            Descriptor::Composite(composite) => composite.columns.iter().any(|column| uses(column.ty.collation)),
+            Descriptor::Index(index) => index.columns.iter().any(|column| uses(column.collation)),
+            Descriptor::Type(ty) => matches!(&ty.definition, TypeDefinition::Domain(domain) if uses(domain.base.collation)),
+            _ => false,
+        }
+    }
+
     pub fn user_collation(&self, oid: Oid) -> Option<&CollationDescriptor> {
         match &**self.get(oid)? {
             Descriptor::Collation(collation) => Some(collation),

@@ -8,6 +8,7 @@ use crate::exec::access::ExecContext;
 use crate::functions::check_locale;
 use crate::registry::Registry;
 use crate::syntax::ddl::{AlterAction, Parameters};
+use crate::types::locale::Locale;
 use crate::{Oid, Result, SqlError, SqlState};
 use sqlparser::ast::ObjectName;
 use std::sync::Arc;
@@ -79,10 +80,11 @@ fn copied(name: &ObjectName, cx: &ExecContext<'_>) -> Result<(CollationProvider,
     }
     let row = Registry::get().collation(oid).filter(|row| row.oid != Oid::DEFAULT_COLLATION);
     let row = row.ok_or_else(|| invalid("collation \"default\" cannot be copied".into()))?;
-    let libc = if row.name == "ucs_basic" { "C" } else { row.name };
-    let provider = match row.locale {
-        Some(locale) => CollationProvider::Icu { locale: locale.to_owned() },
-        None => CollationProvider::Libc { collate: libc.to_owned(), ctype: libc.to_owned() },
+    let libc = |name: String| CollationProvider::Libc { collate: name.clone(), ctype: name };
+    let provider = match row.collation.collate {
+        Locale::Icu(locale) => CollationProvider::Icu { locale: locale.to_owned() },
+        Locale::Libc(name) => libc(format!("{name}.utf8")),
+        Locale::C | Locale::CUtf8 => libc(if row.name == "ucs_basic" { "C" } else { row.name }.to_owned()),
     };
     Ok((provider, true))
 }
@@ -95,12 +97,12 @@ fn check(provider: &CollationProvider, deterministic: bool) -> Result<()> {
             Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
         }
         CollationProvider::Libc { collate, ctype } => {
-            let Some(other) = [collate, ctype].into_iter().find(|name| !matches!(&name[..], "C" | "POSIX"))
-            else {
-                return Ok(());
-            };
-            Err(SqlError::not_built(format!("locale \"{other}\" of the operating system"))
-                .with_hint("Use provider = icu."))
+            let unknown = [collate, ctype].into_iter().find(|name| !Locale::is_libc_name(name));
+            let Some(name) = unknown else { return Ok(()) };
+            let message = format!("could not create locale \"{name}\": No such file or directory");
+            Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).with_detail(format!(
+                "The operating system could not find any locale data for the locale name \"{name}\"."
+            )))
         }
     }
 }

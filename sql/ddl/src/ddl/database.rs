@@ -1,5 +1,7 @@
 //! CREATE, ALTER and DROP DATABASE.
 
+mod locale;
+
 use super::names::{self, fold};
 use super::{change, owner, role, template};
 use crate::catalog::store::{descriptor_key, name_key};
@@ -24,9 +26,10 @@ pub(super) async fn create(
     let owner = owner.map_or(Ok(cx.info.role), |owner| role::resolve(owner, cx))?;
     role::require_member(owner, cx)?;
     let name = names::parts(name)?.pop().unwrap_or_default();
+    let locale = locale::chosen(options, &template, cx)?;
     let oid = cx.node.next_oid().await?;
     let (default_acls, casts) = (template.default_acls.clone(), template.casts.clone());
-    let database = DatabaseDescriptor { oid, name, owner, default_acls, casts, ..Default::default() };
+    let database = DatabaseDescriptor { oid, name, owner, default_acls, casts, locale, ..Default::default() };
     change::create(cx, Descriptor::Database(database)).await?;
     template::copy(template.oid, oid, cx).await?;
     Ok("CREATE DATABASE")
@@ -53,8 +56,7 @@ fn check_option(option: &str, value: &str) -> Result<()> {
     let fits = match option {
         "template" => true,
         "encoding" => matches!(&*plain.to_ascii_lowercase(), "utf8" | "unicode" | "6"),
-        "locale" | "lc_collate" | "lc_ctype" => matches!(value, "C" | "POSIX"),
-        "locale_provider" => value == "libc",
+        _ if locale::OPTIONS.contains(&option) => true,
         "strategy" => matches!(&*value.to_ascii_lowercase(), "wal_log" | "file_copy"),
         "tablespace" => value == "pg_default",
         "connection limit" => value == "-1",

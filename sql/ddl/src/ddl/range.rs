@@ -3,7 +3,7 @@
 use super::binding::{self, resolve_type};
 use super::names::{display, parts};
 use super::{function, temporary, types};
-use crate::bind::{Names, locale_collation};
+use crate::bind::Names;
 use crate::catalog::{AccessMethod, FunctionArg, FunctionDescriptor, TypeDefinition, has_key};
 use crate::exec::access::ExecContext;
 use crate::pgcatalog::class_for;
@@ -82,7 +82,7 @@ fn element(given: &Parameters, cx: &ExecContext<'_>) -> Result<TypeRef> {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }
     let ty = binding::collated(cx, ty, given.object("collation"))?;
-    match locale_collation(ty.collation) {
+    match cx.txn.catalog().snapshot().sort_collation(ty.collation) {
         Some(_) => Err(SqlError::not_built("a range under this collation")),
         None => Ok(ty),
     }

@@ -1,7 +1,7 @@
 //! The objects a new data directory begins with, under PostgreSQL's OIDs.
 
 use crate::catalog::store::insert;
-use crate::catalog::{AclItem, DatabaseDescriptor, Descriptor, Membership, RoleDescriptor, SchemaDescriptor};
+use crate::catalog::{AclItem, CatalogSnapshot, FEATURES, DatabaseDescriptor, Descriptor, Membership, RoleDescriptor, SchemaDescriptor};
 use crate::privilege::member::DATABASE_OWNER;
 use crate::registry::table;
 use crate::words::{ObjectKind, Privileges};
@@ -17,7 +17,7 @@ const INFORMATION_SCHEMA: Oid = Oid(13_207);
 const MONITOR: (Oid, [Oid; 3]) = (Oid(3373), [Oid(3374), Oid(3375), Oid(3377)]);
 
 /// Writes them in one transaction.
-pub(super) async fn create(db: &Arc<TxnDb>) -> Result<()> {
+pub(super) async fn create(db: &Arc<TxnDb>, options: &super::SqlOptions) -> Result<()> {
     let mut txn = db.begin(TxnOptions::default());
     txn.start_statement();
     let mut objects: Vec<Descriptor> = roles()?.into_iter().map(Descriptor::Role).collect();
@@ -34,9 +34,15 @@ pub(super) async fn create(db: &Arc<TxnDb>) -> Result<()> {
             name: name.into(),
             owner: Oid::BOOTSTRAP_ROLE,
             acl,
+            locale: options.locale.clone(),
             ..Default::default()
         }));
         objects.extend(schemas(oid).into_iter().map(Descriptor::Schema));
+    }
+    // The gates come before the records.
+    let catalog = CatalogSnapshot::of(POSTGRES, objects.iter().cloned());
+    for feature in FEATURES.iter().filter(|it| objects.iter().any(|object| (it.is_in)(object, &catalog))) {
+        options.requirements.require(feature)?;
     }
     for object in &objects {
         insert(&mut txn, object)?;

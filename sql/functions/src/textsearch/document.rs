@@ -2,6 +2,7 @@
 //! whole and in parts, and markup is skipped.
 
 use regex::Regex;
+use sql_types::types::locale::Ctype;
 use sql_types::types::textsearch::vector::MAX_WORD_LENGTH;
 use std::sync::OnceLock;
 
@@ -55,7 +56,7 @@ enum TokenKind {
     Word,
 }
 
-/// What may begin at a place, the more special first. A letter is an ASCII one or anything beyond ASCII.
+/// What may begin at a place, the more special first. `L` is a letter; under locale C, anything beyond ASCII is one.
 const PATTERNS: [(TokenKind, &str); 12] = [
     (TokenKind::Markup, r"</?[A-Za-z!?][^<>]*>"),
     (TokenKind::Ignored, r"&(?:[A-Za-z]+|#[0-9]+|#[xX][0-9A-Fa-f]+);"),
@@ -74,11 +75,15 @@ const PATTERNS: [(TokenKind, &str); 12] = [
     (TokenKind::Plain, r"(?:L|[0-9])+"),
 ];
 
-fn patterns() -> &'static [(TokenKind, Regex)] {
-    static COMPILED: OnceLock<Vec<(TokenKind, Regex)>> = OnceLock::new();
-    COMPILED.get_or_init(|| {
+/// A letter of Unicode, or a mark that continues a word.
+const UNICODE_LETTER: &str = r"[\p{Alphabetic}\p{Mn}[\p{Nd}&&[^0-9]]]";
+
+fn patterns(ctype: Ctype) -> &'static [(TokenKind, Regex)] {
+    static COMPILED: [OnceLock<Vec<(TokenKind, Regex)>>; 2] = [const { OnceLock::new() }; 2];
+    let (at, letter) = if ctype == Ctype::Ascii { (0, "[A-Za-z[^\\x00-\\x7F]]") } else { (1, UNICODE_LETTER) };
+    COMPILED[at].get_or_init(|| {
         let compile = |(kind, pattern): &(TokenKind, &str)| {
-            let letters = pattern.replace('L', "[A-Za-z[^\\x00-\\x7F]]");
+            let letters = pattern.replace('L', letter);
             let regex = Regex::new(&format!("^(?:{letters})"));
             (*kind, regex.expect("the patterns are our own and tested"))
         };
@@ -86,19 +91,16 @@ fn patterns() -> &'static [(TokenKind, Regex)] {
     })
 }
 
-fn is_part(c: char) -> bool {
-    c.is_ascii_alphanumeric() || !c.is_ascii()
-}
-
 /// The words in order.
-pub(super) fn tokens(text: &str) -> Vec<Token<'_>> {
-    let mut all_tokens = all_tokens(text);
+pub(super) fn tokens(text: &str, ctype: Ctype) -> Vec<Token<'_>> {
+    let mut all_tokens = all_tokens(text, ctype);
     all_tokens.retain(|token| token.class.counts() && token.text.len() <= MAX_WORD_LENGTH);
     all_tokens
 }
 
 /// Everything that a text is made of, in order.
-pub(super) fn all_tokens(text: &str) -> Vec<Token<'_>> {
+pub(super) fn all_tokens(text: &str, ctype: Ctype) -> Vec<Token<'_>> {
+    let is_part = |c: char| ctype.is_alphanumeric(c) || ctype == Ctype::Ascii && !c.is_ascii();
     let mut found = Vec::new();
     // The start of the current run of non-word characters.
     let mut start = 0;
@@ -113,7 +115,7 @@ pub(super) fn all_tokens(text: &str) -> Vec<Token<'_>> {
             (end > 0 && (passed || !rest[end..].starts_with(is_part))).then_some((*kind, end))
         };
         let begins = is_part(c) || "<&/+-_".contains(c);
-        let Some((kind, end)) = begins.then(|| patterns().iter().find_map(whole)).flatten() else {
+        let Some((kind, end)) = begins.then(|| patterns(ctype).iter().find_map(whole)).flatten() else {
             at += c.len_utf8();
             continue;
         };
@@ -173,7 +175,7 @@ mod tests {
             ("3.5mm 1.2.3rc 1e5x -7abc v1.5mm 3.5mm.jpg", "3.5 mm 1.2.3 rc 1e5 x -7 abc v1.5mm 3.5mm.jpg"),
             ("2024-01-05 a+b C++", "2024 -01 -05 a b C"),
         ] {
-            let found: Vec<&str> = tokens(text).iter().map(|token| token.text).collect();
+            let found: Vec<&str> = tokens(text, Ctype::Ascii).iter().map(|token| token.text).collect();
             assert_eq!(found.join(" "), expected, "{text}");
         }
     }

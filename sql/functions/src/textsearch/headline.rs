@@ -84,7 +84,7 @@ fn uses(query: &Query, lexeme: &str) -> usize {
 
 fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<HeadlineToken<'t>> {
     let (mut cut, mut place) = (Vec::new(), 0_usize);
-    for token in all_tokens(text) {
+    for token in all_tokens(text, config.ctype) {
         let item = |found, repeated| HeadlineToken {
             text: token.text,
             class: token.class,

@@ -4,6 +4,7 @@ use super::Config;
 use crate::args::{oid, text};
 use crate::unaccent;
 use rustc_hash::FxHashMap;
+use sql_types::types::locale::Ctype;
 use sql_types::registry::table;
 use sql_types::types::Datum;
 use sql_types::{Oid, Result, SqlError};
@@ -19,7 +20,7 @@ static DICTIONARY_NAMES: LazyLock<FxHashMap<Oid, String>> = LazyLock::new(|| {
 });
 
 /// Returns an empty array for a stop word, and NULL for a word that the dictionary does not recognize.
-pub(super) fn lexize(dictionary: &Datum, word: &Datum) -> Result<Datum> {
+pub(super) fn lexize(ctype: Ctype, dictionary: &Datum, word: &Datum) -> Result<Datum> {
     let (dictionary, word) = (oid(dictionary)?, text(word)?);
     let array =
         |lexeme: Option<String>| Datum::array(Oid::TEXT, lexeme.into_iter().map(Datum::text).collect());
@@ -30,11 +31,11 @@ pub(super) fn lexize(dictionary: &Datum, word: &Datum) -> Result<Datum> {
     let name = DICTIONARY_NAMES.get(&dictionary).ok_or_else(|| {
         SqlError::internal(format!("cache lookup failed for text search dictionary {}", dictionary.0))
     })?;
-    let lower = word.to_ascii_lowercase();
-    Ok(array(match Config::named(name.trim_end_matches("_stem")) {
+    let lower = ctype.lowercase(word);
+    Ok(array(match Config::named(name.trim_end_matches("_stem"), ctype) {
         None => return Err(SqlError::not_built(format!("text search dictionary \"{name}\""))),
         Some(_) if word.is_empty() => None,
-        Some(Config::Simple) => Some(lower),
-        Some(Config::Snowball(language)) => language.stem(&lower),
+        Some(Config { language: None, .. }) => Some(lower),
+        Some(Config { language: Some(language), .. }) => language.stem(&lower),
     }))
 }

@@ -5,7 +5,6 @@ use super::routine::{BoundSql, Calls, Rows};
 use crate::bind::Names;
 use crate::cancel::CancelToken;
 use crate::catalog::CatalogSnapshot;
-use crate::catalog::CollationProvider;
 use crate::expr::EvalContext;
 use crate::functions::Caller;
 use crate::functions::KernelContext;
@@ -14,6 +13,7 @@ use crate::functions::set::Rows as Values;
 use crate::info::SessionInfo;
 use crate::info::effects::{Effect, SettingChange};
 use crate::syntax::Fragment;
+use crate::types::locale::{Collation, Ctype};
 use crate::types::format::OutputFormat;
 use crate::types::{Datum, EnumLabels, Io, RowShape, TypeLookup, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -150,11 +150,12 @@ impl Caller for CallContext<'_> {
         &self.session.random
     }
 
-    fn collation_locale(&self, collation: Oid) -> Option<Option<&str>> {
-        Some(match &self.catalog.user_collation(collation)?.provider {
-            CollationProvider::Icu { locale } => Some(locale),
-            CollationProvider::Libc { .. } => None,
-        })
+    fn collation(&self, collation: Oid) -> Option<Collation<'_>> {
+        self.catalog.collation(collation)
+    }
+
+    fn ctype(&self) -> Ctype {
+        self.catalog.locale().ctype()
     }
 
     fn query(&self, text: &str) -> Result<Vec<Datum>> {

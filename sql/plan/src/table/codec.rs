@@ -118,7 +118,7 @@ impl TableCodec {
         let mut indexes = vec![];
         for index in catalog.indexes_of(table.oid).filter(|index| index.has_entries()) {
             let codec = IndexCodec::new(index, table, catalog)?;
-            let collated = codec.collated(index, table)?;
+            let collated = codec.collated(index, table, catalog)?;
             // Whoever looks for an index by its OID finds the first.
             indexes.extend(std::iter::once(codec).chain(collated));
         }

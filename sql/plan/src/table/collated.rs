@@ -10,7 +10,7 @@
 //! older node that comes to lead no longer reads these entries.
 
 use super::index::{IndexCodec, IndexExpr, IndexPart, IndexSource, source_of};
-use crate::bind::{is_text, locale_collation, output_type};
+use crate::bind::{is_text, output_type};
 use crate::catalog::keys::collated_prefix;
 use crate::catalog::{AccessMethod, CatalogSnapshot, IndexColumn, IndexDescriptor, TableDescriptor};
 use crate::ir::{ColumnRef, Expr, ExprKind, FromIndex};
@@ -30,7 +30,7 @@ pub fn is_collated(
     }
     for column in &index.columns {
         let (source, ty) = source_of(column, table, catalog)?;
-        if collation_of(column, &source, ty).is_some() {
+        if collation_of(column, &source, ty, catalog).is_some() {
             return Ok(true);
         }
     }
@@ -38,13 +38,13 @@ pub fn is_collated(
 }
 
 /// The linguistic collation that a column is sorted by. The pattern operator classes sort by bytes.
-fn collation_of(column: &IndexColumn, source: &IndexSource, ty: TypeRef) -> Option<Oid> {
+fn collation_of(column: &IndexColumn, source: &IndexSource, ty: TypeRef, catalog: &CatalogSnapshot) -> Option<Oid> {
     let collation = match (column.collation, source) {
         (Oid::NONE, IndexSource::Column(_)) => ty.collation,
         (Oid::NONE, IndexSource::Expression(expr)) => output_type(&expr.bound).collation,
         (requested, _) => requested,
     };
-    locale_collation(collation).filter(|_| is_text(ty.oid) && column.class == Oid::NONE)
+    catalog.sort_collation(collation).filter(|_| is_text(ty.oid) && column.class == Oid::NONE)
 }
 
 impl IndexCodec {
@@ -53,11 +53,12 @@ impl IndexCodec {
         &self,
         index: &IndexDescriptor,
         table: &TableDescriptor,
+        catalog: &CatalogSnapshot,
     ) -> Result<Option<IndexCodec>> {
         let Some(prefix) = collated_prefix(table, index) else { return Ok(None) };
         let (mut parts, mut has_keys) = (self.parts.clone(), false);
         for (part, column) in parts.iter_mut().zip(&index.columns) {
-            if let Some(collation) = collation_of(column, &part.source, part.ty) {
+            if let Some(collation) = collation_of(column, &part.source, part.ty, catalog) {
                 (*part, has_keys) = (part.keyed(collation, table)?, true);
             }
         }

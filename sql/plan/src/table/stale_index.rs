@@ -6,7 +6,7 @@
 //! | 1 | a linguistic collation in a regular expression, a function body or a domain; arrays of domains; `to_tsvector` |
 
 use crate::Result;
-use crate::bind::{bind_stored_expr, locale_collation};
+use crate::bind::{bind_stored_expr, has_own_locale};
 use crate::catalog::{CatalogSnapshot, IndexDescriptor, TableDescriptor};
 use crate::ir::{Expr, ExprKind, rewrite};
 use crate::registry::Registry;
@@ -33,7 +33,7 @@ pub fn depends_on_version(
             true
         }
         // The binder passes a collation to a function as a cast.
-        ExprKind::Cast { .. } => locale_collation(e.ty.collation).is_some(),
+        ExprKind::Cast { .. } => has_own_locale(e.ty.collation),
         // No release with another text search parser has written GIN entries.
         ExprKind::Call { function, .. } if !index.inverted => {
             Registry::get().proc(*function).is_some_and(|row| row.name.ends_with("to_tsvector"))

@@ -1,6 +1,7 @@
-//! Character classes and cases: those of ASCII under collation C, those of Unicode under a linguistic collation.
+//! Character classes and cases: those of ASCII under collation C, those of Unicode under the others.
 
 use super::tree::Set;
+use crate::types::locale::Locale;
 use std::sync::{LazyLock, OnceLock};
 
 /// Which characters have a class and a case.
@@ -8,7 +9,10 @@ use std::sync::{LazyLock, OnceLock};
 pub enum Alphabet {
     #[default]
     Ascii,
+    /// As ICU defines them.
     Unicode,
+    /// As the GNU C library does: symbols are punctuation, and the digits of other scripts are letters.
+    Libc,
 }
 
 const UNICODE_WORD: &str = r"[\p{L}\p{Nd}_]";
@@ -27,12 +31,33 @@ const UNICODE_CLASSES: [(&str, &str); 10] = [
     ("upper", r"\p{Lu}"),
 ];
 
+const LIBC_WORD: &str = r"[\p{Alphabetic}\p{Nd}_]";
+
+/// The same classes, in the same order.
+const LIBC_CLASSES: [&str; UNICODE_CLASSES.len()] = [
+    LIBC_WORD,
+    r"[\p{Alphabetic}\p{Nd}]",
+    r"[\p{Alphabetic}[\p{Nd}&&[^0-9]]]",
+    r"[0-9]",
+    r"[[^\p{Cc}\p{Cn}\p{Z}]\x{a0}\x{2007}\x{202f}]",
+    r"\p{Lowercase}",
+    r"[^\p{Cc}\p{Cn}\p{Zl}\p{Zp}]",
+    r"[[^\p{Alphabetic}\p{Nd}\p{Cc}\p{Cn}\p{Z}]\x{a0}\x{2007}\x{202f}]",
+    r"[[\p{Z}&&[^\x{a0}\x{2007}\x{202f}]]\x09-\x0d]",
+    r"[\p{Uppercase}\p{Lt}]",
+];
+
 impl Alphabet {
-    pub(super) fn class(self, name: &str) -> Option<Set> {
-        match self {
-            Alphabet::Ascii => ascii_class(name),
-            Alphabet::Unicode => unicode_class(name).cloned().or_else(|| ascii_class(name)),
+    pub fn of(ctype: Locale<'_>) -> Alphabet {
+        match ctype {
+            Locale::C => Alphabet::Ascii,
+            Locale::CUtf8 | Locale::Libc(_) => Alphabet::Libc,
+            Locale::Icu(_) => Alphabet::Unicode,
         }
+    }
+
+    pub(super) fn class(self, name: &str) -> Option<Set> {
+        unicode_class(self, name).cloned().or_else(|| ascii_class(name))
     }
 
     /// `\d`, `\s`, `\w` and their opposites.
@@ -46,11 +71,11 @@ impl Alphabet {
         if letter.is_ascii_uppercase() { set.complement() } else { set }
     }
 
-    pub(super) fn is_word(self, c: char) -> bool {
-        match self {
-            Alphabet::Unicode if !c.is_ascii() => unicode_class("word").is_some_and(|set| set.contains(c)),
-            _ => c.is_ascii_alphanumeric() || c == '_',
+    pub(crate) fn is_word(self, c: char) -> bool {
+        if c.is_ascii() {
+            return c.is_ascii_alphanumeric() || c == '_';
         }
+        unicode_class(self, "word").is_some_and(|set| set.contains(c))
     }
 
     /// The characters of a word, in the notation of the `fancy-regex` crate.
@@ -58,6 +83,7 @@ impl Alphabet {
         match self {
             Alphabet::Ascii => "[0-9A-Za-z_]",
             Alphabet::Unicode => UNICODE_WORD,
+            Alphabet::Libc => LIBC_WORD,
         }
     }
 
@@ -87,11 +113,17 @@ static OTHER_CASES: LazyLock<Vec<(u32, u32)>> = LazyLock::new(|| {
 });
 
 /// The crate does not show its tables, so a class is found once by a search through all characters.
-fn unicode_class(name: &str) -> Option<&'static Set> {
-    static SETS: [OnceLock<Set>; UNICODE_CLASSES.len()] = [const { OnceLock::new() }; UNICODE_CLASSES.len()];
-    let at = UNICODE_CLASSES.iter().position(|(own, _)| *own == name)?;
+fn unicode_class(alphabet: Alphabet, name: &str) -> Option<&'static Set> {
+    const COUNT: usize = UNICODE_CLASSES.len();
+    static SETS: [OnceLock<Set>; 2 * COUNT] = [const { OnceLock::new() }; 2 * COUNT];
+    let place = || UNICODE_CLASSES.iter().position(|(own, _)| *own == name);
+    let (at, class) = match alphabet {
+        Alphabet::Ascii => return None,
+        Alphabet::Unicode => place().map(|at| (at, UNICODE_CLASSES[at].1))?,
+        Alphabet::Libc => place().map(|at| (COUNT + at, LIBC_CLASSES[at]))?,
+    };
     Some(SETS[at].get_or_init(|| {
-        let runs = fancy_regex::Regex::new(&format!("{}+", UNICODE_CLASSES[at].1))
+        let runs = fancy_regex::Regex::new(&format!("{class}+"))
             .expect("the classes are valid patterns");
         let all: String = ('\0'..=char::MAX).collect();
         let ranges = runs.find_iter(all.as_str()).filter_map(|run| {

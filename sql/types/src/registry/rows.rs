@@ -5,6 +5,7 @@
 
 use super::table::{self, Row, Table};
 use crate::Oid;
+use crate::types::locale::Collation;
 use std::borrow::Cow;
 
 /// `typtype`.
@@ -205,8 +206,8 @@ pub struct AggregateRow {
 pub struct CollationRow {
     pub oid: Oid,
     pub name: &'static str,
-    /// The language whose order it is, as a BCP 47 tag; `None`: the order of bytes.
-    pub locale: Option<&'static str>,
+    /// That of `default` is C here; the catalog has the database's.
+    pub collation: Collation<'static>,
 }
 
 /// Reads named columns of a row.
@@ -421,7 +422,11 @@ pub(super) fn collations() -> Vec<CollationRow> {
     ColumnReader::open("pg_collation").map(|f| CollationRow {
         oid: f.oid("oid"),
         name: f.str("collname"),
-        locale: f.optional("colliculocale"),
+        collation: match (f.optional("colliculocale"), f.optional("collcollate")) {
+            (Some(locale), _) => Collation::icu(locale),
+            (None, Some(collate)) => Collation::libc(collate, f.str("collctype")),
+            (None, None) => Collation::C,
+        },
     })
 }
 

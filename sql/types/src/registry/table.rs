@@ -1,6 +1,7 @@
 //! The compiled-in TSV files: a header line of column names, then rows in COPY's text format
 //! (`\N` null, backslash escapes). `own` has the rows that PostgreSQL lacks, under the same columns; their OIDs
-//! begin at 15000, behind those of PostgreSQL's initdb. Those of extensions (`extension`) come last.
+//! begin at 15000, behind those of PostgreSQL's initdb (collations at 14000).
+//! Those of extensions (`extension`) come last.
 
 use super::extension;
 use std::borrow::Cow;
@@ -20,6 +21,7 @@ fn own(name: &str) -> &'static str {
         "pg_aggregate" => include_str!("own/pg_aggregate.tsv"),
         "pg_attribute" => include_str!("own/pg_attribute.tsv"),
         "pg_class" => include_str!("own/pg_class.tsv"),
+        "pg_collation" => include_str!("own/pg_collation.tsv"),
         "pg_description" => include_str!("own/pg_description.tsv"),
         "pg_init_privs" => include_str!("own/pg_init_privs.tsv"),
         "pg_proc" => include_str!("own/pg_proc.tsv"),

@@ -24,6 +24,8 @@ pub struct DatabaseDescriptor {
     pub casts: Vec<UserCast>,
     #[serde(default)]
     pub comment: Option<String>,
+    #[serde(default, skip_serializing_if = "super::DatabaseLocale::is_default")]
+    pub locale: super::DatabaseLocale,
 }
 
 impl DatabaseDescriptor {

@@ -1,7 +1,7 @@
 //! PARTITION BY: the columns and expressions that determine a row's partition.
 
 use super::invalid;
-use crate::bind::{self, Names, bind_stored_expr, output_type, system_column_number};
+use crate::bind::{Names, bind_stored_expr, output_type, system_column_number};
 use crate::catalog::builtin::all_rows;
 use crate::catalog::{
     AccessMethod, CatalogSnapshot, IndexColumn, PartitionKey, PartitionStrategy, TableDescriptor,
@@ -79,7 +79,7 @@ fn key_part(
     part.class = operator_class(cx, table, &part, strategy, element)?;
     let collation = if under.is_some() { part.collation } else { base.collation };
     match strategy {
-        PartitionStrategy::Range if bind::locale_collation(collation).is_some() => {
+        PartitionStrategy::Range if cx.txn.catalog().snapshot().sort_collation(collation).is_some() => {
             Err(SqlError::not_built("ranges of texts that are sorted by a linguistic collation")
                 .with_hint("Write COLLATE \"C\" behind the column of the key."))
         }

@@ -20,6 +20,7 @@ mod text;
 
 use super::column::{ColumnBuilder, ColumnReader, arrow_type};
 use super::env::QueryEnv;
+use crate::catalog::CatalogSnapshot;
 use crate::functions::{self, ScalarFn};
 use crate::registry::{ProcRow, Registry};
 use crate::resources::error::to_df;
@@ -100,8 +101,8 @@ impl Vector {
     }
 
     /// Whether this collation of an argument changes the result. The vectorized implementations know only collation C.
-    pub(super) fn depends_on(&self, collation: Oid) -> bool {
-        crate::bind::locale_collation(collation).is_some() && functions::regexp::takes_pattern(self.row)
+    pub(super) fn depends_on(&self, collation: Oid, catalog: &CatalogSnapshot) -> bool {
+        catalog.ctype_collation(collation).is_some() && functions::regexp::takes_pattern(self.row)
     }
 
     /// The function in a plan of DataFusion.

@@ -7,6 +7,7 @@ use crate::catalog::keys::{element_of, has_key, is_indexable_range, plain_kind_o
 use crate::functions::args::{array, bytes, text};
 use crate::functions::trigram;
 use crate::table::push_value;
+use crate::types::locale::Ctype;
 use crate::types::textsearch::{Vector, query};
 use crate::types::{Datum, TypeRef, hstore, jsonb};
 use crate::{Oid, Result, SqlError};
@@ -28,7 +29,7 @@ pub enum Class {
     /// Of an array, with the type of its elements.
     Elements(Oid),
     Lexemes,
-    Trigrams,
+    Trigrams(Ctype),
     /// `hstore`: its keys, and each with its value.
     Pairs,
     /// Of `btree_gin` and `btree_gist`: the value itself, which has this type.
@@ -68,7 +69,7 @@ impl Class {
             (JSONB_PATH_OPS, Oid::JSONB) => Some(Class::Paths),
             (Oid::NONE, Oid::TSVECTOR) => Some(Class::Lexemes),
             (Oid::NONE, Oid::HSTORE) => Some(Class::Pairs),
-            (GIN_TRGM_OPS, Oid::TEXT | Oid::VARCHAR) => Some(Class::Trigrams),
+            (GIN_TRGM_OPS, Oid::TEXT | Oid::VARCHAR) => Some(Class::Trigrams(catalog.locale().ctype())),
             (Oid::NONE, _) if plain_kind_of(ty, catalog).is_some() => Some(Class::Whole(ty)),
             (Oid::NONE | GIN_INT_OPS, _) => {
                 let element = catalog.base_type(TypeRef::of(element_of(ty, catalog)?)).oid;
@@ -106,13 +107,13 @@ impl Class {
             (Document, "jsonb_exists_any", Left) | (Pairs, "hstore_exists_any", Left) => Operator::HasAnyKey,
             (Document, "jsonb_exists_all", Left) | (Pairs, "hstore_exists_all", Left) => Operator::HasAllKeys,
             (Lexemes, "ts_match_vq", Left) | (Lexemes, "ts_match_qv", Right) => Operator::Matches,
-            (Trigrams, "textlike" | "texticlike", Left) => Operator::Like,
-            (Trigrams, "similarity_op", _) => Operator::Alike(trigram::SIMILARITY),
-            (Trigrams, "word_similarity_op", Right) | (Trigrams, "word_similarity_commutator_op", Left) => {
+            (Trigrams(_), "textlike" | "texticlike", Left) => Operator::Like,
+            (Trigrams(_), "similarity_op", _) => Operator::Alike(trigram::SIMILARITY),
+            (Trigrams(_), "word_similarity_op", Right) | (Trigrams(_), "word_similarity_commutator_op", Left) => {
                 Operator::Alike(trigram::WORD)
             }
-            (Trigrams, "strict_word_similarity_op", Right)
-            | (Trigrams, "strict_word_similarity_commutator_op", Left) => Operator::Alike(trigram::STRICT),
+            (Trigrams(_), "strict_word_similarity_op", Right)
+            | (Trigrams(_), "strict_word_similarity_commutator_op", Left) => Operator::Alike(trigram::STRICT),
             _ => return None,
         })
     }
@@ -140,8 +141,8 @@ impl Class {
                 }
             }
             Class::Lexemes => Vector::of(value)?.0.iter().for_each(|it| terms.add(of_lexeme(&it.word))),
-            Class::Trigrams => {
-                trigram::different(text(value)?).iter().for_each(|it| terms.add(Term::from_slice(it)));
+            Class::Trigrams(ctype) => {
+                trigram::different(text(value)?, ctype).iter().for_each(|it| terms.add(Term::from_slice(it)));
             }
             Class::Pairs => {
                 for pair in hstore::pairs(value) {
@@ -173,9 +174,9 @@ impl Class {
                 let query = query::of(operand)?;
                 return Ok(query.map_or_else(Search::nothing, |query| words::matching(column, &query)));
             }
-            (Operator::Like, _) => return Ok(words::like(column, text(operand)?)),
-            (Operator::Alike(setting), _) => {
-                return Ok(words::alike(column, text(operand)?, threshold(setting)));
+            (Operator::Like, Class::Trigrams(ctype)) => return Ok(words::like(column, ctype, text(operand)?)),
+            (Operator::Alike(setting), Class::Trigrams(ctype)) => {
+                return Ok(words::alike(column, ctype, text(operand)?, threshold(setting)));
             }
             (Operator::HasKey, _) => terms.add(of_key(text(operand)?)),
             (Operator::HasAnyKey | Operator::HasAllKeys, _) => {

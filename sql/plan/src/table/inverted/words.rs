@@ -3,6 +3,7 @@
 use super::Search;
 use super::term::{LEXEME_PREFIX_BYTES, Term, of_lexeme};
 use crate::functions::trigram::{self, Trigram};
+use crate::types::locale::Ctype;
 use crate::types::textsearch::Query;
 
 /// `@@`. Weights, distances and words that must be missing are left to the check of each candidate.
@@ -19,13 +20,13 @@ pub(super) fn matching(column: u8, query: &Query) -> Search {
 }
 
 /// `LIKE` and `ILIKE`.
-pub(super) fn like(column: u8, pattern: &str) -> Search {
-    Search::all(each(column, trigram::of_pattern(pattern)))
+pub(super) fn like(column: u8, ctype: Ctype, pattern: &str) -> Search {
+    Search::all(each(column, trigram::of_pattern(pattern, ctype)))
 }
 
 /// `%`, `<%` and `<<%`.
-pub(super) fn alike(column: u8, text: &str, threshold: f64) -> Search {
-    let trigrams = trigram::different(text);
+pub(super) fn alike(column: u8, ctype: Ctype, text: &str, threshold: f64) -> Search {
+    let trigrams = trigram::different(text, ctype);
     Search::at_least(trigram::fewest_shared(trigrams.len(), threshold), each(column, trigrams).collect())
 }
 

@@ -369,7 +369,7 @@ impl Parser<'_> {
             self.at += 1;
             flags = checked_flags(&letters)?;
         }
-        crate::regex::like_regex(&pattern, &flags, "")?;
+        crate::regex::like_regex(Default::default(), &pattern, &flags, "")?;
         let expr = Expr::LikeRegex { value: Box::new(left.expr), pattern, flags };
         Ok(Found { expr, predicate: true, closed: false })
     }

@@ -103,7 +103,7 @@ impl Lowerer {
         allowed: Failure,
     ) -> Result<Option<DfExpr>> {
         let Some(vector) = vector::find(function) else { return Ok(None) };
-        if args.iter().any(|arg| vector.depends_on(arg.ty.collation)) {
+        if args.iter().any(|arg| vector.depends_on(arg.ty.collation, &self.env.catalog)) {
             return Ok(None);
         }
         // A vectorized kernel has the settings that the statement began with.

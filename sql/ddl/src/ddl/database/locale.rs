@@ -1,0 +1,75 @@
+//! The locale of a new database.
+
+use crate::catalog::{DatabaseDescriptor, DatabaseLocale, Descriptor};
+use crate::exec::access::ExecContext;
+use crate::functions::check_locale;
+use crate::types::locale::Locale;
+use crate::{Result, SqlError, SqlState};
+
+pub(super) const OPTIONS: [&str; 5] = ["locale", "lc_collate", "lc_ctype", "locale_provider", "icu_locale"];
+
+/// What the options do not name is the template's.
+pub(super) fn chosen(
+    options: &[(String, String)],
+    template: &DatabaseDescriptor,
+    cx: &ExecContext<'_>,
+) -> Result<DatabaseLocale> {
+    let given = |name: &str| options.iter().find(|(option, _)| option == name).map(|(_, value)| value);
+    let inherited = &template.locale;
+    let libc = |name: &str, inherited: &String| match given(name).or(given("locale")).unwrap_or(inherited) {
+        name if Locale::is_libc_name(name) => Ok(name.clone()),
+        name => Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, format!("invalid locale name: \"{name}\""))),
+    };
+    let is_icu = match given("locale_provider").map(|name| name.to_ascii_lowercase()).as_deref() {
+        None => inherited.icu.is_some(),
+        Some("icu") => true,
+        Some("libc") => false,
+        Some(other) => return Err(undefined(format!("unrecognized locale provider: {other}"))),
+    };
+    let (collate, ctype) = (libc("lc_collate", &inherited.collate)?, libc("lc_ctype", &inherited.ctype)?);
+    let icu = match (is_icu, given("icu_locale")) {
+        (false, None) => None,
+        (false, Some(_)) => {
+            return Err(undefined("ICU locale cannot be specified unless locale provider is ICU".into()));
+        }
+        (true, locale) => {
+            let missing = || SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "ICU locale must be specified");
+            let locale = locale.or(inherited.icu.as_ref()).ok_or_else(missing)?;
+            check_locale(locale)?;
+            Some(locale.clone())
+        }
+    };
+    let locale = DatabaseLocale { collate, ctype, icu };
+    if has_objects(template, cx) {
+        require_same(&locale, inherited)?;
+    }
+    Ok(locale)
+}
+
+fn undefined(message: String) -> SqlError {
+    SqlError::new(SqlState::INVALID_OBJECT_DEFINITION, message)
+}
+
+/// Whether anything in it may have been computed under its locale. PostgreSQL assumes so of every database but `template0`.
+fn has_objects(template: &DatabaseDescriptor, cx: &ExecContext<'_>) -> bool {
+    cx.node.catalog.snapshot(template.oid).is_none_or(|inside| {
+        let mut own = inside.objects().filter(|object| object.database() == template.oid);
+        own.any(|object| matches!(**object, Descriptor::Table(_) | Descriptor::View(_) | Descriptor::Type(_)))
+    })
+}
+
+fn require_same(new: &DatabaseLocale, template: &DatabaseLocale) -> Result<()> {
+    let provider = |locale: &DatabaseLocale| if locale.icu.is_some() { "icu" } else { "libc" };
+    let differs = |a: &str, b: &str| Locale::libc(a) != Locale::libc(b);
+    let (what, ours, theirs) = match (&new.icu, &template.icu) {
+        _ if differs(&new.collate, &template.collate) => ("collation", &*new.collate, &*template.collate),
+        _ if differs(&new.ctype, &template.ctype) => ("LC_CTYPE", &*new.ctype, &*template.ctype),
+        (Some(ours), Some(theirs)) if ours != theirs => ("ICU locale", &**ours, &**theirs),
+        (Some(_), None) | (None, Some(_)) => ("locale provider", provider(new), provider(template)),
+        _ => return Ok(()),
+    };
+    let message =
+        format!("new {what} ({ours}) is incompatible with the {what} of the template database ({theirs})");
+    Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
+        .with_hint(format!("Use the same {what} as in the template database, or use template0 as template.")))
+}
