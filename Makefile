@@ -191,7 +191,7 @@ test-unit:
 test-sql:
 	$(SQLLOGIC) --jobs $(JOBS) sqllogic/suites
 	$(SQLLOGIC) --jobs $(JOBS) --protocol $(PROTOCOL) --options "-c phantom.executor=batch" sqllogic/suites
-	for executor in row batch; do $(SQLLOGIC) --start-args="--locale=C.UTF-8 --icu-locale=en-US" --options "-c phantom.executor=$$executor" sqllogic/locale || exit; done
+	for executor in auto batch; do $(SQLLOGIC) --start-args="--locale=C.UTF-8 --icu-locale=en-US" --options "-c phantom.executor=$$executor" sqllogic/locale || exit; done
 	$(WITH) -- $(BIN)/kernel-diff --recorded sqllogic/kernels/recorded.tsv --accepted sqllogic/kernels/accepted.txt
 
 test-smoke:

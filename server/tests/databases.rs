@@ -33,7 +33,22 @@ async fn objects_that_would_break_or_change_others_are_rejected() {
     for (statement, code) in [
         ("create table lasting (a fleeting)", "0A000"),
         ("create cast (mood as text) with function spoken", "0A000"),
-        ("select 'a' collate caseless = 'A'", "0A000"),
+        ("select 'a' collate caseless intersect select 'A'", "0A000"),
+        ("select array_agg(distinct 'a' collate caseless)", "0A000"),
+        ("select array_position(array['a' collate caseless], 'A')", "0A000"),
+        ("select t from (values ('a' collate caseless)) v (t) group by rollup (t)", "0A000"),
+        (
+            "with recursive r (t) as (select 'a' collate caseless union select upper(t) from r) table r",
+            "0A000",
+        ),
+        ("create table parent (t text collate caseless primary key, up text references parent)", "0A000"),
+        ("create table parent (t text collate caseless unique, up text references parent (t))", "0A000"),
+        ("create table listed (t text collate caseless) partition by list (t)", "0A000"),
+        ("create table single (t text collate caseless, exclude (t with =))", "0A000"),
+        (
+            "create table keyed (t text primary key); alter table keyed alter t type text collate caseless",
+            "0A000",
+        ),
         (
             "set role installer; create extension pgcrypto;
           create or replace function digest(text, text) returns bytea language sql as 'select null::bytea'",
@@ -116,7 +131,8 @@ async fn a_table_that_is_copied_in_bulk_keeps_all_rows_and_index_entries() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_database_keeps_the_locale_that_it_was_created_with() {
     let dir = tempfile::tempdir().unwrap();
-    let with_locale = |name: &str| server::config::Options { locale: Some(name.to_owned()), ..options(dir.path()) };
+    let with_locale =
+        |name: &str| server::config::Options { locale: Some(name.to_owned()), ..options(dir.path()) };
     let server = start(with_locale("sv_SE.UTF-8")).await;
     let client = connect(&server).await;
     for created in [
@@ -143,7 +159,8 @@ async fn a_database_keeps_the_locale_that_it_was_created_with() {
 
     let server = start(with_locale("C")).await;
     query_rows(&connect(&server).await, "create database later").await.unwrap();
-    let shown = "select concat_ws(' ', current_setting('lc_collate'), string_agg(t, ',' order by t), upper('éiß'))
+    let shown =
+        "select concat_ws(' ', current_setting('lc_collate'), string_agg(t, ',' order by t), upper('éiß'))
                  from unnest(array['Z', 'ä', 'a c', 'ab']) t";
     for (database, expected) in [
         ("postgres", "sv_SE.UTF-8 ab,a c,Z,ä ÉIß"),

@@ -36,7 +36,8 @@ pub(super) async fn start(role: &Arc<Role>, leader: Leader) -> Result<Arc<Servic
     }
     let balancer = Balancer::new(role, leader.clone(), db.clone(), &sessions);
     let options = sql_options(&role.node, Source::MetaLeader(balancer.clone()));
-    let options = SqlOptions { backups: Some(backups.clone()), locale: role.config.locale.clone(), ..options };
+    let options =
+        SqlOptions { backups: Some(backups.clone()), locale: role.config.locale.clone(), ..options };
     let mock_secret = sql::shared::mock_secret(&db).await.map_err(|e| format!("the login secret: {e}"))?;
     let resumption = Resumption::load(&db).await.map_err(|e| format!("the record of ended sessions: {e}"))?;
     let sql = sql::start(db.clone(), options).await.map_err(|e| format!("the catalog: {e}"))?;

@@ -1,9 +1,11 @@
 //! `citext`: texts that compare without regard to case. Patterns over them ignore case too, unless their options say `c`.
+//!
+//! The operators know only ASCII letters. In a database with others, the binder compares collation keys instead.
 
 use super::args::{self, int4, int8};
 use super::compare::pick;
 use super::set::{Rows, SetTable};
-use super::{KernelContext, Table, hash, regexp, text};
+use super::{KernelContext, Table, collation, hash, regexp, text};
 use sql_types::types::{Datum, compare};
 use sql_types::{Oid, Result};
 use std::cmp::Ordering;
@@ -19,8 +21,8 @@ fn three_way(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     Ok(Datum::Int4(compare(Oid::CITEXT, &args[0], &args[1]) as i32))
 }
 
-fn lower(value: &Datum) -> Result<Datum> {
-    Ok(Datum::text(args::text(value)?.to_ascii_lowercase()))
+fn lower(cx: &KernelContext<'_>, value: &Datum) -> Result<Datum> {
+    collation::lower(value, cx.default_collation().ctype).map(Datum::text)
 }
 
 /// The arguments of a function over patterns, with the options at their place, `i` among them.
@@ -34,7 +36,7 @@ fn ignoring_case(args: &[Datum], place: usize) -> Result<Vec<Datum>> {
 fn literal(value: &Datum) -> Result<Datum> {
     let mut pattern = String::new();
     for c in args::text(value)?.chars() {
-        if !c.is_ascii_alphanumeric() && c != '_' {
+        if c.is_ascii() && !c.is_ascii_alphanumeric() && c != '_' {
             pattern.push('\\');
         }
         pattern.push(c);
@@ -56,14 +58,14 @@ fn split_part(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
 }
 
 fn strpos(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    text::position(cx, &[lower(&args[0])?, lower(&args[1])?])
+    text::position(cx, &[lower(cx, &args[0])?, lower(cx, &args[1])?])
 }
 
 /// A letter of the second argument stands for both its cases.
 fn translate(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let from = args::text(&args[1])?;
+    let locale = cx.default_collation().ctype;
     let mut value = args[0].clone();
-    for from in [from.to_ascii_lowercase(), from.to_ascii_uppercase()] {
+    for from in [collation::lower(&args[1], locale)?, collation::upper(&args[1], locale)?] {
         value = text::translate(cx, &[value, Datum::text(from), args[2].clone()])?;
     }
     Ok(value)
@@ -84,9 +86,9 @@ pub(crate) const TABLE: Table = &[
     ("citext_pattern_cmp", three_way),
     ("citext_smaller", |_, args| Ok(pick(Oid::CITEXT, args, Ordering::Less))),
     ("citext_larger", |_, args| Ok(pick(Oid::CITEXT, args, Ordering::Greater))),
-    ("citext_hash", |_, args| Ok(Datum::Int4(hash::hash(&lower(&args[0])?, 0)? as u32 as i32))),
-    ("citext_hash_extended", |_, args| {
-        Ok(Datum::Int8(hash::hash(&lower(&args[0])?, int8(&args[1])? as u64)? as i64))
+    ("citext_hash", |cx, args| Ok(Datum::Int4(hash::hash(&lower(cx, &args[0])?, 0)? as u32 as i32))),
+    ("citext_hash_extended", |cx, args| {
+        Ok(Datum::Int8(hash::hash(&lower(cx, &args[0])?, int8(&args[1])? as u64)? as i64))
     }),
     ("citext_regexp_match", |cx, args| regexp::regexp_match(cx, &ignoring_case(args, 2)?)),
     ("citext_regexp_replace", |cx, args| regexp::replace_with_options(cx, &ignoring_case(args, 3)?)),

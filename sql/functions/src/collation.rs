@@ -1,21 +1,23 @@
 //! Linguistic collations: binary-comparable sort keys, and case mapping.
 //!
 //! A key is the collator's sort key, a zero byte, and the text itself: texts that the collation considers equal are ordered by
-//! their bytes, and the text can be recovered from its key. Under the other collations it is the text's bytes. Indexes store
+//! their bytes, and the text can be recovered from its key. Under the other collations it is the text's bytes. A nondeterministic
+//! collation leaves the text out, and `citext` is put in lower case first, so that equal values have equal keys. Indexes store
 //! keys (`table::collated`), and another version of the collator or its data may make others. `nested` has the keys of values with texts inside.
 
 mod nested;
 
-use super::args::{bytes, oid, text};
+use super::args::{array, bytes, oid, text};
 use super::locale::Language;
 use super::pattern::like;
 use super::{KernelContext, Table};
 use icu_casemap::options::TitlecaseOptions;
 use icu_casemap::{CaseMapper, TitlecaseMapper};
-use memchr::memchr;
+use memchr::memrchr;
 use sql_types::types::locale::{Collation, Ctype, Locale};
 use sql_types::types::{ArrayValue, Datum, order};
 use sql_types::{Oid, Result, SqlError, SqlState};
+use std::sync::Arc;
 use unicode_segmentation::UnicodeSegmentation;
 
 /// 42704 when there is no such collation.
@@ -60,21 +62,53 @@ fn key_of(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Res
     if let Datum::Array(array) = value {
         return array_key(cx, array, collation);
     }
-    let value = text(value)?;
-    let value = if ty == Oid::BPCHAR { order::trim_blanks(value) } else { value };
+    let folded;
+    let value = match ty {
+        Oid::BPCHAR => order::trim_blanks(text(value)?),
+        Oid::CITEXT => {
+            folded = lower(value, cx.default_collation().ctype)?;
+            &folded
+        }
+        _ => text(value)?,
+    };
+    let collation = definition(cx, collation)?;
     let mut key = Vec::with_capacity(value.len() * 3 + 8);
-    if let Some(language) = Language::of(definition(cx, collation)?.collate)? {
+    if let Some(language) = Language::of(collation.collate)? {
         let Ok(()) = language.collator.write_sort_key_to(value, &mut key);
         key.push(0);
     }
-    key.extend_from_slice(value.as_bytes());
+    if collation.deterministic {
+        key.extend_from_slice(value.as_bytes());
+    }
     Ok(Datum::Bytes(key.into()))
+}
+
+/// `collation_keys(array, collation)`.
+fn element_keys(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let (array, collation) = (array(&args[0])?, oid(&args[1])?);
+    let key = |item: &Datum| {
+        if item.is_null() { Ok(Datum::Null) } else { key_of(cx, array.element, item, collation) }
+    };
+    let items = array.items.iter().map(key).collect::<Result<_>>()?;
+    Ok(Datum::Array(Arc::new(ArrayValue { element: Oid::BYTEA, dims: array.dims.clone(), items })))
+}
+
+/// `collation_key_with_text(text, collation)`.
+fn key_with_text(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    Ok(Datum::Bytes([bytes(&key(cx, args)?)?, &[0], text(&args[0])?.as_bytes()].concat().into()))
+}
+
+/// `collated_eq(text, text)`.
+fn equal(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
+    let key =
+        |at: usize| key_of(cx, cx.arg_type(at), &args[at], cx.collation.unwrap_or(Oid::DEFAULT_COLLATION));
+    Ok(Datum::Bool(bytes(&key(0)?)? == bytes(&key(1)?)?))
 }
 
 /// `collation_key_text(key)`: the text that a key was made of.
 fn text_of_key(_: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let key = bytes(&args[0])?;
-    let value = memchr(0, key).map_or(key, |end| &key[end + 1..]);
+    let value = memrchr(0, key).map_or(key, |end| &key[end + 1..]);
     match std::str::from_utf8(value) {
         Ok(value) => Ok(Datum::text(value)),
         Err(_) => Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, "not a collation key")),
@@ -129,9 +163,14 @@ pub(crate) const TABLE: Table = &[
     ("collation_key", key),
     ("row_collation_key", nested::row_key),
     ("collation_key_text", text_of_key),
+    ("collation_keys", element_keys),
+    ("collation_key_with_text", key_with_text),
+    ("collated_eq", equal),
     ("collated_lower", |cx, args| lower(&args[0], ctype(cx, &args[1])?).map(Datum::text)),
     ("collated_upper", |cx, args| upper(&args[0], ctype(cx, &args[1])?).map(Datum::text)),
-    ("collated_initcap", |cx, args| cased(&args[0], ctype(cx, &args[1])?, titlecase, Ctype::initcap).map(Datum::text)),
+    ("collated_initcap", |cx, args| {
+        cased(&args[0], ctype(cx, &args[1])?, titlecase, Ctype::initcap).map(Datum::text)
+    }),
     ("collated_iclike", |cx, args| Ok(Datum::Bool(matches(args, ctype(cx, &args[2])?)?))),
     ("collated_icnlike", |cx, args| Ok(Datum::Bool(!matches(args, ctype(cx, &args[2])?)?))),
 ];
@@ -187,7 +226,7 @@ mod tests {
     fn different_texts_have_different_keys() {
         // The composed and decomposed forms of a letter compare equal in the locale.
         let [composed, apart, empty] = &keys("und-x-icu", &["\u{e9}", "e\u{301}", ""])[..] else { panic!() };
-        let by_collation = |key: &[u8]| key[..memchr(0, key).unwrap()].to_vec();
+        let by_collation = |key: &[u8]| key[..memrchr(0, key).unwrap()].to_vec();
         assert_eq!(by_collation(composed), by_collation(apart));
         assert!(composed != apart && empty < composed);
     }

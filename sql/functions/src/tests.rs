@@ -3,9 +3,9 @@
 use super::lookup::{BY_OID, SET_FUNCTION_GROUPS, is_kernel, lines};
 use super::random::Random;
 use super::{Caller, KernelContext, scalar};
-use sql_types::types::locale::{Collation, Ctype};
 use sql_types::registry::Registry;
 use sql_types::types::format::OutputFormat;
+use sql_types::types::locale::{Collation, Ctype};
 use sql_types::types::{Datum, TypeLookup, TypeRef};
 use sql_types::{Oid, Result};
 use std::sync::LazyLock;

@@ -483,7 +483,9 @@ mod tests {
             assert_eq!(vector_of(config, text).to_string(), expected);
         }
         let phrase =
-            joined(Config::named("english", Ctype::Ascii).unwrap(), "the fat a cats", false, 0, true).unwrap().unwrap();
+            joined(Config::named("english", Ctype::Ascii).unwrap(), "the fat a cats", false, 0, true)
+                .unwrap()
+                .unwrap();
         assert_eq!(phrase.to_string(), "'fat' <2> 'cat'");
         assert!(parse("fat &", &mut as_written).is_err());
     }

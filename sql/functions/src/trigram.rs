@@ -31,7 +31,8 @@ fn trigram(characters: &[char]) -> Trigram {
     {
         return [a as u8, b as u8, c as u8];
     }
-    let entry = |index: u32| (0..8).fold(index, |sum, _| sum >> 1 ^ if sum & 1 == 0 { 0 } else { 0xedb8_8320 });
+    let entry =
+        |index: u32| (0..8).fold(index, |sum, _| sum >> 1 ^ if sum & 1 == 0 { 0 } else { 0xedb8_8320 });
     let text: String = characters.iter().collect();
     let sum = text.bytes().fold(u32::MAX, |sum, byte| entry(sum >> 24 ^ u32::from(byte)) ^ sum << 8);
     let [a, b, c, _] = (!sum).to_le_bytes();
@@ -212,7 +213,10 @@ fn show_limit(cx: &KernelContext<'_>, _: &[Datum]) -> Result<Datum> {
 }
 
 fn show_trigrams(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
-    let shown = |trigram @ [a, b, c]: Trigram| match trigram.iter().all(|it| it.is_ascii_alphanumeric() || *it == b' ') {
+    let shown = |trigram @ [a, b, c]: Trigram| match trigram
+        .iter()
+        .all(|it| it.is_ascii_alphanumeric() || *it == b' ')
+    {
         true => Datum::text(String::from_utf8_lossy(&trigram)),
         false => Datum::text(format!("0x{a:02x}{b:02x}{c:02x}")),
     };

@@ -254,7 +254,10 @@ fn sorted(keys: &[SortKey], presorted: usize, names: &Names<'_>, text: &dyn Fn(&
             (true, true) => " DESC",
             (true, false) => " DESC NULLS LAST",
         };
-        let under = key.collation().and_then(|oid| names.collation_shown(oid));
+        let under = key
+            .collation()
+            .filter(|oid| *oid != crate::Oid::DEFAULT_COLLATION)
+            .and_then(|oid| names.collation_shown(oid));
         let under = under.map_or_else(String::new, |name| format!(" COLLATE {name}"));
         format!("{}{under}{path}", text(key.value()))
     };

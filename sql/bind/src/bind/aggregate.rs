@@ -137,6 +137,9 @@ impl Binder<'_> {
             let message = "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list";
             return Err(place(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message), at));
         }
+        if shape.distinct {
+            args = self.distinct_arguments(row.name, args)?;
+        }
         if shape.distinct
             && !self.as_written
             && (row.oid >= Oid::FIRST_USER || SHOWS_ORDER.contains(&row.name))

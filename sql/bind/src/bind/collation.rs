@@ -41,10 +41,14 @@ impl Derived {
                 Derived::common(arms.iter().map(|(_, result)| result).chain(otherwise.as_deref()))
             }
             // The collation of a domain, or of a call.
-            ExprKind::Cast { arg, .. } if own != Oid::DEFAULT_COLLATION && !matches!(expr.ty.oid, Oid::NAME | Oid::NAME_ARRAY) => match Derived::of(arg) {
-                explicit @ (Derived::Explicit(_) | Derived::Clash(..)) => explicit,
-                _ => Derived::Implicit(own),
-            },
+            ExprKind::Cast { arg, .. }
+                if own != Oid::DEFAULT_COLLATION && !matches!(expr.ty.oid, Oid::NAME | Oid::NAME_ARRAY) =>
+            {
+                match Derived::of(arg) {
+                    explicit @ (Derived::Explicit(_) | Derived::Clash(..)) => explicit,
+                    _ => Derived::Implicit(own),
+                }
+            }
             ExprKind::Subscript { arg, .. } => Derived::of(arg),
             ExprKind::Aggregate(call) => Derived::common(call.direct.iter().chain(&call.args)),
             ExprKind::Window(call) => Derived::common(&call.args),
@@ -144,9 +148,6 @@ impl Binder<'_> {
             return Err(SqlError::new(SqlState::DATATYPE_MISMATCH, message));
         }
         let collation = self.collation_named(name)?;
-        if self.catalog.user_collation(collation).is_some_and(|own| !own.deterministic) {
-            return Err(SqlError::not_built("comparing under a nondeterministic collation"));
-        }
         Ok(TypeRef { collation, ..ty })
     }
 

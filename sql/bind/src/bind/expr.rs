@@ -301,15 +301,23 @@ impl Binder<'_> {
     }
 
     fn distinct_values(&mut self, left: Expr, right: Expr, negated: bool, at: Offset) -> Result<Expr> {
-        let (function, left, right) = self.equality(left, right, at)?;
+        let (function, left, right) = self.comparison("=", left, right, at)?;
         let start = left.at;
         let kind = ExprKind::Distinct { function, left: Box::new(left), right: Box::new(right), negated };
         Ok(Expr::new(kind, TypeRef::of(Oid::BOOL)).with_at(start))
     }
 
-    /// The function of `=` and its coerced operands.
+    /// The function of `=` and its coerced operands, which keep their values.
     pub(super) fn equality(&mut self, left: Expr, right: Expr, at: Offset) -> Result<(Oid, Expr, Expr)> {
-        self.comparison("=", left, right, at)
+        let row = self.find_operator("=", Some(left.ty.oid), right.ty.oid, at)?;
+        let (mut args, _) = self.coerce_args(vec![left, right], &[row.left, row.right], row.result, at)?;
+        let function = match self.are_inexact(&args) {
+            true => self.inexact_equality(&mut args)?,
+            false => self.compared(row, args.clone())?.function,
+        };
+        let [left, right] =
+            args.try_into().map_err(|_| SqlError::internal("equality without two operands"))?;
+        Ok((function, left, right))
     }
 
     /// The function of an operator and its coerced operands.
@@ -355,7 +363,8 @@ impl Binder<'_> {
             let condition = self.expr(&arm.condition)?;
             whens.push(match &operand {
                 Some(operand) => {
-                    let placeholder = Expr::new(ExprKind::CaseOperand, operand.ty).with_at(operand.at);
+                    let ty = self.under_collation(operand.ty, super::output_type(operand).collation);
+                    let placeholder = Expr::new(ExprKind::CaseOperand, ty).with_at(operand.at);
                     let at = condition.at.and_then(|at| word_before(self.text, at, "when"));
                     let compared = self.operator("=", placeholder, condition, at)?;
                     self.boolean(compared, "CASE/WHEN")?

@@ -1,7 +1,7 @@
 //! GROUP BY and HAVING: grouping expressions, and the check that all else is aggregated.
 //! `split`: grouped values that subqueries read.
 
-mod split;
+pub(super) mod split;
 
 use super::Binder;
 use super::aggregate::{aggregate_level, find_aggregate};
@@ -177,6 +177,7 @@ impl Binder<'_> {
 
     /// Prepares a checked query for planning, which finds a grouping key only where its exact copy is outside subqueries.
     pub(super) fn finish_grouping(&mut self) -> Result<()> {
+        self.group_by_keys()?;
         if self.as_written || !self.level().query.aggregated {
             return Ok(());
         }

@@ -1,16 +1,16 @@
 //! Comparisons by collation.
 //!
 //! Texts are stored in byte order, which is the order of collation C. Under a linguistic collation, `a < b` becomes
-//! `collation_key(a) < collation_key(b)`, and so do sort keys, GREATEST and max. Equality stays as it is: no built-in collation
-//! makes different texts equal. `passing` hands a collation to function bodies and regular expressions.
+//! `collation_key(a) < collation_key(b)`, and so do sort keys, GREATEST and max. So does `a = b` where different texts can be
+//! equal (`equality`). `passing` hands a collation to function bodies and regular expressions.
 
+mod equality;
 mod passing;
 
 pub use passing::{call_collation, call_types};
 
 use super::Binder;
 use super::aggregate::{AggregateShape, Callee};
-use super::coerce::place;
 use super::collation::Derived;
 use super::resolve::Candidate;
 use crate::functions::regexp::takes_pattern;
@@ -24,7 +24,7 @@ use std::slice::from_ref;
 
 /// `lower`, `upper`, `initcap`, and the functions of ILIKE and its negation, each with the one that takes a collation; max
 /// and min of texts with those of collation keys.
-const BY_COLLATION: [(Oid, Oid); 13] = [
+const BY_COLLATION: [(Oid, Oid); 15] = [
     (Oid(870), Oid(15032)),
     (Oid(871), Oid(15033)),
     (Oid(872), Oid(15034)),
@@ -38,6 +38,8 @@ const BY_COLLATION: [(Oid, Oid); 13] = [
     (Oid(2244), Oid(15037)),
     (Oid(2145), Oid(15038)),
     (Oid(2245), Oid(15038)),
+    (Oid(15220), Oid(15037)),
+    (Oid(15219), Oid(15038)),
 ];
 
 /// The function as it was called, for one that takes a collation besides.
@@ -53,7 +55,8 @@ pub fn has_own_locale(collation: Oid) -> bool {
     if matches!(collation, Oid::NONE | Oid::DEFAULT_COLLATION | Oid::C_COLLATION) {
         return false;
     }
-    collation >= Oid::FIRST_USER || Registry::get().collation(collation).is_some_and(|row| row.collation != Collation::C)
+    collation >= Oid::FIRST_USER
+        || Registry::get().collation(collation).is_some_and(|row| row.collation != Collation::C)
 }
 
 /// An operator with its operands, ready to be called.
@@ -66,6 +69,7 @@ pub(super) struct Compared {
 impl Binder<'_> {
     /// An operator's function and operands as the operands' collation has them.
     pub(super) fn compared(&self, row: &'static OperatorRow, args: Vec<Expr>) -> Result<Compared> {
+        self.check_operator(row, &args)?;
         let plain = |mut args: Vec<Expr>| {
             if is_pattern_match(row) {
                 self.pass_collation(&mut args);
@@ -79,30 +83,48 @@ impl Binder<'_> {
             let args = args.into_iter().chain([constant(collation)]).collect();
             return Ok(Compared { function: *function, operator: row.oid, args });
         }
-        if is_order(row) && args.iter().all(|arg| self.is_row(arg)) {
-            return plain(self.row_keys(args)?);
+        if matches!(row.name, "@>" | "<@" | "&&") && row.left == Oid::ANYARRAY && self.are_inexact(&args) {
+            let collation = self.common_locale_collation(&args, "string comparison")?.unwrap_or_default();
+            return plain(
+                args.into_iter().map(|arg| self.element_keys(arg, collation)).collect::<Result<_>>()?,
+            );
         }
-        if !is_order(row) && !matches!(row.name, "=" | "<>") {
+        if !is_order(row) && !is_equality(row) {
             return plain(args);
         }
+        let needs_keys = is_order(row) || self.are_inexact(&args);
+        if needs_keys && args.iter().all(|arg| self.is_row(arg)) {
+            return plain(self.row_keys(args)?);
+        }
         let collation = self.common_locale_collation(&args, "string comparison")?;
-        let Some(collation) = collation.filter(|_| is_order(row)) else { return plain(args) };
+        let Some(collation) = collation.filter(|_| needs_keys) else { return plain(args) };
         let args: Vec<Expr> = args.into_iter().map(|arg| self.key(arg, collation)).collect::<Result<_>>()?;
-        let of_keys = |row: &&&OperatorRow| args.iter().map(|key| key.ty.oid).eq([row.left, row.right]);
-        let row = Registry::get().operators_named(row.name).iter().find(of_keys);
-        let row = row.ok_or_else(|| SqlError::internal("collation keys have no order"))?;
+        let row = over_keys(row, args[0].ty.oid)?;
         Ok(Compared { function: row.function, operator: row.oid, args })
     }
 
-    /// The operands of ANY or ALL over an array: 0A000 for an order by collation.
-    pub(super) fn collate_elements(&self, row: &OperatorRow, operands: &mut [Expr; 2]) -> Result<()> {
+    /// The operator of ANY or ALL over an array and its operands, as their collation has them.
+    pub(super) fn collate_elements(
+        &self,
+        row: &'static OperatorRow,
+        mut operands: [Expr; 2],
+    ) -> Result<(&'static OperatorRow, [Expr; 2])> {
+        self.check_operator(row, &operands)?;
         if is_pattern_match(row) {
-            self.pass_collation(operands);
+            self.pass_collation(&mut operands);
         }
-        if !is_order(row) || self.common_locale_collation(&operands[..], "string comparison")?.is_none() {
-            return Ok(());
-        }
-        Err(place(SqlError::not_built(format!("{} ANY/ALL (array) by collation", row.name)), operands[0].at))
+        let needs_keys = is_order(row) && !self.as_written || is_equality(row) && self.are_inexact(&operands);
+        let collation =
+            if needs_keys { self.common_locale_collation(&operands, "string comparison")? } else { None };
+        let Some(collation) = collation else { return Ok((row, operands)) };
+        let [value, array] = operands;
+        let array = self.element_keys(array, collation)?;
+        Ok((over_keys(row, Oid::BYTEA)?, [self.key(value, collation)?, array]))
+    }
+
+    fn check_operator(&self, row: &OperatorRow, operands: &[Expr]) -> Result<()> {
+        let function = Registry::get().proc(row.function).filter(|_| !is_order(row) && !is_equality(row));
+        function.map_or(Ok(()), |function| self.check_function(function, operands))
     }
 
     /// The common collation of the values, if it is linguistic. Fails with 42P22 if it is indeterminate.
@@ -110,7 +132,8 @@ impl Binder<'_> {
         if values.iter().all(|value| value.ty.collation == Oid::NONE && !is_text(value.ty.oid)) {
             return Ok(values.iter().find_map(|value| self.locale_collation_in(value.ty)));
         }
-        Ok(self.catalog.sort_collation(self.determinate(values, what)?))
+        let collation = self.determinate(values, what)?;
+        Ok(values.iter().find_map(|value| self.catalog.key_collation(TypeRef { collation, ..value.ty })))
     }
 
     /// The common collation of texts, if it has letters beyond ASCII.
@@ -139,7 +162,9 @@ impl Binder<'_> {
 
     /// Texts and arrays of them have keys.
     pub(super) fn has_collation_key(&self, ty: TypeRef) -> bool {
-        is_text(ty.oid) || self.element_of(ty.oid).is_some_and(is_text)
+        has_text_key(
+            self.element_of(ty.oid).map_or(ty.oid, |element| self.base_type(TypeRef::of(element)).oid),
+        )
     }
 
     fn key(&self, value: Expr, collation: Oid) -> Result<Expr> {
@@ -153,10 +178,11 @@ impl Binder<'_> {
     pub(super) fn keys(&self, values: Vec<Expr>, ty: TypeRef) -> Result<(Vec<Expr>, Option<TypeRef>)> {
         match self.common_locale_collation(&values, "string comparison")? {
             None => Ok((values, None)),
-            Some(_) if !is_text(ty.oid) => Err(self.no_order(ty, &values[0])),
+            Some(_) if !has_text_key(ty.oid) => Err(self.no_order(ty, &values[0])),
             Some(collation) => {
-                let keys =
-                    values.into_iter().map(|value| self.key(value, collation)).collect::<Result<_>>()?;
+                let lacks_text = !self.as_written && (ty.oid == Oid::CITEXT || self.are_inexact(&values));
+                let key = if lacks_text { equality::key_with_text } else { Expr::collation_key };
+                let keys = values.into_iter().map(|value| key(value, collation)).collect();
                 Ok((keys, Some(TypeRef { collation, ..ty })))
             }
         }
@@ -213,6 +239,7 @@ impl Binder<'_> {
 
     /// `lower`, `upper` and `initcap` under the collation of their argument.
     pub(super) fn cased(&self, row: &ProcRow, args: &mut Vec<Expr>) -> Result<Oid> {
+        self.check_function(row, args)?;
         let Some((_, by_collation)) = BY_COLLATION.iter().find(|(function, _)| *function == row.oid) else {
             self.reject_bytes(row, args)?;
             if takes_pattern(row) {
@@ -256,6 +283,21 @@ fn is_pattern_match(row: &OperatorRow) -> bool {
 
 fn is_order(row: &OperatorRow) -> bool {
     matches!(row.name, "<" | "<=" | ">" | ">=")
+}
+
+fn is_equality(row: &OperatorRow) -> bool {
+    matches!(row.name, "=" | "<>")
+}
+
+/// The same comparison of keys of a type.
+fn over_keys(row: &OperatorRow, ty: Oid) -> Result<&'static OperatorRow> {
+    let found =
+        Registry::get().operators_named(row.name).iter().find(|row| (row.left, row.right) == (ty, ty));
+    found.copied().ok_or_else(|| SqlError::internal("collation keys cannot be compared"))
+}
+
+fn has_text_key(ty: Oid) -> bool {
+    is_text(ty) || ty == Oid::CITEXT
 }
 
 /// Whether values of the type are texts that have collation keys.

@@ -130,9 +130,7 @@ impl Binder<'_> {
         let to = self.concrete(row.left, &bindings).unwrap_or(row.left);
         let left = self.coerce(left, to, CastContext::Implicit)?;
         let array = self.coerce(array, wanted, CastContext::Implicit)?;
-        let mut operands = [left, array];
-        self.collate_elements(row, &mut operands)?;
-        let [left, array] = operands;
+        let (row, [left, array]) = self.collate_elements(row, [left, array])?;
         let kind = ExprKind::ArrayOp {
             function: row.function,
             operator: row.oid,

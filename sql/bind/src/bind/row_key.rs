@@ -15,9 +15,13 @@ use crate::{Oid, Result, SqlError};
 pub(super) fn record_of(catalog: &CatalogSnapshot, fields: impl IntoIterator<Item = TypeRef>) -> TypeRef {
     let (mut is_sorted, mut other) = (catalog.sort_collation(Oid::DEFAULT_COLLATION).is_some(), None);
     for field in fields {
-        let sorted = catalog.sort_collation(field.collation).is_some();
+        let sorted = catalog.key_collation(field).is_some();
         is_sorted |= sorted;
-        other = other.or(catalog.other_collation(field.collation).filter(|_| sorted || field.oid != Oid::NAME));
+        other = catalog
+            .inexact_collation(field)
+            .and_then(|it| catalog.other_collation(it))
+            .or(other)
+            .or(catalog.other_collation(field.collation).filter(|_| sorted || field.oid != Oid::NAME));
     }
     let collation = if is_sorted { other.unwrap_or(Oid::DEFAULT_COLLATION) } else { Oid::NONE };
     TypeRef { collation, ..TypeRef::of(Oid::RECORD) }
@@ -31,7 +35,10 @@ impl Binder<'_> {
     /// The comparison keys of rows.
     pub(super) fn row_keys(&self, rows: Vec<Expr>) -> Result<Vec<Expr>> {
         let is_sorted = |row: &Expr| self.locale_collation_in(row.ty).is_some();
-        if rows.iter().any(is_sorted) && rows.iter().all(|row| self.has_only_default_collation(row.ty)) && !rows.iter().all(|row| self.fields_of(row).is_some()) {
+        if rows.iter().any(is_sorted)
+            && rows.iter().all(|row| self.has_only_default_collation(row.ty))
+            && !rows.iter().all(|row| self.fields_of(row).is_some())
+        {
             return rows.into_iter().map(|row| self.nested_key(row)).collect();
         }
         let collations = rows.iter().map(|row| self.row_collations(row)).collect::<Result<Vec<_>>>()?;
@@ -59,7 +66,9 @@ impl Binder<'_> {
         let mut collations = Vec::with_capacity(fields.len());
         for field in fields {
             collations.push(match self.locale_collation_in(field) {
-                Some(_) if !self.has_collation_key(field) && !self.has_only_default_collation(field) => return Err(self.no_order(field, row)),
+                Some(_) if !self.has_collation_key(field) && !self.has_only_default_collation(field) => {
+                    return Err(self.no_order(field, row));
+                }
                 collation => collation.unwrap_or(Oid::NONE),
             });
         }
@@ -76,10 +85,14 @@ impl Binder<'_> {
             fields.into_iter().find_map(|(_, field)| self.locale_collation_in(field))
         };
         let own = match (ty.oid, ty.collation) {
-            (Oid::JSONB | Oid::JSONB_ARRAY | Oid::RECORD | Oid::RECORD_ARRAY, Oid::NONE) => Oid::DEFAULT_COLLATION,
+            (Oid::JSONB | Oid::JSONB_ARRAY | Oid::RECORD | Oid::RECORD_ARRAY, Oid::NONE) => {
+                Oid::DEFAULT_COLLATION
+            }
             (_, collation) => collation,
         };
-        self.catalog.sort_collation(own).or_else(|| if self.is_user_defined(ty.oid) { in_row() } else { None })
+        self.catalog
+            .key_collation(TypeRef { collation: own, ..ty })
+            .or_else(|| if self.is_user_defined(ty.oid) { in_row() } else { None })
     }
 
     /// Whether all texts in values of a type, other than names, have the default collation.

@@ -118,7 +118,8 @@ impl Binder<'_> {
             return Err(place(SqlError::new(SqlState::UNDEFINED_OBJECT, message), at));
         };
         let subquery = Box::new(Subquery { id: SubqueryId::next(), kind: SubqueryKind::Array, query });
-        Ok(Expr::new(ExprKind::Subquery(subquery), self.under_collation(self.ty(array), collation)).with_at(at))
+        Ok(Expr::new(ExprKind::Subquery(subquery), self.under_collation(self.ty(array), collation))
+            .with_at(at))
     }
 
     /// The right side of `(a, b) op (SELECT …)`.

@@ -105,7 +105,9 @@ impl Binder<'_> {
         let (own, mut added) = (&query.targets, vec![]);
         if let Some(search) = &clauses.search {
             added.push(match search.order {
-                SearchOrder::DepthFirst => self.operator("||", next()?, key(self.catalog, own, &search.by), None)?,
+                SearchOrder::DepthFirst => {
+                    self.operator("||", next()?, key(self.catalog, own, &search.by), None)?
+                }
                 SearchOrder::BreadthFirst => {
                     let depth = ExprKind::Field { arg: Box::new(next()?), field: 1 };
                     let depth =
@@ -141,7 +143,11 @@ impl Binder<'_> {
 }
 
 /// Names and types of the columns after a query's own.
-pub(super) fn added_columns(catalog: &CatalogSnapshot, clauses: &Traversal, own: &Columns) -> Vec<(String, TypeRef)> {
+pub(super) fn added_columns(
+    catalog: &CatalogSnapshot,
+    clauses: &Traversal,
+    own: &Columns,
+) -> Vec<(String, TypeRef)> {
     let row = |by: &[usize]| record_of(catalog, by.iter().map(|at| own[*at].1));
     let path = |by: &[usize]| TypeRef { oid: Oid::RECORD_ARRAY, ..row(by) };
     let mut columns = vec![];
@@ -222,7 +228,8 @@ fn over(side: Query) -> Query {
 fn first_rows(catalog: &CatalogSnapshot, clauses: &Traversal, mut query: Query) -> Query {
     let (own, mut added) = (&query.targets, vec![]);
     let path = |by: &[usize]| {
-        let kind = ExprKind::Array { element: Oid::RECORD, items: vec![key(catalog, own, by)], nested: false };
+        let kind =
+            ExprKind::Array { element: Oid::RECORD, items: vec![key(catalog, own, by)], nested: false };
         Expr::new(kind, TypeRef::of(Oid::RECORD_ARRAY))
     };
     if let Some(search) = &clauses.search {

@@ -200,6 +200,10 @@ impl Binder<'_> {
             (first, second) = self.traversed(name_of(with_item), &traversal, first, second)?;
         }
         self.join_sides(SetOpKind::Union, union.all, first, second)?;
+        if !union.all {
+            let targets = self.level().query.targets.clone();
+            self.reject_inexact("a recursive UNION", targets.iter().map(|target| &target.expr))?;
+        }
         let mut columns = renamed(with_item, output_columns(&self.level().query))?;
         columns.truncate(own.len());
         columns.extend(added_columns(self.catalog, &traversal, &own));

@@ -1,9 +1,11 @@
 //! Lookup of built-in and user-defined collations.
 
+use super::keys::element_of;
 use super::{CatalogSnapshot, CollationDescriptor, DatabaseLocale, Descriptor, TypeDefinition};
-use crate::Oid;
 use crate::registry::Registry;
+use crate::types::TypeRef;
 use crate::types::locale::{Collation, Ctype, Locale};
+use crate::{Oid, Result, SqlError};
 use std::sync::LazyLock;
 
 impl CatalogSnapshot {
@@ -42,20 +44,66 @@ impl CatalogSnapshot {
         (oid >= Oid::FIRST_USER || differs()).then_some(oid)
     }
 
-    /// Whether an object has a locale or a collation that builds without them would take for C.
+    /// The collation of a text or array type whose values can be equal with different bytes, beyond what the type itself knows: a
+    /// nondeterministic one, or that of `citext` where the database has letters beyond ASCII.
+    pub fn inexact_collation(&self, ty: TypeRef) -> Option<Oid> {
+        if self.collation(ty.collation).is_some_and(|it| !it.deterministic) {
+            return Some(ty.collation);
+        }
+        let is_citext = ty.collation != Oid::NONE && self.holds_citext(ty);
+        (is_citext && self.ctype_collation(Oid::DEFAULT_COLLATION).is_some()).then_some(ty.collation)
+    }
+
+    fn holds_citext(&self, ty: TypeRef) -> bool {
+        self.base_type(element_of(ty.oid, self).map_or(ty, TypeRef::of)).oid == Oid::CITEXT
+    }
+
+    /// The collation by whose keys the values of a type are sorted, if any.
+    pub fn key_collation(&self, ty: TypeRef) -> Option<Oid> {
+        self.sort_collation(ty.collation).or_else(|| self.inexact_collation(ty))
+    }
+
+    /// A quick test that most databases fail.
+    pub fn may_have_inexact_equality(&self) -> bool {
+        !self.collations.is_empty() || self.extensions.contains_key("citext")
+    }
+
+    /// 0A000 for something that cannot have values of a type with an [inexact collation](Self::inexact_collation).
+    pub fn inexact_not_built(&self, what: &str, ty: TypeRef) -> SqlError {
+        let values = match self.holds_citext(ty) {
+            true => "citext in a database whose locale is not C",
+            false => "a nondeterministic collation",
+        };
+        SqlError::not_built(format!("{what} with {values}"))
+    }
+
+    pub fn reject_inexact(&self, what: &str, ty: TypeRef) -> Result<()> {
+        self.inexact_collation(ty).map_or(Ok(()), |_| Err(self.inexact_not_built(what, ty)))
+    }
+
+    /// Whether an object has a locale or a collation that older builds would take for C, or for deterministic.
     pub fn uses_locales(&self, object: &Descriptor) -> bool {
         let is_new = |it: Collation<'_>| it != Collation::C && !matches!(it.collate, Locale::Icu(_));
-        let uses = |oid: Oid| oid != Oid::DEFAULT_COLLATION && self.collation(oid).is_some_and(is_new);
+        let uses = |oid: Oid| {
+            oid != Oid::DEFAULT_COLLATION
+                && self.collation(oid).is_some_and(|it| is_new(it) || !it.deterministic)
+        };
         match object {
             Descriptor::Database(database) => {
                 database.locale.collation() != Collation::C || database.locale.ctype() != Ctype::Ascii
             }
             Descriptor::Collation(collation) => is_new(collation.collation()),
             Descriptor::Table(table) => table.columns.iter().any(|column| uses(column.ty.collation)),
-            Descriptor::ShadowTable(shadow) => shadow.table.columns.iter().any(|column| uses(column.ty.collation)),
-            Descriptor::Composite(composite) => composite.columns.iter().any(|column| uses(column.ty.collation)),
+            Descriptor::ShadowTable(shadow) => {
+                shadow.table.columns.iter().any(|column| uses(column.ty.collation))
+            }
+            Descriptor::Composite(composite) => {
+                composite.columns.iter().any(|column| uses(column.ty.collation))
+            }
             Descriptor::Index(index) => index.columns.iter().any(|column| uses(column.collation)),
-            Descriptor::Type(ty) => matches!(&ty.definition, TypeDefinition::Domain(domain) if uses(domain.base.collation)),
+            Descriptor::Type(ty) => {
+                matches!(&ty.definition, TypeDefinition::Domain(domain) if uses(domain.base.collation))
+            }
             _ => false,
         }
     }

@@ -54,6 +54,11 @@ pub(super) async fn add(
     let set_columns = set_columns(&table, &set, &columns)?;
     let referenced_columns = match &key.referred_columns[..] {
         [] if cx.txn.catalog().snapshot().indexes_of(parent.oid).any(|i| i.primary && !i.holds_rows()) => {
+            let catalog = cx.txn.catalog().snapshot();
+            let columns = catalog.indexes_of(parent.oid).filter(|i| i.primary).flat_map(|i| &i.columns);
+            for ty in columns.filter_map(|column| column.type_in(&parent)) {
+                catalog.reject_inexact("a foreign key", catalog.base_type(ty))?;
+            }
             return Err(deferrable_key("primary key", &parent));
         }
         [] if parent.primary_key == Oid::NONE => {
@@ -254,12 +259,17 @@ pub(super) fn unique_index(
     parent: &TableDescriptor,
     columns: &[i16],
 ) -> Result<Option<Oid>> {
+    let is_exact =
+        |collation| cx.txn.catalog().snapshot().collation(collation).is_none_or(|it| it.deterministic);
     let same = |index: &&IndexDescriptor| {
         index.unique
             && index.is_valid()
             && index.predicate.is_none()
             && index.columns.len() == columns.len()
-            && index.columns.iter().all(|c| c.expr.is_none() && columns.contains(&c.column))
+            && index
+                .columns
+                .iter()
+                .all(|c| c.expr.is_none() && is_exact(c.collation) && columns.contains(&c.column))
     };
     let fitting: Vec<&IndexDescriptor> =
         cx.txn.catalog().snapshot().indexes_of(parent.oid).filter(same).collect();
@@ -279,6 +289,7 @@ pub(super) fn reject_other_types(
     let catalog = cx.txn.catalog().snapshot();
     let column = |table: &TableDescriptor, number: i16| {
         let column = table.column(number).ok_or_else(|| SqlError::internal("key without column"))?;
+        catalog.reject_inexact("a foreign key", catalog.base_type(column.ty))?;
         Ok::<_, SqlError>((column.name.clone(), column.ty, catalog.base_type(column.ty).oid))
     };
     for (a, b) in columns.iter().zip(referenced) {

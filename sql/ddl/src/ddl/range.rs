@@ -82,7 +82,7 @@ fn element(given: &Parameters, cx: &ExecContext<'_>) -> Result<TypeRef> {
         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message));
     }
     let ty = binding::collated(cx, ty, given.object("collation"))?;
-    match cx.txn.catalog().snapshot().sort_collation(ty.collation) {
+    match cx.txn.catalog().snapshot().key_collation(ty) {
         Some(_) => Err(SqlError::not_built("a range under this collation")),
         None => Ok(ty),
     }

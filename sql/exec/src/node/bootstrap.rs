@@ -1,7 +1,10 @@
 //! The objects a new data directory begins with, under PostgreSQL's OIDs.
 
 use crate::catalog::store::insert;
-use crate::catalog::{AclItem, CatalogSnapshot, FEATURES, DatabaseDescriptor, Descriptor, Membership, RoleDescriptor, SchemaDescriptor};
+use crate::catalog::{
+    AclItem, CatalogSnapshot, DatabaseDescriptor, Descriptor, FEATURES, Membership, RoleDescriptor,
+    SchemaDescriptor,
+};
 use crate::privilege::member::DATABASE_OWNER;
 use crate::registry::table;
 use crate::words::{ObjectKind, Privileges};

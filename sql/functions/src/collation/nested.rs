@@ -33,7 +33,10 @@ fn keyed(cx: &KernelContext<'_>, ty: Oid, value: &Datum, collation: Oid) -> Resu
         _ => matches!(ty, Oid::TEXT | Oid::VARCHAR | Oid::BPCHAR | Oid::CITEXT | Oid::UNKNOWN),
     };
     if is_text(io.array_element(ty).map_or(ty, |element| io.base_of(element))) {
-        return Ok((Oid::BYTEA, if value.is_null() { Datum::Null } else { key_of(cx, ty, value, collation)? }));
+        return Ok((
+            Oid::BYTEA,
+            if value.is_null() { Datum::Null } else { key_of(cx, ty, value, collation)? },
+        ));
     }
     Ok(match value {
         Datum::Bytes(document) if ty == Oid::JSONB => {

@@ -80,7 +80,8 @@ const UNICODE_LETTER: &str = r"[\p{Alphabetic}\p{Mn}[\p{Nd}&&[^0-9]]]";
 
 fn patterns(ctype: Ctype) -> &'static [(TokenKind, Regex)] {
     static COMPILED: [OnceLock<Vec<(TokenKind, Regex)>>; 2] = [const { OnceLock::new() }; 2];
-    let (at, letter) = if ctype == Ctype::Ascii { (0, "[A-Za-z[^\\x00-\\x7F]]") } else { (1, UNICODE_LETTER) };
+    let (at, letter) =
+        if ctype == Ctype::Ascii { (0, "[A-Za-z[^\\x00-\\x7F]]") } else { (1, UNICODE_LETTER) };
     COMPILED[at].get_or_init(|| {
         let compile = |(kind, pattern): &(TokenKind, &str)| {
             let letters = pattern.replace('L', letter);

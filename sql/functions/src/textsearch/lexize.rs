@@ -4,9 +4,9 @@ use super::Config;
 use crate::args::{oid, text};
 use crate::unaccent;
 use rustc_hash::FxHashMap;
-use sql_types::types::locale::Ctype;
 use sql_types::registry::table;
 use sql_types::types::Datum;
+use sql_types::types::locale::Ctype;
 use sql_types::{Oid, Result, SqlError};
 use std::sync::LazyLock;
 

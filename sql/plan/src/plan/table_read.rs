@@ -34,6 +34,7 @@ struct Part<'a> {
     ty: Oid,
     order: ColumnOrder,
     never_null: bool,
+    is_inexact: bool,
 }
 
 impl Part<'_> {
@@ -403,6 +404,7 @@ impl Chooser<'_> {
             ty: self.codec.column_type(column).oid,
             order: ColumnOrder::KEY,
             never_null: true,
+            is_inexact: false,
         };
         self.codec.key_columns().map(part).collect()
     }
@@ -414,7 +416,7 @@ impl Chooser<'_> {
                 IndexSource::Column(at) => (PartSource::Column(*at), never_null(*at)),
                 IndexSource::Expression(expr) => (PartSource::Expression(&expr.bound), false),
             };
-            Part { source, ty: of.ty.oid, order: of.order, never_null }
+            Part { source, ty: of.ty.oid, order: of.order, never_null, is_inexact: of.is_inexact }
         });
         parts.collect()
     }

@@ -110,6 +110,7 @@ impl TableCodec {
             .iter()
             .map(|number| {
                 let column = position(*number);
+                catalog.reject_inexact("changing the type of a primary key to one", types[column])?;
                 let ty = types[column].oid;
                 let kind = key_kind_of(ty, catalog).ok_or_else(|| no_key_encoding(ty))?;
                 Ok(KeyColumn { column, kind })
@@ -194,7 +195,7 @@ impl TableCodec {
             return shadow_table.next().values_of_key(index, key, catalog);
         }
         let mut texts = vec![];
-        let mut show = |ty: Oid, value: KeyDatum<'_>| -> Result<()> {
+        let show = |ty: Oid, value: KeyDatum<'_>| -> Result<String> {
             let value = match (value, self.user_types.labels(ty)) {
                 (KeyDatum::F32(order), Some(labels)) => labels.with_order(order).unwrap_or(Datum::Null),
                 (KeyDatum::Bytes(whole), _) if has_nested_key(ty, catalog) => {
@@ -202,19 +203,21 @@ impl TableCodec {
                 }
                 (value, _) => any_from_key(value, ty)?,
             };
-            texts.push(text_of(ty, &value));
-            Ok(())
+            Ok(text_of(ty, &value))
         };
         if index == self.table.primary_key {
             let mut reader = KeyReader::new(&key[self.prefix.len()..]);
             for part in &self.key {
-                show(self.types[part.column].oid, reader.read(part.kind, ColumnOrder::KEY)?)?;
+                texts.push(show(self.types[part.column].oid, reader.read(part.kind, ColumnOrder::KEY)?)?);
             }
         } else {
             let codec = self.indexes.iter().find(|i| i.oid == index);
             let codec = codec.ok_or_else(|| SqlError::internal("key of an unknown index"))?;
             for (part, value) in codec.values(key)? {
-                show(part.ty.oid, value)?;
+                match &value {
+                    KeyDatum::Bytes(key) if part.is_inexact => texts.push(super::collated::shown(key)),
+                    _ => texts.push(show(part.ty.oid, value)?),
+                }
             }
         }
         Ok(texts.join(", "))

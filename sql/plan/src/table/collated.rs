@@ -5,6 +5,9 @@
 //! place of each such text, is never unique, and lies under `collated_prefix`. Writers and the planner see these entries as
 //! another index, on expressions, with the same OID and name.
 //!
+//! Where texts with different bytes can be equal (`CatalogSnapshot::inexact_collation`), the first entry has the key already, and
+//! serves everything.
+//!
 //! The keys depend on the collator and its data, which a test in `functions::collation` pins. A build with other keys needs
 //! a new flag in `IndexDescriptor` and a new feature. It has to clear `collation_keys` before it writes the table, so that an
 //! older node that comes to lead no longer reads these entries.
@@ -37,14 +40,26 @@ pub fn is_collated(
     Ok(false)
 }
 
-/// The linguistic collation that a column is sorted by. The pattern operator classes sort by bytes.
-fn collation_of(column: &IndexColumn, source: &IndexSource, ty: TypeRef, catalog: &CatalogSnapshot) -> Option<Oid> {
+/// The type of an index column, with the collation that the index has for it.
+pub(super) fn collated_type(column: &IndexColumn, source: &IndexSource, ty: TypeRef) -> TypeRef {
     let collation = match (column.collation, source) {
         (Oid::NONE, IndexSource::Column(_)) => ty.collation,
         (Oid::NONE, IndexSource::Expression(expr)) => output_type(&expr.bound).collation,
         (requested, _) => requested,
     };
-    catalog.sort_collation(collation).filter(|_| is_text(ty.oid) && column.class == Oid::NONE)
+    TypeRef { collation, ..ty }
+}
+
+/// The linguistic collation that the second entries sort a column by. The pattern operator classes sort by bytes.
+fn collation_of(
+    column: &IndexColumn,
+    source: &IndexSource,
+    ty: TypeRef,
+    catalog: &CatalogSnapshot,
+) -> Option<Oid> {
+    let ty = collated_type(column, source, ty);
+    let has_second = is_text(ty.oid) && column.class == Oid::NONE && catalog.inexact_collation(ty).is_none();
+    catalog.sort_collation(ty.collation).filter(|_| has_second)
 }
 
 impl IndexCodec {
@@ -74,7 +89,7 @@ impl IndexCodec {
 }
 
 impl IndexPart {
-    fn keyed(&self, collation: Oid, table: &TableDescriptor) -> Result<IndexPart> {
+    pub(super) fn keyed(&self, collation: Oid, table: &TableDescriptor) -> Result<IndexPart> {
         let text = match &self.source {
             IndexSource::Expression(expr) => expr.bound.clone(),
             IndexSource::Column(at) => {
@@ -89,6 +104,13 @@ impl IndexPart {
             ty,
             kind: KeyKind::Bytes,
             order: self.order,
+            is_inexact: false,
         })
     }
+}
+
+/// What an error shows of an inexact value: the text at the end of its key, which only `citext` has.
+pub(super) fn shown(key: &[u8]) -> String {
+    let text = key.rsplit(|byte| *byte == 0).next().and_then(|text| std::str::from_utf8(text).ok());
+    text.filter(|text| !text.is_empty() && !text.contains(char::is_control)).unwrap_or("...").to_owned()
 }

@@ -1,6 +1,7 @@
 //! Entries of secondary indexes.
 
 use super::codec::{no_key_encoding, position};
+use super::collated::collated_type;
 use super::exclusion::{self, Exclusion};
 use super::inverted::Inverted;
 use super::shadow_table::{Part, ShadowTable};
@@ -44,6 +45,8 @@ pub struct IndexPart {
     pub ty: TypeRef,
     pub kind: KeyKind,
     pub order: ColumnOrder,
+    /// It holds collation keys that different texts can share.
+    pub is_inexact: bool,
 }
 
 /// An index compiled for writing and reading entries.
@@ -111,7 +114,13 @@ impl IndexCodec {
     ) -> Result<IndexCodec> {
         let exclusion = match index.exclusion[..] {
             [] => None,
-            _ => Some(Exclusion::new(index, table, catalog)?),
+            _ => {
+                for column in &index.columns {
+                    let (source, ty) = source_of(column, table, catalog)?;
+                    catalog.reject_inexact("an exclusion constraint", collated_type(column, &source, ty))?;
+                }
+                Some(Exclusion::new(index, table, catalog)?)
+            }
         };
         let columns = match exclusion {
             None if index.inverted => vec![],
@@ -282,5 +291,10 @@ fn part(column: &IndexColumn, table: &TableDescriptor, catalog: &CatalogSnapshot
     let kind = key_kind_of(ty.oid, catalog).ok_or_else(|| no_key_encoding(ty.oid))?;
     let sort = if column.descending { SortOrder::Descending } else { SortOrder::Ascending };
     let nulls = if column.nulls_first { Nulls::First } else { Nulls::Last };
-    Ok(IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls } })
+    let inexact = catalog.inexact_collation(collated_type(column, &source, ty));
+    let part = IndexPart { source, ty, kind, order: ColumnOrder { sort, nulls }, is_inexact: false };
+    match inexact {
+        Some(collation) => Ok(IndexPart { is_inexact: true, ..part.keyed(collation, table)? }),
+        None => Ok(part),
+    }
 }

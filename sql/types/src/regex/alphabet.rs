@@ -123,8 +123,7 @@ fn unicode_class(alphabet: Alphabet, name: &str) -> Option<&'static Set> {
         Alphabet::Libc => place().map(|at| (COUNT + at, LIBC_CLASSES[at]))?,
     };
     Some(SETS[at].get_or_init(|| {
-        let runs = fancy_regex::Regex::new(&format!("{class}+"))
-            .expect("the classes are valid patterns");
+        let runs = fancy_regex::Regex::new(&format!("{class}+")).expect("the classes are valid patterns");
         let all: String = ('\0'..=char::MAX).collect();
         let ranges = runs.find_iter(all.as_str()).filter_map(|run| {
             let run = run.expect("a class needs no backtracking").as_str();

@@ -40,7 +40,9 @@ impl<'a> Locale<'a> {
             _ => None,
         });
         // ICU has a script between the two for some languages.
-        tags.any(|tag| tag.split('-').next() == Some(language) && tag.split('-').skip(1).last() == Some(territory))
+        tags.any(|tag| {
+            tag.split('-').next() == Some(language) && tag.split('-').skip(1).last() == Some(territory)
+        })
     }
 
     pub fn is_byte_order(self) -> bool {
@@ -50,7 +52,9 @@ impl<'a> Locale<'a> {
     pub fn ctype(self) -> Ctype {
         match self {
             Locale::C => Ctype::Ascii,
-            Locale::Libc(name) | Locale::Icu(name) if matches!(name.split(['_', '-', '@']).next(), Some("tr" | "az")) => {
+            Locale::Libc(name) | Locale::Icu(name)
+                if matches!(name.split(['_', '-', '@']).next(), Some("tr" | "az")) =>
+            {
                 Ctype::Turkic
             }
             _ => Ctype::Unicode,
@@ -109,7 +113,10 @@ impl Ctype {
         match (self, c) {
             (Ctype::Turkic, 'i') => 'İ',
             (Ctype::Ascii, _) | (_, '\0'..='\x7f') => c.to_ascii_uppercase(),
-            _ => Some(c.to_uppercase()).filter(|upper| upper.len() == 1).and_then(|mut it| it.next()).unwrap_or(c),
+            _ => Some(c.to_uppercase())
+                .filter(|upper| upper.len() == 1)
+                .and_then(|mut it| it.next())
+                .unwrap_or(c),
         }
     }
 

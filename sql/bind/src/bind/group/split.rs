@@ -111,7 +111,7 @@ pub(super) fn ungrouped_columns(output: &Expr, keys: &[Expr]) -> Result<Vec<(Col
     Ok(columns)
 }
 
-pub(super) fn split(query: &mut Query) -> Result<()> {
+pub(in crate::bind) fn split(query: &mut Query) -> Result<()> {
     let (mut values, keys, range) = (GroupedValues::default(), take(&mut query.group_by), FromIndex(0));
     query.for_each_output(&mut |output| {
         values.extract(output, &keys)?;
@@ -129,18 +129,15 @@ pub(super) fn split(query: &mut Query) -> Result<()> {
             Ok(())
         })
     })?;
-    let inner = take_grouping(query, keys, values.0)?;
-    let columns = output_columns(&inner);
-    let kind = FromKind::Subquery { query: Box::new(inner), lateral: false };
-    query.ranges = vec![FromEntry { kind, alias: "*GROUP*".into(), columns }];
-    query.from = vec![FromItem::Range(range)];
+    let inner = take_grouping(query, keys, values.0);
+    over_subquery(query, inner, "*GROUP*")?;
     query.filter = query.having.take();
     Ok(())
 }
 
-/// Moves FROM, WHERE and GROUP BY into a query one level further in.
-fn take_grouping(query: &mut Query, group_by: Vec<Expr>, targets: Vec<Target>) -> Result<Query> {
-    let mut inner = Query {
+/// Moves FROM, WHERE and GROUP BY into another query.
+fn take_grouping(query: &mut Query, group_by: Vec<Expr>, targets: Vec<Target>) -> Query {
+    Query {
         ranges: take(&mut query.ranges),
         from: take(&mut query.from),
         only: take(&mut query.only),
@@ -151,7 +148,11 @@ fn take_grouping(query: &mut Query, group_by: Vec<Expr>, targets: Vec<Target>) -
         group_by,
         targets,
         ..Query::default()
-    };
+    }
+}
+
+/// Makes `inner`, whose parts were taken from a query, that query's only range, one level further in.
+pub(in crate::bind) fn over_subquery(query: &mut Query, mut inner: Query, alias: &str) -> Result<()> {
     rewrite::shift_ctes(&mut inner, 0)?;
     rewrite::query(&mut inner, 0, &mut |e, depth| {
         if let ExprKind::Column(column) = &mut e.kind
@@ -161,5 +162,9 @@ fn take_grouping(query: &mut Query, group_by: Vec<Expr>, targets: Vec<Target>) -
         }
         Ok(())
     })?;
-    Ok(inner)
+    let columns = output_columns(&inner);
+    let kind = FromKind::Subquery { query: Box::new(inner), lateral: false };
+    query.ranges = vec![FromEntry { kind, alias: alias.into(), columns }];
+    query.from = vec![FromItem::Range(FromIndex(0))];
+    Ok(())
 }

@@ -20,7 +20,10 @@ impl Binder<'_> {
     /// The type of parameter `n`, with the collation of its variable.
     pub(in crate::bind) fn param_type(&self, n: u16, oid: Oid) -> TypeRef {
         let ty = self.base_type(self.ty(oid));
-        self.params.collations.get(usize::from(n) - 1).map_or(ty, |collation| self.under_collation(ty, *collation))
+        self.params
+            .collations
+            .get(usize::from(n) - 1)
+            .map_or(ty, |collation| self.under_collation(ty, *collation))
     }
 
     /// Labels the arguments of a call, if one of them has a collation that differs from the default.

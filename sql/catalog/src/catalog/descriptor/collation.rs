@@ -21,13 +21,8 @@ pub struct CollationDescriptor {
 /// Where the order comes from, with the locales as they were written.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum CollationProvider {
-    Libc {
-        collate: String,
-        ctype: String,
-    },
-    Icu {
-        locale: String,
-    },
+    Libc { collate: String, ctype: String },
+    Icu { locale: String },
 }
 
 impl CollationDescriptor {

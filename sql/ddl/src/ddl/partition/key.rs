@@ -78,6 +78,10 @@ fn key_part(
     let base = cx.txn.catalog().snapshot().base_type(ty);
     part.class = operator_class(cx, table, &part, strategy, element)?;
     let collation = if under.is_some() { part.collation } else { base.collation };
+    cx.txn
+        .catalog()
+        .snapshot()
+        .reject_inexact("a partition key", crate::types::TypeRef { collation, ..base })?;
     match strategy {
         PartitionStrategy::Range if cx.txn.catalog().snapshot().sort_collation(collation).is_some() => {
             Err(SqlError::not_built("ranges of texts that are sorted by a linguistic collation")

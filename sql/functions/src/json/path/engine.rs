@@ -376,7 +376,9 @@ impl Run<'_> {
             Expr::LikeRegex { value, pattern, flags } => {
                 let alphabet = sql_types::regex::Alphabet::of(self.cx.default_collation().ctype);
                 self.any_pair(value, None, scope, &|value, _| match value {
-                    (Json::String(text), None) => Ok(sql_types::regex::like_regex(alphabet, pattern, flags, text).ok()),
+                    (Json::String(text), None) => {
+                        Ok(sql_types::regex::like_regex(alphabet, pattern, flags, text).ok())
+                    }
                     _ => Ok(None),
                 })
             }

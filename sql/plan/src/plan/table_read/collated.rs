@@ -12,12 +12,14 @@ impl Chooser<'_> {
             .is_some_and(|(text, collation)| self.collation_of(text, part) == Some(collation))
     }
 
-    /// The collation under which a column holds the keys of a text. Equal texts have equal keys, and no others do.
+    /// The collation under which a column holds the keys of a text. Texts of the same bytes have equal keys.
     pub(super) fn collation_of(&self, text: &Expr, part: &Part<'_>) -> Option<Oid> {
         let PartSource::Expression(stored) = part.source else { return None };
         let (stored, collation) = stored.as_collation_key()?;
         // The key of a `char(n)` leaves out trailing blanks.
-        let is_alike = is_text(text.ty.oid) && (text.ty.oid == Oid::BPCHAR) == (stored.ty.oid == Oid::BPCHAR);
+        let is_alike = is_text(text.ty.oid)
+            && is_text(stored.ty.oid)
+            && (text.ty.oid == Oid::BPCHAR) == (stored.ty.oid == Oid::BPCHAR);
         let (text, stored) = (unlabelled(text), unlabelled(stored));
         let is_same = match &stored.kind {
             ExprKind::Column(own) => self.column(text).is_some_and(|at| at as i16 + 1 == own.column),

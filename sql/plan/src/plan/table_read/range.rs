@@ -136,7 +136,7 @@ impl Chooser<'_> {
                 consumed.push(eq.conjunct);
                 continue;
             }
-            let mut equalities = comparisons.iter().filter(|c| c.op == Op::Eq);
+            let mut equalities = comparisons.iter().filter(|c| c.op == Op::Eq && !part.is_inexact);
             if let Some((eq, collation)) =
                 equalities.find_map(|c| Some((c, self.collation_of(c.operand, part)?)))
             {

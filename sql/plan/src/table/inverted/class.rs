@@ -109,9 +109,8 @@ impl Class {
             (Lexemes, "ts_match_vq", Left) | (Lexemes, "ts_match_qv", Right) => Operator::Matches,
             (Trigrams(_), "textlike" | "texticlike", Left) => Operator::Like,
             (Trigrams(_), "similarity_op", _) => Operator::Alike(trigram::SIMILARITY),
-            (Trigrams(_), "word_similarity_op", Right) | (Trigrams(_), "word_similarity_commutator_op", Left) => {
-                Operator::Alike(trigram::WORD)
-            }
+            (Trigrams(_), "word_similarity_op", Right)
+            | (Trigrams(_), "word_similarity_commutator_op", Left) => Operator::Alike(trigram::WORD),
             (Trigrams(_), "strict_word_similarity_op", Right)
             | (Trigrams(_), "strict_word_similarity_commutator_op", Left) => Operator::Alike(trigram::STRICT),
             _ => return None,
@@ -174,7 +173,9 @@ impl Class {
                 let query = query::of(operand)?;
                 return Ok(query.map_or_else(Search::nothing, |query| words::matching(column, &query)));
             }
-            (Operator::Like, Class::Trigrams(ctype)) => return Ok(words::like(column, ctype, text(operand)?)),
+            (Operator::Like, Class::Trigrams(ctype)) => {
+                return Ok(words::like(column, ctype, text(operand)?));
+            }
             (Operator::Alike(setting), Class::Trigrams(ctype)) => {
                 return Ok(words::alike(column, ctype, text(operand)?, threshold(setting)));
             }

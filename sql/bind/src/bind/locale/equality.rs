@@ -1,0 +1,221 @@
+//! Equality that is not that of bytes: under a nondeterministic collation, and of `citext` where the database has letters beyond
+//! ASCII. Such values are called inexact here.
+//!
+//! Their collation keys are equal exactly if they are. So the binder puts the keys in their place wherever values are compared,
+//! grouped or made distinct, and the executors go on comparing bytes. Indexes store the same keys (`table::collated`).
+
+use super::constant;
+use crate::bind::coerce::place;
+use crate::bind::collation::Derived;
+use crate::bind::group::split::{over_subquery, split};
+use crate::bind::walk::same;
+use crate::bind::{Binder, may_change};
+use crate::functions::regexp::takes_pattern;
+use crate::ir::{Aggregate, Distinct, Expr, ExprKind, FromKind, Query, SetOpKind};
+use crate::registry::{ProcRow, Registry};
+use crate::types::TypeRef;
+use crate::{Oid, Result, SqlError, SqlState};
+use std::mem::take;
+use std::slice::from_ref;
+
+/// `collated_eq(a, b)`, under the collation of its arguments.
+const COLLATED_EQ: Oid = Oid(15_130);
+/// `collation_keys(array, collation)`: the array of the elements' keys.
+const COLLATION_KEYS: Oid = Oid(15_131);
+/// `collation_key_with_text(value, collation)`: the key of an inexact text, from which the text can be recovered.
+const COLLATION_KEY_WITH_TEXT: Oid = Oid(15_132);
+
+impl Binder<'_> {
+    /// Whether values that are compared with each other can be equal with different bytes.
+    pub(in crate::bind) fn are_inexact(&self, values: &[Expr]) -> bool {
+        if self.as_written || !self.catalog.may_have_inexact_equality() {
+            return false;
+        }
+        let collation = Derived::common(values).settled();
+        values.iter().any(|value| match self.fields_of(value).filter(|_| self.is_row(value)) {
+            Some(fields) => fields.iter().any(|(_, field)| self.are_inexact(from_ref(field))),
+            None => self.is_inexact_type(TypeRef { collation, ..value.ty }),
+        })
+    }
+
+    fn is_inexact_type(&self, ty: TypeRef) -> bool {
+        let fields = self.row_columns(self.element_of(ty.oid).unwrap_or(ty.oid));
+        self.catalog.inexact_collation(ty).is_some()
+            || fields.into_iter().flatten().any(|(_, field)| self.is_inexact_type(field))
+    }
+
+    /// What is compared in place of a value.
+    fn equality_key(&self, value: &Expr) -> Result<Expr> {
+        if self.are_inexact(from_ref(value)) { self.sorted(value.clone()) } else { Ok(value.clone()) }
+    }
+
+    /// 0A000 for an operation that would compare the bytes of an inexact value.
+    pub(in crate::bind) fn reject_inexact<'e>(
+        &self,
+        what: &str,
+        values: impl IntoIterator<Item = &'e Expr>,
+    ) -> Result<()> {
+        match values.into_iter().find(|value| self.are_inexact(from_ref(value))) {
+            Some(value) => Err(place(self.catalog.inexact_not_built(what, value.ty), value.at)),
+            None => Ok(()),
+        }
+    }
+
+    /// 0A000 for a function or operator that looks at parts of texts, or that compares their bytes.
+    pub(super) fn check_function(&self, row: &ProcRow, args: &[Expr]) -> Result<()> {
+        if !self.are_inexact(args) {
+            return Ok(());
+        }
+        let name = row.name;
+        let searches = [
+            "strpos",
+            "position",
+            "replace",
+            "split_part",
+            "starts_with",
+            "string_to_array",
+            "string_to_table",
+        ];
+        let what = match name {
+            _ if name.ends_with("iclike") || name.ends_with("icnlike") => "ILIKE",
+            _ if name.ends_with("like") => "LIKE",
+            _ if searches.contains(&name) => "substring searches",
+            _ if takes_pattern(row) => "regular expressions",
+            "array_position" | "array_positions" | "array_remove" | "array_replace" | "texteq" | "textne"
+            | "citext_eq" | "citext_ne" | "citext_cmp" | "citext_hash" | "hashtext" => {
+                return self.reject_inexact(&format!("{name}()"), args);
+            }
+            _ => return Ok(()),
+        };
+        let collation = self.catalog.collation(Derived::common(args).settled());
+        if collation.is_none_or(|it| it.deterministic) {
+            return Ok(());
+        }
+        let message = format!("nondeterministic collations are not supported for {what}");
+        Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message))
+    }
+
+    /// The keys of the elements of an array of texts.
+    pub(super) fn element_keys(&self, array: Expr, collation: Oid) -> Result<Expr> {
+        if !self.has_collation_key(array.ty) {
+            return Err(self.no_order(array.ty, &array));
+        }
+        Ok(key_call(COLLATION_KEYS, array, collation, Oid::BYTEA_ARRAY))
+    }
+
+    /// The function that compares two inexact texts as they are, for NULLIF.
+    pub(in crate::bind) fn inexact_equality(&self, operands: &mut [Expr]) -> Result<Oid> {
+        if !operands.iter().all(|value| super::has_text_key(value.ty.oid)) {
+            self.reject_inexact("NULLIF", &*operands)?;
+        }
+        self.pass_collation(operands);
+        Ok(COLLATED_EQ)
+    }
+
+    /// The arguments of an aggregate with DISTINCT.
+    pub(in crate::bind) fn distinct_arguments(&self, aggregate: &str, args: Vec<Expr>) -> Result<Vec<Expr>> {
+        if aggregate == "count" {
+            return args.iter().map(|arg| self.equality_key(arg)).collect();
+        }
+        self.reject_inexact(&format!("{aggregate}(DISTINCT …)"), &args).map(|()| args)
+    }
+
+    /// Puts keys in place of the inexact values that a finished query groups, partitions or makes distinct.
+    pub(in crate::bind) fn group_by_keys(&mut self) -> Result<()> {
+        if self.as_written || !self.catalog.may_have_inexact_equality() {
+            return Ok(());
+        }
+        let mut query = take(&mut self.level().query);
+        let outcome = self.use_keys(&mut query);
+        self.level().query = query;
+        outcome
+    }
+
+    fn use_keys(&self, query: &mut Query) -> Result<()> {
+        let is_inexact = |value: &Expr| self.are_inexact(from_ref(value));
+        let compares_rows = matches!(query.distinct, Distinct::All)
+            || query.set_op.as_ref().is_some_and(|it| !it.all || it.kind != SetOpKind::Union);
+        if compares_rows && query.targets.iter().any(|target| is_inexact(&target.expr)) {
+            self.distinct_on_targets(query)?;
+        }
+        let distinct_on = if let Distinct::On(keys) = &mut query.distinct { &mut keys[..] } else { &mut [] };
+        for key in distinct_on.iter_mut().chain(query.windows.iter_mut().flat_map(|it| &mut it.partition_by))
+        {
+            *key = self.equality_key(key)?;
+        }
+        if !query.group_by.iter().any(is_inexact) {
+            return Ok(());
+        }
+        if query.grouping_sets.is_some() {
+            self.reject_inexact("grouping sets", &query.group_by)?;
+        }
+        // Behind the split, only the select list of the subquery has the grouped values.
+        split(query)?;
+        match query.ranges.first_mut().map(|range| &mut range.kind) {
+            Some(FromKind::Subquery { query, .. }) => self.group_inner(query),
+            _ => Err(SqlError::internal("a split query without its subquery")),
+        }
+    }
+
+    /// Turns DISTINCT and UNION into DISTINCT ON the select list.
+    fn distinct_on_targets(&self, query: &mut Query) -> Result<()> {
+        let targets: Vec<Expr> = query.targets.iter().map(|target| target.expr.clone()).collect();
+        if targets.iter().any(may_change) {
+            self.reject_inexact("DISTINCT with a volatile function", &targets)?;
+        }
+        if let Some(mut set_op) = query.set_op.take() {
+            if set_op.kind != SetOpKind::Union {
+                self.reject_inexact("INTERSECT or EXCEPT", &targets)?;
+            }
+            set_op.all = true;
+            let inner = Query { set_op: Some(set_op), targets: query.targets.clone(), ..Query::default() };
+            over_subquery(query, inner, "*SELECT*")?;
+        }
+        query.distinct = Distinct::On(targets);
+        Ok(())
+    }
+
+    /// A group shows the first of its values in byte order.
+    fn group_inner(&self, query: &mut Query) -> Result<()> {
+        for value in query.group_by.iter_mut().filter(|value| self.are_inexact(from_ref(value))) {
+            for target in query.targets.iter_mut().filter(|target| same(&target.expr, value)) {
+                target.expr = self.least(value)?;
+            }
+            *value = self.equality_key(value)?;
+        }
+        Ok(())
+    }
+
+    fn least(&self, value: &Expr) -> Result<Expr> {
+        let declared = match value.ty.oid {
+            Oid::VARCHAR | Oid::NAME => Oid::TEXT,
+            ty if self.element_of(ty).is_some() => Oid::ANYARRAY,
+            ty => ty,
+        };
+        let registry = Registry::get();
+        let mut all = registry.procs_named("min").iter().chain(registry.extension_procs_named("min"));
+        let row = all.find(|row| *row.args == [declared]);
+        let row = row.ok_or_else(|| self.catalog.inexact_not_built("GROUP BY of rows", value.ty))?;
+        let (args, order_by, direct) = (vec![value.clone()], vec![], vec![]);
+        let call = Aggregate {
+            function: row.oid,
+            args,
+            distinct: false,
+            order_by,
+            filter: None,
+            star: false,
+            direct,
+        };
+        Ok(Expr::new(ExprKind::Aggregate(Box::new(call)), value.ty).with_at(value.at))
+    }
+}
+
+pub(super) fn key_with_text(value: Expr, collation: Oid) -> Expr {
+    key_call(COLLATION_KEY_WITH_TEXT, value, collation, Oid::BYTEA)
+}
+
+fn key_call(function: Oid, value: Expr, collation: Oid, returns: Oid) -> Expr {
+    let at = value.at;
+    let kind = ExprKind::Call { function, operator: Oid::NONE, args: vec![value, constant(collation)] };
+    Expr::new(kind, TypeRef::of(returns)).with_at(at)
+}
