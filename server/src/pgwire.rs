@@ -2,7 +2,7 @@
 //! `threads` of the network.
 //!
 //! The way of a connection: `listener` accepts if there is a place (`cluster::net::ConnectionLimit`), `startup` negotiates TLS and reads the
-//! startup packet, `login` has `admit` find the rule and `auth` ask for the password (`scram`, `mock`),
+//! startup packet, `login` has `admit` find the rule and `auth` ask for the password (`scram`, `mock`, `md5`),
 //! `connection` runs the session loop with the messages of the
 //! protocols (`simple`, `extended`, `call` for single functions; `run` gets the rows of a portal for
 //! `sql::session::retry`, `copy` has the rows of COPY). Bytes come in through `input` (framing, limits), `charset`
@@ -36,6 +36,7 @@ pub(crate) mod keepalive;
 mod listener;
 mod local;
 pub(crate) mod login;
+pub(crate) mod md5;
 mod mock;
 pub(crate) mod pipe;
 mod row;

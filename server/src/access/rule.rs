@@ -55,7 +55,7 @@ pub(crate) enum Method {
     Trust,
     Reject,
     Scram,
-    /// The same as `Scram`: no role has an MD5 hash.
+    /// MD5 for a role that has such a hash, SCRAM for the others.
     Md5,
     Cert,
     Peer,

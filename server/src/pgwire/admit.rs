@@ -93,7 +93,9 @@ async fn prove(
     let proved = match method {
         Method::Trust | Method::Cert => Ok(()),
         Method::Reject => Err(failed(method, origin, startup).into()),
-        Method::Scram | Method::Md5 => auth::password(client_conn, shared, startup, login, services).await?,
+        Method::Scram | Method::Md5 => {
+            auth::password(client_conn, shared, startup, (login, method), services).await?
+        }
         Method::Peer if origin.system_user.as_ref() == Some(user) => Ok(()),
         Method::Peer => {
             Err(Rejection::because(failed(method, origin, startup), "the system's user has another name"))

@@ -1,16 +1,17 @@
-//! Password authentication (SCRAM-SHA-256 against the role's stored verifier), and the rejection of clients.
+//! Password authentication (SCRAM-SHA-256 against the role's stored verifier, or MD5 against its hash), and the rejection of clients.
 
 use super::connection_log::Trace;
-use super::encode;
 use super::input::Input;
 use super::listener::Shared;
 use super::scram::{Binding, Exchange, Failure, Verifier};
 use super::socket::Socket;
 use super::startup::Startup;
-use crate::access::TooManyWaiters;
+use super::{encode, md5};
+use crate::access::{Method, TooManyWaiters};
 use crate::proxy::client_connection::ClientConnection;
 use crate::role::Services;
 use pgwire::messages::startup::Authentication as Request;
+use sql::catalog::is_md5_hash;
 use sql::session::run::Login;
 use sql::settings::ErrorLevel;
 use sql::types::Encoding;
@@ -47,18 +48,26 @@ pub(super) async fn password(
     client_conn: &mut ClientConnection,
     shared: &Shared,
     startup: &Startup,
-    login: &Login,
+    (login, method): (&Login, Method),
     services: &Services,
 ) -> io::Result<Result<(), Rejection>> {
-    let verifier = super::mock::verifier(services, &startup.user, login);
-    Ok(scram(client_conn, shared, startup, verifier).await?.map_err(|error| {
-        let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login));
+    let outcome = match login.verifier().filter(|stored| method == Method::Md5 && is_md5_hash(stored)) {
+        Some(hash) => md5_challenge(client_conn, shared, startup, hash).await?,
+        None => {
+            scram(client_conn, shared, startup, super::mock::verifier(services, &startup.user, login)).await?
+        }
+    };
+    Ok(outcome.map_err(|error| {
+        let reason = (error.code() == SqlState::INVALID_PASSWORD).then(|| why_not(login, method));
         Rejection { error, reason, rule: None }
     }))
 }
 
-fn why_not(login: &Login) -> &'static str {
+fn why_not(login: &Login, method: Method) -> &'static str {
     match login.verifier() {
+        Some(stored) if method != Method::Md5 && is_md5_hash(stored) => {
+            "the role has an MD5 hash, which needs a rule with the method md5"
+        }
         Some(_) => "wrong password",
         None if login.role == Oid::NONE => "the role does not exist",
         None => "the role has no password, or an expired one",
@@ -71,6 +80,24 @@ pub(super) fn wrong_password(user: &str) -> SqlError {
 
 fn malformed(message: &str) -> SqlError {
     SqlError::new(SqlState::PROTOCOL_VIOLATION, message)
+}
+
+async fn md5_challenge(
+    ClientConnection { socket, input, out, handshake, .. }: &mut ClientConnection,
+    shared: &Shared,
+    startup: &Startup,
+    hash: &str,
+) -> io::Result<Result<(), SqlError>> {
+    let salt: md5::Salt = rand::random();
+    encode::authentication(out, &Request::MD5Password(salt.to_vec()));
+    flush(socket, out).await?;
+    let response = password_message(socket, input).await??.ok_or_else(gone)?;
+    let (source, check) = (handshake.origin.source(), || md5::is_right(&response, hash, salt));
+    Ok(match shared.pauses.throttle(&source, &startup.user, check, |is_right| !is_right).await {
+        Ok(true) => Ok(()),
+        Ok(false) => Err(wrong_password(&startup.user)),
+        Err(TooManyWaiters) => Err(crowded()),
+    })
 }
 
 /// The exchange of RFC 5802 in the messages of the wire protocol.

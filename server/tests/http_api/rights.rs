@@ -114,6 +114,23 @@ async fn access_rules_see_the_http_client_and_its_tls() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_role_with_an_md5_hash_opens_sessions_which_stay_in_utf8() {
+    let rules = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&rules, "local all all trust\nhost all all all md5\n").unwrap();
+    let node = Node::start(|it| (it.insecure, it.hba_file) = (None, Some(rules.path().to_owned()))).await;
+    node.execute(
+        "DO $$ BEGIN EXECUTE format('CREATE USER old PASSWORD %L', 'md5' || md5('secretold')); END $$",
+    )
+    .await;
+    let login = node.log_in("old", "secret").await;
+    let session = login.session().await;
+    assert_eq!(login.run(&session, &json!({ "sql": "SELECT user" })).await[1]["values"], json!(["old"]));
+    let events = login.run(&session, &json!({ "sql": "SET client_encoding = LATIN1" })).await;
+    assert_eq!(events[1]["code"], "0A000");
+    node.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_options_open_and_close_the_console_but_not_the_probes() {
     let node =
         Node::start(|it| (it.console, it.http_hosts) = (Some(ConsoleMode::On), Some("db.test".into()))).await;

@@ -3,8 +3,8 @@
 use super::ApiError;
 use super::event::{Diagnostic, Event, Transaction};
 use super::scram::{self, Exchange, Secret};
-use crate::pgwire::Listener;
 use crate::pgwire::pipe::Pipe;
+use crate::pgwire::{Listener, md5};
 use crate::proxy::tunnel::Origin;
 use bytes::BytesMut;
 use postgres_protocol::IsNull;
@@ -84,15 +84,19 @@ impl Connection {
         let (pipe, state) = (listener.connect(origin), State::Ready(Transaction::Idle));
         let mut connection =
             Connection { pipe, input: BytesMut::new(), output, state, key: BackendKey::default() };
-        let secret = connection.authenticate(&credentials.secret).await?;
+        let secret = connection.authenticate(credentials).await?;
         Ok((connection, secret))
     }
 
-    async fn authenticate(&mut self, secret: &Secret) -> Result<Secret, ApiError> {
+    async fn authenticate(
+        &mut self,
+        Credentials { user, secret, .. }: &Credentials,
+    ) -> Result<Secret, ApiError> {
         let mut proven = Secret::None;
         loop {
             match self.receive().await? {
                 Message::AuthenticationSasl(_) => proven = self.scram(secret.clone()).await?,
+                Message::AuthenticationMd5Password(body) => proven = self.md5(secret, user, body.salt())?,
                 Message::BackendKeyData(body) => {
                     self.key = BackendKey { pid: body.process_id(), secret: body.secret_key() }
                 }
@@ -103,6 +107,18 @@ impl Connection {
                 _ => {}
             }
         }
+    }
+
+    fn md5(&mut self, secret: &Secret, user: &str, salt: md5::Salt) -> Result<Secret, ApiError> {
+        let hash = match secret {
+            Secret::Password(password) => md5::hash(password, user),
+            Secret::Md5Hash(hash) => hash.clone(),
+            Secret::ClientKey(_) | Secret::None => {
+                return Err(ApiError::unauthorized("a password is required"));
+            }
+        };
+        frontend::password_message(md5::response(&hash, salt).as_bytes(), &mut self.output)?;
+        Ok(Secret::Md5Hash(hash))
     }
 
     async fn scram(&mut self, secret: Secret) -> Result<Secret, ApiError> {

@@ -17,6 +17,8 @@ pub(super) enum Secret {
     Password(String),
     /// Valid until the role's verifier changes.
     ClientKey(Key),
+    /// The same for a role with an MD5 hash.
+    Md5Hash(String),
     /// The server has asked for no password.
     None,
 }
@@ -51,7 +53,7 @@ impl Exchange {
         let key = match secret {
             Secret::Password(password) => client_key(password, &salt, iterations)?,
             Secret::ClientKey(key) => *key,
-            Secret::None => return Err("a password is required"),
+            Secret::Md5Hash(_) | Secret::None => return Err("a password is required"),
         };
         let without_proof = format!("c=biws,r={nonce}");
         let message = format!("{},{server_first},{without_proof}", self.client_first_bare);

@@ -58,6 +58,34 @@ async fn the_first_rule_that_fits_says_what_a_client_has_to_show() {
     assert_eq!(value(&admin, "SHOW hba_file").await, site.path("hba"));
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_md5_hash_serves_only_under_the_method_md5() {
+    let site =
+        Site::with_rules(&format!("{ADMIN}host template1 all all scram-sha-256\nhost all all all md5"));
+    let server = site.start(&[]);
+    let admin = server.client().await;
+    let set_password = async |password: &str| {
+        let hash = value(&admin, &format!("SELECT 'md5' || md5('{password}old')")).await;
+        value(&admin, &format!("ALTER USER old PASSWORD '{hash}'")).await;
+        hash
+    };
+    let stored = "SELECT coalesce(rolpassword, 'none') FROM pg_authid WHERE rolname IN ('old', 'renamed')";
+    let failed = "password authentication failed for user \"old\"";
+    value(&admin, "CREATE USER old").await;
+    set_password("").await;
+    assert_eq!(value(&admin, stored).await, "none");
+    let hash = set_password("secret").await;
+    assert_eq!(value(&admin, stored).await, hash);
+    assert_eq!(who(&server, "user=old password=secret"), "old");
+    assert_eq!(who(&server, &format!("user=old password={hash}")), failed);
+    assert_eq!(who(&server, "user=old password=secret dbname=template1"), failed);
+    logs(&server, "needs a rule with the method md5");
+    value(&admin, "ALTER USER old VALID UNTIL '2001-01-01'").await;
+    assert_eq!(who(&server, "user=old password=secret"), failed);
+    value(&admin, "ALTER USER old RENAME TO renamed").await;
+    assert_eq!(value(&admin, stored).await, "none");
+}
+
 #[test]
 fn a_file_is_read_as_editors_save_it() {
     let site = Site::with_rules(

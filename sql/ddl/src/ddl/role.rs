@@ -1,7 +1,7 @@
 //! CREATE ROLE, ALTER ROLE, DROP ROLE, membership. Passwords are stored as SCRAM-SHA-256 verifiers only.
 
 use super::{change, names, owner};
-use crate::catalog::{Descriptor, Membership, RoleDescriptor};
+use crate::catalog::{Descriptor, Membership, RoleDescriptor, is_md5_hash};
 use crate::exec::access::ExecContext;
 use crate::privilege::member::{self, DATABASE_OWNER};
 use crate::syntax::access::{MembershipChange, RoleName, RoleOption};
@@ -108,6 +108,13 @@ pub(super) async fn rename(from: &str, to: &str, cx: &mut ExecContext<'_>) -> Re
     } else if !may_manage_roles(cx) {
         return Err(denied("permission denied to rename role"));
     }
+    // The name is a part of the hash.
+    if role.verifier.take_if(|stored| is_md5_hash(stored)).is_some() {
+        cx.notice(SqlError::new(
+            SqlState::SUCCESSFUL_COMPLETION,
+            "MD5 password cleared because of role rename",
+        ));
+    }
     role.name = to.to_owned();
     change::replace(cx, Descriptor::Role(role)).await
 }
@@ -123,7 +130,7 @@ fn apply(role: &mut RoleDescriptor, options: &[RoleOption], cx: &ExecContext<'_>
             RoleOption::Replication(on) => role.replication = *on,
             RoleOption::BypassRls(on) => role.bypass_rls = *on,
             RoleOption::ConnectionLimit(limit) => role.connection_limit = connection_limit(*limit)?,
-            RoleOption::Password(password) => role.verifier = verifier(password.as_deref())?,
+            RoleOption::Password(password) => role.verifier = verifier(password.as_deref(), &role.name),
             RoleOption::ValidUntil(text) => role.valid_until = Some(timestamp(text, cx)?),
             RoleOption::InRoles(_) | RoleOption::Members(_) | RoleOption::Admins(_) => {}
         }
@@ -139,21 +146,12 @@ fn timestamp(text: &str, cx: &ExecContext<'_>) -> Result<i64> {
 }
 
 /// The verifier of a password; `None` for the empty one, which PostgreSQL treats as no password.
-fn verifier(password: Option<&str>) -> Result<Option<String>> {
-    Ok(match password {
-        None | Some("") => None,
-        Some(text) if text.starts_with(VERIFIER_PREFIX) => Some(text.to_owned()),
-        Some(text) if is_md5(text) => {
-            return Err(SqlError::not_built("a password in the form of its MD5 hash"));
-        }
-        Some(text) => Some(postgres_protocol::password::scram_sha_256(text.as_bytes())),
-    })
-}
-
-/// Whether a text is what PostgreSQL keeps of a password under `password_encryption = md5`.
-fn is_md5(text: &str) -> bool {
-    text.strip_prefix("md5")
-        .is_some_and(|hash| hash.len() == 32 && hash.bytes().all(|b| b.is_ascii_hexdigit()))
+fn verifier(password: Option<&str>, role: &str) -> Option<String> {
+    match password? {
+        text if text.is_empty() || text == postgres_protocol::password::md5(b"", role) => None,
+        text if text.starts_with(VERIFIER_PREFIX) || is_md5_hash(text) => Some(text.to_owned()),
+        text => Some(postgres_protocol::password::scram_sha_256(text.as_bytes())),
+    }
 }
 
 fn connection_limit(limit: i64) -> Result<i32> {

@@ -79,3 +79,9 @@ pub struct Membership {
     #[serde(default)]
     pub admin: bool,
 }
+
+/// Whether a password is in the form that PostgreSQL stores under `password_encryption = md5`.
+pub fn is_md5_hash(password: &str) -> bool {
+    let is_digit = |byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    password.strip_prefix("md5").is_some_and(|digits| digits.len() == 32 && digits.bytes().all(is_digit))
+}
