@@ -60,8 +60,7 @@ async fn the_first_rule_that_fits_says_what_a_client_has_to_show() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_md5_hash_serves_only_under_the_method_md5() {
-    let site =
-        Site::with_rules(&format!("{ADMIN}host template1 all all scram-sha-256\nhost all all all md5"));
+    let site = Site::with_rules(format!("{ADMIN}host template1 all all scram-sha-256\nhost all all all md5"));
     let server = site.start(&[]);
     let admin = server.client().await;
     let set_password = async |password: &str| {

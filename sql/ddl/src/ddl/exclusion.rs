@@ -107,6 +107,7 @@ fn operator(
         ExcludeConstraintOperator::PGOperator(parts) => parts.last().map_or("", String::as_str),
     };
     let name = if name == "!=" { "<>" } else { name };
+    cx.txn.catalog().snapshot().reject_inexact("an exclusion constraint", ty)?;
     let bound = bind_operator(cx.txn.catalog().snapshot(), name, ty)?;
     let ExprKind::Call { operator, .. } = bound.kind else {
         return Err(SqlError::internal("an operator that is no call"));
