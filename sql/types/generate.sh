@@ -118,6 +118,8 @@ extension citext 15200
 extension hstore 15310
 extension ltree 15440
 extension bloom 15630
+# Without the rows of its `btree` class. Those of `earthdistance`, which follow, are not generated: `earth` is no domain here.
+extension cube 15726 '^$|\b15776\b'
 extension unaccent 15800 '^$'
 extension fuzzystrmatch 15810 '^$'
 extension pg_trgm 15825 '^$'

@@ -330,6 +330,7 @@ pub struct CreateExtension {
     pub if_not_exists: bool,
     pub schema: Option<Ident>,
     pub version: Option<String>,
+    pub cascade: bool,
 }
 
 #[derive(Clone, Debug)]

@@ -187,6 +187,9 @@ impl Oid {
     pub const LTXTQUERY: Oid = Oid(15_444);
     /// The type of the extension `intarray`.
     pub const QUERY_INT: Oid = Oid(15_960);
+    /// The types of the extensions `cube` and `earthdistance`.
+    pub const CUBE: Oid = Oid(15_726);
+    pub const EARTH: Oid = Oid(15_780);
     /// The types of the extension `vector`.
     pub const VECTOR: Oid = Oid(16_030);
     pub const HALFVEC: Oid = Oid(16_032);

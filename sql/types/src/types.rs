@@ -13,6 +13,7 @@
 pub mod array;
 pub mod bit;
 pub mod bytea;
+pub mod cube;
 pub mod datetime;
 pub mod datum;
 mod encoding;

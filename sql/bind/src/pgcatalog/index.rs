@@ -27,6 +27,7 @@ pub fn class_for(
         _ if crate::types::range::is_multirange(ty) => Oid::ANYMULTIRANGE,
         Some(row) if row.category == 'R' => Oid::ANYRANGE,
         Some(row) if row.name == "varchar" => Oid::TEXT,
+        Some(_) if ty == Oid::EARTH => Oid::CUBE,
         Some(_) => ty,
         None => catalog.class_type(ty),
     };

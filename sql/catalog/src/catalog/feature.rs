@@ -93,6 +93,8 @@ pub const FEATURES: &[Feature] = &[
     extension!("btree_gin", "extension-btree_gin"),
     extension!("btree_gist", "extension-btree_gist"),
     extension!("citext", "extension-citext"),
+    extension!("cube", "extension-cube"),
+    extension!("earthdistance", "extension-earthdistance"),
     extension!("fuzzystrmatch", "extension-fuzzystrmatch"),
     extension!("hstore", "extension-hstore"),
     extension!("intarray", "extension-intarray"),
@@ -131,6 +133,7 @@ pub const FEATURES: &[Feature] = &[
         name: "builtin-triggers",
         is_in: |object, _| object.triggers().iter().any(|trigger| trigger.function < Oid::FIRST_USER),
     },
+    Feature { name: "locales", is_in: |object, catalog| catalog.uses_locales(object) },
     Feature { name: "range-types", is_in: |object, _| RangeRow::of_user(object.oid()).is_some() },
     Feature {
         name: "casts",

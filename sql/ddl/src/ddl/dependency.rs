@@ -291,6 +291,10 @@ fn dependents(
                 }
             }
             Some(Descriptor::Extension(extension)) => {
+                let users = extension::ALL.iter().filter(|it| it.requires() == Some(&extension.name));
+                for user in users.filter_map(|it| catalog.extension(it.name)) {
+                    add(Object::Whole(user.oid), DependencyKind::Use);
+                }
                 let types = extension::named(&extension.name).into_iter().flat_map(Known::types);
                 let elements = types.filter(|ty| ty.elem == Oid::NONE);
                 elements.for_each(|ty| add(Object::Whole(ty.oid), DependencyKind::Part));

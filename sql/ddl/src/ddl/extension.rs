@@ -58,6 +58,7 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
         Some(schema) => new_schema(schema, cx)?,
         None => target(&ObjectName::from(vec![create.name.clone()]), cx)?.0,
     };
+    create_required(known, create, cx).await?;
     let extension = ExtensionDescriptor {
         oid: cx.node.next_oid().await?,
         database: cx.info.database,
@@ -71,6 +72,19 @@ pub(super) async fn create(create: &CreateExtension, cx: &mut ExecContext<'_>) -
     change::create(cx, Descriptor::Extension(extension.clone())).await?;
     builtin::apply_default_privileges(&extension, known, cx).await?;
     run_script(known, oid, schema, cx).await
+}
+
+async fn create_required(known: &Known, given: &CreateExtension, cx: &mut ExecContext<'_>) -> Result<()> {
+    let is_missing = |name: &&str| cx.txn.catalog().snapshot().extension(name).is_none();
+    let Some(name) = known.requires().filter(is_missing) else { return Ok(()) };
+    if !given.cascade {
+        let message = format!("required extension \"{name}\" is not installed");
+        return Err(SqlError::new(SqlState::UNDEFINED_OBJECT, message)
+            .with_hint("Use CREATE EXTENSION ... CASCADE to install required extensions too."));
+    }
+    let message = format!("installing required extension \"{name}\"");
+    cx.notice(SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
+    Box::pin(create(&CreateExtension { name: Ident::new(name), version: None, ..given.clone() }, cx)).await
 }
 
 /// The installing role must not be able to replace the extension's objects, so the bootstrap superuser owns them all.

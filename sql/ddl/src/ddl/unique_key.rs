@@ -151,7 +151,12 @@ pub(super) async fn primary_key(
     partitioned::require_key(&table, &new)?;
     change::exclude_users(cx, &table).await?;
     let numbers: Vec<i16> = new.columns.iter().map(|column| column.column).collect();
-    if new.deferral.is_deferrable() {
+    let catalog = cx.txn.catalog().snapshot();
+    let mut types = new.columns.iter().filter_map(|column| column.type_in(&table));
+    // A row key cannot hold collation keys.
+    if new.deferral.is_deferrable()
+        || types.any(|ty| catalog.inexact_collation(catalog.base_type(ty)).is_some())
+    {
         forbid_nulls(cx, &mut table, &numbers).await?;
         return index::add(cx, table.oid, NewIndex(new)).await;
     }

@@ -138,17 +138,19 @@ fn extension(c: &mut Cursor<'_>) -> Result<DdlStatement> {
     let if_not_exists = c.take(&["if", "not", "exists"]);
     let name = c.ident()?;
     c.take(&["with"]);
-    let (mut schema, mut version) = (None, None);
+    let (mut schema, mut version, mut cascade) = (None, None, false);
     while !c.at_end() {
         if c.take(&["schema"]) {
             schema = Some(c.ident()?);
         } else if c.take(&["version"]) {
             version = Some(alter::version(c)?);
-        } else if !c.take(&["cascade"]) {
+        } else if c.take(&["cascade"]) {
+            cascade = true;
+        } else {
             return Err(c.error());
         }
     }
-    Ok(DdlStatement::CreateExtension(CreateExtension { name, if_not_exists, schema, version }))
+    Ok(DdlStatement::CreateExtension(CreateExtension { name, if_not_exists, schema, version, cascade }))
 }
 
 fn view(c: &mut Cursor<'_>, or_replace: bool, temporary: bool) -> Result<DdlStatement> {

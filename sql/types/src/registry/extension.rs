@@ -80,6 +80,22 @@ pub const ALL: &[Known] = &[
         missing: &[],
     },
     Known {
+        name: "cube",
+        version: "1.5",
+        comment: "data type for multidimensional cubes",
+        script: "",
+        rows: include_str!("extension/cube.tsv"),
+        missing: &[],
+    },
+    Known {
+        name: "earthdistance",
+        version: "1.1",
+        comment: "calculate great-circle distances on the surface of the Earth",
+        script: "",
+        rows: include_str!("extension/earthdistance.tsv"),
+        missing: &[],
+    },
+    Known {
         name: "fuzzystrmatch",
         version: "1.1",
         comment: "determine similarities and distance between strings",
@@ -194,9 +210,14 @@ pub fn lacking(function: &str) -> Option<&'static Known> {
 }
 
 impl Known {
+    /// The extension that must be created first.
+    pub fn requires(&self) -> Option<&'static str> {
+        (self.name == "earthdistance").then_some("cube")
+    }
+
     /// Whether non-superusers may create it.
     pub fn is_trusted(&self) -> bool {
-        !matches!(self.name, "bloom" | "pg_stat_statements")
+        !matches!(self.name, "bloom" | "earthdistance" | "pg_stat_statements")
     }
 
     /// Whether PostgreSQL's extension has a `function` or `type` of that name and this one does not. Most of them serve

@@ -6,7 +6,7 @@
 
 use super::io::Io;
 use super::{
-    Datum, bit, geometric, hstore, int_query, jsonpath, ltree, money, network, range, text, textsearch,
+    Datum, bit, cube, geometric, hstore, int_query, jsonpath, ltree, money, network, range, text, textsearch,
     transaction, vector,
 };
 use crate::registry::RangeRow;
@@ -39,6 +39,7 @@ const FAMILIES: &[&TypeFamily] = &[
     &ltree::FAMILY,
     &vector::FAMILY,
     &int_query::FAMILY,
+    &cube::FAMILY,
 ];
 
 /// The family of a type; `None` for the types that `io` reads itself and for those that are not implemented.
@@ -75,7 +76,7 @@ pub fn is_binary(ty: Oid) -> bool {
     plain.contains(&ty) || of_extension.contains(&ty) || is_shape(ty)
 }
 
-/// Whether a type is a geometric one: it has no order.
+/// Whether a type is a geometric one or a cube: it has no order.
 pub fn is_shape(ty: Oid) -> bool {
-    geometric::FAMILY.types.contains(&ty)
+    geometric::FAMILY.types.contains(&ty) || cube::FAMILY.types.contains(&ty)
 }
