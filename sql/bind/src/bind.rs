@@ -508,13 +508,14 @@ pub fn bind_trigger_condition(
     table: &TableDescriptor,
     text: &str,
 ) -> Result<Expr> {
-    let bind = |tree: &ast::Expr| over_change(catalog, table, text, tree, Oid::NONE, Naming::Shown);
+    let bind = |tree: &ast::Expr| over_change(catalog, table, text, tree, Oid::NONE, true);
     let query = syntax::with_expression(text, bind)?;
     let only = query.targets.into_iter().next();
     only.map(|target| target.expr).ok_or_else(|| SqlError::internal("a predicate is missing"))
 }
 
-/// Binds a trigger's WHEN clause as the output of a query over `old` (range 0) and `new` (range 1).
+/// Binds a trigger's WHEN clause as the output of a query over `old` (range 0) and `new` (range 1). Functions are not inlined:
+/// their bodies run with the writer's privileges and search path.
 pub fn trigger_condition(
     catalog: &CatalogSnapshot,
     table: &TableDescriptor,
@@ -522,14 +523,7 @@ pub fn trigger_condition(
     tree: &ast::Expr,
     role: Oid,
 ) -> Result<Query> {
-    // An inlined body may have become a subquery, or name what a restore has yet to create.
-    over_change(catalog, table, text, tree, role, Naming::StoredExpr(&[])).or_else(|error| {
-        if body::prevents_inlining(&error) {
-            over_change(catalog, table, text, tree, role, Naming::Shown)
-        } else {
-            Err(error)
-        }
-    })
+    over_change(catalog, table, text, tree, role, false)
 }
 
 fn over_change(
@@ -538,14 +532,14 @@ fn over_change(
     text: &str,
     tree: &ast::Expr,
     role: Oid,
-    names: Naming<'static>,
+    as_written: bool,
 ) -> Result<Query> {
     let session = SessionInfo { role, ..SessionInfo::neutral() };
     let search_path = [table.schema, Oid::PUBLIC];
     let mut params = ParamTypes::default();
     let mut binder = Binder::new(catalog, &search_path, &session, &mut params, text);
-    binder.as_written = matches!(names, Naming::Shown);
-    binder.names = names;
+    binder.as_written = as_written;
+    binder.names = Naming::Shown;
     binder.push_level();
     let descriptor = Arc::new(Descriptor::Table(table.clone()));
     binder.add_table(&descriptor, "old".to_owned(), false)?;

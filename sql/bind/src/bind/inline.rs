@@ -34,6 +34,13 @@ pub(super) struct Bodies {
     left: usize,
 }
 
+impl Bodies {
+    /// Whether the text is the body of a function.
+    pub(super) fn is_inside(&self) -> bool {
+        !self.around.is_empty()
+    }
+}
+
 impl Default for Bodies {
     fn default() -> Bodies {
         Bodies { around: vec![], left: 1000 }
@@ -68,7 +75,9 @@ impl Binder<'_> {
         let statements = syntax::parse(&text)?;
         let [statement] = &statements[..] else { return Ok(None) };
         let Body::Bindable(tree) = &statement.body else { return Ok(None) };
-        let collations = args.iter().map(|arg| arg.ty.collation).collect();
+        // An unquoted body was bound before it had a caller.
+        let collations =
+            args.iter().filter(|_| function.unquoted.is_none()).map(|arg| arg.ty.collation).collect();
         let mut params = ParamTypes::of_function(self.catalog, function).with_collations(collations);
         let own = match &function.settings[..] {
             [] => None,
@@ -113,13 +122,22 @@ impl Binder<'_> {
         if levels > MAX_LEVELS || nodes > MAX_NODES {
             return Ok(None);
         }
-        // A table's stored expressions run as the role that modifies it.
-        if self.session.role != Oid::NONE {
-            let object = Object::function(function);
-            object.require(self.catalog, self.session.role, Privileges::EXECUTE, &function.name)?;
-        }
+        self.require_execute(function)?;
         let is_guarded = function.strict && !args.is_empty();
         Ok(Some(if is_guarded { unless_null(self.catalog, value, args.to_vec()) } else { value }))
+    }
+
+    /// 42501 for a call that inlining hides from `privilege::need`. Without a role, the writer of the table is checked later.
+    pub(super) fn require_execute(&self, function: &FunctionDescriptor) -> Result<()> {
+        if self.session.role == Oid::NONE {
+            return Ok(());
+        }
+        Object::function(function).require(
+            self.catalog,
+            self.session.role,
+            Privileges::EXECUTE,
+            &function.name,
+        )
     }
 
     /// Whether the inlined body would run as often as the call, and see the same rows.

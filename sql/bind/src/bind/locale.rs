@@ -208,6 +208,9 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let Some((_, of_keys)) = BY_COLLATION.iter().find(|(function, _)| *function == found.row.oid) else {
             self.reject_bytes(found.row, &values)?;
+            if found.row.name == "mode" && self.are_inexact(&values) {
+                return Err(SqlError::not_built("mode() under a nondeterministic collation"));
+            }
             return self.aggregate(found.of(Callee::own), values, shape, call, at);
         };
         let ty = self.ty(found.row.ret);

@@ -200,6 +200,9 @@ impl<'a> Binder<'a> {
                 }
                 _ => {}
             }
+            if self.bodies.is_inside() {
+                self.require_execute(function)?;
+            }
         }
         let returns = self.base_type(function.returns);
         let ty = match function.row(|ty| self.base_type(ty)) {

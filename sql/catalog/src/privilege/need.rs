@@ -7,9 +7,7 @@
 use super::Object;
 use super::builtin::{builtin_acl, require_builtin};
 use super::object::denied_relation;
-use crate::catalog::{
-    BuiltinClass, CatalogSnapshot, Column, Descriptor, VirtualTable, stored_functions, virtual_table_by_oid,
-};
+use crate::catalog::{BuiltinClass, CatalogSnapshot, Column, Descriptor, VirtualTable, virtual_table_by_oid};
 use crate::ir::{
     Bound, CastKind, ConflictAction, Cte, CteBody, Distinct, Expr, ExprKind, FrameBound, FromEntry,
     FromIndex, FromItem, FromKind, InsertSource, MergeAction, MergeClause, Modify, ModifyKind, Query,
@@ -256,9 +254,6 @@ impl<'q> Needs<'q> {
         let target = self.add(Relation::Own(modify.table.clone()), privilege);
         let others = if privilege == Privileges::INSERT { Privileges::NONE } else { Privileges::SELECT };
         self.enter(&modify.query, others, Some(target));
-        if !matches!(modify.kind, ModifyKind::Delete) {
-            self.entries(modify.table.oid());
-        }
         match &modify.kind {
             ModifyKind::Insert { columns, source, on_conflict, .. } => {
                 self.list[target].inserted.extend(columns);
@@ -291,15 +286,6 @@ impl<'q> Needs<'q> {
         if let Some((named, beneath)) = modify.uses.split_first() {
             self.list[target] = Need::of(named);
             self.list.extend(beneath.iter().map(Need::of));
-        }
-    }
-
-    /// New entries of indexes call the functions in them.
-    fn entries(&mut self, table: Oid) {
-        for index in self.catalog.indexes_of(table) {
-            let texts =
-                index.columns.iter().filter_map(|column| column.expr.as_ref()).chain(&index.predicate);
-            self.functions.extend(texts.flat_map(|text| stored_functions(text)));
         }
     }
 
@@ -374,7 +360,7 @@ impl<'q> Needs<'q> {
     }
 
     fn function(&mut self, function: Oid) {
-        if function >= Oid::FIRST_USER || is_restricted(self.catalog, function) {
+        if needs_grant(self.catalog, function) {
             self.functions.insert(function);
         }
     }
@@ -392,6 +378,20 @@ fn secured_column(range: &FromEntry, column: i16) -> Option<i16> {
         ExprKind::Column(own) => Some(own.column),
         _ => None,
     }
+}
+
+/// The functions that a stored expression calls and that may be denied to a role.
+pub fn functions_to_check(catalog: &CatalogSnapshot, stored: &Expr) -> Vec<Oid> {
+    let mut functions = vec![];
+    stored.walk(&mut |e| match e.kind {
+        ExprKind::Call { function, .. } if needs_grant(catalog, function) => functions.push(function),
+        _ => {}
+    });
+    functions
+}
+
+fn needs_grant(catalog: &CatalogSnapshot, function: Oid) -> bool {
+    function >= Oid::FIRST_USER || is_restricted(catalog, function)
 }
 
 /// Whether a built-in function has a privilege list.

@@ -9,6 +9,7 @@ use crate::expr::{CallContext, EvalContext};
 use crate::table::{TableCodec, contains_nulls};
 use crate::types::Datum;
 use crate::{Oid, Result, SqlError};
+use std::collections::HashMap;
 use std::sync::Arc;
 
 /// The codec of a table as this transaction sees it.
@@ -53,6 +54,7 @@ pub(super) async fn rewrite_rows(
     mut new: TableDescriptor,
     set: &[(usize, RowValue)],
 ) -> Result<()> {
+    let mut computed = computed_ahead(cx, old, new.columns.len(), set).await?;
     new.storage_id = super::table::fresh_storage(cx, &new).await?;
     change::replace(cx, Descriptor::Table(new.clone())).await?;
     let codec = codec(cx, new.oid)?;
@@ -64,14 +66,14 @@ pub(super) async fn rewrite_rows(
     let of_owner = EvalContext { call: CallContext::new(&owner, &catalog), params: &[] };
     let mut rows = TableReader::all(old, cx).await?;
     while rows.refill(old).await? {
-        while let Some((_, mut values)) = rows.next_row(old)? {
+        while let Some((key, mut values)) = rows.next_row(old)? {
             values.resize(codec.width(), Datum::Null);
-            let mut changed = Vec::with_capacity(set.len());
-            for (column, source) in set {
-                changed.push((*column, source.of(cx, &eval, &values).await?));
-            }
-            for (column, value) in changed {
-                values[column] = value;
+            let changed = match &mut computed {
+                Some(computed) => computed.remove(&key[..]).ok_or_else(|| written_meanwhile(&new))?,
+                None => values_of(cx, &eval, set, &values).await?,
+            };
+            for ((column, _), value) in set.iter().zip(changed) {
+                values[*column] = value;
             }
             if let Some(column) =
                 new.live_columns().find(|c| c.not_null && values[c.number as usize - 1].is_null())
@@ -86,6 +88,45 @@ pub(super) async fn rewrite_rows(
     filler.finish(cx).await?;
     let span = old.storage_span();
     super::truncate::drop_storage(cx, span).await
+}
+
+/// The new values by row key, if statements compute them: those may read the table, which looks empty during the rewrite.
+async fn computed_ahead(
+    cx: &mut ExecContext<'_>,
+    old: &Arc<TableCodec>,
+    width: usize,
+    set: &[(usize, RowValue)],
+) -> Result<Option<HashMap<Vec<u8>, Vec<Datum>>>> {
+    if !set.iter().any(|(_, value)| matches!(value, RowValue::Statement(_))) {
+        return Ok(None);
+    }
+    let (info, catalog) = (cx.info.clone(), cx.txn.catalog().shared().clone());
+    let eval = EvalContext { call: CallContext::new(&info, &catalog), params: &[] };
+    let (mut rows, mut computed) = (TableReader::all(old, cx).await?, HashMap::new());
+    while rows.refill(old).await? {
+        while let Some((key, mut values)) = rows.next_row(old)? {
+            values.resize(width, Datum::Null);
+            computed.insert(key.to_vec(), values_of(cx, &eval, set, &values).await?);
+        }
+    }
+    Ok(Some(computed))
+}
+
+async fn values_of(
+    cx: &mut ExecContext<'_>,
+    eval: &EvalContext<'_>,
+    set: &[(usize, RowValue)],
+    row: &[Datum],
+) -> Result<Vec<Datum>> {
+    let mut values = Vec::with_capacity(set.len());
+    for (_, source) in set {
+        values.push(source.of(cx, eval, row).await?);
+    }
+    Ok(values)
+}
+
+fn written_meanwhile(table: &TableDescriptor) -> SqlError {
+    SqlError::not_built(format!("a function that adds rows to \"{}\" while it is rewritten", table.name))
 }
 
 /// `eval`: for the expressions of indexes.

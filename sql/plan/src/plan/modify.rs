@@ -4,11 +4,13 @@
 //! subqueries require of the batch executor. `merge`: MERGE. `default`: the values of columns that no statement gives.
 //! `partition_tree`: partitions and inheritance children of the target. `foreign_key`: the keys that a changed row may break.
 //! `trigger`: when triggers run. `row_check`: what policies and views require of rows. `effects`: which expressions wait for
-//! their row; `steps`: how they are evaluated; `stages`: those of INSERT ... SELECT.
+//! their row; `steps`: how they are evaluated; `stages`: those of INSERT ... SELECT. `execute`: privileges on the functions of
+//! stored expressions.
 
 mod by_query;
 mod default;
 mod effects;
+mod execute;
 mod first;
 mod foreign_key;
 mod merge;
@@ -123,6 +125,8 @@ pub struct TriggerPlan {
     pub trigger: Trigger,
     /// WHEN over the old row, then the new one (slots from the table's width on).
     pub condition: Option<RowExprs>,
+    /// The functions of WHEN on which the writer needs `EXECUTE`.
+    pub calls: Vec<Oid>,
 }
 
 impl ModifyPlan {
@@ -457,6 +461,9 @@ impl RowCompiler<'_> {
         let catalog = &self.cx.catalog;
         let is_replica = self.cx.info.plan_settings().is_replica;
         let triggers = trigger::plans(catalog, self.table, is_replica)?;
+        if !matches!(action, ModifyAction::Delete { .. } | ModifyAction::Referential) {
+            self.require_index_calls()?;
+        }
         let (mut generated, mut generated_from) = (vec![], vec![]);
         for (column, expr) in self.generated()? {
             generated.push((column, self.row_expr(&expr)?));
@@ -475,9 +482,13 @@ impl RowCompiler<'_> {
         for check in &self.table.checks {
             let mut expr = self.calling_tree(&check.expr, Some(self.table), TypeRef::of(Oid::BOOL))?;
             crate::ir::expand::expand_own_row(&mut expr, self.table, catalog)?;
-            match bind::body::needs_session(catalog, &expr) {
-                true => calling_checks.push((check.name.clone(), self.row_exprs(vec![expr])?)),
-                false => checks.push((check.name.clone(), self.row_expr(&expr)?)),
+            if bind::body::needs_session(catalog, &expr)
+                || !super::sequence_calls([&expr].into_iter())?.is_empty()
+            {
+                self.default_calls.set(true);
+                calling_checks.push((check.name.clone(), self.row_exprs(vec![expr])?));
+            } else {
+                checks.push((check.name.clone(), self.row_expr(&expr)?));
             }
         }
         Ok(ModifyPlan {

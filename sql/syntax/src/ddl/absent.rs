@@ -114,6 +114,7 @@ pub(super) fn create_language(c: &mut Cursor<'_>, or_replace: bool) -> Result<Op
     if c.word() == Some("handler") {
         return Err(SqlError::not_built("CREATE LANGUAGE with a handler"));
     }
-    let create = CreateExtension { name, if_not_exists: or_replace, schema: None, version: None, cascade: false };
+    let create =
+        CreateExtension { name, if_not_exists: or_replace, schema: None, version: None, cascade: false };
     Ok(Some(DdlStatement::CreateExtension(create)))
 }

@@ -5,7 +5,7 @@ use crate::bind::Binder;
 use crate::bind::coerce::place;
 use crate::bind::stored::Naming;
 use crate::catalog::{OPERATOR_KEY, OperatorDescriptor};
-use crate::ir::{Expr, ExprKind, Offset};
+use crate::ir::{CastKind, Expr, ExprKind, Offset};
 use crate::registry::Registry;
 use crate::types::TypeRef;
 use crate::{Oid, Result, SqlError, SqlState};
@@ -162,7 +162,14 @@ impl<'a> Binder<'a> {
         }
         let operands = [(left.ty.oid, self.domain_of(left)), (element, None)];
         let Some(operator) = self.resolve_user_operator(name, &operands, at)? else { return Ok(None) };
-        let items = match &array.kind {
+        // PostgreSQL prints the implicit cast of a list.
+        let (list, cast) = match &array.kind {
+            ExprKind::Cast { kind: CastKind::ArrayElements(_), arg, .. } => {
+                (&**arg, Some(self.ty(element).with_typmod(array.ty.typmod)))
+            }
+            _ => (array, None),
+        };
+        let items = match &list.kind {
             ExprKind::Array { items, nested: false, .. }
                 if !items.is_empty() && !crate::bind::may_change(left) =>
             {
@@ -177,7 +184,11 @@ impl<'a> Binder<'a> {
         };
         let mut tests = vec![];
         for item in items {
-            let test = self.user_operator_call(name, operator, vec![left.clone(), item.clone()], at)?;
+            let item = match cast {
+                Some(ty) => self.cast(item.clone(), ty)?,
+                None => item.clone(),
+            };
+            let test = self.user_operator_call(name, operator, vec![left.clone(), item], at)?;
             tests.push(self.boolean(test, "op ANY/ALL (array)")?);
         }
         Ok(Some(crate::bind::membership::join(tests, all)))

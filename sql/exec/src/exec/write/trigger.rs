@@ -7,6 +7,7 @@ use crate::exec::access::deferred::triggers::WaitingTrigger;
 use crate::exec::access::{ExecContext, MayEnd, Record, Returned, Variables, deferred};
 use crate::oid::derived::row_type;
 use crate::plan::{ConflictUpdate, MergeStep, MergeStepAction, ModifyAction, TriggerPlan, trigger_plans};
+use crate::privilege::need::require_execute;
 use crate::table::TableCodec;
 use crate::types::{ArrayDim, ArrayValue, Datum, TypeRef};
 use crate::words::{TriggerEvent as Event, TriggerTiming as Timing};
@@ -143,6 +144,8 @@ impl ModifyExecutor<'_, '_> {
         new: Option<&[Datum]>,
     ) -> Result<bool> {
         let Some(condition) = &plan.condition else { return Ok(true) };
+        let (catalog, role) = (self.eval.call.catalog, self.eval.call.session.role);
+        plan.calls.iter().try_for_each(|function| require_execute(catalog, role, *function))?;
         let width = self.modify.codec.width();
         let row = |row: Option<&[Datum]>| row.map_or_else(|| vec![Datum::Null; width], <[_]>::to_vec);
         Box::pin(self.holds(condition, &[row(old), row(new)].concat())).await

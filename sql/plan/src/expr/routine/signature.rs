@@ -91,7 +91,7 @@ impl Signature {
             may_run_in_place: !function.returns_set && !function.has_own_session(),
             variables,
             inputs,
-            collation: types.get(function.args.len()).copied(),
+            collation: types.get(function.args.len()).copied().filter(|_| function.unquoted.is_none()),
             stored: function.stored_queries().iter().cloned().map(Arc::new).collect(),
             result: ResultSpec { typed, variables: outputs, gives: gives(function) },
         })

@@ -7,7 +7,7 @@ use crate::catalog::{Column, NEXTVAL, TableDescriptor};
 use crate::expr::{Compiled, compile};
 use crate::ir::{CastKind, Expr, ExprKind, rewrite};
 use crate::plan::{PlanContext, sequence_calls};
-use crate::privilege::need::{require_execute, require_sequence};
+use crate::privilege::need::require_sequence;
 use crate::table::TableCodec;
 use crate::types::{Datum, TypeRef};
 use crate::words::Privileges;
@@ -72,22 +72,11 @@ impl RowCompiler<'_> {
         let mut params = ParamTypes::declared(&[]);
         let mut bind_cx = self.cx.bind_context(&mut params);
         let expr = bind_calling_text(&mut bind_cx, text, table, ty)?;
+        self.require_calls(&expr)?;
         if needs_session(&self.cx.catalog, &expr) {
-            self.require_calls(&expr)?;
             self.default_calls.set(true);
         }
         Ok(expr)
-    }
-
-    /// Fails with 42501 unless the role may call every function of an expression.
-    fn require_calls(&self, stored: &Expr) -> Result<()> {
-        let mut functions = vec![];
-        stored.walk(&mut |e| {
-            if let ExprKind::Call { function, .. } = e.kind {
-                functions.push(function);
-            }
-        });
-        functions.into_iter().try_for_each(|it| require_execute(&self.cx.catalog, self.cx.info.role, it))
     }
 
     /// The default of a column as an expression.

@@ -6,6 +6,7 @@ use crate::catalog::{CatalogSnapshot, TableDescriptor, Trigger};
 use crate::ir::expand::expand_ranges;
 use crate::ir::{Expr, ExprKind, FromIndex, Query, TABLE_OID, rewrite};
 use crate::plan::QueryPlan;
+use crate::privilege::need::functions_to_check;
 use crate::types::Datum;
 use crate::words::TriggerTiming;
 use crate::{Oid, Result, SqlError, bind, syntax};
@@ -31,9 +32,15 @@ pub fn plans(
         .collect();
     triggers.sort_by(|a, b| a.name.cmp(&b.name));
     let plan = |trigger: &Trigger| {
-        let condition = trigger.condition.as_ref();
-        let condition = condition.map(|text| stored_condition(catalog, table, text)).transpose()?;
-        Ok(Arc::new(TriggerPlan { trigger: trigger.clone(), condition }))
+        let mut plan = TriggerPlan { trigger: trigger.clone(), condition: None, calls: vec![] };
+        if let Some(text) = &trigger.condition {
+            let query = syntax::with_expression(text, |tree| {
+                bind::trigger_condition(catalog, table, text, tree, Oid::NONE)
+            })?;
+            plan.calls = query.targets.iter().flat_map(|it| functions_to_check(catalog, &it.expr)).collect();
+            plan.condition = Some(condition(catalog, table, query)?);
+        }
+        Ok(Arc::new(plan))
     };
     triggers.into_iter().map(plan).collect()
 }
@@ -55,11 +62,4 @@ pub fn condition(catalog: &CatalogSnapshot, table: &TableDescriptor, mut query: 
         Ok(())
     })?;
     RowExprs::new(query.targets.into_iter().map(|target| target.expr).collect(), catalog, &QueryPlan::new)
-}
-
-/// The condition whose text the catalog keeps.
-fn stored_condition(catalog: &CatalogSnapshot, table: &TableDescriptor, text: &str) -> Result<RowExprs> {
-    let query =
-        syntax::with_expression(text, |tree| bind::trigger_condition(catalog, table, text, tree, Oid::NONE))?;
-    condition(catalog, table, query)
 }
