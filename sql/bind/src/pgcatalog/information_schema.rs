@@ -19,12 +19,12 @@ use super::updatable::{self, Triggers};
 use super::views::{own_views, view_definition};
 use super::{CatalogCx, sequence};
 use crate::catalog::builtin::Row;
+use crate::catalog::builtin::acl::is_secret;
 use crate::catalog::builtin::value::{name, optional, yes};
 use crate::catalog::{
     AclItem, CheckOption, Column, Descriptor, Membership, TableDescriptor, ViewDescriptor, virtual_tables,
 };
 use crate::privilege::Object;
-use crate::privilege::builtin::is_secret;
 use crate::privilege::member::{has_privileges_of, is_member};
 use crate::types::{Datum, format_type};
 use crate::words::{ObjectKind, TriggerEvent};

@@ -4,6 +4,7 @@ use super::comment::PG_PROC;
 use super::{CatalogCx, column_statistics, partition, privilege};
 use crate::bind::Names;
 use crate::bind::names::{builtin_index, builtin_indexes};
+use crate::catalog::builtin::acl::initial_acl;
 use crate::catalog::builtin::value::{count, flag, letter, name, oid, optional, texts};
 use crate::catalog::builtin::{self, Row, rows_of};
 use crate::catalog::{
@@ -11,7 +12,6 @@ use crate::catalog::{
     virtual_tables,
 };
 use crate::oid::derived;
-use crate::privilege::builtin::initial_acl;
 use crate::privilege::{builtin_acl, extension_acl};
 use crate::types::Datum;
 use crate::words::ReplicaIdentity;

@@ -1,7 +1,8 @@
 //! Rows that ship with PostgreSQL and with extensions, read once from the registry's files.
 //!
-//! `definition`: the relations and their columns. `value`: the values of their rows.
+//! `definition`: the relations and their columns. `value`: the values of their rows. `acl`: who may read them.
 
+pub mod acl;
 pub mod definition;
 pub mod value;
 

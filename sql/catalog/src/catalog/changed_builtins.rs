@@ -1,9 +1,8 @@
 //! Built-in objects as a database has them: with the privileges and comments that it has given them.
 
-use super::builtin::{self, definition::virtual_table_by_oid};
+use super::builtin::{self, acl::initial_acl, definition::virtual_table_by_oid};
 use super::{AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Descriptor};
 use crate::Oid;
-use crate::privilege::builtin::initial_acl;
 use crate::registry::Registry;
 use crate::registry::extension::PLPGSQL;
 use crate::types::Datum;

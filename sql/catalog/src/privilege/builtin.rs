@@ -1,33 +1,10 @@
 //! Privileges on the system catalogs and on the objects of extensions.
 
 use super::Object;
-use crate::catalog::builtin::definition::INFORMATION_SCHEMA;
+use crate::catalog::builtin::acl::initial_acl;
 use crate::catalog::{AclItem, BuiltinClass, BuiltinDescriptor, CatalogSnapshot, Descriptor, VirtualTable};
 use crate::words::{ObjectKind, Privileges};
 use crate::{Oid, Result};
-use std::sync::OnceLock;
-
-/// Catalogs that only superusers may read.
-pub fn is_secret(table: &VirtualTable) -> bool {
-    table.schema != INFORMATION_SCHEMA
-        && matches!(
-            table.name,
-            "pg_authid"
-                | "pg_shadow"
-                | "pg_largeobject"
-                | "pg_statistic"
-                | "pg_statistic_ext_data"
-                | "pg_user_mapping"
-                | "pg_subscription"
-                | "pg_hba_file_rules"
-                | "pg_ident_file_mappings"
-                | "pg_file_settings"
-                | "pg_config"
-                | "pg_backend_memory_contexts"
-                | "pg_shmem_allocations"
-                | "pg_replication_origin_status"
-        )
-}
 
 pub fn class_of(table: &VirtualTable) -> BuiltinClass {
     if table.kind == 'v' { BuiltinClass::View } else { BuiltinClass::Table }
@@ -47,18 +24,6 @@ pub fn require_builtin(
     wanted: Privileges,
 ) -> Result<()> {
     Object::of_builtin(builtin).map_or(Ok(()), |object| object.require(catalog, role, wanted, &builtin.name))
-}
-
-/// The list that a system catalog begins with: everybody may read most of them.
-pub fn initial_acl(table: &VirtualTable) -> &'static [AclItem] {
-    static ITEMS: OnceLock<[AclItem; 2]> = OnceLock::new();
-    let items = ITEMS.get_or_init(|| {
-        let grantor = Oid::BOOTSTRAP_ROLE;
-        let own =
-            AclItem { grantee: grantor, grantor, privileges: ObjectKind::Table.all(), ..AclItem::default() };
-        [own, AclItem { grantor, privileges: Privileges::SELECT, ..AclItem::default() }]
-    });
-    if is_secret(table) { &items[..1] } else { items }
 }
 
 /// The list that a part of an extension begins with, if it has one. Everybody may read a view; a function with its owner's

@@ -2,12 +2,12 @@
 
 use super::{all_tables, database, own_views, sees, sees_column};
 use crate::catalog::builtin::Row;
+use crate::catalog::builtin::acl::is_secret;
 use crate::catalog::builtin::value::{name, optional, yes};
 use crate::catalog::{Column, Identity, TableDescriptor, virtual_tables};
 use crate::pgcatalog::expression::{self, StoredExprKind, Style};
 use crate::pgcatalog::updatable::{self, Triggers};
 use crate::pgcatalog::{CatalogCx, types};
-use crate::privilege::builtin::is_secret;
 use crate::registry::Registry;
 use crate::types::{Datum, TypeLookup, TypeRef, format_type};
 use crate::words::ObjectKind;

@@ -1,0 +1,41 @@
+//! The privileges that the system catalogs begin with.
+
+use super::definition::{INFORMATION_SCHEMA, VirtualTable};
+use crate::Oid;
+use crate::catalog::AclItem;
+use crate::words::{ObjectKind, Privileges};
+use std::sync::OnceLock;
+
+/// Catalogs that only superusers may read.
+pub fn is_secret(table: &VirtualTable) -> bool {
+    table.schema != INFORMATION_SCHEMA
+        && matches!(
+            table.name,
+            "pg_authid"
+                | "pg_shadow"
+                | "pg_largeobject"
+                | "pg_statistic"
+                | "pg_statistic_ext_data"
+                | "pg_user_mapping"
+                | "pg_subscription"
+                | "pg_hba_file_rules"
+                | "pg_ident_file_mappings"
+                | "pg_file_settings"
+                | "pg_config"
+                | "pg_backend_memory_contexts"
+                | "pg_shmem_allocations"
+                | "pg_replication_origin_status"
+        )
+}
+
+/// The list that a system catalog begins with: everybody may read most of them.
+pub fn initial_acl(table: &VirtualTable) -> &'static [AclItem] {
+    static ITEMS: OnceLock<[AclItem; 2]> = OnceLock::new();
+    let items = ITEMS.get_or_init(|| {
+        let grantor = Oid::BOOTSTRAP_ROLE;
+        let own =
+            AclItem { grantee: grantor, grantor, privileges: ObjectKind::Table.all(), ..AclItem::default() };
+        [own, AclItem { grantor, privileges: Privileges::SELECT, ..AclItem::default() }]
+    });
+    if is_secret(table) { &items[..1] } else { items }
+}
