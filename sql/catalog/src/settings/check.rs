@@ -8,7 +8,8 @@ use crate::types::{Datum, Encoding, Io, TypeRef};
 use crate::{Oid, Result, SqlError, SqlState};
 
 /// The values a setting may take here; anything else is rejected with 0A000.
-const ONLY: [(&str, &[&str]); 8] = [
+const ONLY: [(&str, &[&str]); 9] = [
+    ("default_with_oids", &["off"]),
     ("transform_null_equals", &["off"]),
     ("array_nulls", &["on"]),
     ("default_tablespace", &["", "pg_default"]),

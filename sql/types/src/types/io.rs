@@ -130,7 +130,8 @@ impl<'a> Io<'a> {
             Oid::VOID => Datum::text(""),
             Oid::OIDVECTOR => scalar::vector_in(text, Oid::OID)?,
             Oid::INT2VECTOR => scalar::vector_in(text, Oid::INT2)?,
-            Oid::RECORD | Oid::RECORD_ARRAY => {
+            Oid::RECORD_ARRAY => array::input(self, Oid::RECORD, -1, text)?,
+            Oid::RECORD => {
                 return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, ANONYMOUS_ROW));
             }
             Oid::ACLITEM => Datum::text(self.lookup.acl_item(text)?),
