@@ -35,6 +35,16 @@ pub trait Caller: TypeLookup {
     /// The database's `LC_CTYPE`. Text search and trigrams follow it, whatever the collation is.
     fn ctype(&self) -> Ctype;
 
+    /// The token types of a user-defined text search configuration, each with its dictionaries.
+    fn text_search_mappings(&self, _configuration: Oid) -> Option<&[(i32, Vec<Oid>)]> {
+        None
+    }
+
+    /// The template and the options of a user-defined text search dictionary.
+    fn text_search_dictionary(&self, _dictionary: Oid) -> Option<(Oid, &[(String, String)])> {
+        None
+    }
+
     /// The rows of a query, each a record.
     fn query(&self, text: &str) -> Result<Vec<Datum>>;
 }

@@ -3,42 +3,50 @@
 //! - `document`: a text's words; `json`: the texts of a json value; `stem`: stemmers and stop words.
 //! - `matching`: `@@`; `rank`: `ts_rank`; `cover`: `ts_rank_cd`; `headline`: `ts_headline`.
 //!
-//! The configurations are `simple` and one per language in `stem`. `lexize` calls a dictionary directly.
+//! The built-in configurations are `simple` and one per language in `stem`. A user-defined one has a `mapping` of token types
+//! to a `dictionary` or several. `stat`: `ts_stat`.
 
 mod cover;
+mod dictionary;
 mod document;
 mod headline;
 mod json;
-mod lexize;
+mod mapping;
 mod matching;
 mod rank;
+mod stat;
 mod stem;
 
 use super::args::{array, text};
 use super::set::{Rows, SetTable, rows};
 use super::{KernelContext, Table};
+use dictionary::Lexized;
+use mapping::Mappings;
 use sql_types::types::locale::Ctype;
 use sql_types::types::textsearch::query::{MAX_JOINED, datum, of, parse, too_deep};
+use sql_types::types::textsearch::vector::MAX_WORD_LENGTH;
 use sql_types::types::textsearch::vector::{LAST_POSITION, weight_of};
 use sql_types::types::textsearch::{Lexeme, Position, Query, Vector};
 use sql_types::types::{Datum, TypeRef, order};
 use sql_types::{Oid, Result, SqlError, SqlState};
 
 /// How words become what is searched for.
-#[derive(Clone, Copy)]
 pub(super) struct Config {
     /// `None` for `simple`.
     language: Option<&'static stem::Language>,
+    /// Those of a user-defined configuration, which has no language.
+    mappings: Option<Mappings>,
     ctype: Ctype,
 }
 
 impl Config {
     /// The argument's configuration, or the session's default.
     fn of(cx: &KernelContext<'_>, given: Option<&Datum>) -> Result<Config> {
-        let name = match given {
-            Some(Datum::Oid(oid)) => cx.io().to_text(Oid::REGCONFIG, &Datum::Oid(*oid)).unwrap_or_default(),
-            _ => cx.caller.setting("default_text_search_config").map(|v| v.to_string()).unwrap_or_default(),
-        };
+        let given = given.cloned().map_or_else(|| current_config(cx), Ok)?;
+        if let mappings @ Some(_) = Mappings::of(cx.caller, super::args::oid(&given)?)? {
+            return Ok(Config { language: None, mappings, ctype: cx.caller.ctype() });
+        }
+        let name = cx.io().to_text(Oid::REGCONFIG, &given).unwrap_or_default();
         let name = name.strip_prefix("pg_catalog.").unwrap_or(&name);
         Config::named(name, cx.caller.ctype())
             .ok_or_else(|| SqlError::not_built(format!("text search configuration \"{name}\"")))
@@ -46,17 +54,34 @@ impl Config {
 
     fn named(name: &str, ctype: Ctype) -> Option<Config> {
         let language = if name == "simple" { None } else { Some(stem::Language::named(name)?) };
-        Some(Config { language, ctype })
+        Some(Config { language, mappings: None, ctype })
+    }
+
+    /// The tokens of a text that take a position.
+    fn tokens<'t>(&self, text: &'t str) -> Vec<document::Token<'t>> {
+        let Some(mappings) = &self.mappings else { return document::tokens(text, self.ctype) };
+        let mut tokens = document::all_tokens(text, self.ctype);
+        tokens.retain(|token| token.text.len() <= MAX_WORD_LENGTH && mappings.recognizes(token, self.ctype));
+        tokens
     }
 
     /// A word as it is searched for; `None` for a stop word.
-    fn lexeme(self, token: &document::Token<'_>) -> Option<String> {
+    fn lexeme(&self, token: &document::Token<'_>) -> Option<String> {
+        if let Some(mappings) = &self.mappings {
+            let Lexized::Lexeme(lexeme) = mappings.lexize(token, self.ctype) else { return None };
+            return Some(lexeme);
+        }
         let lower = self.ctype.lowercase(token.text);
         match (self.language, token.class.is_word()) {
             (Some(language), true) => language.for_word(&lower).stem(&lower),
             _ => Some(lower),
         }
     }
+}
+
+fn current_config(cx: &KernelContext<'_>) -> Result<Datum> {
+    let name = cx.caller.setting("default_text_search_config").unwrap_or_default();
+    cx.io().input(TypeRef::of(Oid::REGCONFIG), name)
 }
 
 /// The configuration and the text of a call with or without the first.
@@ -69,8 +94,8 @@ fn configured<'a>(cx: &KernelContext<'_>, args: &'a [Datum]) -> Result<(Config, 
 }
 
 /// A text's words with their positions after `before`, and the last position; stop words count as positions.
-fn words_of(config: Config, value: &str, before: usize) -> (Vec<Lexeme>, usize) {
-    let tokens = document::tokens(value, config.ctype);
+fn words_of(config: &Config, value: &str, before: usize) -> (Vec<Lexeme>, usize) {
+    let tokens = config.tokens(value);
     let last = before + tokens.len();
     let words = tokens.into_iter().enumerate().filter_map(|(at, token)| {
         let at = (before + at + 1).min(LAST_POSITION.into()) as u16;
@@ -79,20 +104,20 @@ fn words_of(config: Config, value: &str, before: usize) -> (Vec<Lexeme>, usize) 
     (words.collect(), last)
 }
 
-fn vector_of(config: Config, value: &str) -> Vector {
+fn vector_of(config: &Config, value: &str) -> Vector {
     Vector::new(words_of(config, value, 0).0)
 }
 
 fn to_vector(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (config, value) = configured(cx, args)?;
-    Ok(vector_of(config, value).datum())
+    Ok(vector_of(&config, value).datum())
 }
 
 /// The words of a text joined by an operator; a phrase's distance counts the stop words between.
-fn joined(config: Config, value: &str, prefix: bool, weights: u8, phrase: bool) -> Result<Option<Query>> {
+fn joined(config: &Config, value: &str, prefix: bool, weights: u8, phrase: bool) -> Result<Option<Query>> {
     let mut all: Option<(Query, usize)> = None;
     let mut count = 0;
-    for (at, token) in document::tokens(value, config.ctype).iter().enumerate() {
+    for (at, token) in config.tokens(value).iter().enumerate() {
         let Some(word) = config.lexeme(token) else { continue };
         count += 1;
         if count > MAX_JOINED {
@@ -112,7 +137,7 @@ fn joined(config: Config, value: &str, prefix: bool, weights: u8, phrase: bool) 
 
 fn to_query(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let (config, value) = configured(cx, args)?;
-    let mut reading = |word: &str, prefix, weights| joined(config, word, prefix, weights, true);
+    let mut reading = |word: &str, prefix, weights| joined(&config, word, prefix, weights, true);
     Ok(datum(&parse(value, &mut reading)?))
 }
 
@@ -145,7 +170,7 @@ fn websearch(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
             all = or(all, group.take());
             continue;
         }
-        let Some(mut next) = joined(config, part, false, 0, true)? else { continue };
+        let Some(mut next) = joined(&config, part, false, 0, true)? else { continue };
         count += 1;
         if count > MAX_JOINED {
             return Err(too_deep());
@@ -333,10 +358,10 @@ fn matches(vector: &Datum, query: &Datum) -> Result<Datum> {
 /// `text @@ tsquery` and `text @@ text`, in the default configuration.
 fn text_matches(cx: &KernelContext<'_>, args: &[Datum]) -> Result<Datum> {
     let config = Config::of(cx, None)?;
-    let vector = vector_of(config, text(&args[0])?);
+    let vector = vector_of(&config, text(&args[0])?);
     let query = match cx.arg_type(1) {
         Oid::TSQUERY => of(&args[1])?,
-        _ => joined(config, text(&args[1])?, false, 0, false)?,
+        _ => joined(&config, text(&args[1])?, false, 0, false)?,
     };
     Ok(Datum::Bool(query.is_some_and(|query| matching::matches(&vector, &query))))
 }
@@ -384,27 +409,24 @@ pub(crate) const TABLE: Table = &[
     ("to_tsquery_byid", to_query),
     ("plainto_tsquery", |cx, args| {
         let (config, value) = configured(cx, args)?;
-        Ok(datum(&joined(config, value, false, 0, false)?))
+        Ok(datum(&joined(&config, value, false, 0, false)?))
     }),
     ("plainto_tsquery_byid", |cx, args| {
         let (config, value) = configured(cx, args)?;
-        Ok(datum(&joined(config, value, false, 0, false)?))
+        Ok(datum(&joined(&config, value, false, 0, false)?))
     }),
     ("phraseto_tsquery", |cx, args| {
         let (config, value) = configured(cx, args)?;
-        Ok(datum(&joined(config, value, false, 0, true)?))
+        Ok(datum(&joined(&config, value, false, 0, true)?))
     }),
     ("phraseto_tsquery_byid", |cx, args| {
         let (config, value) = configured(cx, args)?;
-        Ok(datum(&joined(config, value, false, 0, true)?))
+        Ok(datum(&joined(&config, value, false, 0, true)?))
     }),
     ("websearch_to_tsquery", websearch),
     ("websearch_to_tsquery_byid", websearch),
-    ("get_current_ts_config", |cx, _| {
-        let name = cx.caller.setting("default_text_search_config").map(|v| v.to_string());
-        cx.io().input(TypeRef::of(Oid::REGCONFIG), &name.unwrap_or_default())
-    }),
-    ("ts_lexize", |cx, args| lexize::lexize(cx.caller.ctype(), &args[0], &args[1])),
+    ("get_current_ts_config", |cx, _| current_config(cx)),
+    ("ts_lexize", |cx, args| dictionary::lexize(cx.caller, &args[0], &args[1])),
     ("ts_match_vq", |_, args| matches(&args[0], &args[1])),
     ("ts_match_qv", |_, args| matches(&args[1], &args[0])),
     ("ts_match_tq", text_matches),
@@ -462,7 +484,8 @@ pub(crate) const TABLE: Table = &[
     ("tsq_mcontained", |_, args| contains(&args[1], &args[0])),
 ];
 
-pub(crate) const SETS: SetTable = &[("tsvector_unnest", |_, args| unnest(args))];
+pub(crate) const SETS: SetTable =
+    &[("ts_stat1", stat::stat), ("ts_stat2", stat::stat), ("tsvector_unnest", |_, args| unnest(args))];
 
 #[cfg(test)]
 mod tests {
@@ -480,10 +503,10 @@ mod tests {
             ),
             (Config::named("simple", Ctype::Ascii).unwrap(), "a a b the", "'a':1,2 'b':3 'the':4"),
         ] {
-            assert_eq!(vector_of(config, text).to_string(), expected);
+            assert_eq!(vector_of(&config, text).to_string(), expected);
         }
         let phrase =
-            joined(Config::named("english", Ctype::Ascii).unwrap(), "the fat a cats", false, 0, true)
+            joined(&Config::named("english", Ctype::Ascii).unwrap(), "the fat a cats", false, 0, true)
                 .unwrap()
                 .unwrap();
         assert_eq!(phrase.to_string(), "'fat' <2> 'cat'");

@@ -25,7 +25,9 @@ impl Oid {
 
     /// Functions of the extension `tablefunc` that run the queries in their arguments.
     const QUERYING: std::ops::Range<u32> = 15_947..15_957;
-    /// The first of them. Called by another one, it gives the rows of a query.
+    /// `ts_stat`, which does the same.
+    const TS_STAT: [u32; 2] = [3689, 3690];
+    /// The first of `tablefunc`'s. Called by another one, it gives the rows of a query.
     pub const RUN_QUERY: Oid = Oid(Oid::QUERYING.start);
 
     /// `obj_description(object, 'pg_largeobject')`: these comments lie where no kernel can read them.
@@ -42,6 +44,7 @@ impl Oid {
         self >= Oid::FIRST_USER
             || Oid::RUNNING.contains(&self.0)
             || Oid::QUERYING.contains(&self.0)
+            || Oid::TS_STAT.contains(&self.0)
             || self == Oid::PG_SEQUENCE_LAST_VALUE
             || self.is_of_large_objects()
             || self.controls_jobs()

@@ -11,6 +11,8 @@ use std::sync::OnceLock;
 pub(super) struct Token<'t> {
     pub(super) text: &'t str,
     pub(super) class: Class,
+    /// It is a part of the `Whole` before it.
+    pub(super) is_part: bool,
 }
 
 /// The class of a token.
@@ -120,7 +122,14 @@ pub(super) fn all_tokens(text: &str, ctype: Ctype) -> Vec<Token<'_>> {
             at += c.len_utf8();
             continue;
         };
-        let mut push = |text, class| found.push(Token { text, class });
+        let has_parts = matches!(kind, TokenKind::Url | TokenKind::Hyphenated);
+        let mut push = |text, class| {
+            found.push(Token {
+                text,
+                class,
+                is_part: has_parts && matches!(class, Class::Word | Class::Plain),
+            })
+        };
         if start < at {
             push(&text[start..at], Class::Space);
         }
@@ -153,7 +162,7 @@ pub(super) fn all_tokens(text: &str, ctype: Ctype) -> Vec<Token<'_>> {
         }
     }
     if start < text.len() {
-        found.push(Token { text: &text[start..], class: Class::Space });
+        found.push(Token { text: &text[start..], class: Class::Space, is_part: false });
     }
     found
 }

@@ -82,7 +82,7 @@ fn uses(query: &Query, lexeme: &str) -> usize {
     }
 }
 
-fn cut<'t>(config: Config, text: &'t str, query: Option<&Query>) -> Vec<HeadlineToken<'t>> {
+fn cut<'t>(config: &Config, text: &'t str, query: Option<&Query>) -> Vec<HeadlineToken<'t>> {
     let (mut cut, mut place) = (Vec::new(), 0_usize);
     for token in all_tokens(text, config.ctype) {
         let item = |found, repeated| HeadlineToken {
@@ -269,7 +269,7 @@ pub(super) fn headline(cx: &KernelContext<'_>, args: &[Datum], has_options: bool
     let query = of(query)?.map(|query| plain(&query));
     let options = Options::read(options)?;
     let marked = |value: &str| {
-        let all_tokens = cut(config, value, query.as_ref());
+        let all_tokens = cut(&config, value, query.as_ref());
         Headline { all_tokens, query: query.clone(), options: options.clone() }.chosen()
     };
     match cx.result {

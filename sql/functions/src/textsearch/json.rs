@@ -54,7 +54,7 @@ struct Words {
 
 impl Words {
     fn add(&mut self, text: &str) {
-        let (found, place) = words_of(self.config, text, self.place);
+        let (found, place) = words_of(&self.config, text, self.place);
         // Words of two values are no neighbours.
         self.place = if found.is_empty() { place } else { place + 1 };
         self.lexemes.extend(found);

@@ -76,9 +76,14 @@ impl Language {
 
     /// Returns the stem of a lowercase word, or `None` for a stop word.
     pub(super) fn stem(&self, word: &str) -> Option<String> {
-        if self.stop_words.get_or_init(|| self.load_stop_words()).contains(word) {
-            return None;
-        }
+        (!self.is_stop_word(word)).then(|| self.stem_of(word))
+    }
+
+    pub(super) fn is_stop_word(&self, word: &str) -> bool {
+        self.stop_words.get_or_init(|| self.load_stop_words()).contains(word)
+    }
+
+    pub(super) fn stem_of(&self, word: &str) -> String {
         let is_stemmed = match self.algorithm {
             // This differs from PostgreSQL, but stored English lexemes depend on it.
             Algorithm::English => word.is_ascii(),
@@ -91,7 +96,7 @@ impl Language {
         // documents and queries alike, so that it can still be stored and found.
         let stemmer = Stemmer::create(self.algorithm);
         let stem = if is_stemmed { std::panic::catch_unwind(|| stemmer.stem(word)).ok() } else { None };
-        Some(stem.filter(|stem| !stem.is_empty()).map_or_else(|| word.to_owned(), Into::into))
+        stem.filter(|stem| !stem.is_empty()).map_or_else(|| word.to_owned(), Into::into)
     }
 
     fn load_stop_words(&self) -> FxHashSet<&'static str> {

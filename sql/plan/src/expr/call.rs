@@ -158,6 +158,14 @@ impl Caller for CallContext<'_> {
         self.catalog.locale().ctype()
     }
 
+    fn text_search_mappings(&self, configuration: Oid) -> Option<&[(i32, Vec<Oid>)]> {
+        Some(&self.catalog.text_search_configuration(configuration)?.mappings)
+    }
+
+    fn text_search_dictionary(&self, dictionary: Oid) -> Option<(Oid, &[(String, String)])> {
+        self.catalog.text_search_dictionary(dictionary).map(|it| (it.template, &it.options[..]))
+    }
+
     fn query(&self, text: &str) -> Result<Vec<Datum>> {
         let users =
             self.users.ok_or_else(|| SqlError::not_built("a function that runs a query in this place"))?;

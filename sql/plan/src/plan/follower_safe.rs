@@ -30,7 +30,7 @@ const OF_SESSION: [&str; 8] = [
 ];
 
 /// How `prosrc` begins of the kernels that run a query which they get as a text.
-const RUN_QUERIES: [&str; 2] = ["connectby", "crosstab"];
+const RUN_QUERIES: [&str; 3] = ["connectby", "crosstab", "ts_stat"];
 
 /// A query that another node can bind and run.
 #[derive(Debug)]
