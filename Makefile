@@ -76,6 +76,8 @@ POSTGRES   ?= postgres://postgres@127.0.0.1:5432/postgres
 INPUTS     ?= 1000
 RESTORE_CASES ?= 500
 SAGAS      ?= 10000
+# The applications that `make apps` runs; all if empty.
+APPS       ?=
 # Where `make package` puts its files, and the .deb or binary that `make test-package` upgrades from.
 DIST       ?= $(CARGO_TARGET_DIR)/dist
 OLDER      ?=
@@ -377,6 +379,10 @@ grammar-verdicts: ## what PostgreSQL's own grammar says of the statements in sql
 drivers: build
 	@scripts/setup.sh clients
 	$(WITH) --secure -- clients/run.sh
+
+apps: build
+	@scripts/setup.sh clients
+	$(WITH) -- clients/apps/run.sh $(APPS)
 
 sdk-scenarios: build
 	@scripts/setup.sh sdk
