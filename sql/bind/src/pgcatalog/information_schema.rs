@@ -6,6 +6,7 @@ mod constraints;
 pub(super) mod privileges;
 pub(super) mod routines;
 pub(super) mod types;
+pub(super) mod usage;
 
 pub(super) use columns::columns;
 pub(super) use constraints::{

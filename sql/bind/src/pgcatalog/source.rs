@@ -1,6 +1,6 @@
 //! Where each virtual table gets its rows: one line per relation.
 
-use super::information_schema::{self, privileges, routines, types as standard};
+use super::information_schema::{self, privileges, routines, types as standard, usage};
 use super::{
     CatalogCx, activity, aggregate, attribute, backups, cast, changed_builtins, cluster, collation,
     column_statistics, comment, constraint, database, depend, event_trigger, extension, group_statistics,
@@ -217,12 +217,14 @@ const INFORMATION_SCHEMA: &[(&str, VirtualSource)] = &[
     ("parameters", VirtualSource::Shared(routines::parameters)),
     ("referential_constraints", VirtualSource::Computed(information_schema::referential_constraints)),
     ("role_column_grants", VirtualSource::Shared(privileges::of_columns)),
+    ("role_routine_grants", VirtualSource::Shared(privileges::of_routines)),
     ("role_table_grants", VirtualSource::Shared(privileges::of_tables)),
     ("role_usage_grants", VirtualSource::Shared(privileges::of_usage)),
-    ("routine_column_usage", VirtualSource::Empty),
-    ("routine_routine_usage", VirtualSource::Empty),
-    ("routine_sequence_usage", VirtualSource::Empty),
-    ("routine_table_usage", VirtualSource::Empty),
+    ("routine_column_usage", VirtualSource::Shared(usage::rows)),
+    ("routine_privileges", VirtualSource::Shared(privileges::of_routines)),
+    ("routine_routine_usage", VirtualSource::Shared(usage::rows)),
+    ("routine_sequence_usage", VirtualSource::Shared(usage::rows)),
+    ("routine_table_usage", VirtualSource::Shared(usage::rows)),
     ("routines", VirtualSource::Shared(routines::routines)),
     ("schemata", VirtualSource::Computed(information_schema::schemata)),
     ("sequences", VirtualSource::Computed(information_schema::sequences)),
@@ -236,7 +238,9 @@ const INFORMATION_SCHEMA: &[(&str, VirtualSource)] = &[
     ("user_defined_types", VirtualSource::Shared(standard::user_defined_types)),
     ("user_mapping_options", VirtualSource::Empty),
     ("user_mappings", VirtualSource::Empty),
-    ("view_routine_usage", VirtualSource::Empty),
+    ("view_column_usage", VirtualSource::Shared(usage::rows)),
+    ("view_routine_usage", VirtualSource::Shared(usage::rows)),
+    ("view_table_usage", VirtualSource::Shared(usage::rows)),
     ("views", VirtualSource::Computed(information_schema::views)),
 ];
 

@@ -5,6 +5,7 @@ use crate::cursor::Cursor;
 use crate::words::{Deferral, TriggerEvent, TriggerTiming};
 use sql_types::{Result, SqlError, SqlState};
 use sqlparser::ast::{Expr, Ident, ObjectName};
+use sqlparser::tokenizer::Token;
 
 #[derive(Clone, Debug)]
 pub struct CreateTrigger {
@@ -73,7 +74,14 @@ pub(super) fn create(c: &mut Cursor<'_>, or_replace: bool) -> Result<Option<DdlS
         c.expect(&["procedure"])?;
     }
     let function = c.object_name()?;
-    let args = c.items_in_parentheses(option_value)?;
+    // PostgreSQL's grammar lets the list begin with a comma.
+    let mut is_first = true;
+    let args = c.items_in_parentheses(|c| {
+        if std::mem::take(&mut is_first) {
+            c.take_token(&Token::Comma);
+        }
+        option_value(c)
+    })?;
     Ok(Some(DdlStatement::CreateTrigger(CreateTrigger {
         name,
         or_replace,

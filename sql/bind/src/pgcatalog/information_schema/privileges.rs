@@ -3,8 +3,8 @@
 use super::{all_tables, database, own_views};
 use crate::catalog::builtin::value::{name, named, optional, yes};
 use crate::catalog::builtin::{self, Row};
-use crate::catalog::{AclItem, Column, VirtualTable, virtual_tables};
-use crate::pgcatalog::{CatalogCx, sequence};
+use crate::catalog::{AclItem, BuiltinClass, Column, VirtualTable, virtual_tables};
+use crate::pgcatalog::{CatalogCx, routine, sequence};
 use crate::privilege::acl::default_list;
 use crate::privilege::builtin_acl;
 use crate::privilege::member::{has_privileges_of, is_member};
@@ -130,6 +130,29 @@ pub(in crate::pgcatalog) fn of_columns(view: &VirtualTable, cx: &CatalogCx<'_>) 
                     rows.push(row);
                 }
             }
+        }
+    }
+    Ok(rows)
+}
+
+/// `routine_privileges`, `role_routine_grants`.
+pub(in crate::pgcatalog) fn of_routines(view: &VirtualTable, cx: &CatalogCx<'_>) -> Result<Vec<Row>> {
+    let names = cx.names();
+    let builtin = names.procs().map(|row| {
+        let acl = cx.catalog.builtin(BuiltinClass::Function, row.oid).and_then(|it| it.acl);
+        (names.schema_of_proc(row), row.name, row.oid, Oid::BOOTSTRAP_ROLE, acl)
+    });
+    let own = routine::all(cx).into_iter();
+    let own = own.map(|it| (names.schema(it.schema), &it.name[..], it.oid, it.owner, it.acl.clone()));
+    let mut rows = vec![];
+    for (schema, routine, oid, owner, acl) in builtin.chain(own) {
+        let acl = acl.unwrap_or_else(|| default_list(ObjectKind::Function, owner));
+        for item in acl.iter().filter(|item| shows(cx, view, item)) {
+            let mut row = vec![optional(names.role(item.grantor)), grantee(cx, item)];
+            row.extend([database(cx), optional(schema), name(format!("{routine}_{oid}"))]);
+            row.extend([database(cx), optional(schema), name(routine)]);
+            row.extend([name("EXECUTE"), is_grantable(cx, item, owner, Privileges::EXECUTE)]);
+            rows.push(row);
         }
     }
     Ok(rows)
