@@ -183,6 +183,7 @@ impl Binder<'_> {
         }
         let level = self.level();
         let query = &mut level.query;
+        check_direct_arguments(query)?;
         // A grouping set nulls a key in subqueries too, but not every constant that equals a key.
         let has_hidden_keys = query.grouping_sets.is_some()
             && (over_groups(query).any(has_subquery) || query.group_by.iter().any(is_constant));
@@ -195,6 +196,22 @@ impl Binder<'_> {
         query.for_each_output(&mut |output| {
             rewrite::replace(output, &mut |e| Ok(keys.iter().find(|key| same(key, e)).cloned()))
         })
+    }
+}
+
+/// 0A000 if a grouping set nulls what a direct argument of an ordered-set aggregate reads: it is computed from the input rows.
+fn check_direct_arguments(query: &Query) -> Result<()> {
+    let Some(sets) = &query.grouping_sets else { return Ok(()) };
+    let keys = (0..).zip(&query.group_by);
+    let nulled: Vec<&Expr> =
+        keys.filter(|(at, _)| !sets.iter().all(|set| set.contains(at))).map(|(_, key)| key).collect();
+    let is_nulled = |e: &Expr| !is_constant(e) && nulled.iter().any(|key| same(key, e));
+    let reads_nulled = |e: &Expr| matches!(&e.kind, ExprKind::Aggregate(call) if call.direct.iter().any(|arg| rewrite::any(arg, &is_nulled)));
+    match over_groups(query).find_map(|output| find(output, &reads_nulled)) {
+        Some(call) => {
+            Err(place(SqlError::not_built("a direct argument that is not in every grouping set"), call.at))
+        }
+        None => Ok(()),
     }
 }
 
