@@ -8,10 +8,11 @@ use datafusion::common::{JoinType, NullEquality};
 use datafusion::datasource::memory::MemorySourceConfig;
 use datafusion::execution::runtime_env::RuntimeEnvBuilder;
 use datafusion::physical_expr::PhysicalExpr;
-use datafusion::physical_expr::expressions::Column;
+use datafusion::physical_expr::expressions::{Column, lit};
 use datafusion::physical_plan::collect_partitioned;
 use datafusion::physical_plan::execution_plan::reset_plan_states;
 use datafusion::physical_plan::joins::{HashJoinExecBuilder, PartitionMode};
+use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::repartition::RepartitionExec;
 use datafusion::prelude::SessionConfig;
 use std::collections::BTreeMap;
@@ -98,7 +99,11 @@ async fn every_kind_of_join_gives_the_same_rows_in_parts() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rows_arrive_in_the_declared_partitions() {
     let by_key = Partitioning::Hash(vec![key()], PARTITIONS);
-    let right: Plan = Arc::new(RepartitionExec::try_new(side(3000, 1, Some), by_key).unwrap());
+    // The texts are added afterwards: rows that wait in the repartition would take the join's memory, depending on timing.
+    let keys = Arc::new(ProjectionExec::try_new([(key(), "key".to_owned())], side(3000, 1, Some)).unwrap());
+    let hashed = Arc::new(RepartitionExec::try_new(keys, by_key).unwrap());
+    let columns = [(key(), "key".to_owned()), (lit(" ".repeat(2000)), "text".to_owned())];
+    let right: Plan = Arc::new(ProjectionExec::try_new(columns, hashed).unwrap());
     let plain = join(&side(3000, 1, Some), &right, JoinType::RightSemi, PartitionMode::CollectLeft)
         .build_exec()
         .unwrap();
