@@ -132,6 +132,7 @@ async fn start_up_options_get_the_checks_of_set() {
             (String::new(), then.to_owned())
         );
     }
+    world.server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,6 +163,7 @@ async fn what_a_role_says_of_its_later_sessions_makes_it_nobody_else() {
     own.query_rows("alter database mine set role = 'app'").await;
     assert_eq!(world.who("own", "mine", "").await.unwrap(), "app|own|app|off");
     assert_eq!(world.who("own", "mine", "-c role=none").await.unwrap(), "own|own|none|off");
+    world.server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -187,6 +189,7 @@ async fn what_a_superuser_says_of_a_role_does_not_lock_it_out() {
     let app = world.guest("app", "postgres", "").await.unwrap();
     assert_eq!(app.query_rows(WHO).await, "app|app|none|off");
     assert_eq!(app.take_notices(), ["WARNING 22023 role \"grp\" does not exist"]);
+    world.server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -202,6 +205,7 @@ async fn a_name_that_goes_to_another_role_takes_nobody_along() {
         app.query_rows("select current_user, rolsuper from pg_roles where rolname = current_user").await,
         "old|f"
     );
+    world.server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -221,6 +225,7 @@ async fn a_saga_runs_as_who_started_it() {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     assert_eq!(postgres.query_rows("select who from said").await, "app");
+    world.server.shutdown().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -235,4 +240,5 @@ async fn template0_accepts_no_connection() {
         world.who(role, "template1", "").await.unwrap();
         world.who(role, "fresh", "").await.unwrap();
     }
+    world.server.shutdown().await.unwrap();
 }
