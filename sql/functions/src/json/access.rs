@@ -1,11 +1,11 @@
 //! Parts of json and jsonb values, containment, kinds.
 
-use super::{as_text, stored, tree};
 use crate::Table;
-use crate::args::{array, int4, invalid, text};
+use crate::args::{array, bytes, int4, invalid, text};
 use sql_types::Result;
 use sql_types::types::json::{self, Json, Parts};
-use sql_types::types::{ArrayValue, Datum, jsonb};
+use sql_types::types::jsonb::{self, Value};
+use sql_types::types::{ArrayValue, Datum};
 
 /// An array's element from the start, or from the end for a negative number.
 fn element<T>(items: &[T], at: i32) -> Option<&T> {
@@ -13,41 +13,22 @@ fn element<T>(items: &[T], at: i32) -> Option<&T> {
     usize::try_from(at).ok().and_then(|at| items.get(at))
 }
 
-fn jsonb_field(value: &Json, key: &str) -> Option<Json> {
-    match value {
-        Json::Object(members) => members.iter().find(|(k, _)| k == key).map(|(_, value)| value.clone()),
-        _ => None,
-    }
+fn stored(value: &Datum) -> Result<Value<'_>> {
+    bytes(value).map(Value::of)
 }
 
-fn jsonb_element(value: &Json, at: i32) -> Option<Json> {
-    match value {
-        Json::Array(items) => element(items, at).cloned(),
-        Json::Object(_) => None,
-        // A scalar is stored as an array of itself, which shows here.
-        scalar => matches!(at, 0 | -1).then(|| scalar.clone()),
-    }
+fn jsonb_field(args: &[Datum]) -> Result<Option<Value<'_>>> {
+    Ok(stored(&args[0])?.member(text(&args[1])?.as_bytes()))
+}
+
+fn jsonb_element(args: &[Datum]) -> Result<Option<Value<'_>>> {
+    Ok(jsonb::element(stored(&args[0])?, int4(&args[1])?))
 }
 
 /// Follows a path of keys and element numbers; a null step ends in nothing.
-fn jsonb_path(value: Json, path: &ArrayValue) -> Result<Option<Json>> {
-    let mut value = value;
-    for step in &path.items {
-        if step.is_null() {
-            return Ok(None);
-        }
-        let step = text(step)?;
-        let next = match &value {
-            Json::Object(_) => jsonb_field(&value, step),
-            Json::Array(_) => step.trim().parse().ok().and_then(|at| jsonb_element(&value, at)),
-            _ => None,
-        };
-        match next {
-            Some(next) => value = next,
-            None => return Ok(None),
-        }
-    }
-    Ok(Some(value))
+fn jsonb_path(args: &[Datum]) -> Result<Option<Value<'_>>> {
+    let (root, path) = (stored(&args[0])?, array(&args[1])?);
+    Ok(path.items.iter().try_fold(root, |value, step| jsonb::step(value, text(step).ok()?)))
 }
 
 /// A member of a json text as its own text; the last of equal keys.
@@ -113,22 +94,8 @@ pub(super) fn type_name(value: &Json) -> &'static str {
     }
 }
 
-fn array_length(value: &Json) -> Result<Datum> {
-    let error = |message: &str| Err(invalid(message));
-    match value {
-        Json::Array(items) => Ok(Datum::Int4(items.len() as i32)),
-        Json::Object(_) => error("cannot get array length of a non-array"),
-        _ => error("cannot get array length of a scalar"),
-    }
-}
-
-fn has_key(value: &Json, key: &str) -> bool {
-    match value {
-        Json::Object(members) => members.iter().any(|(k, _)| k == key),
-        Json::Array(items) => items.iter().any(|item| matches!(item, Json::String(text) if text == key)),
-        Json::String(text) => text == key,
-        _ => false,
-    }
+fn not_an_array(is_object: bool) -> Result<Datum> {
+    Err(invalid(format!("cannot get array length of a {}", if is_object { "non-array" } else { "scalar" })))
 }
 
 pub(super) fn keys(value: &Datum) -> Result<Vec<String>> {
@@ -136,40 +103,48 @@ pub(super) fn keys(value: &Datum) -> Result<Vec<String>> {
     array.items.iter().filter(|key| !key.is_null()).map(|key| text(key).map(str::to_owned)).collect()
 }
 
-fn option(value: Option<Json>) -> Result<Datum> {
-    value.map_or(Ok(Datum::Null), |value| stored(&value))
+fn option(value: Option<Value<'_>>) -> Datum {
+    value.map_or(Datum::Null, |value| Datum::Bytes(value.to_bytes().into()))
 }
 
-fn option_text(value: Option<Json>) -> Datum {
-    value.map_or(Datum::Null, |value| as_text(&value))
+fn option_text(value: Option<Value<'_>>) -> Datum {
+    value.and_then(|value| value.shown(&mut vec![]).map(Datum::text)).unwrap_or(Datum::Null)
 }
 
 pub(super) const TABLE: Table = &[
-    ("jsonb_object_field", |_, args| option(jsonb_field(&tree(&args[0])?, text(&args[1])?))),
-    ("jsonb_object_field_text", |_, args| Ok(option_text(jsonb_field(&tree(&args[0])?, text(&args[1])?)))),
-    ("jsonb_array_element", |_, args| option(jsonb_element(&tree(&args[0])?, int4(&args[1])?))),
-    ("jsonb_array_element_text", |_, args| Ok(option_text(jsonb_element(&tree(&args[0])?, int4(&args[1])?)))),
-    ("jsonb_extract_path", |_, args| option(jsonb_path(tree(&args[0])?, &*array(&args[1])?)?)),
-    ("jsonb_extract_path_text", |_, args| Ok(option_text(jsonb_path(tree(&args[0])?, &*array(&args[1])?)?))),
+    ("jsonb_object_field", |_, args| jsonb_field(args).map(option)),
+    ("jsonb_object_field_text", |_, args| jsonb_field(args).map(option_text)),
+    ("jsonb_array_element", |_, args| jsonb_element(args).map(option)),
+    ("jsonb_array_element_text", |_, args| jsonb_element(args).map(option_text)),
+    ("jsonb_extract_path", |_, args| jsonb_path(args).map(option)),
+    ("jsonb_extract_path_text", |_, args| jsonb_path(args).map(option_text)),
     ("json_object_field", |_, args| Ok(json_datum(json_field(text(&args[0])?, text(&args[1])?)?))),
     ("json_object_field_text", |_, args| json_text(json_field(text(&args[0])?, text(&args[1])?)?)),
     ("json_array_element", |_, args| Ok(json_datum(json_element(text(&args[0])?, int4(&args[1])?)?))),
     ("json_array_element_text", |_, args| json_text(json_element(text(&args[0])?, int4(&args[1])?)?)),
     ("json_extract_path", |_, args| Ok(json_datum(json_path(text(&args[0])?, &*array(&args[1])?)?))),
     ("json_extract_path_text", |_, args| json_text(json_path(text(&args[0])?, &*array(&args[1])?)?)),
-    ("jsonb_contains", |_, args| Ok(Datum::Bool(jsonb::contains(&tree(&args[0])?, &tree(&args[1])?)))),
-    ("jsonb_contained", |_, args| Ok(Datum::Bool(jsonb::contains(&tree(&args[1])?, &tree(&args[0])?)))),
-    ("jsonb_exists", |_, args| Ok(Datum::Bool(has_key(&tree(&args[0])?, text(&args[1])?)))),
+    ("jsonb_contains", |_, args| Ok(Datum::Bool(jsonb::contains(stored(&args[0])?, stored(&args[1])?)))),
+    ("jsonb_contained", |_, args| Ok(Datum::Bool(jsonb::contains(stored(&args[1])?, stored(&args[0])?)))),
+    ("jsonb_exists", |_, args| {
+        Ok(Datum::Bool(jsonb::has_key(stored(&args[0])?, text(&args[1])?.as_bytes())))
+    }),
     ("jsonb_exists_any", |_, args| {
-        let value = tree(&args[0])?;
-        Ok(Datum::Bool(keys(&args[1])?.iter().any(|key| has_key(&value, key))))
+        let value = stored(&args[0])?;
+        Ok(Datum::Bool(keys(&args[1])?.iter().any(|key| jsonb::has_key(value, key.as_bytes()))))
     }),
     ("jsonb_exists_all", |_, args| {
-        let value = tree(&args[0])?;
-        Ok(Datum::Bool(keys(&args[1])?.iter().all(|key| has_key(&value, key))))
+        let value = stored(&args[0])?;
+        Ok(Datum::Bool(keys(&args[1])?.iter().all(|key| jsonb::has_key(value, key.as_bytes()))))
     }),
-    ("jsonb_typeof", |_, args| Ok(Datum::text(type_name(&tree(&args[0])?)))),
+    ("jsonb_typeof", |_, args| Ok(Datum::text(stored(&args[0])?.type_name()))),
     ("json_typeof", |_, args| Ok(Datum::text(type_name(&json::parse(text(&args[0])?)?)))),
-    ("jsonb_array_length", |_, args| array_length(&tree(&args[0])?)),
-    ("json_array_length", |_, args| array_length(&json::parse(text(&args[0])?)?)),
+    ("jsonb_array_length", |_, args| match stored(&args[0])? {
+        Value::Array(items) => Ok(Datum::Int4(items.len() as i32)),
+        other => not_an_array(other.is_container()),
+    }),
+    ("json_array_length", |_, args| match json::parse(text(&args[0])?)? {
+        Json::Array(items) => Ok(Datum::Int4(items.len() as i32)),
+        other => not_an_array(matches!(other, Json::Object(_))),
+    }),
 ];

@@ -10,15 +10,28 @@
 //! | 5 array | count, elements |
 //! | 6 object | count, then key (length, UTF-8) and value of each member |
 //!
-//! Members are unique and sorted by the key's length, then its bytes, as PostgreSQL keeps them.
+//! Members are unique and sorted by the key's length, then its bytes, as PostgreSQL keeps them. `value` reads all this in
+//! place.
 
-use super::Numeric;
+mod value;
+
+pub use value::{Array, Number, Object, Value};
+
 use super::json::{self, Json};
 use crate::{Result, SqlError, SqlState};
 use bytes::Bytes;
 use std::cmp::Ordering;
 
-pub(super) fn from_text(text: &str) -> Result<Bytes> {
+const NULL: u8 = 0;
+const FALSE: u8 = 1;
+const TRUE: u8 = 2;
+const NUMBER: u8 = 3;
+const STRING: u8 = 4;
+const ARRAY: u8 = 5;
+const OBJECT: u8 = 6;
+
+/// The stored form of a JSON text.
+pub fn from_text(text: &str) -> Result<Bytes> {
     encode(&canonical(json::parse(text)?)?)
 }
 
@@ -93,31 +106,21 @@ fn write(value: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     if depth > json::MAX_DEPTH {
         return Err(json::too_deep());
     }
-    let sized = |out: &mut Vec<u8>, text: &str| {
-        out.extend_from_slice(&(text.len() as u32).to_be_bytes());
-        out.extend_from_slice(text.as_bytes());
-    };
     match value {
-        Json::Null => out.push(0),
-        Json::Bool(value) => out.push(1 + u8::from(*value)),
-        Json::Number(number) => {
-            out.push(3);
-            sized(out, &number.to_string());
-        }
-        Json::String(text) => {
-            out.push(4);
-            sized(out, text);
-        }
+        Json::Null => Value::Null.write(out),
+        Json::Bool(value) => Value::Bool(*value).write(out),
+        Json::Number(number) => Value::Number(Number(number.to_string().as_bytes())).write(out),
+        Json::String(text) => Value::String(text.as_bytes()).write(out),
         Json::Array(items) => {
-            out.push(5);
+            out.push(ARRAY);
             out.extend_from_slice(&(items.len() as u32).to_be_bytes());
             items.iter().try_for_each(|item| write(item, depth + 1, out))?;
         }
         Json::Object(members) => {
-            out.push(6);
+            out.push(OBJECT);
             out.extend_from_slice(&(members.len() as u32).to_be_bytes());
             for (key, value) in members {
-                sized(out, key);
+                push_sized(key.as_bytes(), out);
                 write(value, depth + 1, out)?;
             }
         }
@@ -125,48 +128,30 @@ fn write(value: &Json, depth: usize, out: &mut Vec<u8>) -> Result<()> {
     Ok(())
 }
 
-/// The tree of a stored value; invalid bytes read as null.
+fn push_sized(text: &[u8], out: &mut Vec<u8>) {
+    out.extend_from_slice(&(text.len() as u32).to_be_bytes());
+    out.extend_from_slice(text);
+}
+
+/// The stored form of an object with these members, which are in jsonb's order.
+pub fn object_of(members: &[(&[u8], Value<'_>)]) -> Vec<u8> {
+    let mut out = vec![OBJECT];
+    out.extend_from_slice(&(members.len() as u32).to_be_bytes());
+    for (key, value) in members {
+        push_sized(key, &mut out);
+        value.write(&mut out);
+    }
+    out
+}
+
+/// The tree of a stored value, for functions that change it or visit all of it.
 pub fn decode(bytes: &[u8]) -> Json {
-    read(&mut &bytes[..]).unwrap_or(Json::Null)
-}
-
-fn read(rest: &mut &[u8]) -> Option<Json> {
-    let (tag, tail) = rest.split_first()?;
-    *rest = tail;
-    Some(match tag {
-        0 => Json::Null,
-        1 => Json::Bool(false),
-        2 => Json::Bool(true),
-        3 => Json::Number(Numeric::parse(&read_text(rest)?).ok()?),
-        4 => Json::String(read_text(rest)?),
-        5 => {
-            let count = read_count(rest)?;
-            Json::Array((0..count).map(|_| read(rest)).collect::<Option<_>>()?)
-        }
-        6 => {
-            let count = read_count(rest)?;
-            Json::Object((0..count).map(|_| Some((read_text(rest)?, read(rest)?))).collect::<Option<_>>()?)
-        }
-        _ => return None,
-    })
-}
-
-fn read_count(rest: &mut &[u8]) -> Option<u32> {
-    let (head, tail) = rest.split_first_chunk::<4>()?;
-    *rest = tail;
-    Some(u32::from_be_bytes(*head))
-}
-
-fn read_text(rest: &mut &[u8]) -> Option<String> {
-    let len = read_count(rest)? as usize;
-    let (head, tail) = rest.split_at_checked(len)?;
-    *rest = tail;
-    String::from_utf8(head.to_vec()).ok()
+    Value::of(bytes).to_tree()
 }
 
 /// Appends the text of a stored value.
 pub(super) fn to_text(bytes: &[u8], out: &mut Vec<u8>) {
-    print(&decode(bytes), out);
+    Value::of(bytes).print(out);
 }
 
 /// Appends a value as jsonb prints: `{"a": 1, "b": [1, 2]}`.
@@ -204,64 +189,96 @@ pub fn print(value: &Json, out: &mut Vec<u8>) {
 
 /// jsonb's btree order: Object > Array > Boolean > Number > String > Null; containers by size
 /// first. A scalar at the top counts as an array of one element, below a real one of that size.
-pub fn compare(a: &Json, b: &Json) -> Ordering {
-    let container = |value: &Json| matches!(value, Json::Array(_) | Json::Object(_));
+pub fn compare(a: Value<'_>, b: Value<'_>) -> Ordering {
     match (a, b) {
-        (Json::Array(items), scalar) if !container(scalar) => items.len().cmp(&1).then(Ordering::Greater),
-        (scalar, Json::Array(items)) if !container(scalar) => 1.cmp(&items.len()).then(Ordering::Less),
+        (Value::Array(items), _) if !b.is_container() => items.len().cmp(&1).then(Ordering::Greater),
+        (_, Value::Array(items)) if !a.is_container() => 1.cmp(&items.len()).then(Ordering::Less),
         _ => compare_nested(a, b),
     }
 }
 
-fn compare_nested(a: &Json, b: &Json) -> Ordering {
-    let rank = |value: &Json| match value {
-        Json::Null => 0,
-        Json::String(_) => 1,
-        Json::Number(_) => 2,
-        Json::Bool(_) => 3,
-        Json::Array(_) => 4,
-        Json::Object(_) => 5,
+fn compare_nested(a: Value<'_>, b: Value<'_>) -> Ordering {
+    let rank = |value: Value<'_>| match value {
+        Value::Null => 0,
+        Value::String(_) => 1,
+        Value::Number(_) => 2,
+        Value::Bool(_) => 3,
+        Value::Array(_) => 4,
+        Value::Object(_) => 5,
     };
     match (a, b) {
-        (Json::Bool(a), Json::Bool(b)) => a.cmp(b),
-        (Json::Number(a), Json::Number(b)) => a.compare(b),
-        (Json::String(a), Json::String(b)) => a.as_bytes().cmp(b.as_bytes()),
-        (Json::Array(a), Json::Array(b)) => a.len().cmp(&b.len()).then_with(|| {
-            a.iter().zip(b).map(|(a, b)| compare_nested(a, b)).find(|o| o.is_ne()).unwrap_or(Ordering::Equal)
+        (Value::Bool(a), Value::Bool(b)) => a.cmp(&b),
+        (Value::Number(a), Value::Number(b)) => a.compare(b),
+        (Value::String(a), Value::String(b)) => a.cmp(b),
+        (Value::Array(a), Value::Array(b)) => a.len().cmp(&b.len()).then_with(|| {
+            let mut orders = a.iter().zip(b.iter()).map(|(a, b)| compare_nested(a, b));
+            orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
         }),
-        (Json::Object(a), Json::Object(b)) => a.len().cmp(&b.len()).then_with(|| {
-            a.iter()
-                .zip(b)
-                .map(|((ka, va), (kb, vb))| {
-                    ka.as_bytes().cmp(kb.as_bytes()).then_with(|| compare_nested(va, vb))
-                })
-                .find(|o| o.is_ne())
-                .unwrap_or(Ordering::Equal)
+        (Value::Object(a), Value::Object(b)) => a.len().cmp(&b.len()).then_with(|| {
+            let mut orders =
+                a.iter().zip(b.iter()).map(|(a, b)| a.0.cmp(b.0).then_with(|| compare_nested(a.1, b.1)));
+            orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
         }),
         _ => rank(a).cmp(&rank(b)),
     }
 }
 
 /// Whether `a` contains `b` (`a @> b`).
-pub fn contains(a: &Json, b: &Json) -> bool {
-    match (a, b) {
+pub fn contains(a: Value<'_>, b: Value<'_>) -> bool {
+    match a {
         // A scalar is in an array, at the top only.
-        (Json::Array(items), scalar) if !matches!(scalar, Json::Array(_) | Json::Object(_)) => {
-            items.iter().any(|item| compare_nested(item, scalar).is_eq())
-        }
+        Value::Array(items) if !b.is_container() => items.iter().any(|item| contains_nested(item, b)),
         _ => contains_nested(a, b),
     }
 }
 
-fn contains_nested(a: &Json, b: &Json) -> bool {
+fn contains_nested(a: Value<'_>, b: Value<'_>) -> bool {
     match (a, b) {
-        (Json::Object(a), Json::Object(b)) => b.iter().all(|(key, value)| {
-            a.iter().find(|(k, _)| k == key).is_some_and(|(_, own)| contains_nested(own, value))
-        }),
-        (Json::Array(a), Json::Array(b)) => {
+        // Both are sorted, so one pass over each finds all keys.
+        (Value::Object(a), Value::Object(b)) => {
+            let mut own = a.iter();
+            b.iter().all(|(key, value)| {
+                let found = own.find(|(own, _)| own.len() > key.len() || *own == key);
+                found.is_some_and(|(own, found)| own.len() == key.len() && contains_nested(found, value))
+            })
+        }
+        (Value::Array(a), Value::Array(b)) => {
             b.iter().all(|wanted| a.iter().any(|item| contains_nested(item, wanted)))
         }
+        (Value::String(a), Value::String(b)) => a == b,
         _ => compare_nested(a, b).is_eq(),
+    }
+}
+
+/// Whether `?` finds a text.
+pub fn has_key(value: Value<'_>, key: &[u8]) -> bool {
+    let is_key = |value: Value<'_>| matches!(value, Value::String(text) if text == key);
+    match value {
+        Value::Object(object) => object.get(key).is_some(),
+        Value::Array(items) => items.iter().any(is_key),
+        scalar => is_key(scalar),
+    }
+}
+
+/// What `#>` finds behind one step of its path: a member, or an element by its number.
+#[inline]
+pub fn step<'a>(value: Value<'a>, step: &str) -> Option<Value<'a>> {
+    match value {
+        Value::Array(_) => element(value, step.trim().parse().ok()?),
+        _ => value.member(step.as_bytes()),
+    }
+}
+
+/// An array's element from the start, or from the end for a negative number.
+pub fn element(value: Value<'_>, at: i32) -> Option<Value<'_>> {
+    match value {
+        Value::Array(items) => {
+            let at = if at < 0 { items.len() as i64 + i64::from(at) } else { i64::from(at) };
+            items.iter().nth(usize::try_from(at).ok()?)
+        }
+        Value::Object(_) => None,
+        // PostgreSQL stores a scalar as an array of itself, which shows here.
+        scalar => matches!(at, 0 | -1).then_some(scalar),
     }
 }
 
@@ -303,21 +320,29 @@ mod tests {
     fn rejects_what_would_fill_the_stack() {
         let nested = |levels: usize| (0..levels).fold(Json::Null, |inner, _| Json::Array(vec![inner]));
         let deepest = nested(json::MAX_DEPTH);
-        assert!(compare(&decode(&encode(&deepest).unwrap()), &deepest).is_eq());
+        let stored = encode(&deepest).unwrap();
+        assert_eq!(encode(&decode(&stored)).unwrap(), stored);
         let error = encode(&nested(json::MAX_DEPTH + 1)).unwrap_err();
         assert_eq!(error.code(), SqlState::STATEMENT_TOO_COMPLEX);
     }
 
     #[test]
     fn orders_as_postgres() {
-        let tree = |text: &str| decode(&from_text(text).unwrap());
+        let value = |text: &str| Value::of(from_text(text).unwrap().to_vec().leak());
         let sorted = [
             "[]",
             "null",
             "\"a\"",
             "\"b\"",
+            "-10",
+            "-9.5",
+            "-0.01",
+            "0.0",
+            "0.05",
+            "0.5",
             "1",
             "1.5",
+            "10",
             "false",
             "true",
             "[0]",
@@ -327,10 +352,10 @@ mod tests {
             "{\"a\": 2}",
         ];
         for pair in sorted.windows(2) {
-            assert_eq!(compare(&tree(pair[0]), &tree(pair[1])), Ordering::Less, "{pair:?}");
+            assert_eq!(compare(value(pair[0]), value(pair[1])), Ordering::Less, "{pair:?}");
         }
-        assert!(contains(&tree("{\"a\": [1, 2], \"b\": 1}"), &tree("{\"a\": [2]}")));
-        assert!(contains(&tree("[1, 2]"), &tree("1")));
-        assert!(!contains(&tree("[[1]]"), &tree("1")));
+        assert!(contains(value("{\"a\": [1, 2], \"b\": 1}"), value("{\"a\": [2]}")));
+        assert!(contains(value("[1, 2]"), value("1")));
+        assert!(!contains(value("[[1]]"), value("1")));
     }
 }

@@ -25,7 +25,7 @@ pub fn compare(ty: Oid, a: &Datum, b: &Datum) -> Ordering {
         (Datum::Bool(a), Datum::Bool(b)) => a.cmp(b),
         (Datum::Numeric(a), Datum::Numeric(b)) => a.compare(b),
         (Datum::Bytes(a), Datum::Bytes(b)) if ty == Oid::JSONB => {
-            jsonb::compare(&jsonb::decode(a), &jsonb::decode(b))
+            jsonb::compare(jsonb::Value::of(a), jsonb::Value::of(b))
         }
         (Datum::Bytes(a), Datum::Bytes(b)) => a.cmp(b),
         (Datum::Date(a), Datum::Date(b)) => a.cmp(b),
