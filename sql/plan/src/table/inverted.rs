@@ -7,13 +7,14 @@
 //! the column 255 and the empty term. Such rows are candidates of every search.
 //!
 //! `class`: which terms a value has, and which of them an operator requests; `json`, `words`, `range`: the same for documents,
-//! texts and ranges. `term`: their bytes. `search`: predicates over terms.
+//! texts and ranges. `json_path`: those that a jsonpath requests. `term`: their bytes. `search`: predicates over terms.
 //!
 //! Entries on disk depend on all of this. Other terms, or terms for a type that has none, need a new flag in `IndexDescriptor`:
 //! an index that was built without them must not be searched for them.
 
 mod class;
 mod json;
+mod json_path;
 mod range;
 mod search;
 mod term;

@@ -1,7 +1,7 @@
 //! Operator classes: the terms of a value, and the terms that an operator requests.
 
 use super::term::{Hashed, Tag, Term, Terms, of_key, of_lexeme};
-use super::{Search, json, range, words};
+use super::{Search, json, json_path, range, words};
 use crate::catalog::CatalogSnapshot;
 use crate::catalog::keys::{element_of, has_key, is_indexable_range, plain_kind_of};
 use crate::functions::args::{array, bytes, text};
@@ -9,7 +9,7 @@ use crate::functions::trigram;
 use crate::table::push_value;
 use crate::types::locale::Ctype;
 use crate::types::textsearch::{Vector, query};
-use crate::types::{Datum, TypeRef, hstore, jsonb};
+use crate::types::{Datum, TypeRef, hstore, jsonb, jsonpath};
 use crate::{Oid, Result, SqlError};
 
 /// The classes that are not the default one of their type.
@@ -49,6 +49,9 @@ pub enum Operator {
     HasAnyKey,
     HasAllKeys,
     Matches,
+    /// `@?` and `@@` of jsonb.
+    PathExists,
+    PathMatches,
     Like,
     /// With the setting that says how alike.
     Alike(&'static str),
@@ -106,6 +109,8 @@ impl Class {
             (Document, "jsonb_exists", Left) | (Pairs, "hstore_exists", Left) => Operator::HasKey,
             (Document, "jsonb_exists_any", Left) | (Pairs, "hstore_exists_any", Left) => Operator::HasAnyKey,
             (Document, "jsonb_exists_all", Left) | (Pairs, "hstore_exists_all", Left) => Operator::HasAllKeys,
+            (Document | Paths, "jsonb_path_exists_opr", Left) => Operator::PathExists,
+            (Document | Paths, "jsonb_path_match_opr", Left) => Operator::PathMatches,
             (Lexemes, "ts_match_vq", Left) | (Lexemes, "ts_match_qv", Right) => Operator::Matches,
             (Trigrams(_), "textlike" | "texticlike", Left) => Operator::Like,
             (Trigrams(_), "similarity_op", _) => Operator::Alike(trigram::SIMILARITY),
@@ -172,6 +177,21 @@ impl Class {
             (Operator::Matches, _) => {
                 let query = query::of(operand)?;
                 return Ok(query.map_or_else(Search::nothing, |query| words::matching(column, &query)));
+            }
+            (Operator::PathExists, _) => {
+                return Ok(json_path::of_items(
+                    column,
+                    &jsonpath::Path::parse(text(operand)?)?.root,
+                    None,
+                    None,
+                ));
+            }
+            (Operator::PathMatches, _) => {
+                return Ok(json_path::of_predicate(
+                    column,
+                    &jsonpath::Path::parse(text(operand)?)?.root,
+                    None,
+                ));
             }
             (Operator::Like, Class::Trigrams(ctype)) => {
                 return Ok(words::like(column, ctype, text(operand)?));

@@ -14,17 +14,26 @@ pub(super) fn scalars(value: &Json, found: &mut dyn FnMut(Term)) {
 
 fn below(value: &Json, path: Hashed, found: &mut dyn FnMut(Term)) {
     match value {
-        Json::Null => found(path.and(Tag::Null, &[]).term()),
-        Json::Bool(value) => found(path.and(Tag::Bool, &[u8::from(*value)]).term()),
-        Json::Number(number) => found(path.and(Tag::Number, &bytes_of(number)).term()),
-        Json::String(text) => found(path.and(Tag::Text, text.as_bytes()).term()),
         Json::Array(items) => items.iter().for_each(|item| below(item, path, found)),
         Json::Object(members) => {
             members
                 .iter()
                 .for_each(|(key, value)| below(value, path.and(Tag::Member, key.as_bytes()), found));
         }
+        scalar => scalar_term(scalar, path).into_iter().for_each(found),
     }
+}
+
+/// `path`: the hash of the members that lead to it.
+pub(super) fn scalar_term(value: &Json, path: Hashed) -> Option<Term> {
+    let hashed = match value {
+        Json::Null => path.and(Tag::Null, &[]),
+        Json::Bool(value) => path.and(Tag::Bool, &[u8::from(*value)]),
+        Json::Number(number) => path.and(Tag::Number, &bytes_of(number)),
+        Json::String(text) => path.and(Tag::Text, text.as_bytes()),
+        Json::Array(_) | Json::Object(_) => return None,
+    };
+    Some(hashed.term())
 }
 
 fn bytes_of(number: &Numeric) -> Vec<u8> {
