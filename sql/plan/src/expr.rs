@@ -7,6 +7,7 @@
 //!
 //! `call`: what functions know of their statement; `builtin`: how they are found. `set_function`: those that return rows.
 //! `sorted_list`: long IN lists. `domain`: the checks of domains. `routine`: the bodies of user-defined functions.
+//! `stored_calls`: privileges on what checks of domains and partition keys call.
 
 mod builtin;
 mod call;
@@ -17,6 +18,7 @@ pub mod routine;
 pub mod set_function;
 mod sorted_list;
 mod special;
+mod stored_calls;
 
 pub use builtin::is_built;
 pub use call::{CallContext, UserFunctions};
@@ -26,3 +28,4 @@ pub(crate) use domain::domain_predicate;
 pub use domain::{DomainCheck, DomainRules, bind_domain_check};
 pub use eval::{Compiled, EvalContext};
 pub use set_function::{SetFunction, side_by_side, table_function};
+pub(crate) use stored_calls::StoredCalls;

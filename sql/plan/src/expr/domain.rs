@@ -1,7 +1,7 @@
 //! Values of domains: the constraints that they have to meet, compiled once per catalog snapshot.
 
 use super::call::stack_address;
-use super::{Compiled, EvalContext, compile};
+use super::{Compiled, EvalContext, StoredCalls, compile};
 use crate::bind::{PredicateKind, bind_stored_predicate};
 use crate::catalog::{CatalogSnapshot, domain_row, schema_name};
 use crate::ir::Expr;
@@ -40,12 +40,13 @@ impl Drop for Inside {
 
 /// A CHECK of a domain, over the value alone.
 #[derive(Debug)]
-pub struct DomainCheck(Compiled);
+pub struct DomainCheck(Compiled, StoredCalls);
 
 impl DomainCheck {
     /// Whether a value passes: the constraint is true or null.
     pub fn holds(&self, eval: &EvalContext<'_>, value: &Datum) -> Result<bool> {
         let _inside = Inside::enter()?;
+        self.1.require(eval)?;
         let verdict = self.0.eval(eval, std::slice::from_ref(value))?;
         Ok(!matches!(verdict, Datum::Bool(false)))
     }
@@ -53,7 +54,8 @@ impl DomainCheck {
 
 /// Binds the text of a domain's check; in it, `value` is the value.
 pub fn bind_domain_check(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<DomainCheck> {
-    compile(&domain_predicate(catalog, base, text)?, &|_| Some(0)).map(DomainCheck)
+    let predicate = domain_predicate(catalog, base, text)?;
+    Ok(DomainCheck(compile(&predicate, &|_| Some(0))?, StoredCalls::of(&predicate, catalog)))
 }
 
 pub(crate) fn domain_predicate(catalog: &CatalogSnapshot, base: TypeRef, text: &str) -> Result<Expr> {

@@ -11,7 +11,7 @@ pub use partition_constraint::PartitionConstraint;
 use super::codec::position;
 use super::index::{IndexExpr, IndexSource};
 use crate::catalog::{CatalogSnapshot, IndexColumn, RangeEdge, TableDescriptor};
-use crate::expr::EvalContext;
+use crate::expr::{EvalContext, StoredCalls};
 use crate::functions::partition_hash;
 use crate::types::{self, Datum, TypeRef};
 use crate::{Oid, Result, SqlError};
@@ -25,6 +25,7 @@ pub struct KeyPart {
     pub source: IndexSource,
     /// Of a domain its base type.
     pub ty: TypeRef,
+    calls: StoredCalls,
 }
 
 /// The partitions directly below a partitioned table.
@@ -57,7 +58,9 @@ impl Partitions {
     pub fn key_of(&self, eval: &EvalContext<'_>, row: &[Datum]) -> Result<KeyValues> {
         let value = |part: &KeyPart| match &part.source {
             IndexSource::Column(at) => Ok(row[*at].clone()),
-            IndexSource::Expression(expr) => expr.compiled.eval(eval, row),
+            IndexSource::Expression(expr) => {
+                part.calls.require(eval).and_then(|()| expr.compiled.eval(eval, row))
+            }
         };
         self.parts.iter().map(value).collect()
     }
@@ -111,7 +114,11 @@ impl KeyPart {
             Some(text) => IndexSource::Expression(Box::new(IndexExpr::new(text, None, table, catalog)?)),
         };
         let ty = column.type_in(table).ok_or_else(|| SqlError::internal("a partition key without type"))?;
-        Ok(KeyPart { source, ty: catalog.base_type(ty) })
+        let calls = match &source {
+            IndexSource::Column(_) => StoredCalls::default(),
+            IndexSource::Expression(expr) => StoredCalls::of(&expr.bound, catalog),
+        };
+        Ok(KeyPart { source, ty: catalog.base_type(ty), calls })
     }
 
     /// A value of a bound, from its neutral text.
